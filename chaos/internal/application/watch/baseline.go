@@ -54,7 +54,7 @@ func (w *Watch) learnt(now time.Time) *application.Baseline {
 			}
 			usual.Habits = append(usual.Habits, habit)
 		}
-		usual.Asks = w.usualAsks(c, now)
+		usual.Asks = c.usualAsks(w.half(now), now)
 		if !showsWork(usual, c) {
 			usual.Start = c.log.lastNews.Sub(c.state.Started).Truncate(time.Second) // only its log tells when it has started
 		}
@@ -98,7 +98,7 @@ func (w *Watch) extended(b *application.Baseline, now time.Time) *application.Ba
 		usual.NeverHealthy = c.health.useless
 		usual.Ports = c.answers()
 		usual.Habits = c.extendedHabits(usual, now, w.loadedFor(now) > b.Loaded)
-		usual.Asks = w.extendedAsks(c, usual.Asks, now)
+		usual.Asks = c.extendedAsks(usual.Asks, w.tapped(), now)
 		usual.Listens = slices.DeleteFunc(slices.Clone(usual.Listens), func(port int) bool { return !slices.Contains(c.listening, port) })
 
 		if isLong {

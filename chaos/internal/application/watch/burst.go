@@ -140,8 +140,8 @@ func (c *crowd) Request(ctx context.Context) string {
 	w.mu.Lock()
 	command := w.system.Load[w.bursts.requests%len(w.system.Load)]
 	w.bursts.requests++
-	w.lastID++
-	id := w.lastID
+	w.ids.last++
+	id := w.ids.last
 	client := c.take(command.Service)
 	w.mu.Unlock()
 
@@ -218,7 +218,7 @@ func (c *crowd) IdleSince(t time.Time) bool {
 	defer c.w.mu.Unlock()
 
 	for _, worker := range c.w.running() {
-		for _, ask := range c.w.asksForWork(worker) {
+		for _, ask := range worker.asksForWork(c.w.tapped()) {
 			isQuick := ask.Every <= c.w.bound/3
 			// A look dates all that it finds, so the first one after t may have older messages.
 			isBusy := worker.request(ask).idleAt.Before(t.Add(lookEvery)) && !c.w.isReplaced(worker, ask, t)

@@ -38,9 +38,9 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 		config.Calm = 0 // wantsRequest decides
 	}
 	// Nine digits fit into any integer column, and no log has them by chance.
-	w.lastID = 1e8 + rand.New(rand.NewPCG(config.Seed, 0)).Int64N(800)*idsMax
-	w.damages.firstID = w.lastID + 1
-	w.listener.ExpectIDs(w.lastID, w.lastID+idsMax-1)
+	w.ids.last = 1e8 + rand.New(rand.NewPCG(config.Seed, 0)).Int64N(800)*idsMax
+	w.ids.first = w.ids.last + 1
+	w.listener.ExpectIDs(w.ids.last, w.ids.last+idsMax-1)
 	w.mu.Unlock()
 
 	if err := w.setUp(ctx); err != nil {
@@ -118,10 +118,10 @@ func (d *driver) Next(*rand.Rand, int) (linearizability.Operation, bool) {
 	}
 
 	d.w.requested = time.Now()
-	d.w.lastID++
+	d.w.ids.last++
 	d.w.requests++
-	d.w.noteRequest(d.w.lastID)
-	return linearizability.Operation{Kind: "load", Key: strconv.FormatInt(d.w.lastID, 10)}, true
+	d.w.damages.noteRequest(d.w.ids.last, d.w.timeline, time.Now())
+	return linearizability.Operation{Kind: "load", Key: strconv.FormatInt(d.w.ids.last, 10)}, true
 }
 
 func (d *driver) Observe(linearizability.Operation) {

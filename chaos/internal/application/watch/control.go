@@ -19,7 +19,7 @@ func (w *Watch) Age() application.Age {
 }
 
 func (w *Watch) age() application.Age {
-	requests := int(w.lastID%idsMax) - w.bursts.requests // with those of a burst, the control would be overloaded too
+	requests := int(w.ids.last%idsMax) - w.bursts.requests // with those of a burst, the control would be overloaded too
 	return application.Age{Lived: time.Since(w.began), Loaded: w.loadedFor(time.Now()), Requests: requests}
 }
 

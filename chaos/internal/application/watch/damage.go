@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"context"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,10 +10,9 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/steps"
 	"raftlab/internal/sets"
-	"raftlab/internal/sleep"
 )
 
-// This file lets a run go on after a fault has damaged some requests. Their ids are remembered, and only a new id is a new failure.
+// This file tells damage from other wrong data, so that a run can go on after it (fresh.go). Only a new id is a new failure.
 //
 // A fault hits the requests from the last check of the data before it, until the load pauses for the check after it. Wrong data is only
 // damage if all of this holds:
@@ -24,10 +22,25 @@ import (
 //  3. Fresh requests are right. A worker that drops each job since the fault has lost only requests that were hit so far, and the next
 //     fault would get the blame for the rest.
 
-// damages follows the ids of the requests. Watch.mu guards it.
+// requestIDs are those that the requests of a run have had so far.
+type requestIDs struct{ first, last int64 }
+
+var digits = regexp.MustCompile(`\d+`)
+
+// in returns the requests that a text names.
+func (r requestIDs) in(text string) (ids []int64) {
+	for _, number := range digits.FindAllString(text, -1) {
+		id, err := strconv.ParseInt(number, 10, 64)
+		if err == nil && r.first <= id && id <= r.last {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// damages knows which requests a fault can have hit, and which are wrong. Watch.mu guards it.
 type damages struct {
-	firstID int64
-	early   []earlyRequest // of the steady load, before the first fault
+	early []earlyRequest // of the steady load, before the first fault
 
 	pausedID int64      // the last one before the latest check of the data
 	checked  checkpoint // zero before the first recovery
@@ -60,35 +73,26 @@ type damage struct {
 	recovery int // its index
 }
 
-var digits = regexp.MustCompile(`\d+`)
-
-// idsIn returns the requests that a text names. It needs w.mu.
-func (w *Watch) idsIn(text string) (ids []int64) {
-	for _, number := range digits.FindAllString(text, -1) {
-		id, err := strconv.ParseInt(number, 10, 64)
-		if err == nil && w.damages.firstID <= id && id <= w.lastID {
-			ids = append(ids, id)
-		}
+// noteRequest follows the beginning of each request of the steady load.
+func (d *damages) noteRequest(id int64, t timeline, now time.Time) {
+	if t.firstFault.IsZero() {
+		d.early = append(d.early, earlyRequest{id, now})
 	}
-	return ids
 }
 
-// noteRequest follows the beginning of each request of the steady load. It needs w.mu.
-func (w *Watch) noteRequest(id int64) {
-	if w.firstFault.IsZero() {
-		w.damages.early = append(w.damages.early, earlyRequest{id, time.Now()})
-	}
+func (d *damages) setCheckpoint(t timeline, now time.Time) {
+	d.checked = checkpoint{lastID: d.pausedID, strikes: t.strikes, at: now}
 }
 
 // lastDoneID returns the last request that the latest faults cannot have hit. No check comes before the first fault, so there it is the
-// last one that has had the usual time for its work. It needs w.mu.
-func (w *Watch) lastDoneID() (id int64) {
-	if !w.damages.checked.at.IsZero() {
-		return w.damages.checked.lastID
+// last one that has had the usual time for its work.
+func (d *damages) lastDoneID(m moment) (id int64) {
+	if !d.checked.at.IsZero() {
+		return d.checked.lastID
 	}
 
-	for _, request := range w.damages.early {
-		if w.firstFault.Sub(request.began) <= workTime(w.baseline.Steps) {
+	for _, request := range d.early {
+		if m.firstFault.Sub(request.began) <= workTime(m.baseline.Steps) {
 			return request.id - 1
 		}
 		id = request.id
@@ -96,31 +100,30 @@ func (w *Watch) lastDoneID() (id int64) {
 	return id
 }
 
-// scopeOf says which requests an output names. It needs w.mu.
-func (w *Watch) scopeOf(output string) application.Scope {
-	namesNone := func(line string) bool { return len(w.idsIn(line)) == 0 }
-	if w.firstFault.IsZero() || slices.ContainsFunc(strings.Split(output, "\n"), namesNone) {
+// scopeOf says which requests an output names.
+func (d *damages) scopeOf(output string, m moment) application.Scope {
+	namesNone := func(line string) bool { return len(m.ids.in(line)) == 0 }
+	if m.firstFault.IsZero() || slices.ContainsFunc(strings.Split(output, "\n"), namesNone) {
 		return ""
 	}
 
-	ids := w.idsIn(output)
-	areDone := slices.Min(ids) <= w.lastDoneID()
-	followsRecovery := w.strikes == w.damages.checked.strikes
+	ids := m.ids.in(output)
+	areDone := slices.Min(ids) <= d.lastDoneID(m)
+	followsRecovery := m.strikes == d.checked.strikes
 
 	switch {
-	case followsRecovery && slices.Max(ids) > w.lastDoneID():
+	case followsRecovery && slices.Max(ids) > d.lastDoneID(m):
 		return application.LaterRequests
 	case followsRecovery: // the damage may only have shown late
 		return ""
 	case areDone:
 		return application.EarlierRequests
-	case w.damages.closed:
+	case d.closed:
 		return ""
 	}
 	return application.HitRequests
 }
 
-// remember needs w.mu.
 func (d *damages) remember(check string, ids []int64) {
 	if d.wrong == nil {
 		d.wrong = map[string][]int64{}
@@ -139,13 +142,13 @@ func (d *damages) has(id int64) bool {
 }
 
 // withoutRemembered leaves out the lines that name only requests which the check has found wrong before. In the other lines, it hides
-// their ids, so that their faults do not get the blame again. It needs w.mu.
-func (w *Watch) withoutRemembered(check, output string) string {
-	isOld := func(id int64) bool { return slices.Contains(w.damages.wrong[check], id) }
+// their ids, so that their faults do not get the blame again.
+func (d *damages) withoutRemembered(check, output string, all requestIDs) string {
+	isOld := func(id int64) bool { return slices.Contains(d.wrong[check], id) }
 
 	var lines []string
 	for line := range strings.SplitSeq(output, "\n") {
-		ids := w.idsIn(line)
+		ids := all.in(line)
 		old := sets.Filter(ids, isOld)
 		if len(old) > 0 && len(old) == len(ids) {
 			continue
@@ -159,145 +162,10 @@ func (w *Watch) withoutRemembered(check, output string) string {
 	return strings.Join(lines, "\n")
 }
 
-// isDamaged reports whether an invariant has found requests wrong that a fault has hit, and fresh requests have yet to show the rest.
-func (i *invariant) isDamaged() bool { return i.Scope == application.UnknownRequests }
-
-// isViolated reports whether it has ended the run.
-func (i *invariant) isViolated() bool { return i.Output != "" && !i.isDamaged() }
-
-// passDamage ends a recovery. If nothing is wrong but requests that the faults have hit, it tries fresh ones. If these are right, it clears
-// the checks, so that the run goes on.
-func (w *Watch) passDamage(ctx context.Context, r recovery) (_ recovery, decided bool) {
-	w.mu.Lock()
-	isMore := func(t trouble) bool { return t.Scope != application.HitRequests }
-	isDamaged := r.failed() || slices.ContainsFunc(w.invariants, (*invariant).isDamaged)
-	if isDamaged && w.bursts.lockedOut { // it gets no fresh request through
-		w.breakOff()
-	}
-	hasEnded := w.Broken() || slices.ContainsFunc(r.troubles, isMore)
-	from := w.damages.checked.at
-	w.setCheckpoint()
-	w.mu.Unlock()
-
-	if hasEnded || !isDamaged {
-		return r.beyondDamage(), true
-	}
-
-	fresh, decided := w.tryFreshRequests(ctx, r)
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !decided || fresh.failed() || w.Broken() {
-		for _, t := range fresh.troubles { // it says that later requests are wrong too
-			r.troubles = slices.DeleteFunc(r.troubles, func(other trouble) bool { return other.Check() == t.Check() })
-		}
-		r.troubles = append(r.troubles, fresh.troubles...)
-		return r.beyondDamage(), decided
-	}
-
-	w.keepDamage(r, from)
-	w.setCheckpoint()
-	r.troubles = nil
-	return r, true
-}
-
-// beyondDamage returns a recovery whose troubles end the run.
-func (r recovery) beyondDamage() recovery {
-	for n, t := range r.troubles {
-		if t.Scope == application.HitRequests {
-			r.troubles[n].Scope = ""
-		}
-	}
-	return r
-}
-
-// setCheckpoint needs w.mu.
-func (w *Watch) setCheckpoint() {
-	w.damages.checked = checkpoint{lastID: w.damages.pausedID, strikes: w.strikes, at: time.Now()}
-}
-
-// pauseForCheck pauses the load before a check of the data.
-func (w *Watch) pauseForCheck(ctx context.Context) {
-	w.pauseLoad(ctx)
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.damages.pausedID = w.lastID
-}
-
-// tryFreshRequests runs the load until it has had a row of successes, and checks the data again. The result has only the new troubles.
-func (w *Watch) tryFreshRequests(ctx context.Context, r recovery) (fresh recovery, decided bool) {
-	fresh.wait = r.wait
-	began := time.Now()
-
-	w.mu.Lock()
-	requests := streak*len(w.loads) + len(w.system.Load)
-	limit := began.Add(w.bound + time.Duration(requests)*w.calmPause()) // the lab's own pauses are no delay of the application
-	w.mu.Unlock()
-
-	w.resumeLoad()
-	w.until(ctx, func() bool {
-		works := true
-		for _, l := range w.loads {
-			found, troubles := w.judgeLoad(l, wait{since: began, limit: limit})
-			works = works && found.missing == ""
-			fresh.troubles = append(fresh.troubles, troubles...)
-		}
-		return works || fresh.failed()
-	})
-	if fresh.failed() {
-		return fresh, true
-	}
-
-	w.pauseForCheck(ctx)
-	defer w.resumeLoad()
-	sleep.For(ctx, workTime(w.baseline.Steps))
-
-	hasResults := w.awaitEventually(ctx, false) && w.awaitAlways(ctx)
-	switch {
-	case ctx.Err() != nil:
-		return fresh, false
-	case !hasResults:
-		w.breakOff()
-		return fresh, false
-	case w.Broken():
-		return fresh, true
-	}
-	return w.awaitWork(ctx, fresh, r.work)
-}
-
-// keepDamage moves what the checks have found since a time into the list of damage. It needs w.mu.
-func (w *Watch) keepDamage(r recovery, from time.Time) {
-	for _, i := range sets.Filter(w.invariants, (*invariant).isDamaged) {
-		for _, d := range w.byTrial(i.Output) {
-			d.check = i.Name
-			d.from = from
-			d.at = i.at
-			w.damages.found = append(w.damages.found, d)
-		}
-		i.Output = ""
-		i.Scope = ""
-	}
-
-	for _, t := range r.troubles {
-		details := describeAll(r.work, t)
-		w.damages.remember(t.Check(), w.idsIn(details))
-		for _, d := range w.byTrial(details) {
-			d.check = t.Check()
-			d.output, _, _ = strings.Cut(d.output, "\n")
-			d.from = from
-			d.at = time.Now()
-			d.trouble = t
-			d.recovery = len(w.recoveries)
-			w.damages.found = append(w.damages.found, d)
-		}
-	}
-}
-
-// byTrial divides an output by the trials to which its requests belong. Those of the steady load come last. It needs w.mu.
-func (w *Watch) byTrial(output string) (parts []damage) {
+// byTrial divides an output by the trials to which its requests belong. Those of the steady load come last.
+func byTrial(output string, trials []steps.Trial, ids requestIDs) (parts []damage) {
 	lines := strings.Split(output, "\n")
-	struck := sets.Filter(w.trials, func(t steps.Trial) bool { return t.Struck > 0 })
+	struck := sets.Filter(trials, func(t steps.Trial) bool { return t.Struck > 0 })
 	for _, trial := range struck {
 		own := sets.Filter(lines, trial.NamedIn)
 		if len(own) > 0 {
@@ -308,59 +176,9 @@ func (w *Watch) byTrial(output string) (parts []damage) {
 	isOfLoad := func(id int64) bool {
 		return !slices.ContainsFunc(struck, func(t steps.Trial) bool { return t.NamedIn(strconv.FormatInt(id, 10)) })
 	}
-	rest := sets.Filter(lines, func(line string) bool { return slices.ContainsFunc(w.idsIn(line), isOfLoad) })
+	rest := sets.Filter(lines, func(line string) bool { return slices.ContainsFunc(ids.in(line), isOfLoad) })
 	if len(rest) > 0 {
 		parts = append(parts, damage{output: strings.Join(rest, "\n")})
 	}
 	return parts
-}
-
-// closeDamage begins the end of a run. What fresh requests have not shown to be only damage is a violation. It needs w.mu.
-func (w *Watch) closeDamage() {
-	w.damages.closed = true
-	for _, i := range sets.Filter(w.invariants, (*invariant).isDamaged) {
-		i.Scope = ""
-		i.Final = true
-		w.breakOff()
-	}
-}
-
-// NewlyDamaged returns the checks that have found damage since the last call.
-func (w *Watch) NewlyDamaged() (checks []string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	for _, d := range w.damages.found[w.damages.reported:] {
-		checks = append(checks, d.check)
-	}
-	w.damages.reported = len(w.damages.found)
-	return checks
-}
-
-// recordDamage adds the damage to a record that has its recoveries and invariants. The first damage of a check becomes its failure, unless
-// it has another one.
-func (w *Watch) recordDamage(ctx context.Context, r *application.Record, zero time.Time) {
-	for _, d := range w.damages.found {
-		kept := application.Damage{Check: d.check, Output: d.output, Trial: d.trial, At: d.at.Sub(zero)}
-		kept.From = later(d.from, w.firstFault.Add(-steady)).Sub(zero)
-		r.Damage = append(r.Damage, kept)
-
-		for n := range r.Invariants {
-			i := &r.Invariants[n]
-			if i.Name == d.check && i.Output == "" {
-				i.Output = d.output
-				i.Scope = application.HitRequests
-				i.At = kept.At
-				i.Lines = w.linesAbout(ctx, d.output, zero)
-			}
-		}
-
-		isShown := slices.ContainsFunc(r.Troubles(), func(t application.Trouble) bool { return t.Check() == d.check })
-		if d.trouble.OfWork() && !isShown {
-			t := d.trouble.Trouble
-			t.Detail = d.output
-			t.Since = d.trouble.since.Sub(zero)
-			r.Recoveries[d.recovery].Troubles = append(r.Recoveries[d.recovery].Troubles, t)
-		}
-	}
 }

@@ -35,7 +35,7 @@ func (w *Watch) wantsRequest() bool {
 	case w.resting:
 		return w.age().Requests < w.restsUntil.Requests
 
-	case w.striking > 0 && isCrowd && w.lastID-w.idAtStrike < int64(w.clients):
+	case w.striking > 0 && isCrowd && w.ids.last-w.idAtStrike < int64(w.clients):
 		return true
 	case w.striking > 0 && w.requested.Before(w.groupBegan.Add(w.calm)): // even a slow load must meet a short fault
 		return time.Since(w.requested) >= w.calm

@@ -28,16 +28,12 @@ func (w *Watch) awaitEventually(ctx context.Context, final bool) bool {
 // awaitInvariant gives up when no line has left the output for the time of a recovery. It reports whether the last try had a result.
 func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bool {
 	defer w.setPending(i, "")
-	began := time.Now()
-	work := backlog{progressed: began}
 
 	w.mu.Lock()
-	longest := backlogBounds*w.bound + time.Duration(w.bursts.requests)*time.Second // an invariant may list the jobs of a burst only late
-	resent := w.resent
-	limit := w.bound
+	work := newBacklog(w.now(), w.bursts.requests)
 	w.mu.Unlock()
 
-	for ; ctx.Err() == nil; sleep.For(ctx, work.pause(limit)) {
+	for ; ctx.Err() == nil; sleep.For(ctx, work.pause(time.Now())) {
 		tried := time.Now()
 		found := w.try(ctx, i)
 		if found.ran {
@@ -46,8 +42,7 @@ func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bo
 		w.setPending(i, cmp.Or(i.Problem, application.Invariant{Output: found.output}.Brief()))
 
 		holds := found.ran && found.output == ""
-		stuck := tried.Sub(work.progressed) > w.bound && tried.After(resent)
-		if !holds && !stuck && tried.Sub(began) <= longest {
+		if !holds && !work.isOverdue(tried) {
 			continue
 		}
 
@@ -55,7 +50,7 @@ func (w *Watch) awaitInvariant(ctx context.Context, i *invariant, final bool) bo
 		i.Final = found.ran && (final || !holds)
 		if found.output != "" {
 			i.Growing = work.grew && !work.shrank
-			i.Changing = !stuck && !i.Growing
+			i.Changing = !work.isStuck(tried) && !i.Growing
 			w.violate(i, found, tried)
 		}
 		w.mu.Unlock()
@@ -87,12 +82,32 @@ type backlog struct {
 	lines        []string
 	progressed   time.Time // when a line last left
 	grew, shrank bool
+
+	bound    time.Duration
+	resent   time.Time // see HealedCut
+	deadline time.Time // however it progresses
 }
 
+// While lines leave the output of an invariant, the application may be working through a backlog. It gets up to so many bounds for this.
+const backlogBounds = 4
+
+// newBacklog grants a second more for each request of a burst, because an invariant may list their jobs only late.
+func newBacklog(m moment, burstRequests int) *backlog {
+	longest := backlogBounds*m.bound + time.Duration(burstRequests)*time.Second
+	return &backlog{progressed: m.now, bound: m.bound, resent: m.resent, deadline: m.now.Add(longest)}
+}
+
+// isStuck reports whether no line has left for the time of a recovery.
+func (b *backlog) isStuck(now time.Time) bool {
+	return now.Sub(b.progressed) > b.bound && now.After(b.resent)
+}
+
+func (b *backlog) isOverdue(now time.Time) bool { return b.isStuck(now) || now.After(b.deadline) }
+
 // pause returns the time until the next look. Each one starts a program, and lost work would get dozens of them until the limit.
-func (b *backlog) pause(limit time.Duration) time.Duration {
-	stuckFor := time.Since(b.progressed)
-	return max(eventuallyEvery, min(stuckFor/4, limit-stuckFor))
+func (b *backlog) pause(now time.Time) time.Duration {
+	stuckFor := now.Sub(b.progressed)
+	return max(eventuallyEvery, min(stuckFor/4, b.bound-stuckFor))
 }
 
 func (b *backlog) note(output string, at time.Time) {

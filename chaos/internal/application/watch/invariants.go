@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,35 +15,11 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// invariant is a Rule during a run. Watch.mu guards its fields.
-type invariant struct {
-	application.Invariant
-	hosts    []*container
-	twin     containers.Twin // instead of the hosts, if they are jobs
-	held, at time.Time
-	intact   time.Time // `held` when its output began; after damage, only the other requests have held
-	before   string    // its output before the load began
-	pending  string    // what the lab still waits for
-}
-
-func (i *invariant) record(zero time.Time) application.Invariant {
-	r := i.Invariant
-	held := i.held
-	if r.Output != "" {
-		r.At = i.at.Sub(zero)
-		held = i.intact
-	}
-	if !held.IsZero() {
-		r.HeldAt = held.Sub(zero)
-	}
-	return r
-}
+// This file executes the user's invariants. invariant.go judges what they print.
 
 const (
 	alwaysEvery     = 2 * time.Second
 	eventuallyEvery = time.Second
-	// While lines leave the output of an invariant, the application may be working through a backlog. It gets up to so many bounds for this.
-	backlogBounds = 4
 )
 
 func (w *Watch) startInvariants(ctx context.Context) error {
@@ -119,13 +94,6 @@ func (w *Watch) execute(ctx context.Context, i *invariant, host *container) (con
 	return shell.Run(ctx, containers.Request{Args: i.Args})
 }
 
-// result is that of one try of an invariant.
-type result struct {
-	output string // the violation
-	in     string // the replica that has printed it
-	ran    bool   // there is a violation, or each replica has said that there is none
-}
-
 // try executes an invariant once in each replica of its service, because each may have data of its own.
 func (w *Watch) try(ctx context.Context, i *invariant) result {
 	began := time.Now()
@@ -153,19 +121,10 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !found.ran {
-		i.Problem = cmp.Or(problem, i.Problem, errDisturbed.Error())
-		return found
-	}
-	i.Problem = ""
-	i.Runs++
-	if i.IgnoredFrom > 0 || i.Eventually && w.listsOnlyHungWork(found.output) {
+	if i.Eventually && w.trials.listsOnlyHungWork(found.output) && w.listener.Mutes() {
 		found.output = ""
 	}
-	if found.output == "" && !i.isViolated() {
-		i.held = later(i.held, began)
-	}
-	return found
+	return i.note(found, problem, began)
 }
 
 var errDisturbed = errors.New("its service did not run")
@@ -199,24 +158,7 @@ func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (strin
 	if problem != "" {
 		return "", errors.New(problem)
 	}
-	return w.withoutRemembered(i.Name, violation), nil
-}
-
-// read returns the violation that a command has printed, or why it has no result. Like diff, a script may also report a violation with the
-// exit code 1. This counts only while all works, because test runners report a lost connection in the same way.
-func read(out containers.Output, calm bool) (violation, problem string) {
-	stdout, stderr := strings.TrimSpace(out.Stdout), strings.TrimSpace(out.Stderr)
-	switch {
-	case stdout != "" && stderr != "" && out.Exit == 0 && !calm: // a script may have compared the empty output of a query that failed
-		return "", "it printed to standard error during a fault: " + application.Shorten(stderr)
-	case stdout != "" && (out.Exit == 0 || out.Exit == 1 && stderr == "" && calm):
-		return stdout, ""
-	case out.Exit != 0:
-		return "", exitText(out)
-	case stderr != "": // the exit code of a pipeline hides the failure of its first program
-		return "", "it printed only to standard error (if this is harmless, add 2>/dev/null): " + application.Shorten(stderr)
-	}
-	return "", ""
+	return w.damages.withoutRemembered(i.Name, violation, w.ids), nil
 }
 
 // tryAlways returns true if the invariant needs no further try.
@@ -232,36 +174,18 @@ func (w *Watch) tryAlways(ctx context.Context, i *invariant, final bool) bool {
 	return i.isViolated() || i.Final
 }
 
-// violate ends the run, unless the output may be only damage. It needs w.mu.
+// violate ends the run, unless a repetition excuses the output, or it may be only damage. It needs w.mu.
 func (w *Watch) violate(i *invariant, found result, at time.Time) {
-	if w.excusesRepetition(i, found.output) {
-		i.held = at
-		i.Growing = false
-		i.Changing = false
+	if trial, isExplained := w.trials.repeated.explain(found.output); isExplained {
+		w.suspicions.add(trial.Number, trial.Strike.Receiver, suspectRepetition(i.Name))
+		i.ignoreFrom(trial.Number, at)
 		return
 	}
 
-	if i.Output == "" {
-		i.In = found.in
-		i.at = at
-		i.intact = i.held
+	i.violate(found, at, &w.damages, w.now())
+	if i.isViolated() {
+		w.breakOff()
 	}
-	i.Output = strings.TrimSpace(i.Output + "\n" + found.output)
-	i.Scope = ""
-	if !i.Changing {
-		i.Scope = w.scopeOf(found.output)
-	}
-
-	if i.Scope == application.HitRequests {
-		w.damages.remember(i.Name, w.idsIn(found.output))
-		i.Scope = application.UnknownRequests
-		i.Final = false
-		i.Growing = false
-		i.held = at
-		return
-	}
-	i.Faultless = w.firstFault.IsZero() || (i.Eventually && sameLines(found.output, i.before))
-	w.breakOff()
 }
 
 func (w *Watch) eachInvariant(eventually bool, do func(*invariant)) {
@@ -323,9 +247,6 @@ func (w *Watch) checkDespiteTrouble(ctx context.Context, start Starter) {
 		found := w.try(ctx, i)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		i.Final = i.Output != "" || (found.ran && found.output == "")
-		if found.output != "" && !i.Final {
-			i.Problem = "it printed " + application.Invariant{Output: found.output}.Brief()
-		}
+		i.noteDespiteTrouble(found)
 	})
 }

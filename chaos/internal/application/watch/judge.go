@@ -133,7 +133,7 @@ func (w *Watch) judgeTraffic(c *container, m moment) condition {
 	found, excused := c.judgeConnections(m)
 	w.suspicions.addExcuses(excused)
 	if found.missing == "" {
-		found.missing, found.trouble = w.judgeAsks(c, m)
+		found.missing, found.trouble = c.judgeAsks(m)
 	}
 	return found
 }

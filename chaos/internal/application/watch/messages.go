@@ -13,8 +13,7 @@ import (
 	"raftlab/chaos/internal/steps/protocol"
 )
 
-// This file adds the messages of the idle project to the baseline. A connection can be alive although its consumer is dead: after the loss
-// of Redis, Celery 5.2 connects again and sends heartbeats, but no BRPOP. So a service that has asked for work must ask again.
+// This file records the messages of each container, and adds those of the idle project to the baseline. asks.go judges them.
 //
 // All functions but lookAtMessages and suspectUnsent need w.mu.
 
@@ -157,35 +156,6 @@ func (c *container) assumeAsked(server string, now time.Time) {
 	}
 }
 
-// usualAsks returns the requests that a container sends by itself. Those between the replicas of one service depend on their roles.
-func (w *Watch) usualAsks(c *container, now time.Time) (asks []application.Ask) {
-	for _, e := range c.sortedExchanges() {
-		m := c.messages[e]
-		if e.shape != 0 && !c.sharesName(e, w.half(now)) {
-			continue
-		}
-
-		if m.asked.regular(now) && m.asked.first.Before(w.half(now)) && e.server != c.state.Service {
-			ask := application.Ask{Server: e.server, Message: e.message, Shape: e.shape, Every: m.asked.gap, Waits: m.waits}
-			ask.Command = m.command
-			ask.ForWork = m.idleAt.After(w.half(now))
-			asks = append(asks, ask)
-		}
-	}
-	return asks
-}
-
-// sharesName reports whether the container has sent another request with this name since a time, which would hide the end of this one.
-func (c *container) sharesName(e exchange, since time.Time) bool {
-	for other, m := range c.messages {
-		isSibling := other.server == e.server && other.message == e.message && other.shape != 0 && other.shape != e.shape
-		if isSibling && m.asked.last.After(since) {
-			return true
-		}
-	}
-	return false
-}
-
 // background returns a catalog with the messages of the idle project, and those of its start.
 func (w *Watch) background(now time.Time) (catalog steps.Catalog) {
 	for _, c := range w.running() {
@@ -221,89 +191,7 @@ func (w *Watch) stepsOfStarts(catalog steps.Catalog, now time.Time) (all []steps
 	return slices.DeleteFunc(all, func(step steps.Listed) bool { return catalog.IsIdle(step.Kind) && !step.InTransaction })
 }
 
-// extendedAsks corrects the asks of a container by what it has done in this run without faults.
-func (w *Watch) extendedAsks(c *container, known []application.Ask, now time.Time) (asks []application.Ask) {
-	for _, ask := range known {
-		asked := c.askedInThisCopy(ask)
-		hasEnded := asked.count > 0 && now.Sub(asked.last) > silenceMax(ask.Every)
-		if hasEnded && w.listener.Err() == nil {
-			continue
-		}
-
-		ask.Every = max(ask.Every, asked.gap)
-		asks = append(asks, ask)
-	}
-	return asks
-}
-
-// excuseUnsent deals with the asks that a container has never sent in this copy, as excuseUnused does with connections.
-func (c *container) excuseUnsent() {
-	for _, ask := range c.usual.Asks {
-		request := c.request(ask)
-		request.excused = c.askedInThisCopy(ask).count == 0
-		request.standingBefore = request.standing
-	}
-}
-
-// asksForWork returns those asks of a container that must come again. Without the messages, the lab cannot tell.
-func (w *Watch) asksForWork(c *container) []application.Ask {
-	if len(c.usual.Asks) == 0 || w.listener.Err() != nil {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(c.usual.Asks), func(ask application.Ask) bool { return !ask.ForWork || c.request(ask).excused })
-}
-
-// judgeAsks waits until a container asks for work again. Under the load, it may be too busy for that.
-func (w *Watch) judgeAsks(c *container, m moment) (missing string, overdue trouble) {
-	if !m.isQuiet() {
-		return "", trouble{}
-	}
-
-	for _, ask := range w.asksForWork(c) {
-		// A slow timer is not worth m moment after each fault. It is missed when it is overdue, or at the end of the run.
-		awaited := m.fault == 0 || (w.concerns(c) && ask.Every <= w.bound/3)
-		since := c.looked.Add(-silenceMax(ask.Every))
-		if awaited {
-			since = later(since, m.since.Add(steady))
-		}
-		if w.hasAsked(c, ask, since) {
-			continue
-		}
-
-		missing = "has not sent " + ask.Message + " again"
-		if c.looked.After(m.signLimit(c).Add(2 * ask.Every)) {
-			detail := fmt.Sprintf("no longer asks %s for work; without faults, it always waits in %s, or sends it at least every %v",
-				ask.Server, ask.Message, max(ask.Every.Round(time.Second), time.Second))
-			if ask.Shape != 0 {
-				detail += "; it has several requests with this name, and one of them has ceased"
-			}
-			sign := application.Sign{Server: ask.Server, Ask: ask.Message, Shape: ask.Shape}
-			return missing, m.weakTrouble(application.Stalls, detail, w.groupBegan, sign)
-		}
-	}
-	return missing, trouble{}
-}
-
-// hasAsked reports whether the request of an ask has come since a time. After a failover, it is correct that another client sends it, or
-// that another server gets it. And a proxy may send the requests that cause it to another replica.
-func (w *Watch) hasAsked(c *container, ask application.Ask, since time.Time) bool {
-	for _, client := range w.running() {
-		for e, m := range client.messages {
-			if e.message != ask.Message || e.shape != ask.Shape || m.asked.last.Before(since) {
-				continue
-			}
-
-			hasNewRole := (!client.isUsual(e) || m.excused) && (client == c || e.server == ask.Server)
-			isPeer := client.state.Service == c.state.Service && w.isServer(c) && !ask.Waits
-			if hasNewRole || (e.server == ask.Server && (client == c || isPeer)) {
-				return true
-			}
-		}
-	}
-	return w.isReplaced(c, ask, since)
-}
-
-// suspectUnsent reports, at the end of a run, the other periodic requests that have ceased. A client may rightly do without a heartbeat.
+// suspectUnsent reports, at the end of a run, the periodic requests that have ceased.
 func (w *Watch) suspectUnsent(ctx context.Context) {
 	ended := time.Now()
 	hasUnread := func(c *container) bool { return len(c.usual.Asks) > 0 && !c.looked.After(ended) }
@@ -313,23 +201,15 @@ func (w *Watch) suspectUnsent(ctx context.Context) {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !hasRead || w.firstFault.IsZero() || w.broken.Err() != nil || w.listener.Err() != nil {
+	if !hasRead || w.firstFault.IsZero() || w.Broken() || !w.tapped() {
 		return
 	}
 
+	m := w.now()
 	for _, c := range w.running() {
-		for _, ask := range c.usual.Asks {
-			since := c.looked.Add(-max(silenceMax(ask.Every), w.bound/2))
-			if ask.ForWork || c.request(ask).excused || w.hasAsked(c, ask, since) {
-				continue
-			}
-
-			text := fmt.Sprintf("no longer sends %s to %s, as it does again and again without faults; "+
-				"if this is work on a timer, an invariant in `eventually` would decide", ask.Message, ask.Server)
-			s := suspicion{Suspicion: application.Suspicion{Container: c.name, Text: text}}
-			if !slices.Contains(w.suspicions, s) { // several shapes have one name
-				w.suspicions = append(w.suspicions, s)
-			}
-		}
+		w.suspicions = append(w.suspicions, c.ceasedAsks(m)...)
 	}
 }
+
+// tapped reports whether the lab sees the messages between the services.
+func (w *Watch) tapped() bool { return w.listener != nil && w.listener.Err() == nil }

@@ -13,22 +13,28 @@ type moment struct {
 	wait
 	timeline
 	fleet
-	now time.Time
+	now      time.Time
+	baseline *application.Baseline
+	ids      requestIDs
 
 	onDemand  bool      // see Watch.onDemand
+	tapped    bool      // see Watch.tapped
 	loadFails bool      // a load has not worked for long enough since the heal
 	lastTrial time.Time // when the last trial of a batch began; zero without a batch
 }
 
 // momentOf needs w.mu.
 func (w *Watch) momentOf(a wait) moment {
-	m := moment{wait: a, timeline: w.timeline, fleet: w.fleet, now: time.Now(), onDemand: w.onDemand()}
+	m := moment{wait: a, timeline: w.timeline, fleet: w.fleet, now: time.Now(), baseline: w.baseline, ids: w.ids}
+	m.onDemand = w.onDemand()
+	m.tapped = w.tapped()
 	m.loadFails = w.failsSince(a.since, m.now)
-	if len(w.unjudged) > 1 {
-		m.lastTrial = w.unjudged[len(w.unjudged)-2]
-	}
+	m.lastTrial = w.trials.lastBegan()
 	return m
 }
+
+// now returns a moment outside of any wait. It needs w.mu.
+func (w *Watch) now() moment { return w.momentOf(wait{}) }
 
 // condition is how far a container has recovered, by one of its signs or by all.
 type condition struct {

@@ -44,27 +44,27 @@ func (w *Watch) endSilence(ctx context.Context, a wait) (recovery, bool) {
 	return w.judgeGroup(ctx, a, false)
 }
 
-// suspectHung adds the suspicions of the trials since the last recovery. It needs w.mu.
-func (w *Watch) suspectHung() {
-	for _, trial := range w.trials[len(w.trials)-len(w.unjudged):] {
-		c := w.containerNamed(trial.Hung)
-		if c == nil || w.Broken() {
+// suspectHung adds the suspicions of the trials since the last recovery.
+func (l *trialLog) suspectHung(f fleet, all *suspicions) {
+	for _, trial := range l.batch() {
+		c := f.containerNamed(trial.Hung)
+		if c == nil {
 			continue
 		}
 
 		const text = "has not given up a silent connection, which may thus block a request or a thread for good; " +
 			"give it a timeout or a heartbeat, or with libpq a tcp_user_timeout"
-		w.suspicions.add(trial.Number, c.state.Service, text)
+		all.add(trial.Number, c.state.Service, text)
 	}
 }
 
 // listsOnlyHungWork reports whether each line names a request that may hang on a silent connection. Its work must be done only after
-// endSilence. It needs w.mu.
-func (w *Watch) listsOnlyHungWork(output string) bool {
+// endSilence.
+func (l *trialLog) listsOnlyHungWork(output string) bool {
 	for line := range strings.Lines(output) {
-		if !slices.ContainsFunc(w.trials, func(t steps.Trial) bool { return t.Hung != "" && t.NamedIn(line) }) {
+		if !slices.ContainsFunc(l.all, func(t steps.Trial) bool { return t.Hung != "" && t.NamedIn(line) }) {
 			return false
 		}
 	}
-	return w.listener.Mutes()
+	return true
 }

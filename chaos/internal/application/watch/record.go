@@ -56,7 +56,7 @@ func (w *Watch) Stop(ctx context.Context, zero time.Time) *application.Record {
 		r.Compared = w.listener.Compared(r.Baseline.Steps)
 		r.Suspicions = append(r.Suspicions, w.suspectWork(r)...)
 	}
-	w.recordTrials(r)
+	w.trials.record(r, w.Broken())
 	r.CaughtUp = w.bursts.caughtUp
 	r.LockedOut = w.bursts.lockedOut
 	r.SecondCopies = w.secondCopies
@@ -86,7 +86,7 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 			r.Uses = append(r.Uses, habit.String())
 		}
 	}
-	for _, ask := range w.asksForWork(c) {
+	for _, ask := range c.asksForWork(w.tapped()) {
 		r.Asks = append(r.Asks, ask.Message)
 	}
 	r.Asks = slices.Compact(r.Asks) // several shapes have one name
@@ -103,7 +103,7 @@ func (w *Watch) recordOf(c *container, zero time.Time) application.Container {
 // observed reports whether a container shows a sign of work. A process that only runs, listens or refuses requests shows none.
 func (w *Watch) observed(c *container) bool {
 	answers := slices.ContainsFunc(c.answers(), func(p application.Port) bool { return p.Answer.ShowsWork() })
-	if answers || c.hasHealthCheck() || len(w.asksForWork(c)) > 0 {
+	if answers || c.hasHealthCheck() || len(c.asksForWork(w.tapped())) > 0 {
 		return true
 	}
 

@@ -85,8 +85,10 @@ func (w *Watch) Recover(ctx context.Context, fault int) Outcome {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.suspicions.addIdle(w.fleet, fault)
-	w.suspectHung()
-	w.noteOvertaken()
+	if !w.Broken() {
+		w.trials.suspectHung(w.fleet, &w.suspicions)
+	}
+	w.trials.endBatch(w.fleet)
 	unobserved := func(c *container) bool { return c.hit && !w.observed(c) }
 	outcome := Outcome{
 		Recovered: w.broken.Err() == nil,

@@ -13,12 +13,10 @@ import (
 // The name or the shape of an ask may change although the work goes on. A consumer subscribes to replies:kqzvwm in place of replies:xbkdpq,
 // and no rule can tell such a token from a word. A poller adds a condition once it has a cursor. So a similar request that the baseline
 // lacks replaces one that has ceased.
-//
-// All functions need w.mu.
 
 // isReplaced reports whether new requests have come since a time in place of an ask. One new subscription does not replace two lost ones.
-func (w *Watch) isReplaced(c *container, ask application.Ask, since time.Time) bool {
-	return slices.ContainsFunc(w.running(), func(replica *container) bool {
+func (f fleet) isReplaced(c *container, ask application.Ask, since time.Time) bool {
+	return slices.ContainsFunc(f.running(), func(replica *container) bool {
 		return replica.state.Service == c.state.Service && replica.spare(ask, since, replica == c) > 0
 	})
 }

@@ -160,7 +160,7 @@ func (w *Watch) awaitedAtStart(c *container) string {
 		}
 	}
 
-	for _, ask := range w.asksForWork(c) {
+	for _, ask := range c.asksForWork(w.tapped()) {
 		if c.request(ask).asked.count == 0 && age < w.bound+silenceMax(ask.Every) {
 			return "has not sent " + ask.Message + " yet"
 		}

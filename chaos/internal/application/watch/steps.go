@@ -45,8 +45,8 @@ func (s single) NewID() int64 {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
 
-	s.w.lastID++
-	return s.w.lastID
+	s.w.ids.last++
+	return s.w.ids.last
 }
 
 func (s single) Request(ctx context.Context, name string, id int64) string {
@@ -111,7 +111,7 @@ func (s single) AwaitWork(ctx context.Context, name string) {
 		isSilent := func(ask application.Ask) bool {
 			return ask.Every <= steady && !c.askedAnyhow(ask).last.After(c.looked.Add(-lookEvery))
 		}
-		works := c.looked.After(started) && c.symptom == "" && !slices.ContainsFunc(w.asksForWork(c), isSilent)
+		works := c.looked.After(started) && c.symptom == "" && !slices.ContainsFunc(c.asksForWork(w.tapped()), isSilent)
 		return works || time.Since(started) > w.bound/2
 	})
 }
@@ -209,15 +209,14 @@ func (w *Watch) tryNumbered(ctx context.Context, project *tap.Project, number in
 	if trial.Hung != "" && w.listener.Mutes() {
 		w.backsOff = w.backsOff.Add(time.Since(began))
 	}
-	w.trials = append(w.trials, trial)
-	w.unjudged = append(w.unjudged, time.Now())
+	w.trials.add(trial, time.Now())
 	return trial, err
 }
 
 // judgeWithinSweep waits for a recovery between two trials of one fault, where a hunt would do so too. It reports whether the sweep goes on.
 func (w *Watch) judgeWithinSweep(ctx context.Context, number int, before, next steps.Strike) bool {
 	w.mu.Lock()
-	isDue := w.hopeless || w.listener.Mutes() || len(w.unjudged) >= steps.BatchMax || before.Batch() != next.Batch()
+	isDue := w.hopeless || w.listener.Mutes() || len(w.trials.unjudged) >= steps.BatchMax || before.Batch() != next.Batch()
 	w.mu.Unlock()
 
 	if isDue {
@@ -226,15 +225,6 @@ func (w *Watch) judgeWithinSweep(ctx context.Context, number int, before, next s
 		w.StrikeAtStep()
 	}
 	return ctx.Err() == nil && w.broken.Err() == nil
-}
-
-// noteOvertaken marks the trials of a batch after which a later one has made a container restart. It needs w.mu.
-func (w *Watch) noteOvertaken() {
-	batch := w.trials[len(w.trials)-len(w.unjudged):]
-	for i := range max(0, len(batch)-1) {
-		batch[i].Overtaken = slices.ContainsFunc(w.running(), func(c *container) bool { return len(c.restartsSince(w.unjudged[i])) > 0 })
-	}
-	w.unjudged = nil
 }
 
 func (w *Watch) tryOne(ctx context.Context, project *tap.Project, number int, strike steps.Strike, p steps.Processes) (trial steps.Trial, err error) {
@@ -275,7 +265,7 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 	case hasChanged || isGone:
 		remark = "the steps have changed, so the fault goes to all " + humanize.Count(len(all), "step") + " of this version"
 		w.mu.Lock()
-		w.stepsChanged = true
+		w.trials.stepsChanged = true
 		w.mu.Unlock()
 	case isKnown:
 		return []steps.Strike{strike}, ""
@@ -301,31 +291,4 @@ func (w *Watch) strikesFor(strike steps.Strike, catalog steps.Catalog) (strikes 
 	}
 	slices.SortStableFunc(strikes, func(a, b steps.Strike) int { return cmp.Compare(a.Victim(), b.Victim()) })
 	return strikes, remark
-}
-
-// recordTrials adds the trials to a record that has all else.
-func (w *Watch) recordTrials(r *application.Record) {
-	if len(w.trials) == 0 {
-		return
-	}
-
-	r.StepsChanged = w.stepsChanged
-	lastRecovered := 0
-	for _, recovery := range r.Recoveries {
-		if len(recovery.Troubles) == 0 {
-			lastRecovered = max(lastRecovered, recovery.Fault)
-		}
-	}
-	failed := w.broken.Err() != nil || len(r.Damage) > 0
-
-	for _, trial := range w.trials {
-		// A long run has hundreds of diagrams that nobody needs.
-		isNamed := func(i application.Invariant) bool { return trial.NamedIn(i.Output) }
-		mayHaveHarmed := failed && (trial.Number > lastRecovered-2*steps.BatchMax || slices.ContainsFunc(r.Invariants, isNamed))
-		isSuspected := slices.ContainsFunc(r.Suspicions, func(s application.Suspicion) bool { return trial.NamedIn(s.Text) })
-		if !mayHaveHarmed && !isSuspected && len(w.trials) > 1 {
-			trial.Lines = nil
-		}
-		r.Trials = append(r.Trials, trial)
-	}
 }

@@ -52,7 +52,7 @@ func (t twice) try(ctx context.Context, strike steps.Strike) (steps.Trial, error
 	}
 
 	w.mu.Lock()
-	isTested := w.repeated.has(strike.Request)
+	isTested := w.trials.repeated.has(strike.Request)
 	w.mu.Unlock()
 	if isTested || len(w.invariants) == 0 {
 		return t.project.Try(ctx, strike, t.processes)
@@ -74,7 +74,7 @@ func (t twice) try(ctx context.Context, strike steps.Strike) (steps.Trial, error
 func (t twice) repeatAfterwards(ctx context.Context, strike steps.Strike) (steps.Trial, error) {
 	w := t.w
 	w.mu.Lock()
-	followsOthers := len(w.unjudged) > 0
+	followsOthers := len(w.trials.unjudged) > 0
 	w.mu.Unlock()
 	if followsOthers { // the repetition must not excuse their damage
 		t.checkInvariants(ctx)
@@ -87,7 +87,7 @@ func (t twice) repeatAfterwards(ctx context.Context, strike steps.Strike) (steps
 	trial.Number = t.number
 
 	w.mu.Lock()
-	w.repeated.trials = append(w.repeated.trials, trial)
+	w.trials.repeated.trials = append(w.trials.repeated.trials, trial)
 	w.mu.Unlock()
 
 	if len(w.invariants) > 0 {
@@ -99,7 +99,7 @@ func (t twice) repeatAfterwards(ctx context.Context, strike steps.Strike) (steps
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !slices.ContainsFunc(w.invariants, func(i *invariant) bool { return i.held.Before(asked) }) {
-		w.repeated.checked = len(w.repeated.trials)
+		w.trials.repeated.checked = len(w.trials.repeated.trials)
 	}
 	return trial, nil
 }
@@ -117,16 +117,8 @@ func (t twice) checkInvariants(ctx context.Context) {
 	t.w.checkAlways(ctx)
 }
 
-// excusesRepetition reports a suspicion if a repetition explains the output of an invariant. It needs w.mu.
-func (w *Watch) excusesRepetition(i *invariant, output string) bool {
-	trial, isExplained := w.repeated.explain(output)
-	if !isExplained {
-		return false
-	}
-
-	text := fmt.Sprintf("does not know a request that comes again after its end: that breaks the invariant %q, which this copy "+
-		"then ignores; if your clients repeat requests, let the load send each one twice; otherwise add twice to not-promised", i.Name)
-	w.suspicions.add(trial.Number, trial.Strike.Receiver, text)
-	i.IgnoredFrom = trial.Number
-	return true
+// suspectRepetition returns the suspicion about a service whose repeated request has broken an invariant.
+func suspectRepetition(invariant string) string {
+	return fmt.Sprintf("does not know a request that comes again after its end: that breaks the invariant %q, which this copy "+
+		"then ignores; if your clients repeat requests, let the load send each one twice; otherwise add twice to not-promised", invariant)
 }

@@ -6,7 +6,8 @@
 // invariants, and single requests for the faults at steps (steps.go).
 //
 // Each check keeps its own observations, and judges them as a function of a moment (moment.go): the logBook, the health, the portBook, the
-// traffic and the restarts of a container, and each load. The Watch has the lock, reads the clock, and applies what they return.
+// traffic, the asks and the restarts of a container, each load, each invariant, the work, and the damages. The Watch has the lock, reads
+// the clock, executes the commands, and applies what the checks return.
 //
 // Call AwaitStart, Learn, StartLoad and WarmUp; then Strike, Healed and Recover for each fault; then Settle; and in any case Stop.
 package watch
@@ -67,11 +68,8 @@ type Watch struct {
 	atRequest bool // the latest trial of these is at a step of a request, and so needs no background
 	listed    bool // this run has listed the steps
 	hopeless  bool // the requests of a trial have failed for long, so that further ones wait for a recovery
-	trials    []steps.Trial
-	unjudged  []time.Time // the ends of the latest trials, after which no recovery has come yet
-	repeated  repetitions
+	trials    trialLog
 
-	stepsChanged bool // see application.Record
 	secondCopies []steps.SecondCopy
 }
 
@@ -266,7 +264,7 @@ func (w *Watch) beginFault() {
 func (w *Watch) beginGroup(now time.Time) {
 	w.groupBegan = now
 	w.backsOff = now
-	w.idAtStrike = w.lastID
+	w.idAtStrike = w.ids.last
 	for _, c := range w.containers {
 		c.hit = false
 		for _, l := range c.links {

@@ -49,7 +49,7 @@ func (w *Watch) sureDifferences(except ...tap.Difference) []tap.Difference {
 func (w *Watch) awaitWork(ctx context.Context, r recovery, found []tap.Difference) (_ recovery, decided bool) {
 	w.mu.Lock()
 	hadFault := !w.firstFault.IsZero()
-	patience := w.workPatience()
+	patience := w.now().workPatience()
 	w.mu.Unlock()
 
 	open := w.sureDifferences(found...)
@@ -74,16 +74,21 @@ func (w *Watch) awaitWork(ctx context.Context, r recovery, found []tap.Differenc
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	return judgeWork(r, open, &w.damages, w.now()), true
+}
+
+// judgeWork adds a trouble to a recovery for each kind of the differences that have lasted.
+func judgeWork(r recovery, open []tap.Difference, known *damages, m moment) recovery {
 	for _, d := range open {
-		t := w.workTrouble(d)
+		t := m.workTrouble(d)
 		if !slices.ContainsFunc(r.troubles, func(other trouble) bool { return other.Symptom == t.Symptom }) {
-			t.Scope = w.scopeOf(describeAll(open, t))
+			t.Scope = known.scopeOf(describeAll(open, t), m)
 			r.troubles = append(r.troubles, t)
-			r.took = time.Since(r.since)
+			r.took = m.now.Sub(r.since)
 		}
 	}
 	r.work = open
-	return r, true
+	return r
 }
 
 // describeAll returns a line for each difference of the kind of a trouble.
@@ -103,30 +108,36 @@ func (w *Watch) setOpenWork(text string) {
 	w.openWork = text
 }
 
-// workPatience outlasts a retry after a minute, and two rounds of the slowest timer, which may be that of a sweeper. It needs w.mu.
-func (w *Watch) workPatience() time.Duration {
-	if w.ownBound {
-		return w.bound
+// workPatience outlasts a retry after a minute, and two rounds of the slowest timer, which may be that of a sweeper.
+func (m moment) workPatience() time.Duration {
+	if m.ownBound {
+		return m.bound
 	}
 
-	patience := max(w.bound, steps.Long)
-	for _, c := range w.running() {
+	patience := max(m.bound, steps.Long)
+	for _, c := range m.running() {
 		for _, ask := range c.usual.Asks {
 			patience = max(patience, 2*ask.Every+steady)
 		}
 	}
-	return patience + w.baseline.Steps.Work
+	return patience + m.baseline.Steps.Work
 }
 
-// workTrouble needs w.mu.
-func (w *Watch) workTrouble(d tap.Difference) trouble {
-	t := application.Trouble{Service: d.Write.Sender, Container: d.Write.Sender, Symptom: application.LosesWork, Detail: describeWork(d)}
-	if d.Doubled {
-		t.Symptom = application.DoublesWork
-	}
-	t.Sign = w.dated(application.Sign{Server: d.Write.Receiver, Ask: d.Write.Message}, time.Now())
-	return trouble{t, later(d.Latest, w.firstFault)}
+func (m moment) workTrouble(d tap.Difference) trouble {
+	t := application.Trouble{Service: d.Write.Sender, Container: d.Write.Sender, Symptom: workSymptom(d), Detail: describeWork(d)}
+	t.Sign = m.dated(application.Sign{Server: d.Write.Receiver, Ask: d.Write.Message}, m.now)
+	return trouble{t, later(d.Latest, m.firstFault)}
 }
+
+func workSymptom(d tap.Difference) application.Symptom {
+	if d.Doubled {
+		return application.DoublesWork
+	}
+	return application.LosesWork
+}
+
+// workCheck returns the name of the check that a difference fails.
+func workCheck(d tap.Difference) string { return application.Trouble{Symptom: workSymptom(d)}.Check() }
 
 // describeWork returns a sentence without its subject, which is the sender of the write.
 func describeWork(d tap.Difference) string {
@@ -172,7 +183,7 @@ func (w *Watch) suspectWork(r *application.Record) (all []application.Suspicion)
 	}
 
 	for _, d := range w.differences(w.baseline.Steps) {
-		s := application.Suspicion{Fault: w.faultAround(d), Container: d.Write.Sender, Check: w.workTrouble(d).Check()}
+		s := application.Suspicion{Fault: w.faultAround(d), Container: d.Write.Sender, Check: workCheck(d)}
 		s.Text = describeWork(d) + "; " + doubtAbout(d)
 		if d.Repeated { // mostly harmless, so it must not be the one suspicion about its check; without the id, a hunt reports it once
 			s.Check = ""
@@ -201,10 +212,8 @@ func doubtAbout(d tap.Difference) string {
 
 // faultAround returns the number of the fault that has probably met a request, or 0.
 func (w *Watch) faultAround(d tap.Difference) int {
-	for _, trial := range w.trials {
-		if slices.ContainsFunc(trial.Requests, func(e steps.Execution) bool { return e.ID == d.ID }) {
-			return trial.Number
-		}
+	if number, found := w.trials.numberOf(d.ID); found {
+		return number
 	}
 	for _, r := range w.recoveries {
 		if later(r.since, r.quiet).After(d.Began) {

@@ -12,14 +12,14 @@ import (
 type workload struct {
 	loads      []*load
 	loadPaused bool
-	requests   int   // executions of the loads that have not ended
-	lastID     int64 // of a request
+	requests   int // executions of the loads that have not ended
+	ids        requestIDs
 
 	// A calm load: see demand.go.
 	calm       time.Duration // between two requests that decide nothing; zero for a steady load
 	clients    int
 	requested  time.Time // when the latest request began
-	idAtStrike int64     // lastID at groupBegan
+	idAtStrike int64     // the last one at groupBegan
 	resting    bool      // the control only grows older
 	restsUntil application.Age
 	advised    sync.Once

@@ -1,0 +1,141 @@
+package watch
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/application"
+)
+
+// This file judges the requests that a container sends by itself. A connection can be alive although its consumer is dead: after the loss
+// of Redis, Celery 5.2 connects again and sends heartbeats, but no BRPOP. So a service that has asked for work must ask again.
+
+// usualAsks returns the requests that a container sends by itself. Those between the replicas of one service depend on their roles.
+func (c *container) usualAsks(half, now time.Time) (asks []application.Ask) {
+	for _, e := range c.sortedExchanges() {
+		m := c.messages[e]
+		if e.shape != 0 && !c.sharesName(e, half) {
+			continue
+		}
+
+		if m.asked.regular(now) && m.asked.first.Before(half) && e.server != c.state.Service {
+			ask := application.Ask{Server: e.server, Message: e.message, Shape: e.shape, Every: m.asked.gap, Waits: m.waits}
+			ask.Command = m.command
+			ask.ForWork = m.idleAt.After(half)
+			asks = append(asks, ask)
+		}
+	}
+	return asks
+}
+
+// sharesName reports whether the container has sent another request with this name since a time, which would hide the end of this one.
+func (c *container) sharesName(e exchange, since time.Time) bool {
+	for other, m := range c.messages {
+		isSibling := other.server == e.server && other.message == e.message && other.shape != 0 && other.shape != e.shape
+		if isSibling && m.asked.last.After(since) {
+			return true
+		}
+	}
+	return false
+}
+
+// extendedAsks corrects the asks of a container by what it has done in this run without faults.
+func (c *container) extendedAsks(known []application.Ask, tapped bool, now time.Time) (asks []application.Ask) {
+	for _, ask := range known {
+		asked := c.askedInThisCopy(ask)
+		hasEnded := asked.count > 0 && now.Sub(asked.last) > silenceMax(ask.Every)
+		if hasEnded && tapped {
+			continue
+		}
+
+		ask.Every = max(ask.Every, asked.gap)
+		asks = append(asks, ask)
+	}
+	return asks
+}
+
+// excuseUnsent deals with the asks that a container has never sent in this copy, as excuseUnused does with connections.
+func (c *container) excuseUnsent() {
+	for _, ask := range c.usual.Asks {
+		request := c.request(ask)
+		request.excused = c.askedInThisCopy(ask).count == 0
+		request.standingBefore = request.standing
+	}
+}
+
+// asksForWork returns those asks of a container that must come again. Without the messages, the lab cannot tell.
+func (c *container) asksForWork(tapped bool) []application.Ask {
+	if !tapped {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(c.usual.Asks), func(ask application.Ask) bool { return !ask.ForWork || c.request(ask).excused })
+}
+
+// judgeAsks waits until a container asks for work again. Under the load, it may be too busy for that.
+func (c *container) judgeAsks(m moment) (missing string, overdue trouble) {
+	if !m.isQuiet() {
+		return "", trouble{}
+	}
+
+	for _, ask := range c.asksForWork(m.tapped) {
+		// A slow timer is not worth a wait after each fault. It is missed when it is overdue, or at the end of the run.
+		awaited := m.fault == 0 || (m.concerns(c) && ask.Every <= m.bound/3)
+		since := c.looked.Add(-silenceMax(ask.Every))
+		if awaited {
+			since = later(since, m.since.Add(steady))
+		}
+		if m.hasAsked(c, ask, since) {
+			continue
+		}
+
+		missing = "has not sent " + ask.Message + " again"
+		if c.looked.After(m.signLimit(c).Add(2 * ask.Every)) {
+			detail := fmt.Sprintf("no longer asks %s for work; without faults, it always waits in %s, or sends it at least every %v",
+				ask.Server, ask.Message, max(ask.Every.Round(time.Second), time.Second))
+			if ask.Shape != 0 {
+				detail += "; it has several requests with this name, and one of them has ceased"
+			}
+			sign := application.Sign{Server: ask.Server, Ask: ask.Message, Shape: ask.Shape}
+			return missing, m.weakTrouble(application.Stalls, detail, m.groupBegan, sign)
+		}
+	}
+	return missing, trouble{}
+}
+
+// hasAsked reports whether the request of an ask has come since a time. After a failover, it is correct that another client sends it, or
+// that another server gets it. And a proxy may send the requests that cause it to another replica.
+func (f fleet) hasAsked(c *container, ask application.Ask, since time.Time) bool {
+	for _, client := range f.running() {
+		for e, m := range client.messages {
+			if e.message != ask.Message || e.shape != ask.Shape || m.asked.last.Before(since) {
+				continue
+			}
+
+			hasNewRole := (!client.isUsual(e) || m.excused) && (client == c || e.server == ask.Server)
+			isPeer := client.state.Service == c.state.Service && f.isServer(c) && !ask.Waits
+			if hasNewRole || (e.server == ask.Server && (client == c || isPeer)) {
+				return true
+			}
+		}
+	}
+	return f.isReplaced(c, ask, since)
+}
+
+// ceasedAsks returns a suspicion for each other periodic request that has ceased. A client may rightly do without a heartbeat.
+func (c *container) ceasedAsks(m moment) (all []suspicion) {
+	for _, ask := range c.usual.Asks {
+		since := c.looked.Add(-max(silenceMax(ask.Every), m.bound/2))
+		if ask.ForWork || c.request(ask).excused || m.hasAsked(c, ask, since) {
+			continue
+		}
+
+		text := fmt.Sprintf("no longer sends %s to %s, as it does again and again without faults; "+
+			"if this is work on a timer, an invariant in `eventually` would decide", ask.Message, ask.Server)
+		s := suspicion{Suspicion: application.Suspicion{Container: c.name, Text: text}}
+		if !slices.Contains(all, s) { // several shapes have one name
+			all = append(all, s)
+		}
+	}
+	return all
+}
