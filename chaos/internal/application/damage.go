@@ -35,6 +35,8 @@ const (
 	LaterRequests   Scope = "later"   // some began after the recovery
 	// UnknownRequests stands in for HitRequests if the run was interrupted before further requests could show that no more is wrong.
 	UnknownRequests Scope = "unknown"
+	// HiddenRequests stands in for HitRequests if the output has reached a limit of its command, behind which any request may be wrong.
+	HiddenRequests Scope = "hidden"
 )
 
 // Remark ends the reason of a failure that goes beyond the requests which a fault has hit.
@@ -44,6 +46,8 @@ func (s Scope) Remark() string {
 		return "; some of these requests were done before the fault"
 	case LaterRequests:
 		return "; some of these requests began after the services worked again"
+	case HiddenRequests:
+		return "; the command has printed as many lines as its limit allows, which may hide further requests; remove this limit"
 	}
 	return ""
 }

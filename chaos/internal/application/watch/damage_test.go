@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -118,6 +119,23 @@ func TestAnOutputWithoutAnIdEndsTheRun(t *testing.T) {
 	p := losing(duringFault)
 	p.separator = "\nand 17 more\n"
 	p.wantScope(t, true, "")
+}
+
+func TestAnOutputThatHasReachedItsLimitIsMoreThanDamage(t *testing.T) {
+	for limit, want := range map[int]application.Scope{1: application.HiddenRequests, 1000: application.HitRequests} {
+		p := losing(duringFault)
+		p.check = func(time.Duration) containers.Output {
+			p.lock.Lock()
+			defer p.lock.Unlock()
+			return containers.Output{Stdout: strings.Join(p.lost[:min(limit, len(p.lost))], "\n")}
+		}
+		system := systemWith(true)
+		system.Rules[0].Args = []string{"check", "limit", strconv.Itoa(limit)}
+
+		if r, err := p.run(t, system); err != nil || r.ScopeOf("shipped") != want {
+			t.Errorf("%v; with the limit %d, the invariant is %+v", err, limit, r.Invariants)
+		}
+	}
 }
 
 func TestLossesBesideAServiceThatDoesNotWorkAreMoreThanDamage(t *testing.T) {

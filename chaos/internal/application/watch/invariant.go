@@ -14,6 +14,7 @@ type invariant struct {
 	application.Invariant
 	hosts    []*container
 	twin     containers.Twin // instead of the hosts, if they are jobs
+	limits   []int           // see Command.Limits
 	held, at time.Time
 	intact   time.Time // `held` when its output began; after damage, only the other requests have held
 	before   string    // its output before the load began
@@ -24,6 +25,7 @@ type invariant struct {
 type result struct {
 	output string // the violation
 	in     string // the replica that has printed it
+	full   bool   // with the requests that were wrong before, the output has reached a limit of the command
 	ran    bool   // there is a violation, or each replica has said that there is none
 }
 
@@ -81,6 +83,9 @@ func (i *invariant) violate(found result, at time.Time, known *damages, m moment
 	i.Scope = ""
 	if !i.Changing {
 		i.Scope = known.scopeOf(found.output, m)
+	}
+	if i.Scope == application.HitRequests && found.full {
+		i.Scope = application.HiddenRequests
 	}
 
 	if i.Scope == application.HitRequests {

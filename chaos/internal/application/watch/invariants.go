@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -66,7 +67,7 @@ func (w *Watch) followAlways(ctx context.Context, i *invariant) {
 
 // place gives a rule the containers of its service, or a twin if they have done their work.
 func (w *Watch) place(ctx context.Context, rule application.Rule) (i *invariant, err error) {
-	i = &invariant{Invariant: application.Invariant{Rule: rule}}
+	i = &invariant{Invariant: application.Invariant{Rule: rule}, limits: rule.Limits(w.system.Dir)}
 	w.mu.Lock()
 	i.hosts, err = w.containersOf(rule.Command)
 	job := err == nil && i.hosts[0].job
@@ -105,9 +106,9 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 	found := result{ran: true}
 	var problem string
 	for _, host := range hosts {
-		output, why := w.tryIn(ctx, i, host)
-		if output != "" {
-			found = result{output: output, ran: true}
+		printed, why := w.tryIn(ctx, i, host)
+		if printed.output != "" {
+			found = printed
 			if len(hosts) > 1 {
 				found.in = host.name
 			}
@@ -130,7 +131,7 @@ func (w *Watch) try(ctx context.Context, i *invariant) result {
 var errDisturbed = errors.New("its service did not run")
 
 // tryIn returns what an invariant newly prints in one container, or why it has no result.
-func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (string, error) {
+func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (result, error) {
 	w.mu.Lock()
 	// A server that has just started may answer with a notice, such as LOADING of Redis, for which its client exits with 0.
 	serves := !host.struck && host.state.Running && (!w.warm || time.Since(host.state.Started) > steady)
@@ -139,7 +140,7 @@ func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (strin
 	timeout := 2 * w.bound
 	w.mu.Unlock()
 	if i.twin == nil && !serves {
-		return "", errDisturbed
+		return result{}, errDisturbed
 	}
 
 	limited, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %v", timeout))
@@ -149,16 +150,18 @@ func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (strin
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if ctx.Err() != nil || host.struck {
-		return "", errDisturbed
+		return result{}, errDisturbed
 	}
 	if err != nil {
-		return "", cmp.Or(context.Cause(limited), err)
+		return result{}, cmp.Or(context.Cause(limited), err)
 	}
 	violation, problem := read(out, calm && w.strikes == strikes)
 	if problem != "" {
-		return "", errors.New(problem)
+		return result{}, errors.New(problem)
 	}
-	return w.damages.withoutRemembered(i.Name, violation, w.ids), nil
+
+	isFull := slices.Contains(i.limits, strings.Count(violation, "\n")+1)
+	return result{output: w.damages.withoutRemembered(i.Name, violation, w.ids), full: isFull, ran: true}, nil
 }
 
 // tryAlways returns true if the invariant needs no further try.
