@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/steps/tap"
 	"raftlab/internal/sets"
 )
 
@@ -131,10 +132,12 @@ func (d *damages) remember(check string, ids []int64) {
 	d.wrong[check] = append(d.wrong[check], ids...)
 }
 
-// has reports whether any check has found a request wrong.
-func (d *damages) has(id int64) bool {
-	for _, ids := range d.wrong {
-		if slices.Contains(ids, id) {
+// explains reports whether a difference is of a request that its own check, or an invariant, has found wrong. The two checks of the work
+// do not excuse each other: a lost request may be done twice later.
+func (d *damages) explains(difference tap.Difference) bool {
+	for check, ids := range d.wrong {
+		isOfWork := check == application.WorkIsDone || check == application.WorkIsDoneOnce
+		if slices.Contains(ids, difference.ID) && (!isOfWork || check == workCheck(difference)) {
 			return true
 		}
 	}

@@ -207,3 +207,12 @@ func TestALoadIsNotBlamedForTheCalmPaceOfFreshRequests(t *testing.T) {
 		t.Errorf("%v; the troubles are %v, and the invariant is %+v", err, r.Troubles(), r.Invariants)
 	}
 }
+
+func TestALostRequestMayStillBeDoneTwice(t *testing.T) {
+	var known damages
+	known.remember(application.WorkIsDone, []int64{7})
+
+	if !known.explains(tap.Difference{ID: 7}) || known.explains(tap.Difference{ID: 7, Doubled: true}) {
+		t.Error("the loss must explain the missing write, and not a doubled one")
+	}
+}

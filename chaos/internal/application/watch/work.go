@@ -25,7 +25,7 @@ func (w *Watch) differences(catalog steps.Catalog) []tap.Difference {
 		return nil
 	}
 
-	all := slices.DeleteFunc(w.listener.Differences(catalog), func(d tap.Difference) bool { return w.damages.has(d.ID) })
+	all := slices.DeleteFunc(w.listener.Differences(catalog), w.damages.explains)
 	for i, d := range all {
 		// A store may confirm a write before it is durable. After its restart, the second write may be the only one.
 		mayHaveForgotten := func(c *container) bool { return c.state.Service == d.Write.Receiver && c.state.Started.After(d.Began) }
