@@ -9,8 +9,8 @@ import (
 	"raftlab/internal/containers"
 )
 
-// gate holds what nodes send over closed links, with the tap of the network. It loses and changes nothing, and each connection keeps its
-// order, so the nodes see only delays.
+// gate holds what nodes send over closed links, with the tap of the network. It changes nothing, and each connection keeps its order,
+// so the nodes see only delays, and the end of a connection.
 type gate struct {
 	tap   containers.Tap
 	nodes []string
@@ -126,4 +126,27 @@ func (g *gate) release(ctx context.Context, q *queue) error {
 			return err
 		}
 	}
+}
+
+// reset ends the connections whose data waits on some links, unless a late message needs them.
+func (g *gate) reset(ctx context.Context, on func(harness.Link) bool) error {
+	for _, m := range g.waiting(on) {
+		isOfConn := func(q *queue) bool { return q.conn == m.conn }
+
+		g.mu.Lock()
+		isNeeded := slices.ContainsFunc(g.queues, func(q *queue) bool { return isOfConn(q) && q.late })
+		g.mu.Unlock()
+		if isNeeded {
+			continue
+		}
+
+		if err := g.tap.Break(ctx, m.conn, true); err != nil {
+			return err
+		}
+
+		g.mu.Lock()
+		g.queues = slices.DeleteFunc(g.queues, isOfConn)
+		g.mu.Unlock()
+	}
+	return nil
 }

@@ -14,6 +14,7 @@ type wire struct {
 	containers.Tap
 	gate          *gate
 	sent, arrived [3]string
+	broken        [3]bool
 }
 
 func noLink(harness.Link) bool { return false }
@@ -33,6 +34,11 @@ func (w *wire) send(conn uint64, text string) {
 
 func (w *wire) Replace(_ context.Context, conn uint64, _ bool, _ int, data []byte) error {
 	w.arrived[conn] += string(data)
+	return nil
+}
+
+func (w *wire) Break(_ context.Context, conn uint64, _ bool) error {
+	w.broken[conn] = true
 	return nil
 }
 
@@ -98,5 +104,20 @@ func TestOnlyAnotherConnectionOvertakesALateMessage(t *testing.T) {
 	w.send(1, "beside")
 	if w.arrived != [3]string{1: "beside"} {
 		t.Errorf("%q arrived", w.arrived)
+	}
+}
+
+func TestAResetLosesWhatWaitsButNoLateMessage(t *testing.T) {
+	w := closedWire()
+	w.send(0, "late")
+	late := w.gate.waiting(anyLink)[0].queue
+	late.late = true
+	w.send(1, "unsent")
+
+	must(t, w.gate.reset(t.Context(), anyLink))
+	must(t, w.gate.openOnly(t.Context(), anyLink))
+	must(t, w.gate.release(t.Context(), late))
+	if w.arrived != [3]string{0: "late"} || w.broken != [3]bool{1: true} {
+		t.Errorf("%q arrived, and the connections that ended are %v", w.arrived, w.broken)
 	}
 }

@@ -37,6 +37,7 @@ func (c *Chain) stopAtDisk(ctx context.Context) {
 			return c.Cluster.(harness.Disker).CutPower(ctx, nodes, cut)
 		}
 		c.stopShared(ctx, Power, cutPower, work)
+		c.loseUnsent(ctx)
 
 	case r.Item.Has(Tear):
 		cut.Keep = "some"
@@ -45,6 +46,17 @@ func (c *Chain) stopAtDisk(ctx context.Context) {
 	case r.Item.Has(Rename):
 		c.stopInSnapshot(ctx)
 	}
+}
+
+// loseUnsent follows a power cut of the shared nodes. Nothing sends again what they have addressed to the nodes that are cut off. If it
+// arrived later, it would replace the entries that a leader has lost.
+func (c *Chain) loseUnsent(ctx context.Context) {
+	if c.gate == nil {
+		return
+	}
+
+	r := c.reign()
+	c.fail(c.gate.reset(ctx, between(r.Shared, without(c.Nodes, r.Majority...))))
 }
 
 // stopInSnapshot stops at the first rename. A store replaces its snapshot and then its log, and the second must not come first.
