@@ -12,6 +12,8 @@ const (
 var (
 	// A pile must be longer than the batch in which a leader sends its entries.
 	manyClients = schedule.Load{Clients: 18}
+	// Some stores limit a batch by its bytes, such as raftd to 64 KiB for the first one.
+	largePile = schedule.Load{Clients: 18, ValueSize: 8 << 10}
 	// Writes must be on their way, and later ones must not replace them before a read.
 	manyWrites = schedule.Load{Clients: 18, Keys: 48, Rate: 200, Calm: 20}
 	// A write must have several sectors to be torn.
@@ -110,6 +112,9 @@ var list = []Scenario{
 		plan: "write+stale-reply+pile,elected,commit+back,write", rounds: 2, load: manyClients,
 		// The replies are for entries that the leader has lost in the meantime.
 		sequels: []string{"elected+pile,elected,probe+back+stale-reply,commit,commit,elected+pile,write"}},
+	{Name: "figure-8-batches", Subject: "replication", Source: paper + "§5.4.2, Figure 8",
+		Does: "like figure-8, but with entries so large that the old ones may arrive without the leader's no-op",
+		plan: "elected+pile,elected+pile,commit+back,write", rounds: 2, load: largePile},
 	{Name: "truncation-restart", Subject: "storage", Source: paper + "§5.3",
 		Does: "a former leader replaces its conflicting entries, restarts, and must then carry the next majority",
 		plan: "write+pile,write,write+restart,write", rounds: 2},
