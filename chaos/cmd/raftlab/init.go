@@ -296,6 +296,10 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 		return tryApplication(stdout, dir, p)
 	}
 
+	if p.Virtual() {
+		fmt.Fprintln(stdout, "note    virtual time passes only while no node computes; if this run takes minutes, lower clients and rate in x-raftlab")
+	}
+
 	ctx, stop := interruptible()
 	defer stop()
 	result, err := execute(ctx, stdout, p, withSurvey(p, named), withTrial(p))
@@ -311,6 +315,11 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 
 	switch result.Verdict {
 	case chaos.Pass:
+		if p.Virtual() { // no survey has run, but the guesses have worked
+			if err := survey.Unmark(p.Folder().File()); err != nil {
+				return err
+			}
+		}
 		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), system)
 		fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m    # tries every fault that fits\n", system)
 		fields := p.Folder().Flags

@@ -19,6 +19,15 @@ func Mark(section string) string {
 // Marked reports whether the compose file has a section with guesses.
 func Marked(text []byte) bool { return marked.Match(text) }
 
+// Unmark deletes the mark from a compose file, if it has one.
+func Unmark(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil || !Marked(text) {
+		return err
+	}
+	return Result{}.Correct(path)
+}
+
 var (
 	// marked matches the mark, and the rest of the section.
 	marked       = regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(mark) + `\r?\n((?:(?:[ #].*|\r?)(?:\n|\z))*)`)

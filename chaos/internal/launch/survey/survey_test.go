@@ -241,3 +241,18 @@ func TestCorrectChangesOnlyTheGuessesInTheMarkedSection(t *testing.T) {
 		}
 	}
 }
+
+func TestUnmarkKeepsTheGuesses(t *testing.T) {
+	section := starter.Proposal{System: "x", Nodes: []string{"a"}, Port: 6379, NoFailover: true}.Section("c")
+	for _, text := range []string{Mark(section), section} {
+		path := filepath.Join(t.TempDir(), "compose.yaml")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		err := Unmark(path)
+		if got, _ := os.ReadFile(path); err != nil || string(got) != section {
+			t.Errorf("Unmark wrote %q (error %v), want %q", got, err, section)
+		}
+	}
+}
