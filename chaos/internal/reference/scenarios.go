@@ -27,14 +27,15 @@ const chainsIntroduction = `
 
 | scenario | what helps |
 |---|---|
-| snapshots, compaction-crash | Take a snapshot at least every 600 entries, or offer a command named snapshot. Keep few entries behind it, and report its index in the status |
+| snapshots, compaction-crash | Take a snapshot at least every 600 entries, or offer a command named snapshot. Keep at most 20 entries behind it, and report its index in the status |
 | torn-tail | The store must call fsync for its log |
+| figure-8-batches | The store and its client must take values of 8 KiB |
 | voter-restart | Pre-vote can keep a second candidate out of a term. Report the vote in the status: the lab then checks it at each restart |
 | split-vote, figure-8, reelected-leader | They depend on who wins an election. Try another seed |
 
-A scenario that is reached can still miss its bug. In figure-8, the old leader gets at most 13 writes. If it sends all of them in one message
-with an entry of its new term, a wrong commit does no harm. Test with a smaller batch. A late request is overtaken only in a store with several
-connections to a peer, and a late reply does nothing if its receiver has given up the call.
+A scenario that is reached can still miss its bug. In figure-8, the old leader gets at most 13 writes, which have 8 KiB each in figure-8-batches.
+If it sends all of them in one message with an entry of its new term, a wrong commit does no harm. Test with a smaller batch.
+A late request is overtaken only in a store with several connections to a peer, and a late reply does nothing if its receiver has given up the call.
 The lab infers that a snapshot was installed from a large message and from the index in the status, so a batch of entries can deceive it.
 
 ## Write your own plan
@@ -46,7 +47,8 @@ majority before it; in a cluster of four, two. No other node can hide what this 
 The fault lasts until its last round has ended.
 
 The lab reads no message, and does not choose the leader. In virtual time, it delays what nodes send over TCP, in the order of each connection.
-Elsewhere it uses network partitions. It also directs the clients: they read the latest writes at each leader that serves, and at the deposed one.
+A power cut of a node resets its connections to the nodes that are cut off. Elsewhere the lab uses network partitions.
+It also directs the clients: they read the latest writes at each leader that serves, and at the deposed one.
 
 The waits follow the measured time of an election. If a majority elects nobody in 45 s, or longer in a slow store, the chain ends.
 In virtual time, this fails the check *availability*, provided that the nodes answer and have begun elections, and that no member was removed.

@@ -112,9 +112,6 @@ var list = []Scenario{
 		plan: "write+stale-reply+pile,elected,commit+back,write", rounds: 2, load: manyClients,
 		// The replies are for entries that the leader has lost in the meantime.
 		sequels: []string{"elected+pile,elected,probe+back+stale-reply,commit,commit,elected+pile,write"}},
-	{Name: "figure-8-batches", Subject: "replication", Source: paper + "§5.4.2, Figure 8",
-		Does: "like figure-8, but with entries so large that the old ones may arrive without the leader's no-op",
-		plan: "elected+pile,elected+pile,commit+back,write", rounds: 2, load: largePile},
 	{Name: "truncation-restart", Subject: "storage", Source: paper + "§5.3",
 		Does: "a former leader replaces its conflicting entries, restarts, and must then carry the next majority",
 		plan: "write+pile,write,write+restart,write", rounds: 2},
@@ -124,6 +121,9 @@ var list = []Scenario{
 	{Name: "interrupted-snapshot", Subject: "snapshots", Source: paper + "§7, Figure 13",
 		Does: "a follower is killed while it installs a snapshot, and must then carry the next majority",
 		plan: "snapshot,elected+interrupt+stay,write+restart,write", rounds: 1, load: largeState},
+	{Name: "figure-8-batches", Subject: "replication", Source: paper + "§5.4.2, Figure 8",
+		Does: "like figure-8, but with entries so large that the old ones may arrive without the leader's no-op",
+		plan: "elected+pile,elected+pile,commit+back,write", rounds: 2, load: largePile, sized: true},
 
 	{Name: "leader-chain", Subject: "churn", Source: paper + "§5.4",
 		Does: "a new leader follows as fast as elections allow, each with a bare majority",

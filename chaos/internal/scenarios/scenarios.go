@@ -23,6 +23,7 @@ type Scenario struct {
 	rounds  int      // more if the situation depends on who wins an election
 	sequels []string // further plans, which not each store can follow; they need nothing that the first does not
 	exact   bool     // the plan runs anywhere, but its situation needs the moment before a leader's first message
+	sized   bool     // its situation needs the size of its values
 	lines   string   // a schedule of other faults, in place of a plan
 	load    schedule.Load
 }
@@ -154,8 +155,11 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 	return run
 }
 
-// Reached reports whether the situation of a scenario arose in a run with these faults. The text is the evidence, or says why not.
-func Reached(faults []fault.Record) (evidence string, reached bool) {
+// Reached reports whether the situation arose in a run with this load and these faults. The text is the evidence, or says why not.
+func (s Scenario) Reached(load schedule.Load, faults []fault.Record) (evidence string, reached bool) {
+	if s.sized && load.ValueSize < s.load.ValueSize {
+		return "the run had no values of " + humanize.Size(uint64(s.load.ValueSize)), false
+	}
 	if len(faults) == 0 {
 		return "no fault was injected", false
 	}

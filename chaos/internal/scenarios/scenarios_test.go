@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
 )
 
 func TestEachScenarioHasAValidSchedule(t *testing.T) {
@@ -42,5 +43,16 @@ func TestAScenarioThatDoesNotFitSaysWhatItNeeds(t *testing.T) {
 		if got := s.Unfit(c.cluster); !strings.Contains(got, c.needs) || (got == "") != (c.needs == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.needs)
 		}
+	}
+}
+
+func TestAScenarioForLargeValuesIsNotReachedWithSmallOnes(t *testing.T) {
+	s, _ := Named("figure-8-batches")
+	verified := []fault.Record{{Evidence: fault.Evidence{Outcome: fault.Verified}}}
+
+	_, withLarge := s.Reached(s.Load(), verified)
+	why, withSmall := s.Reached(schedule.Load{}, verified)
+	if !withLarge || withSmall {
+		t.Errorf("it is reached with large values: %t; with small ones: %t (%s)", withLarge, withSmall, why)
 	}
 }

@@ -135,7 +135,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 		return nil
 	}
 
-	evidence, reached := scenarios.Reached(o.Faults)
+	evidence, reached := r.Reached(o.Run.Load, o.Faults)
 	outcome := outcomeOf(o, reached)
 	l.ledger.Add(&ledger.Try{Plan: l.running[seed], Results: []ledger.Result{{Outcome: outcome}}})
 	delete(l.running, seed)
