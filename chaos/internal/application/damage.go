@@ -47,7 +47,7 @@ func (s Scope) Remark() string {
 	case LaterRequests:
 		return "; some of these requests began after the services worked again"
 	case HiddenRequests:
-		return "; the command has printed as many lines as its limit allows, which may hide further requests; remove this limit"
+		return "; the command has printed as much as its limit allows, which may hide further requests; remove this limit"
 	}
 	return ""
 }

@@ -13,7 +13,7 @@ import (
 var limitsOfOutput = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)\b(?:limit|fetch\s+first)\s+(\d+)\s*(?:$|[^\s\d)])`), // SQL, unless it ends a subquery
 	regexp.MustCompile(`(?i)\bselect\s+top\s*\(?(\d+)`),                          // T-SQL
-	regexp.MustCompile(`\.(?:limit|take|first)\((\d+)\)`),                        // MongoDB and ORMs
+	regexp.MustCompile(`\.(?:limit\(|take\(|first\(|slice\(0, ?)(\d+)\)`),        // MongoDB, ORMs and JavaScript
 	regexp.MustCompile(`\[0?:(\d+)\]`),                                           // Python and jq
 	regexp.MustCompile(`\|\s*(?:head|tail)(?:\s+-(?:n\s*)?(\d+)|\s*(?:$|[\n|;)"']))`),
 }

@@ -18,6 +18,7 @@ func TestTheLimitsOfAnOutputAreReadFromItsCommand(t *testing.T) {
 		`select id from orders order by id limit 20`:         {20},
 		`select id from orders fetch first 3 rows only`:      {3},
 		`mongosh --eval 'db.orders.find().limit(4)'`:         {4},
+		`node -e 'console.log(lost.slice(0, 6))'`:            {6},
 		`redis-cli smembers lost | head`:                     {10},
 		`redis-cli smembers lost | head -n 2`:                {2},
 		`python3 check.py`:                                   {7},

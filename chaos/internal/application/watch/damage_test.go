@@ -122,18 +122,26 @@ func TestAnOutputWithoutAnIdEndsTheRun(t *testing.T) {
 }
 
 func TestAnOutputThatHasReachedItsLimitIsMoreThanDamage(t *testing.T) {
-	for limit, want := range map[int]application.Scope{1: application.HiddenRequests, 1000: application.HitRequests} {
+	for _, c := range []struct {
+		limit     int
+		separator string
+		want      application.Scope
+	}{
+		{1, "\n", application.HiddenRequests},
+		{2, ", ", application.HiddenRequests},
+		{1000, "\n", application.HitRequests},
+	} {
 		p := losing(duringFault)
 		p.check = func(time.Duration) containers.Output {
 			p.lock.Lock()
 			defer p.lock.Unlock()
-			return containers.Output{Stdout: strings.Join(p.lost[:min(limit, len(p.lost))], "\n")}
+			return containers.Output{Stdout: strings.Join(p.lost[:min(c.limit, len(p.lost))], c.separator)}
 		}
 		system := systemWith(true)
-		system.Rules[0].Args = []string{"check", "limit", strconv.Itoa(limit)}
+		system.Rules[0].Args = []string{"check", "limit", strconv.Itoa(c.limit)}
 
-		if r, err := p.run(t, system); err != nil || r.ScopeOf("shipped") != want {
-			t.Errorf("%v; with the limit %d, the invariant is %+v", err, limit, r.Invariants)
+		if r, err := p.run(t, system); err != nil || r.ScopeOf("shipped") != c.want {
+			t.Errorf("%v; with the limit %d, the invariant is %+v", err, c.limit, r.Invariants)
 		}
 	}
 }

@@ -160,7 +160,8 @@ func (w *Watch) tryIn(ctx context.Context, i *invariant, host *container) (resul
 		return result{}, errors.New(problem)
 	}
 
-	isFull := slices.Contains(i.limits, strings.Count(violation, "\n")+1)
+	lines := strings.Count(violation, "\n") + 1
+	isFull := slices.Contains(i.limits, lines) || slices.Contains(i.limits, len(w.ids.in(violation)))
 	return result{output: w.damages.withoutRemembered(i.Name, violation, w.ids), full: isFull, ran: true}, nil
 }
 
