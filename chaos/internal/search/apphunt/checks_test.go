@@ -54,6 +54,20 @@ func TestAnInvariantBehindAKnownFindingMustBeAcceptedByItself(t *testing.T) {
 	wantNotHeld(t, s, "not judged after kill at db")
 }
 
+func TestAKnownFailureInACopyThatIsCutShortDecidesNoEntry(t *testing.T) {
+	a := newApp().failing(after(killOfDB), workerWorks)
+	cutsFailures := func(h *hunt.Hunt, _ *swarm.Subject) {
+		h.Guided = func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error) {
+			r, err := a.guided(ctx, file, out, guide)
+			r.Interrupted = r.Verdict == verdict.Fail
+			return r, err
+		}
+	}
+
+	s, _ := a.hunt(t, untilFirstPass, accepting(deadAfterKill), cutsFailures)
+	wantResult(t, s, verdict.Unknown)
+}
+
 func TestAnInvariantThatACopyIgnoresHasNotHeld(t *testing.T) {
 	a := newApp()
 	a.later = func(r *application.Record) { r.Invariants[0].IgnoredFrom = 1 }

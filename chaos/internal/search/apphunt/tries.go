@@ -60,7 +60,7 @@ func (l *listing) tryOf(c *copyRun, whole *hunt.Outcome) *ledger.Try {
 	o := withoutDamage(whole)
 	seen := o.Application
 
-	hadLastWatch := seen.Finished() && !o.Interrupted && o.Verdict != verdict.Environment
+	hadLastWatch := seen.Finished() && !wasCutShort(o)
 	try.Complete = hadLastWatch && len(seen.Troubles())+len(ending) == 0 && len(begun) == len(c.plan.Entries())
 	try.Lasted = seen.Ended - o.ScheduleFrom
 
@@ -70,19 +70,22 @@ func (l *listing) tryOf(c *copyRun, whole *hunt.Outcome) *ledger.Try {
 		if slices.ContainsFunc(try.Failures, blames) {
 			result.Outcome = ledger.Unjudged
 		}
-		if whole.Application.Excused() && !o.Interrupted && o.Verdict != verdict.Environment {
+		if whole.Application.Excused() && !wasCutShort(o) {
 			result.Outcome = ledger.Excused
 		}
 		result.NotJudged = ignoredChecks(e, whole.Application)
 
 		hasEndedCopy := slices.ContainsFunc(ending, blames) || len(ending) == 0 && e.roundEnd == begun[len(begun)-1].roundEnd
-		if hasEndedCopy && !o.Interrupted && o.Verdict != verdict.Environment {
+		if hasEndedCopy && !wasCutShort(o) {
 			result.NotJudged = append(result.NotJudged, openChecks(o)...)
 		}
 		try.Results = append(try.Results, result)
 	}
 	return try
 }
+
+// wasCutShort reports whether the hunt or the machine has ended a copy.
+func wasCutShort(o *hunt.Outcome) bool { return o.Interrupted || o.Verdict == verdict.Environment }
 
 // withoutDamage returns an outcome whose record has only the failures at which the copy has ended.
 func withoutDamage(o *hunt.Outcome) *hunt.Outcome {
@@ -117,7 +120,12 @@ func (l *listing) failuresOf(c *copyRun, begun []begunEntry, o *hunt.Outcome) (a
 			continue
 		}
 
+		// Nor may a known failure decide its entry before the other checks have had their last look.
 		f.Hit = false
+		if wasCutShort(o) && l.ledger.Accepts(f) {
+			continue
+		}
+
 		f.Prompt = f.Prompt && isPrompt(check.Name, f.Blamed, begun, seen)
 		all = append(all, f)
 	}
