@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/verdict"
@@ -28,6 +29,10 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 	}
 
 	o.Accepted = acceptedOf(o.Symptoms, names)
+	isSilent := func(exit diagnosis.Exit) bool { return exit.Kind() == "" } // no kind stands for it, so only the whole check does
+	if slices.ContainsFunc(o.Exits, isSilent) && !slices.Contains(names, verdict.HealedCheck) {
+		o.Accepted = o.Accepted.Without([]string{verdict.HealedCheck})
+	}
 	if len(o.Accepted) == 0 {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/ledger"
@@ -77,6 +78,32 @@ func TestAKnownFindingAcceptsOnlyItsScenariosUntilItsLastDay(t *testing.T) {
 		s, _, _ := hunted(t, broken, withList, knowing(known.Finding{Check: "linearizable", Entries: []string{c.entry}, Until: c.until}))
 		if s.Verdict != c.want {
 			t.Errorf("seed 1, with %+v: %s %s", c, s.Verdict, s.Reason)
+		}
+	}
+}
+
+// exiting lets these nodes end by themselves in each run that fails.
+func exiting(exits ...diagnosis.Exit) change {
+	return func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		execute := h.Execute
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, within)
+			if r.Verdict == verdict.Fail {
+				r.Exits = exits
+			}
+			return r, err
+		}
+	}
+}
+
+func TestAKnownExitHidesNoNodeThatEndsWithoutAWord(t *testing.T) {
+	torn := diagnosis.Exit{Node: "n1", Line: "the log is torn"}
+	accepted := knowing(known.Finding{Check: verdict.HealedCheck + ": " + torn.Kind(), Entries: []string{known.All}})
+
+	for want, exits := range map[verdict.Verdict]change{verdict.Pass: exiting(torn), verdict.Fail: exiting(torn, diagnosis.Exit{Node: "n2"})} {
+		dead := inFigure8(100, verdict.Check{Name: verdict.HealedCheck, Verdict: verdict.Fail})
+		if s, _, _ := hunted(t, dead, withList, exits, accepted); s.Verdict != want {
+			t.Errorf("seed 1: got %s, want %s: %s", s.Verdict, want, s.Reason)
 		}
 	}
 }
