@@ -53,6 +53,7 @@ type Cluster struct {
 	Nodes   int
 	Status  bool // the system tells its leader
 	Virtual bool
+	Unsized bool                  // no workload of the system writes registers, whose values the clients can pad
 	Has     func(fault.Kind) bool // the type of fault is possible, promised and selected
 }
 
@@ -82,6 +83,8 @@ func (s Scenario) Unfit(c Cluster) string {
 		return "needs the function status, with the role and the term of a node"
 	case s.OnlyVirtual() && !c.Virtual:
 		return "needs --backend virtual, which delivers single messages"
+	case s.sized && c.Unsized:
+		return "needs the workload registers, whose values can be large"
 	}
 
 	for _, kind := range s.Kinds() {

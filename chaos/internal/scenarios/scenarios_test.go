@@ -32,11 +32,12 @@ func TestAScenarioThatDoesNotFitSaysWhatItNeeds(t *testing.T) {
 		cluster Cluster
 		needs   string
 	}{
-		"leader-chain":   {Cluster{Nodes: 2, Status: true}, "three nodes"},
-		"deposed-leader": {Cluster{Nodes: 3}, "status"},
-		"figure-8":       {Cluster{Nodes: 3, Status: true}, "--backend virtual"},
-		"torn-tail":      {Cluster{Nodes: 3, Status: true}, "power-cut"},
-		"lossy-restarts": {Cluster{Nodes: 3}, ""},
+		"leader-chain":     {Cluster{Nodes: 2, Status: true}, "three nodes"},
+		"deposed-leader":   {Cluster{Nodes: 3}, "status"},
+		"figure-8":         {Cluster{Nodes: 3, Status: true}, "--backend virtual"},
+		"torn-tail":        {Cluster{Nodes: 3, Status: true}, "power-cut"},
+		"figure-8-batches": {Cluster{Nodes: 3, Status: true, Virtual: true, Unsized: true}, "registers"},
+		"lossy-restarts":   {Cluster{Nodes: 3}, ""},
 	} {
 		s, _ := Named(name)
 		c.cluster.Has = notDurable

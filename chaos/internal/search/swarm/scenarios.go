@@ -96,7 +96,8 @@ func (s *Space) describe(nodes []string) scenarios.Cluster {
 	has := func(kind fault.Kind) bool {
 		return slices.ContainsFunc(s.templatesOf(kind), func(f fault.Fault) bool { return s.refuses(f, nodes) == "" })
 	}
-	return scenarios.Cluster{Nodes: len(nodes), Status: s.Leader, Virtual: s.Virtual, Has: has}
+	unsized := len(s.Workloads) > 0 && !slices.Contains(s.Workloads, "registers")
+	return scenarios.Cluster{Nodes: len(nodes), Status: s.Leader, Virtual: s.Virtual, Unsized: unsized, Has: has}
 }
 
 // ScenarioSeed returns the seed for the nth run of a scenario in a hunt. The random runs count from `first`, and never get so far.
