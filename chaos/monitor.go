@@ -111,8 +111,9 @@ func (p *run) leaderlessBefore(e harness.Election, gaps []harness.Interval) stri
 		}
 	}
 	for _, f := range p.active.now() {
-		if f.From > 0 && f.HitLeader && e.Term == f.Term+1 {
-			longest = max(longest, e.At-max(f.From, f.InForce)) // some faults take seconds to inject
+		// Some faults take seconds to inject, during which the leader still leads.
+		if f.InForce > 0 && f.HitLeader && e.Term == f.Term+1 {
+			longest = max(longest, e.At-f.InForce)
 		}
 	}
 
