@@ -27,10 +27,9 @@ func (f *Finding) consoleLines() []string {
 	rest := slices.Concat(labelled("likely", f.causeLines()), labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
 	room := max(0, findingLinesMax-len(heading)-len(story)-len(rest))
 
-	var log []string
-	for _, line := range f.Diagnosis.Log[:min(len(f.Diagnosis.Log), logLinesMax, room)] {
-		log = append(log, line.String())
-	}
+	mostTelling := f.Diagnosis
+	mostTelling.Log = mostTelling.Log[:min(len(mostTelling.Log), logLinesMax, room)]
+	log := mostTelling.LogLines()
 
 	reason := f.Reason
 	if len(f.Commands) > 0 {

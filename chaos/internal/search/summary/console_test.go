@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos/internal/diagnosis"
 )
@@ -19,6 +20,18 @@ func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {
 		if strings.Count(text, "\n") >= findingLinesMax || !strings.Contains(text, "\n"+label) {
 			t.Fatalf("want at most %d lines, with %q:\n%s", findingLinesMax, label, text)
 		}
+	}
+}
+
+func TestTheMostTellingLogLinesStandInTheOrderOfTime(t *testing.T) {
+	var f Finding
+	for _, second := range []time.Duration{3, 2, 4, 1} {
+		f.Diagnosis.Log = append(f.Diagnosis.Log, diagnosis.Line{At: second * time.Second, Text: "event"})
+	}
+
+	text := strings.Join(f.consoleLines(), "\n")
+	if !strings.Contains(text, "logs    2.000 s  event\n        3.000 s  event\n        4.000 s  event\n") {
+		t.Errorf("want the first three lines, by their time:\n%s", text)
 	}
 }
 
