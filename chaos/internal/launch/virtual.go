@@ -64,6 +64,7 @@ func (virtualBackend) accepts() []flagRule {
 func (s Settings) Virtual() bool { return s.Backend == virtualBackend{}.name() }
 
 // Ordinary returns the settings that run ordinary builds of the same system: a folder in containers, and another system as local processes.
+// A hunt calls it too, so the errors about a run in virtual time do not name the flag --ordinary.
 func (s Settings) Ordinary() (Settings, error) {
 	a, err := findAdapter(s.System)
 	switch {
@@ -72,15 +73,14 @@ func (s Settings) Ordinary() (Settings, error) {
 	case err != nil:
 		return s, err
 	case s.NodeArgs+s.NodeEnv != "":
-		return s, usage("--ordinary cannot pass --node-args or --node-env to the nodes; use a run without them")
+		return s, usage("the run has --node-args or --node-env, which only the nodes in virtual time can get")
 	case s.IgnoreFsync:
-		return s, usage("--ordinary is not possible for a run with --ignore-fsync, " +
-			"because only the disks in virtual time can ignore an fsync")
+		return s, usage("the run has --ignore-fsync, which only the disks in virtual time can do")
 	case a.folder != nil:
 		s.Backend = composeBackend{}.name()
 		s.Compose = a.folder.Values()["compose"]
 	case s.Go != "" || s.OldGo != "":
-		return s, usage("--ordinary does not build the package in --go; " +
+		return s, usage("the lab builds the package in --go only for virtual time; " +
 			"build it, and use raftlab run --binary with the schedule in executed.txt")
 	default:
 		s.Backend = processBackend{}.name()
