@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftlab/chaos"
@@ -140,24 +141,33 @@ func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
 }
 
 func TestInitWaitsUntilAClusterIsFormed(t *testing.T) {
-	t.Parallel()
-	forming, broken := program.NotReady{Cause: errors.New("no node works"), Answer: "CLUSTERDOWN"}, errors.New("the client has no function put")
+	forming := program.NotReady{Cause: errors.New("no node works"), Answer: "CLUSTERDOWN"}
+	broken := errors.New("the client has no function put")
+
 	for name, c := range map[string]struct {
-		answers []error
-		want    error
+		formsIn    time.Duration
+		then, want error
+		lines      int
 	}{
-		"a cluster that is formed soon": {[]error{forming, forming, nil}, nil},
-		"a client that cannot work":     {[]error{forming, broken, nil}, broken},
+		"an election":                    {2 * time.Second, nil, nil, 0},
+		"a cluster that is formed soon":  {10 * time.Second, nil, nil, 1},
+		"a client that cannot work":      {10 * time.Second, broken, broken, 1},
+		"a cluster that is never formed": {time.Hour, nil, forming, 3},
 	} {
-		var said []string
-		calls := 0
-		err := trial{say: func(line string) { said = append(said, line) }}.await(t.Context(), time.Minute, func() error { calls++; return c.answers[calls-1] })
-		if err != c.want || len(said) != 1 || !strings.Contains(said[0], "CLUSTERDOWN") {
-			t.Errorf("%s: await returned %v after %d tests, want %v; it said %q, want one line with the reason", name, err, calls, c.want, said)
-		}
-	}
-	if err := (trial{say: func(string) {}}).await(t.Context(), 0, func() error { return forming }); err != forming {
-		t.Errorf("await returned %v at the end of its time, want %v", err, forming)
+		synctest.Test(t, func(t *testing.T) {
+			var said strings.Builder
+			formed := time.Now().Add(c.formsIn)
+			err := trial{say: func(line string) { said.WriteString(line) }}.await(t.Context(), time.Minute, func() error {
+				if time.Now().Before(formed) {
+					return forming
+				}
+				return c.then
+			})
+
+			if err != c.want || strings.Count(said.String(), "CLUSTERDOWN") != c.lines {
+				t.Errorf("%s: await returned %v, want %v; it said %q, want %d lines with the reason", name, err, c.want, &said, c.lines)
+			}
+		})
 	}
 }
 

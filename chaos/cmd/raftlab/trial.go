@@ -41,8 +41,10 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 	return c, nil
 }
 
-// remindEvery is the time between two messages about the same wait.
-const remindEvery = 20 * time.Second
+const (
+	usualWait   = 5 * time.Second  // a first election takes so long, and needs no message
+	remindEvery = 20 * time.Second // the time between two messages about the same wait
+)
 
 // await repeats the test while no node accepts a write, because the system may still start, or another container may still form the
 // cluster.
@@ -57,7 +59,8 @@ func (t trial) await(ctx context.Context, patience time.Duration, test func() er
 			return err
 		}
 
-		if time.Since(said) >= remindEvery && ctx.Err() == nil {
+		isDue := time.Since(began) >= usualWait && time.Since(said) >= remindEvery
+		if isDue && ctx.Err() == nil {
 			said = time.Now()
 			t.say(fmt.Sprintf("wait    no node accepts a write yet, so the lab tries again for at most %s; %s",
 				humanize.Duration((patience - time.Since(began)).Round(time.Second)), notReady.Answer))
