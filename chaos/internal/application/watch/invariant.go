@@ -32,7 +32,9 @@ type result struct {
 // read returns the violation that a command has printed, or why it has no result. Like diff, a script may also report a violation with the
 // exit code 1. This counts only while all works, because test runners report a lost connection in the same way.
 func read(out containers.Output, calm bool) (violation, problem string) {
-	stdout, stderr := strings.TrimSpace(out.Stdout), strings.TrimSpace(out.Stderr)
+	stdout := strings.TrimSpace(out.Stdout)
+	stderr := strings.TrimSpace(out.Stderr)
+
 	switch {
 	case stdout != "" && stderr != "" && out.Exit == 0 && !calm: // a script may have compared the empty output of a query that failed
 		return "", "it printed to standard error during a fault: " + application.Shorten(stderr)
