@@ -59,9 +59,11 @@ writable-prefix:
 	done
 
 carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
+	@echo "raftlab carries the programs of the nodes. With empty caches, compiling them takes about 8 minutes on two cores."
 	@rm -rf "$(CARRIED)" && mkdir -p "$(CARRIED)" bin
 	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > "$(CARRIED)/Dockerfile"
 	@set -e; small=$$(harness/carried/inlining); for arch in amd64 arm64; do \
+	  echo "compiling for linux/$$arch"; \
 	  mkdir "$(CARRIED)/$$arch"; \
 	  GOOS=linux GOARCH=$$arch $(GOBUILD) $$small -tags lab -o "$(CARRIED)/$$arch/raftd-lab" ./node/cmd/raftd; \
 	  GOOS=linux GOARCH=$$arch $(GOBUILD) $$small -o "$(CARRIED)/$$arch/raftlab-agent" ./chaos/agent; \
