@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// search executes one hunt.
-type search func(system string, seed int) (hunt, error)
+// search executes one hunt, which may end when it has found the bugs in enough.
+type search func(system string, seed int, enough []bug) (hunt, error)
 
 // findAgain fails unless some seed finds each of the bugs.
 func findAgain(wanted []bug, recorded results, huntIn search) error {
@@ -46,7 +46,17 @@ func findInRelease(wanted []bug, recorded results, huntIn search) error {
 			if now.found(b) || now.of(b.system, seed) != nil {
 				continue
 			}
-			h, err := huntIn(b.system, seed)
+
+			// The hunt also stays for the other missing bugs that this seed has found before, because no seed is used twice.
+			var enough []bug
+			for _, other := range wanted {
+				expected := other.name == b.name || recorded.foundWith(seed, other)
+				if expected && !now.found(other) {
+					enough = append(enough, other)
+				}
+			}
+
+			h, err := huntIn(b.system, seed, enough)
 			if err != nil {
 				return err
 			}
@@ -66,12 +76,16 @@ func findInRelease(wanted []bug, recorded results, huntIn search) error {
 func (r results) seedsFor(b bug) []int {
 	var hits, misses []int
 	for _, seed := range fixedSeeds[:*seeds] {
-		h := r.of(b.system, seed)
-		if h != nil && h.found(b) {
+		if r.foundWith(seed, b) {
 			hits = append(hits, seed)
 		} else {
 			misses = append(misses, seed)
 		}
 	}
 	return slices.Concat(hits, misses)
+}
+
+func (r results) foundWith(seed int, b bug) bool {
+	h := r.of(b.system, seed)
+	return h != nil && h.found(b)
 }

@@ -16,7 +16,7 @@ var (
 
 // findsOnly returns a search that finds the bug only with one seed, and notes the seeds that it has tried.
 func findsOnly(b bug, with int, tried *[]int) search {
-	return func(system string, seed int) (hunt, error) {
+	return func(system string, seed int, _ []bug) (hunt, error) {
 		*tried = append(*tried, seed)
 		h := hunt{System: system, Seed: seed}
 		if system == b.system && seed == with {
@@ -39,5 +39,27 @@ func TestTheCheckNamesOnlyTheBugThatNoSeedFinds(t *testing.T) {
 	err := findAgain([]bug{staleRead, lostWrite}, table, findsOnly(staleRead, fixedSeeds[1], &tried))
 	if err == nil || err.Error() != "no hunt has found lost-write" {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestAHuntStaysForEachBugThatItsSeedHasFound(t *testing.T) {
+	bugs := []bug{{name: "a", system: "db"}, {name: "b", system: "db"}, {name: "c", system: "db"}}
+	recorded := results{Hunts: []hunt{
+		{System: "db", Seed: fixedSeeds[0], Hits: map[string]int{"a": 1, "b": 1}},
+		{System: "db", Seed: fixedSeeds[1], Hits: map[string]int{"b": 1, "c": 1}},
+	}}
+
+	var awaited []string
+	err := findAgain(bugs, recorded, func(system string, seed int, enough []bug) (hunt, error) {
+		names := ""
+		for _, b := range enough {
+			names += b.name
+		}
+		awaited = append(awaited, names)
+		return *recorded.of(system, seed), nil
+	})
+
+	if want := []string{"ab", "c"}; err != nil || !slices.Equal(awaited, want) {
+		t.Errorf("the hunts have waited for %v, want %v; the error is %v", awaited, want, err)
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -170,9 +169,6 @@ func (f finding) fits(b bug) (bool, error) {
 // judge attributes the confirmed variants. A variant that fits the rules of two bugs of its release counts for neither.
 func (s summary) judge(system string, seed int, all []bug) (hunt, error) {
 	h := hunt{System: system, Seed: seed, Hits: map[string]int{}}
-	if s.Interrupted || s.GaveUp {
-		return h, errors.New("the hunt has not used its time, so it has no result")
-	}
 	ofRelease := slices.DeleteFunc(slices.Clone(all), func(b bug) bool { return b.system != system })
 	for _, f := range s.Findings {
 		variants := f.variants()
