@@ -37,17 +37,18 @@ func findAgain(wanted []bug, recorded results, huntIn search) error {
 	return errors.Join(hunts.Wait(), errors.Join(failures...))
 }
 
-// findInRelease tries further seeds only for a bug that is still missing.
+// findInRelease tries further seeds only for a bug that is still missing. A hunt that may have ended early is repeated for such a bug.
 func findInRelease(wanted []bug, recorded results, huntIn search) error {
 	var now results
 	var lost []string
+	exhausted := map[int]bool{}
+
 	for _, b := range wanted {
 		for _, seed := range recorded.seedsFor(b) {
-			if now.found(b) || now.of(b.system, seed) != nil {
+			if now.found(b) || exhausted[seed] {
 				continue
 			}
 
-			// The hunt also stays for the other missing bugs that this seed has found before, because no seed is used twice.
 			var enough []bug
 			for _, other := range wanted {
 				expected := other.name == b.name || recorded.foundWith(seed, other)
@@ -61,11 +62,14 @@ func findInRelease(wanted []bug, recorded results, huntIn search) error {
 				return err
 			}
 			now.Hunts = append(now.Hunts, h)
+			exhausted[seed] = !h.foundAll(enough)
 		}
+
 		if !now.found(b) {
 			lost = append(lost, b.name)
 		}
 	}
+
 	if len(lost) > 0 {
 		return fmt.Errorf("no hunt has found %s", strings.Join(lost, ", "))
 	}
@@ -88,4 +92,8 @@ func (r results) seedsFor(b bug) []int {
 func (r results) foundWith(seed int, b bug) bool {
 	h := r.of(b.system, seed)
 	return h != nil && h.found(b)
+}
+
+func (h hunt) foundAll(bugs []bug) bool {
+	return !slices.ContainsFunc(bugs, func(b bug) bool { return !h.found(b) })
 }

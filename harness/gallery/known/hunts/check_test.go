@@ -63,3 +63,19 @@ func TestAHuntStaysForEachBugThatItsSeedHasFound(t *testing.T) {
 		t.Errorf("the hunts have waited for %v, want %v; the error is %v", awaited, want, err)
 	}
 }
+
+func TestAHuntThatEndedEarlyIsRepeatedForAMissingBug(t *testing.T) {
+	bugs := []bug{{name: "a", system: "db"}, {name: "b", system: "db"}}
+
+	err := findAgain(bugs, results{}, func(system string, seed int, enough []bug) (hunt, error) {
+		h := hunt{System: system, Seed: seed}
+		if seed == fixedSeeds[0] {
+			h.Hits = map[string]int{enough[0].name: 1}
+		}
+		return h, nil
+	})
+
+	if err != nil {
+		t.Error(err)
+	}
+}

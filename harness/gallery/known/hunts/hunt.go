@@ -81,9 +81,21 @@ func soFar(dir, system string, seed int, all, enough []bug) (h hunt, suffices bo
 		return h, false
 	}
 
-	h, err = s.judge(system, seed, all)
-	lacksBug := slices.ContainsFunc(enough, func(b bug) bool { return !h.found(b) })
-	return h, err == nil && !lacksBug && s.checkPages(system) == nil
+	h, err = s.shrunk().judge(system, seed, all)
+	return h, err == nil && h.foundAll(enough) && s.checkPages(system) == nil
+}
+
+// shrunk returns the variants that have been shrunk. Before that, a run can fit a rule by a fault that it does not need.
+func (s summary) shrunk() (only summary) {
+	for _, f := range s.Findings {
+		for _, v := range f.variants() {
+			if v.Shrunk != "" {
+				v.Variants = nil
+				only.Findings = append(only.Findings, v)
+			}
+		}
+	}
+	return only
 }
 
 // inTheEnd judges a hunt that has ended by itself.

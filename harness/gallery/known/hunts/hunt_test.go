@@ -7,36 +7,46 @@ import (
 	"testing"
 )
 
-func TestAHuntEndsEarlyOnlyWithAllItsBugs(t *testing.T) {
+func TestAHuntEndsEarlyOnlyWhenAllItsBugsAreShrunk(t *testing.T) {
 	all, err := readBugs("../bugs.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
 	run := runWith(t, "")
-	const cut = "at 1s power-cut all for 1s\n"
-	lostWrite := finding{Symptoms: []string{"linearizable: lost-write"}, Schedule: cut, Run: run, FirstRun: run, Safety: true}
-	text, err := json.Marshal(summary{Interrupted: true, Findings: []finding{lostWrite}})
+	lostWrite := finding{Symptoms: []string{"linearizable: lost-write"}, Run: run, FirstRun: run, Safety: true}
+	lostWrite.Schedule = "at 1s power-cut all for 1s\n"
+	shown := bug{name: "nats-7564"}
+
+	for _, c := range []struct {
+		enough []bug
+		shrunk string
+		want   bool
+	}{
+		{[]bug{shown}, "from 2 faults to 1 fault", true},
+		{[]bug{shown}, "", false},
+		{[]bug{shown, {name: "nats-7567"}}, "from 2 faults to 1 fault", false},
+		{nil, "from 2 faults to 1 fault", false},
+	} {
+		lostWrite.Shrunk = c.shrunk
+		_, suffices := soFar(huntWith(t, lostWrite), "nats:2.12.1", 1, all, c.enough)
+		if suffices != c.want {
+			t.Errorf("for %v, shrunk %q, the hunt suffices: %t, want %t", c.enough, c.shrunk, suffices, c.want)
+		}
+	}
+}
+
+// huntWith returns the directory of a hunt in progress.
+func huntWith(t *testing.T, f finding) string {
+	t.Helper()
+	text, err := json.Marshal(summary{Interrupted: true, Findings: []finding{f}})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir := t.TempDir()
 	err = os.WriteFile(filepath.Join(dir, "hunt.json"), text, 0o644)
 	if err != nil {
 		t.Fatal(err)
 	}
-
-	shown := bug{name: "nats-7564"}
-	for _, c := range []struct {
-		enough []bug
-		want   bool
-	}{
-		{[]bug{shown}, true},
-		{[]bug{shown, {name: "nats-7567"}}, false},
-		{nil, false},
-	} {
-		_, suffices := soFar(dir, "nats:2.12.1", 1, all, c.enough)
-		if suffices != c.want {
-			t.Errorf("for %v, the hunt suffices: %t, want %t", c.enough, suffices, c.want)
-		}
-	}
+	return dir
 }

@@ -108,6 +108,7 @@ type summary struct {
 
 type finding struct {
 	Title, Reason, Schedule, Run string
+	Shrunk                       string
 	FirstRun                     string `json:"first_run"`
 	Symptoms, Sequels            []string
 	Also                         []string `json:"also_failed"`
