@@ -45,7 +45,7 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	c.To = p.recorder.Now()
 
 	if err != nil && p.diverged() {
-		return &verdict.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at one applied index, which no wait mends"}
+		return &verdict.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at one applied index, which waiting cannot fix"}
 	}
 	if err != nil {
 		c.Error = humanize.Error(err)

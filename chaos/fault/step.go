@@ -17,7 +17,7 @@ const AtStep Kind = "step"
 
 func init() {
 	Register(Type{
-		Kind: AtStep, Does: "runs a single request of an application, and strikes at one of its messages", Target: All,
+		Kind: AtStep, Does: "runs a single request of an application, and injects a fault at one of its messages", Target: All,
 		Params: []Param{
 			{Name: "fault", Unit: Word, Default: string(steps.Reset), Words: humanize.Strings(steps.Faults()),
 				Means: "what happens at the message; it still arrives if an end is killed or paused"},
@@ -129,7 +129,7 @@ func (a *atStep) Verify(i *Injection, f *Findings) {
 		f.Met(false, "not reached: %s", a.trials[0].Evidence)
 	case len(a.trials) > 1:
 		f.Require(!slices.ContainsFunc(a.trials, func(t steps.Trial) bool { return t.Cut }), "some steps were not tried, because requests failed")
-		f.Say("%d of %s were struck", len(struck), humanize.Count(len(a.trials), "step"))
+		f.Say("%d of %s got their fault", len(struck), humanize.Count(len(a.trials), "step"))
 	case struck[0].Strike.Acts() > 1:
 		f.Met(struck[0].Struck == struck[0].Strike.Times, "too few requests have reached the step")
 		f.Say("%s, in %s", struck[0].Evidence, humanize.Count(struck[0].Struck, "request"))

@@ -37,7 +37,7 @@ var excuses = [...]excuse{
 	{"no node could lead", (*judge).leaderless, [kindCount]Verdict{ /**/ Fail, Pass, Fail, Fail, Fail, Fail}},
 	{"the lab did not forward the connections of clients", (*judge).interrupted, [kindCount]Verdict{Fail, Pass, Fail, Environment, Environment, Fail}},
 	{"the schedule stopped the clients", (*judge).idle, [kindCount]Verdict{Fail, Pass, Fail, Fail, Fail, Fail}},
-	{"a fault struck before the store could recover from another", (*judge).bursts, [kindCount]Verdict{Fail, Pass, Fail, Fail, Fail, Fail}},
+	{"a fault began before the store could recover from another", (*judge).bursts, [kindCount]Verdict{Fail, Pass, Fail, Fail, Fail, Fail}},
 	{"at most one node at a time executed such operations before the first fault", (*judge).oneAtATime, [kindCount]Verdict{Fail, Fail, Fail, Fail, Unknown, Fail}},
 	{"the lab may have destroyed durable data", (*judge).diskFailed, [kindCount]Verdict{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
 	{"the container platform was too slow", (*judge).platformSlow, [kindCount]Verdict{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},

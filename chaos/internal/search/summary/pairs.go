@@ -47,7 +47,7 @@ func (s *Summary) pairsSection() string {
 		}
 	}
 	return fmt.Sprintf("\nThe records of the runs show %d of %d pairs of a state and a type of faults. "+
-		"A fault can strike in several states at once.\n\n| state | proven faults in this state |\n|---|---|\n%s",
+		"A fault can begin in several states at once.\n\n| state | proven faults in this state |\n|---|---|\n%s",
 		reached, len(s.Pairs)*len(s.Faults), rows.String())
 }
 
