@@ -34,6 +34,13 @@ type Witness interface {
 	Arrived(conn uint64, fromClient bool, total uint64)
 }
 
+// DatagramListener is a Listener that also decides about UDP while the Tap intercepts. Only virtual time shows that.
+type DatagramListener interface {
+	Listener
+	// SeeDatagram is like See. Each datagram has a Conn of its own. Tap.Break loses it, and Tap.Replace delivers it unchanged.
+	SeeDatagram(p Piece) (hold bool)
+}
+
 // Witnessed is a system whose nodes are listened to from their start, unless Witness returns nil.
 type Witnessed interface {
 	Witness() Witness

@@ -63,6 +63,9 @@ func (g *gate) See(p containers.Piece) bool {
 	return true
 }
 
+// SeeDatagram implements containers.DatagramListener. Without it, a closed link would not cut off a store that uses UDP.
+func (g *gate) SeeDatagram(p containers.Piece) bool { return g.See(p) }
+
 // openOnly opens these links, delivers what waits on them, and closes all others.
 func (g *gate) openOnly(ctx context.Context, links func(harness.Link) bool) error {
 	g.mu.Lock()

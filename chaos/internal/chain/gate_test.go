@@ -121,3 +121,11 @@ func TestAResetLosesWhatWaitsButNoLateMessage(t *testing.T) {
 		t.Errorf("%q arrived, and the connections that ended are %v", w.arrived, w.broken)
 	}
 }
+
+func TestAClosedLinkHoldsDatagramsToo(t *testing.T) {
+	var listener containers.DatagramListener = closedWire().gate
+
+	if !listener.SeeDatagram(containers.Piece{Conn: 1, Sender: "n1", Receiver: "n2", Data: []byte("heartbeat")}) {
+		t.Error("the datagram has passed")
+	}
+}

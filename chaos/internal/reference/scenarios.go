@@ -46,7 +46,8 @@ In a [schedule](schedules.md), the fault chain lets one leader follow the other.
 majority before it; in a cluster of four, two. No other node can hide what this **shared node** forgets. All nodes catch up after each round.
 The fault lasts until its last round has ended.
 
-The lab reads no message, and does not choose the leader. In virtual time, it delays what nodes send over TCP, in the order of each connection.
+The lab reads no message, and does not choose the leader.
+In virtual time, it delays what nodes send over TCP, in the order of each connection, and over UDP.
 A power cut of a node resets its connections to the nodes that are cut off. Elsewhere the lab uses network partitions.
 It also directs the clients: they read the latest writes at each leader that serves, and at the deposed one.
 

@@ -45,6 +45,14 @@ func (h *Host) Send(d Datagram, random *rand.Rand) {
 	if err != nil {
 		return
 	}
+	if n.tap == nil || !n.tap.holdsDatagram(h, name, d, random) {
+		h.carry(name, d, random)
+	}
+}
+
+// carry is Send behind the Tap. The caller holds the mutex of the network.
+func (h *Host) carry(name string, d Datagram, random *rand.Rand) {
+	n := h.net
 	there := n.link(h.Name, name)
 	if there.cuts > 0 {
 		there.held++

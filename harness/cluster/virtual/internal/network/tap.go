@@ -18,6 +18,9 @@ type Tap struct {
 	listeners  []containers.Listener
 	intercepts bool
 	holding    []*Conn // the ends whose chunks it holds
+
+	datagrams     uint64         // how many it has shown
+	heldDatagrams []heldDatagram // the oldest first
 }
 
 // Tap shows the connections between the hosts to one more listener.
@@ -123,6 +126,9 @@ func (t *Tap) Intercept(_ context.Context, on bool) error {
 	for !on && len(t.holding) > 0 {
 		t.release(t.holding[0].client().number)
 	}
+	for !on && len(t.heldDatagrams) > 0 {
+		t.releaseDatagram(t.heldDatagrams[0].number)
+	}
 	return nil
 }
 
@@ -130,6 +136,7 @@ func (t *Tap) Intercept(_ context.Context, on bool) error {
 func (t *Tap) Release(_ context.Context, conn uint64) error {
 	defer t.lock()()
 	t.release(conn)
+	t.releaseDatagram(conn)
 	return nil
 }
 
@@ -157,6 +164,7 @@ func (t *Tap) take(conn uint64, each func(*Conn, chunk)) {
 // Replace implements containers.Tap.
 func (t *Tap) Replace(_ context.Context, conn uint64, fromClient bool, size int, data []byte) error {
 	defer t.lock()()
+	t.releaseDatagram(conn)
 
 	c := t.find(conn)
 	if c == nil {
@@ -186,6 +194,7 @@ func (t *Tap) Replace(_ context.Context, conn uint64, fromClient bool, size int,
 // Break implements containers.Tap.
 func (t *Tap) Break(_ context.Context, conn uint64, reset bool) error {
 	defer t.lock()()
+	t.takeDatagram(conn)
 
 	end := t.find(conn)
 	if end == nil {
