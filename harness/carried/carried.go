@@ -13,6 +13,8 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
+
+	"raftlab/harness/carried/internal/bcj"
 )
 
 // Names of the programs.
@@ -49,7 +51,12 @@ func read(name, arch string) ([]byte, error) {
 		case err != nil:
 			return nil, err
 		case header.Name == arch+"/"+name:
-			return io.ReadAll(archive)
+			program, err := io.ReadAll(archive)
+			if err != nil {
+				return nil, err
+			}
+			bcj.Decode(program)
+			return program, nil
 		}
 	}
 }

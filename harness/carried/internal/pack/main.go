@@ -8,6 +8,8 @@ import (
 	"os"
 
 	"github.com/klauspost/compress/zstd"
+
+	"raftlab/harness/carried/internal/bcj"
 )
 
 // window must be larger than the distance between two builds of raftd. A later build then needs less room, because much of it repeats the first.
@@ -52,6 +54,7 @@ func move(archive *tar.Writer, dir, processor string) error {
 			err = archive.WriteHeader(&tar.Header{Name: processor + "/" + p.Name(), Size: int64(len(content))})
 		}
 		if err == nil {
+			bcj.Encode(content)
 			_, err = archive.Write(content)
 		}
 		if err != nil {
