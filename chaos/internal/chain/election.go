@@ -171,13 +171,13 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 			c.note(Event{What: Split, Node: candidates[0], Peer: candidates[1]})
 		}
 		if wantsRival {
-			wantsRival = !c.noteRival(e, messages)
+			wantsRival = !c.noteRival(e, ofRaft(messages))
 		}
 		if r.Item.Has(Vote) && len(candidates) == 1 {
 			messages = c.holdVotes(ctx, e, candidates[0], messages)
 		}
 
-		for _, m := range messages {
+		for _, m := range ofRaft(messages) {
 			e.told[m.To] = max(e.told[m.To], e.seen[m.From].Term)
 		}
 		c.fail(c.gate.deliver(ctx, messages...))
@@ -216,7 +216,7 @@ func (c *Chain) holdVotes(ctx context.Context, e *election, candidate string, me
 	isReply := between(asked, []string{candidate})
 
 	silent := without(r.Majority, candidate)
-	for _, m := range c.gate.waiting(isReply) {
+	for _, m := range ofRaft(c.gate.waiting(isReply)) {
 		silent = without(silent, m.From)
 	}
 	if len(silent) > 0 {
@@ -224,7 +224,7 @@ func (c *Chain) holdVotes(ctx context.Context, e *election, candidate string, me
 	}
 
 	sleep.For(ctx, reaction) // a vote follows its fsync
-	c.delay(Vote, c.gate.waiting(isReply))
+	c.delay(Vote, ofRaft(c.gate.waiting(isReply)))
 	r.Leader = candidate
 	return nil
 }

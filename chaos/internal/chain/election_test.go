@@ -3,6 +3,7 @@ package chain
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 )
 
 func TestALeaderCountsOnlyIfItsWholeGroupKnowsNoLaterTerm(t *testing.T) {
@@ -29,4 +30,24 @@ func TestANodeThatHasOnlyLearntATermIsNoCandidateOfIt(t *testing.T) {
 	if got := e.candidates([]string{"n1", "n2"}); !slices.Equal(got, []string{"n1"}) {
 		t.Errorf("the candidates are %v, want n1", got)
 	}
+}
+
+func TestTheLabDelaysAVoteAndNotTheGossipBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := gossiping(t)
+		c := &Chain{gate: w.gate}
+		c.record.Rounds = []Round{{Reigns: []Reign{{Majority: []string{"n1", "n2"}}}}}
+		e := &election{seen: statuses{"n1": {Term: 2}, "n2": {Role: "candidate", Term: 2}}}
+
+		c.holdVotes(t.Context(), e, "n2", w.gate.waiting(anyLink))
+		if len(c.late) > 0 {
+			t.Fatalf("%q has been taken for a vote", c.late[0].data)
+		}
+
+		w.send(0, "vote")
+		c.holdVotes(t.Context(), e, "n2", w.gate.waiting(anyLink))
+		if len(c.late) != 1 || string(c.late[0].data) != "vote" {
+			t.Errorf("%d messages are late, want only the vote", len(c.late))
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/sets"
 )
 
 // gate holds what nodes send over closed links, with the tap of the network. It changes nothing, and each connection keeps its order,
@@ -15,9 +16,10 @@ type gate struct {
 	tap   containers.Tap
 	nodes []string
 
-	mu     sync.Mutex // never held during a call of the tap
-	open   func(harness.Link) bool
-	queues []*queue // the oldest first
+	mu      sync.Mutex // never held during a call of the tap
+	open    func(harness.Link) bool
+	queues  []*queue // the oldest first
+	usesTCP bool     // one node has sent another something over TCP
 }
 
 // queue is what waits in one direction of one connection.
@@ -25,6 +27,7 @@ type queue struct {
 	harness.Link
 	conn       uint64
 	fromClient bool
+	datagram   bool
 	data       []byte
 	late       bool // it waits although its link opens
 }
@@ -32,7 +35,14 @@ type queue struct {
 // message is the part of a queue that waited at one moment. What the sender has added since then may belong to another role or term.
 type message struct {
 	*queue
-	size int
+	size   int
+	gossip bool // a datagram of a store that also uses TCP
+}
+
+// ofRaft leaves out gossip, which must not count as a vote, a request or a snapshot. The lab reads no message, so it also leaves out
+// the Raft of a store that sends it over UDP, and something else over TCP. The scenarios with late messages are then not reached.
+func ofRaft(messages []message) []message {
+	return sets.Filter(messages, func(m message) bool { return !m.gossip })
 }
 
 func anyLink(harness.Link) bool { return true }
@@ -41,7 +51,12 @@ func anyLink(harness.Link) bool { return true }
 func (g *gate) Tapped(tap containers.Tap, _ error) { g.tap = tap }
 
 // See implements containers.Listener. The tap itself keeps the end of a connection behind its data.
-func (g *gate) See(p containers.Piece) bool {
+func (g *gate) See(p containers.Piece) bool { return g.holds(p, false) }
+
+// SeeDatagram implements containers.DatagramListener. Without it, a closed link would not cut off a store that uses UDP.
+func (g *gate) SeeDatagram(p containers.Piece) bool { return g.holds(p, true) }
+
+func (g *gate) holds(p containers.Piece, datagram bool) bool {
 	link := harness.Link{From: p.Sender, To: p.Receiver}
 	if len(p.Data) == 0 || !within(g.nodes)(link) {
 		return false
@@ -49,6 +64,7 @@ func (g *gate) See(p containers.Piece) bool {
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.usesTCP = g.usesTCP || !datagram
 	for _, q := range g.queues {
 		if q.conn == p.Conn && q.fromClient == p.FromClient {
 			q.data = append(q.data, p.Data...)
@@ -59,12 +75,9 @@ func (g *gate) See(p containers.Piece) bool {
 	if g.open(link) {
 		return false
 	}
-	g.queues = append(g.queues, &queue{Link: link, conn: p.Conn, fromClient: p.FromClient, data: slices.Clone(p.Data)})
+	g.queues = append(g.queues, &queue{Link: link, conn: p.Conn, fromClient: p.FromClient, datagram: datagram, data: slices.Clone(p.Data)})
 	return true
 }
-
-// SeeDatagram implements containers.DatagramListener. Without it, a closed link would not cut off a store that uses UDP.
-func (g *gate) SeeDatagram(p containers.Piece) bool { return g.See(p) }
 
 // openOnly opens these links, delivers what waits on them, and closes all others.
 func (g *gate) openOnly(ctx context.Context, links func(harness.Link) bool) error {
@@ -89,7 +102,7 @@ func (g *gate) waiting(on func(harness.Link) bool) (messages []message) {
 	defer g.mu.Unlock()
 	for _, q := range g.queues {
 		if on(q.Link) && !q.late {
-			messages = append(messages, message{q, len(q.data)})
+			messages = append(messages, message{queue: q, size: len(q.data), gossip: q.datagram && g.usesTCP})
 		}
 	}
 	return messages
@@ -125,7 +138,7 @@ func (g *gate) release(ctx context.Context, q *queue) error {
 		if size == 0 {
 			return nil
 		}
-		if err := g.deliver(ctx, message{q, size}); err != nil {
+		if err := g.deliver(ctx, message{queue: q, size: size}); err != nil {
 			return err
 		}
 	}

@@ -129,3 +129,40 @@ func TestAClosedLinkHoldsDatagramsToo(t *testing.T) {
 		t.Error("the datagram has passed")
 	}
 }
+
+func (w *wire) sendDatagram(number uint64) {
+	w.gate.SeeDatagram(containers.Piece{Conn: number, Sender: "n1", Receiver: "n2", Data: []byte("ping")})
+}
+
+func TestADatagramCountsAsRaftOnlyInAStoreWithoutTCP(t *testing.T) {
+	w := closedWire()
+	w.sendDatagram(1)
+	if len(ofRaft(w.gate.waiting(anyLink))) != 1 {
+		t.Error("the only message of the store does not count")
+	}
+
+	w.send(0, "append")
+	counted := ofRaft(w.gate.waiting(anyLink))
+	if len(counted) != 1 || counted[0].conn != 0 {
+		t.Errorf("%d messages count, want only that over TCP", len(counted))
+	}
+}
+
+// gossiping returns a wire on which Raft has used TCP, and only a datagram waits.
+func gossiping(t *testing.T) *wire {
+	w := closedWire()
+	w.send(0, "append")
+	must(t, w.gate.deliver(t.Context(), w.gate.waiting(anyLink)...))
+	w.sendDatagram(1)
+	return w
+}
+
+func TestGossipPassesButIsNoRoundOfMessages(t *testing.T) {
+	w := gossiping(t)
+	c := &Chain{gate: w.gate}
+
+	counted := c.pass(t.Context(), anyLink)
+	if counted || w.arrived[1] != "ping" {
+		t.Errorf("the round counts: %v, and %q has arrived", counted, w.arrived[1])
+	}
+}

@@ -33,10 +33,10 @@ func (c *Chain) delayRequests(ctx context.Context) {
 	c.write(ctx, r.Leader, 1)
 	sleep.For(ctx, reaction)
 
-	if !await(ctx, c.elections(1), func() bool { return len(c.gate.waiting(c.toShared())) > 0 }) {
+	if !await(ctx, c.elections(1), func() bool { return len(ofRaft(c.gate.waiting(c.toShared()))) > 0 }) {
 		c.miss("%s sent no request that the lab could delay", r.Leader)
 	}
-	c.delay(LateRequest, c.gate.waiting(c.toShared()))
+	c.delay(LateRequest, ofRaft(c.gate.waiting(c.toShared())))
 }
 
 // delayReplies delays the replies of the shared nodes to one more write.
@@ -53,7 +53,7 @@ func (c *Chain) delayReplies(ctx context.Context) {
 	replies := between(r.Shared, []string{r.Leader})
 	replied := await(ctx, c.elections(1), func() bool {
 		c.pass(ctx, between([]string{r.Leader}, r.Majority))
-		return len(c.gate.waiting(replies)) > 0
+		return len(ofRaft(c.gate.waiting(replies))) > 0
 	})
 	if !replied {
 		c.miss("%s got no reply that the lab could delay", r.Leader)
@@ -63,7 +63,7 @@ func (c *Chain) delayReplies(ctx context.Context) {
 	if r.Item.Has(StaleReply) {
 		word = StaleReply
 	}
-	c.delay(word, c.gate.waiting(replies))
+	c.delay(word, ofRaft(c.gate.waiting(replies)))
 }
 
 // releaseDue delivers the late messages that belong to the end of this reign. If the leader has acknowledged a write, newer requests have

@@ -53,17 +53,18 @@ func (c *Chain) control(ctx context.Context, group []string) {
 	c.fail(c.gate.openOnly(ctx, within(without(c.Nodes, group...))))
 }
 
-// pass delivers what waits on some links, gives the receivers a moment, and reports whether anything waited.
+// pass delivers what waits on some links, gives the receivers a moment, and reports whether anything of Raft waited.
 func (c *Chain) pass(ctx context.Context, links func(harness.Link) bool) bool {
 	if c.gate == nil {
 		return false
 	}
 
 	messages := c.gate.waiting(links)
-	if len(messages) == 0 {
+	c.fail(c.gate.deliver(ctx, messages...))
+	if len(ofRaft(messages)) == 0 {
 		return false
 	}
-	c.fail(c.gate.deliver(ctx, messages...))
+
 	sleep.For(ctx, reaction)
 	return true
 }

@@ -217,7 +217,9 @@ func (c *Chain) leadUntilCommit(ctx context.Context) {
 			return true
 		}
 
-		c.pass(ctx, within(r.Majority))
+		if !c.pass(ctx, within(r.Majority)) {
+			return false
+		}
 		rounds++
 		if rounds%roundsForOldEntries == 0 {
 			c.write(ctx, r.Leader, 1)

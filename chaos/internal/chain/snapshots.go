@@ -72,7 +72,7 @@ func (c *Chain) awaitSnapshotRequest(ctx context.Context) {
 	follower := r.Shared[behind]
 	var large []message
 	sent := await(ctx, c.elections(2), func() bool {
-		large = c.gate.waiting(between([]string{r.Leader}, []string{follower}))
+		large = ofRaft(c.gate.waiting(between([]string{r.Leader}, []string{follower})))
 		large = slices.DeleteFunc(large, func(m message) bool { return m.size < snapshotBytesMin })
 		if len(large) == 0 {
 			c.pass(ctx, within(r.Majority))

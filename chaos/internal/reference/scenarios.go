@@ -48,6 +48,7 @@ The fault lasts until its last round has ended.
 
 The lab reads no message, and does not choose the leader.
 In virtual time, it delays what nodes send over TCP, in the order of each connection, and over UDP.
+If the nodes use both, it takes the datagrams for gossip: a cut holds them, but none counts as a late message or a vote.
 A power cut of a node resets its connections to the nodes that are cut off. Elsewhere the lab uses network partitions.
 It also directs the clients: they read the latest writes at each leader that serves, and at the deposed one.
 
