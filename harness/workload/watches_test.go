@@ -237,6 +237,24 @@ func TestAnOldGapIsAnotherKindThanARepeatedEvent(t *testing.T) {
 	}
 }
 
+// The delete of unknown outcome has removed the key, and the stream has left it out, as it has left out another change.
+func TestAStreamThatSkipsEventsProvesNoIgnoredDelete(t *testing.T) {
+	const eventA = `{"position":1,"changes":{"a":"1"}}`
+
+	for skip, want := range map[string]linearizability.Pattern{
+		`{"position":4}`:                     "early-progress",
+		`{"position":4,"changes":{"c":"4"}}`: "missed-event",
+	} {
+		history := script(`change {"a":"1"} = 1`, `?change {"a":null}`, `change {"a":null}`, `change {"b":"3"} = 3`, `change {"c":"4"} = 4`,
+			`watch {"after":0} = [`+eventA+","+skip+"]")
+
+		r := judged(t, Watches, history)
+		if len(r.Violations) != 1 || r.Violations[want] == 0 {
+			t.Errorf("the message %s has the violations %v, want only %s", skip, r.Violations, want)
+		}
+	}
+}
+
 // spread makes the time between the operations of a script longer.
 func spread(ops []linearizability.Operation, step time.Duration) []linearizability.Operation {
 	for i := range ops {

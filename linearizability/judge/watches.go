@@ -58,6 +58,8 @@ func watchKey(ops []operation, found *findings) {
 		}
 	}
 	f.order()
+
+	before := len(f.found)
 	delivered := map[int64]calls.Number{} // by the id of a call: the position of its stream, without notices of progress
 	for _, w := range watches {
 		at, continued := delivered[w.Continues]
@@ -66,6 +68,10 @@ func watchKey(ops []operation, found *findings) {
 		}
 		delivered[w.op.ID] = f.follow(w, at)
 	}
+	if len(f.found) > before {
+		f.streamed = nil // streams that break a rule may also have left out a delete
+	}
+
 	f.checkClaims()
 	f.checkIdleDeletes()
 	f.silence(watches)
