@@ -96,6 +96,9 @@ type Injection struct {
 	Load    *harness.Load  // the clients; nil if the fault is injected by hand
 	Random  *rand.Rand     // seeded with the seed of the run and the number of the fault
 	Seen    Observations
+	// Patience returns how long a stall must last until the rule of progress can decide. A chain keeps a stalled situation for so long.
+	// It is nil if the fault is injected by hand.
+	Patience func() time.Duration
 
 	action Action
 	stops  stops

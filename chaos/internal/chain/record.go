@@ -17,6 +17,23 @@ type Record struct {
 	Election time.Duration `json:"election_ns,omitempty"`
 	// Stall is a time in which a majority ran and was connected, and elected nobody, although the store holds elections.
 	Stall *harness.Interval `json:"stall,omitempty"`
+	// Spans tell the rule of progress who was connected. They are in order and apart. Between them, the chain passed single messages
+	// or changed the cluster, so that it may itself have kept the store from serving.
+	Spans []Span `json:"spans,omitempty"`
+}
+
+// Span is a time in which the chain left all nodes and links as they were.
+type Span struct {
+	harness.Interval
+	Voters   []string       `json:"voters"`
+	Learners []string       `json:"learners,omitempty"`
+	Removed  []string       `json:"removed,omitempty"` // nodes that run, but are no members
+	Down     []string       `json:"down,omitempty"`    // killed or paused
+	Cut      []harness.Link `json:"cut,omitempty"`     // by direction
+	Fast     []string       `json:"fast,omitempty"`    // nodes whose clocks run fast
+	BadDisks []string       `json:"bad_disks,omitempty"`
+	// Refused is a command, such as "add n3", that the chain repeated throughout the span, and that never succeeded.
+	Refused string `json:"refused,omitempty"`
 }
 
 // Round is one execution of the plan.
