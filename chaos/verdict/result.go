@@ -69,6 +69,10 @@ type Summary struct {
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
+	// WithoutWrite is the longest time in which clients tried to write and no write was acknowledged, while a node could reach a majority.
+	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
+	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.
+	Warnings []string `json:"warnings,omitempty"`
 	// Overlaps is empty in the runs of 5f4722a8 and earlier.
 	Overlaps []Overlap `json:"overlaps,omitempty"`
 	// ScheduleFrom is the end of the warm-up, from which the times of the schedule count.
