@@ -19,7 +19,7 @@
 // Shortly before the -timeout of `go test`, and after an interrupt, the run heals its faults, stops the cluster and writes the
 // report. `go test -short` skips the test. Tests may run in parallel if each has its own System.
 //
-// Reports are stored in the directory raftlab-runs below os.TempDir. `go test -artifacts` stores the reports in its own directory.
+// Reports are stored in the directory raftlab-runs-UID below os.TempDir. `go test -artifacts` stores the reports in its own directory.
 //
 // Disk faults need Linux and /dev/fuse. In a run with disk faults, the test program itself simulates the disks of the nodes.
 package chaostest
@@ -308,7 +308,7 @@ func outputDir(t *testing.T) string {
 	if artifacts := flag.Lookup("test.artifacts"); artifacts != nil && artifacts.Value.String() == "true" {
 		return t.ArtifactDir()
 	}
-	return filepath.Join(os.TempDir(), "raftlab-runs")
+	return filepath.Join(os.TempDir(), "raftlab-runs-"+strconv.Itoa(os.Getuid())) // a user cannot write to the folder of another
 }
 
 // interrupt sends SIGINT to this process. The run has caught the first SIGINT, so the process needs a second one to end. If
