@@ -1,6 +1,7 @@
 # `make` lists the targets. They need Go and make. Containers also need Docker.
 
 IMAGE   := raftlab/node
+IMAGE_TAGS := dev lab
 BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
@@ -45,6 +46,9 @@ DESTDIR ?=
 # The recipes quote this path, so no shell expands the ~ that zsh and dash leave in PREFIX=~/.local.
 TARGET  := $(patsubst ~/%,$(HOME)/%,$(DESTDIR)$(PREFIX))
 CARRIED := harness/carried/linux
+# An installation needs the programs for this machine and for its Docker engine. A package can meet any engine.
+ENGINE_ARCH = $(filter amd64 arm64,$(shell docker version --format '{{.Server.Arch}}' 2>/dev/null))
+PROCESSORS  = $(if $(filter package,$(MAKECMDGOALS)),amd64 arm64,$(sort $(shell go env GOARCH) $(ENGINE_ARCH)))
 
 # Compiling takes minutes, so this comes first. For a folder that does not exist yet, its nearest parent decides.
 writable-prefix:
@@ -59,23 +63,23 @@ writable-prefix:
 	done
 
 carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
-	@echo "raftlab carries the programs of the nodes. With empty caches, compiling them takes about 8 minutes on two cores."
+	@echo "raftlab carries the programs of the nodes. With empty caches, compiling them takes a few minutes."
 	@rm -rf "$(CARRIED)" && mkdir -p "$(CARRIED)" bin
 	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > "$(CARRIED)/Dockerfile"
-	@set -e; small=$$(harness/carried/inlining); for arch in amd64 arm64; do \
+	@set -e; processors="$(PROCESSORS)"; for arch in $$processors; do \
 	  echo "compiling for linux/$$arch"; \
 	  mkdir "$(CARRIED)/$$arch"; \
-	  GOOS=linux GOARCH=$$arch $(GOBUILD) $$small -tags lab -o "$(CARRIED)/$$arch/raftd-lab" ./node/cmd/raftd; \
-	  GOOS=linux GOARCH=$$arch $(GOBUILD) $$small -o "$(CARRIED)/$$arch/raftlab-agent" ./chaos/agent; \
-	  [ $$arch != amd64 ] || go run ./internal/virtual/overlay/build "$(CARRIED)/$$arch/raftd-virtual" ./node/cmd/raftd $$small -tags lab || \
+	  GOOS=linux GOARCH=$$arch $(GOBUILD) -tags lab -o "$(CARRIED)/$$arch/raftd-lab" ./node/cmd/raftd; \
+	  GOOS=linux GOARCH=$$arch $(GOBUILD) -o "$(CARRIED)/$$arch/raftlab-agent" ./chaos/agent; \
+	  [ $$arch != amd64 ] || go run ./internal/virtual/overlay/build "$(CARRIED)/$$arch/raftd-virtual" ./node/cmd/raftd -tags lab || \
 	    echo "this raftlab will run raftd in virtual time only in a clone"; \
-	done
-	@go run ./harness/carried/internal/pack "$(CARRIED)" amd64 arm64
+	done; \
+	go run ./harness/carried/internal/pack "$(CARRIED)" $$processors
 
 # With a strict umask, only root could use what `sudo make install` has written.
 install: carried ## install raftlab and raftd, with the manual, man pages and shell completion, in PREFIX=/usr/local
 	@umask 022; mkdir -p "$(TARGET)/bin"
-	umask 022; harness/carried/build "$(TARGET)/bin/raftlab"
+	umask 022; $(GOBUILD) -tags carry -o "$(TARGET)/bin/raftlab" ./chaos/cmd/raftlab
 	umask 022; $(GOBUILD) -o "$(TARGET)/bin/raftd" ./node/cmd/raftd
 	@umask 022; "$(TARGET)/bin/raftlab" man "$(TARGET)/share" "$(TARGET)/bin/raftd"
 	@umask 022; go run ./harness/carried/internal/manual "$(TARGET)/share/doc/raftlab"
@@ -92,7 +96,7 @@ image: ## build the images raftlab/node:dev and raftlab/node:lab with the local 
 	@set -e; arch=$$(docker version --format '{{.Server.Arch}}'); \
 	export GOOS=linux GOARCH=$$arch DOCKER_DEFAULT_PLATFORM=linux/$$arch; \
 	$(GOBUILD) -o bin/image/out/raftlab-agent ./chaos/agent; \
-	for tag in dev lab; do \
+	for tag in $(IMAGE_TAGS); do \
 	  $(GOBUILD) -tags $$tag -o bin/image/out/raftd ./node/cmd/raftd; \
 	  $(FOR_ALL) bin/image/out; \
 	  docker build -q -t $(IMAGE):$$tag bin/image $(QUIET); \
@@ -103,15 +107,16 @@ image-mutant: image build ## build the image raftlab/node:MUTANT, whose raftd ha
 	@$(FOR_ALL) bin/image/out
 	@docker build -q -t $(IMAGE):$(MUTANT) bin/image $(QUIET)
 
+# The lab and its tests need only the image with the hooks.
 image-if-docker:
-	@if docker version >/dev/null 2>&1; then $(MAKE) --no-print-directory image; fi
+	@if docker version >/dev/null 2>&1; then $(MAKE) --no-print-directory image IMAGE_TAGS=lab; fi
 
 lint: ## check the format, and run go vet and staticcheck
 	@unformatted=$$(gofmt -l chaos harness internal linearizability node raft); \
 	  if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi
 	go vet ./...
 	go vet -tags lab ./node/cmd/raftd
-	GOOS=linux GOARCH=arm64 go build -tags lab ./node/cmd/raftd ./chaos/agent # as make install does; with two packages, go writes no file
+	GOOS=linux GOARCH=arm64 go build -tags lab ./node/cmd/raftd ./chaos/agent # as make package does; with two packages, go writes no file
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
 # Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. GOGC saves

@@ -13,8 +13,6 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
-
-	"raftlab/harness/carried/internal/bcj"
 )
 
 // Names of the programs.
@@ -28,7 +26,7 @@ const (
 func Read(name, arch string) ([]byte, error) {
 	program, err := read(name, arch)
 	if err != nil {
-		return nil, fmt.Errorf("this raftlab carries no %s for linux/%s: %w", name, arch, err)
+		return nil, fmt.Errorf("this raftlab carries no %s for linux/%s (`make install PROCESSORS='amd64 arm64'` adds both processors): %w", name, arch, err)
 	}
 	return program, nil
 }
@@ -51,12 +49,7 @@ func read(name, arch string) ([]byte, error) {
 		case err != nil:
 			return nil, err
 		case header.Name == arch+"/"+name:
-			program, err := io.ReadAll(archive)
-			if err != nil {
-				return nil, err
-			}
-			bcj.Decode(program)
-			return program, nil
+			return io.ReadAll(archive)
 		}
 	}
 }

@@ -50,6 +50,31 @@ func TestMakeInstallWritesTheManualAndWhatTheTagCarryNeeds(t *testing.T) {
 	}
 }
 
+func TestOnlyAPackageOrAnEngineGetsTheProgramsOfTheOtherProcessor(t *testing.T) {
+	_, err := exec.LookPath("make")
+	testenv.Require(t, err)
+
+	for _, c := range []struct{ target, docker, want string }{
+		{"install", "exit 1", "amd64"},
+		{"install", "echo amd64", "amd64"},
+		{"install", "echo arm64", "amd64 arm64"},
+		{"package", "echo amd64", "amd64 arm64"},
+	} {
+		dir := t.TempDir()
+		err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\n"+c.docker+"\n"), 0o700)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		plan := exec.CommandContext(t.Context(), "make", "--dry-run", "-C", "../..", c.target)
+		plan.Env = append(os.Environ(), "GOARCH=amd64", "PATH="+dir+":"+os.Getenv("PATH"))
+		said, err := plan.CombinedOutput()
+		if err != nil || !strings.Contains(string(said), `processors="`+c.want+`"`) {
+			t.Errorf("%+v: make ends with the error %v, and plans:\n%s", c, err, said)
+		}
+	}
+}
+
 // The prefix lies below a file, because root can write to each folder.
 func TestMakeInstallRefusesAPrefixThatItCannotWriteBeforeItCompiles(t *testing.T) {
 	_, err := exec.LookPath("make")

@@ -8,8 +8,6 @@ import (
 	"os"
 
 	"github.com/klauspost/compress/zstd"
-
-	"raftlab/harness/carried/internal/bcj"
 )
 
 // window must be larger than the distance between two builds of raftd. A later build then needs less room, because much of it repeats the first.
@@ -31,7 +29,7 @@ func pack(dir string, processors []string) error {
 	if err != nil {
 		return err
 	}
-	packed, err := zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedBestCompression), zstd.WithWindowSize(window))
+	packed, err := zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedBetterCompression), zstd.WithWindowSize(window))
 	if err != nil {
 		return err
 	}
@@ -54,7 +52,6 @@ func move(archive *tar.Writer, dir, processor string) error {
 			err = archive.WriteHeader(&tar.Header{Name: processor + "/" + p.Name(), Size: int64(len(content))})
 		}
 		if err == nil {
-			bcj.Encode(content)
 			_, err = archive.Write(content)
 		}
 		if err != nil {
