@@ -16,7 +16,7 @@ const fail = 1
 // Today's rules for an application may be others. A saved run must keep its verdict.
 func TestTheRunsOfHuntsOfEarlierReleasesOpenAndKeepTheirVerdict(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, steps, level5} { // one at a time, because a hunt also tries its finding in containers
+	for _, release := range []string{previous, ledger, steps, level5} { // one at a time, because a hunt also tries its finding in containers
 		t.Run(release, func(t *testing.T) {
 			orders := copyOrders(t, release)
 			said := orders.wantFail(release, "hunt", "--system", ".:dead-connection", "--backend", "virtual", "--seed", "1", "--count", "1",
@@ -49,7 +49,7 @@ end 2.1s
 
 func TestARunOfAnEarlierReleaseWithAFaultAtAStepOpensAndFailsAgain(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, steps} {
+	for _, release := range []string{previous, ledger, steps} {
 		t.Run(release, func(t *testing.T) { repeatLostJob(t, release) })
 	}
 }
@@ -75,14 +75,20 @@ func repeatLostJob(t *testing.T, release string) {
 }
 
 // A team commits the known.yml and the schedules of a hunt. A new release must not turn its CI red, nor its regression tests green.
-func TestTheFindingsOfThePreviousReleaseStayKnownAndFailAgain(t *testing.T) {
+func TestTheFindingsOfEarlierReleasesStayKnownAndFailAgain(t *testing.T) {
 	t.Parallel()
+	for _, release := range []string{previous, ledger} {
+		t.Run(release, func(t *testing.T) { acceptAndRepeatFindings(t, release) })
+	}
+}
+
+func acceptAndRepeatFindings(t *testing.T, release string) {
 	for variant, faults := range map[string]string{"dead-connection": "kill store", "lost-job": "step-close worker"} {
 		t.Run(variant, func(t *testing.T) {
-			orders := copyOrders(t, previous)
+			orders := copyOrders(t, release)
 			system := []string{"--system", ".:" + variant, "--backend", "virtual", "--converge-within", "10s"}
 			hunt := append([]string{"hunt", "--faults", faults, "--until", "list", "--for", "20m", "--parallel", "1", "--seed", "1", "--rate", "2"}, system...)
-			orders.wantFail(previous, append(hunt, "--out", "old")...)
+			orders.wantFail(release, append(hunt, "--out", "old")...)
 
 			code, said := orders.raftlab(today, append(hunt, "--known", "old/latest-hunt/known.yml")...)
 			if code != 0 || !strings.Contains(said, "no new finding") || strings.Contains(said, "no longer occurs") {
@@ -94,14 +100,14 @@ func TestTheFindingsOfThePreviousReleaseStayKnownAndFailAgain(t *testing.T) {
 	}
 }
 
-// An application is a folder with a compose project.
-type application struct {
+// A project is a folder with a compose file.
+type project struct {
 	t   *testing.T
 	dir string
 }
 
 // copyOrders makes a module from the example application of a release.
-func copyOrders(t *testing.T, release string) application {
+func copyOrders(t *testing.T, release string) project {
 	t.Helper()
 	dir := t.TempDir()
 	err := cmp.Or(
@@ -110,21 +116,21 @@ func copyOrders(t *testing.T, release string) application {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return application{t, dir}
+	return project{t, dir}
 }
 
-func (a application) raftlab(release string, args ...string) (code int, said string) {
-	command := exec.CommandContext(a.t.Context(), path(release, "raftlab"), args...)
-	command.Dir = a.dir
+func (p project) raftlab(release string, args ...string) (code int, said string) {
+	command := exec.CommandContext(p.t.Context(), path(release, "raftlab"), args...)
+	command.Dir = p.dir
 	text, _ := command.CombinedOutput() // a program that does not start has the exit code -1
 	return command.ProcessState.ExitCode(), string(text)
 }
 
-func (a application) wantFail(release string, args ...string) string {
-	a.t.Helper()
-	code, said := a.raftlab(release, args...)
+func (p project) wantFail(release string, args ...string) string {
+	p.t.Helper()
+	code, said := p.raftlab(release, args...)
 	if code != fail {
-		a.t.Fatalf("raftlab %s of the release %q has the exit code %d, want %d:\n%s", strings.Join(args, " "), release, code, fail, said)
+		p.t.Fatalf("raftlab %s of the release %q has the exit code %d, want %d:\n%s", strings.Join(args, " "), release, code, fail, said)
 	}
 	return said
 }

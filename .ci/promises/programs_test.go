@@ -15,6 +15,7 @@ import (
 const (
 	today    = "today"
 	previous = "previous"
+	ledger   = "ledger"
 	steps    = "steps"
 	level5   = "level5"
 	level4   = "level4"

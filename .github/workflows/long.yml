@@ -1,4 +1,4 @@
-# The checks that are too long for a pull request: the installation, Kubernetes, and every planted bug.
+# The checks that are too long for each night: the installation, Kubernetes, and every planted bug.
 name: long
 on:
   schedule: [{cron: "17 2 * * 6"}]
@@ -10,7 +10,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {fetch-depth: 0} # the upgrade test builds the previous release from the history
       - uses: ./.github/actions/check
         with: {command: .ci/long, artifact: long}

@@ -20,9 +20,9 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: {submodules: true}
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
           go-version-file: ${{ env.SOURCE }}/go.mod
           cache-dependency-path: ${{ env.SOURCE }}/go.sum
@@ -43,7 +43,7 @@ jobs:
             sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
           fi
           END
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with: {name: lab, path: "${{ runner.temp }}/lab", retention-days: 3}
 
   pull-request:
@@ -52,8 +52,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: {name: lab, path: "${{ runner.temp }}/lab"}
       - run: sh -e "$RUNNER_TEMP/lab/install.sh"
       - name: Kill each service, and reset each connection
@@ -70,7 +70,7 @@ jobs:
           tar -czf results.tgz runs
           cat runs/latest-hunt/summary.md >> "$GITHUB_STEP_SUMMARY"
       - if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: {name: results, path: results.tgz, overwrite: true}
 
   shard:
@@ -86,13 +86,13 @@ jobs:
       SHARD: ${{ matrix.shard }}
       SHARDS: ${{ strategy.job-total }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with: {name: lab, path: "${{ runner.temp }}/lab"}
       - run: sh -e "$RUNNER_TEMP/lab/install.sh"
       - name: Continue after the hunt of last night
         id: earlier
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v6
         with:
           path: runs/earlier
           key: raftlab-${{ env.SHARD }}-of-${{ env.SHARDS }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -106,10 +106,10 @@ jobs:
           cp runs/latest-hunt/hunt.json runs/earlier
           tar -czf "shard-$SHARD.tgz" -C runs/latest-hunt .
       - if: ${{ !cancelled() }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with: {path: runs/earlier, key: "${{ steps.earlier.outputs.cache-primary-key }}"}
       - if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: {name: "shard-${{ env.SHARD }}", path: "shard-${{ env.SHARD }}.tgz", overwrite: true}
 
   verdict:
@@ -118,10 +118,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 10
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {name: lab, path: "${{ runner.temp }}/lab"}
       - run: sh -e "$RUNNER_TEMP/lab/install.sh"
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: {pattern: shard-*, merge-multiple: true}
       - name: Merge the shards # a missing one gives UNKNOWN
         run: |
@@ -136,5 +136,5 @@ jobs:
           tar -czf results.tgz runs
           cat runs/merged/summary.md >> "$GITHUB_STEP_SUMMARY"
       - if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with: {name: results, path: results.tgz, overwrite: true}

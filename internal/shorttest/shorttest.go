@@ -3,7 +3,7 @@ package shorttest
 
 import "testing"
 
-// Shortened reports whether the test should do only a part of its work. It then adds a skipped subtest, so that .ci/run executes the test
+// Shortened reports whether the test should do only a part of its work. It then adds a skipped subtest, so that .ci/full executes the test
 // again without -short. The test must have no other subtests.
 func Shortened(t *testing.T) bool {
 	t.Helper()

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// After `make test`, .ci/run executes only the tests that were skipped. A test that silently does less would never run whole.
+// After `make test`, .ci/full executes only the tests that were skipped. A test that silently does less would never run whole.
 func TestNoTestDoesLessWithoutSayingSo(t *testing.T) {
 	function := regexp.MustCompile(`(?ms)^(func|var) .*?^}`)
 	saysSo := regexp.MustCompile(`\.Skip|\*testing\.M\b`)

@@ -7,8 +7,15 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-go@v5
-      with: {go-version-file: go.mod}
+    - uses: actions/setup-go@v7
+      with: {go-version-file: go.mod, cache: false} # it has one key for all jobs, so the first job to end would decide what is cached
+    - uses: actions/cache@v6
+      with:
+        path: |
+          ~/go/pkg/mod
+          ~/.cache/go-build
+          ~/.cache/raftlab-ci
+        key: ${{ inputs.artifact }}-${{ hashFiles('go.mod', 'go.sum', '.ci/previous-release', '.ci/compatible', '.ci/steps') }}
     - shell: bash
       run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # virtual time runs images in user namespaces
 
@@ -25,7 +32,7 @@ runs:
         done
         [ ! -e bin/ci/results ] || sed 's/^/    /' bin/ci/results >> "$GITHUB_STEP_SUMMARY"
     - if: always() # in runs, report.html explains a verdict; the other files are its evidence
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ inputs.artifact }}
         path: |

@@ -3,7 +3,6 @@
 //
 //	gotest [-events=FILE] [-only=FILE] [FLAGS OF GO TEST] -- PACKAGES
 //	gotest -inputs -- NAMES
-//	gotest -fingerprint -- NAMES
 //
 // Go's own cache goes by the paths and times of files, and does not see what a child process reads, such as the source of a program
 // that a test compiles. Gotest derives the inputs from the source of the tests, so a new test needs no list: see inputs.go.
@@ -11,7 +10,7 @@
 // -events writes the events of `go test -json`, also those of the packages that were left out. -only names a file with a package and a
 // test on each line, and runs only these tests. With -count, or after `go clean -testcache`, nothing is left out.
 //
-// -inputs prints the files that the names reach, and -fingerprint a hash of them and of the machine, for checks that are no Go tests.
+// -inputs prints the files that the names reach.
 // A name is a file, an import path, which may end in /..., or a folder, which stands for all its files and tests.
 package main
 
@@ -48,8 +47,8 @@ func run(root string, args []string, stdout, stderr io.Writer) error {
 	for _, flag := range args[:dashes] {
 		name, value, _ := strings.Cut(flag, "=")
 		switch name {
-		case "-inputs", "-fingerprint":
-			return printInputs(stdout, source, names, name == "-fingerprint")
+		case "-inputs":
+			return printInputs(stdout, source, names)
 		case "-only":
 			r.only, err = readSelection(value)
 			if err != nil {
@@ -70,16 +69,12 @@ func run(root string, args []string, stdout, stderr io.Writer) error {
 	return r.test(names)
 }
 
-func printInputs(w io.Writer, source *tree, names []string, hashed bool) error {
+func printInputs(w io.Writer, source *tree, names []string) error {
 	files, err := source.inputsOfNames(names)
 	if err != nil {
 		return err
 	}
 
-	text := strings.Join(files, "\n")
-	if hashed {
-		text = fingerprint(source, files, describeMachine(source.root))
-	}
-	_, err = fmt.Fprintln(w, text)
+	_, err = fmt.Fprintln(w, strings.Join(files, "\n"))
 	return err
 }

@@ -146,9 +146,9 @@ func TestTheLabIsTestedAfterAFailureOfTheNode(t *testing.T) {
 func TestArgumentsThatWouldHideTestsAreRefused(t *testing.T) {
 	m := newModule(t)
 	for args, want := range map[string]string{
-		"-short --":                    "no package is named",
-		"-- example/...":               "no package matches",
-		"-fingerprint -- example/gone": "is no file, folder or package",
+		"-short --":               "no package is named",
+		"-- example/...":          "no package matches",
+		"-inputs -- example/gone": "is no file, folder or package",
 	} {
 		var said strings.Builder
 		err := run(m.root, strings.Fields(args), &said, &said)

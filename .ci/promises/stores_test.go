@@ -1,0 +1,61 @@
+package promises
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// copyStore copies the example store of the previous release, which is a module.
+func copyStore(t *testing.T) project {
+	t.Helper()
+	dir := t.TempDir()
+	err := os.CopyFS(dir, os.DirFS(path(previous, "source", "harness", "examples", "raft")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return project{t, dir}
+}
+
+func TestARunOfThePreviousReleaseWithAChainOpensAndKeepsItsVerdict(t *testing.T) {
+	t.Parallel()
+	figure8 := []string{"run", "figure-8", "--system", ".", "--backend", "virtual", "--seed", "1", "--out", "old"}
+
+	t.Run("PASS", func(t *testing.T) {
+		store := copyStore(t)
+		output(t, store.dir, path(previous, "raftlab"), figure8...)
+		for _, command := range []string{"check", "report", "replay"} {
+			output(t, store.dir, path(today, "raftlab"), command, "old/latest")
+		}
+		compareFields(t, filepath.Join(store.dir, "old/latest/faults.jsonl"), filepath.Join(store.dir, "runs/latest/faults.jsonl"))
+	})
+
+	t.Run("FAIL", func(t *testing.T) {
+		store := copyStore(t)
+		store.wantFail(previous, append(figure8, "--node-env", "MISTAKE=figure-8")...)
+		store.wantFail(today, "check", "old/latest")
+		output(t, store.dir, path(today, "raftlab"), "report", "old/latest")
+		store.wantFail(today, "replay", "old/latest")
+	})
+}
+
+func TestAClusterHuntOfThePreviousReleaseOpensAndItsFindingStaysKnown(t *testing.T) {
+	t.Parallel()
+	store := copyStore(t)
+	system := []string{"--system", ".", "--backend", "virtual", "--node-env", "MISTAKE=local-read"}
+	hunt := append([]string{"hunt", "--count", "8", "--for", "20m", "--parallel", "1", "--seed", "1"}, system...)
+	store.wantFail(previous, append(hunt, "--until-fail", "--out", "old")...)
+
+	_, said := store.raftlab(today, "report", "old/latest-hunt")
+	if !strings.Contains(said, "summary.md") {
+		t.Errorf("today's raftlab does not recognise the hunt:\n%s", said)
+	}
+
+	code, said := store.raftlab(today, append(hunt, "--known", "old/latest-hunt/known.yml")...)
+	if code != 0 || !strings.Contains(said, "no new finding") || strings.Contains(said, "no longer occurs") {
+		t.Errorf("seed 1: with the old known.yml, today's hunt has the exit code %d, want 0 and only known findings:\n%s", code, said)
+	}
+
+	store.wantFail(today, append([]string{"run", "--schedule", "old/latest-hunt/findings"}, system...)...)
+}
