@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/virtual/machine"
 )
 
 // finish stops the load and the monitor, closes the cluster, and completes the record, even if the run was interrupted. The parameter
@@ -32,6 +33,14 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		failed = c.Broken()
 		r.Interrupted = false
 		r.Obstacle = ""
+	}
+	if halt, ok := errors.AsType[machine.Halt](failed); ok {
+		r.Interrupted = true
+		r.Halt = &verdict.Halt{Loop: halt.Loop}
+		if p.load != nil { // there is a history to judge
+			r.Halt.At = halt.At.Sub(p.zero)
+			failed = nil
+		}
 	}
 
 	ctx, cancel := p.untilDeadline(ctx)

@@ -72,6 +72,7 @@ func Judge(ctx context.Context, r Record) Result {
 		} else {
 			j.checkAll(ctx)
 		}
+		j.dropAfterHalt()
 		j.excuseOverload()
 		s.Verdict = j.worst()
 	}

@@ -59,6 +59,9 @@ func (r Result) found(intact bool) string {
 	if r.Interrupted {
 		why = append(why, "interrupted before the end")
 	}
+	if r.Halt != nil && r.Halt.Loop != "" && r.Verdict != Environment { // otherwise the error of the run says it
+		why = append(why, r.Halt.Loop)
+	}
 	for _, c := range gravestFirst(r.Checks) {
 		if c.Verdict == Environment && r.Verdict == Environment {
 			why = append(why, c.Reason) // omit the name of the check, because this reason is a complete sentence

@@ -143,7 +143,7 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	s.BoolVar(&h.UntilFail, "until-fail", false, "end when the first finding is confirmed and shrunk")
 	s.IntVar(&h.Runs, "count", 0, "end after this number of runs with faults (default: no limit)")
 	s.DurationVar(&h.CPU, "cpu", 0,
-		"in virtual time: draw no run after the runs have used this CPU time, without the first one, which builds")
+		"in virtual time: end the hunt when its runs have used this CPU time, without the first one, which builds")
 	s.IntVar(&h.Parallel, "parallel", 0,
 		"number of runs at a time, or of pods with --kubernetes (default: depends on the cores and the memory)")
 	s.Var(&h.Shard, "shard", "try only this part of the list, such as 2/4 in the second of four CI jobs")
@@ -282,13 +282,13 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	terminal := newConsole(stdout)
 	defer terminal.end()
 	h.Say = terminal.line
+	h.Earlier = h.earlierHunts()
 
 	if p.Application() {
 		gauge := apphunt.StartGauge(os.DirFS("/"))
 		defer gauge.Stop()
 		h.Folder = strings.Replace(p.System, "./.:", ".:", 1)
 		h.Busy = gauge.Busy
-		h.Earlier = h.earlierHunts()
 		if h.Parallel == 0 {
 			h.Room = func() (int, string) { return gauge.Copies(usualParallel(p), runtime.GOMAXPROCS(0), !p.Virtual()) }
 		}

@@ -12,14 +12,6 @@ import (
 // closingMax is the time that a run gets for healing its faults and removing its nodes after an interrupt.
 const closingMax = 2 * time.Minute
 
-type meterKey struct{}
-
-// Metered returns a context with which Run adds the CPU time of the program to `meter`. This includes the processes for which the program
-// has waited (wait4(2)), but no containers.
-func Metered(ctx context.Context, meter *time.Duration) context.Context {
-	return context.WithValue(ctx, meterKey{}, meter)
-}
-
 type outputKey struct{}
 
 // Followed returns a context with which Run copies the output of the program to a writer, while the program runs.
@@ -52,9 +44,9 @@ func Run(ctx context.Context, arguments []string, variables ...string) (last str
 	}
 	defer endDialogue()
 
-	err = command.Run()
-	if meter, ok := ctx.Value(meterKey{}).(*time.Duration); ok && command.ProcessState != nil {
-		*meter += command.ProcessState.UserTime() + command.ProcessState.SystemTime()
+	if err := command.Start(); err != nil {
+		return "", err
 	}
+	err = waitMetered(ctx, command)
 	return said.String(), err
 }

@@ -162,7 +162,8 @@ func (p *Plan) connect(system harness.System, dir *harness.RunDir,
 	if err != nil {
 		return nil, nil, err
 	}
-	if system, err = p.withClient(system, program.Options{Stderr: log, Broken: broken}); err != nil {
+	options := program.Options{Stderr: log, Broken: func(err error) { broken(brokenClient{err}) }}
+	if system, err = p.withClient(system, options); err != nil {
 		return nil, nil, errors.Join(err, log.Close())
 	}
 	return system, func() {

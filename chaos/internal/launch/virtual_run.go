@@ -54,10 +54,18 @@ func (p *Plan) withMachines(err error) error {
 	return fmt.Errorf("%w · %s", err, strings.Join(slices.Concat(p.CommandLines(), p.lab.Limits), " · "))
 }
 
+// brokenClient is the cause with which a client program ends its run. A halt would hide it.
+type brokenClient struct{ error }
+
+func (b brokenClient) Unwrap() error { return b.error }
+
 func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
 	test.Began = time.Now()
 	test.Progress = nil
 	child.UseHugePages()
+	if !p.Application() { // its checks decide during the run, and would blame it for the killed services
+		p.lab.Halted = func() bool { return ctx.Err() != nil && !errors.As(context.Cause(ctx), new(brokenClient)) }
+	}
 
 	enter.BubbleAt(ctx, p.start, func(ctx context.Context) {
 		if p.lab.HasImages() {

@@ -160,6 +160,10 @@ func (k *conductor) step() (next time.Time, closed bool) {
 
 	now := time.Now()
 	next = now.Add(time.Hour)
+	if !broken && !closed && k.halted() {
+		k.fail(machine.Halt{At: now})
+		return now, false
+	}
 	if k.setup.StopAt > 0 && !broken && !closed {
 		stop := k.began.Add(k.setup.StopAt)
 		next = stop
@@ -222,6 +226,8 @@ func (k *conductor) fail(err error) {
 		k.setup.Abort()
 	}
 }
+
+func (k *conductor) halted() bool { return k.setup.Halted != nil && k.setup.Halted() }
 
 func (k *conductor) closing() bool {
 	k.mu.Lock()

@@ -156,6 +156,7 @@ func (g *guest) start() (err error) {
 		return err
 	}
 
+	g.process.Halted = g.k.setup.Halted
 	defer close(g.running)
 	return g.process.Await()
 }
@@ -203,7 +204,7 @@ func (g *guest) giveUp(err error) {
 
 // finish ends the real process, and releases all that it had.
 func (g *guest) finish(signal syscall.Signal) {
-	exit := g.endProcess(signal)
+	exit, _ := g.endProcess(signal)
 	g.checkSupervisor()
 
 	// Many programs only probe for a call, so a call that an earlier process has done without is no excuse.
@@ -240,9 +241,9 @@ func (g *guest) failedItself(exit int) bool {
 }
 
 // endProcess ends the real process, and logs what its runtime has printed. It wakes no goroutine of the lab.
-func (g *guest) endProcess(signal syscall.Signal) (exit int) {
+func (g *guest) endProcess(signal syscall.Signal) (exit int, printed []byte) {
 	if g.process == nil {
-		return killedExit
+		return killedExit, nil
 	}
 
 	end := supervisor.Stop
@@ -251,7 +252,7 @@ func (g *guest) endProcess(signal syscall.Signal) (exit int) {
 		err := g.k.covered.Add(g.process)
 		g.k.unread = cmp.Or(g.k.unread, err)
 	}
-	exit, printed := end(g.process, signal)
+	exit, printed = end(g.process, signal)
 	g.k.cost.add(g)
 	g.process = nil
 
@@ -261,5 +262,5 @@ func (g *guest) endProcess(signal syscall.Signal) (exit int) {
 	if !g.ended() || signal == syscall.SIGQUIT {
 		_, _ = g.stderr.Write(printed)
 	}
-	return exit
+	return exit, printed
 }

@@ -53,7 +53,7 @@ func (g *guest) turn() {
 		err = g.process.Continue()
 	}
 
-	for g.process != nil && g.collect() && err == nil && g.process.Asks {
+	for g.process != nil && g.collect() && err == nil && g.process.Asks && !g.k.halted() {
 		g.prepare(g.process.Page)
 		err = g.process.Continue()
 	}
@@ -66,9 +66,7 @@ func (g *guest) turn() {
 	case errors.Is(err, overlay.ErrEnded):
 		g.finish(syscall.SIGKILL)
 	case err != nil:
-		g.endProcess(syscall.SIGQUIT) // before fail; see conductor.stop
-		g.fail(err)
-		g.finish(syscall.SIGKILL)
+		g.abandon(err)
 	}
 }
 

@@ -3,6 +3,7 @@
 package machine
 
 import (
+	"cmp"
 	"io"
 	"io/fs"
 	"net/netip"
@@ -39,11 +40,22 @@ type Setup struct {
 
 	// Abort, if set, is called when the backend cannot continue the run.
 	Abort func()
+	// Halted, if set, reports whether the run must end now. The backend then kills all processes, and is broken by a Halt. A context
+	// cannot do this, because its end arrives in virtual time, which a busy loop stops and a flood slows down.
+	Halted func() bool
 
 	// The backend sets these fields.
 	Spawn func(name string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() (state string), err error)
 	Trace Trace
 }
+
+// Halt says that Setup.Halted has ended a run.
+type Halt struct {
+	At   time.Time
+	Loop string // names the process that was computing without a wait, if any
+}
+
+func (h Halt) Error() string { return cmp.Or(h.Loop, "the run was interrupted") }
 
 // CheckSupervisor returns nil if machines with a Container can run here, and otherwise what to do. Package virtual sets it.
 var CheckSupervisor func() error

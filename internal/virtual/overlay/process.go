@@ -23,6 +23,8 @@ var (
 	ErrStuck = fmt.Errorf("it has computed for %v without a wait; in virtual time, such a loop stops the clock and all other goroutines", patience)
 	// ErrCrawls is for a loop with short waits. Real machines would give it all of a core too, but their clocks would go on.
 	ErrCrawls = fmt.Errorf("it has computed for %v within a second of virtual time; it probably repeats something without a pause", patience)
+	// ErrHalted is for a long turn in a run that must end: see Process.Halted.
+	ErrHalted = errors.New("the run was ended while the process computed")
 )
 
 // Process is a program that was built with the overlay. It runs only while the lab waits in Await.
@@ -36,6 +38,8 @@ type Process struct {
 
 	// CPU is the time for which the process has computed. End sets it.
 	CPU time.Duration
+	// Halted, if set, reports whether the run must end now. Await then waits only for a second.
+	Halted func() bool
 
 	turns  int
 	second int64         // of virtual time

@@ -126,6 +126,9 @@ func (p *Process) Await() error {
 				waited += min(time.Duration(now.Nano()-last.Nano()), time.Second) // more means that the lab was suspended
 			}
 			last = now
+			if waited >= time.Second && p.Halted != nil && p.Halted() {
+				return ErrHalted
+			}
 		case p.Version == wire.Version:
 			return errors.New("the program was built for another version of raftlab, or could not start")
 		default:

@@ -3,7 +3,7 @@ package clusterhunt
 import "time"
 
 // Long shrinking stops when examining has used one part in examiningParts of the time that all workers have. The cheap tries, which no
-// finding is refused, count for that part, but can go beyond it.
+// finding is refused, count for that part, but can go beyond it. The budget of the hunt ends all of them.
 const examiningParts = 7
 
 // affords reports whether the hunt has time for a further run that examines a finding and takes so long.

@@ -155,7 +155,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 		r.evidence = evidence
 		lines = append(lines, "not reached: "+humanize.Printable(humanize.Shorten(evidence, summary.LineMax)))
 	default:
-		r.evidence = humanize.Shorten(cmp.Or(humanize.Error(o.Err), o.Reason), summary.LineMax)
+		r.evidence = humanize.Shorten(cmp.Or(o.Expense, humanize.Error(o.Err), o.Reason), summary.LineMax)
 	}
 	l.skipHopeless(r, o)
 	return lines
@@ -190,6 +190,8 @@ func (l *list) skipHopeless(tried *row, o *hunt.Outcome) {
 // outcomeOf lets a scenario pass only if its situation arose in a run that was judged, with its final reads.
 func outcomeOf(o *hunt.Outcome, reached bool) ledger.Outcome {
 	switch {
+	case o.Expense != "": // a second try would cost as much
+		return ledger.Excused
 	case o.Interrupted:
 		return ledger.Cut
 	case len(o.Symptoms) > 0 || !o.Judged() || !o.Recovered():

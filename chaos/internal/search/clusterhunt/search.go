@@ -135,7 +135,7 @@ func (s *searcher) next(ctx context.Context) (*Variant, swarm.Run, bool) {
 	s.Lock()
 	defer s.Unlock()
 
-	searchEnded := s.CountReached() || s.cpuSpent()
+	searchEnded := s.CountReached() || s.CPUSpent()
 	variant := s.nextToExamine(searchEnded)
 
 	// The machine may have turned out to be too small. A surplus worker still examines, because the others may be in long runs.
@@ -156,8 +156,6 @@ func (s *searcher) next(ctx context.Context) (*Variant, swarm.Run, bool) {
 	s.examining = append(s.examining, variant)
 	return variant, swarm.Run{}, true
 }
-
-func (s *searcher) cpuSpent() bool { return s.CPU > 0 && s.Summary.CPU.Spent() >= s.CPU }
 
 // count adds a run of the search to the summary, and prints it.
 func (s *searcher) count(o *hunt.Outcome) {

@@ -22,7 +22,7 @@ func (o *Outcome) word() string {
 	switch {
 	case o.IsWrong() || unexcused:
 		return string(verdict.Fail)
-	case len(o.Symptoms) > 0:
+	case len(o.Symptoms) > 0 || o.Expense != "":
 		return string(verdict.Unknown)
 	case o.Interrupted:
 		return summary.Stopped
@@ -95,6 +95,9 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	case len(wrong) > 0:
 		u.Check = "excused: " + wrong[0].Name()
 		u.Reason = wrong[0].Reason
+	case o.Expense != "":
+		u.Check = summary.TooExpensive
+		u.Reason = o.Expense
 	case o.Err != nil:
 		u.Reason = humanize.OneLine(o.Err)
 	case o.Excuse != "":

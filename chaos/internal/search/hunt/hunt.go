@@ -47,7 +47,7 @@ type Hunt struct {
 	Parallel  int
 	Deadline  time.Time
 	Runs      int           // largest number of drawn runs; 0 means no limit
-	CPU       time.Duration // no run is drawn after CPU.spent has reached it; 0 means no limit
+	CPU       time.Duration // of all runs after the first: see budget.go; 0 means no limit
 	UntilFail bool          // end after the first finding
 
 	Until   summary.Until
@@ -98,6 +98,9 @@ type State struct {
 	Workers int // number of runs that may execute at a time
 
 	LongestSearch time.Duration // of the drawn runs, in real time
+
+	metered time.Duration // the CPU time that counts for Hunt.CPU
+	calmCPU time.Duration // of the first run in virtual time, without its builds
 }
 
 // Conduct calls `search` with a context that ends in time for the deadline, and writes the summary. An error of `search` means that it
@@ -192,6 +195,8 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 	case o.IsWrong(): // a finding, and the search may show others
 	case o.Err != nil:
 		return o, o.Err
+	case o.loop() != "":
+		return o, fmt.Errorf("the hunt ended during its first run, which has no faults: %s; see %s", o.loop(), o.Dir)
 	case o.Interrupted && len(o.Symptoms) == 0:
 		return o, ErrNoFirstRun
 	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && slices.ContainsFunc(o.Exceptions, diagnosis.Exception.MayStall): // a bug, and no wrong setup
@@ -211,6 +216,9 @@ func (s *State) Fit(first *Outcome) (atATime string, err error) {
 	}
 	s.Space = space
 	s.weigh(first)
+	if first.Speed != nil {
+		s.calmCPU = first.Speed.CPU
+	}
 
 	atATime = s.fitWorkers(exclusive)
 	s.Summary.Describe(s.Space, first.Result)

@@ -40,6 +40,7 @@ type Outcome struct {
 	Err      error           // why there is no verdict
 	Elapsed  time.Duration   // in real time
 	CPU      time.Duration   // of its processes
+	Expense  string          // empty unless the hunt has ended the run because it was too expensive
 	Busy     bool            // clients waited too long, but the machine was overloaded
 	Symptoms failure.Failure // the symptoms that count for this system
 	Accepted failure.Failure // the symptoms that known findings of a cluster have taken from these
@@ -70,8 +71,12 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 	s.Lock()
 	s.named++
 	o.parent = filepath.Join(s.Dir, "runs", fmt.Sprintf("%04d", s.named))
-	exact := s.Space != nil && s.Space.Virtual && o.Replayed == "" // no other run can change its time
+	exact := s.isVirtual(&o) // no other run can change its time
 	s.Unlock()
+
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	ctx = child.Metered(ctx, s.meter(&o, interrupt))
 
 	share := int64(1)
 	if o.Alone && !exact {
@@ -104,6 +109,7 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 	s.Lock()
 	defer s.Unlock()
 	s.charge(&o)
+	s.noteExpense(&o)
 	return &o
 }
 
@@ -114,7 +120,7 @@ func (s *State) launch(ctx context.Context, o *Outcome) (verdict.Result, error) 
 
 	output, ended := s.progress.follow(o, TimeLeft(ctx))
 	defer ended()
-	ctx = child.Followed(child.Metered(ctx, &o.CPU), output)
+	ctx = child.Followed(ctx, output)
 	if o.Replayed != "" {
 		return s.Replay(ctx, o.Replayed, o.parent)
 	}

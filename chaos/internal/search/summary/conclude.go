@@ -71,6 +71,7 @@ var gaveUp = fmt.Sprintf("the hunt ended early, because %d runs in a row could n
 func (s *Summary) doubt(tried string, unjudged int) string {
 	open := len(s.Findings) > 0 && !s.Findings[0].IsDismissed()
 	defeating := s.kinds(Injections.defeats)
+	expensive := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == TooExpensive })
 
 	switch {
 	case s.Scenarios != nil && len(s.Scenarios.Missing) > 0:
@@ -85,6 +86,8 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return "a run failed again alone: " + Excuses[cmp.Or(s.Findings[0].Excuse, Overloaded)]
 	case open:
 		return "clients waited too long in a run, and the hunt could not repeat this run often enough"
+	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns()):
+		return "a run was " + s.Undecided[expensive].Reason
 	case s.Proven == 0:
 		return "no run with a proven fault was judged; give the hunt more time with --for"
 	case unjudged >= s.judgedRuns():

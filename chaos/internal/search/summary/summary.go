@@ -88,6 +88,9 @@ type Undecided struct {
 	Check   string `json:"check"`
 }
 
+// TooExpensive is the Undecided.Check of the runs that the hunt has ended because of their cost.
+const TooExpensive = "too expensive"
+
 // The outcomes of runs, beside the verdicts PASS, FAIL, UNKNOWN and ENVIRONMENT.
 const (
 	Partly   = "PARTLY" // see swarm.Partly; the summary counts only the faults with evidence

@@ -1,0 +1,67 @@
+package clusterhunt
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/child"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/verdict"
+)
+
+// burning gives a hunt in virtual time 100 CPU seconds. The run with this number computes until it is interrupted, or if it is deaf until
+// it is killed. So do the later ones, up to `last`.
+func burning(first, last int, deaf bool) func(*hunt.Hunt, *swarm.Subject, context.CancelFunc) {
+	return func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		subject.Virtual = true
+		h.CPU = 100 * time.Second
+		h.Parallel = 1
+		h.Until = summary.UntilList
+		h.UntilFail = true
+
+		usual := h.Execute
+		number := 0
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			number++
+			burns := first <= number && number <= last
+			for began := time.Now(); burns && (deaf || ctx.Err() == nil); {
+				time.Sleep(child.MeterInterval)
+				burns = !child.MeterOf(ctx)(time.Since(began))
+			}
+			return usual(ctx, file, out, within)
+		}
+	}
+}
+
+func TestAHuntExceedsItsCPUTimeByAtMostATenth(t *testing.T) {
+	for name, store := range map[string]system{"search": healthy, "examining": failsUnder(fault.PowerCut, "availability")} {
+		for _, deaf := range []bool{false, true} {
+			s, _, err := hunted(t, store, withList, burning(3, 1000, deaf))
+			if spent := s.CPU.Spent(); err != nil || spent < 100*time.Second || spent > 110*time.Second {
+				t.Errorf("seed 1, %s, deaf %t: the hunt used %v of 100 s (error %v)", name, deaf, spent, err)
+			}
+		}
+	}
+}
+
+func TestAnExpensiveRunIsEndedAndNamedAndTheListGoesOn(t *testing.T) {
+	s, _, _ := hunted(t, healthy, withList, burning(2, 2, false))
+	cells := s.Scenarios.Cells
+	named := strings.HasPrefix(cells[0].Evidence, "too expensive, and ended after 25s")
+	if !named || len(summary.WithStatus(cells, ledger.Passed)) != len(cells)-1 {
+		t.Errorf("seed 1:\n%s", s.Page())
+	}
+}
+
+func TestAHuntWithOnlyExpensiveRunsSaysSo(t *testing.T) {
+	s, _, _ := hunted(t, healthy, withList, burning(2, 1000, false))
+	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "too expensive") {
+		t.Errorf("seed 1: got %s: %s", s.Verdict, s.Reason)
+	}
+}
