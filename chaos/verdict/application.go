@@ -96,7 +96,7 @@ func (j *judge) checkCatchingUp(a *application.Record) {
 	})
 }
 
-// checkWork judges the writes of the requests. The lab compares them only while all else is in order.
+// checkWork judges the writes of the requests. After another failure, the lab compares only some of them, so the check cannot pass.
 func (j *judge) checkWork(a *application.Record, name string) Check {
 	c := j.checkRecovery(a, name, "the writes of "+humanize.Count(a.Compared, "request"))
 	isSuspected := func(s application.Suspicion) bool { return s.Check == name }

@@ -39,7 +39,7 @@ func (w *Watch) Reach(ctx context.Context, age application.Age) (*application.Ba
 		loadHangs := w.requests > 0 && w.age().Lived-progress.Lived > w.bound
 		return w.age().Covers(age) || loadHangs || slices.ContainsFunc(w.running(), hasFailed)
 	})
-	if len(w.sureDifferences()) > 0 { // only time tells a missing write from one that is on its way
+	if len(w.sureDifferences(nil, nil)) > 0 { // only time tells a missing write from one that is on its way
 		sleep.For(ctx, workTime(w.baseline.Steps))
 	}
 	works := w.exerciseLoad(ctx)

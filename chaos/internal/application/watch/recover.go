@@ -150,7 +150,7 @@ func (w *Watch) judgeGroup(ctx context.Context, a wait, final bool) (recovery, b
 			return r, false
 		}
 	}
-	if decided && !r.failed() && !w.Broken() {
+	if decided && !w.Broken() {
 		return w.awaitWork(ctx, r, nil)
 	}
 	return r, decided

@@ -36,23 +36,42 @@ func (w *Watch) differences(catalog steps.Catalog) []tap.Difference {
 	return all
 }
 
-func (w *Watch) sureDifferences(except ...tap.Difference) []tap.Difference {
+// sureDifferences leaves out the requests that were found before, and the work that may only wait for the end of a trouble.
+func (w *Watch) sureDifferences(troubles []trouble, found []tap.Difference) []tap.Difference {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
+	links := slices.Concat(w.links(), w.baseline.LoadLinks())
 	return sets.Filter(w.differences(w.baseline.Steps), func(d tap.Difference) bool {
-		return d.Sure && !slices.ContainsFunc(except, func(other tap.Difference) bool { return other.ID == d.ID })
+		wasFound := slices.ContainsFunc(found, func(other tap.Difference) bool { return other.ID == d.ID })
+		mayWait := slices.ContainsFunc(troubles, func(t trouble) bool { return t.mayHoldUp(d.Write, links) })
+		return d.Sure && !wasFound && !mayWait
 	})
 }
 
+// mayHoldUp reports whether a trouble concerns the sender of a write, or a service that the sender needs.
+func (t trouble) mayHoldUp(write steps.Stored, links []application.Link) bool {
+	switch t.Symptom {
+	case application.Behind: // of the whole application
+		return true
+	case application.LoadFails: // any service on the way of a request may be the cause
+		return write.Sender == steps.Load || application.Needs(links, steps.Load, write.Sender)
+	}
+
+	takesPart := t.Service == write.Sender || t.Service == write.Receiver
+	return takesPart || slices.Contains(application.Dependants(links, t.Service), write.Sender)
+}
+
 // awaitWork is the last part of a recovery, in which the load pauses. It gives up when no request has been put right for a long time.
-// It does not wait again for the requests that were found before.
+// It does not wait again for the requests that were found before. It also follows the failure of a service, which may be a known
+// finding, and must not hide that another service loses work.
 func (w *Watch) awaitWork(ctx context.Context, r recovery, found []tap.Difference) (_ recovery, decided bool) {
 	w.mu.Lock()
 	hadFault := !w.firstFault.IsZero()
 	patience := w.now().workPatience()
 	w.mu.Unlock()
 
-	open := w.sureDifferences(found...)
+	open := w.sureDifferences(r.troubles, found)
 	if len(open) == 0 || !hadFault || w.listener.Mutes() { // a job that hangs on a silent connection is not lost yet
 		return r, true
 	}
@@ -62,11 +81,11 @@ func (w *Watch) awaitWork(ctx context.Context, r recovery, found []tap.Differenc
 	for progressed := time.Now(); len(open) > 0 && time.Since(progressed) < patience; {
 		w.setOpenWork(open[0].Write.Sender + " " + describeWork(open[0]) + within(progressed.Add(patience)))
 		if w.Broken() || !sleep.For(ctx, eventuallyEvery) {
-			return r, w.Broken()
+			return r, w.Broken() || r.failed()
 		}
 
 		before := len(open)
-		open = w.sureDifferences(found...)
+		open = w.sureDifferences(r.troubles, found)
 		if len(open) < before {
 			progressed = time.Now()
 		}

@@ -60,6 +60,25 @@ func TestLostAndDoubledWorkFailsOnceTheControlLacksIt(t *testing.T) {
 	}
 }
 
+func TestAFailedServiceHidesOnlyTheWorkThatNeedsIt(t *testing.T) {
+	for check, work := range map[string]func(func(), time.Duration){application.WorkIsDone: dropsJobs, application.WorkIsDoneOnce: repeatsJobs} {
+		for failed, wantsCheck := range map[string]bool{"mailer": true, "worker": false, "db": false} {
+			p := shipping("RPOP jobs", work)
+			p.extra = "mailer"
+			p.state = func(name string, since time.Duration, s *containers.State) {
+				if name == failed && since >= 0 {
+					s.Running = false
+				}
+			}
+
+			got := shipped(t, p).FailedChecks()
+			if !slices.Contains(got, failed+" works again") || slices.Contains(got, check) != wantsCheck {
+				t.Errorf("without %s, %q have failed; want %q among them: %t", failed, got, check, wantsCheck)
+			}
+		}
+	}
+}
+
 func TestAWriteThatTheControlSkipsTooIsNotLost(t *testing.T) {
 	p := shipping("RPOP jobs", dropsJobs) // at the same age, with or without a fault
 	r := shipped(t, p)
