@@ -272,6 +272,9 @@ func (w *worker) run(ctx context.Context) error {
 		if err := w.runErrands(ctx); err != nil {
 			return err
 		}
+		if w.load.stopping.Err() != nil { // Stop wakes the clients at one instant, in an order that no seed decides
+			return nil
+		}
 
 		began := time.Now()
 		if err := w.once(ctx); err != nil {
