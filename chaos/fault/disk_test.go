@@ -38,6 +38,8 @@ func TestADiskFaultNeedsCountedDiskCallsAsEvidence(t *testing.T) {
 		says   string
 	}{
 		{"power cut that lost bytes", "power-cut n1", cut(512, 0), died, Verified, "n1 lost 512 bytes in 1 sector"},
+		{"power cut after a failed fsync", "power-cut n1", &powerCut{before: none, after: at(harness.DiskCounters{Lost: 1024, LostSec: 2, LostFailed: 1, Cuts: 1})}, died, Verified,
+			"in 2 sectors, of which a failed fsync had left 1 unwritten"},
 		{"power cut that lost nothing", "power-cut n1", cut(0, 0), died, Indeterminate, "no disk lost a written byte"},
 		{"power cut that lost only a file name", "power-cut n1", &powerCut{before: at(harness.DiskCounters{}), after: at(harness.DiskCounters{LostNames: 1, Cuts: 1})}, died, Indeterminate,
 			"observed: n1 lost 0 bytes in 0 sectors, and 1 change in a directory that was not fsynced"},

@@ -96,6 +96,9 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 		if lost > 0 || names > 0 {
 			f.Say("%s lost %s in %s", node, humanize.Count(int(lost), "byte"), humanize.Count(int(after.LostSec-before.LostSec), "sector"))
 		}
+		if after.LostFailed > before.LostFailed {
+			f.Say("of which a failed fsync had left %d unwritten", after.LostFailed-before.LostFailed)
+		}
 		if names > 0 {
 			f.Say("and %s in a directory that was not fsynced (files created, renamed or removed)", humanize.Count(int(names), "change"))
 		}

@@ -72,8 +72,9 @@ type Counters struct {
 	Cuts        uint64    `json:"power_cuts"`
 	Lost        uint64    `json:"lost_bytes"` // written bytes that a power cut removed
 	LostSec     uint64    `json:"lost_sectors"`
-	KeptSec     uint64    `json:"kept_sectors"` // sectors that survived a power cut although they were not durable
-	LostNames   uint64    `json:"lost_names"`   // creations, renames and removals that a power cut reverted
+	LostFailed  uint64    `json:"lost_after_failed_fsync,omitempty"` // those of the lost sectors whose fsync had failed
+	KeptSec     uint64    `json:"kept_sectors"`                      // sectors that survived a power cut although they were not durable
+	LostNames   uint64    `json:"lost_names"`                        // creations, renames and removals that a power cut reverted
 	Flipped     uint64    `json:"flipped_bits"`
 	Flips       []Flip    `json:"flips,omitempty"`   // every inverted bit
 	Stops       []Stop    `json:"stops,omitempty"`   // one for each request with a Call

@@ -97,6 +97,9 @@ func (d *Disk) lose(u unsynced) error {
 		return err
 	}
 	d.counters.LostSec++
+	if u.syncFailed {
+		d.counters.LostFailed++
+	}
 	for i := range SectorSize {
 		before, present := i < len(u.durable), i < k
 		if before != present || before && u.durable[i] != now[i] {

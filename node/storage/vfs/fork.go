@@ -14,7 +14,7 @@ func (m *Mem) Fork() *Mem {
 	file := func(n *inode) *inode {
 		if copies[n] == nil {
 			n.shared = true
-			c := &inode{data: n.data, synced: n.synced, shared: true, dirty: maps.Clone(n.dirty), cut: n.cut}
+			c := &inode{data: n.data, synced: n.synced, shared: true, dirty: maps.Clone(n.dirty), cut: n.cut, failed: n.failed}
 			c.named, c.extent, c.syncedExtent, c.attached = n.named, n.extent, n.syncedExtent, n.attached
 			for sector, versions := range c.dirty {
 				c.dirty[sector] = slices.Clone(versions)

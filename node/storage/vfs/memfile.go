@@ -16,6 +16,7 @@ type inode struct {
 	dirty  map[int64][][]byte // versions of each sector since the last Sync
 	cut    int64              // smallest size since the last Sync
 	shared bool               // data and synced may be the memory of each other or of another inode: see own
+	failed bool               // a Sync has failed, so data and synced may differ in sectors that are not dirty
 
 	extent, syncedExtent int64 // see Extend
 	named                int   // number of the last dirStep of the file
@@ -73,6 +74,7 @@ func (n *inode) sync() {
 func (n *inode) failSync(rng *rand.Rand) {
 	n.synced = slices.Clone(n.after(byChance{rng}).data)
 	n.dirty = nil
+	n.failed = true
 	n.cut = min(n.synced.size(), n.data.size())
 }
 

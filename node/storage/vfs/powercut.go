@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"bytes"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -24,6 +25,7 @@ type Lost struct {
 	Kept           int // unsynced sectors that have survived
 	Names          int // files whose creation, renaming or removal the power cut has reverted
 	Flips          []Flip
+	FailedSync     int // those of the Sectors that a failed fsync had left only in the page cache
 }
 
 // Flip is the position of an inverted bit.
@@ -42,6 +44,7 @@ func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 	}
 	var unsynced []sector
 	m.each(func(file *inode) {
+		lost.countFailedSync(file)
 		for _, number := range slices.Sorted(maps.Keys(file.dirty)) {
 			unsynced = append(unsynced, sector{file, number})
 		}
@@ -65,6 +68,22 @@ func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 	m.losePower(choice)
 	m.flip(cut, rng, &lost)
 	return lost
+}
+
+// countFailedSync adds the sectors that a failed fsync has marked as clean, and that differ from the disk. Each power cut removes them.
+func (l *Lost) countFailedSync(file *inode) {
+	if !file.failed {
+		return
+	}
+
+	for number, cached := range file.data {
+		isDurable := number < len(file.synced) && bytes.Equal(cached, file.synced[number])
+		if !isDurable && file.dirty[int64(number)] == nil {
+			l.FailedSync++
+			l.Sectors++
+			l.Bytes += len(cached)
+		}
+	}
 }
 
 // replayJournal decides which changes of names survive, and returns the number of the others. The present names stay, so that the unsynced

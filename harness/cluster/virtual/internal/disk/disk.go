@@ -115,6 +115,7 @@ func (d *Disk) cut() {
 	d.counts.Cuts++
 	d.counts.Lost += uint64(lost.Bytes)
 	d.counts.LostSec += uint64(lost.Sectors)
+	d.counts.LostFailed += uint64(lost.FailedSync)
 	d.counts.KeptSec += uint64(lost.Kept)
 	d.counts.LostNames += uint64(lost.Names)
 	for _, flip := range lost.Flips {
