@@ -14,15 +14,20 @@ import (
 	"raftlab/internal/virtual/machine"
 )
 
+// isInterrupted reports whether the run was ended from outside, and not by a backend that cannot continue.
+func isInterrupted(ctx context.Context) bool {
+	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), machine.ErrAborted)
+}
+
 // finish stops the load and the monitor, closes the cluster, and completes the record, even if the run was interrupted. The parameter
 // `failed` is the error that ended the run, or nil.
 func (p *run) finish(ctx context.Context, failed error) error {
 	r := &p.record
-	r.Interrupted = r.Interrupted || ctx.Err() != nil
+	r.Interrupted = r.Interrupted || isInterrupted(ctx)
 	if clients, ok := harness.Capability[interface{ Err() error }](p.System); ok {
 		// A client program that was still starting when the user interrupted the run may work.
 		err := clients.Err()
-		mayWork := r.Interrupted && errors.Is(err, harness.ErrStarting)
+		mayWork := (r.Interrupted || ctx.Err() != nil) && errors.Is(err, harness.ErrStarting)
 		if err != nil && !mayWork {
 			failed = err
 			r.Interrupted = false

@@ -82,7 +82,7 @@ func (p *run) startBackend(ctx context.Context, system *startingSystem) (err err
 
 	p.Cluster, err = p.Backend.Start(starting, system, p.Nodes, p.Dir)
 	switch {
-	case err != nil && ctx.Err() != nil:
+	case err != nil && isInterrupted(ctx):
 		return fmt.Errorf("interrupted while the cluster was starting: %w", err)
 	case err != nil:
 		return fmt.Errorf("the test could not begin: %w", err) // the cluster may have run before
@@ -150,7 +150,9 @@ func (p *run) awaitCondition(ctx context.Context, met func() bool) {
 // settle looks at the healed system, unless the run was interrupted.
 func (p *run) settle(ctx context.Context) {
 	if ctx.Err() != nil {
-		p.say("interrupted: all faults are healed; the lab checks the operations recorded so far")
+		if isInterrupted(ctx) {
+			p.say("interrupted: all faults are healed; the lab checks the operations recorded so far")
+		}
 		p.record.Interrupted = true
 		return
 	}

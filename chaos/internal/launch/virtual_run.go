@@ -17,6 +17,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/scratch"
 	"raftlab/internal/virtual/bubble/enter"
+	"raftlab/internal/virtual/machine"
 )
 
 // Run executes the test that Build has returned. In virtual time, it records the run in a bubble, and judges it outside.
@@ -71,7 +72,8 @@ func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Rec
 		if p.lab.HasImages() {
 			defer child.StayOnCore()()
 		}
-		ctx, p.lab.Abort = context.WithCancel(ctx)
+		ctx, cancel := context.WithCancelCause(ctx)
+		p.lab.Abort = func() { cancel(machine.ErrAborted) }
 		recorded, err = test.Record(ctx)
 		for s := test.System; s != nil; { // connections and processes of clients can be closed only in their bubble
 			closeSystem(s)

@@ -4,6 +4,7 @@ package machine
 
 import (
 	"cmp"
+	"errors"
 	"io"
 	"io/fs"
 	"net/netip"
@@ -48,6 +49,9 @@ type Setup struct {
 	Spawn func(name string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() (state string), err error)
 	Trace Trace
 }
+
+// ErrAborted is the cause with which Setup.Abort ends the context of a run. That is no interrupt by the user.
+var ErrAborted = errors.New("virtual time cannot continue the run")
 
 // Halt says that Setup.Halted has ended a run.
 type Halt struct {

@@ -80,9 +80,10 @@ func Emulated() (numbers []int) {
 // missingCalls has the names of some calls that are not in the table, and that programs are likely to miss.
 var missingCalls = map[uint64]string{
 	unix.SYS_MOUNT: "mount", unix.SYS_UMOUNT2: "umount2", unix.SYS_UNSHARE: "unshare", unix.SYS_SETNS: "setns",
-	unix.SYS_PTRACE: "ptrace", unix.SYS_SECCOMP: "seccomp", unix.SYS_BPF: "bpf", unix.SYS_IO_SETUP: "io_setup", unix.SYS_TEE: "tee",
+	unix.SYS_PTRACE: "ptrace", unix.SYS_SECCOMP: "seccomp", unix.SYS_BPF: "bpf", unix.SYS_TEE: "tee",
 	unix.SYS_MSGGET: "msgget", unix.SYS_MQ_OPEN: "mq_open", unix.SYS_KEYCTL: "keyctl", unix.SYS_PERF_EVENT_OPEN: "perf_event_open",
 	unix.SYS_USERFAULTFD: "userfaultfd", unix.SYS_CLOCK_SETTIME: "clock_settime", unix.SYS_SETHOSTNAME: "sethostname",
+	unix.SYS_IO_SETUP: "io_setup (Linux AIO)",
 }
 
 func describeCall(number uint64) string {
