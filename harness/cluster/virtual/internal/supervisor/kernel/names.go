@@ -170,9 +170,8 @@ func (t *thread) changeMode(file location, mode uint32) outcome {
 	c := t.named(protocol.Chmod, file, true)
 	c.Mode = mode
 	result := t.change(c)
-
-	if s, err := t.k.lstat(c.Path); result == 0 && err == nil {
-		t.k.touchStatus(&s)
+	if result == 0 {
+		t.k.touchStatusOf(c.Path)
 	}
 	return result
 }
@@ -190,26 +189,41 @@ func fchmod(t *thread, a args) outcome {
 	return result
 }
 
-// Users are pretended, so a change of the owner only looks for the file.
+// Users are pretended, so a change of the owner only looks for the file, and moves its ctime.
 
 // chown is also lchown.
 func chown(t *thread, a args) outcome {
-	pathAt := a[0].Pointer()
+	file := location{currentDir, a[0].Pointer()}
+	follows := t.Regs.Orig_rax == unix.SYS_CHOWN
 
-	return t.real(argument(pathAt), unchanged, unchanged)
+	result := t.real(argument(file.path), unchanged, unchanged)
+	if result == 0 {
+		t.k.touchStatusOf(t.locate(file, follows))
+	}
+	return result
 }
 
 func fchown(t *thread, a args) outcome {
 	fd := a[0].FD()
 
-	return t.real(argument(fd), unchanged, unchanged)
+	result := t.real(argument(fd), unchanged, unchanged)
+	if result == 0 {
+		f := t.file(fd)
+		defer f.close()
+		t.k.touchStatus(&f.Stat_t)
+	}
+	return result
 }
 
 func fchownat(t *thread, a args) outcome {
-	dir := a[0].FD()
-	pathAt := a[1].Pointer()
+	file := location{a[0].FD(), a[1].Pointer()}
+	flags := a[4].Uint()
 
-	return t.real(argument(dir), argument(pathAt), unchanged, unchanged)
+	result := t.real(argument(file.dir), argument(file.path), unchanged, unchanged)
+	if result == 0 {
+		t.k.touchStatusOf(t.locate(file, flags&unix.AT_SYMLINK_NOFOLLOW == 0))
+	}
+	return result
 }
 
 // chroot accepts the root that the process has. The entrypoint of Elasticsearch 7 uses `chroot --userspec` only to change its user.
@@ -262,12 +276,6 @@ func utimensat(t *thread, a args) outcome {
 // setTimes keeps the second of two times with this unit, which is that of the last change. The first is that of the last access.
 func (t *thread) setTimes(file location, timesAt pointer, unit int64, flags uint32) outcome {
 	c := protocol.FileCall{Kind: protocol.Touch, FD: -1, Time: wire.FileTime(t.k.wall())}
-	if file.path == 0 { // the descriptor is the file
-		c.Path = t.resolve(file.dir, "", true)
-	} else {
-		c.Path = t.locate(file, flags&unix.AT_SYMLINK_NOFOLLOW == 0)
-	}
-
 	switch {
 	case timesAt == 0:
 	case unit == second:
@@ -282,9 +290,23 @@ func (t *thread) setTimes(file location, timesAt pointer, unit int64, flags uint
 		}
 	}
 
+	if file.path == 0 { // the descriptor is the file, which may have no name
+		f := t.file(file.dir)
+		defer f.close()
+		result := t.change(t.k.callOn(&f, c))
+		if result == 0 {
+			changed := t.file(file.dir) // overlayfs may have copied it
+			defer changed.close()
+			t.k.setModified(&changed.Stat_t, c.Time)
+		}
+		return result
+	}
+
+	c.Path = t.locate(file, flags&unix.AT_SYMLINK_NOFOLLOW == 0)
 	result := t.change(c)
-	if s, err := t.k.lstat(c.Path); result == 0 && err == nil {
-		t.k.files.modified[inodeOf(&s)] = c.Time
+	s, err := t.k.lstat(c.Path)
+	if result == 0 && err == nil {
+		t.k.setModified(&s, c.Time)
 	}
 	return result
 }

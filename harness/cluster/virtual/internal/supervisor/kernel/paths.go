@@ -203,7 +203,7 @@ func (t *thread) change(c protocol.FileCall) outcome {
 	}
 
 	if lost.Nlink > 0 && inodeOf(&lost) != inodeOf(&moved) {
-		k.files.forget(&lost, k.wall())
+		k.forget(&lost)
 	}
 	k.changed(c)
 	return result
@@ -228,6 +228,7 @@ func (k *kernel) changed(c protocol.FileCall) {
 	case protocol.Rename, protocol.Link:
 		touch(path.Dir(c.Path))
 		touch(path.Dir(c.To))
+		k.touchStatusOf(c.To)
 	case protocol.Chmod:
 		s, _ := k.lstat(c.Path) // a file without a name has no use for permissions
 		c.Mode = s.Mode

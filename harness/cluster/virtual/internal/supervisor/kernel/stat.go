@@ -21,17 +21,20 @@ type inode struct{ device, number uint64 }
 
 func inodeOf(s *unix.Stat_t) inode { return inode{s.Dev, s.Ino} }
 
+// fileTimes has the mtime and the ctime of a file (inode(7)). Each is zero until the supervisor has seen it move. Programs use them also
+// for files without a name: in this way, the workers of gunicorn show that they live.
+type fileTimes struct{ modified, changed int64 }
+
 // files replaces what the real kernel says about files, where that differs from run to run.
 type files struct {
 	procDevice, pipeDevice uint64
 	started                int64 // by the wall clock; the time of the files whose last change the supervisor has not seen
 
-	numbers  map[inode]uint64 // in the order in which programs have seen them
-	removed  map[inode]uint64 // the same for files without a name, whose real numbers the kernel will use again
-	count    uint64
-	modified map[inode]int64
-	// The ctime, where chmod or unlink has moved it without the mtime (inode(7)). The workers of gunicorn 20 show by it that they live.
-	changed, changedRemoved map[inode]int64
+	numbers map[inode]uint64 // in the order in which programs have seen them
+	removed map[inode]uint64 // the same for files without a name, whose real numbers the kernel will use again
+	count   uint64
+
+	times, removedTimes map[inode]fileTimes // apart for the same reason
 
 	bound      map[inode]bool // Unix sockets
 	writers    map[inode]int  // how often a named pipe was opened for writing
@@ -45,9 +48,9 @@ type files struct {
 
 func (k *kernel) openFiles() {
 	k.files = files{
-		started: wire.FileTime(k.wall()), numbers: map[inode]uint64{}, removed: map[inode]uint64{}, modified: map[inode]int64{},
+		started: wire.FileTime(k.wall()), numbers: map[inode]uint64{}, removed: map[inode]uint64{},
 		bound: map[inode]bool{}, writers: map[inode]int{}, otherNames: map[uint64]string{},
-		changed: map[inode]int64{}, changedRemoved: map[inode]int64{},
+		times: map[inode]fileTimes{}, removedTimes: map[inode]fileTimes{},
 	}
 
 	var s unix.Stat_t
@@ -73,30 +76,49 @@ func (f *files) numberIn(known map[inode]uint64, key inode) uint64 {
 }
 
 // forget follows the removal of a name, before which the file was as in s.
-func (f *files) forget(s *unix.Stat_t, now int64) {
-	if key := inodeOf(s); s.Nlink == 1 || s.Mode&unix.S_IFMT == unix.S_IFDIR {
-		f.removed[key] = f.numbers[key]
-		delete(f.numbers, key)
-		f.changedRemoved[key] = wire.FileTime(now)
-		delete(f.changed, key)
-		delete(f.modified, key)
-		delete(f.bound, key)
+func (k *kernel) forget(s *unix.Stat_t) {
+	k.touchStatus(s)
+	hasOtherName := s.Nlink > 1 && s.Mode&unix.S_IFMT != unix.S_IFDIR
+	if hasOtherName {
+		return
 	}
+
+	f := &k.files
+	key := inodeOf(s)
+	f.removed[key] = f.numbers[key]
+	f.removedTimes[key] = f.times[key]
+	delete(f.numbers, key)
+	delete(f.times, key)
+	delete(f.bound, key)
 }
 
-func (k *kernel) touch(s *unix.Stat_t) { k.files.modified[inodeOf(s)] = wire.FileTime(k.wall()) }
-
-// changeTimes returns the map that has the ctime of a file.
-func (f *files) changeTimes(s *unix.Stat_t) map[inode]int64 {
+// timesFor returns the map that has the times of a file.
+func (f *files) timesFor(s *unix.Stat_t) map[inode]fileTimes {
 	if s.Nlink == 0 {
-		return f.changedRemoved
+		return f.removedTimes
 	}
-	return f.changed
+	return f.times
 }
+
+func (f *files) timesOf(s *unix.Stat_t) fileTimes { return f.timesFor(s)[inodeOf(s)] }
+
+// setModified sets the mtime, and moves the ctime.
+func (k *kernel) setModified(s *unix.Stat_t, at int64) {
+	k.files.timesFor(s)[inodeOf(s)] = fileTimes{modified: at, changed: wire.FileTime(k.wall())}
+}
+
+// touch moves both times.
+func (k *kernel) touch(s *unix.Stat_t) { k.setModified(s, wire.FileTime(k.wall())) }
 
 // touchStatus moves only the ctime.
-func (k *kernel) touchStatus(s *unix.Stat_t) {
-	k.files.changeTimes(s)[inodeOf(s)] = wire.FileTime(k.wall())
+func (k *kernel) touchStatus(s *unix.Stat_t) { k.setModified(s, k.files.timesOf(s).modified) }
+
+// touchStatusOf is touchStatus for a path, which may lead nowhere.
+func (k *kernel) touchStatusOf(name string) {
+	s, err := k.lstat(name)
+	if err == nil {
+		k.touchStatus(&s)
+	}
 }
 
 // hasRealTime reports whether the real kernel has given a file its time during this run. The virtual date may be the real one, so the hour
@@ -112,10 +134,10 @@ func (k *kernel) timeOf(s *unix.Stat_t) unix.Timespec {
 	kind := s.Mode & unix.S_IFMT
 	isSpecial := kind != unix.S_IFREG && kind != unix.S_IFDIR && kind != unix.S_IFLNK
 	isReal := k.hasRealTime(s)
-	modified, known := k.files.modified[inodeOf(s)]
+	modified := k.files.timesOf(s).modified
 
 	switch {
-	case isReal && known && s.Nlink > 0:
+	case isReal && modified != 0:
 		return unix.NsecToTimespec(modified)
 	case isReal || isSpecial || s.Dev == k.files.procDevice:
 		return unix.NsecToTimespec(k.files.started)
@@ -156,7 +178,7 @@ func (t *thread) putStat(statusAt pointer, s *unix.Stat_t) outcome {
 func (t *thread) clean(s *unix.Stat_t) {
 	s.Mtim = t.k.timeOf(s)
 	s.Atim = s.Mtim
-	s.Ctim = unix.NsecToTimespec(max(s.Mtim.Nano(), t.k.files.changeTimes(s)[inodeOf(s)]))
+	s.Ctim = unix.NsecToTimespec(max(s.Mtim.Nano(), t.k.files.timesOf(s).changed))
 
 	s.Uid = t.ids[ofUser].effective
 	s.Gid = t.ids[ofGroup].effective

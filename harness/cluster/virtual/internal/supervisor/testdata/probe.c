@@ -236,6 +236,33 @@ static void udp(void) {
 	show("length", got.msg_len), SHOW(sendto, server, "", 0, 0, buffer + 16, 16), SHOW(read, client, buffer, 9);
 }
 
+// MOVES shows which times of an open file a call moves.
+#define MOVES(fd, call) do { \
+	struct stat was, is; \
+	fstat(fd, &was), nanosleep(&moment, 0), (void)!(call), fstat(fd, &is); \
+	show("mtime by " #call, memcmp(&was.st_mtim, &is.st_mtim, sizeof is.st_mtim) != 0); \
+	show("ctime by " #call, memcmp(&was.st_ctim, &is.st_ctim, sizeof is.st_ctim) != 0); \
+} while (0)
+
+static void file_times(void) {
+	int fd = open("beat", O_RDWR | O_CREAT, 0600), memory = syscall(SYS_memfd_create, "beat", 0);
+	MOVES(fd, write(fd, "x", 1));
+	MOVES(fd, chmod("beat", 0640));
+	MOVES(fd, chown("beat", geteuid(), -1));
+	MOVES(fd, link("beat", "second"));
+	MOVES(fd, rename("second", "third"));
+	MOVES(fd, unlink("third"));
+	MOVES(fd, unlink("beat"));
+
+	MOVES(fd, write(fd, "x", 1));
+	MOVES(fd, ftruncate(fd, 1));
+	MOVES(fd, futimens(fd, 0));
+	MOVES(fd, fchmod(fd, 0600));
+	MOVES(fd, fchown(fd, geteuid(), -1));
+	MOVES(memory, write(memory, "x", 1));
+	close(fd), close(memory);
+}
+
 static void files(void) {
 	struct stat s, other;
 	struct flock all = {F_WRLCK};
@@ -255,9 +282,7 @@ static void files(void) {
 	SHOW(chown, "a", geteuid(), -1), SHOW(lchown, "missing", -1, -1), SHOW(fchown, fd, -1, -1), SHOW(fchownat, AT_FDCWD, "a", -1, -1);
 	SHOW(getdents64, open("d", O_RDONLY), buffer, 999), SHOW(rmdir, "d"), SHOW(unlink, "d/b"), SHOW(unlinkat, AT_FDCWD, "d", AT_REMOVEDIR);
 	SHOW(statfs, ".", buffer), SHOW(fstatfs, fd, buffer), HOLDS(CALL(creat, "g", 0600) > 0), SHOW(ioctl, fd, TCGETS, buffer);
-	int beat = open("beat", O_RDWR | O_CREAT, 0600);
-	unlink("beat"), fstat(beat, &s), nanosleep(&moment, 0), fchmod(beat, 0), fstat(beat, &other), close(beat);
-	HOLDS(other.st_ctime > s.st_ctime || other.st_ctim.tv_nsec > s.st_ctim.tv_nsec), HOLDS(other.st_mtim.tv_nsec == s.st_mtim.tv_nsec);
+	file_times();
 	SHOW(inotify_add_watch, CALL(inotify_init1, 0), "a", 2);
 	SHOW(flock, fd, LOCK_EX), SHOW(flock, again, LOCK_EX | LOCK_NB), SHOW(fcntl, fd, F_OFD_SETLKW, &all);
 	LATER((flock(fd, LOCK_UN), nanosleep(&moment, 0), fcntl(fd, F_OFD_SETLK, &(struct flock){F_UNLCK})));
