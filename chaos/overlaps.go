@@ -137,6 +137,9 @@ type presentNodes struct {
 
 var errAbsent = errors.New("a fault keeps the node from answering")
 
+// errCampaigns hides the term of a candidate during a partition. Without PreVote it rises, although the majority keeps its leader.
+var errCampaigns = errors.New("the node is a candidate")
+
 // Unwrap gives access to the optional interfaces of the system: see harness.Capability.
 func (s presentNodes) Unwrap() harness.System { return s.System }
 
@@ -148,7 +151,11 @@ func (s presentNodes) Inspect(ctx context.Context, endpoint string) (harness.Sta
 	}
 
 	inspector, _ := harness.Capability[harness.Inspector](s.System) // the monitor uses it too
-	return inspector.Inspect(ctx, endpoint)
+	status, err := inspector.Inspect(ctx, endpoint)
+	if status.Role == "candidate" && len(effect(s.run.active.now()).Cut) > 0 {
+		return harness.Status{}, errCampaigns
+	}
+	return status, err
 }
 
 // absentNodes returns the targets of the faults in force that are paused, or that have not answered the last question of the monitor.

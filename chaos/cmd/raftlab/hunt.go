@@ -237,7 +237,23 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 		return err
 	}
 
+	hunted.Again = h.again()
 	return concludeHunt(stdout, hunted, h.Dir, err)
+}
+
+// again returns the command that continues this hunt, without a budget.
+func (h *huntOptions) again() string {
+	words := append([]string{"hunt"}, h.givenWords()...)
+	if h.knownFile != "" {
+		words = append(words, "--known", h.knownFile)
+	}
+	if h.faults != "" {
+		words = append(words, "--faults", h.faults)
+	}
+	if h.out != "runs" {
+		words = append(words, "--out", h.out)
+	}
+	return labCommand(words)
 }
 
 // concludeHunt prints the end of a hunt, and returns its exit code. `err` says what is missing in its folder.
@@ -419,7 +435,12 @@ func (h *huntOptions) command(file string) string {
 		needless = append(needless, "baseline")
 	}
 
-	words = slices.Concat(launch.CalledAs(os.Args[0]), words, h.givenWords(needless...))
+	return labCommand(slices.Concat(words, h.givenWords(needless...)))
+}
+
+// labCommand returns a command of this program for a shell.
+func labCommand(arguments []string) string {
+	words := slices.Concat(launch.CalledAs(os.Args[0]), arguments)
 	for i, word := range words {
 		words[i] = humanize.Quoted(word)
 	}

@@ -17,12 +17,11 @@ import (
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/schedule"
 	"raftlab/harness/suggest"
 	"raftlab/harness/workload"
 )
 
-const namesMax = 50 // of a longer list, only the number of names is printed
+const namesMax = 60 // of a longer list, only the number of names is printed
 
 // catalog is one table of `raftlab list`. The first row is the header, and the first cell of each other row is a name.
 type catalog struct {
@@ -33,13 +32,13 @@ type catalog struct {
 
 func catalogs() ([]catalog, error) {
 	timed := [][]string{{"SCENARIO", "WHAT IT DOES"}}
-	for _, s := range schedule.Scenarios {
-		timed = append(timed, []string{s.Name, s.Shows})
-	}
-
 	listed := [][]string{{"SCENARIO", "SUBJECT", "WHAT IT DOES", "SOURCE"}}
-	for _, s := range scenarios.All() {
-		listed = append(listed, []string{s.Name, s.Subject, s.Does, s.Source})
+	for _, s := range scenarios.Runnable() {
+		if s.IsHunted() {
+			listed = append(listed, []string{s.Name, s.Subject, s.Does, s.Source})
+		} else {
+			timed = append(timed, []string{s.Name, s.Does})
+		}
 	}
 
 	faults := [][]string{{"FAULT", "WHAT IT DOES", "PARAMETERS"}}

@@ -17,6 +17,11 @@ const (
 	snapshotBytesMin = 1024
 )
 
+// LacksSnapshot reports whether the chain has waited in vain for a snapshot.
+func (r Record) LacksSnapshot() bool {
+	return slices.ContainsFunc(r.Rounds, func(round Round) bool { return round.Missed == noSnapshot })
+}
+
 // requestSnapshots does nothing if the system takes none on request. Errors do not matter: the status or the disk shows each snapshot.
 func (c *Chain) requestSnapshots(ctx context.Context, nodes []string) {
 	const command = "snapshot"

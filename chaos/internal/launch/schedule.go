@@ -81,13 +81,10 @@ func (p *Plan) standardLoad() schedule.Load {
 	if p.ScheduleFile != "" || p.Faults != "" {
 		return planned.Or(schedule.DefaultLoad)
 	}
-	if listed, ok := scenarios.Named(p.Scenario); ok {
-		return listed.Load()
-	}
 
-	scenario, _ := schedule.FindScenario(p.Scenario) // makeSchedule reports an unknown scenario
-	load := scenario.Load.Or(schedule.DefaultLoad)
-	if p.Client != "" {
+	scenario, _ := scenarios.Named(p.Scenario) // makeSchedule reports an unknown scenario
+	load := scenario.Load()
+	if p.Client != "" && !scenario.IsHunted() {
 		share := load.AtLeaderOf(schedule.DefaultLoad.Clients)
 		load = schedule.DefaultLoad
 		load.AtLeader = share
@@ -136,16 +133,8 @@ func (p *Plan) makeSchedule(seed uint64) error {
 }
 
 func (p *Plan) drawScenario(seed uint64) error {
-	if listed, ok := scenarios.Named(p.Scenario); ok {
-		if listed.OnlyVirtual() && !p.Virtual() {
-			return usage("the scenario %s delivers single messages, so it needs --backend virtual", listed.Name)
-		}
-		p.Schedule = listed.Schedule(seed, scenarios.Cluster{Virtual: p.Virtual()})
-		return nil
-	}
-
-	scenario, err := schedule.FindScenario(p.Scenario)
-	if err != nil {
+	scenario, ok := scenarios.Named(p.Scenario)
+	if !ok {
 		var names []string
 		for _, s := range scenarios.Runnable() {
 			names = append(names, s.Name)
@@ -153,7 +142,11 @@ func (p *Plan) drawScenario(seed uint64) error {
 		hint := suggest.Hint(p.Scenario, names, "`raftlab list` prints all scenarios")
 		return usage("%w %q is not known; %s", schedule.ErrScenario, p.Scenario, hint)
 	}
-	p.Schedule, p.Unsupported = scenario.ScheduleOn(context.Background(), p.able, p.open("", ""), seed)
+	if scenario.OnlyVirtual() && !p.Virtual() {
+		return usage("the scenario %s delivers single messages, so it needs --backend virtual", scenario.Name)
+	}
+
+	p.Schedule, p.Unsupported = scenario.ScheduleOn(p.able, p.open("", ""), seed, scenarios.Cluster{Virtual: p.Virtual()})
 	return nil
 }
 

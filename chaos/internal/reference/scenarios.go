@@ -17,13 +17,20 @@ const scenariosIntroduction = `# The scenarios of Raft
 The [hunt of a cluster](../guides/clusters.md) begins with these scenarios. A scenario counts only with evidence that its situation arose,
 such as the leaders and their terms. Otherwise it is *not reached*, and the result says why. A single run is then UNKNOWN.
 
-A scenario with a plan needs three or more nodes, and a [status](client.md) with the role and the term.
+A scenario with a plan, or of liveness, needs three or more nodes, and a [status](client.md) with the role and the term.
 If it has several plans, only the first must be reached, because not each store can follow the others.
 The sources are the extended Raft paper and Ongaro's thesis, both on <https://raft.github.io>.
 `
 
 const chainsIntroduction = `
+Each Raft must serve in the first six scenarios of liveness. The lab keeps their faults in force while the store stalls.
+The evidence of dead-connection is that of its faults: the lab does not see whether the store had an idle connection.
+
+The command raftlab list scenarios describes the rest of the list: longer schedules for single runs, whose faults a hunt draws at random.
+
 ## If a scenario is not reached
+
+A hunt is UNKNOWN if it has not reached most of the scenarios that it tried.
 
 | scenario | what helps |
 |---|---|

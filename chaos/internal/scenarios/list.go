@@ -1,6 +1,10 @@
 package scenarios
 
-import "raftlab/chaos/schedule"
+import (
+	"slices"
+
+	"raftlab/chaos/schedule"
+)
 
 // The sources are "In Search of an Understandable Consensus Algorithm (Extended Version)" by Ongaro and Ousterhout, and Ongaro's thesis
 // "Consensus: Bridging Theory and Practice".
@@ -23,7 +27,10 @@ var (
 )
 
 // list begins with the simple and cheap scenarios, so that a frequent bug gets the simplest example.
-var list = []Scenario{
+var list = slices.Concat(classic, minorityFails, rarer, partialFailures, timed())
+
+// classic aims at the most frequent violations of safety.
+var classic = []Scenario{
 	{Name: "power-outage", Subject: "storage", Source: thesis + "§3.8",
 		Does: "all nodes lose power at once while clients write",
 		load: manyWrites, lines: `
@@ -42,7 +49,7 @@ var list = []Scenario{
 		plan: "write,write+read,write", rounds: 2},
 	{Name: "new-leader-read", Subject: "reads", Source: thesis + "§6.4",
 		Does: "clients read at a new leader before its first commit, while its follower is far behind",
-		plan: "serve,serve+read,write", rounds: 2, exact: true},
+		plan: "serve,serve+read,write", rounds: 2, needs: firstMessage},
 	{Name: "paused-leader", Subject: "reads", Source: thesis + "§6.4.1",
 		Does: "a paused leader continues with reads waiting, after the next leader has acknowledged a write",
 		plan: "write+pause,write+read", rounds: 2},
@@ -98,10 +105,12 @@ var list = []Scenario{
 		plan: "write+shrink+remove+restart,write", rounds: 1,
 		// Only the snapshot has the change.
 		sequels: []string{"snapshot+shrink+remove+restart,write"}},
+}
 
+var rarer = []Scenario{
 	{Name: "voter-power-loss", Subject: "elections", Source: thesis + "§3.8",
 		Does: "a node loses power after its vote, and then meets the leader of the term before",
-		plan: "elected,elected+pile+power,write,write", rounds: 3, exact: true,
+		plan: "elected,elected+pile+power,write,write", rounds: 3, needs: firstMessage,
 		// The term is durable, but the vote may not be.
 		sequels: []string{"elected+kill,elected+pile+power,write+rival"}},
 	{Name: "split-vote", Subject: "elections", Source: paper + "§5.2",
@@ -123,7 +132,7 @@ var list = []Scenario{
 		plan: "snapshot,elected+interrupt+stay,write+restart,write", rounds: 1, load: largeState},
 	{Name: "figure-8-batches", Subject: "replication", Source: paper + "§5.4.2, Figure 8",
 		Does: "like figure-8, but with entries so large that the old ones may arrive without the leader's no-op",
-		plan: "elected+pile,elected+pile,commit+back,write", rounds: 2, load: largePile, sized: true},
+		plan: "elected+pile,elected+pile,commit+back,write", rounds: 2, load: largePile, needs: largeEntries},
 
 	{Name: "leader-chain", Subject: "churn", Source: paper + "§5.4",
 		Does: "a new leader follows as fast as elections allow, each with a bare majority",
@@ -149,4 +158,12 @@ var list = []Scenario{
 			at 5000ms crash one for 100ms
 			at 5900ms crash one for 100ms
 			end 8s`},
+}
+
+// timed returns the scenarios that package schedule offers to Go programs. They are too long for a hunt, whose random runs have their faults.
+func timed() (all []Scenario) {
+	for _, s := range schedule.Scenarios {
+		all = append(all, Scenario{Name: s.Name, Does: s.Shows, load: s.Load, template: &s})
+	}
+	return all
 }

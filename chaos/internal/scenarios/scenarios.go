@@ -1,8 +1,9 @@
-// Package scenarios has the situations in which implementations of Raft usually go wrong. The hunt of a cluster begins with this list,
-// and `raftlab run NAME` runs one of them. Most are a plan for the fault chain.
+// Package scenarios has the list of all that `raftlab run NAME` accepts. Those with a subject are the situations in which implementations
+// of Raft usually go wrong, and the hunt of a cluster begins with them. A scenario is a plan for the fault chain, or a schedule.
 package scenarios
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
+	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // Scenario is one situation.
@@ -19,17 +22,29 @@ type Scenario struct {
 	Does          string
 	Source        string // where the rule stands that the scenario tests
 
-	plan    string
-	rounds  int      // more if the situation depends on who wins an election
-	sequels []string // further plans, which not each store can follow; they need nothing that the first does not
-	exact   bool     // the plan runs anywhere, but its situation needs the moment before a leader's first message
-	sized   bool     // its situation needs the size of its values
-	lines   string   // a schedule of other faults, in place of a plan
-	load    schedule.Load
+	plan     string
+	rounds   int                // more if the situation depends on who wins an election
+	sequels  []string           // further plans, which not each store can follow; they need nothing that the first does not
+	lines    string             // a schedule of other faults, in place of a plan
+	template *schedule.Scenario // or a schedule whose times are drawn
+
+	load  schedule.Load
+	needs need
 }
 
-// All returns the scenarios in the order in which a hunt runs them.
-func All() []Scenario { return slices.Clone(list) }
+// need is what a situation needs beyond its faults.
+type need int
+
+const (
+	firstMessage need = 1 << iota // the moment before a leader's first message
+	largeEntries                  // the size of the values in its load
+)
+
+// All returns the scenarios of a hunt, in its order.
+func All() []Scenario { return sets.Filter(list, Scenario.IsHunted) }
+
+// IsHunted reports whether the scenario is one of All.
+func (s Scenario) IsHunted() bool { return s.Subject != "" }
 
 // Named returns the scenario with this name.
 func Named(name string) (Scenario, bool) {
@@ -40,21 +55,17 @@ func Named(name string) (Scenario, bool) {
 	return list[n], true
 }
 
-// Runnable returns the name and the description of each scenario that `raftlab run` accepts.
-func Runnable() (all []Scenario) {
-	for _, s := range schedule.Scenarios {
-		all = append(all, Scenario{Name: s.Name, Does: s.Shows})
-	}
-	return append(all, list...)
-}
+// Runnable returns the whole list.
+func Runnable() []Scenario { return slices.Clone(list) }
 
 // Cluster is what decides whether a scenario fits.
 type Cluster struct {
-	Nodes   int
-	Status  bool // the system tells its leader
-	Virtual bool
-	Unsized bool                  // no workload of the system writes registers, whose values the clients can pad
-	Has     func(fault.Kind) bool // the type of fault is possible, promised and selected
+	Nodes      int
+	Status     bool // the system tells its leader
+	Virtual    bool
+	NoFailover bool                  // see harness.Pace
+	Unsized    bool                  // no workload of the system writes registers, whose values the clients can pad
+	Has        func(fault.Kind) bool // the type of fault is possible, promised and selected
 }
 
 // Plan is empty if the scenario has no chain of leaders.
@@ -72,18 +83,24 @@ func (s Scenario) Plans() []string {
 }
 
 // OnlyVirtual reports whether the scenario needs virtual time.
-func (s Scenario) OnlyVirtual() bool { return s.exact || s.Plan().Needs(chain.Messages) }
+func (s Scenario) OnlyVirtual() bool {
+	return s.needs&firstMessage != 0 || s.Plan().Needs(chain.Messages)
+}
 
 // Unfit says why the scenario cannot run at a cluster. It is empty if the scenario fits.
 func (s Scenario) Unfit(c Cluster) string {
+	aimsAtRoles := s.plan != "" || s.Subject == Liveness
+
 	switch {
-	case s.plan != "" && c.Nodes < chain.NodesMin:
+	case aimsAtRoles && c.Nodes < chain.NodesMin:
 		return "needs at least three nodes"
-	case s.plan != "" && !c.Status:
-		return "needs the function status, with the role and the term of a node"
+	case aimsAtRoles && !c.Status:
+		return "needs a status with role and term"
+	case s.Subject == Liveness && c.NoFailover && s.hitsLeader():
+		return "needs elections, and the settings say no-failover"
 	case s.OnlyVirtual() && !c.Virtual:
-		return "needs --backend virtual, which delivers single messages"
-	case s.sized && c.Unsized:
+		return "needs --backend virtual"
+	case s.needs&largeEntries != 0 && c.Unsized:
 		return "needs the workload registers, whose values can be large"
 	}
 
@@ -97,6 +114,15 @@ func (s Scenario) Unfit(c Cluster) string {
 		}
 	}
 	return ""
+}
+
+func (s Scenario) hitsLeader() bool {
+	return slices.ContainsFunc(s.Schedule(0, Cluster{}).Events, func(e schedule.Event) bool { return e.Fault.Target == fault.Leader })
+}
+
+// AwaitsSnapshot reports whether the situation cannot arise before the status shows a snapshot.
+func (s Scenario) AwaitsSnapshot() bool {
+	return slices.ContainsFunc(s.Plan(), func(item chain.Item) bool { return item.Has(chain.Snapshot) })
 }
 
 // Kinds returns the types of fault that a system must tolerate to pass the scenario.
@@ -129,13 +155,27 @@ func KindsOf(f fault.Fault) []fault.Kind {
 
 // Load returns the clients of the scenario. A chain directs them, so the rate holds only before and after it.
 func (s Scenario) Load() schedule.Load {
+	switch {
+	case !s.IsHunted():
+		return s.load.Or(schedule.DefaultLoad)
+	case s.Subject == Liveness:
+		return fewOperations
+	}
 	return s.load.Or(schedule.Load{Clients: 10, Keys: 16, Rate: 60, Calm: 30})
 }
 
 // roundsInRealTime limits the rounds where each election takes its time.
 const roundsInRealTime = 2
 
-// Schedule returns one run of the scenario.
+// ScheduleOn returns one run of any scenario. `cannot` names the random faults that the backend or the system does not support.
+func (s Scenario) ScheduleOn(b harness.Able, system harness.System, seed uint64, c Cluster) (run schedule.Schedule, cannot []string) {
+	if s.template != nil {
+		return s.template.ScheduleOn(context.Background(), b, system, seed)
+	}
+	return s.Schedule(seed, c), nil
+}
+
+// Schedule returns one run of a scenario of the hunt.
 func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 	lines := s.lines
 	if s.plan != "" {
@@ -160,7 +200,7 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 
 // Reached reports whether the situation arose in a run with this load and these faults. The text is the evidence, or says why not.
 func (s Scenario) Reached(load schedule.Load, faults []fault.Record) (evidence string, reached bool) {
-	if s.sized && load.ValueSize < s.load.ValueSize {
+	if s.needs&largeEntries != 0 && load.ValueSize < s.load.ValueSize {
 		return "the run had no values of " + humanize.Size(uint64(s.load.ValueSize)), false
 	}
 	if len(faults) == 0 {

@@ -37,6 +37,9 @@ func TestAScenarioThatDoesNotFitSaysWhatItNeeds(t *testing.T) {
 		"figure-8":         {Cluster{Nodes: 3, Status: true}, "--backend virtual"},
 		"torn-tail":        {Cluster{Nodes: 3, Status: true}, "power-cut"},
 		"figure-8-batches": {Cluster{Nodes: 3, Status: true, Virtual: true, Unsized: true}, "registers"},
+		"follower-down":    {Cluster{Nodes: 3, Status: true, NoFailover: true}, ""},
+		"leader-down":      {Cluster{Nodes: 3, Status: true, NoFailover: true}, "no-failover"},
+		"leader-frozen":    {Cluster{Nodes: 3}, "status"},
 		"lossy-restarts":   {Cluster{Nodes: 3}, ""},
 	} {
 		s, _ := Named(name)

@@ -98,7 +98,7 @@ func TestALongWaitIsDismissedOnlyByRepetitionsThatPass(t *testing.T) {
 		{Name: "run", Verdict: verdict.Environment}:      verdict.Unknown,
 		{Name: "availability", Verdict: verdict.Unknown}: verdict.Unknown,
 	} {
-		if s, _, err := hunted(t, stallsFirst(again)); s.Verdict != want || !strings.Contains(s.Reason, "1 run failed") {
+		if s, _, err := hunted(t, stallsFirst(again)); s.Verdict != want || !strings.Contains(lastLines(s), "1 run failed") {
 			t.Errorf("repetitions with %+v: %v: %s: %s; want %s, and a word about the first run", again, err, s.Verdict, s.Reason, want)
 		}
 	}
@@ -128,8 +128,8 @@ func TestTheLastLineCountsTheLongWaitsThatTheSystemIsAllowed(t *testing.T) {
 	s, _, _ := hunted(t, once("availability"), func(_ *hunt.Hunt, s *swarm.Subject, _ context.CancelFunc) {
 		s.NotPromised = swarm.Exceptions{swarm.Availability}
 	})
-	if want := "1 run failed with a long wait, excused because availability is not promised"; !strings.HasSuffix(s.Reason, want) {
-		t.Errorf("the last line is %q, want %q at its end", s.Reason, want)
+	if want := "1 run failed with a long wait, excused because availability is not promised"; !slices.Contains(s.Caveats(), want) {
+		t.Errorf("the limits are %q, want %q among them", s.Caveats(), want)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestAFaultAfterWhichEachRunExcusesAWrongAnswerPreventsAPass(t *testing.T) {
 		}
 		return c
 	}, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = nil }) // so that most runs have no pause
-	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "most runs with pause") || !strings.Contains(s.Reason, "failed a check") {
+	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "most runs with pause") || !strings.Contains(lastLines(s), "failed a check") {
 		t.Errorf("%s: %s", s.Verdict, s.Reason)
 	}
 }
@@ -193,7 +193,7 @@ func TestARunThatExcusesItsFinalReadsIsTriedAgainAlone(t *testing.T) {
 			}
 			return c
 		}, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Parallel, h.Runs = 1, 4 })
-		if got := string(s.Verdict) + " " + s.Reason; !strings.Contains(got, want) {
+		if got := string(s.Verdict) + " " + lastLines(s); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -214,7 +214,7 @@ func TestARunThatExcusesAnyOtherCheckIsTriedAgainAloneToo(t *testing.T) {
 			}
 			return c
 		}, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Parallel, h.Runs = 1, 4 })
-		if s.Verdict != want || !strings.Contains(s.Reason, "1 run failed a check") {
+		if s.Verdict != want || !strings.Contains(lastLines(s), "1 run failed a check") {
 			t.Errorf("a repetition with %+v: %s: %s; want %s, and a word about the first run", again, s.Verdict, s.Reason, want)
 		}
 	}
@@ -274,7 +274,7 @@ func TestALesserWaitThatRecursAloneIsAFinding(t *testing.T) {
 func TestAnExcusedWrongAnswerInARepetitionIsKeptAndCounted(t *testing.T) {
 	lost := verdict.Check{Name: "linearizable", Verdict: verdict.Unknown, Excused: true, Reason: "a write is lost"}
 	s, _, _ := hunted(t, inTurn(verdict.Check{Name: "availability", Verdict: verdict.Fail}, lost), oneWorker)
-	if !strings.Contains(s.Reason, "1 run failed a check") || !strings.Contains(s.Page(), lost.Reason) {
+	if !strings.Contains(lastLines(s), "1 run failed a check") || !strings.Contains(s.Page(), lost.Reason) {
 		t.Fatalf("want the excused run in the last line and on the page:\n%s", s.Page())
 	}
 	read(t, s.Undecided[0].Dir, hunt.ScheduleFile)

@@ -101,6 +101,9 @@ func (s system) execute(ctx context.Context, file, out string, _ time.Duration) 
 	return r, nil
 }
 
+// lastLines returns the reason of the verdict, and its limits.
+func lastLines(s summary.Summary) string { return s.Reason + "\n" + strings.Join(s.Caveats(), "\n") }
+
 func read(t *testing.T, dir, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, name))

@@ -36,8 +36,11 @@ type row struct {
 	scenarios.Scenario
 	runs     int
 	reached  bool
-	skipped  bool // see skipHopeless
+	skipped  bool // see skip
 	evidence string
+
+	withoutWrite time.Duration // the longest of its runs
+	warning      string        // the first of its runs
 
 	failures []failedCheck
 	accepted []string // the names of symptoms
@@ -52,6 +55,7 @@ type failedCheck struct {
 
 func newList(s *hunt.State) *list {
 	l := &list{State: s, running: map[uint64]*ledger.Plan{}, rowOf: map[uint64]*row{}}
+	l.ledger.Earlier = summary.ReadEarlier(s.Earlier, s.Summary.System)
 	fitting, unfit := s.Space.Scenarios()
 	s.Summary.Scenarios = &summary.Scenarios{List: s.NewList(), Unfit: unfit}
 
@@ -140,6 +144,11 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 	l.ledger.Add(&ledger.Try{Plan: l.running[seed], Results: []ledger.Result{{Outcome: outcome}}})
 	delete(l.running, seed)
 
+	r.withoutWrite = max(r.withoutWrite, o.WithoutWrite)
+	if r.warning == "" && len(o.Warnings) > 0 {
+		r.warning = o.Warnings[0]
+	}
+
 	r.accepted = fault.Union(r.accepted, o.Accepted.Names())
 	for _, symptom := range o.Symptoms {
 		r.failures = append(r.failures, failedCheck{symptom.Name(), symptom.Check.Is(verdict.Safety), seed})
@@ -158,6 +167,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 		r.evidence = humanize.Shorten(cmp.Or(o.Expense, humanize.Error(o.Err), o.Reason), summary.LineMax)
 	}
 	l.skipHopeless(r, o)
+	l.skipSnapshots(r, o)
 	return lines
 }
 
@@ -176,13 +186,34 @@ func (l *list) skipHopeless(tried *row, o *hunt.Outcome) {
 		return
 	}
 
+	l.skip("the lab saw no election in "+tried.Name, func(r *row) bool { return len(r.Plan()) > 0 })
+}
+
+// skipSnapshots spares a store that reports no snapshot the many writes with which each further try would wait for one.
+func (l *list) skipSnapshots(tried *row, o *hunt.Outcome) {
+	waited := slices.ContainsFunc(o.Faults, func(f fault.Record) bool { return f.Chain != nil && f.Chain.LacksSnapshot() })
+	if !waited || o.Interrupted || len(l.Space.Alternatives) > 0 { // another setting may take snapshots sooner
+		return
+	}
+	for _, sample := range o.Observed.Last {
+		if sample.Status != nil && sample.Status.Snapshot > 0 {
+			return
+		}
+	}
+
+	why := "no status had a `snapshot` in " + tried.Name + "; report it, and take one every few hundred entries"
+	l.skip(why, func(r *row) bool { return r == tried || r.AwaitsSnapshot() })
+}
+
+// skip takes scenarios out of the queue. They count as not reached.
+func (l *list) skip(why string, isHopeless func(*row) bool) {
 	for _, waiting := range l.ledger.Queue(ledger.ThroughList) {
 		r := l.named(waiting.Name())
-		if len(r.Plan()) == 0 {
+		if !isHopeless(r) {
 			continue
 		}
 		r.skipped = true
-		r.evidence = cmp.Or(r.evidence, "not run, because the lab saw no election in "+tried.Name)
+		r.evidence = cmp.Or(r.evidence, "not run, because "+why)
 		l.ledger.Add(&ledger.Try{Plan: l.ledger.Begin([]ledger.Waiting{waiting}), Results: []ledger.Result{{Outcome: ledger.Excused}}})
 	}
 }
@@ -223,6 +254,8 @@ func (l *list) update(variants []*Variant) {
 	for i, r := range l.rows {
 		c := &table.Cells[i]
 		c.Evidence = r.evidence
+		c.WithoutWrite = r.withoutWrite
+		c.Warning = r.warning
 		lacksResult := c.Status == ledger.Untried || c.Status == ledger.NoResult
 		if lacksResult && (c.Unproven > 0 || r.skipped) {
 			c.Status = ledger.NotReached

@@ -146,7 +146,7 @@ func TestAfterTheListHalfOfTheTimeRepeatsTheReachedScenarios(t *testing.T) {
 	var runs []schedule.Schedule
 	hunted(t, recording(&runs), withList, missingFigure8(t, 2), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		h.Until = summary.UntilDeadline
-		h.Deadline = time.Now().Add(4 * time.Minute)
+		h.Deadline = time.Now().Add(8 * time.Minute)
 	})
 
 	var all time.Duration
@@ -162,7 +162,7 @@ func TestAfterTheListHalfOfTheTimeRepeatsTheReachedScenarios(t *testing.T) {
 }
 
 func TestAHuntUntilAnEmptyListGetsItsVerdictFromARandomRun(t *testing.T) {
-	s, _, _ := hunted(t, healthy, withList, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = []string{"pause"} })
+	s, _, _ := hunted(t, healthy, withList, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = []string{"reset"} })
 	if s.Verdict != verdict.Pass || s.Ended() != 2 || s.Pace.OutOfTime {
 		t.Errorf("seed 1:\n%s", s.Page())
 	}
@@ -209,8 +209,43 @@ func TestASystemWithoutElectionsWaitsForThemOnlyOnce(t *testing.T) {
 				return r, err
 			}
 		})
-		if s.Verdict != verdict.Pass || chains != 1 || statusesOf(s)[figure8] != ledger.NotReached {
+		saysWhy := strings.Contains(s.Reason, "not reached") && strings.Contains(s.Reason, "no election")
+		if s.Verdict != verdict.Unknown || !saysWhy || chains != 1 || statusesOf(s)[figure8] != ledger.NotReached {
 			t.Errorf("seed 1, after %d chains:\n%s", chains, s.Page())
 		}
+	}
+}
+
+func TestARowHasItsTimeWithoutAWriteAndItsWarningInEachResult(t *testing.T) {
+	s, dir, _ := hunted(t, healthy, withList, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := system(healthy).execute(ctx, file, out, within)
+			if has(scheduleIn(t, out), fault.OneWay) {
+				r.WithoutWrite = 12300 * time.Millisecond
+				r.Warnings = []string{"use PreVote"}
+			}
+			return r, err
+		}
+	})
+
+	var said strings.Builder
+	s.Print(&said, dir)
+	row := regexp.MustCompile(`leader-cannot-send.*passed.*12\.3 s.*warning: use PreVote`)
+	for _, text := range []string{said.String(), s.Page(), read(t, dir, summary.IndexFile)} {
+		if !row.MatchString(text) || !strings.Contains(text, "; 1 warning") {
+			t.Errorf("seed 1: want %s, and one warning in the verdict:\n%s", row, text)
+		}
+	}
+	if !strings.Contains(read(t, dir, summary.DataFile), `"without_write_ns": 12300000000`) {
+		t.Errorf("seed 1: %s lacks the time", summary.DataFile)
+	}
+}
+
+func TestTheLastLineCountsTheUnfitScenariosAndSaysWhatTheyNeed(t *testing.T) {
+	s, _, _ := hunted(t, healthy, withList, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Leader = false })
+
+	want := fmt.Sprintf("%d unfit (needs a status", len(scenarios.All())-len(s.Scenarios.Cells))
+	if !strings.Contains(s.Reason, want) {
+		t.Errorf("seed 1: got %q, want %q", s.Reason, want)
 	}
 }

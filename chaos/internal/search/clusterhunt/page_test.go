@@ -49,8 +49,8 @@ func TestAHuntThatJudgesFewRunsSaysWhy(t *testing.T) {
 	s.Print(&said, dir)
 	lines := strings.Split(strings.TrimSpace(said.String()), "\n")
 	last := lines[len(lines)-1]
-	if !strings.HasPrefix(last, "UNKNOWN") || !strings.Contains(last, "1.1 virtual seconds per CPU second; the busiest node, n2, sent 9000") {
-		t.Errorf("want the verdict, the speed and the busiest node in the last line:\n%s", said.String())
+	if !strings.HasPrefix(last, "UNKNOWN") || !strings.Contains(strings.Join(strings.Fields(said.String()), " "), "1.1 virtual seconds per CPU second; the busiest node, n2, sent 9000") {
+		t.Errorf("want the speed, the busiest node, and then the verdict:\n%s", said.String())
 	}
 }
 

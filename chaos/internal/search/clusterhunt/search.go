@@ -25,6 +25,8 @@ type searcher struct {
 	randomLead  time.Duration // how much more the random runs have cost since then than the repeated scenarios
 	knownModels []string      // like Finding.Model, for the known findings that have occurred
 
+	failedBefore []swarm.Run // of the last hunt, which this one has not begun yet
+
 	found     findingSet // from which publish makes the findings of the summary
 	examining []*Variant // by a worker, now
 	working   int        // number of workers that have not ended
@@ -73,6 +75,10 @@ func (s *searcher) begin(ctx context.Context) error {
 
 	if len(s.list.rows) > 0 {
 		s.Say("the hunt begins with a list of " + humanize.Count(len(s.list.rows), "scenario") + "; raftlab list NAME explains one")
+	}
+	s.failedBefore = s.earlierFailures()
+	if len(s.list.ledger.Earlier)+len(s.failedBefore) > 0 {
+		s.Say("it continues after an earlier hunt: first what has failed, then what is untried; a new --out begins afresh")
 	}
 	s.Say(fmt.Sprintf("drawing from %s of faults; %s", humanize.Count(len(s.Summary.Faults), "type"), atATime))
 	return nil
@@ -141,7 +147,7 @@ func (s *searcher) next(ctx context.Context) (*Variant, swarm.Run, bool) {
 	// The machine may have turned out to be too small. A surplus worker still examines, because the others may be in long runs.
 	isSurplus := s.working > s.Workers
 	if variant == nil && !searchEnded && !isSurplus {
-		if run, fits := s.nextRun(hunt.TimeLeft(ctx)); fits {
+		if run, fits := s.failedOrNextRun(hunt.TimeLeft(ctx)); fits {
 			s.Drawn++
 			s.drawing.begin(run)
 			return nil, run, true

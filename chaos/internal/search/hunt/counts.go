@@ -51,6 +51,9 @@ func (s *State) AddRun(o *Outcome) (word string) {
 	s.Summary.Runs[word]++
 	s.addPace(o)
 	s.Summary.Limits = fault.Union(s.Summary.Limits, o.Limits)
+	for _, text := range o.Warnings {
+		s.Summary.Warn(summary.Warning{Run: o.Label, Text: text})
+	}
 
 	excused := func(c verdict.Check) bool { return c.Excused }
 	uncompared := func(c verdict.Check) bool { return c.Name == verdict.CopiesCheck && c.Verdict == verdict.Nothing }

@@ -12,14 +12,14 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-func TestTheLastLineCountsTheRunsThatComparedNoReplicas(t *testing.T) {
+func TestAPassCountsTheRunsThatComparedNoReplicas(t *testing.T) {
 	s := State{Summary: summary.Summary{Runs: map[string]int{}, Faults: map[string]summary.Injections{"pause": {Proven: 1}}}}
 	var o Outcome
 	o.Verdict, o.Checks = verdict.Pass, []verdict.Check{{Name: verdict.CopiesCheck, Verdict: verdict.Nothing}}
 	s.AddRun(&o)
 	s.Summary.Conclude()
-	if got, want := s.Summary.Reason, "replicas were not compared in 1 run"; !strings.Contains(got, want) {
-		t.Errorf("the last line is %q, want %q in it", got, want)
+	if got, want := strings.Join(s.Summary.Caveats(), "; "), "replicas were not compared in 1 run"; !strings.Contains(got, want) {
+		t.Errorf("the limits are %q, want %q in it", got, want)
 	}
 }
 

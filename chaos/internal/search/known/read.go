@@ -177,8 +177,8 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		if err != nil {
 			return f, err
 		}
-		_, isScenario := scenarios.Named(entry)
-		isWhole := isScenario || entry == Random || strings.Contains(entry, "*") || slices.Contains(strings.Fields(entry), "at")
+		scenario, _ := scenarios.Named(entry)
+		isWhole := scenario.IsHunted() || entry == Random || strings.Contains(entry, "*") || slices.Contains(strings.Fields(entry), "at")
 		if !isWhole || strings.HasPrefix(entry, "“") || strings.HasPrefix(entry, "‘") {
 			return f, refuse(item, "%q is no entry; write FAULT at TARGET, such as kill at db, in straight quotes or none; "+
 				`for a cluster, write a scenario, or "*"`, entry)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/findings"
@@ -12,7 +11,7 @@ import (
 )
 
 // Conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, more runs that were
-// judged than runs that were not, no type of fault that defeats the checks, and no finding that is still open.
+// judged than runs that were not, half of the tried scenarios reached, no type of fault that defeats the checks, and no open finding.
 func (s *Summary) Conclude() {
 	s.Proven = 0
 	for _, n := range s.Faults {
@@ -28,12 +27,6 @@ func (s *Summary) Conclude() {
 	}
 
 	s.Verdict, s.Reason = s.decide()
-	s.Reason = strings.Join(append([]string{s.Reason}, s.excused()...), "; ")
-
-	few := s.Pace.OutOfTime && s.judgedRuns() < fewRuns
-	if pace := s.Pace.String(); few && s.Verdict != verdict.Fail && pace != "" {
-		s.Reason += "; the hunt judged few runs: " + pace
-	}
 }
 
 func (s *Summary) judgedRuns() int {
@@ -60,9 +53,9 @@ func (s *Summary) decide() (verdict.Verdict, string) {
 	}
 
 	if doubt := s.doubt(tried, unjudged); doubt != "" {
-		return verdict.Unknown, doubt
+		return verdict.Unknown, doubt + s.Scenarios.unfitClause()
 	}
-	return verdict.Pass, s.passed(tried, unjudged)
+	return verdict.Pass, s.passed(tried) + s.Scenarios.unfitClause()
 }
 
 var gaveUp = fmt.Sprintf("the hunt ended early, because %d runs in a row could not be executed", BrokenMax)
@@ -88,6 +81,8 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return "clients waited too long in a run, and the hunt could not repeat this run often enough"
 	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns()):
 		return "a run was " + s.Undecided[expensive].Reason
+	case s.Scenarios.mostlyMissed() != "":
+		return s.Scenarios.mostlyMissed()
 	case s.Proven == 0:
 		return "no run with a proven fault was judged; give the hunt more time with --for"
 	case unjudged >= s.judgedRuns():
@@ -110,76 +105,18 @@ func (s *Summary) Ended() (runs int) {
 }
 
 // passed returns the reason of a PASS.
-func (s *Summary) passed(tried string, unjudged int) string {
-	reason := "no finding in " + tried
+func (s *Summary) passed(tried string) string {
+	if extent := s.Scenarios.Extent(); extent != "" {
+		tried = humanize.Count(s.judgedRuns(), "run") + "; " + extent
+	}
+	if len(s.Warnings) > 0 {
+		tried += "; " + humanize.Count(len(s.Warnings), "warning")
+	}
+
 	if known := s.Scenarios.occurred(); known > 0 {
-		reason = fmt.Sprintf("no new finding, %d known, in %s", known, tried)
+		return fmt.Sprintf("no new finding, %d known, in %s", known, tried)
 	}
-	extent := s.Scenarios.Extent()
-	if extent != "" {
-		reason += "; " + extent
-	}
-
-	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
-	share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults))
-	switch {
-	case 2*types < len(s.Faults) && !s.Scenarios.mostlyReached():
-		reason = "weak evidence, with only " + share + ": " + reason
-	case types < len(s.Faults):
-		reason += "; " + share
-	}
-
-	if untried := s.Untried(); len(untried) > 0 && extent == "" { // otherwise the table says more
-		reason += "; not proven yet: " + strings.Join(untried, ", ")
-	}
-	if s.Uncompared {
-		reason += "; replicas were not compared"
-	} else if s.UncomparedRuns > 0 {
-		reason += "; replicas were not compared in " + humanize.Count(s.UncomparedRuns, "run")
-	}
-	if len(s.Limits) > 0 {
-		reason += "; the summary names " + humanize.Count(len(s.Limits), "limit") + " of the runs"
-	}
-	if unjudged > 0 {
-		reason += "; " + humanize.Count(unjudged, "further run") + " had no verdict"
-	}
-	return reason
-}
-
-// excused returns a part of the last line for each kind of failed run that is in no confirmed finding.
-func (s *Summary) excused() (parts []string) {
-	dismissed, open := 0, 0
-	for _, f := range s.Findings {
-		if f.Status() >= findings.Repeated {
-			continue
-		}
-		for _, v := range f.AllVariants() {
-			if v.IsDismissed() {
-				dismissed += v.Runs
-			} else {
-				open += v.Runs
-			}
-		}
-	}
-
-	for _, group := range []struct {
-		runs int
-		rest string
-	}{
-		{open, "failed with a long wait that is not confirmed"},
-		{dismissed, "failed with a long wait, excused because it did not appear again alone"},
-		{s.Runs[Slow], "failed with a long wait, excused because availability is not promised"},
-		{s.Excused, "failed a check, excused because the system may not be to blame"},
-	} {
-		if group.runs > 0 {
-			parts = append(parts, humanize.Count(group.runs, "run")+" "+group.rest)
-		}
-	}
-
-	if len(s.LeftOut) > 0 {
-		parts = append(parts, "further violations of "+humanize.List(s.LeftOut)+" did not fit into the results of the parts")
-	}
-	return parts
+	return "no finding in " + tried
 }
 
 // weight puts first the finding that decides the verdict. Pack keeps that one.

@@ -73,6 +73,9 @@ type Cell struct {
 	Suspect    bool          `json:"suspect,omitempty"`    // a check has failed, and this or another fault of the run is to blame
 
 	Evidence string `json:"evidence,omitempty"` // that the situation of a scenario arose, or why it has no result
+	// WithoutWrite is the longest verdict.Summary.WithoutWrite of a scenario's runs, and Warning their first warning.
+	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
+	Warning      string        `json:"warning,omitempty"`
 }
 
 // CellOf returns the stored form of an entry.

@@ -8,7 +8,7 @@ import (
 	"raftlab/harness"
 )
 
-// fewRuns is the number of judged runs below which the last line says where the time has gone.
+// fewRuns is the number of judged runs below which a hunt says where the time has gone.
 const fewRuns = 10
 
 // Pace says where the time of a hunt has gone.

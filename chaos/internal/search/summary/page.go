@@ -67,7 +67,8 @@ func (s *Summary) asRun(name string) (r report.Run) {
 	}
 
 	if s.Verdict != verdict.Fail || len(s.LeftOut) > 0 {
-		r.Checks = append(r.Checks, verdict.Check{Name: "hunt", Verdict: s.Verdict, Looked: s.Reason, Reason: s.Reason})
+		looked := strings.Join(append([]string{s.Reason}, s.Caveats()...), "\n")
+		r.Checks = append(r.Checks, verdict.Check{Name: "hunt", Verdict: s.Verdict, Looked: looked, Reason: s.Reason})
 	}
 	for _, gap := range s.Gaps {
 		r.Checks = append(r.Checks, verdict.Check{Name: gap.What, Verdict: verdict.Nothing, Reason: gap.Why})
@@ -166,6 +167,13 @@ func (s *Summary) head() string {
 		s.Verdict, markdown(s.System), markdown(s.Reason), s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
 	if s.Interrupted {
 		text += "It was interrupted.\n"
+	}
+
+	for _, w := range s.Warnings {
+		text += "\n**Warning:** " + markdown(w.String()) + "\n"
+	}
+	for _, limit := range s.Caveats() {
+		text += "\n**Limit:** " + markdown(limit) + "\n"
 	}
 	return text
 }
@@ -366,10 +374,16 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 		s.printKnown(stdout, dir)
 	}
 
-	for _, limit := range s.Limits {
+	for _, w := range s.Warnings {
+		paragraph(stdout, "warning", w.String())
+	}
+	for _, limit := range slices.Concat(s.Caveats(), s.Limits) {
 		paragraph(stdout, "limit", limit)
 	}
 	fmt.Fprintf(stdout, "summary %s\npage    %s\n", filepath.Join(dir, PageFile), filepath.Join(dir, IndexFile))
+	if next := s.next(); next != "" {
+		fmt.Fprintf(stdout, "next    %s\n", next)
+	}
 	fmt.Fprintf(stdout, "%-7s %s\n", s.Verdict, humanize.Printable(s.Reason)) // one line, because CI may show only the last
 }
 

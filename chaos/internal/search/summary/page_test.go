@@ -82,16 +82,16 @@ func TestThePageShowsCodeAsCodeAndOtherMarkupAsText(t *testing.T) {
 
 func TestAPassSaysHowFewTypesOfFaultsWereProven(t *testing.T) {
 	for proven, want := range map[string]string{
-		"crash":                 "weak evidence, with only 1 of 3 possible types of faults proven: no finding in 4 runs",
-		"crash pause":           "no finding in 4 runs with 2 proven faults and 0 operations; 2 of 3 possible types of faults proven; not proven yet: partition",
-		"crash partition pause": "no finding in 4 runs with 3 proven faults and 0 operations.",
+		"crash":                 "weak evidence, with only 1 of 3 possible types of faults proven; not proven yet: partition, pause",
+		"crash pause":           "2 of 3 possible types of faults proven; not proven yet: partition",
+		"crash partition pause": "",
 	} {
 		s := Summary{Runs: map[string]int{"PASS": 4}, Faults: map[string]Injections{"crash": {}, "partition": {Unproven: 1}, "pause": {}}}
 		for kind := range strings.FieldsSeq(proven) {
 			s.Faults[kind] = Injections{Proven: 1}
 		}
-		if s.Conclude(); s.Verdict != verdict.Pass || !strings.HasPrefix(s.Reason+".", want) {
-			t.Errorf("%s: %s, want PASS: %s", s.Verdict, s.Reason, want)
+		if s.Conclude(); s.Verdict != verdict.Pass || strings.Join(s.Caveats(), "; ") != want {
+			t.Errorf("%s: %s, want PASS: %s", s.Verdict, s.Caveats(), want)
 		}
 	}
 }

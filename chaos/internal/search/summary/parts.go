@@ -103,6 +103,8 @@ func (s *Summary) leaveOut() bool {
 		s.Gaps, s.NotChecked, s.Limits, s.Unreached = nil, nil, nil, nil
 	case s.Scenarios != nil: // the other parts list its scenarios as untried
 		s.Scenarios = nil
+	case len(s.Warnings) > 0:
+		s.Warnings = s.Warnings[:len(s.Warnings)-1]
 	case len(withVariants) > 0:
 		withVariants[len(withVariants)-1].leaveOutVariant()
 	case len(s.Findings) > 1:
@@ -184,6 +186,9 @@ func (s *Summary) join(part Summary) {
 	s.Gaps = fault.Union(s.Gaps, part.Gaps)
 	s.NotChecked = fault.Union(s.NotChecked, part.NotChecked)
 	s.Limits = fault.Union(s.Limits, part.Limits)
+	for _, w := range part.Warnings {
+		s.Warn(w)
+	}
 	s.LeftOut = fault.Union(s.LeftOut, part.LeftOut)
 	s.Unreached = sets.Intersect(s.Unreached, part.Unreached)
 	s.Findings = append(s.Findings, part.Findings...)

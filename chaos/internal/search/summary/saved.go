@@ -76,13 +76,14 @@ func ReadEarlier(dirs []string, system string) map[string]ledger.Past {
 	earlier := map[string]ledger.Past{}
 	for _, dir := range dirs {
 		s, err := Read(dir)
-		if err != nil || s.Table == nil || s.Table.beforeLedger || s.System != system { // it would change only the order
+		hasLedger := s.Scenarios != nil || s.Table != nil && !s.Table.beforeLedger
+		if err != nil || !hasLedger || s.System != system { // it would change only the order
 			continue
 		}
 
-		for _, c := range s.Table.Cells {
+		for _, c := range s.list().Cells {
 			if past, listed := earlier[c.Name()]; !listed || c.LastTried.After(past.Tried) {
-				hasFailed := c.FailedBefore || c.Suspect || c.Status == ledger.Known
+				hasFailed := c.FailedBefore || c.Suspect || c.Status == ledger.Known && !c.isScenario()
 				earlier[c.Name()] = ledger.Past{Tried: c.LastTried, Failed: hasFailed, Checks: slices.Concat(c.Failed, c.Known)}
 			}
 		}

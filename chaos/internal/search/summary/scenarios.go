@@ -48,7 +48,26 @@ func (c Cell) note() string {
 	case ledger.Suspected:
 		return "a long wait is neither confirmed nor dismissed"
 	}
+	if c.Status == ledger.Passed && c.Warning != "" {
+		return "warning: " + c.Warning
+	}
 	return c.Evidence
+}
+
+// withoutWrite is a dash if no run has measured it.
+func (c Cell) withoutWrite() string {
+	if c.WithoutWrite == 0 {
+		return "–"
+	}
+	return fmt.Sprintf("%.1f s", c.WithoutWrite.Seconds())
+}
+
+// FindingsBesideList returns the confirmed findings of a cluster that no scenario has shown.
+func (s *Summary) FindingsBesideList() []*Finding {
+	return sets.Filter(s.Findings, func(f *Finding) bool {
+		shows := func(c Cell) bool { return c.findingBySymptom([]*Finding{f}) != nil }
+		return f.Confirmed() && !slices.ContainsFunc(s.Scenarios.Cells, shows)
+	})
 }
 
 func (c Cell) scenarioTest() verdict.Check {
@@ -65,6 +84,44 @@ func (l *Scenarios) mostlyReached() bool {
 	}
 	reached := sets.Filter(l.Cells, func(c Cell) bool { return c.Proven > 0 })
 	return 2*len(reached) >= len(scenarios.All())
+}
+
+// mostlyMissed gives the most frequent cause if most of the tried scenarios were not reached. Otherwise it is empty.
+func (l *Scenarios) mostlyMissed() string {
+	if l == nil {
+		return ""
+	}
+	tried := len(l.Cells) - len(WithStatus(l.Cells, ledger.Untried))
+	missed := WithStatus(l.Cells, ledger.NotReached)
+	if 2*len(missed) <= tried {
+		return ""
+	}
+
+	frequency := func(c Cell) int {
+		return len(sets.Filter(missed, func(other Cell) bool { return alike(other.Evidence, c.Evidence) }))
+	}
+	usual := slices.MaxFunc(missed, func(a, b Cell) int { return frequency(a) - frequency(b) })
+	return fmt.Sprintf("%d of %s not reached, such as %s: %s", len(missed), humanize.Count(tried, "tried scenario"), usual.Name(),
+		humanize.Shorten(usual.Evidence, LineMax/2))
+}
+
+// unfitClause ends the last line: it counts the scenarios that do not fit, and says what the largest group of them lacks.
+func (l *Scenarios) unfitClause() string {
+	if l == nil || len(l.Unfit) == 0 {
+		return ""
+	}
+
+	size := func(gap swarm.Gap) int { return len(strings.Split(gap.What, ", ")) }
+	all := 0
+	for _, gap := range l.Unfit {
+		all += size(gap)
+	}
+
+	largest := slices.MaxFunc(l.Unfit, func(a, b swarm.Gap) int { return size(a) - size(b) })
+	if size(largest) == all {
+		return fmt.Sprintf("; %d unfit (%s)", all, largest.Why)
+	}
+	return fmt.Sprintf("; %d unfit (%d of them: %s)", all, size(largest), largest.Why)
 }
 
 // occurred returns the number of known findings that have accepted a run.
@@ -92,8 +149,8 @@ func (l *Scenarios) Extent() string {
 
 // scenarioRow is a row of the table, in a terminal and on both pages.
 type scenarioRow struct {
-	Subject, Name, Note string
-	Result              gridCell
+	Subject, Name, WithoutWrite, Note string
+	Result                            gridCell
 }
 
 // scenarioRows groups the scenarios by their subjects.
@@ -107,7 +164,7 @@ func (s *Summary) scenarioRows() (rows []scenarioRow) {
 		result := c.inGrid(s.Findings)
 		result.Text = string(c.Status)
 		scenario, _ := scenarios.Named(c.Name()) // one of another release has no subject
-		rows = append(rows, scenarioRow{Subject: scenario.Subject, Name: c.Name(), Note: c.note(), Result: result})
+		rows = append(rows, scenarioRow{Subject: scenario.Subject, Name: c.Name(), WithoutWrite: c.withoutWrite(), Note: c.note(), Result: result})
 		subjects = fault.Union(subjects, []string{scenario.Subject})
 	}
 	slices.SortStableFunc(rows, func(a, b scenarioRow) int {
@@ -132,10 +189,10 @@ func (s *Summary) scenariosSection() string {
 	var b strings.Builder
 	if extent := s.Scenarios.Extent(); extent != "" {
 		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `raftlab list NAME` explains one.\n\n", markdown(extent))
-		b.WriteString("| subject | scenario | result | evidence |\n|---|---|---|---|\n")
+		b.WriteString("| subject | scenario | result | without a write | evidence |\n|---|---|---|--:|---|\n")
 	}
 	for _, row := range s.scenarioRows() {
-		b.WriteString(markdownRow([]string{row.Subject, row.Name, row.Result.Text, humanize.Shorten(row.Note, LineMax/2)}))
+		b.WriteString(markdownRow([]string{row.Subject, row.Name, row.Result.Text, row.WithoutWrite, humanize.Shorten(row.Note, LineMax/2)}))
 	}
 
 	return b.String() + markdownList("Scenarios that do not fit", s.Scenarios.unfitLines())
@@ -152,8 +209,11 @@ func (s *Summary) printScenarios(stdout io.Writer) {
 
 	var table strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
-	for _, row := range s.scenarioRows() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", row.Subject, row.Name, row.Result.Text, humanize.Printable(row.Note))
+	for i, row := range s.scenarioRows() {
+		if i == 0 {
+			fmt.Fprintln(w, "SUBJECT\tSCENARIO\tRESULT\tNO WRITE\tEVIDENCE")
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%8s\t%s\n", row.Subject, row.Name, row.Result.Text, row.WithoutWrite, humanize.Printable(row.Note))
 	}
 	w.Flush()
 

@@ -51,6 +51,10 @@ type Summary struct {
 	Table       *Table      `json:"application,omitempty"`
 	Scenarios   *Scenarios  `json:"scenarios,omitempty"`
 
+	Warnings []Warning `json:"warnings,omitempty"`
+	// Again is the command that hunts in the same cluster, without a budget. It is empty in a saved hunt.
+	Again string `json:"-"`
+
 	UncomparedRuns int `json:"uncompared_runs,omitempty"` // judged runs in which nothing has compared the replicas
 
 	CPU     CPU     `json:"cpu,omitzero"`

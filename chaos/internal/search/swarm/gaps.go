@@ -42,6 +42,9 @@ func (s *Space) refuses(f fault.Fault, nodes []string) string {
 		return strings.TrimSuffix(why, ": "+unsupported)
 	}
 
+	if f.Target.NeedsPrevious() {
+		f.Target = fault.One
+	}
 	alone := schedule.Schedule{Events: []schedule.Event{{Fault: f}}}
 	if alone.Fits(nodes, s.Services...) != nil {
 		return "the cluster has only " + humanize.Count(len(nodes), "node")

@@ -29,7 +29,7 @@ func (s *Space) Scenarios() (fitting []scenarios.Scenario, unfit []Gap) {
 
 	if s.Extension > 0 { // a system that elects slowly also starts slowly, so restarts or chains of leaders could take the whole hunt
 		isQuick := func(scenario scenarios.Scenario) bool {
-			return len(scenario.Plan()) == 0 && !slices.ContainsFunc(scenario.Kinds(), kills)
+			return len(scenario.Plan()) == 0 && scenario.Subject != scenarios.Liveness && !slices.ContainsFunc(scenario.Kinds(), kills)
 		}
 		fitting = append(where(fitting, isQuick), slices.DeleteFunc(fitting, isQuick)...)
 	}
@@ -97,7 +97,7 @@ func (s *Space) describe(nodes []string) scenarios.Cluster {
 		return slices.ContainsFunc(s.templatesOf(kind), func(f fault.Fault) bool { return s.refuses(f, nodes) == "" })
 	}
 	unsized := len(s.Workloads) > 0 && !slices.Contains(s.Workloads, "registers")
-	return scenarios.Cluster{Nodes: len(nodes), Status: s.Leader, Virtual: s.Virtual, Unsized: unsized, Has: has}
+	return scenarios.Cluster{Nodes: len(nodes), Status: s.Leader, Virtual: s.Virtual, NoFailover: s.NoFailover, Unsized: unsized, Has: has}
 }
 
 // ScenarioSeed returns the seed for the nth run of a scenario in a hunt. The random runs count from `first`, and never get so far.

@@ -1,0 +1,49 @@
+package clusterhunt
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+)
+
+// A hunt begins with what has failed in the one before. The ledger puts such scenarios first. This file does it for the drawn runs.
+
+// earlierFailures returns the runs of the last hunt's findings that no scenario has shown, as far as they fit this hunt.
+func (s *searcher) earlierFailures() (runs []swarm.Run) {
+	for _, dir := range s.Earlier {
+		last, err := summary.Read(dir)
+		if err != nil || last.System != s.Summary.System || last.Backend != s.Summary.Backend || last.Scenarios == nil {
+			continue
+		}
+
+		for _, f := range last.FindingsBesideList() {
+			run, err := schedule.ParseSchedule(strings.NewReader(f.Schedule))
+			if err == nil && len(run.Events) > 0 && s.Space.Admits(run) && !s.list.mayUse(run.Seed) {
+				runs = append(runs, swarm.Run{Schedule: run, About: fmt.Sprintf("finding %d of the last hunt", f.Number)})
+			}
+		}
+		return runs
+	}
+	return nil
+}
+
+// mayUse reports whether a scenario may get this seed, by which the list knows its runs.
+func (l *list) mayUse(seed uint64) bool {
+	const runsMax = 100_000
+	first := swarm.ScenarioSeed(l.Seed+l.Shard.FirstSeed(), 0)
+	return first <= seed && seed < first+runsMax
+}
+
+// failedOrNextRun is like nextRun, but begins with the earlier failures. The caller holds the lock.
+func (s *searcher) failedOrNextRun(left time.Duration) (swarm.Run, bool) {
+	if len(s.failedBefore) == 0 {
+		return s.nextRun(left)
+	}
+	run := s.failedBefore[0]
+	s.failedBefore = s.failedBefore[1:]
+	return run, true
+}

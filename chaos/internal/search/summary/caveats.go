@@ -1,0 +1,136 @@
+package summary
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/findings"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/verdict"
+)
+
+// This file has the lines around the verdict of a hunt: its warnings, its limits, and the next command.
+
+// Warning is one of verdict.Summary.Warnings.
+type Warning struct {
+	Run  string `json:"run"` // the scenario, or what a drawn run does
+	Text string `json:"text"`
+}
+
+func (w Warning) String() string { return w.Run + ": " + w.Text }
+
+// warningsMax keeps the verdict of a long hunt on the screen. Each scenario still has its warning in its row.
+const warningsMax = 8
+
+var figure = regexp.MustCompile(`\d[\d.,µmnsh]*`)
+
+// alike reports whether two sentences differ only in their numbers, such as times, terms and those of nodes.
+func alike(a, b string) bool { return figure.ReplaceAllString(a, "") == figure.ReplaceAllString(b, "") }
+
+// Warn adds a warning, unless the hunt has one like it.
+func (s *Summary) Warn(w Warning) {
+	isKnown := slices.ContainsFunc(s.Warnings, func(other Warning) bool { return alike(other.Text, w.Text) })
+	if !isKnown && len(s.Warnings) < warningsMax {
+		s.Warnings = append(s.Warnings, w)
+	}
+}
+
+// Caveats returns a sentence for each limit of the search in a cluster. Those of its backend are in Limits.
+func (s *Summary) Caveats() (lines []string) {
+	if s.Table != nil {
+		return nil
+	}
+	if s.Verdict == verdict.Pass {
+		lines = s.unshown()
+	}
+	lines = append(lines, s.excused()...)
+
+	for _, u := range s.Undecided {
+		if u.Check == TooExpensive && s.Verdict != verdict.Unknown {
+			lines = append(lines, "a run was "+u.Reason)
+		}
+	}
+
+	few := s.Pace.OutOfTime && s.judgedRuns() < fewRuns
+	if pace := s.Pace.String(); few && s.Verdict != verdict.Fail && pace != "" {
+		lines = append(lines, "the hunt judged few runs: "+pace)
+	}
+	return lines
+}
+
+// unshown says what a PASS does not cover.
+func (s *Summary) unshown() (lines []string) {
+	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
+	share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults))
+	switch {
+	case 2*types < len(s.Faults) && !s.Scenarios.mostlyReached():
+		lines = append(lines, "weak evidence, with only "+share)
+	case types < len(s.Faults):
+		lines = append(lines, share)
+	}
+
+	if untried := s.Untried(); len(untried) > 0 && s.Scenarios.Extent() == "" { // otherwise the table says more
+		lines = append(lines, "not proven yet: "+strings.Join(untried, ", "))
+	}
+	if s.Uncompared {
+		lines = append(lines, "replicas were not compared")
+	} else if s.UncomparedRuns > 0 {
+		lines = append(lines, "replicas were not compared in "+humanize.Count(s.UncomparedRuns, "run"))
+	}
+	if unjudged := s.Ended() - s.judgedRuns(); unjudged > 0 {
+		lines = append(lines, humanize.Count(unjudged, "further run")+" had no verdict")
+	}
+	return lines
+}
+
+// excused returns a sentence for each kind of failed run that is in no confirmed finding.
+func (s *Summary) excused() (parts []string) {
+	dismissed, open := 0, 0
+	for _, f := range s.Findings {
+		if f.Status() >= findings.Repeated {
+			continue
+		}
+		for _, v := range f.AllVariants() {
+			if v.IsDismissed() {
+				dismissed += v.Runs
+			} else {
+				open += v.Runs
+			}
+		}
+	}
+
+	for _, group := range []struct {
+		runs int
+		rest string
+	}{
+		{open, "failed with a long wait that is not confirmed"},
+		{dismissed, "failed with a long wait, excused because it did not appear again alone"},
+		{s.Runs[Slow], "failed with a long wait, excused because availability is not promised"},
+		{s.Excused, "failed a check, excused because the system may not be to blame"},
+	} {
+		if group.runs > 0 {
+			parts = append(parts, humanize.Count(group.runs, "run")+" "+group.rest)
+		}
+	}
+
+	if len(s.LeftOut) > 0 {
+		parts = append(parts, "further violations of "+humanize.List(s.LeftOut)+" did not fit into the results of the parts")
+	}
+	return parts
+}
+
+// next returns the command that searches further, or an empty string. A finding has its own commands.
+func (s *Summary) next() string {
+	switch {
+	case s.Again == "" || s.Scenarios == nil || s.Verdict == verdict.Fail || s.Verdict == verdict.Environment:
+		return ""
+	case len(WithStatus(s.Scenarios.Cells, ledger.Untried)) > 0:
+		return s.Again + " --until list    # begins with the untried scenarios"
+	case s.Verdict == verdict.Pass:
+		return s.Again + " --for 1h    # more seeds and random faults"
+	}
+	return ""
+}
