@@ -44,7 +44,7 @@ x-raftlab:
     status, registry and result agree: {api: [/app/ask, results]}
     workers are listed and obey commands: {api: [/app/ask, workers]}
   variants:
-    plain: # for ../../steps, which keeps only this invariant of eventually
+    plain:
       about: one kind of job, and no excuse for a failed BLPOP
       environment: {EXCUSE_BLPOP: "no"}
       not-promised: restarts # after a restart of Redis, the workers do not subscribe to their commands again

@@ -1,4 +1,4 @@
-# An API that queues payments with asynq 0.1.0, and a worker that books them. The program in ../.. builds the image and ../bin.
+# An API that queues payments with asynq 0.1.0, and a worker that books them. ../build builds the image and ../bin.
 services:
   redis:
     image: raftlab-gallery/steps
