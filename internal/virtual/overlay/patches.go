@@ -19,7 +19,7 @@ var patches = []patch{
 	{"runtime", "main", "if haveSysmon {", "if false {"},
 
 	// The seed chooses which goroutine runs next: when one waits or ends, and sometimes before it takes a lock or after it has received.
-	{"runtime", "g", "", "labID uint32"},
+	{"runtime", "g", "", "labID, labLogs uint32"},
 	{"runtime", "newproc1", "newg.trackingSeq = ", "labBorn(newg); newg.trackingSeq = "},
 	{"runtime", "synctestBubble.changegstatus", "", "labStatus(gp, newval)"},
 	{"runtime", "runqput", "", "if labEnqueue(gp) { return }"},
@@ -47,7 +47,7 @@ var patches = []patch{
 
 	// All random numbers come from the seed: math/rand, crypto/rand, select, and the order of maps.
 	{"runtime", "randinit", "globalRand.state.Init(*seed)", "globalRand.state.Init([32]byte{1})"},
-	{"runtime", "rand", "", "if labInside() && getg().m.locks == 0 { return lab.program.next() }"},
+	{"runtime", "rand", "", "if labInside() && getg().m.locks == 0 { return labProgramStream().next() }"},
 	{"runtime", "selectgo", "cheaprandn(", "labRandn("},
 	{"crypto/internal/sysrand", "Read", "", "if labRead(b) { return }"},
 	// Addresses depend on the garbage collector. Select orders its channels by address, and maps hash pointers by address.
@@ -56,6 +56,14 @@ var patches = []patch{
 	{"runtime", "hchan.sortkey", "uintptr(unsafe.Pointer(c))", "uintptr(c.labID)"},
 	{"runtime", "typehash", "", "if labHashes(t) { return labHash(t, p, h) }"},
 	{"internal/runtime/maps", "*", "typ.Hasher(", "labHasher(typ, "},
+
+	// An added log line must not give another run: see LabBeginLog. Print, Printf and Println call these functions of package fmt.
+	{"log", "Logger.output", "", logs},
+	{"log/slog", "Logger.log", "", logs},
+	{"log/slog", "Logger.logAttrs", "", logs},
+	{"fmt", "Fprint", "", prints},
+	{"fmt", "Fprintf", "", prints},
+	{"fmt", "Fprintln", "", prints},
 
 	// The garbage collector runs at times that differ, so the program must not see it.
 	{"sync", "Pool", "", "lab []any"},
@@ -106,6 +114,11 @@ var patches = []patch{
 	{"os/signal", "signalIgnored", "", "return labIgnored[sig]"},
 	{"os/signal", "Stop", "signalWaitUntilIdle()", ""},
 }
+
+const (
+	logs   = "runtime.LabBeginLog(); defer runtime.LabEndLog()"
+	prints = "if labBeginLog(w) { defer labEndLog() }"
+)
 
 // releases contains the releases of Go whose source a maintainer has compared with the patches, and the further patches that each needs.
 var releases = map[string][]patch{

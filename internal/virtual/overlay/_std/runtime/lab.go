@@ -19,6 +19,7 @@ var lab struct {
 	stats  LabStats
 
 	order, program labStream // for the scheduler, and for everything else
+	logs           labStream // in place of program, for a goroutine that logs
 	preempt        uint32    // one of this number of calls of LabPreempt has an effect; 0: none
 
 	holder guintptr
@@ -57,6 +58,7 @@ func LabRun(seed uint64, program func(), idle func(next int64)) {
 	}
 	maps.LabHash = labHash
 	lab.order, lab.program = labStream(labMix(seed)), labStream(labMix(^seed))
+	lab.logs = labStream(labMix(uint64(lab.program)))
 	lab.idle = idle
 	synctestRun(program)
 }
@@ -102,11 +104,19 @@ func LabNow() int64 { return lab.bubble.now }
 // labWallClock moves the clock by a nanosecond, because two readings differ on a real machine. Programs use them as unique names, divide by
 // their difference, or pass it to Ticker.Reset, as syncWatchersLoop of etcd 3.7 does.
 func labWallClock() (sec int64, nsec int32, mono int64) {
-	lab.stats.ClockReads++
-	lab.bubble.now++
+	if getg().labLogs == 0 {
+		lab.stats.ClockReads++
+		lab.bubble.now++
+	}
 	wall := lab.bubble.now + lab.skew
 	return wall / 1e9, int32(wall % 1e9), lab.bubble.now
 }
+
+// LabBeginLog hides the caller from the run until LabEndLog: its locks let no other goroutine run, its readings do not move the clock, and
+// its random numbers, which each loop over a map needs, come from a stream of their own.
+func LabBeginLog() { getg().labLogs++ }
+
+func LabEndLog() { getg().labLogs-- }
 
 func LabStatistics() LabStats { return lab.stats }
 

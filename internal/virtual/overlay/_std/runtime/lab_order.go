@@ -68,7 +68,9 @@ func labDispatch() {
 
 // LabPreempt sometimes lets another goroutine run, or time pass.
 func LabPreempt() {
-	if gp := getg(); lab.preempt != 0 && gp.labID != 0 && gp.bubble != nil && gp.m.locks == 0 && lab.order.below(lab.preempt) == 0 {
+	gp := getg()
+	mayYield := gp.labID != 0 && gp.bubble != nil && gp.m.locks == 0 && gp.labLogs == 0
+	if lab.preempt != 0 && mayYield && lab.order.below(lab.preempt) == 0 {
 		if !LabStall(uint32(lab.order.next())) {
 			mcall(labYield)
 		}

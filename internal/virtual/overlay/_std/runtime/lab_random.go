@@ -32,6 +32,14 @@ func labRandn(n uint32) uint32 {
 	return cheaprandn(n)
 }
 
+//go:nosplit
+func labProgramStream() *labStream {
+	if getg().labLogs > 0 {
+		return &lab.logs
+	}
+	return &lab.program
+}
+
 // LabRandom replaces the random bytes of the kernel.
 func LabRandom(b []byte) {
 	for i := range b {
