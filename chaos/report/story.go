@@ -63,7 +63,7 @@ func (r Run) headline(e linearizability.Explanation) string {
 		switch {
 		case ops[1].Outcome != linearizability.OK:
 			return "A read missed a value that a client had already seen."
-		case verdict.Confirmed(r.History.Operations, ops[0]):
+		case verdict.Confirmed(diagnosis.Settled(r.History.Operations), ops[0]):
 			return lostWrite
 		}
 	}

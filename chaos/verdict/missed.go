@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -31,9 +32,14 @@ func MissedWrites(r linearizability.Report, ops []linearizability.Operation) (m 
 		byKey[ops[i].Key] = append(byKey[ops[i].Key], ops[i])
 	}
 
+	settled := map[string][]linearizability.Operation{}
+	for _, op := range diagnosis.Settled(ops) {
+		settled[op.Key] = append(settled[op.Key], op)
+	}
+
 	for _, k := range r.Failing() {
 		ops := byKey[k.Key]
-		if missing(ops) {
+		if missing(settled[k.Key]) {
 			m.Lost = append(m.Lost, k.Key)
 			continue
 		}
@@ -53,10 +59,11 @@ func MissedWrites(r linearizability.Report, ops []linearizability.Operation) (m 
 		if newer.Got != nil {
 			value = *newer.Got
 		}
+		isAcknowledged := newer.Kind != linearizability.Get && newer.Outcome == linearizability.OK // a stale read orders no writes
 		switch {
 		case returned(ops, value, wrong):
 			m.Old = append(m.Old, k.Key)
-		case Confirmed(ops, *wrong) && acknowledged(ops, k.Key, value):
+		case isAcknowledged && Confirmed(settled[k.Key], *wrong):
 			m.Lost = append(m.Lost, k.Key)
 		}
 	}
@@ -99,6 +106,16 @@ func missing(ops []linearizability.Operation) bool {
 		}
 	}
 
+	for _, op := range ops {
+		switch {
+		case op.Kind == linearizability.Get || !leaves(op, final.Got):
+		case final.Got != nil && op.Outcome == linearizability.Failed:
+			return false // it has taken effect, at an unknown time
+		case diagnosis.IsRefusedWrite(op), op.Outcome == linearizability.OK: // a refused delete or cas may have
+			last = max(last, op.Call, op.Return)
+		}
+	}
+
 	for op := range writes {
 		if op.Outcome == linearizability.OK && op.Call > last && op.Return < final.Call && !leaves(op, final.Got) {
 			return true
@@ -117,15 +134,6 @@ func leaves(op linearizability.Operation, value *string) bool {
 		left = nil
 	}
 	return (left == nil) == (value == nil) && (left == nil || *left == *value)
-}
-
-func acknowledged(ops []linearizability.Operation, key, value string) bool {
-	for _, op := range ops {
-		if op.Key == key && op.Value == value && op.Outcome == linearizability.OK {
-			return true
-		}
-	}
-	return false
 }
 
 // returned reports whether the node of the wrong reply, or a final read, found the value later. Another node does not count: if two leaders

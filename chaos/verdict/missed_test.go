@@ -8,6 +8,23 @@ import (
 	"raftlab/linearizability"
 )
 
+func TestARefusedWriteInTheFinalReadsIsNoLoss(t *testing.T) {
+	ops := []linearizability.Operation{
+		{ID: 1, Key: "k", Kind: linearizability.Put, Value: "v1", Call: 1, Return: 2},
+		{ID: 2, Key: "k", Kind: linearizability.Put, Value: "v2", Call: 3, Return: 4},
+		{ID: 3, Key: "k", Kind: linearizability.Get, Phase: harness.FinalReads, Call: 5, Return: 6},
+	}
+	ops[0].Outcome = linearizability.OK
+	ops[1].Outcome = linearizability.Failed
+	ops[2].Result = linearizability.Result{Outcome: linearizability.OK, Got: new("v2")}
+
+	report := linearizability.Check(t.Context(), ops, linearizability.Options{})
+	lost := MissedWrites(report, ops).Lost
+	if report.Verdict != Fail || len(lost) > 0 {
+		t.Errorf("got %s with the lost keys %v, want FAIL and none", report.Verdict, lost)
+	}
+}
+
 func TestLostWritesAreSeparatedFromOldReads(t *testing.T) {
 	const put, get, final = linearizability.Put, linearizability.Get, harness.FinalReads
 	type call struct {

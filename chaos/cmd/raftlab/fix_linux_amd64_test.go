@@ -29,12 +29,16 @@ func TestAddedLogLinesKeepARun(t *testing.T) {
 	testenv.Long(t)
 	const place = "lastNew := r.PrevIndex"
 	store := changedStore(t, place, "logAll(n.votes)\n"+place)
-	writeFiles(t, store, map[string]string{"server/logs.go": `package main
-		import ("fmt"; "log"; "log/slog")
-		func logAll(v any) { log.Print(v); slog.Info("append", "votes", v); fmt.Println(v) }`})
+	runWith := func(logs string) verdict.Result {
+		writeFiles(t, store, map[string]string{"server/logs.go": `package main
+			import ("fmt"; "log"; "log/slog")
+			func logAll(v any) { if ` + logs + ` { log.Print(v); slog.Info("append", "votes", v); fmt.Println(v) } }`})
+		result, _ := failedRun(t, store)
+		return result
+	}
 
-	silent, _ := failedRun(t, storeWithClassicBugs)
-	logging, _ := failedRun(t, store)
+	silent := runWith("false")
+	logging := runWith("true")
 	if silent.Digest == "" || logging.Digest != silent.Digest {
 		t.Errorf("seed 1: the history has the digest %q with the log lines, and %q without", logging.Digest, silent.Digest)
 	}

@@ -33,21 +33,35 @@ const (
 	earlyChange        // a leader was asked for a change before its first commit
 
 	// What the nodes did.
-	tornBefore       // a node restarted that had recovered from a torn write before
-	leaderChanged    // the story has several leaders
-	sharedTerm       // two of them led one term
-	oldLeaderWon     // a deposed leader was elected again, although another had led in between
-	longerLog        // it had taken at least as many writes in vain as the other had acknowledged
-	alternation      // two nodes led in turn, each of them twice
-	splitBrain       // a deposed leader went on acknowledging writes
-	ackedAlone       // the node that acknowledged the write was cut off from all others
-	rejoinedWrong    // a deposed leader applied nothing on its own, but differs as a follower
-	tookSnapshot     // a node's snapshot jumped past its applied index, so it came from the leader
-	stateWentBack    // the applied index of a node fell without a restart
-	missedOwnWrite   // see timeline.missesOwnWrite
-	readsExpired     // the deposed leader later refused reads, although it still took itself for the leader
-	failedToStart    // the dead node never answered after a restart
-	endlessException // see incident.stuckAt
+	tornBefore         // a node restarted that had recovered from a torn write before
+	majorityRestarted  // by one fault
+	sharedTerm         // two nodes led one term
+	voterRestarted     // between their elections
+	longerLog          // a deposed leader won again; it had taken at least as many writes in vain as its successor had acknowledged
+	alternation        // two nodes led in turn, each of them twice
+	splitBrain         // a deposed leader went on acknowledging writes
+	ackedAlone         // the node that acknowledged the write was cut off from all others
+	rejoinedWrong      // a deposed leader applied nothing on its own, but differs as a follower
+	tookSnapshot       // a node's snapshot jumped past its applied index, so it came from the leader
+	stateWentBack      // the applied index of a node fell without a restart
+	missedOwnWrite     // see timeline.missesOwnWrite
+	readsExpired       // the deposed leader later refused reads, although it still took itself for the leader
+	readBeforeReply    // it had answered the read, or an earlier one, without a late reply
+	refusedWhenDeposed // the node that refused a write had led at the call, in a term that was over at the reply
+	inventedValue      // a read of the run returned a value that no client had sent
+	otherDamage        // the run has different replicas, two leaders in a term, or a change of members
+	shortLog           // the dead node says that it cannot decode its log
+	shortState         // or its snapshot or state
+	failedToStart      // the dead node never answered after a restart
+	endlessException   // see incident.stuckAt
+
+	// What the messages show: see messages.go.
+	readableMessages
+	unsentCommit
+	outdatedWinner
+	unmatchedCommit
+
+	brokenRule = unsentCommit | outdatedWinner // no correct store shows these
 )
 
 func (c clue) has(all clue) bool { return c&all == all }
@@ -87,13 +101,37 @@ func (c *incident) clues() clue {
 
 	if c.Exit != nil {
 		_, failed := c.failedRestart()
-		all |= failedToStart.given(failed)
+		all |= failedToStart.given(failed) | c.Exit.clues()
 	}
 	if m := c.missed; m != nil {
 		all |= readsExpired.given(c.refusedReadsAfter(m.wrong)) | ackedAlone.given(c.acknowledgedAlone(m.write))
-		all |= missedOwnWrite.given(c.missesOwnWrite(*m))
+		all |= missedOwnWrite.given(c.missesOwnWrite(*m)) | readBeforeReply.given(c.readsWithoutReply(m.wrong))
 	}
-	return all
+
+	write, isRefusal := c.refusalOf(c.Violation)
+	all |= refusedWhenDeposed.given(isRefusal && c.mayBeLogged(write) && c.outdated(write))
+
+	_, _, hasRivals := c.rivals(c.At)
+	all |= otherDamage.given(hasRivals || c.divergence() != nil || all.has(changedMembers))
+	return all | inventedValue.given(c.inventsValue()) | readableMessages.given(len(appendsOf(c.Traffic.Messages)) > 0)
+}
+
+// readsWithoutReply reports whether the server of a read has answered any read of that term as a deposed leader, before a late reply came.
+func (t *timeline) readsWithoutReply(read operation) bool {
+	node := t.server(read)
+	term := t.before(read).Term
+	return slices.ContainsFunc(t.Operations, func(op operation) bool {
+		deposed := isRead(op) && succeeded(op) && t.server(op) == node && t.before(op).Term == term && t.leaderAt(op.Call).Term > term
+		return deposed && !t.happened(lateReply, node, t.leaderOf(term).At, op.Return)
+	})
+}
+
+func (t *timeline) inventsValue() bool {
+	sent := map[string]bool{}
+	for _, op := range t.Operations {
+		sent[op.Value] = true
+	}
+	return slices.ContainsFunc(t.Operations, func(op operation) bool { return isRead(op) && op.Got != nil && !sent[*op.Got] })
 }
 
 func (c *incident) cluesOfFaults() (all clue) {
@@ -104,6 +142,7 @@ func (c *incident) cluesOfFaults() (all clue) {
 
 		wasTorn := func(node string) bool { return c.happened(tornWrite, node, 0, e.From-1) }
 		all |= e.clues | tornBefore.given(e.clues.has(restarted) && slices.ContainsFunc(e.nodes, wasTorn))
+		all |= majorityRestarted.given(e.clues == restarted && 2*len(e.nodes) > max(len(c.Samples), len(c.asked)))
 	}
 	return all
 }
@@ -123,13 +162,21 @@ func (c *incident) cluesOfLeaders() (all clue) {
 	leaders := c.leaders()
 	for i, e := range leaders {
 		_, wroteOn := c.writeAfterDeposal(e.Term)
-		all |= splitBrain.given(wroteOn) | sharedTerm.given(e.Term > 0 && c.leaderOf(e.Term) != e)
+		all |= splitBrain.given(wroteOn)
+
+		first := c.leaderOf(e.Term)
+		if e.Term > 0 && first != e {
+			ofVoter := func(other event) bool {
+				return other.clues.has(restarted) && other.overlaps(first.At-sampleLag, e.At) && !slices.Equal(other.nodes, []string{e.Node})
+			}
+			all |= sharedTerm | voterRestarted.given(slices.ContainsFunc(c.events, ofVoter))
+		}
 		if i == 0 {
 			continue
 		}
 
 		cameBack := c.isComeback(e)
-		all |= leaderChanged | oldLeaderWon.given(cameBack) | alternation.given(cameBack && i > 1 && c.isComeback(leaders[i-1]))
+		all |= alternation.given(cameBack && i > 1 && c.isComeback(leaders[i-1]))
 		all |= longerLog.given(cameBack && c.outgrew(e.Node, leaders[i-1]))
 	}
 	return all

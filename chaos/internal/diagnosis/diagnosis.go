@@ -5,8 +5,8 @@
 //	}
 //
 // Separate tells the violations of one history apart, so that a stale read hides no lost write. Explain returns a title, a story, the log
-// lines that matter, and the likely causes. The title and the story say only what the record shows. The causes are guesses: they come from
-// one table, which knows the usual bugs of Raft, and nothing about any store.
+// lines that matter, and the likely causes. The title and the story say only what the record shows. The causes come from one table,
+// which knows the usual bugs of Raft, and nothing about any store. Each rests on an observation, because a wrong cause is worse than none.
 package diagnosis
 
 import (
@@ -48,6 +48,7 @@ const (
 	FollowerRead  Symptom = "stale-read-at-follower"
 	DeposedWrite  Symptom = "lost-write-at-deposed-leader"
 	LostWrite     Symptom = Symptom(linearizability.LostWrite)
+	RefusedWrite  Symptom = Symptom(linearizability.PhantomFailure)
 	MissedWrite   Symptom = "missed-write"       // the record does not show whether the read was stale or the write is lost
 	Conflict      Symptom = "conflicting-writes" // no stale read explains it, but the record shows no single lost write
 	Unordered     Symptom = Symptom(linearizability.Unordered)
@@ -97,6 +98,7 @@ type Diagnosis struct {
 	Story  []Line           `json:"story,omitempty"`
 	Log    []Line           `json:"log,omitempty"`    // the most telling line first
 	Causes []Cause          `json:"causes,omitempty"` // the likeliest first
+	Hints  []string         `json:"hints,omitempty"`
 
 	Diagram *sequence.Cluster `json:"diagram,omitempty"` // only in virtual time
 }
@@ -138,9 +140,13 @@ func Explain(run Run, v Violation) Diagnosis {
 		c.proofs = append(c.proofs, Line{At: origin.At, Text: text})
 	}
 
-	d := Diagnosis{Title: c.title, Window: c.window, Story: c.story(), Log: c.logLines(), Diagram: c.diagram()}
+	d := Diagnosis{Title: c.title, Window: c.window, Log: c.logLines(), Diagram: c.diagram()}
 	if run.usesRaft() {
-		d.Causes = likelyCauses(origin.Symptom, origin.clues())
+		causes, sightings := origin.likelyCauses()
+		c.proofs = append(c.proofs, sightings...)
+		d.Causes = causes
+		d.Hints = c.hints(len(causes) > 0)
 	}
+	d.Story = c.story()
 	return d
 }

@@ -156,7 +156,7 @@ func TestStaleReadsHideNoValueThatNoWriteHasLeft(t *testing.T) {
 		for _, v := range separated(t, failover(append(ops, put("n1", "b", 500), get("n3", "a", 510), get("n3", "b", 600))...)) {
 			got = append(got, v.Symptom)
 		}
-		if !slices.Equal(got, of(FollowerRead, Symptom(want))) {
+		if len(got) != 2 || !slices.Contains(got, FollowerRead) || !slices.Contains(got, Symptom(want)) {
 			t.Errorf("got %q, want a stale read and %s", got, want)
 		}
 	}
@@ -199,13 +199,12 @@ func TestTheLikeliestCauseOfALossFollowsFromWhatTheChainDid(t *testing.T) {
 		return r
 	}
 
-	for want, reigns := range map[Cause][]chain.Reign{
-		wrongMatchIndex:    {reign("n1", 1, 100)},
+	for want, reigns := range map[bug][]chain.Reign{
 		noFsync:            {reign("n1", 1, 100, chain.Power)},
 		tornTail:           {reign("n1", 1, 100, chain.Tear, chain.Restart)},
 		logBeforeSnapshot:  {reign("n1", 1, 100, chain.Rename)},
 		blindTruncation:    {reign("n1", 1, 100, chain.LateRequest)},
-		oldVotes:           {reign("n1", 1, 100, chain.Vote)},
+		oldVotes:           {reign("n1", 1, 100, chain.Vote), reign("n2", 1, 1000)},
 		twoChanges:         {reign("n1", 1, 100, chain.Remove, chain.Remove)},
 		changeBeforeCommit: {reign("n1", 1, 100, chain.RemoveEarly)},
 		volatileVote:       {reign("n1", 1, 100, chain.Restart), reign("n2", 1, 1000)},
@@ -215,8 +214,8 @@ func TestTheLikeliestCauseOfALossFollowsFromWhatTheChainDid(t *testing.T) {
 		run.Faults = []fault.Record{{Chain: &chain.Record{Rounds: []chain.Round{{Reigns: reigns}}}}}
 
 		got := explained(t, run).Causes
-		if len(got) == 0 || len(got) > causesMax || got[0] != want {
-			t.Errorf("got %v, want first %s", got, want.Name)
+		if len(got) == 0 || len(got) > causesMax || got[0].Name != want.name {
+			t.Errorf("got %v, want first %s", got, want.name)
 		}
 	}
 }
@@ -225,8 +224,9 @@ func TestNoCauseIsNamedWithoutCluesOrWithoutRaft(t *testing.T) {
 	other := failover(put("n1", "b", 500), final("a"))
 	other.System = "redis"
 	calm := failover(put("n2", "b", 4500), final("a"))
+	onlyNewLeader := failover(put("n1", "b", 500), final("a"))
 
-	for _, run := range []Run{other, calm} {
+	for _, run := range []Run{other, calm, onlyNewLeader} {
 		d := explained(t, run)
 		if d.Title != "An acknowledged write was lost" || len(d.Causes) > 0 {
 			t.Errorf("%s: got %q with %v, want a loss without causes", run.System, d.Title, d.Causes)
@@ -250,8 +250,9 @@ func TestATitleBlamesARestartOnlyIfTheNodeNeverAnsweredAfterIt(t *testing.T) {
 func TestEachCauseFitsIntoTheLinesOfAConsole(t *testing.T) {
 	const width = 92
 	for _, r := range rules {
-		if len([]rune("Or: "+r.cause.String())) > width || len(r.cause.Fix) > width {
-			t.Errorf("%s has a line of more than %d characters", r.cause.Name, width)
+		c := r.cause.because(r.seen)
+		if max(len([]rune("Or: "+c.String())), len(c.Fix), len(c.Observation())) > width || c.Seen == "" {
+			t.Errorf("%s has no observation, or a line of more than %d characters", c.Name, width)
 		}
 	}
 }
@@ -262,7 +263,7 @@ func TestAnEarlyAcknowledgementIsNamedWithoutAStatus(t *testing.T) {
 		run.Samples = nil
 
 		d := Explain(run, newTimeline(run).check(t.Context(), run.Operations)[0])
-		if slices.Contains(d.Causes, ackBeforeApply) != want {
+		if (firstCause(d) == ackBeforeApply.name) != want {
 			t.Errorf("after reads at %s, got %q with %v", reader, d.Title, d.Causes)
 		}
 	}
@@ -278,7 +279,7 @@ func TestAnEarlyAcknowledgementIsNamedBehindRedirectsAndWithoutAStatus(t *testin
 
 	failed := linearizability.Check(t.Context(), run.Operations, linearizability.Options{}).Keys[0]
 	d := Explain(run, Violation{Key: failed.Key, Explanation: *failed.Explanation})
-	if len(d.Causes) == 0 || d.Causes[0] != ackBeforeApply {
+	if firstCause(d) != ackBeforeApply.name {
 		t.Errorf("got the causes %v, want %v first", d.Causes, ackBeforeApply)
 	}
 }

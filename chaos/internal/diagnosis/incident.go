@@ -37,10 +37,13 @@ type incident struct {
 func newIncident(t *timeline, v Violation) *incident {
 	c := &incident{timeline: t, Violation: v, places: map[Line]string{}}
 	m, isMiss := t.missOf(v)
+	refused, isRefusal := t.refusalOf(v)
 
 	switch {
 	case isMiss:
 		c.describeMiss(m)
+	case isRefusal:
+		c.describeRefusal(refused)
 	case v.Symptom == TwoLeaders:
 		c.describeRivals()
 	case v.Symptom == Diverged:
@@ -138,8 +141,8 @@ func (c *incident) titleOfMiss(m miss) string {
 		return "A write that a client had already read was lost"
 	}
 
-	laterLeader := c.after(m.wrong).Role == leaderRole && c.after(m.wrong).Term > c.after(m.proof).Term
-	if c.Symptom == MissedWrite && laterLeader && wrote(m.write) && c.Pattern != linearizability.PhantomFailure {
+	laterLeader := c.after(m.wrong).Role == leaderRole && c.after(m.wrong).Term > c.before(m.proof).Term
+	if c.Symptom == MissedWrite && laterLeader && wrote(m.write) && !c.refusalExplains(m) {
 		return "A later leader missed an acknowledged write"
 	}
 	return ""

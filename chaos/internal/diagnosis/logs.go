@@ -37,7 +37,7 @@ func shape(line string) string {
 	return strings.Join(words, " ")
 }
 
-var leadingTime = regexp.MustCompile(`^\[?(\d{4}[-/]\d\d[-/]\d\d[T ])?\d\d:\d\d:\d\d([.,]\d+)?(Z|[+-]\d\d:?\d\d)?\]?\s+`)
+var leadingTime = regexp.MustCompile(`^(\[|(time|ts)="?)?(\d{4}[-/]\d\d[-/]\d\d[T ])?\d\d:\d\d:\d\d([.,]\d+)?(Z|[+-]\d\d:?\d\d)?[\]"]?\s+`)
 
 // quote returns a line of a log as plain text, without the time at its start.
 func quote(line string) string {
@@ -192,22 +192,7 @@ func lastMessage(lines []string) string {
 	return lines[len(lines)-1]
 }
 
-// Exit describes a node that has ended by itself.
-type Exit struct {
-	Node string `json:"node"`
-	Line string `json:"line,omitempty"` // the last message in its log
-}
-
-// ExitOf returns the exit of a node with this log.
-func ExitOf(node, log string) Exit { return Exit{Node: node, Line: quote(lastMessage(linesOf(log)))} }
-
-// Kind is equal for two nodes that have ended for the same reason.
-func (e Exit) Kind() string {
-	ownName := regexp.MustCompile(`\b` + regexp.QuoteMeta(e.Node) + `\b`)
-	return shape(ownName.ReplaceAllString(e.Line, ""))
-}
-
-// logLines returns the last line of a dead node, the exceptions, and the rarest lines of the story's time.
+// logLines returns the reason of a dead node, the exceptions, and the rarest lines of the story's time.
 func (c *incident) logLines() (lines []Line) {
 	if c.Exit != nil && c.Exit.Line != "" {
 		lines = append(lines, Line{Text: c.Exit.Node + ": " + c.Exit.Line})

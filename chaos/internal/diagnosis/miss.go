@@ -108,7 +108,7 @@ func (t *timeline) writeAtDeposedLeader(m miss) bool {
 
 	inSuccessorsTerm := !t.outdated(m.wrong) && t.before(m.wrong).Term <= t.after(m.write).Term
 	current := !isRead(m.wrong) || t.ledThroughout(m.wrong) && !t.precedesWrites(m.wrong)
-	return t.voidWrite(m.write) && inSuccessorsTerm && (current || t.lost(m))
+	return t.voidWrite(m.write) && inSuccessorsTerm && !t.refusalExplains(m) && (current || t.lost(m))
 }
 
 // voidWrite reports whether a leader took a write, and acknowledged it as it learned of its successor, and no client ever saw the value.
@@ -194,7 +194,7 @@ func (t *timeline) lost(m miss) bool {
 	old, shown := found(m.wrong)
 	cameBack := slices.ContainsFunc(t.sightings(m.write), func(op operation) bool { return m.wrong.Before(&op) })
 	mayBeStale := isRead(m.write) // it found nothing, and may itself be the wrong read
-	if !shown || cameBack || mayBeStale || !succeeded(m.proof) {
+	if !shown || cameBack || mayBeStale || !succeeded(m.proof) || !t.replaced(m, old) || t.refusalExplains(m) {
 		return false
 	}
 
@@ -215,6 +215,17 @@ func (t *timeline) lost(m miss) bool {
 		}
 	}
 	return final
+}
+
+// replaced reports whether the missed write came after the old value, even if reads are stale. Of two concurrent writes, a follower can
+// show the earlier one after the leader has shown the later one.
+func (t *timeline) replaced(m miss, old content) bool {
+	if !old.exists || !isRead(m.proof) || saw(m.write, old) || t.ledThroughout(m.proof) && !t.outdated(m.proof) {
+		return true
+	}
+	return slices.ContainsFunc(t.byKey[m.write.Key], func(op operation) bool {
+		return op.Before(&m.write) && (saw(op, old) || wrote(op) && left(op) == old)
+	})
 }
 
 // atCurrentState reports whether the current leader answered after it had applied an entry of its own term, and thus all earlier ones.

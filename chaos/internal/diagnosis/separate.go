@@ -56,7 +56,7 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 	s := separation{timeline: t, aside: map[int64]bool{}}
 	open := t.violationsOf(report)
 	for round := 0; round < roundsMax && len(open) > 0; round++ {
-		if !s.recognize(open) {
+		if !s.recognizeRefusal(open) && !s.recognize(open) {
 			s.skip(open)
 		}
 		open = t.check(ctx, s.rest(open))
@@ -108,6 +108,7 @@ func (s *separation) findConflict(ctx context.Context, failed []Violation) {
 	}
 
 	clear(s.aside)
+	s.doubt(s.mayBeLogged)
 	s.setAside(failed, anyRead)
 	for _, v := range s.check(ctx, s.rest(failed)) {
 		s.name(v, Conflict)
@@ -173,7 +174,7 @@ func (s *separation) recognize(open []Violation) bool {
 	return false
 }
 
-// setAside keeps the final reads, because they show what is lost. It also keeps each read of a value that no write can have left by then,
+// setAside keeps the final reads that are Settled, because they show what is lost. It also keeps each read of a value that no write can have left by then,
 // because no lag explains that.
 func (s *separation) setAside(open []Violation, explains func(*timeline, operation) bool) {
 	ops := s.rest(open)

@@ -62,7 +62,11 @@ func Accepts(known, name string) bool {
 	kind := Diagnosed(name)
 	isStaleRead := Diagnosed(known) == diagnosis.Symptom(linearizability.StaleRead) && kind.Independent() && !kind.Loses()
 
-	return known == name || isStaleRead || Diagnosed(known).Explains(kind)
+	const ofExits = verdict.HealedCheck + ": "
+	reason, isExit := strings.CutPrefix(name, ofExits)
+	isSameExit := isExit && known == ofExits+diagnosis.ShortKind(reason)
+
+	return known == name || isSameExit || isStaleRead || Diagnosed(known).Explains(kind)
 }
 
 // Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.
@@ -168,7 +172,7 @@ func separatedOf(c verdict.Check, r verdict.Result) Failure {
 	return append(losses, others...)
 }
 
-// exitsOf returns a kind for each last line of dead nodes. A panic has a check of its own.
+// exitsOf returns a kind for each reason of dead nodes. A panic has a check of its own.
 func exitsOf(c verdict.Check, exits []diagnosis.Exit) Failure {
 	reasons := map[string]string{}
 	for _, exit := range slices.Backward(exits) {

@@ -67,7 +67,7 @@ func isWrongAnswer(s failure.Symptom) bool {
 
 func isPanic(s failure.Symptom) bool { return s.Check.Name == verdict.PanicsCheck }
 
-// isExit reports whether the symptom is the last line of a dead node.
+// isExit reports whether the symptom is the reason of a dead node.
 func isExit(s failure.Symptom) bool { return s.Check.Name == healed && s.Kind != "" }
 
 // fatalCause returns the panic or the exit that explains a symptom: it has left a node down, so that clients have waited.

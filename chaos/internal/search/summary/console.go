@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
 )
@@ -16,6 +17,8 @@ const (
 	reasonLinesMax  = 6
 	logLinesMax     = 3
 	noteLinesMax    = 3
+	causesMax       = 2
+	adviceLinesMax  = 7 // of causes and hints together
 
 	textWidth = humanize.LineMax - len(Indent)
 )
@@ -24,7 +27,7 @@ const (
 func (f *Finding) consoleLines() []string {
 	heading := []string{humanize.Printable(f.Heading())}
 	story := labelled("story", f.Diagnosis.StoryLines())
-	rest := slices.Concat(labelled("likely", f.causeLines()), labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
+	rest := slices.Concat(causeLines(f.Diagnosis), labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
 	room := max(0, findingLinesMax-len(heading)-len(story)-len(rest))
 
 	mostTelling := f.Diagnosis
@@ -40,16 +43,25 @@ func (f *Finding) consoleLines() []string {
 	return slices.Concat(heading, labelled("", reasonLines), story, labelled("logs", log), rest)
 }
 
+// StoryLines returns the title, the story and the causes of a failed run for the console.
+func StoryLines(title string, d diagnosis.Diagnosis) []string {
+	return slices.Concat(labelled("title", wrapped(title, noteLinesMax)), labelled("story", d.StoryLines()), causeLines(d))
+}
+
 // causeLines has the fix only for the likeliest cause.
-func (f *Finding) causeLines() (lines []string) {
-	for i, cause := range f.Diagnosis.Causes {
+func causeLines(d diagnosis.Diagnosis) []string {
+	var lines []string
+	for i, cause := range d.Causes[:min(len(d.Causes), causesMax)] {
 		if i == 0 {
-			lines = append(lines, cause.String(), cause.Fix)
+			lines = append(lines, cause.String(), cause.Observation(), cause.Fix)
 		} else {
-			lines = append(lines, "Or: "+cause.String())
+			lines = append(lines, "Or: "+cause.String(), cause.Observation())
 		}
 	}
-	return lines
+	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+
+	hints := wrapped(strings.Join(d.Hints, " "), adviceLinesMax-len(lines))
+	return slices.Concat(labelled("likely", lines), labelled("hint", hints))
 }
 
 // note returns what the user must know to weigh the finding.

@@ -218,8 +218,11 @@ func (f *Finding) explanation() string {
 
 	label := "Likely cause"
 	for _, cause := range f.Diagnosis.Causes {
-		fmt.Fprintf(&b, "**%s:** %s\n\n", label, markdown(cause.String()+" "+cause.Fix))
+		fmt.Fprintf(&b, "**%s:** %s\n\n", label, markdown(cause.String()+" "+cause.Observation()+" "+cause.Fix))
 		label = "Or"
+	}
+	for _, hint := range f.Diagnosis.Hints {
+		fmt.Fprintf(&b, "**Hint:** %s\n\n", markdown(hint))
 	}
 	return b.String()
 }

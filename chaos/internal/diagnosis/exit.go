@@ -1,0 +1,120 @@
+package diagnosis
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// reportLinesMax is how far before the end of a log the report of a crash may begin. Dumps are long, and buffered output can follow them.
+const reportLinesMax = 5000
+
+// Exit describes a node that has ended by itself.
+type Exit struct {
+	Node string `json:"node"`
+	Line string `json:"line,omitempty"` // its assertion, panic or exception, or else the last message in its log
+}
+
+var (
+	// assertion matches a line that names the place in the code at which a program has given up.
+	assertion = regexp.MustCompile(strings.Join([]string{
+		`(?i:\bassert(ion)?\b.*\bfail(ed|ure)\b|\bfailed assert)`,
+		`(^|\] |: )(Check|CHECK) failed`, // glog
+		`==> \S+:\d+ `,                   // Redis, below its heading
+		`(^|\s)(panic|fatal error): `,    // Go
+		`panicked at |terminate called `,
+		`SUMMARY: \w+Sanitizer`,
+	}, "|"))
+
+	// fatal matches a line that says less: the level of a logger, or a signal.
+	fatal = regexp.MustCompile(`^F\d{4} \d|\b(FATAL|PANIC)\b|(?i:level\W{1,3}(fatal|panic)\b)|\bSIG(SEGV|BUS|FPE|ILL)\b|crashed by signal`)
+)
+
+// ExitOf returns the exit of a node with this log.
+func ExitOf(node, log string) Exit {
+	lines := lastProcess(linesOf(log))
+	reason := cmp.Or(lastMatch(lines, assertion), newException(lines), lastMatch(lines, fatal), lastMessage(lines))
+	return Exit{Node: node, Line: quote(reason)}
+}
+
+// lastProcess returns the end of a log. A log has no mark for a restart, but a program begins with the same line each time. A line that
+// repeats at once is no such beginning.
+func lastProcess(lines []string) []string {
+	tail := lines[max(0, len(lines)-reportLinesMax):]
+	if len(lines) < 2 || shape(lines[0]) == "" || shape(lines[0]) == shape(lines[1]) {
+		return tail
+	}
+
+	first := shape(lines[0])
+	for i, line := range slices.Backward(tail) {
+		if shape(line) == first {
+			return tail[i:]
+		}
+	}
+	return tail
+}
+
+// lastMatch skips the frames of a stack, and adds the second line of an exception.
+func lastMatch(lines []string, pattern *regexp.Regexp) string {
+	for i, line := range slices.Backward(lines) {
+		if !indented(line) && pattern.MatchString(line) {
+			_, text := exceptionAt(lines[i:])
+			return cmp.Or(text, line)
+		}
+	}
+	return ""
+}
+
+// newException returns the last exception near the end that the process has not survived before, and that no fault explains.
+func newException(lines []string) (last string) {
+	survived := map[string]bool{}
+	end := lastMessage(lines)
+	for i := range lines {
+		name, text := exceptionAt(lines[i:])
+		switch {
+		case name == "":
+		case text == end:
+			return end
+		case survived[shape(text)] && shape(text) == shape(last):
+			last = ""
+		case !survived[shape(text)] && len(lines)-i <= tailLines && !ofNetwork.MatchString(text):
+			last = text
+		}
+		survived[shape(text)] = true
+	}
+	return last
+}
+
+var wordOrComparison = regexp.MustCompile(`[\pL\pN]+|[<>=!]=| [<>] `)
+
+// Kind is equal for two nodes that have ended for the same reason. It has no number, so that it outlasts an edit of the program. Of an
+// assertion it has all words and comparisons, because a long path or signature can come before the condition.
+func (e Exit) Kind() string {
+	ownName := regexp.MustCompile(`\b` + regexp.QuoteMeta(e.Node) + `\b`)
+	line := ownName.ReplaceAllString(e.Line, "")
+	if !assertion.MatchString(line) {
+		return shape(line)
+	}
+
+	hasDigit := func(word string) bool { return strings.ContainsFunc(word, unicode.IsDigit) }
+	words := slices.DeleteFunc(wordOrComparison.FindAllString(line, -1), hasDigit)
+	return strings.Join(strings.Fields(strings.Join(words, " ")), " ")
+}
+
+// ShortKind returns the first words of a kind, under which earlier releases have written it into known.yml.
+func ShortKind(kind string) string { return shape(kind) }
+
+var (
+	undecodable = regexp.MustCompile(`(?i)EOF|unexpected end|truncated|\btorn\b|short read|decod|unmarshal|checksum|\bcrc`)
+	ofState     = regexp.MustCompile(`(?i)snap|state|meta`)
+	ofLog       = regexp.MustCompile(`(?i)\b(log|wal|journal|record|entry)\b`)
+)
+
+func (e Exit) clues() clue {
+	if !undecodable.MatchString(e.Line) {
+		return 0
+	}
+	return cmp.Or(shortState.given(ofState.MatchString(e.Line)), shortLog.given(ofLog.MatchString(e.Line)))
+}

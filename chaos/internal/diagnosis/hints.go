@@ -1,0 +1,36 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"raftlab/harness"
+)
+
+// hints says what would decide between the possible causes, and which correct stores show the same.
+func (c *incident) hints(hasCause bool) (hints []string) {
+	lacks := func(has func(harness.Status) bool) bool {
+		return !slices.ContainsFunc(c.reports, func(s harness.Sample) bool { return has(*s.Status) })
+	}
+
+	switch {
+	case c.Symptom == TwoLeaders:
+		hints = append(hints, "If a term may have several leaders by design, as in openraft, report term * N + leader id as the term, "+
+			"with N above all ids.")
+		if lacks(func(s harness.Status) bool { return s.Vote != nil }) {
+			hints = append(hints, "The field vote in the status would show whether a node has voted twice.")
+		}
+	case hasCause:
+	case c.Symptom == RefusedWrite:
+		hints = append(hints, "A client may report failed only if the write can never take effect; otherwise the outcome is unknown.")
+	case c.missed != nil && c.refusalExplains(*c.missed):
+		hints = append(hints, "A leader has refused another write of this key. If that took effect, its outcome must be unknown.")
+	case c.missed != nil && len(c.reports) == 0:
+		hints = append(hints, "A status with role and term would tell a stale read from a lost write.")
+	case !slices.Contains(damage, c.Symptom):
+	case lacks(func(s harness.Status) bool { return s.Hash != "" }):
+		hints = append(hints, "The fields applied and hash in the status would show which replica goes wrong first, and when.")
+	case lacks(func(s harness.Status) bool { return s.LastIndex > 0 }):
+		hints = append(hints, "The fields commit and last_index in the status would show whether a log loses a committed entry.")
+	}
+	return hints
+}
