@@ -198,7 +198,7 @@ func (a *activeFaults) blameLab(err error, format string, args ...any) {
 // nodes can elect a new one.
 func (a *activeFaults) electionDue(f fault.Record) bool {
 	all := effect(a.now())
-	return f.HitLeader && all.Loses(f.Leader, f.Members) && all.Quorum(f.Members)
+	return f.HitLeader && all.Loses(f.Leader, f.Voters()) && all.Quorum(f.Voters())
 }
 
 // mayLoseData reports whether the store may lose values when the targets of fault f restart. If a majority of the nodes does not

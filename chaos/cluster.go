@@ -47,6 +47,8 @@ func (p equalNodes) start(ctx context.Context, system *startingSystem) (err erro
 }
 
 func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err error) {
+	p.watched.Recorder = config.Recorder
+	config.Recorder = &p.watched
 	config.Timeout = p.OperationTimeout
 	config.Generator = p.clients.Generator
 	config.Leader = p.leaderTarget
@@ -95,12 +97,14 @@ func (p equalNodes) strike(t *scheduledFault) {
 }
 
 func (p equalNodes) outlast(ctx context.Context, t *scheduledFault) {
+	p.measureChain(t.Record)
 	if t.Brief {
 		return
 	}
 	limited, release := p.withinLimit(ctx)
 	defer release()
 	p.awaitTakeover(limited, t)
+	p.awaitProgress(limited)
 }
 
 func (p equalNodes) recover(ctx context.Context, t *scheduledFault, healed error) {
@@ -120,6 +124,7 @@ func (p equalNodes) recover(ctx context.Context, t *scheduledFault, healed error
 
 func (p equalNodes) endSchedule(ctx context.Context, began time.Duration, nodes []string) string {
 	p.awaitServed(ctx, lastPhase, p.patience().Client+p.OperationTimeout) // so that the history can show a wait above the bound
+	p.awaitEndOf(ctx, p.clientsStall)                                     // settle waits for followers, without the writes that could repair them
 	return Executed(p.Schedule, nodes, p.record.Faults, began, p.recorder.Now())
 }
 

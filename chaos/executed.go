@@ -57,6 +57,7 @@ const ExecutedFile = "executed.txt"
 func Executed(planned schedule.Schedule, initial []string, faults []fault.Record, began, ended time.Duration) string {
 	s := schedule.Schedule{
 		Seed: planned.Seed, Load: planned.Load, Workload: planned.Workload, Nodes: planned.Nodes, Settings: planned.Settings,
+		Tolerated: planned.Tolerated,
 	}
 	var comments []string
 	var earlier []fault.Record // for each event

@@ -70,6 +70,7 @@ func (p *run) watchRoles() func(harness.Sample) {
 	leads := map[string]uint64{} // by node: 1 plus the term in which it leads
 	return func(s harness.Sample) {
 		p.samples.Write(s)
+		p.watched.take(s)
 		if s.Status == nil {
 			return
 		}

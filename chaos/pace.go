@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
@@ -137,6 +138,38 @@ func (p *pace) declaredRecovery() time.Duration {
 
 func (p *run) electionMax() time.Duration { return p.pace.limit(&p.pace.election, p.patience().Leader) }
 
+// campaignsMax is the most terms that an election may need to count as slow. With more it is a livelock, which must not raise its own bound.
+const campaignsMax = 25
+
+// measureElection lets the bounds follow a time without a leader that an election has ended.
+func (p *run) measureElection(gap harness.Interval) {
+	took := gap.To - gap.From
+	isLivelock := liveness.Campaigns(p.monitor.Observed(), gap) > campaignsMax
+	if !isLivelock && p.pace.measured(&p.pace.election, took, true) {
+		p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))
+	}
+}
+
+// measureChain measures the elections in the spans of a chain. The chain may end a span just before the monitor sees the leader.
+func (p *run) measureChain(f fault.Record) {
+	if p.monitor == nil || f.Chain == nil {
+		return
+	}
+
+	limit := max(measureMax, p.electionMax()) // a chain keeps a majority without a leader for longer
+	seen := p.monitor.Observed()
+	for _, part := range liveness.Parts(f) {
+		for _, gap := range liveness.Leaderless(part, seen) {
+			took := gap.To - gap.From
+			isSlow := usualElection < took && took < limit
+			ends := func(e harness.Election) bool { return (e.At - gap.To).Abs() < time.Second }
+			if isSlow && slices.ContainsFunc(seen.Elections, ends) {
+				p.measureElection(gap)
+			}
+		}
+	}
+}
+
 // Extension returns how much longer than scheduled a partition, a pause, or another fault at the leader lasts in a system with this pace.
 func Extension(p harness.Pace) time.Duration { return max(p.Election-usualElection, 0) }
 
@@ -155,7 +188,7 @@ func (p *run) faultDuration(t *scheduledFault) time.Duration {
 // prevent a correct store from serving clients: they leave no majority, or make a majority very slow.
 func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	plannedEnd := p.recorder.Now()
-	majority := func() bool { return p.active.atWorst().Quorum(t.Members) }
+	majority := func() bool { return p.active.atWorst().Quorum(t.Voters()) }
 	if !majority() || !p.awaitElection(ctx, t.Record) || !t.Quorum || p.active.idle() {
 		return
 	}
@@ -168,9 +201,11 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 		return p.active.phase(t.Number) != phase || p.servedIn(phase) || !majority() || p.active.idle()
 	})
 	served()
+	p.awaitEndOf(ctx, p.clientsStall)
 
 	late := p.recorder.Now() - plannedEnd
-	if late > slowerThanPlanned && majority() {
+	isDecided := p.monitor != nil && p.active.phase(t.Number) == phase && !p.servedIn(phase)
+	if late > slowerThanPlanned && majority() && !isDecided {
 		sleep.For(ctx, max(t.event.For-usualElection, time.Second))
 	}
 

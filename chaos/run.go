@@ -54,6 +54,7 @@ type run struct {
 	front       *proxy.Clients // proxy that can cut clients off from a node; nil if the schedule has no such fault
 	active      activeFaults
 	pace        *pace
+	watched     progressWatch
 	subject     subject
 	healthy     []string // the services beside a cluster that passed a health check before the faults
 	record      verdict.Record

@@ -130,7 +130,7 @@ func (p *run) addFaults(all []*scheduledFault, random *rand.Rand) []*scheduledFa
 		t := &scheduledFault{event: event, begun: make(chan struct{}), effective: make(chan struct{}), done: make(chan struct{})}
 		t.Injection = fault.Injection{
 			Record:  fault.Record{Number: len(all) + 1, Fault: event.Fault, Text: event.Fault.String(), Brief: event.For < briefBelow},
-			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load,
+			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load, Patience: p.stallMax,
 			// Each fault has its own random numbers, so that its targets do not depend on earlier faults.
 			Random: schedule.Random(random.Uint64(), schedule.TargetStream),
 		}
@@ -187,6 +187,9 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 	if err := p.awaitReadyForFault(ctx, t); err != nil {
 		return err
 	}
+	if t.event.When.On == schedule.AtTime && !t.prompt() && !p.active.disturbed(t.Number) {
+		p.awaitProgress(ctx)
+	}
 	if t.Fault.Params["if"] == "recovered" {
 		if err := p.awaitRecovered(ctx, t); err != nil {
 			return err
@@ -203,6 +206,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		end := p.active.nextEnd()
 		v, err := p.view(ctx, t)
 		v.Previous = previous
+		t.Learners = fault.Except(p.watched.learnersNow(), []string{t.Leader})
 		if err == nil {
 			err = p.active.activate(v, &t.Injection)
 		}
@@ -414,6 +418,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 }
 
 func (p *run) noteUnhealed(t *scheduledFault, why error) {
+	t.Unhealed = true
 	problem := fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(why))
 
 	p.active.mu.Lock()
@@ -439,9 +444,14 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 		return true
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, p.electionMax())
+	limit := p.electionMax()
+	mayStall := p.mayStall()
+	if mayStall {
+		limit = p.patience().Leader
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	defer p.waiting(fmt.Sprintf("an election during fault #%d, at most %v", f.Number, p.electionMax()), p.lastStatuses)()
+	defer p.waiting(fmt.Sprintf("an election during fault #%d, at most %v", f.Number, limit), p.lastStatuses)()
 
 	began := time.Now()
 	next := -1
@@ -455,12 +465,9 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 
 	// A fault that ends nodes later begins some time before the leader ends, so it cannot measure an election.
 	measures := !p.active.disturbed(f.Number) && f.Quorum && !f.Fault.Kind.Type().Impact.Later
-	if next >= 0 {
-		took := seen[next].At - f.From
-		if measures && p.pace.measured(&p.pace.election, took, true) {
-			p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))
-		}
-	} else if measures && ctx.Err() != nil {
+	if measures && next >= 0 {
+		p.measureElection(harness.Interval{From: f.From, To: seen[next].At})
+	} else if measures && !mayStall && ctx.Err() != nil {
 		p.pace.measured(&p.pace.election, 0, false)
 	}
 	return next >= 0

@@ -17,6 +17,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/overload"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -63,6 +64,9 @@ type Test struct {
 	// NotPromised limits the faults that package chaostest draws for a test without a Schedule. It lists what the system does not promise:
 	// "durability", "restarts", "majority-restarts", "damaged-files", "disk-errors", "clocks", or types of faults such as "pause".
 	NotPromised []string
+	// Promised lists where the system keeps serving although plain Raft need not: "partial-partitions", "asymmetric-partitions",
+	// "fast-clocks", "bad-disks", "removed-nodes", or "all". An outage there is otherwise a warning, unless Schedule names the fault.
+	Promised []string
 
 	Scenario string          // title of the report; default: the name of the system
 	Out      string          // directory in which the run directory is created; default "runs"
@@ -253,6 +257,9 @@ func (t *Test) checkOptions() error {
 		notNegative("Bounds.Leader", t.Bounds.Leader), notNegative("Bounds.Client", t.Bounds.Client), notNegative("Bounds.Converge", t.Bounds.Converge), notNegative("Bounds.Terms", t.Bounds.Terms),
 	); err != nil {
 		return err
+	}
+	if _, err := liveness.Parse(t.Promised...); err != nil {
+		return fmt.Errorf("%w: Promised: %w", harness.ErrOption, err)
 	}
 	if t.ValueSize < 0 || t.ValueSize > valueSizeMax {
 		return fmt.Errorf("%w: ValueSize is %d; it must be from 0 to %d", harness.ErrOption, t.ValueSize, valueSizeMax)

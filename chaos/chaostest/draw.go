@@ -66,6 +66,7 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 	}
 
 	run = space.Draw(test.Schedule.Seed)
+	run.Schedule = run.Schedule.Tolerant()
 	run.Schedule.Nodes = test.Schedule.Nodes
 	if virtual {
 		bounds := test.Bounds.Or(len(s.Clusters[0]), test.Pace)

@@ -176,7 +176,7 @@ func (r Record) SparesLeader() bool {
 	impact := r.Fault.Kind.Type().Impact
 	target := impact.Cut == nil && slices.Contains(r.Nodes, r.Leader)
 	return r.Leader != "" && !target && impact.Members == Unchanged && !impact.Timers &&
-		!r.HitLeader && !r.AtWorst().Loses(r.Leader, r.Members)
+		!r.HitLeader && !r.AtWorst().Loses(r.Leader, r.Voters())
 }
 
 func (e Effect) And(other Effect) Effect {

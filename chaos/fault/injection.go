@@ -25,6 +25,8 @@ type Record struct {
 	Text    string   `json:"text,omitempty"` // the fault as in a schedule, for programs that do not know the fault type
 	Nodes   []string `json:"nodes"`
 	Members []string `json:"members"` // members of the cluster when the fault began
+	// Learners lists the members that reported that they do not vote.
+	Learners []string `json:"learners,omitempty"`
 	// Services lists the services of the cluster that are not nodes. A fault can hit them too.
 	Services []string `json:"services,omitempty"`
 	Leader   string   `json:"leader,omitempty"` // the leader before the fault
@@ -57,7 +59,21 @@ type Record struct {
 	Brief bool `json:"brief,omitempty"`
 	// Unsettled means that the lab did not wait for the nodes to recover after the heal, because other faults were in force or due.
 	Unsettled bool `json:"unsettled,omitempty"`
+	// Unhealed means that the heal has failed, so that the fault may still be in force.
+	Unhealed bool `json:"unhealed,omitempty"`
+	// Refused is zero unless the store has refused the command that heals the fault.
+	Refused RefusedCommand `json:"refused,omitzero"`
 }
+
+// RefusedCommand is a command, such as "add n3", that the lab has repeated for some time without success.
+type RefusedCommand struct {
+	harness.Interval
+	Command string `json:"command"`
+	Error   string `json:"error,omitempty"` // of the last try
+}
+
+// Voters returns the members that count for a majority.
+func (r Record) Voters() []string { return Except(r.Members, r.Learners) }
 
 // SetEffects computes the effects of the fault. It uses Services, so set this field first. The parameter `others` is the effect of
 // all other faults in force.
@@ -70,8 +86,8 @@ func (r *Record) SetEffects(members []string, others Effect) {
 // Combine computes the fields With, Quorum and HitLeader from Effect and the effect of the other faults in force.
 func (r *Record) Combine(others Effect) {
 	r.With = others.And(r.Effect)
-	r.Quorum = r.With.Quorum(r.Members)
-	r.HitLeader = r.Leader != "" && r.With.Loses(r.Leader, r.Members)
+	r.Quorum = r.With.Quorum(r.Voters())
+	r.HitLeader = r.Leader != "" && r.With.Loses(r.Leader, r.Voters())
 }
 
 // Name returns the fault in the format of a schedule, such as "partition leader".

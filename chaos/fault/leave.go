@@ -51,6 +51,7 @@ func (l *leave) Apply(ctx context.Context, i *Injection) error {
 
 // Heal starts the targets before and after their addition, because some systems end a removed node, and some add only a node that runs.
 func (l *leave) Heal(ctx context.Context, i *Injection) error {
+	zero := time.Now().Add(-i.To)                          // of the clock of the history
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout) // leaves time to probe the nodes afterwards
 	defer cancel()
 	if err := startEnded(ctx, i); err != nil {
@@ -61,9 +62,18 @@ func (l *leave) Heal(ctx context.Context, i *Injection) error {
 		if !l.removals[node].tried {
 			return nil
 		}
-		if err := l.additions[node].complete(ctx, i, Except(i.Members, i.Nodes)); err != nil {
+
+		began := time.Since(zero)
+		err := l.additions[node].complete(ctx, i, Except(i.Members, i.Nodes))
+		commandsWork := l.removals[node].witness != "" && l.additions[node].tried && !errors.Is(err, harness.ErrUnsupported)
+		if err != nil && commandsWork {
+			tried := harness.Interval{From: began, To: time.Since(zero)}
+			i.Refused = RefusedCommand{Interval: tried, Command: "add " + node, Error: err.Error()}
+		}
+		if err != nil {
 			return err
 		}
+
 		if l.removals[node].witness == "" { // the removal may still take effect, or the command member may be wrong
 			return errors.New("the removal was not confirmed, so the lab cannot tell whether the node is a member")
 		}

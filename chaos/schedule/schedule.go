@@ -52,6 +52,9 @@ type Schedule struct {
 	// Entries has the names that the hunt has given to its faults, by which known findings excuse other checks.
 	Check   string
 	Entries []string
+	// Tolerated has words of chaos.Test.Promised. A schedule with a fault that plain Raft need not survive, such as a bridge, demands that
+	// the store survives it, unless its word stands here.
+	Tolerated []string
 
 	composed bool // the faults were drawn at random, so FittedTo may leave some out
 }
@@ -87,6 +90,9 @@ func (s Schedule) Commented(comments []string) string {
 	}
 	for _, name := range s.Entries {
 		fmt.Fprintln(&b, "entry", quoteName(name))
+	}
+	if len(s.Tolerated) > 0 {
+		fmt.Fprintln(&b, "tolerate", strings.Join(s.Tolerated, ","))
 	}
 	for _, words := range s.Settings {
 		fmt.Fprintln(&b, "setting", words)
@@ -300,6 +306,8 @@ func (s *Schedule) parseLine(words []string) (err error) {
 		var text string
 		text, err = setting.Parse(strings.Join(words[1:], " "))
 		s.Settings = append(s.Settings, text)
+	case words[0] == "tolerate" && len(words) > 1:
+		s.Tolerated, err = parseTolerated(words[1:])
 	case words[0] == "check":
 		s.Check, err = parseName(words)
 	case words[0] == "entry":

@@ -405,8 +405,9 @@ func TestPutsThatFailAfterTheLastFaultCountOnlyIfTheyOnceWorkedAndTriedAllNodes(
 		{"too few tries", 5, 7, Pass},
 	} {
 		r, ops := lively()
+		r.Nodes = five[:3]
 		for at := range 45 {
-			op := linearizability.Operation{Client: 1, Kind: linearizability.Put, Call: time.Duration(at)*time.Second + 3, Return: time.Duration(at)*time.Second + 4}
+			op := linearizability.Operation{Client: 1, Node: five[at%3], Kind: linearizability.Put, Call: time.Duration(at)*time.Second + 3, Return: time.Duration(at)*time.Second + 4}
 			if op.Outcome = linearizability.Failed; at == c.okAt {
 				op.Outcome = linearizability.OK
 			} else if at < 30 || (at-30)%c.step != 0 {

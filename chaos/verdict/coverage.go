@@ -24,9 +24,10 @@ type coverage struct {
 	inForce []span                     // the timeline of this phase
 	missing []string
 
-	exempt   []string // faults during which no node could lead
-	cutOff   []string // faults during which clients could not reach the leader
-	tooBrief []string // faults that gave the store no time
+	exempt    []string // faults during which no node could lead
+	cutOff    []string // faults during which clients could not reach the leader
+	tolerated []string // faults during which the store need not serve
+	tooBrief  []string // faults that gave the store no time
 
 	// The next fields count faults that were not exempt, successful operations and elections during them, and reads from old leaders.
 	faults, served, elected, stale int
@@ -69,7 +70,7 @@ func (j *judge) checkCoverage() Check {
 		reasons := append(v.missing, neverSucceeded(j.Functions, j.History.Operations)...)
 		c = c.with(Unknown, strings.Join(reasons, "; "))
 	}
-	if v.fixed && !j.NoFailover && !j.HasFailover {
+	if v.fixed && !j.NoFailover && !j.holdsElections() {
 		c.Reason += "; if the system has a fixed leader, use --no-failover, " +
 			"or in Go the field Pace: harness.Pace{NoFailover: true} of the test"
 	}
@@ -82,6 +83,7 @@ func (v *coverage) examineFaults() {
 	reached := timeline(v.Faults, unreached)
 	resent := timeline(v.Faults, backingOff)
 	worst := timeline(v.Faults, atWorst)
+	unpromised := v.unpromised()
 
 	for _, f := range v.Faults {
 		name := fmt.Sprintf("#%d (%s)", f.Number, f.Name())
@@ -93,7 +95,13 @@ func (v *coverage) examineFaults() {
 			v.cutOff = append(v.cutOff, name)
 		default:
 			tried := *v // so that an exempt fault changes no count
-			if len(tried.lacks(f)) > 0 && v.hurried(f, worst) {
+			isLacking := len(tried.lacks(f)) > 0
+			meets := func(i harness.Interval) bool { return overlap(i, harness.Interval{From: f.From, To: f.To}) }
+			if isLacking && slices.ContainsFunc(unpromised, meets) {
+				v.tolerated = append(v.tolerated, name)
+				continue
+			}
+			if isLacking && v.hurried(f, worst) {
 				v.tooBrief = append(v.tooBrief, fmt.Sprintf("#%d", f.Number))
 				continue
 			}
@@ -120,6 +128,9 @@ func (v *coverage) looked() string {
 	}
 	if len(v.cutOff) > 0 {
 		text += "; exempt because clients could not reach the leader: " + strings.Join(v.cutOff, ", ")
+	}
+	if len(v.tolerated) > 0 {
+		text += "; exempt because the store does not promise to serve then: " + strings.Join(v.tolerated, ", ")
 	}
 	if len(v.tooBrief) > 0 {
 		text += "; exempt because they were brief, or other faults interfered: " + strings.Join(v.tooBrief, ", ")

@@ -390,7 +390,11 @@ func TestAFaultWithoutAnySuccessIsReportedOnceWithAHint(t *testing.T) {
 		op.Outcome = linearizability.OK
 		ops = append(ops, op)
 	}
-	_, reason, _ := strings.Cut(coverageOf(kinds, planned(t)[:2], faults, ops, elections).Reason, "during fault #1 (partition leader); ")
+	if c := coverageOf(kinds, planned(t)[:2], faults, ops, elections); strings.Contains(c.Reason, "no-failover") {
+		t.Errorf("the store has replaced its leader, but the reason is %q", c.Reason)
+	}
+
+	_, reason, _ := strings.Cut(coverageOf(kinds, planned(t)[:2], faults, ops, elections[1:2]).Reason, "during fault #1 (partition leader); ")
 	if want := "no successful get, put, delete, cas during fault #2 (pause follower); if the system has a fixed leader, use --no-failover, or in Go the field Pace: harness.Pace{NoFailover: true} of the test"; reason != want {
 		t.Errorf("the reason for fault #2 is %q, want %q", reason, want)
 	}

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -61,11 +62,26 @@ func (j *judge) diskFailed() []harness.Interval {
 }
 
 func (j *judge) platformSlow() []harness.Interval { return whole(j.Failed.Slow != "") }
-func (j *judge) notHealed() []harness.Interval    { return whole(j.healed == Unknown) }
 func (j *judge) oneAtATime() []harness.Interval {
 	return whole(j.Final != nil && j.Final.OneAtATime)
 }
 func (j *judge) interrupted() []harness.Interval { return merged(slices.Clone(j.Interruptions)) }
+
+// notHealed begins with the first heal that has failed, because a stall before it may be the reason why it failed. Of other problems, the
+// time is not known.
+func (j *judge) notHealed() []harness.Interval {
+	times := whole(j.healed == Unknown)
+	failed := timesOf(j.Faults, func(f fault.Record) bool { return f.Unhealed })
+	if len(times) == 0 || len(failed) == 0 {
+		return times
+	}
+
+	onlyHealsFailed := len(failed) == len(j.Healed.Problems) && checkHealed(Healed{Nodes: j.Healed.Nodes}).Verdict == Pass
+	if onlyHealsFailed {
+		times[0].From = slices.MinFunc(failed, func(a, b harness.Interval) int { return cmp.Compare(a.To, b.To) }).To
+	}
+	return times
+}
 
 func (j *judge) slowed() []harness.Interval {
 	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders(), j.starved()))
@@ -95,12 +111,14 @@ func (j *judge) starved() (times []harness.Interval) {
 	return times
 }
 
-// slowLeaders returns the times in which a node that a fault had made very slow still led. Raft does not replace a leader that sends
+// slowLeaders returns the times in which a node led that a fault had made very slow or hard to reach. Raft does not replace a leader that sends
 // heartbeats, although each operation may then take longer than a client waits.
 func (j *judge) slowLeaders() (times []harness.Interval) {
 	for _, f := range j.Faults {
-		slow := f.Fault.Kind.Type().Impact.SlowNodes
-		if slow == nil || !slow(f.Fault) || f.Evidence.Outcome == fault.Skipped {
+		impact := f.Fault.Kind.Type().Impact
+		isSlow := impact.SlowNodes != nil && impact.SlowNodes(f.Fault)
+		isRemote := impact.Clients || impact.SlowClients != nil && impact.SlowClients(f.Fault)
+		if !isSlow && !isRemote || f.Evidence.Outcome == fault.Skipped {
 			continue
 		}
 
@@ -144,7 +162,7 @@ func (j *judge) excused(k kind, failed harness.Interval, c Check) Check {
 		return c
 	}
 	for _, e := range excuses {
-		present := func(i harness.Interval) bool { return i.From < failed.To && failed.From < i.To }
+		present := func(i harness.Interval) bool { return overlap(i, failed) }
 		if e.verdicts[k] != Fail && slices.ContainsFunc(e.during(j), present) {
 			return e.apply(k, c)
 		}

@@ -18,6 +18,9 @@ func (j *judge) dropAfterHalt() {
 	}
 
 	needsNodes := func(c Check) bool {
+		if c.Name == availabilityCheck { // its waits end at the halt
+			return c.Verdict != Fail
+		}
 		return !c.Is(Safety) || slices.Contains([]string{HealedCheck, CopiesCheck, "load"}, c.Name)
 	}
 	j.result.Checks = slices.DeleteFunc(j.result.Checks, needsNodes)

@@ -43,6 +43,10 @@ type Record struct {
 	HasFailover bool          `json:"has_failover,omitempty"`
 	NoFailover  bool          `json:"no_failover,omitempty"` // the system declares that no other node can lead
 	Interval    time.Duration `json:"interval_ns,omitempty"` // between two calls of one client, as the rate demands
+	// Election is the time that the system declares for an election, or else the longest that the lab has measured.
+	Election time.Duration `json:"election_ns,omitempty"`
+	// Tolerated lists the situations in which an outage is only a warning, such as "partial-partitions".
+	Tolerated []string `json:"tolerated,omitempty"`
 	// OperationTimeout is zero in runs of db393ea3 and earlier, whose operations had OperationMax.
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 
@@ -191,6 +195,6 @@ func (r *Record) ReadFiles(dir string) {
 	}
 
 	r.NodeLogs = readNodeLogs(dir, r.Logged, r.LoggedBefore, r.Faults)
-	r.samples, _ = harness.ReadSamples(dir) // they only tell violations apart, and the report names a damaged file
+	r.samples, _ = harness.ReadSamples(dir) // the report names a damaged file
 	r.Asserted = readAssertions(filepath.Clean(dir))
 }

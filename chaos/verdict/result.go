@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/overload"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -34,6 +35,7 @@ type Result struct {
 	Drawings     []string          // for each failing key, or else for one that passed: the path of its drawing, or why the drawing failed
 	Undrawn      int               // number of failing keys without a drawing
 
+	Stalls     []liveness.Stall      // the first violation of the rule of progress with each symptom
 	Exits      []diagnosis.Exit      // the nodes that have ended by themselves
 	Exceptions []diagnosis.Exception // in the logs of a cluster, unless the run has passed
 }
@@ -90,6 +92,7 @@ type Summary struct {
 	// BesideCluster is Record.Beside.
 	BesideCluster *application.Record `json:"beside_cluster,omitempty"`
 	// NoTakeover is true if the leader was stopped for longer than Bounds.Leader, and the other nodes did nothing although they were a majority.
+	// It is false for a store that is known to hold elections, which fails the check "availability" then.
 	NoTakeover bool `json:"no_takeover,omitempty"`
 	// Fingerprint is equal for two runs in which the nodes have done the same: see harness.Exact.
 	Fingerprint string `json:"fingerprint,omitempty"`
@@ -147,6 +150,7 @@ type checks struct {
 	Moments    []Moment                           `json:"moments,omitempty"`
 	Exits      []diagnosis.Exit                   `json:"exits,omitempty"`
 	Exceptions []diagnosis.Exception              `json:"exceptions,omitempty"`
+	Stalls     []liveness.Stall                   `json:"stalls,omitempty"`
 }
 
 // Write writes run.json and check.json.
@@ -154,7 +158,7 @@ func (r Result) Write(dir *harness.RunDir) error {
 	return errors.Join(dir.WriteJSON(summaryFile, r.Summary),
 		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed,
 			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause, r.Violated, r.Bugs, r.ServerErrors, r.Moments,
-			r.Exits, r.Exceptions}))
+			r.Exits, r.Exceptions, r.Stalls}))
 }
 
 // FileError is an error of ReadResult: the file cannot be read.
@@ -194,6 +198,7 @@ func ReadResult(dir string) (r Result, err error) {
 	r.Bugs = c.Bugs
 	r.ServerErrors = c.Errors
 	r.Moments = c.Moments
+	r.Stalls = c.Stalls
 	r.Exits = c.Exits
 	r.Exceptions = c.Exceptions
 	return r, err

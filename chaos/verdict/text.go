@@ -25,8 +25,8 @@ func failure(checks []Check) (kind string) {
 	return kind
 }
 
-// clientsWaited reports whether the only failure of the run is that the clients of a cluster waited too long.
-func (r Result) clientsWaited() bool {
+// onlyStalled reports whether the only failure of the run is that a cluster made no progress in time.
+func (r Result) onlyStalled() bool {
 	ofCluster := func(c Check) bool { return c.Verdict == Fail && classes[c.Name] != "" }
 	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, ofCluster)
 }
@@ -76,12 +76,12 @@ func (r Result) found(intact bool) string {
 	}
 
 	switch {
-	case len(why) > 0 && !r.clientsWaited():
+	case len(why) > 0 && !r.onlyStalled():
 		return strings.Join(why, " · ")
 	case len(why) > 0 && intact:
-		return "no data was lost, but clients waited too long: " + strings.Join(why, " · ")
+		return "no data was lost, but the cluster stalled: " + strings.Join(why, " · ")
 	case len(why) > 0:
-		return "clients waited too long, and the run does not show whether the data is intact: " + strings.Join(why, " · ")
+		return "the cluster stalled, and the run does not show whether the data is intact: " + strings.Join(why, " · ")
 	case r.Verdict == Pass && r.Application != nil:
 		return r.applicationPassed()
 	case r.Verdict == Pass && len(r.Faults) == 0:

@@ -7,26 +7,48 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
 )
 
 // span is a time in which the state of the nodes did not change.
 type span struct {
 	harness.Interval
-	members []string     // nodes that were members of the cluster
-	leader  string       // at the start of the latest fault; may be empty
-	lost    fault.Effect // nodes that were down, and links that were cut
-	cuts    int          // number of faults that cut links
+	faults   []fault.Record // in force
+	members  []string       // the voters
+	learners []string
+	leader   string       // at the start of the latest fault; may be empty
+	lost     fault.Effect // nodes that were down, and links that were cut
+	cuts     int          // number of faults that cut links
+	ofChain  bool         // the span of a chain, which knows the members better than a fault beside it
 }
 
 // quorum reports whether the cluster could have a leader. Before the first fault, and between faults, it can.
 func (s span) quorum() bool {
 	// Together, several cuts may leave a majority only to a node that lacks entries, and no leader can send them.
-	if s.leader == "" && s.cuts > 1 {
+	if s.leader == "" && s.cuts > 1 || s.ofChain {
 		const nobody = "nobody"
 		return s.lost.And(fault.Effect{Down: []string{nobody}}).Electable(nobody, s.members)
 	}
 	return len(s.members) == 0 || s.lost.Electable(s.leader, s.members)
+}
+
+// connected returns the voters that could reach a majority.
+func (s span) connected() []string {
+	return slices.DeleteFunc(slices.Clone(s.members), func(node string) bool { return s.lost.Loses(node, s.members) })
+}
+
+// replicates reports whether nothing kept a leader from bringing a node up to date. Over a bad link, a snapshot can take any time.
+func (s span) replicates(leader, node string) bool {
+	hinders := func(f fault.Record) bool {
+		impact := f.Fault.Kind.Type().Impact
+		throttles := impact.Limits || impact.Nodes == fault.Restarting || f.Fault.Kind == fault.Bandwidth || f.Fault.Kind == fault.Loss
+		hitsOne := slices.Contains(f.Nodes, leader) || slices.Contains(f.Nodes, node)
+		return throttles && hitsOne || !liveness.Connects(f.AtWorst(), leader, node)
+	}
+
+	isMember := slices.Contains(s.members, node) || slices.Contains(s.learners, node)
+	return isMember && !s.lost.Loses(leader, s.members) && !slices.ContainsFunc(s.faults, hinders)
 }
 
 // phase selects the part of each fault that counts in a timeline.
@@ -71,8 +93,13 @@ func timeline(faults []fault.Record, p phase) (spans []span) {
 			if len(f.Effect.Cut) > 0 {
 				s.cuts++
 			}
-			if s.members == nil || f.From >= latest {
-				s.members = f.Members
+			s.faults = append(s.faults, f)
+
+			_, isSpan := liveness.SpanOf(f)
+			if isSpan || !s.ofChain && (s.members == nil || f.From >= latest) {
+				s.ofChain = isSpan
+				s.members = f.Voters()
+				s.learners = f.Learners
 				s.leader = f.Leader
 				latest = f.From
 			}
@@ -120,20 +147,15 @@ func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 }
 
 // outages replaces each fault that lists killed nodes by one record for each of them. This record begins with the kill, because the node
-// works until then, and ends when the node runs again. It also leaves out the time in which a chain of leaders only waited for a
-// connected majority.
+// works until then, and ends when the node runs again. It also divides a chain into its parts, and takes a node with a
+// filled disk for down.
 func outages(faults []fault.Record) (all []fault.Record) {
 	for _, f := range faults {
-		if f.Chain != nil && f.Chain.Stall != nil {
-			before := f
-			before.To = f.Chain.Stall.From
-			before.HealedAt = 0
-			before.ResentAt = 0
-			all = append(all, before)
-			f.From = f.Chain.Stall.To
+		if f.Fault.Kind == fault.DiskFilled {
+			f.Effect = f.Effect.And(fault.Effect{Down: f.Nodes})
 		}
 		if !f.Fault.Kind.Type().Impact.Later {
-			all = append(all, f)
+			all = append(all, liveness.Parts(f)...)
 		}
 		for node, down := range f.Killed {
 			killed := f
@@ -215,7 +237,10 @@ func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.
 		if f.Chain != nil && f.Chain.Stall != nil {
 			gaps = append(gaps, *f.Chain.Stall)
 		}
-		if f.Fault.Kind.Type().Impact.Later || !expectsElection(f, spans) || f.Evidence.Outcome != fault.Verified {
+		for _, part := range liveness.Parts(f) {
+			gaps = append(gaps, liveness.Leaderless(part, seen)...)
+		}
+		if f.Fault.Kind == fault.Chain || f.Fault.Kind.Type().Impact.Later || !expectsElection(f, spans) || f.Evidence.Outcome != fault.Verified {
 			continue
 		}
 
@@ -227,6 +252,20 @@ func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.
 	}
 	return merged(gaps)
 }
+
+// timesOf returns the times in which some of the faults may have had an effect.
+func timesOf(faults []fault.Record, wanted func(fault.Record) bool) (times []harness.Interval) {
+	for _, f := range faults {
+		if wanted(f) {
+			times = append(times, harness.Interval{From: f.From, To: max(f.To, f.HealedAt, f.ResentAt)})
+		}
+	}
+	return times
+}
+
+func overlap(a, b harness.Interval) bool { return a.From < b.To && b.From < a.To }
+
+func middle(i harness.Interval) time.Duration { return i.From + (i.To-i.From)/2 }
 
 // merged sorts intervals, and joins intervals that overlap or touch.
 func merged(gaps []harness.Interval) (apart []harness.Interval) {

@@ -46,7 +46,7 @@ func OwnNames() (names []string) {
 
 var (
 	// WordLists are the flags whose value is a list of words. Commas or spaces separate them.
-	WordLists = []string{"nodes", "port", "profile", "functions", "client-commands", "not-promised", "outside"}
+	WordLists = []string{"nodes", "port", "profile", "functions", "client-commands", "not-promised", "promised", "outside"}
 	// CommandOnly lists the flags that say how often a command executes its runs, and not what a run tests. They are no fields.
 	CommandOnly = []string{"count", "until-fail", "parallel", "dry-run"}
 	// HuntOnly lists flags of a hunt that users take for fields.

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/harness/workload"
 )
@@ -127,15 +128,19 @@ func (f *Flags) registerNodes(s *pflag.FlagSet) {
 }
 
 func (f *Flags) registerLimits(s *pflag.FlagSet) {
+	s.StringVar(&f.Promised, "promised", "",
+		"where an outage is a FAIL and no warning, although plain Raft need not serve: "+
+			strings.Join(humanize.Strings(liveness.Promises), ", ")+", or all")
 	s.DurationVar(&f.Bounds.Leader, "leader-within", 0,
 		"FAIL if a majority of the nodes is connected, but has no leader for longer than this time; "+
-			"after a loss of the majority, --recovery is added (default 10s)")
+			"after a loss of the majority, --recovery is added (default: 10s, or three times a longer election, declared or measured)")
 	s.DurationVar(&f.Bounds.Client, "served-within", 0,
-		"FAIL if a majority of the nodes is available, but a client that tries every node has no success "+
+		"FAIL if a majority of the nodes is connected, but no write, no read, or no operation of a client that tries every node succeeds "+
 			"for longer than this time (default: --leader-within plus 2s for each node, but at least three times --recovery; "+
 			"longer if --rate makes each client pause for more than 1s between operations)")
 	s.DurationVar(&f.Bounds.Converge, "converge-within", 0,
-		"FAIL if the services do not recover, or the nodes do not agree, within this time after a heal "+
+		"FAIL if the services do not recover, or the nodes do not agree, within this time after a heal, "+
+			"or if a connected follower that is behind applies nothing for so long "+
 			"(default 30s; with an eventual --model, 5m while their reads differ)")
 	s.IntVar(&f.Bounds.Terms, "terms-max", 0,
 		"FAIL if more new terms than this begin during a fault in which the leader can still reach a majority (default 5)")

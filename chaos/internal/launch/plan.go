@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"time"
 
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
@@ -95,6 +96,9 @@ func Resolve(r Request) (*Plan, error) {
 func (p *Plan) checkRanges() error {
 	if _, err := swarm.ParseExceptions(p.NotPromised); err != nil {
 		return usage("--not-promised: %w", err)
+	}
+	if _, err := liveness.Parse(p.Promised); err != nil {
+		return usage("--promised: %w", err)
 	}
 	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
 		Within("value-size", p.ValueSize, 0, 1<<20), Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))

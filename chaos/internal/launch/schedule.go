@@ -120,6 +120,7 @@ func (p *Plan) makeSchedule(seed uint64) error {
 		if err := p.drawScenario(seed); err != nil {
 			return err
 		}
+		p.Schedule = p.Schedule.Tolerant()
 		return p.fitsAs("scenario " + p.Scenario)
 	}
 	if p.Schedule.Check != "" && !p.Application() {

@@ -58,6 +58,7 @@ type Settings struct {
 	ClientCommands string `json:"client-commands,omitempty"` // separated by commas
 
 	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
+	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test
 
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 

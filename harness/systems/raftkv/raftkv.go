@@ -185,6 +185,9 @@ func (s *System) complete(op linearizability.Operation, reply *http.Response, re
 // Pace returns how long raftd needs to replace a lost leader on a busy machine.
 func (s *System) Pace() harness.Pace { return harness.Pace{Election: 2 * time.Second} }
 
+// Promised adds to chaos.Test.Promised: raftd serves whenever a majority is connected.
+func (s *System) Promised() []string { return []string{"all"} }
+
 // Inspect reads /__pyraft/status.
 func (s *System) Inspect(ctx context.Context, endpoint string) (harness.Status, error) {
 	var status harness.Status // its field names match those of the JSON reply

@@ -90,6 +90,7 @@ func (s *searcher) execute(ctx context.Context, planned hunt.Outcome) *hunt.Outc
 		return s.State.Run(ctx, planned)
 	}
 
+	planned.Run = planned.Run.Tolerant(s.Space.Named()...)
 	planned.Prepare = s.drawing.bound
 	o := s.State.Run(ctx, planned)
 

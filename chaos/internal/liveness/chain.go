@@ -1,0 +1,91 @@
+package liveness
+
+import (
+	"cmp"
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/harness"
+)
+
+// Parts divides the record of a chain into one record for each span, with the effect of that span, and one for each time between them, in
+// which all nodes count as down. Such a time precedes and follows each span, so that each majority gets the whole bound.
+func Parts(f fault.Record) (parts []fault.Record) {
+	if f.Chain == nil {
+		return []fault.Record{f}
+	}
+
+	spans := f.Chain.Spans
+	if stall := f.Chain.Stall; stall != nil && len(spans) == 0 { // 94f2b095 recorded only this
+		spans = []chain.Span{{Interval: *stall, Voters: f.Members}}
+	}
+
+	rest := f
+	rest.Chain = nil
+	for _, s := range spans {
+		before := rest
+		before.To = s.From + 1
+		before.HealedAt = 0
+		before.ResentAt = 0
+
+		parts = append(parts, before, fault.Record{
+			Number: f.Number, Fault: f.Fault, Evidence: f.Evidence, From: before.To, To: s.To,
+			Members: fault.Union(s.Voters, s.Learners), Learners: s.Learners,
+			Effect: fault.Effect{Down: fault.Union(s.Down, s.BadDisks), Cut: s.Cut},
+			Chain:  &chain.Record{Spans: []chain.Span{s}},
+		})
+		rest.From = s.To
+	}
+
+	rest.To = max(rest.To, rest.From+1)
+	return append(parts, rest)
+}
+
+// SpanOf returns the span for which a record of Parts stands.
+func SpanOf(part fault.Record) (s chain.Span, isSpan bool) {
+	if part.Chain == nil || len(part.Chain.Spans) != 1 {
+		return s, false
+	}
+	return part.Chain.Spans[0], true
+}
+
+// Leaderless returns the times in which the majority of a record of Parts had no leader. They may overlap. The monitor alone misses some,
+// because a leader that is cut off still reports that it leads.
+func Leaderless(part fault.Record, seen harness.Observed) (gaps []harness.Interval) {
+	span, isSpan := SpanOf(part)
+	if !isSpan || !part.Effect.Quorum(span.Voters) {
+		return nil
+	}
+
+	for _, gap := range seen.Leaderless {
+		gaps = append(gaps, harness.Interval{From: max(gap.From, span.From), To: min(cmp.Or(gap.To, span.To), span.To)})
+	}
+
+	var last harness.Election
+	untilNext := span.Interval
+	for _, e := range seen.Elections {
+		switch {
+		case e.Term <= last.Term:
+		case e.At <= span.From:
+			last = e
+		default:
+			untilNext.To = min(untilNext.To, e.At)
+		}
+	}
+	if last.Term > 0 && part.Effect.Loses(last.Node, span.Voters) {
+		gaps = append(gaps, untilNext)
+	}
+	return slices.DeleteFunc(gaps, func(gap harness.Interval) bool { return gap.To <= gap.From })
+}
+
+// Campaigns counts how often the monitor saw a majority enter a new term. The difference of two terms says less, because a node that was
+// cut off brings many terms at once.
+func Campaigns(seen harness.Observed, during harness.Interval) (n int) {
+	for _, t := range seen.Terms {
+		if during.From < t.At && t.At <= during.To {
+			n++
+		}
+	}
+	return n
+}

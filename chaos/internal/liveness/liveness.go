@@ -1,0 +1,52 @@
+// Package liveness has the terms of the rule of progress: while a majority of the voters is up and connected for longer than the bound, it
+// has a leader, acknowledges writes, answers reads, and each connected member advances.
+//
+// Package verdict applies the rule to the record of a run. Package chaos keeps a stalled situation until the rule can decide, and package
+// diagnosis explains a Stall.
+package liveness
+
+import (
+	"slices"
+
+	"raftlab/harness"
+	"raftlab/harness/workload"
+	"raftlab/linearizability"
+)
+
+// Symptom is a kind of stall. It appears in users' known.yml, so its name must not change.
+type Symptom string
+
+const (
+	NoLeader         Symptom = "no-leader"
+	EndlessElections Symptom = "endless-elections"
+	NoCommit         Symptom = "no-commit"
+	NoRead           Symptom = "no-read"
+	UnservedClient   Symptom = "unserved-client"
+	RefusedCommand   Symptom = "refused-command"
+	StuckFollower    Symptom = "stuck-follower"
+)
+
+// Stall is a violation of the rule of progress.
+type Stall struct {
+	harness.Interval
+	Check     string   `json:"check"` // that has failed because of it
+	Symptom   Symptom  `json:"symptom"`
+	Sentence  string   `json:"sentence"`
+	Connected []string `json:"connected,omitempty"` // the voters that could reach a majority
+	Follower  string   `json:"follower,omitempty"`  // a connected node that was behind its leader, and applied nothing
+	Command   string   `json:"command,omitempty"`   // such as "add n3"
+	// Beside has the promises without which the stall would be no violation.
+	Beside []Promise `json:"beside,omitempty"`
+}
+
+var plainWrites = []linearizability.Kind{
+	linearizability.Put, workload.Append, workload.Add, workload.Enqueue, workload.Change, workload.Grant,
+}
+
+// IsWrite reports whether an operation is a write that a working store has no reason to refuse, unlike a transaction.
+func IsWrite(op *linearizability.Operation) bool { return slices.Contains(plainWrites, op.Kind) }
+
+// IsRead reports whether an operation is a read that a working store has no reason to refuse.
+func IsRead(op *linearizability.Operation) bool {
+	return op.Kind == linearizability.Get || op.Kind == workload.Read
+}

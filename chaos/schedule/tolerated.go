@@ -1,0 +1,26 @@
+package schedule
+
+import (
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
+)
+
+// Tolerant returns the schedule as one whose faults the lab has chosen, except for those that the user has named: see Schedule.Tolerated.
+func (s Schedule) Tolerant(named ...fault.Fault) Schedule {
+	var all []fault.Fault
+	for _, e := range s.Events {
+		all = append(all, e.Fault)
+	}
+
+	s.Tolerated = fault.Except(humanize.Strings(liveness.NamedBy(all...)), humanize.Strings(liveness.NamedBy(named...)))
+	if len(s.Tolerated) == 0 {
+		s.Tolerated = nil
+	}
+	return s
+}
+
+func parseTolerated(words []string) ([]string, error) {
+	promises, err := liveness.Parse(words...)
+	return humanize.Strings(promises), err
+}

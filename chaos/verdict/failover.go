@@ -1,0 +1,89 @@
+package verdict
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// campaignWords are searched in the first campaignBytes of a log, because the first election may end before the monitor starts.
+var campaignWords = regexp.MustCompile(`(?i)candidate.*\bterm\b|\bterm\b.*candidate|append_?entries|request_?vote`)
+
+const campaignBytes = 8 << 10
+
+// holdsElections reports whether the system declares that it replaces its leader, or its nodes show this. A role and a term alone do
+// not, because any database with a primary reports them. A store with other services may leave its elections to them.
+func (j *judge) holdsElections() bool {
+	if j.HasFailover || j.NoFailover || len(j.Services) > 0 || !j.leaderKnown() {
+		return j.HasFailover
+	}
+
+	seen := j.Observed
+	isSuccessor := func(e harness.Election) bool { return e.Node != seen.Elections[0].Node }
+	if seen.Votes > 0 || seen.Commit > 0 || slices.ContainsFunc(seen.Elections, isSuccessor) {
+		return true
+	}
+
+	campaigns := func(s harness.Sample) bool { return s.Status != nil && strings.Contains(s.Status.Role, "candidate") }
+	for _, samples := range j.samples {
+		if slices.ContainsFunc(samples, campaigns) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(j.NodeLogs, func(log NodeLog) bool {
+		return campaignWords.MatchString(log.text[:min(len(log.text), campaignBytes)])
+	})
+}
+
+// withoutFailover returns the long times in which the leader was stopped or isolated, and no node began an election, in a store that may
+// have no failover. The check "coverage" reports the missing election.
+func (j *judge) withoutFailover() (times []harness.Interval) {
+	if j.holdsElections() {
+		return nil
+	}
+
+	for _, f := range outages(j.Faults) {
+		for _, gap := range liveness.Leaderless(f, j.Observed) {
+			if liveness.Campaigns(j.Observed, gap) == 0 {
+				times = append(times, gap)
+			}
+		}
+
+		began := max(f.From, f.InForce)
+		if f.To-began < j.Bounds.Leader || f.Fault.Kind == fault.Chain {
+			continue
+		}
+
+		idle := f.HitLeader && j.termsDuring(f) == 0
+		if j.NoMonitor != "" { // the system reports no elections, but a successful operation shows that another node took over
+			idle = !slices.ContainsFunc(j.History.Operations, func(op operation) bool {
+				return op.Outcome == linearizability.OK && !listened(op) && op.Call >= began && op.Return <= f.To
+			})
+		}
+		if idle {
+			times = append(times, harness.Interval{From: f.From, To: max(f.To, f.HealedAt)})
+		}
+	}
+	return times
+}
+
+// noTakeover returns Summary.NoTakeover. A leader that still runs does not count: its heartbeats may keep the others from an election.
+func (j *judge) noTakeover() bool {
+	noChance := slices.Concat(j.slowed(), withoutMajority(j.Faults, possible), j.idle(), j.bursts())
+	for _, f := range j.Faults {
+		if len(f.Effect.Cut) > 0 { // the only node that reaches a majority may lack entries
+			noChance = append(noChance, harness.Interval{From: f.From, To: f.To})
+		}
+	}
+	noChance = merged(noChance)
+
+	return slices.ContainsFunc(j.withoutFailover(), func(gone harness.Interval) bool {
+		stops := func(f fault.Record) bool { return f.From == gone.From && f.Fault.Kind.Type().Impact.StopsProcess() }
+		return slices.ContainsFunc(j.Faults, stops) && longestOutside(gone, noChance) >= j.Bounds.Leader
+	})
+}

@@ -1,0 +1,227 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sort"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/harness"
+)
+
+// progress applies the rule of progress to a record: while a majority of the voters is up and connected for longer than the bound, it has
+// a leader, acknowledges writes, answers reads, and each connected member advances.
+type progress struct {
+	*judge
+	load, writes load
+	spans        []span             // the timeline of the phase `possible`
+	uncounted    []harness.Interval // according to the table of excuses
+	untried      []harness.Interval // no client had an operation
+	waits        []wait             // each kind before those that it can cause
+	warned       []liveness.Promise
+}
+
+func (j *judge) progress() *progress {
+	p := &progress{judge: j, load: loadOf(j.History.Operations), spans: timeline(j.withExits(), possible)}
+	p.writes = p.load.only(liveness.IsWrite)
+	p.untried = j.idleIn(p.load)
+	if j.Halt != nil {
+		p.uncounted = []harness.Interval{{From: j.Halt.At, To: always.To}}
+	}
+	for _, e := range excuses {
+		if e.verdicts[waits] == Pass {
+			p.uncounted = merged(append(p.uncounted, e.during(j)...))
+		}
+	}
+
+	p.waits = slices.Concat(
+		p.leaderWaits(),
+		p.serviceWaits(liveness.NoCommit, p.writes),
+		p.serviceWaits(liveness.NoRead, p.load.only(liveness.IsRead)),
+		p.clientWaits(),
+		p.commandWaits(),
+		p.followerWaits(),
+	)
+	return p
+}
+
+// stalls returns the violations of the rule outside of some times. Of waits that overlap, only the first kind is one.
+func (p *progress) stalls(exempt ...harness.Interval) (stalls []liveness.Stall) {
+	exempt = merged(slices.Clone(exempt))
+	for _, whole := range p.waits {
+		for _, w := range whole.parts(exempt) {
+			explains := func(s liveness.Stall) bool { return s.From <= middle(w.Interval) && middle(w.Interval) <= s.To }
+			if w.lasted() > w.bound && p.wasDemanded(w) && !p.failsToConverge(w) && !slices.ContainsFunc(stalls, explains) {
+				stalls = append(stalls, p.stallOf(w))
+			}
+		}
+	}
+	return stalls
+}
+
+// parts returns what remains of a wait outside of its own exempt times and some more.
+func (w wait) parts(exempt []harness.Interval) (parts []wait) {
+	for _, counted := range outside(w.Interval, w.exempt) {
+		for _, rest := range outside(counted, exempt) {
+			part := w
+			part.Interval = rest
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// longest returns the longest wait of a kind.
+func (p *progress) longest(lack liveness.Symptom) (longest time.Duration) {
+	for _, w := range p.waits {
+		if w.lack != lack {
+			continue
+		}
+		for _, part := range w.parts(nil) {
+			longest = max(longest, part.lasted())
+		}
+	}
+	return longest
+}
+
+// wasDemanded reports whether clients still tried each connected voter in the second half of a wait for writes or reads, because perhaps
+// only one node serves. A leader without a no-op may also refuse reads until its first write.
+func (p *progress) wasDemanded(w wait) bool {
+	if w.lack != liveness.NoCommit && w.lack != liveness.NoRead {
+		return true
+	}
+
+	half := middle(w.Interval)
+	if w.lack == liveness.NoRead && !p.writes.succeeded(harness.Interval{From: w.From, To: half}) {
+		return false
+	}
+
+	var tried []string
+	for _, op := range w.failed {
+		if half <= op.Call && op.Call <= w.To {
+			tried = fault.Union(tried, []string{op.Node})
+		}
+	}
+	return len(tried) > 0 && len(fault.Except(p.spanAt(half).connected(), tried)) == 0
+}
+
+// failsToConverge reports whether a wait is that of a follower for which the check "converged" has waited in vain, and which it reports.
+func (p *progress) failsToConverge(w wait) bool {
+	c := p.Converged
+	return w.lack == liveness.StuckFollower && c != nil && c.Error != "" && w.From < middle(c.Interval) && w.To > c.To-liveness.UnseenMax
+}
+
+// spanAt returns the state of the cluster at a time. Between faults, the members are those that the next one has found.
+func (p *progress) spanAt(at time.Duration) span {
+	i := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].To > at })
+	switch {
+	case i == len(p.spans):
+		return span{members: p.Nodes}
+	case at < p.spans[i].From:
+		return span{members: p.spans[i].members, learners: p.spans[i].learners}
+	}
+	return p.spans[i]
+}
+
+// stallOf describes a wait that is too long.
+func (p *progress) stallOf(w wait) liveness.Stall {
+	during := p.spanAt(middle(w.Interval))
+	s := liveness.Stall{
+		Interval: w.Interval, Check: availabilityCheck, Symptom: w.lack, Sentence: w.String(),
+		Connected: during.connected(), Follower: w.lag.Node, Command: w.refusal.Command, Beside: p.needs(during),
+	}
+	if w.lack == liveness.StuckFollower || w.lack == liveness.RefusedCommand || !p.leaderKnown() {
+		return s
+	}
+
+	terms, leaderless := p.reported(s)
+	switch {
+	case terms > uint64(p.Bounds.Terms):
+		s.Symptom = liveness.EndlessElections
+		s.Sentence += fmt.Sprintf("; the nodes began %s in this time", humanize.Count(int(terms), "new term"))
+	case leaderless:
+		s.Symptom = liveness.NoLeader
+	}
+
+	for _, other := range p.waits {
+		if other.lack == liveness.StuckFollower && other.From < middle(w.Interval) && other.To > w.To-liveness.UnseenMax {
+			s.Follower = other.lag.Node
+			s.Sentence += fmt.Sprintf("; %s stayed behind at applied index %d", other.lag.Node, other.lag.Applied)
+		}
+	}
+	return s
+}
+
+// reported returns how many terms the connected nodes began during a stall, and whether they mostly had no leader. It ignores the edges
+// of the stall, at which a node that was cut off brings its terms.
+func (p *progress) reported(s liveness.Stall) (terms uint64, leaderless bool) {
+	reports := 0
+	leading := 0
+	for _, node := range s.Connected {
+		var first uint64
+		for _, sample := range p.samples[node] {
+			if sample.Status == nil || sample.At < s.From+noticedWithin || sample.At > s.To-noticedWithin {
+				continue
+			}
+
+			first = min(cmp.Or(first, sample.Status.Term), sample.Status.Term)
+			terms = max(terms, sample.Status.Term-first)
+			reports++
+			if sample.Status.Role == "leader" {
+				leading++
+			}
+		}
+	}
+	return terms, 2*leading*len(s.Connected) < reports
+}
+
+func (w wait) String() string {
+	const connected = "a majority of the nodes could reach each other"
+	lasted := humanize.Duration(w.lasted())
+
+	var text string
+	switch w.lack {
+	case liveness.NoLeader:
+		text = fmt.Sprintf("no leader for %v although %s", lasted, connected)
+	case liveness.NoCommit:
+		text = fmt.Sprintf("no write succeeded for %v although %s", lasted, connected)
+	case liveness.NoRead:
+		text = fmt.Sprintf("no read succeeded for %v although %s", lasted, connected)
+	case liveness.UnservedClient:
+		text = fmt.Sprintf("client %d was not served for %v although it tried all nodes, and %s", w.client, lasted, connected)
+	case liveness.RefusedCommand:
+		text = fmt.Sprintf("the command %s did not succeed for %v although %s", w.refusal.Command, lasted, connected)
+	case liveness.StuckFollower:
+		text = fmt.Sprintf("the follower %s was stuck at applied index %d for %v although it could reach the leader %s, which had applied %d",
+			w.lag.Node, w.lag.Applied, lasted, w.lag.Leader, w.lag.Goal)
+	}
+
+	text += fmt.Sprintf("; the bound is %v", humanize.Duration(w.bound))
+	if w.refusal.Error != "" {
+		text += "; the last error was: " + humanize.Printable(w.refusal.Error)
+	}
+	return text
+}
+
+// needs returns the promises without which a store need not serve in a span. A removed node can disturb the others only by elections.
+func (j *judge) needs(s span) []liveness.Promise {
+	return slices.DeleteFunc(liveness.Needed(s.faults), func(p liveness.Promise) bool {
+		return p == liveness.RemovedNodes && j.leaderKnown() && liveness.Campaigns(j.Observed, s.Interval) < 2
+	})
+}
+
+func (j *judge) tolerates(p liveness.Promise) bool { return slices.Contains(j.Tolerated, string(p)) }
+
+// unpromised returns the times in which an outage is only a warning.
+func (j *judge) unpromised() (times []harness.Interval) {
+	for _, s := range timeline(j.Faults, possible) {
+		if slices.ContainsFunc(j.needs(s), j.tolerates) {
+			times = append(times, s.Interval)
+		}
+	}
+	return merged(times)
+}

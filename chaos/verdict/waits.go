@@ -1,0 +1,285 @@
+package verdict
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/harness"
+	"raftlab/harness/workload"
+	"raftlab/linearizability"
+)
+
+// This file finds the waits of a run. The rule in progress.go says which of them are violations.
+
+type operation = linearizability.Operation
+
+// wait is a time in which the cluster did not do something that the rule of progress demands.
+type wait struct {
+	harness.Interval
+	lack  liveness.Symptom
+	bound time.Duration
+
+	exempt []harness.Interval // the wait begins anew after each of these times
+	idle   []harness.Interval // no client tried anything; the wait goes on afterwards
+
+	previous time.Duration // of the last success before the wait; zero if there was none
+	failed   []*operation
+	client   int
+	lag      liveness.Lag
+	refusal  fault.RefusedCommand
+}
+
+// lasted returns the length of the wait without its idle times.
+func (w wait) lasted() time.Duration { return total(outside(w.Interval, w.idle)) }
+
+// load is a list of operations in the order of their ends.
+type load []*operation
+
+func loadOf(history []operation) (l load) {
+	ops := harness.LoadByReturn(history)
+	for i := range ops {
+		l = append(l, &ops[i])
+	}
+	return l
+}
+
+func endOf(op *operation) time.Duration { return max(op.Call, op.Return) }
+
+func (l load) only(wanted func(*operation) bool) load {
+	return slices.DeleteFunc(slices.Clone(l), func(op *operation) bool { return !wanted(op) })
+}
+
+func (l load) end() time.Duration {
+	if len(l) == 0 {
+		return 0
+	}
+	return endOf(l[len(l)-1])
+}
+
+// succeeded reports whether an operation began and succeeded within a time.
+func (l load) succeeded(during harness.Interval) bool {
+	return slices.ContainsFunc(l, func(op *operation) bool {
+		return op.Outcome == linearizability.OK && op.Call >= during.From && op.Return <= during.To
+	})
+}
+
+// unanswered returns the times from a call to the next success, or else to `end`. It leaves out most quick successes, which are the bulk
+// of a history.
+func (l load) unanswered(end time.Duration) (waits []wait) {
+	var w wait
+	var longest time.Duration
+	for _, op := range l {
+		if op.Starting {
+			continue
+		}
+		if len(w.failed) == 0 {
+			w.From = max(w.previous, op.Call)
+		}
+		if op.Outcome != linearizability.OK {
+			w.failed = append(w.failed, op)
+			continue
+		}
+
+		w.To = op.Return
+		took := w.To - cmp.Or(w.previous, w.From)
+		if len(w.failed) > 0 || took > min(longest, OperationMax) {
+			waits = append(waits, w)
+			longest = max(longest, took)
+		}
+		w = wait{previous: op.Return}
+	}
+
+	if len(w.failed) > 0 {
+		w.To = end
+		waits = append(waits, w)
+	}
+	return waits
+}
+
+// idleIn returns the times without an operation. The pause that a client keeps after a quick refusal is none of them.
+func (j *judge) idleIn(l load) []harness.Interval {
+	pause := max(j.Interval, j.OperationTimeout, OperationMax)
+
+	var busy []harness.Interval
+	for _, op := range l {
+		busy = append(busy, harness.Interval{From: op.Call, To: endOf(op) + pause})
+	}
+	return outside(whole(true)[0], merged(busy))
+}
+
+// leaderWaits returns the times without a leader in which some function did not succeed. The nodes alone do not decide, because the leader
+// may be a node that the lab does not know.
+func (p *progress) leaderWaits() (waits []wait) {
+	if !p.leaderKnown() {
+		return nil
+	}
+
+	byFunction := map[linearizability.Kind]load{}
+	for _, op := range p.load {
+		byFunction[op.Kind] = append(byFunction[op.Kind], op)
+	}
+
+	down := p.leaderless()
+	for _, function := range slices.Sorted(maps.Keys(byFunction)) {
+		for _, w := range byFunction[function].unanswered(p.load.end()) {
+			for _, gap := range p.result.Gaps {
+				if overlap(gap, w.Interval) {
+					waits = append(waits, wait{
+						Interval: harness.Interval{From: max(gap.From, w.From), To: min(gap.To, w.To)},
+						lack:     liveness.NoLeader, bound: p.Bounds.Leader, idle: p.untried,
+						exempt: merged(slices.Concat(p.uncounted, recoveries(gap, down, p.Recovery))),
+					})
+				}
+			}
+		}
+	}
+	return waits
+}
+
+// serviceWaits returns the times in which no client succeeded with one of these operations. If none has ever succeeded, the client may
+// be wrong, which the check "coverage" reports.
+func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) {
+	exempt := p.uncounted
+	mayNeedEachNode := p.NoFailover || !p.HasFailover && !p.leaderKnown()
+	if mayNeedEachNode {
+		exempt = merged(slices.Concat(exempt, timesOf(p.Faults, disrupts)))
+	}
+
+	for _, w := range ops.unanswered(p.load.end()) {
+		w.lack = lack
+		w.bound = p.Bounds.Client
+		w.exempt = exempt
+		w.idle = p.untried
+		if w.previous > 0 {
+			waits = append(waits, w)
+		}
+	}
+	return waits
+}
+
+// clientWaits returns the times between two successes of a client that tries all nodes. In a chain, a client does not choose its node.
+func (p *progress) clientWaits() (waits []wait) {
+	chains := timesOf(p.Faults, func(f fault.Record) bool { return f.Fault.Kind == fault.Chain })
+
+	for _, client := range p.TryAll {
+		own := p.load.only(func(op *operation) bool { return op.Client == client && !listened(*op) })
+		idle := p.idleIn(own)
+
+		exempt := slices.Concat(p.uncounted, chains)
+		for _, op := range own {
+			if op.Starting { // the client waited for its own program
+				exempt = append(exempt, harness.Interval{From: op.Call, To: endOf(op) + 1})
+			}
+		}
+		exempt = merged(exempt)
+
+		for _, w := range own.unanswered(p.load.end()) {
+			waits = append(waits, wait{
+				Interval: harness.Interval{From: cmp.Or(w.previous, w.From), To: w.To},
+				lack:     liveness.UnservedClient, bound: p.Bounds.Client, exempt: exempt, idle: idle, client: client,
+			})
+		}
+	}
+	return waits
+}
+
+// commandWaits returns the times in which the lab repeated a command in vain. A command may need nodes that another fault holds.
+func (p *progress) commandWaits() (waits []wait) {
+	for _, f := range outages(p.Faults) {
+		refusal := f.Refused
+		span, _ := liveness.SpanOf(f)
+		if span.Refused != "" {
+			refusal = fault.RefusedCommand{Interval: span.Interval, Command: span.Refused}
+		}
+		if refusal.Command == "" {
+			continue
+		}
+
+		others := timesOf(p.Faults, func(o fault.Record) bool { return o.Number != f.Number && disrupts(o) })
+		waits = append(waits, wait{
+			Interval: refusal.Interval, lack: liveness.RefusedCommand, bound: p.Bounds.Client,
+			exempt: merged(slices.Concat(p.uncounted, others)), refusal: refusal,
+		})
+	}
+	return waits
+}
+
+// A leader that doubles its pause after each failed connection may ignore a node for as long as this node was away. gRPC pauses for at
+// most 120 s, with a jitter of a fifth (doc/connection-backoff.md).
+const reconnectMax = 144 * time.Second
+
+// followerWaits returns the lags of members that were connected to a leader with a majority. They count while the clients are idle too.
+func (p *progress) followerWaits() (waits []wait) {
+	if !p.leaderKnown() {
+		return nil
+	}
+
+	var samples []harness.Sample
+	for _, node := range slices.Sorted(maps.Keys(p.samples)) {
+		hasState := func(s harness.Sample) bool { return s.Status != nil && s.Status.Applied > 0 }
+		if slices.ContainsFunc(p.samples[node], hasState) { // a witness has none
+			samples = append(samples, p.samples[node]...)
+		}
+	}
+	slices.SortStableFunc(samples, func(a, b harness.Sample) int { return cmp.Compare(a.At, b.At) })
+
+	var lags liveness.Lags
+	latest := map[string]int{} // by node: its last position in waits
+	for _, s := range samples {
+		lag, behind := lags.Take(s)
+		if behind && !p.spanAt(s.At).replicates(lag.Leader, lag.Node) {
+			lags.Forget(s.Node)
+			continue
+		}
+		if !behind || lag.To-lag.From < noticedWithin {
+			continue
+		}
+
+		i, known := latest[s.Node]
+		if !known || waits[i].From != lag.From {
+			i = len(waits)
+			latest[s.Node] = i
+			bound := max(p.Bounds.Converge, p.Bounds.Client, min(p.absence(lag), reconnectMax))
+			waits = append(waits, wait{lack: liveness.StuckFollower, bound: bound})
+		}
+		waits[i].Interval = lag.Interval
+		waits[i].lag = lag
+	}
+	return waits
+}
+
+// absence returns for how long faults had kept a node from its leader just before a lag.
+func (p *progress) absence(lag liveness.Lag) time.Duration {
+	var apart []harness.Interval
+	for _, s := range p.spans {
+		if s.From < lag.From && !liveness.Connects(s.lost, lag.Leader, lag.Node) {
+			apart = append(apart, s.Interval)
+		}
+	}
+	longAgo := func(i harness.Interval) bool { return i.To < lag.From-liveness.UnseenMax }
+	return total(slices.DeleteFunc(merged(apart), longAgo))
+}
+
+// The monitor notices within noticedWithin that no node leads.
+const noticedWithin = time.Second
+
+// recoveries returns the parts of a gap without a leader in which restarted nodes may still load their data. The parameter `down`
+// contains the times in which no node could lead. A recovery begins at the end of each of these times, if there was no leader then.
+func recoveries(gap harness.Interval, down []harness.Interval, recovery time.Duration) (times []harness.Interval) {
+	for _, d := range down {
+		if gap.From <= d.To+noticedWithin && d.To < gap.To {
+			times = append(times, harness.Interval{From: d.To, To: d.To + recovery})
+		}
+	}
+	return times
+}
+
+// listened reports whether an operation is a successful watch. It shows neither that the store works nor that the client waits, because it
+// succeeds as long as its stream is open.
+func listened(op linearizability.Operation) bool {
+	return op.Outcome == linearizability.OK && op.Kind == workload.Watch
+}

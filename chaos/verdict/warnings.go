@@ -1,0 +1,129 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+var outageWords = map[liveness.Symptom]string{
+	liveness.NoLeader:         "no leader",
+	liveness.EndlessElections: "endless elections",
+	liveness.NoCommit:         "no write",
+	liveness.NoRead:           "no read",
+	liveness.UnservedClient:   "a client was not served",
+	liveness.RefusedCommand:   "a command did not succeed",
+	liveness.StuckFollower:    "a follower was stuck",
+}
+
+// warn fills Summary.Warnings.
+func (p *progress) warn() {
+	p.result.Warnings = nil
+	for _, s := range p.stalls() {
+		p.warnOfOutage(fmt.Sprintf("%s for %v", outageWords[s.Symptom], humanize.Duration(s.To-s.From)), s.Beside)
+	}
+
+	for _, text := range []string{p.raisedBound(), p.electionStorm(), p.slowWrites()} {
+		if text != "" {
+			p.result.Warnings = append(p.result.Warnings, text)
+		}
+	}
+}
+
+// warnOfOutage warns of the first outage in each situation that the store need not survive.
+func (p *progress) warnOfOutage(what string, beside []liveness.Promise) {
+	i := slices.IndexFunc(beside, p.tolerates)
+	if i < 0 || slices.Contains(p.warned, beside[i]) {
+		return
+	}
+
+	promise := beside[i]
+	p.warned = append(p.warned, promise)
+	p.result.Warnings = append(p.result.Warnings,
+		fmt.Sprintf("%s %s; %s; with --promised %s, this fails", what, promise.Situation(), promise.Remedy(), promise))
+}
+
+// raisedBound warns if the store has set its own bound with a long election.
+func (j *judge) raisedBound() string {
+	usual := Bounds{}.Or(0, harness.Pace{}).Leader
+	raised := Bounds{}.Or(0, harness.Pace{Election: j.Election}).Leader
+	if j.HasFailover || raised == usual || j.Bounds.Leader != raised {
+		return ""
+	}
+	return fmt.Sprintf("an election took %v, so the bound without a leader is %v, and not %v; to fix the bound, set --leader-within or --election",
+		humanize.Duration(j.Election), humanize.Duration(raised), usual)
+}
+
+const (
+	// stormTermMax is far below the usual election timeouts, which begin at 150 ms.
+	stormTermMax = 40 * time.Millisecond
+	// stormSightings is how often in a row the monitor must see such short terms. A node that returns raises the term only once.
+	stormSightings = 10
+)
+
+// electionStorm warns of terms that follow each other without an election timeout, even if a leader comes within the bound.
+func (p *progress) electionStorm() string {
+	seen := p.Observed.Terms
+	isHasty := func(i int) bool {
+		return (seen[i].At - seen[i-1].At).Seconds() < float64(seen[i].Term-seen[i-1].Term)*stormTermMax.Seconds()
+	}
+
+	for first := 0; first < len(seen); first++ {
+		last := first
+		for last+1 < len(seen) && isHasty(last+1) {
+			last++
+		}
+
+		hasFastClock := slices.Contains(p.needs(p.spanAt(seen[last].At)), liveness.FastClocks)
+		if last-first >= stormSightings && !hasFastClock && p.leaderKnown() {
+			return fmt.Sprintf("an election storm: %s terms in %v; a candidate should wait for its election timeout before it tries again",
+				humanize.Thousands(seen[last].Term-seen[first].Term), humanize.Duration(seen[last].At-seen[first].At))
+		}
+		first = last
+	}
+	return ""
+}
+
+const (
+	slowdownFactor = 10
+	slowdownMin    = 50 * time.Millisecond // a busy machine can add less than this to each write
+	settlesWithin  = 2 * time.Second       // after a heal, nodes catch up
+	medianOfMin    = 5                     // writes
+)
+
+// slowWrites compares the writes before the first fault with those in the second half of the time after the last heal.
+func (p *progress) slowWrites() string {
+	if len(p.spans) == 0 || !p.Overload.IsZero() {
+		return ""
+	}
+
+	healed := harness.Interval{From: p.spans[len(p.spans)-1].To, To: p.load.end()}
+	before, knowsBefore := p.writes.median(harness.Interval{To: p.spans[0].From})
+	after, knowsAfter := p.writes.median(harness.Interval{From: max(healed.From+settlesWithin, middle(healed)), To: healed.To})
+	if !knowsBefore || !knowsAfter || after < slowdownFactor*before || after < before+slowdownMin {
+		return ""
+	}
+	return fmt.Sprintf("writes were still slow %v after the last heal: their median was %v, and %v before the first fault",
+		humanize.Duration(healed.To-healed.From), humanize.Duration(after), humanize.Duration(before))
+}
+
+// median returns the median duration of the operations that succeeded within a time, if there are enough of them.
+func (l load) median(during harness.Interval) (median time.Duration, known bool) {
+	var took []time.Duration
+	for _, op := range l {
+		if op.Outcome == linearizability.OK && op.Call >= during.From && op.Return <= during.To {
+			took = append(took, op.Return-op.Call)
+		}
+	}
+	if len(took) < medianOfMin {
+		return 0, false
+	}
+
+	slices.Sort(took)
+	return took[len(took)/2], true
+}
