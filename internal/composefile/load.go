@@ -18,6 +18,10 @@ import (
 // The loader warns through the standard logger of logrus, for example about the field `version`.
 func init() { logrus.SetLevel(logrus.ErrorLevel) }
 
+// Validated says that the parent of this process has loaded the project. Load then saves the compilation of Compose's JSON Schema, which
+// takes a twentieth of a short run in virtual time. Set it before the first Load.
+var Validated bool
+
 // Load reads the project, with its variables, `extends` and `include`. Services of profiles that are not selected are in DisabledServices.
 func (s Source) Load(ctx context.Context) (*types.Project, error) {
 	variables, err := s.variables()
@@ -28,6 +32,9 @@ func (s Source) Load(ctx context.Context) (*types.Project, error) {
 	options := []cli.ProjectOptionsFn{cli.WithEnv(variables.Values()), cli.WithProfiles(s.profiles(variables))}
 	if loader.NormalizeProjectName(filepath.Base(filepath.Dir(absolute(s.Files[0])))) == "" { // the lab gives each copy a name anyway
 		options = append(options, cli.WithName("project"))
+	}
+	if Validated {
+		options = append(options, cli.WithLoadOptions(loader.WithSkipValidation))
 	}
 	o, err := cli.NewProjectOptions(s.Files, options...)
 	if err != nil {

@@ -3,6 +3,7 @@ package composefile
 import (
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -33,9 +34,17 @@ func maskSecrets(p *types.Project) {
 	}
 }
 
+// examined has the variables that package mask knows. A run reads its environment many times, and the patterns are slow.
+var examined sync.Map
+
 func maskVariables(variables types.Mapping) {
 	for name, value := range variables {
-		mask.AddVariable(name, value)
+		variable := [2]string{name, value}
+		_, isKnown := examined.Load(variable)
+		if !isKnown {
+			mask.AddVariable(name, value)
+			examined.Store(variable, true)
+		}
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/composefile"
 )
 
 // Each run of a hunt has a process of its own. The hunt writes a launch.Request into the directory Request.Out, and reads the run
@@ -81,6 +82,11 @@ func executeRequest(stdout io.Writer, r launch.Request) error {
 	guide := child.Parent[application.Report, application.Order]()
 	ctx, stop := interruptible()
 	defer stop()
+
+	if r.Backend == "virtual" { // its start is a large part of such a run
+		child.UseHugePages()
+		composefile.Validated = true
+	}
 	p, err := launch.Resolve(r)
 	if err != nil {
 		return err

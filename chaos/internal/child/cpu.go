@@ -18,15 +18,14 @@ func TreeCPU(proc fs.FS, pid int) (used time.Duration) {
 
 	children := map[string][]string{}
 	ticks := map[string]int{}
-	files, _ := fs.Glob(proc, "[0-9]*/stat")
-	for _, file := range files {
-		text, _ := fs.ReadFile(proc, file) // the process may have ended
+	ids, _ := fs.Glob(proc, "[0-9]*") // with /stat, Glob would list the folder of each process
+	for _, id := range ids {
+		text, _ := fs.ReadFile(proc, path.Join(id, "stat")) // the process may have ended
 		fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 		if len(fields) <= cstime {
 			continue
 		}
 
-		id := path.Dir(file)
 		children[fields[ppid]] = append(children[fields[ppid]], id)
 		for _, field := range fields[utime : cstime+1] {
 			n, _ := strconv.Atoi(field)
