@@ -40,7 +40,7 @@ func TestFaultsOverlapAsPlanned(t *testing.T) {
 			if together := min(a.To, b.To) - max(a.InForce, b.InForce); together < planned || together > 2*planned {
 				t.Errorf("both faults were in force for %v, want %v", together, planned)
 			}
-			if len(result.Overlaps) != 1 || result.Overlaps[0].MissedBy != 0 || strings.Contains(result.Reason, "overlap") {
+			if len(result.Overlaps) != 1 || result.Overlaps[0].MissedBy != 0 || strings.Contains(result.Text(), "planned overlap") {
 				t.Errorf("the overlaps are %+v, and the reason is %q; want one overlap that was met", result.Overlaps, result.Reason)
 			}
 		})
@@ -65,7 +65,7 @@ func TestTheVerdictNamesAnOverlapThatIsImpossible(t *testing.T) {
 			t.Errorf("%s: the first fault kept the second one out, and yet lasted %v", faults, outer.To-outer.InForce)
 		}
 		missed := len(result.Overlaps) == 1 && result.Overlaps[0].MissedBy > 0
-		if !missed || !strings.Contains(result.Reason, "missed its planned overlap with #1") {
+		if !missed || !strings.Contains(result.Text(), "missed its planned overlap with #1") {
 			t.Errorf("%s: the overlaps are %+v, and the reason is %q", faults, result.Overlaps, result.Reason)
 		}
 	}

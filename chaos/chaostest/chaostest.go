@@ -208,7 +208,7 @@ func conclude(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ver
 
 // explain says why the run has its verdict.
 func explain(test chaos.Test, result chaos.Result, err error, timeout bool) string {
-	text := result.Reason
+	text := strings.Join(append([]string{result.Reason}, result.Remarks()...), "\n")
 	if err != nil {
 		text = err.Error()
 	}

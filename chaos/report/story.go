@@ -93,10 +93,9 @@ func (r Run) Story() Story {
 		s.Lead = sentenced(r.Reason)
 	}
 
-	if r.Verdict == Fail { // the other verdicts show the reason, which contains the limits
-		for _, limit := range r.Limits {
-			s.Facts = append(s.Facts, Fact{Label: "limit", Text: sentenced(limit)})
-		}
+	judged := verdict.Result{Summary: r.Summary, Checks: r.Checks}
+	for _, limit := range judged.Caveats() {
+		s.Facts = append(s.Facts, Fact{Label: "limit", Text: sentenced(limit)})
 	}
 	if r.Interrupted {
 		s.Facts = append(s.Facts, Fact{Label: "interrupted",

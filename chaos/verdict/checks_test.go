@@ -187,11 +187,11 @@ func TestTheVerdictSaysThatTheLeaderWasNotKnown(t *testing.T) {
 	r := Result{}
 	r.Verdict = Pass
 	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Partition, Target: fault.Leader}, Nodes: []string{"n1"}}}
-	if want := "the leader was not known"; !strings.Contains(r.reason(false), want) {
-		t.Errorf("the lab did not know the target of a fault at the leader, but the reason is %q; want %q", r.reason(false), want)
+	if want := "the leader was not known"; !strings.Contains(r.Text(), want) {
+		t.Errorf("the lab did not know the target of a fault at the leader, but the summary is %q; want %q", r.Text(), want)
 	}
 	r.Faults[0].Leader, r.Faults[0].Evidence.Outcome = "n1", fault.Verified
-	if want := "no violation found in 0 operations and 1 fault"; r.reason(false) != want {
+	if want := "no violation found in 0 operations and 1 fault"; r.reason(false) != want || len(r.Caveats()) > 0 {
 		t.Errorf("the leader was known, and the reason is %q; want %q", r.reason(false), want)
 	}
 }

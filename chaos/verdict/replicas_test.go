@@ -19,7 +19,7 @@ func TestAPassSaysIfNothingHasComparedTheReplicas(t *testing.T) {
 		j := &judge{Record: Record{Final: &FinalReads{}, Copies: c.copies, Observed: harness.Observed{Hashes: c.hashes}}}
 		j.Nodes, j.result.Verdict, j.result.Faults = []string{"n1", "n2"}, Pass, []fault.Record{{}}
 		j.addCopies()
-		if reason := j.result.reason(true); strings.Contains(reason, "replicas were not compared") != c.says {
+		if reason := strings.Join(j.result.Caveats(), "; "); strings.Contains(reason, "replicas were not compared") != c.says {
 			t.Errorf("compared by %s: %s", name, reason)
 		}
 	}

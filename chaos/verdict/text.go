@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // failure returns "safety" if the system broke a guarantee about data, or "liveness" if clients only waited too long.
@@ -40,21 +41,8 @@ func gravestFirst(checks []Check) []Check {
 	return slices.Concat(checks[i:i+1], checks[:i], checks[i+1:])
 }
 
-// reason explains the verdict of the run in one line, with the limits of the backend. A limit can hide a violation, and it can cause one.
-// The parameter `intact` says whether the run has shown that no data was lost.
+// reason explains the verdict of the run. The parameter `intact` says whether the run has shown that no data was lost.
 func (r Result) reason(intact bool) string {
-	found := r.found(intact)
-	limits := strings.Join(slices.Concat(r.missedOverlaps(), r.Limits), "; and ")
-	switch {
-	case limits == "":
-		return found
-	case r.Verdict == Pass:
-		return found + "; but " + limits
-	}
-	return found + " · limits of this run: " + limits
-}
-
-func (r Result) found(intact bool) string {
 	var why []string
 	if r.Interrupted {
 		why = append(why, "interrupted before the end")
@@ -85,35 +73,51 @@ func (r Result) found(intact bool) string {
 	case r.Verdict == Pass && r.Application != nil:
 		return r.applicationPassed()
 	case r.Verdict == Pass && len(r.Faults) == 0:
-		return fmt.Sprintf("no violation found in %s, but no fault was injected: this shows only that the system works without faults",
-			humanize.Count(r.Counts.Operations, "operation"))
+		return fmt.Sprintf("the store and its client work: %s, no faults yet", humanize.Count(r.Counts.Operations, "operation"))
 	case r.Verdict == Pass:
-		return r.clusterPassed()
+		return fmt.Sprintf("no violation found in %s and %s", humanize.Count(r.Counts.Operations, "operation"),
+			humanize.Count(r.provenFaults(), "fault"))
 	}
 	return "no check applied to this run"
 }
 
-// clusterPassed says what a PASS of a cluster with faults has shown, and what it has not.
-func (r Result) clusterPassed() string {
-	proven := 0
-	for _, f := range r.Faults {
-		if f.Evidence.Outcome == fault.Verified {
-			proven++
-		}
-	}
-	operations := humanize.Count(r.Counts.Operations, "operation")
-	text := fmt.Sprintf("no violation found in %s and %s", operations, humanize.Count(proven, "fault"))
+func (r Result) provenFaults() int {
+	return len(sets.Filter(r.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified }))
+}
 
-	if proven < len(r.Faults) {
-		text += fmt.Sprintf("; no effect was seen of %d more", len(r.Faults)-proven)
+// Caveats returns a sentence for each limit of the verdict: what a PASS has not shown, and the Limits of the backend. These can hide a
+// violation, and they can cause one.
+func (r Result) Caveats() []string {
+	return slices.Concat(r.unshown(), r.missedOverlaps(), r.Limits)
+}
+
+// unshown says what the PASS of a cluster with faults does not cover.
+func (r Result) unshown() (sentences []string) {
+	if r.Verdict != Pass || r.Application != nil || len(r.Faults) == 0 {
+		return nil
+	}
+
+	if unproven := len(r.Faults) - r.provenFaults(); unproven > 0 {
+		sentences = append(sentences, "no effect was seen of "+humanize.Count(unproven, "further fault"))
 	}
 	if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
-		text += "; the leader was not known, so the faults that target the leader hit all nodes in turn"
+		sentences = append(sentences, "the leader was not known, so the faults that target the leader hit all nodes in turn")
 	}
 	if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == CopiesCheck && c.Verdict == Nothing }) {
-		text += "; replicas were not compared"
+		sentences = append(sentences, "replicas were not compared")
 	}
-	return text
+	return sentences
+}
+
+// Remarks returns the lines that follow the verdict in a terminal: its warnings and its caveats, each after a label of eight columns.
+func (r Result) Remarks() (lines []string) {
+	for _, text := range r.Warnings {
+		lines = append(lines, "warning "+text)
+	}
+	for _, text := range r.Caveats() {
+		lines = append(lines, "limit   "+text)
+	}
+	return lines
 }
 
 // Lines summarizes the run for a terminal: operations of clients, elections, and checks that did not pass.
@@ -124,6 +128,10 @@ func (r Result) Lines() []string {
 		if r.Interrupted && len(r.Faults) == 0 {
 			leaders = "unknown"
 		}
+	}
+
+	if r.WithoutWrite > 0 && len(r.Faults) > 0 {
+		leaders += fmt.Sprintf("; at most %v without a write", humanize.Duration(r.WithoutWrite))
 	}
 
 	passed := 0
@@ -208,7 +216,7 @@ func (r Result) faultLines() []string {
 
 // Text returns the content of summary.md.
 func (r Result) Text() string {
-	lines := slices.Concat(r.faultLines(), r.Lines(), r.checkLines())
+	lines := slices.Concat(r.faultLines(), r.Lines(), r.Remarks(), r.checkLines())
 	for i, line := range lines {
 		lines[i] = humanize.Printable(line) // a line break in a name could end the block of code
 	}

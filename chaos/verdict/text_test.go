@@ -12,8 +12,8 @@ func TestEachVerdictNamesTheLimitsOfTheRun(t *testing.T) {
 	const limit = "the program called sync, which was refused"
 	for _, v := range []Verdict{Pass, Fail, Unknown, Environment} {
 		r := Result{Summary: Summary{Verdict: v, Limits: []string{limit}}, Checks: []Check{{Name: "a", Verdict: v}}}
-		if !strings.Contains(r.reason(false), limit) {
-			t.Errorf("the reason of %s is %q, want it to name the limit", v, r.reason(false))
+		if strings.Contains(r.reason(false), limit) || !strings.Contains(r.Text(), "\nlimit   "+limit+"\n") {
+			t.Errorf("%s: want the limit on a line of its own, and not in %q:\n%s", v, r.reason(false), r.Text())
 		}
 	}
 }

@@ -29,3 +29,13 @@ func TestAStaleReadBeforeABusyLoopIsAFinding(t *testing.T) {
 		t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
 	}
 }
+
+func TestAStoreWithoutSnapshotsIsAskedForOneOnlyOnce(t *testing.T) {
+	testenv.Long(t)
+	store := changedStore(t, `"snapshot-every", 200`, `"snapshot-every", 100000`)
+
+	_, said := withSeedOne(t, "hunt", store, "--faults", "partition", "--until", "list", "--parallel", "1")
+	if runs := strings.Count(said, "PARTLY late-snapshot"); runs != 1 {
+		t.Errorf("seed 1: late-snapshot was missed in %d runs, want 1: %s", runs, said)
+	}
+}

@@ -223,7 +223,7 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 		}
 	}
 	got := invoke(t, docker, "run", "kill-leader", "kill-all", "--project", "busy", "--client", "cat")
-	if !strings.Contains(got.stdout, "SCENARIO     busy\nkill-leader  ENVIRONMENT\n") {
+	if !strings.Contains(got.stdout, "kill-leader on busy: ENVIRONMENT") {
 		t.Errorf("the table of the results does not contain the project busy:\n%s%s", got.stdout, got.stderr)
 	}
 	if got := invoke(t, docker, "fault", "pause", "db1", "--project", "busy"); got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, "other-run") {

@@ -104,6 +104,14 @@ func (c *console) result(v chaos.Verdict, reason string) {
 	fmt.Fprint(c.out, " ", paragraph(reason)[len(indent):])
 }
 
+// printRemarks wraps the lines of Result.Remarks.
+func printRemarks(out io.Writer, lines []string) {
+	for _, line := range lines {
+		label := line[:len(indent)]
+		fmt.Fprint(out, label, paragraph(line[len(indent):])[len(indent):])
+	}
+}
+
 func (c *console) verdict(v chaos.Verdict) string {
 	if !c.color {
 		return fmt.Sprintf("%-7s", v)

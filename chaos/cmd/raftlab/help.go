@@ -31,9 +31,10 @@ const toolsTitle = "Tools"
 const rootAbout = `Chaos testing for your compose project: raftlab starts a private copy, injects kills, pauses and network partitions, and checks
 that everything works again. In a replicated system, it also checks the answers for linearizability, or for a weaker guarantee.`
 
-const rootExamples = `  raftlab hunt .                  # search for bugs in the compose project here
-  raftlab init                    # for a cluster: write its client first
-  raftlab run partition-leader    # try it on raftd, the store of the lab`
+const rootExamples = `  raftlab hunt .                     # search for bugs in the compose project
+  raftlab init                       # for a cluster: write its client first
+  raftlab hunt . --backend virtual   # then test your Raft
+  raftlab run partition-leader       # try it on raftd, the store of the lab`
 
 // addHelpFlags gives every command the flags --help and --help-all. They share a variable, because cobra prints the help only if the
 // value of --help is true (Command.execute).

@@ -204,7 +204,7 @@ func TestInitLeadsToAVerdictWithFaults(t *testing.T) {
 		t.Errorf("want the nodes and ports of the running project in\n%s\n%s%s", text, got.stdout, got.stderr)
 	}
 	next := regexp.MustCompile(`\nnext    raftlab (run .*)\n`).FindStringSubmatch(got.stdout)
-	if got.code != chaos.ExitPass || next == nil || !strings.Contains(got.stdout, "no fault was injected") {
+	if got.code != chaos.ExitPass || next == nil || !strings.Contains(got.stdout, "no faults yet") {
 		t.Fatalf("exit code %d, want a PASS that says that no fault was injected, and the next command:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 	got = invoke(t, nil, strings.Fields(next[1])...)

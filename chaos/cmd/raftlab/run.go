@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
@@ -103,7 +104,22 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	if err != nil {
 		return err
 	}
+	if result.Verdict == chaos.Pass && plans[0].Folder() != nil {
+		fmt.Fprintf(stdout, "next    %s\n", huntAfter(f))
+	}
 	return exit{code: result.ExitCode}
+}
+
+// huntAfter returns the command that hunts in the system of a run, with the flags that say how it starts and what it promises.
+func huntAfter(f *launch.Flags) string {
+	ofHunt := new(huntOptions).register() // these mean something else in a run
+	words := []string{"hunt"}
+	f.Set.VisitAll(func(flag *pflag.Flag) {
+		if flag.Changed && ofHunt.Lookup(flag.Name) == nil && flag.Name != "schedule" && flag.Name != "baseline" {
+			words = append(words, launch.FlagWords(flag)...)
+		}
+	})
+	return labCommand(words)
 }
 
 const secondInterruptAfter = time.Second
@@ -172,6 +188,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 		fmt.Fprintln(stdout, line)
 	}
 	c.result(result.Verdict, result.Reason)
+	printRemarks(stdout, result.Remarks())
 	for _, text := range clientProblems(p.Client, test.System, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])
 	}

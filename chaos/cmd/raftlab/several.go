@@ -17,7 +17,6 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/internal/outdir"
 )
 
 // planMatrix returns a plan for each scenario on each system. All have the seed of the first.
@@ -138,6 +137,9 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 	if err := printMatrix(stdout, runs[0].Out, all); err != nil {
 		return err
 	}
+	if wrong == nil && ctx.Err() == nil {
+		concludeMatrix(stdout, worst, all)
+	}
 
 	if wrong != nil && worst == chaos.Fail {
 		return exit{chaos.ExitFail, wrong}
@@ -194,54 +196,6 @@ func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, c
 		return exit{exitFor(ended(ctx, chaos.Worst(worst, chaos.Environment))).code, notStarted}
 	}
 	return ended(ctx, worst)
-}
-
-// printMatrix prints a table of the verdicts, and the reason for each run that did not pass. printMatrix also writes the table
-// and the reasons to table.md.
-func printMatrix(stdout io.Writer, out string, all []outcome) error {
-	rows := [][]string{{"SCENARIO"}}
-	for _, o := range all {
-		if !slices.Contains(rows[0][1:], o.system) {
-			rows[0] = append(rows[0], o.system)
-		}
-	}
-
-	var reasons strings.Builder
-	for _, o := range all {
-		i := slices.IndexFunc(rows, func(row []string) bool { return row[0] == o.scenario })
-		if i < 0 {
-			i = len(rows)
-			rows = append(rows, slices.Repeat([]string{"not run"}, len(rows[0])))
-			rows[i][0] = o.scenario
-		}
-		cell := string(o.Verdict)
-		if failed := slices.IndexFunc(o.Checks, func(c chaos.Check) bool { return c.Verdict == chaos.Fail }); failed >= 0 {
-			cell += ": " + o.Checks[failed].Name
-		}
-		rows[i][slices.Index(rows[0], o.system)] = cell
-		if o.Verdict != chaos.Pass {
-			line := fmt.Sprintf("%s on %s: %s  %s   %s", o.scenario, o.system, o.Verdict, o.Reason, o.Dir)
-			fmt.Fprintln(&reasons, strings.TrimRight(line, " ")) // a run that could not start has no directory
-		}
-	}
-
-	fmt.Fprint(stdout, humanize.Table(rows))
-
-	var md strings.Builder
-	for i, row := range rows {
-		md.WriteString("| " + strings.Join(row, " | ") + " |\n")
-		if i == 0 {
-			md.WriteString("|" + strings.Repeat("---|", len(row)) + "\n")
-		}
-	}
-	md.WriteString("\n" + strings.ReplaceAll(reasons.String(), "\n", "\n\n"))
-
-	path := filepath.Join(out, "table.md")
-	fmt.Fprintf(stdout, "%stable   %s\n", reasons.String(), path)
-	if err := outdir.Make(out); err != nil { // the directory does not exist if no run could start
-		return err
-	}
-	return os.WriteFile(path, []byte(md.String()), 0o644)
 }
 
 // orderedOutput prints the output of several runs that execute at the same time, in the order of the runs. It prints the output of the

@@ -9,11 +9,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/report"
 	"raftlab/harness/testenv"
+	"raftlab/linearizability"
 )
 
 func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
@@ -62,6 +65,8 @@ func TestNoFurtherRunStartsAfterAnInterrupt(t *testing.T) {
 	}
 }
 
+var unstartedRows = regexp.MustCompile(`default +- +0 +- +ENVIRONMENT\nkill-leader +- +0 +- +ENVIRONMENT\n`)
+
 // The program of the nodes is /usr/bin/false, so neither run can start its cluster. The table must still have a row for each run, and
 // the worst verdict sets the exit code.
 func TestSeveralRunsEndWithATableAndTheWorstVerdict(t *testing.T) {
@@ -71,12 +76,12 @@ func TestSeveralRunsEndWithATableAndTheWorstVerdict(t *testing.T) {
 	if got.code != chaos.ExitEnvironment {
 		t.Fatalf("exit code %d, want %d:\n%s%s", got.code, chaos.ExitEnvironment, got.stdout, got.stderr)
 	}
-	_, table, found := strings.Cut(got.stdout, "SCENARIO     raftkv\n")
-	if !found || !strings.HasPrefix(table, "default      ENVIRONMENT\nkill-leader  ENVIRONMENT\n") || strings.Count(table, "ended with code 1") != 2 {
+	_, table, found := strings.Cut(got.stdout, "RESULT\n")
+	if !found || !unstartedRows.MatchString(table) || strings.Count(table, "ended with code 1") != 2 {
 		t.Errorf("the output must contain a table with ENVIRONMENT for both scenarios, and the reason for each:\n%s", got.stdout)
 	}
 	md, err := os.ReadFile(filepath.Join(out, "table.md"))
-	if err != nil || !strings.HasPrefix(string(md), "| SCENARIO | raftkv |\n|---|---|\n| default | ENVIRONMENT |\n") {
+	if err != nil || !strings.HasPrefix(string(md), "| SCENARIO | FAULTS |") || strings.Count(string(md), "| ENVIRONMENT |\n") != 2 {
 		t.Errorf("table.md is missing or wrong: %v\n%s", err, md)
 	}
 }
@@ -98,7 +103,7 @@ func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 	}
 	var said strings.Builder
 	err := runMatrix(t.Context(), &said, runs, 1)
-	if exitFor(err).code != chaos.ExitEnvironment || !strings.Contains(said.String(), "default      ENVIRONMENT\nkill-leader  ENVIRONMENT\n") || !strings.Contains(said.String(), "default on raftkv: ENVIRONMENT  ") {
+	if exitFor(err).code != chaos.ExitEnvironment || !unstartedRows.MatchString(said.String()) || !strings.Contains(said.String(), "default on raftd: ENVIRONMENT  ") {
 		t.Errorf("runMatrix returned %v; want a table with ENVIRONMENT for both scenarios:\n%s", err, said.String())
 	}
 }
@@ -175,5 +180,37 @@ func TestParallelRunsPrintTheirOutputInOrder(t *testing.T) {
 	ordered.end(1)
 	if want := "a1 b1 b2 c1 "; out.String() != want {
 		t.Errorf("printed %q; want %q", out.String(), want)
+	}
+}
+
+func TestTheRowOfAClusterHasItsProvenFaultsAndItsTimeWithoutAWrite(t *testing.T) {
+	o := outcome{scenario: "default"}
+	o.Verdict = chaos.Pass
+	o.Counts.Operations = 2485
+	o.WithoutWrite = 900 * time.Millisecond
+	o.Faults = []fault.Record{
+		{Fault: fault.Fault{Kind: fault.Crash}, Evidence: fault.Evidence{Outcome: fault.Verified}},
+		{Fault: fault.Fault{Kind: fault.Pause}, Evidence: fault.Evidence{Outcome: fault.Skipped}},
+	}
+
+	row := strings.Join(clusterRows([]outcome{o})[1], " ")
+	if strings.Join(strings.Fields(row), " ") != "default crash 2,485 0.9 s PASS" {
+		t.Errorf("got %q", row)
+	}
+}
+
+func TestSeveralRunsClaimOnlyWhatTheirCheckersHaveShown(t *testing.T) {
+	for check, want := range map[string]string{
+		"linearizable": "raftd stayed linearizable in 2 scenarios; porcupine checked 2 of 4 keys",
+		"sequential":   "2 of 2 runs passed",
+	} {
+		o := outcome{system: "raftd"}
+		o.Verdict = chaos.Pass
+		o.Checks = []chaos.Check{{Name: check, Verdict: chaos.Pass}}
+		o.Linearizable.Keys = []linearizability.KeyReport{{Porcupine: linearizability.Pass}, {Porcupine: linearizability.Undecided}}
+
+		if got := shownBy([]outcome{o, o}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

@@ -20,7 +20,7 @@ var (
 	// lastingLine matches what a tutorial teaches: findings, their messages, and verdicts. Lines of progress depend on the machine.
 	lastingLine = regexp.MustCompile(`(?m)^(Finding|PASS|FAIL|checks|broken| +\S+ → ).*`)
 	// figure matches a number or a duration, such as 1m12s.
-	figure = regexp.MustCompile(`\d[\d.hms]*`)
+	figure = regexp.MustCompile(`\d(,\d|[\d.hms])*`)
 )
 
 func withoutFigures(text string) string {
@@ -114,7 +114,7 @@ func TestTheRaftTutorialFindsAndFixesBothBugsWithoutDocker(t *testing.T) {
 	t.Parallel()
 
 	// The titles, the first causes and the verdicts do not depend on which node wins an election.
-	lasting := regexp.MustCompile(`(?m)^(Finding[^,\n]*|(likely|found|wrote) .*|PASS +no violation|FAIL )`)
+	lasting := regexp.MustCompile(`(?m)^(Finding[^,\n]*|(likely|found|wrote|limit|PASS|FAIL) .*)`)
 	codes := followTutorial(t, "../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine, lasting)
 
 	failures := slices.DeleteFunc(slices.Clone(codes), func(code int) bool { return code == 0 })

@@ -163,7 +163,7 @@ func TestAMistakeInAFolderIsNamed(t *testing.T) {
 func TestTheVerdictInContainersNamesTheFieldsThatOnlyVirtualTimeApplies(t *testing.T) {
 	p := planned(t, "no-faults --system "+writeFolder(t, described+"\n  node-env: SYNC=always"))
 	result, _ := p.Run(t.Context(), chaos.Test{System: raftkv.New(raftkv.Options{}), Backend: unstartable{}, Out: t.TempDir()})
-	if !strings.Contains(result.Reason, "did not get the field node-env") {
+	if !strings.Contains(result.Text(), "did not get the field node-env") {
 		t.Errorf("the reason is %q", result.Reason)
 	}
 }

@@ -198,4 +198,9 @@ func (p *Plan) checkClients() error {
 func (p *Plan) Adopted() bool { return p.backend.owner() != "" }
 
 // Subject returns the name of the system. If there is no --system, Subject returns the name of the project or of the pods.
-func (p *Plan) Subject() string { return cmp.Or(p.System, p.Project, p.Compose, p.Selector) }
+func (p *Plan) Subject() string {
+	if p.System == raftd.name { // flags and stored runs keep the name of its adapter
+		return "raftd"
+	}
+	return cmp.Or(p.System, p.Project, p.Compose, p.Selector)
+}

@@ -197,7 +197,7 @@ func buildsUsualProgram(f *folder.Folder) bool {
 }
 
 var (
-	onlyGoBuild = regexp.MustCompile(`^go build [^;&|\n]*$`)
+	onlyGoBuild = regexp.MustCompile(`^((CGO_ENABLED=0 |GOOS=linux )*go build [^;&|\n]*(&& |$))+$`)
 	// changesProgram matches the options of go build that select other code or set variables, and what the shell may expand to them.
 	changesProgram = regexp.MustCompile("-(tags|overlay|modfile|race|X)\\b|[$`]")
 )

@@ -1,3 +1,3 @@
-# Virtual time needs no image. For containers, first: CGO_ENABLED=0 GOOS=linux go build -o bin/server ./server
+# Virtual time needs no image. For containers, the command `prepare` in docker-compose.yml builds bin/server.
 FROM scratch
 COPY bin/server /server

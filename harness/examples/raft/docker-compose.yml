@@ -14,6 +14,7 @@ volumes: {n1: {}, n2: {}, n3: {}, n4: {}, n5: {}}
 
 x-raftlab:
   about: "a small store on its own Raft, with a switch for each classic bug"
+  prepare: CGO_ENABLED=0 GOOS=linux go build -o bin/server ./server && go build -o bin/client ./client
   client: bin/client
   go: ./server
   go-client: ./client

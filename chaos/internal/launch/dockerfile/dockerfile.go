@@ -36,6 +36,7 @@ type Image struct {
 	StopSignal      string
 	Health          *oci.HealthcheckConfig
 	GoBuilds        []GoBuild // of this stage and all earlier ones
+	HasRun          bool      // this stage or an earlier one has a RUN step
 
 	shell   []string
 	args    map[string]string
@@ -79,6 +80,7 @@ func Read(b Build) (*Image, error) {
 		isTarget := b.Target != "" && strings.EqualFold(b.Target, stage.Name)
 		if lastByDefault || isTarget {
 			image.GoBuilds = r.goBuilds
+			image.HasRun = r.hasRun
 			return image, nil
 		}
 	}
@@ -98,6 +100,7 @@ type reader struct {
 	cmdSet  bool              // the current stage has had a CMD
 
 	goBuilds []GoBuild
+	hasRun   bool
 }
 
 func (r *reader) expander(i *Image) instructions.SingleWordExpander {
@@ -140,6 +143,7 @@ func (r *reader) stage(stage instructions.Stage, global *Image) (*Image, error) 
 
 func (r *reader) apply(i *Image, command instructions.Command) error {
 	if run, ok := command.(*instructions.RunCommand); ok {
+		r.hasRun = true
 		r.noteGoBuilds(i, run)
 		return nil
 	}

@@ -63,7 +63,12 @@ func (n *node) readImage() {
 		return
 	}
 	n.image = image
-	n.limit("virtual time built the program without %s, and the nodes lacked what its RUN steps and its base image provide", n.shown(file))
+	if image.HasRun {
+		n.limit("virtual time built the program without the RUN steps of %s", n.shown(file))
+	}
+	if image.Base != "scratch" {
+		n.limit("in virtual time, the nodes lacked the files of their base image %s", image.Base)
+	}
 	if image.User != "" {
 		n.ignored = append(n.ignored, "USER")
 	}

@@ -153,6 +153,17 @@ func TestACopyThatANodeLacksIsALimit(t *testing.T) {
 	}
 }
 
+func TestRunStepsAndABaseImageAreLimitsOnlyIfTheDockerfileHasThem(t *testing.T) {
+	for _, dockerfile := range []string{"FROM scratch", "FROM alpine", "FROM golang\nRUN make\nFROM scratch"} {
+		limits := strings.Join(read(t, "  n1: {build: .}", "Dockerfile: "+dockerfile).Limits, "\n")
+		for inFile, inLimit := range map[string]string{"RUN": "RUN steps", "alpine": "base image"} {
+			if strings.Contains(limits, inLimit) != strings.Contains(dockerfile, inFile) {
+				t.Errorf("%q has the limits %q", dockerfile, limits)
+			}
+		}
+	}
+}
+
 func TestBuildsThatDifferAreALimit(t *testing.T) {
 	for build, differs := range map[string]bool{
 		"build: .": false, "image: shop-n1": false, "build: {context: ., target: old}": true, "build: {context: ., args: [TAGS=old]}": true,

@@ -78,7 +78,7 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	case open && s.Findings[0].isPersistent():
 		return "a run failed again alone: " + Excuses[cmp.Or(s.Findings[0].Excuse, Overloaded)]
 	case open:
-		return "clients waited too long in a run, and the hunt could not repeat this run often enough"
+		return "progress stopped in a run, and the hunt could not repeat this run often enough"
 	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns()):
 		return "a run was " + s.Undecided[expensive].Reason
 	case s.Scenarios.mostlyMissed() != "":
