@@ -3,32 +3,20 @@ package report
 import (
 	"slices"
 	"strings"
+	"time"
 
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )
 
-// checkSymptoms has the checks whose failure is one symptom.
-var checkSymptoms = map[string]diagnosis.Symptom{
-	string(harness.OneLeaderPerTerm): diagnosis.TwoLeaders,
-	string(harness.VotePersistent):   diagnosis.TwoVotes,
-	string(harness.CommitMonotonic):  diagnosis.CommitFell,
-	string(harness.TermMonotonic):    diagnosis.TermFell,
-	string(harness.CommittedKept):    diagnosis.LostEntry,
-	string(harness.EqualStateHash):   diagnosis.Diverged,
-	verdict.CopiesCheck:              diagnosis.Diverged,
-	verdict.PanicsCheck:              diagnosis.Crashed,
-	verdict.HealedCheck:              diagnosis.Crashed,
-
-	"availability": diagnosis.Stalled,
-	"converged":    diagnosis.Stalled,
-	"final reads":  diagnosis.Stalled,
-}
-
 // diagnose explains the violation of a cluster.
 func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
-	v := diagnosis.Violation{Symptom: checkSymptoms[m.Check], At: m.At, Key: m.Key, Explanation: m.Explanation, Exit: r.exitOf(m)}
+	v := diagnosis.Violation{Symptom: checklist.Named(m.Check).Symptom, At: m.At, Key: m.Key, Explanation: m.Explanation}
+	v.Exit = r.exitOf(m)
+	v.Stall = r.stallOf(m)
 	if m.Check == linearizableCheck {
 		v.Symptom = diagnosis.Symptom(m.Kind)
 	}
@@ -45,6 +33,30 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 		}
 	}
 	return diagnosis.Explain(run, v)
+}
+
+// stallOf returns the stall that a violation is about, or nil. A stall that has lasted to the end of the load also explains why the
+// healed nodes do not agree or answer.
+func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
+	for _, s := range r.stalls {
+		if s.Check == m.Check && (m.Kind == "" || m.Kind == string(s.Symptom)) {
+			return &s
+		}
+	}
+	if checklist.Named(m.Check).Class != checklist.Recovery {
+		return nil
+	}
+
+	var lastCall time.Duration
+	for _, op := range harness.LoadByReturn(r.History.Operations) {
+		lastCall = max(lastCall, op.Call)
+	}
+	for _, s := range r.stalls {
+		if s.To >= lastCall {
+			return &s
+		}
+	}
+	return nil
 }
 
 // exitOf returns the exit of the node that a violation is about, or nil.

@@ -4,32 +4,12 @@ import (
 	"cmp"
 	"fmt"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/linearizability"
 )
 
-// checkHeadlines has the headlines for checks that find no pattern.
-var checkHeadlines = map[string]string{
-	string(harness.OneLeaderPerTerm): "Two nodes led in one term.",
-	string(harness.CommitMonotonic):  "The commit index of a node went back.",
-	string(harness.TermMonotonic):    "The term of a node went back.",
-	string(harness.VotePersistent):   "A node forgot its vote.",
-	string(harness.CommittedKept):    "A log lacks committed entries.",
-	string(harness.EqualStateHash):   "Two replicas have different data at one position.",
-	verdict.CopiesCheck:              "Two replicas have different data in the end.",
-	verdict.PanicsCheck:              "A node reported a bug in its log.",
-	verdict.ServerErrorsCheck:        "A node answered with an internal error.",
-	verdict.AssertionsCheck:          "A node violated one of its assertions.",
-
-	"log order":    "A reply contradicts the order of the log.",
-	"availability": "The system did not serve its clients in time.",
-	"converged":    "The healed nodes did not agree in time.",
-	"final reads":  "A healed node did not answer in time.",
-}
-
 func checkHeadline(name string) string {
-	return cmp.Or(checkHeadlines[name], fmt.Sprintf("The check %q failed.", name))
+	return cmp.Or(checklist.Named(name).Headline, fmt.Sprintf("The check %q failed.", name))
 }
 
 // headlines maps each pattern of a violation to a headline, which says what a client saw.

@@ -14,6 +14,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/verdict"
@@ -39,6 +40,7 @@ type Run struct {
 	cause      *judge.Cause
 	logs       []logEnd
 	moments    []verdict.Moment
+	stalls     []liveness.Stall
 	exits      []diagnosis.Exit
 	exceptions []diagnosis.Exception
 	timedLogs  map[string][]records.LogLine // only of a failed run

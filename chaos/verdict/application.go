@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/steps"
 	"raftlab/harness"
@@ -43,10 +44,10 @@ func (j *judge) checkApplication() {
 	j.checkCatchingUp(a)
 	j.checkSecondCopies(a)
 	j.settled()
-	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
+	j.add(checklist.Records, func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
 	j.checkAssertionsAndFaults()
 	j.checkRegression(a)
-	j.add("coverage", j.checkInjected)
+	j.add(checklist.Coverage, j.checkInjected)
 	j.checkEnvironment()
 }
 
@@ -179,7 +180,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 			c.Verdict = Unknown
 			c.Reason += "; this is a weak sign, and no run of the same length without faults has shown that it needs a fault"
 		}
-		return j.excused(converges, afterward(r.From+r.Took), c)
+		return j.excused(checklist.Converges, afterward(r.From+r.Took), c)
 	}
 	c := Check{Verdict: Pass, Class: Recovery, Looked: looked}
 	hasTroubles := len(a.WithoutDamage().Troubles()) > 0
@@ -277,9 +278,9 @@ func (j *judge) checkRule(i application.Invariant) Check {
 	case i.Eventually:
 		c.Reason += fmt.Sprintf("; this stayed so for %v without faults and load (--converge-within)", j.Application.Bound)
 	default:
-		return j.excused(wrong, always, c)
+		return j.excused(checklist.Wrong, always, c)
 	}
-	return j.excused(converges, afterward(i.At), c)
+	return j.excused(checklist.Converges, afterward(i.At), c)
 }
 
 // checkInjected is the check "coverage" of an application, which need not serve anybody during a fault.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
@@ -24,7 +25,7 @@ func (j *judge) checkAvailability() Check {
 	c := p.withNeedlessTerms(p.checkStalls())
 	if i := slices.IndexFunc(p.waits, p.failsToConverge); i >= 0 {
 		stuck := p.stallOf(p.waits[i])
-		stuck.Check = convergedCheck
+		stuck.Check = checklist.Converged
 		j.result.Stalls = append(j.result.Stalls, stuck)
 	}
 
@@ -48,14 +49,14 @@ func (p *progress) checkStalls() Check {
 	}
 
 	for _, e := range excuses {
-		if e.verdicts[waits] != Unknown {
+		if e.verdicts[checklist.Waits] != Unknown {
 			continue
 		}
 
 		exempt = append(exempt, e.during(p.judge)...)
 		unexplained := p.stalls(exempt...)
 		if len(unexplained) == 0 {
-			return e.apply(waits, c.with(Fail, p.reasonOf(stalls[0])))
+			return e.apply(checklist.Waits, c.with(Fail, p.reasonOf(stalls[0])))
 		}
 		stalls = slices.DeleteFunc(stalls, func(s liveness.Stall) bool {
 			return !slices.ContainsFunc(unexplained, func(rest liveness.Stall) bool { return overlap(s.Interval, rest.Interval) })
@@ -117,7 +118,7 @@ func (p *progress) withNeedlessTerms(c Check) Check {
 			continue
 		}
 
-		s := liveness.Stall{Interval: harness.Interval{From: f.From, To: f.To}, Check: availabilityCheck, Symptom: liveness.EndlessElections}
+		s := liveness.Stall{Interval: harness.Interval{From: f.From, To: f.To}, Check: checklist.Availability, Symptom: liveness.EndlessElections}
 		during := p.spanAt(middle(s.Interval))
 		s.Connected = during.connected()
 		s.Beside = p.needs(during)
@@ -128,7 +129,7 @@ func (p *progress) withNeedlessTerms(c Check) Check {
 			p.warnOfOutage(fmt.Sprintf("%s in %v", newTerms, humanize.Duration(f.To-f.From)), s.Beside)
 		} else if c.Verdict != Fail {
 			c.Excused = false
-			c = p.excused(terms, s.Interval, c.with(Fail, s.Sentence))
+			c = p.excused(checklist.Terms, s.Interval, c.with(Fail, s.Sentence))
 			p.result.Stalls = []liveness.Stall{s}
 		}
 	}

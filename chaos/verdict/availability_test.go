@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -321,8 +322,8 @@ func TestTooManyElectionsDuringAFaultThatNeedsNoneAreAFailure(t *testing.T) {
 func TestEachFailureIsClassifiedAsSafetyOrLiveness(t *testing.T) {
 	for want, checks := range map[string][]Check{
 		"":         {{Name: "linearizable", Verdict: Pass}, {Name: "x", Verdict: Unknown}},
-		"liveness": {{Name: availabilityCheck, Verdict: Fail}, {Name: convergedCheck, Verdict: Fail}, {Name: "linearizable", Verdict: Pass}},
-		"safety":   {{Name: "linearizable", Verdict: Fail}, {Name: availabilityCheck, Verdict: Fail}},
+		"liveness": {{Name: checklist.Availability, Verdict: Fail}, {Name: checklist.Converged, Verdict: Fail}, {Name: "linearizable", Verdict: Pass}},
+		"safety":   {{Name: "linearizable", Verdict: Fail}, {Name: checklist.Availability, Verdict: Fail}},
 	} {
 		if got := failure(checks); got != want {
 			t.Errorf("for the checks %v, failure returned %q, want %q", checks, got, want)

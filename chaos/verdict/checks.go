@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
@@ -145,7 +146,7 @@ func (r Record) Unreported(check string, seen harness.Observed) string {
 	value := "a commit index"
 	reported := seen.Commit > 0
 	switch check {
-	case convergedCheck:
+	case checklist.Converged:
 		value = "an applied index"
 		reported = seen.Applied > 0
 	case string(harness.EqualStateHash):

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -200,7 +201,7 @@ func TestAStatusThatTheLabCannotReadFromAWorkingNodeIsNoFailure(t *testing.T) {
 	for want, complete := range map[Verdict][]string{Unknown: {"n1", "n2"}, Fail: {"n1"}} {
 		j := &judge{Record: Record{Converged: &Converged{Nodes: 2, Error: "n2: 404 Not Found", Unreadable: "n2"}, Final: &FinalReads{Complete: complete}}}
 		j.settled()
-		if c := j.result.Checks[0]; c.Name != convergedCheck || c.Verdict != want {
+		if c := j.result.Checks[0]; c.Name != checklist.Converged || c.Verdict != want {
 			t.Errorf("the final reads succeeded on %v: want %s, got %+v", complete, want, c)
 		}
 	}

@@ -3,6 +3,8 @@ package verdict
 import (
 	"cmp"
 	"strings"
+
+	"raftlab/chaos/internal/checklist"
 )
 
 // Class says what a check asks.
@@ -10,25 +12,21 @@ type Class string
 
 const (
 	// Safety asks whether answers, states and processes were right. The record of one run proves a failure.
-	Safety Class = "safety"
+	Safety Class = checklist.Safety
 	// Waiting asks whether clients were served in time during the faults.
-	Waiting Class = "waiting"
+	Waiting Class = checklist.Waiting
 	// Recovery asks whether the healed nodes agreed and answered the final reads in time. Without these reads, a lost write can stay unseen.
-	Recovery Class = "recovery"
+	Recovery Class = checklist.Recovery
 	// Testing asks whether the faults have tested anything, and not whether the system is correct.
-	Testing Class = "testing"
+	Testing Class = checklist.Testing
 )
 
-// classes has the checks of the lab whose class is not Safety.
-var classes = map[string]Class{
-	availabilityCheck: Waiting, convergedCheck: Recovery, finalReadsCheck: Recovery, "every fault proven": Testing, "coverage": Testing,
-	limitCheck: Testing,
-}
+func classOf(check string) Class { return Class(checklist.Named(check).Class) }
 
 // Is reports whether the check has one of the classes.
 func (c Check) Is(wanted ...Class) bool {
 	for _, class := range wanted {
-		if class == cmp.Or(c.Class, classes[c.Name], Safety) { // runs of db393ea3 and earlier have only names
+		if class == cmp.Or(c.Class, classOf(c.Name)) { // runs of db393ea3 and earlier have only names
 			return true
 		}
 	}

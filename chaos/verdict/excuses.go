@@ -7,43 +7,33 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/harness"
 )
 
-// kind is the kind of a failure. It decides which causes can excuse the failure.
-type kind int
-
-const (
-	wrong     kind = iota // clients or nodes show a violation, such as a stale read or a panic
-	waits                 // a client waited too long, or there was no leader for too long
-	terms                 // too many new terms during a fault that needs no election
-	converges             // the healed nodes do not have the same state in time
-	finals                // a final operation does not succeed in time
-	remains               // a node ended by itself, or something remains after the end of the run
-	kindCount
-)
+// byFailure has a verdict for each kind of failure.
+type byFailure [checklist.FailureCount]Verdict
 
 // excuse is a row of the table. `verdicts` contains the verdict for each kind of failure that the cause may explain: Fail if it explains
 // none. For a wait, Pass means that the time does not count.
 type excuse struct {
 	cause    string
 	during   func(*judge) []harness.Interval // when the cause was present
-	verdicts [kindCount]Verdict
+	verdicts byFailure
 }
 
 // excuses is the table "cause × kind of failure → verdict". chaos/README.md shows the same table. The first row that explains a failure
-// decides.
+// decides. The columns are Wrong, Waits, Terms, Converges, Finals and Remains.
 var excuses = [...]excuse{
-	//                                                             wrong    waits    terms    converges    finals       remains
-	{"no node could lead", (*judge).leaderless, [kindCount]Verdict{ /**/ Fail, Pass, Fail, Fail, Fail, Fail}},
-	{"the lab did not forward the connections of clients", (*judge).interrupted, [kindCount]Verdict{Fail, Pass, Fail, Environment, Environment, Fail}},
-	{"the schedule stopped the clients", (*judge).idle, [kindCount]Verdict{Fail, Pass, Fail, Fail, Fail, Fail}},
-	{"a fault began before the store could recover from another", (*judge).bursts, [kindCount]Verdict{Fail, Pass, Fail, Fail, Fail, Fail}},
-	{"at most one node at a time executed such operations before the first fault", (*judge).oneAtATime, [kindCount]Verdict{Fail, Fail, Fail, Fail, Unknown, Fail}},
-	{"the lab may have destroyed durable data", (*judge).diskFailed, [kindCount]Verdict{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
-	{"the container platform was too slow", (*judge).platformSlow, [kindCount]Verdict{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
-	{"the cluster was not fully healed", (*judge).notHealed, [kindCount]Verdict{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
-	{"a fault slowed nodes or links down, hit a service that the store may need, cut clients off, or made timers of nodes fire too early or too late", (*judge).slowed, [kindCount]Verdict{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
+	{"no node could lead", (*judge).leaderless, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},
+	{"the lab did not forward the connections of clients", (*judge).interrupted, byFailure{Fail, Pass, Fail, Environment, Environment, Fail}},
+	{"the schedule stopped the clients", (*judge).idle, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},
+	{"a fault began before the store could recover from another", (*judge).bursts, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},
+	{"at most one node at a time executed such operations before the first fault", (*judge).oneAtATime, byFailure{Fail, Fail, Fail, Fail, Unknown, Fail}},
+	{"the lab may have destroyed durable data", (*judge).diskFailed, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
+	{"the container platform was too slow", (*judge).platformSlow, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
+	{"the cluster was not fully healed", (*judge).notHealed, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
+	{"a fault slowed nodes or links down, hit a service that the store may need, cut clients off, or made timers of nodes fire too early or too late", (*judge).slowed, byFailure{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
 }
 
 // whole returns an interval that contains the whole run if the cause was present, and otherwise nothing.
@@ -157,7 +147,7 @@ func (j *judge) leaderless() []harness.Interval {
 }
 
 // excused changes the verdict of a failed check if a cause was present during the failure.
-func (j *judge) excused(k kind, failed harness.Interval, c Check) Check {
+func (j *judge) excused(k checklist.Failure, failed harness.Interval, c Check) Check {
 	if c.Verdict != Fail {
 		return c
 	}
@@ -170,7 +160,7 @@ func (j *judge) excused(k kind, failed harness.Interval, c Check) Check {
 	return c
 }
 
-func (e excuse) apply(k kind, c Check) Check {
+func (e excuse) apply(k checklist.Failure, c Check) Check {
 	c = c.with(e.verdicts[k], e.cause+", so the store may not be to blame: "+c.Reason)
 	c.Excused = true
 	return c

@@ -7,27 +7,28 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
 // failures contains, for each kind of failure, the check that reports it, and a change that plants it into a correct run. The run has the
 // fault `pause n3` from 10 s to 30 s, and its load ends at 45 s.
-var failures = [kindCount]struct {
+var failures = [checklist.FailureCount]struct {
 	name, check string
 	plant       func(*Record)
 }{
-	wrong: {"wrong data", "server errors", func(r *Record) { r.History.Operations[5].Bug = true }},
-	waits: {"availability", availabilityCheck, func(r *Record) {
+	checklist.Wrong: {"wrong data", "server errors", func(r *Record) { r.History.Operations[5].Bug = true }},
+	checklist.Waits: {"availability", checklist.Availability, func(r *Record) {
 		r.Observed.Leaderless = []harness.Interval{{From: 12 * time.Second, To: 28 * time.Second}}
 		silence(*r, r.History.Operations)
 	}},
-	terms: {"new terms", availabilityCheck, func(r *Record) {
+	checklist.Terms: {"new terms", checklist.Availability, func(r *Record) {
 		r.Observed.Terms = []harness.Term{{At: 0, Term: 1}, {At: 20 * time.Second, Term: 21}}
 	}},
-	converges: {"converged", convergedCheck, func(r *Record) { r.Converged.Error = "n1 has another state" }},
-	finals:    {"final reads", finalReadsCheck, func(r *Record) { r.Final.Late, r.Final.Error = true, "no answer" }},
-	remains:   {"ended, left behind", "nothing left behind", func(r *Record) { r.Closed.Left = []string{"container n1"} }},
+	checklist.Converges: {"converged", checklist.Converged, func(r *Record) { r.Converged.Error = "n1 has another state" }},
+	checklist.Finals:    {"final reads", checklist.FinalReads, func(r *Record) { r.Final.Late, r.Final.Error = true, "no answer" }},
+	checklist.Remains:   {"ended, left behind", "nothing left behind", func(r *Record) { r.Closed.Left = []string{"container n1"} }},
 }
 
 // correct returns the record of a run in which only the coverage check lacks evidence.
@@ -72,23 +73,23 @@ func TestEachCauseExcusesOnlyTheFailuresThatItCanExplain(t *testing.T) {
 	for _, row := range []struct {
 		cause   string
 		present func(*Record)
-		want    [kindCount]Verdict
+		want    byFailure
 	}{
-		{"nothing", func(*Record) {}, [kindCount]Verdict{Fail, Fail, Fail, Fail, Fail, Fail}},
-		{"three of five nodes were down", func(r *Record) { during(r, "crash n2,n4,n5", false, "n2", "n4", "n5") }, [kindCount]Verdict{Fail, Pass, Pass, Fail, Fail, Fail}},
+		{"nothing", func(*Record) {}, byFailure{Fail, Fail, Fail, Fail, Fail, Fail}},
+		{"three of five nodes were down", func(r *Record) { during(r, "crash n2,n4,n5", false, "n2", "n4", "n5") }, byFailure{Fail, Pass, Pass, Fail, Fail, Fail}},
 		{"the lab did not forward connections", func(r *Record) {
 			r.Interruptions = []harness.Interval{{From: 11 * time.Second, To: 29 * time.Second}, {From: 45 * time.Second, To: 47 * time.Second}}
-		}, [kindCount]Verdict{Fail, Pass, Fail, Environment, Environment, Fail}},
-		{"one node at a time executes reads", func(r *Record) { r.Final.OneAtATime = true }, [kindCount]Verdict{Fail, Fail, Fail, Fail, Unknown, Fail}},
-		{"a power cut failed", func(r *Record) { r.Failed.Disk = "no answer" }, [kindCount]Verdict{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		}, byFailure{Fail, Pass, Fail, Environment, Environment, Fail}},
+		{"one node at a time executes reads", func(r *Record) { r.Final.OneAtATime = true }, byFailure{Fail, Fail, Fail, Fail, Unknown, Fail}},
+		{"a power cut failed", func(r *Record) { r.Failed.Disk = "no answer" }, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
 		{"the repair of a flipped bit took writes from a node", func(r *Record) {
 			during(r, "bit-flip n3", true, "n3")
 			r.Faults[1].Refusals = []fault.Refusal{{Node: "n3", Undone: true}}
-		}, [kindCount]Verdict{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
-		{"the platform was slow", func(r *Record) { r.Failed.Slow = "no answer" }, [kindCount]Verdict{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
-		{"a heal failed", func(r *Record) { r.Healed.Problems = []string{"n3 is paused"} }, [kindCount]Verdict{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
-		{"all nodes were slow", func(r *Record) { during(r, "cpu all", false, five...) }, [kindCount]Verdict{Fail, Unknown, Pass, Fail, Fail, Fail}},
-		{"a changed clock disturbed timers", func(r *Record) { during(r, "clock-skew n3", true, "n3") }, [kindCount]Verdict{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
+		}, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		{"the platform was slow", func(r *Record) { r.Failed.Slow = "no answer" }, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		{"a heal failed", func(r *Record) { r.Healed.Problems = []string{"n3 is paused"} }, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
+		{"all nodes were slow", func(r *Record) { during(r, "cpu all", false, five...) }, byFailure{Fail, Unknown, Pass, Fail, Fail, Fail}},
+		{"a changed clock disturbed timers", func(r *Record) { during(r, "clock-skew n3", true, "n3") }, byFailure{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
 	} {
 		for k, planted := range failures {
 			r := correct(t)
@@ -111,7 +112,7 @@ func TestTheREADMEShowsTheTableOfExcuses(t *testing.T) {
 	for _, f := range failures {
 		header += " " + f.name + " |"
 	}
-	lines := []string{header, "|---" + strings.Repeat("|---", int(kindCount)) + "|"}
+	lines := []string{header, "|---" + strings.Repeat("|---", int(checklist.FailureCount)) + "|"}
 	for _, e := range excuses {
 		line := "| " + e.cause + " |"
 		for _, v := range e.verdicts {
@@ -127,7 +128,7 @@ func TestTheREADMEShowsTheTableOfExcuses(t *testing.T) {
 func TestACheckSaysThatItsFailureWasExcused(t *testing.T) {
 	for healed, want := range map[Verdict]bool{Pass: false, Unknown: true} {
 		j := &judge{healed: healed}
-		if c := j.excused(finals, always, Check{Verdict: Fail}); c.Excused != want {
+		if c := j.excused(checklist.Finals, always, Check{Verdict: Fail}); c.Excused != want {
 			t.Errorf("the check of the heals is %s: got %+v", healed, c)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/checklist"
 	"raftlab/harness"
 )
 
@@ -39,8 +40,8 @@ func TestTheVerdictQuotesTheLastLineOfADeadNode(t *testing.T) {
 }
 
 func TestDeadNodesAreNoMajority(t *testing.T) {
-	minority := verdictOf(leaderlessWithout(t, "n1"), availabilityCheck)
-	majority := verdictOf(leaderlessWithout(t, "n1", "n2"), availabilityCheck)
+	minority := verdictOf(leaderlessWithout(t, "n1"), checklist.Availability)
+	majority := verdictOf(leaderlessWithout(t, "n1", "n2"), checklist.Availability)
 	if minority.Verdict != Fail || majority.Verdict == Fail {
 		t.Errorf("one dead node gives %+v, and two give %+v; want only the first to fail", minority, majority)
 	}

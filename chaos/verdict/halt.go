@@ -3,6 +3,8 @@ package verdict
 import (
 	"slices"
 	"time"
+
+	"raftlab/chaos/internal/checklist"
 )
 
 // Halt is the end of an interrupted run in virtual time: the lab has killed all nodes and clients at once.
@@ -18,7 +20,7 @@ func (j *judge) dropAfterHalt() {
 	}
 
 	needsNodes := func(c Check) bool {
-		if c.Name == availabilityCheck { // its waits end at the halt
+		if c.Name == checklist.Availability { // its waits end at the halt
 			return c.Verdict != Fail
 		}
 		return !c.Is(Safety) || slices.Contains([]string{HealedCheck, CopiesCheck, "load"}, c.Name)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
@@ -16,26 +17,17 @@ import (
 	judging "raftlab/linearizability/judge"
 )
 
-// The names of checks that other code looks up.
-const (
-	convergedCheck    = "converged"
-	finalReadsCheck   = "final reads"
-	logOrderCheck     = "log order"
-	availabilityCheck = "availability"
-	limitCheck        = "whole schedule"
-)
-
 // AssertionsCheck is the name of the check whose failure Result.Violated describes.
-const AssertionsCheck = "assertions"
+const AssertionsCheck = checklist.Assertions
 
 // HealedCheck is the name of the check whose failure Result.Exits describes.
-const HealedCheck = "everything healed"
+const HealedCheck = checklist.Healed
 
 // PanicsCheck is the name of the check whose failure Result.Bugs describes.
-const PanicsCheck = "no panic in any log"
+const PanicsCheck = checklist.Panics
 
 // ServerErrorsCheck is the name of the check whose failure Result.ServerErrors describes.
-const ServerErrorsCheck = "server errors"
+const ServerErrorsCheck = checklist.ServerErrors
 
 // judge is the state of one call of Judge.
 type judge struct {
@@ -62,7 +54,7 @@ func Judge(ctx context.Context, r Record) Result {
 
 	if r.Failed.Run != "" {
 		j.settled()
-		j.add("run", func() Check { return Check{Verdict: Environment, Reason: r.Failed.Run} })
+		j.add(checklist.Run, func() Check { return Check{Verdict: Environment, Reason: r.Failed.Run} })
 		j.checkBroken(ctx)
 		s.Verdict = Environment
 	} else {
@@ -95,17 +87,22 @@ var always = harness.Interval{From: math.MinInt64, To: math.MaxInt64}
 
 func (j *judge) add(name string, check func() Check) {
 	c := guarded(name, check)
-	c.Class = cmp.Or(c.Class, classes[name], Safety)
+	c.Class = cmp.Or(c.Class, classOf(name))
 	j.result.Checks = append(j.result.Checks, c)
 }
 
-// violation adds a check of the kind `wrong`. Its reason quotes keys, values and logs, which can contain any character.
+// addExcusable adds a check whose failure a cause in this time may excuse.
+func (j *judge) addExcusable(name string, during harness.Interval, check func() Check) {
+	j.add(name, func() Check { return j.excused(checklist.Named(name).Excuse, during, check()) })
+}
+
+// violation adds a check for wrong data. Its reason quotes keys, values and logs, which can contain any character.
 func (j *judge) violation(name string, check func() Check) {
 	j.add(name, func() Check {
 		c := check()
 		c.Reason = humanize.Printable(c.Reason)
 		c.Class = Safety // a checker of the user can have any name
-		return j.excused(wrong, always, c)
+		return j.excused(checklist.Wrong, always, c)
 	})
 }
 
@@ -120,13 +117,13 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.History.Operations = ops
 
 	if j.Healed != nil { // the excuses of the other checks depend on this verdict
-		j.healed = guarded(HealedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed)) }).Verdict
+		j.healed = guarded(HealedCheck, func() Check { return j.excused(checklist.Remains, always, checkHealed(*j.Healed)) }).Verdict
 	}
 
 	for _, checker := range j.Workload.Checkers {
 		j.violation(checker.Name, func() Check { return j.checkHistory(ctx, checker) })
 	}
-	j.violation(logOrderCheck, func() Check {
+	j.violation(checklist.LogOrder, func() Check {
 		j.result.LogOrder = records.LogOrder(j.Model, ops, j.RaftLogs)
 		return checkLogOrder(j.result.LogOrder, j.NoRaftLogs, j.result.Linearizable.Verdict)
 	})
@@ -138,15 +135,15 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.addOptionalRules()
 
 	j.settled()
-	j.add("records", func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
+	j.add(checklist.Records, func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
 	j.result.ServerErrors = serverErrorsOf(ops, j.answeredBy)
 	j.violation(ServerErrorsCheck, func() Check { return checkServerErrors(ops, j.answeredBy) })
 	j.violation(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, j.Failed.NodeLogs) })
 
 	j.checkAssertionsAndFaults()
-	j.add("coverage", func() Check { return j.checkCoverage() })
+	j.add(checklist.Coverage, func() Check { return j.checkCoverage() })
 	j.result.NoTakeover = j.noTakeover()
-	j.add(availabilityCheck, func() Check { return j.checkAvailability() })
+	j.add(checklist.Availability, func() Check { return j.checkAvailability() })
 	j.checkEnvironment()
 	j.completeMoments()
 }
@@ -199,7 +196,7 @@ func (j *judge) checkBroken(ctx context.Context) {
 
 func (j *judge) checkAssertionsAndFaults() {
 	if j.LimitReached > 0 {
-		j.add(limitCheck, func() Check {
+		j.add(checklist.WholeSchedule, func() Check {
 			return Check{Verdict: Unknown, Reason: "the faults had not ended at the limit of " + j.LimitReached.String()}
 		})
 	}
@@ -207,7 +204,7 @@ func (j *judge) checkAssertionsAndFaults() {
 		j.result.Violated = j.Asserted.Violations
 		j.violation(AssertionsCheck, func() Check { return checkAssertions(j.Asserted) })
 	}
-	j.add("every fault proven", func() Check {
+	j.add(checklist.Proven, func() Check {
 		if j.calmRun() {
 			return Check{Verdict: Nothing, Looked: "the schedule has no faults"}
 		}
@@ -218,7 +215,7 @@ func (j *judge) checkAssertionsAndFaults() {
 func (j *judge) checkEnvironment() {
 	for _, cause := range []string{j.Failed.Slow, j.Failed.Disk} {
 		if cause != "" {
-			j.add("environment", func() Check { return Check{Verdict: Environment, Reason: cause} })
+			j.add(checklist.Environment, func() Check { return Check{Verdict: Environment, Reason: cause} })
 		}
 	}
 }
@@ -228,7 +225,7 @@ func (j *judge) checkEnvironment() {
 func (j *judge) unlessUnread(c Check) Check {
 	if c.Verdict == Pass && j.Final != nil && checkFinalReads(*j.Final).Verdict != Pass {
 		c = c.with(Unknown, "the final reads did not succeed, so the run does not show that the data has survived any fault")
-		ofTheLab := func(other Check) bool { return other.Name == finalReadsCheck && other.Verdict == Environment }
+		ofTheLab := func(other Check) bool { return other.Name == checklist.FinalReads && other.Verdict == Environment }
 		if slices.ContainsFunc(j.result.Checks, ofTheLab) { // UNKNOWN would hide that the lab is to blame
 			c.Verdict = Environment
 		}
@@ -247,19 +244,19 @@ func (j *judge) dataIntact() bool {
 // settled adds the checks of the load, of the healed cluster and of its end, if the run got so far.
 func (j *judge) settled() {
 	if j.Failed.Load != "" {
-		j.add("load", func() Check {
+		j.add(checklist.Load, func() Check {
 			return Check{Verdict: Unknown, Looked: "all clients", Reason: "the load ended early: " + j.Failed.Load}
 		})
 	}
 
 	if j.Healed != nil {
-		j.add(HealedCheck, func() Check { return j.excused(remains, always, checkHealed(*j.Healed, j.result.Exits...)) })
+		j.addExcusable(HealedCheck, always, func() Check { return checkHealed(*j.Healed, j.result.Exits...) })
 	}
 	if c := j.Converged; c != nil {
-		j.add(convergedCheck, func() Check { return j.excused(converges, c.Interval, j.unlessUnreadable(checkConverged(*c))) })
+		j.addExcusable(checklist.Converged, c.Interval, func() Check { return j.unlessUnreadable(checkConverged(*c)) })
 	}
 	if f := j.Final; f != nil {
-		j.add(finalReadsCheck, func() Check { return j.excused(finals, f.Interval, checkFinalReads(*f)) })
+		j.addExcusable(checklist.FinalReads, f.Interval, func() Check { return checkFinalReads(*f) })
 	}
 	j.addCopies()
 
@@ -267,7 +264,7 @@ func (j *judge) settled() {
 		j.checkServices(j.Beside)
 	}
 	if j.Closed != nil {
-		j.add("nothing left behind", func() Check { return j.excused(remains, always, checkClosed(*j.Closed)) })
+		j.addExcusable(checklist.LeftBehind, always, func() Check { return checkClosed(*j.Closed) })
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
@@ -62,7 +63,7 @@ func (j *judge) completeMoments() {
 	r := &j.result
 	for _, v := range r.LogOrder.Violations {
 		shown := linearizability.Explanation{Sentence: v.Sentence, Operations: v.Operations}
-		j.noteShown(Moment{Check: logOrderCheck, Key: v.Key, Explanation: shown})
+		j.noteShown(Moment{Check: checklist.LogOrder, Key: v.Key, Explanation: shown})
 	}
 	for _, f := range j.Observed.Findings {
 		r.Moments = append(r.Moments, Moment{Check: string(f.Rule), At: f.At, Explanation: linearizability.Explanation{Sentence: f.Text}})

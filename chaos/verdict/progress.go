@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
@@ -33,7 +34,7 @@ func (j *judge) progress() *progress {
 		p.uncounted = []harness.Interval{{From: j.Halt.At, To: always.To}}
 	}
 	for _, e := range excuses {
-		if e.verdicts[waits] == Pass {
+		if e.verdicts[checklist.Waits] == Pass {
 			p.uncounted = merged(append(p.uncounted, e.during(j)...))
 		}
 	}
@@ -131,7 +132,7 @@ func (p *progress) spanAt(at time.Duration) span {
 func (p *progress) stallOf(w wait) liveness.Stall {
 	during := p.spanAt(middle(w.Interval))
 	s := liveness.Stall{
-		Interval: w.Interval, Check: availabilityCheck, Symptom: w.lack, Sentence: w.String(),
+		Interval: w.Interval, Check: checklist.Availability, Symptom: w.lack, Sentence: w.String(),
 		Connected: during.connected(), Follower: w.lag.Node, Command: w.refusal.Command, Beside: p.needs(during),
 	}
 	if w.lack == liveness.StuckFollower || w.lack == liveness.RefusedCommand || !p.leaderKnown() {

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
@@ -124,7 +125,7 @@ func (c *cluster) with(change func(*Record)) *cluster {
 
 func (c *cluster) judged() (Result, Check) {
 	r := Judge(c.t.Context(), c.Record)
-	return r, verdictOf(r, availabilityCheck)
+	return r, verdictOf(r, checklist.Availability)
 }
 
 func campaigning(s *harness.Status) {
@@ -270,7 +271,7 @@ func TestAFollowerThatIsStuckInTheEndFailsOnlyOneCheck(t *testing.T) {
 	run.Converged = &Converged{Interval: harness.Interval{From: 20 * time.Second, To: troubled.To}, Error: "n2 is behind"}
 
 	r, c := run.judged()
-	if c.Verdict != Pass || len(r.Stalls) != 1 || r.Stalls[0].Check != convergedCheck || strings.Contains(r.Reason, "clients waited") {
+	if c.Verdict != Pass || len(r.Stalls) != 1 || r.Stalls[0].Check != checklist.Converged || strings.Contains(r.Reason, "clients waited") {
 		t.Errorf("got %+v with %+v: %s", c, r.Stalls, r.Reason)
 	}
 }

@@ -7,13 +7,14 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/models"
 )
 
 // CopiesCheck is the name of the check that compares the own copies of the replicas. If its verdict is Nothing, nothing has compared them.
-const CopiesCheck = "equal copies"
+const CopiesCheck = checklist.Copies
 
 // Copies describes how the lab has read the keys from the own copy of each node, after the final reads.
 type Copies struct {
@@ -33,7 +34,7 @@ func (j *judge) addCopies() {
 		if k.Verdict == Fail && j.Converged != nil && checkConverged(*j.Converged).Verdict == Pass { // no replica is behind
 			k.Class = Safety
 		}
-		j.add(CopiesCheck, func() Check { return j.excused(converges, c.Interval, k) })
+		j.addExcusable(CopiesCheck, c.Interval, func() Check { return k })
 	case j.Final == nil || len(j.Nodes) < 2 || j.Observed.Hashes > 0 || models.IsEventual(j.Model):
 	default:
 		why := "replicas were not compared; that needs a hash in the status, or the function peek and final reads with get"

@@ -28,7 +28,7 @@ func failure(checks []Check) (kind string) {
 
 // onlyStalled reports whether the only failure of the run is that a cluster made no progress in time.
 func (r Result) onlyStalled() bool {
-	ofCluster := func(c Check) bool { return c.Verdict == Fail && classes[c.Name] != "" }
+	ofCluster := func(c Check) bool { return c.Verdict == Fail && classOf(c.Name) != Safety }
 	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, ofCluster)
 }
 

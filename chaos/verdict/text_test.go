@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/checklist"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
@@ -25,7 +26,7 @@ func TestOnlySuccessfulFinalReadsProveAFaultAndThatNoDataWasLost(t *testing.T) {
 		intact bool
 	}{
 		"they succeed":            {func(*Record) {}, Pass, true},
-		"they are late":           {failures[finals].plant, Unknown, false},
+		"they are late":           {failures[checklist.Finals].plant, Unknown, false},
 		"they end with an error":  {func(r *Record) { r.Final.Error = "too long" }, Unknown, false},
 		"the workload has none":   {func(r *Record) { r.Final.OK = 0 }, Pass, false},
 		"a checker has no result": {func(r *Record) { r.Workload.Checkers = []workload.Checker{{Name: "panics"}} }, Pass, false},
@@ -33,7 +34,7 @@ func TestOnlySuccessfulFinalReadsProveAFaultAndThatNoDataWasLost(t *testing.T) {
 	} {
 		record := correct(t)
 		record.Final.OK = 10
-		failures[converges].plant(&record)
+		failures[checklist.Converges].plant(&record)
 		c.change(&record)
 		r := Judge(t.Context(), record)
 		if r.Verdict != Fail || verdictOf(r, "every fault proven").Verdict != c.proven || strings.Contains(r.Reason, "no data was lost") != c.intact {
@@ -45,13 +46,13 @@ func TestOnlySuccessfulFinalReadsProveAFaultAndThatNoDataWasLost(t *testing.T) {
 
 func TestAWaitThatIsTooLongNamesTheMostFrequentError(t *testing.T) {
 	record := correct(t)
-	failures[waits].plant(&record)
+	failures[checklist.Waits].plant(&record)
 	for i, op := range record.History.Operations {
 		if op.Outcome != linearizability.OK {
 			record.History.Operations[i].Error = "the pool is empty"
 		}
 	}
-	if c := verdictOf(Judge(t.Context(), record), availabilityCheck); c.Verdict != Fail || !strings.Contains(c.Reason, "the pool is empty") {
+	if c := verdictOf(Judge(t.Context(), record), checklist.Availability); c.Verdict != Fail || !strings.Contains(c.Reason, "the pool is empty") {
 		t.Errorf("got %+v, want FAIL with the error of the clients", c)
 	}
 }

@@ -11,21 +11,11 @@ import (
 	"raftlab/linearizability"
 )
 
-var outageWords = map[liveness.Symptom]string{
-	liveness.NoLeader:         "no leader",
-	liveness.EndlessElections: "endless elections",
-	liveness.NoCommit:         "no write",
-	liveness.NoRead:           "no read",
-	liveness.UnservedClient:   "a client was not served",
-	liveness.RefusedCommand:   "a command did not succeed",
-	liveness.StuckFollower:    "a follower was stuck",
-}
-
 // warn fills Summary.Warnings.
 func (p *progress) warn() {
 	p.result.Warnings = nil
 	for _, s := range p.stalls() {
-		p.warnOfOutage(fmt.Sprintf("%s for %v", outageWords[s.Symptom], humanize.Duration(s.To-s.From)), s.Beside)
+		p.warnOfOutage(fmt.Sprintf("%s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From)), s.Beside)
 	}
 
 	for _, text := range []string{p.raisedBound(), p.electionStorm(), p.slowWrites()} {
@@ -59,19 +49,13 @@ func (j *judge) raisedBound() string {
 		humanize.Duration(j.Election), humanize.Duration(raised), usual)
 }
 
-const (
-	// stormTermMax is far below the usual election timeouts, which begin at 150 ms.
-	stormTermMax = 40 * time.Millisecond
-	// stormSightings is how often in a row the monitor must see such short terms. A node that returns raises the term only once.
-	stormSightings = 10
-)
+// stormSightings is how often in a row the monitor must see a storm. A node that returns raises the term only once.
+const stormSightings = 10
 
 // electionStorm warns of terms that follow each other without an election timeout, even if a leader comes within the bound.
 func (p *progress) electionStorm() string {
 	seen := p.Observed.Terms
-	isHasty := func(i int) bool {
-		return (seen[i].At - seen[i-1].At).Seconds() < float64(seen[i].Term-seen[i-1].Term)*stormTermMax.Seconds()
-	}
+	isHasty := func(i int) bool { return liveness.IsStorm(seen[i].Term-seen[i-1].Term, seen[i].At-seen[i-1].At) }
 
 	for first := 0; first < len(seen); first++ {
 		last := first

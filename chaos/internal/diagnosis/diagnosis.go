@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/internal/sequence"
 	"raftlab/chaos/internal/traffic"
@@ -88,7 +89,8 @@ type Violation struct {
 	At      time.Duration // from when on the record proves it; zero if unknown
 	Key     string
 	linearizability.Explanation
-	Exit *Exit // of the node, if the violation is that it ended by itself
+	Exit  *Exit           // of the node, if the violation is that it ended by itself
+	Stall *liveness.Stall // nil unless the rule of progress has found the violation
 }
 
 // Diagnosis explains a violation.
@@ -143,6 +145,9 @@ func Explain(run Run, v Violation) Diagnosis {
 	d := Diagnosis{Title: c.title, Window: c.window, Log: c.logLines(), Diagram: c.diagram()}
 	if run.usesRaft() {
 		causes, sightings := origin.likelyCauses()
+		if len(causes) == 0 {
+			causes = c.stallCauses()
+		}
 		c.proofs = append(c.proofs, sightings...)
 		d.Causes = causes
 		d.Hints = c.hints(len(causes) > 0)

@@ -7,6 +7,7 @@ package liveness
 
 import (
 	"slices"
+	"time"
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
@@ -25,6 +26,25 @@ const (
 	RefusedCommand   Symptom = "refused-command"
 	StuckFollower    Symptom = "stuck-follower"
 )
+
+var symptomWords = map[Symptom]string{
+	NoLeader:         "no leader",
+	EndlessElections: "endless elections",
+	NoCommit:         "no write",
+	NoRead:           "no read",
+	UnservedClient:   "an unserved client",
+	RefusedCommand:   "a refused command",
+	StuckFollower:    "a stuck follower",
+}
+
+// Words returns a phrase such as "no leader".
+func (s Symptom) Words() string { return symptomWords[s] }
+
+// stormTermMax is far below the usual election timeouts, which begin at 150 ms.
+const stormTermMax = 40 * time.Millisecond
+
+// IsStorm reports whether terms have followed each other too fast for an election timeout between them.
+func IsStorm(terms uint64, within time.Duration) bool { return terms > uint64(within/stormTermMax) }
 
 // Stall is a violation of the rule of progress.
 type Stall struct {

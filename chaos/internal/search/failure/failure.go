@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
@@ -135,6 +136,8 @@ func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
 		return withMessages(whole, r.ServerErrors)
 	case c.Name == verdict.HealedCheck:
 		return append(exitsOf(c, r.Exits), whole)
+	case c.Name == checklist.Availability:
+		return stallsOf(whole, r)
 	case len(separated) > 0:
 		return separated
 	case hasEvidence && len(r.Evidence.Sentences) > 0:
@@ -181,6 +184,19 @@ func exitsOf(c verdict.Check, exits []diagnosis.Exit) Failure {
 		}
 	}
 	return kindsOf(c, reasons)
+}
+
+// stallsOf returns a kind for each stall. The runs of 94f2b095 and earlier have only the whole check.
+func stallsOf(whole Symptom, r verdict.Result) (kinds Failure) {
+	for _, s := range r.Stalls {
+		if s.Check == whole.Check.Name {
+			kinds = append(kinds, Symptom{Check: whole.Check, Kind: string(s.Symptom), Reason: s.Check + ": " + s.Sentence})
+		}
+	}
+	if len(kinds) == 0 {
+		return Failure{whole}
+	}
+	return kinds
 }
 
 // withMessages adds a kind for each message. The whole check comes first, because a message may differ in a repetition.

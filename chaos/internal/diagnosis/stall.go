@@ -1,0 +1,151 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/harness"
+)
+
+// stallTitles have no node and no time, so that they are the same in each run.
+var stallTitles = map[liveness.Symptom]string{
+	liveness.NoLeader:         "A connected majority had no leader",
+	liveness.EndlessElections: "A connected majority held endless elections",
+	liveness.NoCommit:         "A leader with a majority committed no write",
+	liveness.NoRead:           "The cluster took writes, but answered no read",
+	liveness.UnservedClient:   "No node served a client",
+	liveness.RefusedCommand:   "A command never succeeded",
+	liveness.StuckFollower:    "A connected follower was stuck",
+}
+
+const (
+	// repeatedMin is how often a node must log a line during a stall, for the story to quote it.
+	repeatedMin = 3
+	// stallEdge is the time at each end of a stall in which a status may still, or already, show a cluster that works.
+	stallEdge = time.Second
+)
+
+// describeStall tells when a stall began, what the nodes kept logging, and the last status of each.
+func (c *incident) describeStall() {
+	if s := c.Stall; s != nil {
+		c.title = stallTitles[s.Symptom]
+		if name, _, _ := strings.Cut(s.Command, " "); name != "" {
+			c.title = fmt.Sprintf("The command %s never succeeded", name)
+		}
+
+		c.prove(s.From, s.Follower, "from now on: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
+		c.beginAt(s.From - lookBack/2)
+		if line, count := c.mostRepeated(); count >= repeatedMin {
+			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), quote(line.Text))
+		}
+		c.proveLastStatuses()
+	}
+
+	if e, stuck := c.stuckAt(); stuck {
+		c.title = fmt.Sprintf("The cluster stalled, and %s logged %s", e.Node, humanize.Shorten(e.Line, titleQuoteMax))
+	}
+}
+
+// stuckAt returns an exception that may have stalled the cluster.
+func (c *incident) stuckAt() (Exception, bool) {
+	for _, e := range c.Exceptions {
+		if e.MayStall() {
+			return e, true
+		}
+	}
+	return Exception{}, false
+}
+
+// stalledUntil returns the last time at which a status surely belongs to the stall.
+func (c *incident) stalledUntil() time.Duration {
+	return max(c.Stall.To-stallEdge, (c.Stall.From+c.Stall.To)/2)
+}
+
+// lastStatus returns a status without a role if the node did not answer at the end of the stall.
+func (c *incident) lastStatus(node string) harness.Status {
+	status, at := c.lastReport(node, c.stalledUntil())
+	if at < c.stalledUntil()-liveness.UnseenMax {
+		return harness.Status{}
+	}
+	return status
+}
+
+// proveLastStatuses gives nodes with the same status one line, so that the story of a large cluster keeps its faults.
+func (c *incident) proveLastStatuses() {
+	var texts []string
+	nodes := map[string][]string{}
+	for _, node := range slices.Sorted(maps.Keys(c.Samples)) {
+		text := statusText(c.lastStatus(node))
+		if !c.isStalled(node) {
+			text += "; outside of the majority"
+		}
+		if nodes[text] == nil {
+			texts = append(texts, text)
+		}
+		nodes[text] = append(nodes[text], node)
+	}
+
+	for _, text := range texts {
+		c.prove(c.stalledUntil(), nodes[text][0], "%s: %s", strings.Join(nodes[text], ", "), text)
+	}
+}
+
+func (c *incident) isStalled(node string) bool {
+	return slices.Contains(c.Stall.Connected, node) || node == c.Stall.Follower
+}
+
+func statusText(s harness.Status) string {
+	if s.Role == "" {
+		return "no status"
+	}
+
+	text := fmt.Sprintf("%s in term %d", s.Role, s.Term)
+	add := func(name string, index uint64) {
+		if index > 0 {
+			text += fmt.Sprintf(", %s %d", name, index)
+		}
+	}
+	add("last index", s.LastIndex)
+	add("commit", s.Commit)
+	add("applied", s.Applied)
+	add("snapshot", s.Snapshot)
+	return text
+}
+
+// mostRepeated returns the first line of the shape that a connected node has logged most often during the stall. Errors of the network come
+// last, because a correct node logs them about each node that is down.
+func (c *incident) mostRepeated() (most rareLine, count int) {
+	var firsts []rareLine
+	counts := map[[2]string]int{}
+	countOf := func(l rareLine) int { return counts[[2]string{l.node, l.shape}] }
+
+	for _, node := range slices.Sorted(maps.Keys(c.Logs)) {
+		for _, line := range c.Logs[node] {
+			outside := line.At != 0 && (line.At < c.Stall.From || line.At > c.stalledUntil())
+			if outside || line.Text == "" || !c.isStalled(node) {
+				continue
+			}
+
+			l := rareLine{Line(line), node, shape(line.Text)}
+			if countOf(l) == 0 {
+				firsts = append(firsts, l)
+			}
+			counts[[2]string{node, l.shape}]++
+		}
+	}
+
+	firsts = slices.DeleteFunc(firsts, func(l rareLine) bool { return countOf(l) < repeatedMin })
+	if len(firsts) == 0 {
+		return most, 0
+	}
+	most = slices.MinFunc(firsts, func(a, b rareLine) int {
+		return cmp.Or(falseFirst(ofNetwork.MatchString(a.Text), ofNetwork.MatchString(b.Text)), countOf(b)-countOf(a))
+	})
+	return most, countOf(most)
+}

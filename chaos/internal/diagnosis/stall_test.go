@@ -1,0 +1,113 @@
+package diagnosis
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/records"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// stalledRun is a run in which n1 and n2 are connected, and stall from 10 s to 30 s.
+type stalledRun struct {
+	liveness.Stall
+	statuses       []harness.Status // of n1, n2 and n3
+	termsPerSecond uint64
+	logged         string                  // by n2
+	writes         linearizability.Outcome // at n1
+}
+
+func (s stalledRun) explain() Diagnosis {
+	s.Interval = harness.Interval{From: 10 * time.Second, To: 30 * time.Second}
+	s.Connected = []string{"n1", "n2"}
+	run := Run{System: "raft", Samples: map[string][]harness.Sample{}, Logs: map[string][]records.LogLine{}}
+
+	for second := range uint64(30) {
+		at := time.Duration(second+1) * time.Second
+		for i, status := range s.statuses {
+			node := fmt.Sprint("n", i+1)
+			status.Term = 1 + second*s.termsPerSecond
+			run.Samples[node] = append(run.Samples[node], harness.Sample{At: at, Node: node, Status: &status})
+		}
+		run.Logs["n2"] = append(run.Logs["n2"], records.LogLine{At: at, Text: s.logged})
+
+		put := operation{Kind: linearizability.Put, Node: "n1", Call: at, Return: at + 1}
+		put.Outcome = s.writes
+		if at < s.From {
+			put.Outcome = linearizability.OK
+		}
+		run.Operations = append(run.Operations, put)
+	}
+	return Explain(run, Violation{Symptom: Stalled, Stall: &s.Stall})
+}
+
+func withRoles(roles string) (statuses []harness.Status) {
+	for role := range strings.FieldsSeq(roles) {
+		statuses = append(statuses, harness.Status{Role: role})
+	}
+	return statuses
+}
+
+func stuckAtStatus(follower harness.Status) stalledRun {
+	follower.Role = "follower"
+	return stalledRun{
+		Stall:    liveness.Stall{Symptom: liveness.StuckFollower, Follower: "n2"},
+		statuses: []harness.Status{{Role: "leader", Applied: 90, Snapshot: 50}, follower, {}},
+	}
+}
+
+func TestTheCauseOfAStallFollowsFromTheLastStatuses(t *testing.T) {
+	noLeader := func(beside ...liveness.Promise) liveness.Stall {
+		return liveness.Stall{Symptom: liveness.NoLeader, Beside: beside}
+	}
+	elections := liveness.Stall{Symptom: liveness.EndlessElections}
+	noCommit := liveness.Stall{Symptom: liveness.NoCommit}
+
+	for i, c := range []struct {
+		want bug
+		run  stalledRun
+	}{
+		{noElectionTimer, stalledRun{Stall: noLeader(), statuses: withRoles("follower follower leader")}},
+		{noCheckQuorum, stalledRun{Stall: noLeader(liveness.AsymmetricPartitions), statuses: withRoles("follower follower leader")}},
+		{leaderWithoutDisk, stalledRun{Stall: noLeader(liveness.BadDisks), statuses: withRoles("follower follower leader")}},
+		{singleCampaign, stalledRun{Stall: noLeader(), statuses: withRoles("candidate candidate")}},
+		{refusedVotes, stalledRun{Stall: noLeader(), statuses: withRoles("candidate candidate"), logged: "rejecting pre-vote"}},
+		{refusedVotes, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 4}},
+		{hastyCandidate, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 100}},
+		{disruptiveNode, stalledRun{Stall: elections, statuses: withRoles("leader follower"), termsPerSecond: 4}},
+		{needsAllNodes, stalledRun{Stall: noCommit, statuses: withRoles("leader follower candidate"), writes: linearizability.Unknown}},
+		{refusingLeader, stalledRun{Stall: noCommit, statuses: withRoles("leader follower"), writes: linearizability.Failed}},
+		{stuckApply, stuckAtStatus(harness.Status{Applied: 60, Commit: 90})},
+		{stuckSnapshot, stuckAtStatus(harness.Status{Applied: 40})},
+		{stuckReplication, stuckAtStatus(harness.Status{Applied: 60})},
+
+		{bug{}, stalledRun{Stall: noLeader()}},
+		{bug{}, stalledRun{Stall: noCommit, statuses: withRoles("leader follower"), writes: linearizability.Unknown}},
+		{bug{}, stuckAtStatus(harness.Status{Applied: 60, LastIndex: 90})},
+	} {
+		causes := append(c.run.explain().Causes, Cause{})
+		if causes[0].Name != c.want.name {
+			t.Errorf("row %d: got %q, want %q", i+1, causes[0].Name, c.want.name)
+		}
+	}
+}
+
+func TestTheStoryOfAStallHasEachStatusAndTheMostRepeatedLine(t *testing.T) {
+	run := stuckAtStatus(harness.Status{Applied: 40})
+	run.logged = "installed remote snapshot"
+	d := run.explain()
+
+	story := d.Title + "\n" + strings.Join(d.StoryLines(), "\n")
+	for _, want := range []string{
+		"A connected follower was stuck", "n2 logs 20 times: installed remote snapshot",
+		"n1: leader in term 1, applied 90, snapshot 50", "n2: follower in term 1, applied 40", "n3: no status",
+	} {
+		if !strings.Contains(story, want) {
+			t.Errorf("the story lacks %q:\n%s", want, story)
+		}
+	}
+}
