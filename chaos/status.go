@@ -46,7 +46,23 @@ func (p *run) awaitStatus(ctx context.Context) error {
 	if why == "" || hangs || ctx.Err() != nil {
 		return nil
 	}
+	if p.hasDeadNode(ctx) { // the checks quote its reason
+		return nil
+	}
 	return fmt.Errorf("%s (%s)", why, p.lastStatuses())
+}
+
+func (p *run) hasDeadNode(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
+	defer cancel()
+
+	found, _ := fault.Probe(ctx, p.Cluster, harness.Names(p.Cluster)) // a node without a result does not count as dead
+	for _, process := range found {
+		if process.State == harness.Exited {
+			return true
+		}
+	}
+	return false
 }
 
 // unusable says what is wrong with the statuses. It returns an empty string if the lab can work with them.

@@ -43,3 +43,40 @@ func TestAddedLogLinesKeepARun(t *testing.T) {
 		t.Errorf("seed 1: the history has the digest %q with the log lines, and %q without", logging.Digest, silent.Digest)
 	}
 }
+
+func TestOnlyATrueFixPassesItsTest(t *testing.T) {
+	testenv.Long(t)
+	failed, said := failedRun(t, storeWithClassicBugs)
+	if !strings.Contains(said, "title   A deposed leader") || !strings.Contains(said, "likely  The leader reads") {
+		t.Errorf("seed 1: the run prints no title or no cause:\n%s", said)
+	}
+
+	const bug = `if mistake("local-read") {`
+	for _, c := range []struct {
+		change, count, says string
+		code                int
+	}{
+		{"time.Sleep(time.Millisecond)\n" + bug, "100", "is still there", chaos.ExitFail},
+		{"if false {", "100", "is gone", chaos.ExitPass},
+		{"if false {", "1", "may still be there", chaos.ExitUnknown},
+		{`defer func() { if n.term > 2 { panic("new") } }(); if false {`, "1", "another symptom", chaos.ExitFail},
+	} {
+		var said strings.Builder
+		args := []string{"replay", failed.Dir, "--system", changedStore(t, bug, c.change), "--count", c.count, "--out", t.TempDir()}
+		code := run(args, &said, &said)
+		if code != c.code || !strings.Contains(said.String(), c.says) {
+			t.Errorf("seed 1, with %q: got the exit code %d, want %d and %q:\n%s", c.change, code, c.code, c.says, &said)
+		}
+	}
+}
+
+func TestANodeThatDiesBeforeItsFirstStatusFailsWithItsReason(t *testing.T) {
+	testenv.Long(t)
+	const place = "status := map[string]any{"
+	store := changedStore(t, place, `if n.id == "n2" { go panic("no table"); select {} }; `+place)
+
+	code, said := withSeedOne(t, "run", "no-faults", "--system", store)
+	if code != chaos.ExitFail || !strings.Contains(said, "no table") {
+		t.Errorf("seed 1: got the exit code %d, want FAIL and the panic: %s", code, said)
+	}
+}

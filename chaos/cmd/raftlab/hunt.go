@@ -298,12 +298,14 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	terminal := newConsole(stdout)
 	defer terminal.end()
 	h.Say = terminal.line
+	if p.Application() || p.Folder() != nil {
+		h.Folder = strings.Replace(p.System, "./.:", ".:", 1)
+	}
 	h.Earlier = h.earlierHunts()
 
 	if p.Application() {
 		gauge := apphunt.StartGauge(os.DirFS("/"))
 		defer gauge.Stop()
-		h.Folder = strings.Replace(p.System, "./.:", ".:", 1)
 		h.Busy = gauge.Busy
 		if h.Parallel == 0 {
 			h.Room = func() (int, string) { return gauge.Copies(usualParallel(p), runtime.GOMAXPROCS(0), !p.Virtual()) }

@@ -44,6 +44,12 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 	if err != nil {
 		return usage("--known: %w", err)
 	}
+
+	for _, f := range h.Known {
+		if p.Application() && len(f.Faults) > 0 {
+			return usage("--known: %q has the field faults, which is for a cluster; in an application, the entries name the faults", f.Check)
+		}
+	}
 	return nil
 }
 

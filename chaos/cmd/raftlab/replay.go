@@ -101,34 +101,35 @@ func replayCommand(stdout io.Writer) *cobra.Command {
 failed. The faults, their targets and the operations are the same each time, but not their exact times. A failure may therefore
 need several tries. A run with --backend virtual repeats exactly, so one try is enough.
 
-With --system, --binary or --image, it repeats RUN first against this other system or build, then against the original, and prints the counts of both. This shows
-whether a fix has helped. The exit code is then that of the other system, or 2 if the original one never failed.
-If you have changed the folder of RUN itself, give this folder: the command then tries only its present state.`,
+With --system, --binary or --image, it tests a fix; if you have changed the folder of RUN itself, give this folder. For the failed run
+of a cluster, it tries the schedules before and after shrinking with further seeds, and passes only if luck does not explain the result.
+For other runs, it tries the other system and then the original, and exits with the code of the other, or 2 if the original never failed.`,
 		Example: `  raftlab replay runs/latest-fail --count 10
-  raftlab replay runs/latest-fail --system ../fixed    # five tries of each`,
+  raftlab replay runs/latest-fail --system .    # is the bug gone?`,
 		Args: oneRun,
 		RunE: func(c *cobra.Command, args []string) error {
-			f, err := readFormer(args[0])
-			if err != nil {
-				return err
+			changes := otherSystem(c.Flags())
+			read := func(dir string) (former, error) {
+				f, err := readFormer(dir)
+				if err != nil {
+					return f, err
+				}
+
+				err = cmp.Or(within("count", count, 1, launch.CountMax), f.vary(ordinary, nodeArgs, nodeEnv), f.stop(stopAt, len(changes) > 0))
+				if c.Flags().Changed("converge-within") {
+					err = cmp.Or(err, within("converge-within", converge, time.Millisecond, 24*time.Hour))
+					f.settings.Bounds.Converge = converge
+					f.varied = true
+				}
+				return f, err
 			}
-			if err := within("count", count, 1, launch.CountMax); err != nil {
+			f, err := read(args[0])
+			if err != nil {
 				return err
 			}
 
 			ctx, stop := interruptible()
 			defer stop()
-			changes := otherSystem(c.Flags())
-			if err := cmp.Or(f.vary(ordinary, nodeArgs, nodeEnv), f.stop(stopAt, len(changes) > 0)); err != nil {
-				return err
-			}
-			if c.Flags().Changed("converge-within") {
-				if err := within("converge-within", converge, time.Millisecond, 24*time.Hour); err != nil {
-					return err
-				}
-				f.settings.Bounds.Converge = converge
-				f.varied = true
-			}
 			p, err := f.again(out)
 			if err != nil {
 				return err
@@ -142,18 +143,31 @@ If you have changed the folder of RUN itself, give this folder: the command then
 			fmt.Fprintln(stdout, f.announcement())
 			report, done := showWaits(stdout, waitsGap)
 			defer done()
+
+			fix := fixTest{stdout: stdout, report: report, run: f, read: read, changes: changes, out: out, untilFail: untilFail}
+			fix.count = fixTriesMax
+			if c.Flags().Changed("count") {
+				fix.count = count
+			}
+			fix.run.dir, err = filepath.EvalSymlinks(f.dir) // each try moves the link runs/latest
+			if err != nil {
+				return err
+			}
+
 			switch {
+			case len(changes) > 0 && f.testsFix() && !ordinary: // the rates of virtual time do not hold for ordinary builds
+				return fix.judge(ctx, p)
 			case len(changes) > 0:
 				return compare(ctx, stdout, report, p, f.judged.Application, changes, count, untilFail)
 			case f.settings.Virtual():
-				return replayExactly(ctx, stdout, report, f, p)
+				return fix.replayVirtual(ctx, p, count > 1)
 			}
 			return repeat(ctx, stdout, report, p, count, untilFail, withStepsOf(f.judged.Application))
 		},
 	}
 
 	c.Flags().IntVar(&count, "count", 1,
-		fmt.Sprintf("number of tries; %d of each system if there are two, except in virtual time and for an application", comparedTries))
+		fmt.Sprintf("number of tries; the test of a cluster's fix takes as many as it needs, up to %d", fixTriesMax))
 	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
 	c.Flags().StringVar(&nodeArgs, "node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
 	c.Flags().StringVar(&nodeEnv, "node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")

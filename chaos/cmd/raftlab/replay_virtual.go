@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/harness"
 )
 
@@ -60,18 +62,41 @@ func (f former) again(out string) (*launch.Plan, error) {
 	return launch.Resolve(f.request(filepath.Join(f.dir, file), f.settings.Nodes, f.settings.Clients, out))
 }
 
+// replayVirtual repeats a run in virtual time. If it had failed, a changed program that passes must also pass the test of a fix, and
+// an unchanged one can be tried with more seeds.
+func (x *fixTest) replayVirtual(ctx context.Context, p *launch.Plan, moreSeeds bool) error {
+	result, err := replayExactly(ctx, x.stdout, x.report, x.run, p)
+	switch {
+	case !x.run.testsFix() || result.Interrupted:
+	case moreSeeds && result.Fingerprint == x.run.judged.Fingerprint:
+		return x.storeRates(ctx)
+	case result.Verdict == chaos.Pass && !x.run.varied:
+		return x.judge(ctx, p)
+	}
+	return err
+}
+
 // replayExactly repeats a run in virtual time once, and says whether it was the same.
-func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *launch.Plan) error {
+func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *launch.Plan) (chaos.Result, error) {
 	result, err := execute(ctx, report, p, withStepsOf(f.judged.Application))
 	if result.Dir == "" {
-		return err
+		return result, err
 	}
 	fmt.Fprintf(stdout, "%s  %s   %s\n", result.Verdict, result.Reason, result.Dir)
+	printRemarks(stdout, result.Remarks())
+
+	symptoms := failure.Of(result)
+	if f.testsFix() && len(symptoms) > 0 && !f.failure.Recurs(symptoms) {
+		printOtherSymptom(stdout, symptoms[0].Name(), f.failure[0].Name())
+	}
+	printStory(stdout, result.Dir, symptoms)
 
 	switch before := f.judged; {
 	case result.Interrupted || result.Verdict == chaos.Environment:
 	case result.Fingerprint == before.Fingerprint:
 		fmt.Fprintf(stdout, "the same run, with the fingerprint %s\n", result.Fingerprint)
+	case !f.varied && result.Digest == before.Digest && !maps.Equal(result.Tested, before.Tested):
+		fmt.Fprintln(stdout, "the program has changed, but the clients recorded the same history")
 	case result.Tested["sha256"] != before.Tested["sha256"] || result.Tested["sha256_client"] != before.Tested["sha256_client"]:
 		fmt.Fprintln(stdout, "another run, because the program has changed")
 	case f.varied && result.Digest == before.Digest:
@@ -83,5 +108,5 @@ func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *l
 	default:
 		fmt.Fprintln(stdout, "another run, although the program is the same; raftlab run names the first difference of a seed that fails")
 	}
-	return exit{code: result.ExitCode}
+	return result, exit{code: result.ExitCode}
 }

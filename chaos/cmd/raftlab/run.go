@@ -20,6 +20,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/overload"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/report"
 	"raftlab/harness"
 )
@@ -189,6 +190,9 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	}
 	c.result(result.Verdict, result.Reason)
 	printRemarks(stdout, result.Remarks())
+	if !p.Reused {
+		printStory(stdout, result.Dir, failure.Of(result))
+	}
 	for _, text := range clientProblems(p.Client, test.System, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])
 	}

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/failure"
 )
 
 // planMatrix returns a plan for each scenario on each system. All have the seed of the first.
@@ -186,6 +187,9 @@ func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, c
 		}
 		worst = chaos.Worst(worst, result.Verdict)
 		fmt.Fprintf(stdout, "try %d of %d: %s  %s   %s\n", tried, count, result.Verdict, result.Reason, result.Dir)
+		if p.Reused && failed == 1 {
+			printStory(stdout, result.Dir, failure.Of(result))
+		}
 	}
 
 	if notStarted != nil && tried == 0 {

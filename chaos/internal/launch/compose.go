@@ -274,6 +274,10 @@ func (p *Plan) OrdinaryCopy(ctx context.Context) (err error) {
 		return err
 	}
 
+	if err := ordinary.checkDockerfiles(); err != nil {
+		return err
+	}
+
 	project, err := compose.Running(ctx, ordinary.composeOptions())
 	if project != "" {
 		return fmt.Errorf("the project %s runs, and would get the faults; stop it, and use raftlab replay --ordinary", project)

@@ -15,7 +15,8 @@ type stage int
 const (
 	cheapTries stage = iota // a repetition, a cut at the violation, and a run without faults
 	longShrink
-	lastTries // only for an example: a repetition in virtual time, and the tries with ordinary builds
+	lastTries // only for an example: a repetition in virtual time, and other seeds
+	ordinaryTries
 	complete
 )
 
@@ -71,8 +72,11 @@ func (s *searcher) examine(ctx context.Context, v *Variant) {
 	case longShrink:
 		v.search.shrink(ctx)
 		next = lastTries
-	default:
+	case lastTries:
 		s.tryLast(ctx, v)
+		next = ordinaryTries
+	default:
+		s.tryOrdinary(ctx, v)
 		next = complete
 	}
 
@@ -81,6 +85,7 @@ func (s *searcher) examine(ctx context.Context, v *Variant) {
 	v.stage = next
 	s.examining = slices.DeleteFunc(s.examining, func(other *Variant) bool { return other == v })
 	s.merge()
+	s.saveRates(v)
 	s.save()
 
 	if next == complete && s.UntilFail && v.Confirmed() {
@@ -130,7 +135,7 @@ func (s *searcher) tryLast(ctx context.Context, v *Variant) {
 	s.Tell(s.nameOf(v) + " " + v.Repetitions())
 	s.Unlock()
 
-	s.tryOrdinary(ctx, v)
+	s.measure(ctx, v)
 }
 
 // examined files a run that has examined the variant, which may be nil. The caller holds the lock.

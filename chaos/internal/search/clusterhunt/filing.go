@@ -83,7 +83,11 @@ func (s *searcher) filePart(o *hunt.Outcome, part findings.Part, examined *Varia
 	v, placement := s.found.Add(part, run)
 	if v == run {
 		s.keepVariant(v)
-		return []string{s.nameOf(v) + ": " + reason}
+		lines = []string{s.nameOf(v) + ": " + reason}
+		if len(s.groupOf(v).Variants) == 1 {
+			lines = append(lines, v.FirstLines()...)
+		}
+		return lines
 	}
 
 	v.addConsequences(o, part.Symptoms)
@@ -107,6 +111,7 @@ func (s *searcher) keepVariant(v *Variant) {
 	if s.Replay != nil && !v.OnlyOrdinary {
 		v.Ordinary = &summary.Ordinary{}
 	}
+	s.saveRates(v)
 	s.save()
 }
 
@@ -124,6 +129,7 @@ func (s *searcher) nameOf(v *Variant) string {
 
 // addConsequences takes note of the symptoms of a run that counts for the variant. It keeps the run if one of them is new.
 func (v *Variant) addConsequences(o *hunt.Outcome, symptoms failure.Failure) {
+	v.noteFaults(o, symptoms)
 	further := symptoms.Without(v.AllSymptoms())
 	v.Checks = fault.Union(v.Checks, symptoms.Checks())
 	v.Consequences = fault.Union(v.Consequences, further.Names())

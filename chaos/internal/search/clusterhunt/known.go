@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )
@@ -15,20 +16,20 @@ import (
 // no other symptom can count as its consequence. The caller holds the lock.
 func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 	var names []string
-	known := s.Summary.Scenarios.Known
-	for i, f := range known {
-		accepted := sets.Filter(o.Symptoms.Names(), func(name string) bool { return failure.Accepts(f.Check, name) })
-		if len(accepted) == 0 || f.OnlyHit() || !f.Accepts(s.list.entryOf(o)) {
+	listed := s.Summary.Scenarios.Known
+	for i, f := range listed {
+		accepted := failure.Failure(sets.Filter(o.Symptoms, func(symptom failure.Symptom) bool { return f.Covers(symptom, o.Faults) }))
+		if len(accepted) == 0 || !f.Accepts(s.list.entryOf(o)) {
 			continue
 		}
 
-		names = append(names, accepted...)
+		names = append(names, accepted.Names()...)
 		if o.Searches() {
-			known[i].Runs++
+			listed[i].Runs++
 		}
 	}
 
-	o.Accepted = acceptedOf(o.Symptoms, names)
+	o.Accepted = o.Symptoms.Accepted(names)
 	isSilent := func(exit diagnosis.Exit) bool { return exit.Kind() == "" } // no kind stands for it, so only the whole check does
 	if slices.ContainsFunc(o.Exits, isSilent) && !slices.Contains(names, verdict.HealedCheck) {
 		o.Accepted = o.Accepted.Without([]string{verdict.HealedCheck})
@@ -43,14 +44,9 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 	s.knownModels = fault.Union(s.knownModels, []string{s.accepting(o, o.Accepted)})
 }
 
-// acceptedOf returns the symptoms with these names. If the run tells the kinds of a check's violations, these decide about the whole check.
-func acceptedOf(symptoms failure.Failure, names []string) failure.Failure {
-	return sets.Filter(symptoms, func(symptom failure.Symptom) bool {
-		isKind := func(other failure.Symptom) bool { return other.Check.Name == symptom.Check.Name && other.Kind != "" }
-		kinds := failure.Failure(sets.Filter(symptoms, isKind))
-		if symptom.Kind == "" && len(kinds) > 0 {
-			return len(kinds.Without(names)) == 0
-		}
-		return slices.Contains(names, symptom.Name())
-	})
+// noteFaults keeps under which faults a run has shown symptoms of the variant, for the known.yml of the hunt.
+func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
+	for _, symptom := range symptoms {
+		v.Needs = v.Needs.With(symptom.Name(), known.Injected(o.Faults, symptom.Moment.At))
+	}
 }

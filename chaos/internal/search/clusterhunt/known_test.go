@@ -107,3 +107,23 @@ func TestAKnownExitHidesNoNodeThatEndsWithoutAWord(t *testing.T) {
 		}
 	}
 }
+
+func TestAKnownFindingIsNewWithoutTheFaultsThatItNeeds(t *testing.T) {
+	_, dir, _ := hunted(t, failsUnder(fault.PowerCut, "linearizable"))
+
+	for kind, want := range map[fault.Kind]verdict.Verdict{fault.PowerCut: verdict.Pass, fault.Partition: verdict.Fail} {
+		s, _, _ := hunted(t, failsUnder(kind, "linearizable"), knownOf(t, dir))
+		if s.Verdict != want {
+			t.Errorf("seed 1: got %s for a bug under %s, with:\n%s", s.Verdict, kind, read(t, dir, known.FileName))
+		}
+	}
+}
+
+func TestAKnownFindingThatAcceptsEveryLossGetsAWarning(t *testing.T) {
+	for want, faults := range map[bool]known.Faults{true: nil, false: {fault.PowerCut}} {
+		s, _, _ := hunted(t, healthy, knowing(known.Finding{Check: "linearizable: lost-write", Faults: faults, Entries: []string{known.All}}))
+		if strings.Contains(s.KnownLines()[0], "warning") != want {
+			t.Errorf("seed 1: got %q", s.KnownLines())
+		}
+	}
+}

@@ -10,18 +10,23 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 )
 
 // searchFirstMax limits the time for which awaitsSearch puts off the tries, so that a long hunt that is interrupted has had them.
 const searchFirstMax = 10 * time.Minute
 
-// awaitsSearch reports whether the tries of a variant wait, because they would take the only worker from the search for minutes. They do
-// not wait if the end of the hunt depends on them. The caller holds the lock.
+// awaitsSearch reports whether the tries of a variant wait: for the list, or because they would take the only worker from the search for
+// minutes. They do not wait if the end of the hunt depends on them. The caller holds the lock.
 func (s *searcher) awaitsSearch(v *Variant, searchEnded bool) bool {
-	due := v.stage == lastTries && v.Ordinary != nil
+	due := v.stage == ordinaryTries && v.Ordinary != nil
+	if !due || s.UntilFail || searchEnded {
+		return false
+	}
+
 	searchFirst := min(s.Deadline.Sub(s.Began)*2/3, searchFirstMax)
 	fitsRun := time.Since(s.Began)+s.LongestSearch < searchFirst
-	return due && !s.UntilFail && s.Workers == 1 && !searchEnded && fitsRun
+	return !s.list.isDone() || s.Workers == 1 && fitsRun
 }
 
 // tryOrdinary repeats the smallest run of a confirmed finding with ordinary builds, until the finding appears.
@@ -34,17 +39,22 @@ func (s *searcher) tryOrdinary(ctx context.Context, f *Variant) {
 	}
 
 	r := f.Ordinary
+	s.Lock()
+	r.Problem = s.noOrdinary
 	if slices.ContainsFunc(f.shown.Run.Events, deliversMessages) {
-		s.Lock()
 		r.Problem = "its chain of leaders delivers single messages, which needs virtual time"
-		s.Unlock()
 	}
+	s.Unlock()
 
 	for r.WantsTry() && ctx.Err() == nil {
 		o := s.execute(ctx, hunt.Outcome{Run: f.shown.Run, Replayed: f.Dir})
 
 		s.Lock()
 		o.CountAsOrdinary(&f.Finding, f.failure)
+		neverStarted := r.Tries == 0 && o.Verdict == verdict.Environment && o.Counts.Operations == 0
+		if neverStarted {
+			s.noOrdinary = r.Problem
+		}
 		s.examined(o, f)
 		s.Unlock()
 	}

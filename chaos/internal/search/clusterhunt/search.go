@@ -27,9 +27,10 @@ type searcher struct {
 
 	failedBefore []swarm.Run // of the last hunt, which this one has not begun yet
 
-	found     findingSet // from which publish makes the findings of the summary
-	examining []*Variant // by a worker, now
-	working   int        // number of workers that have not ended
+	found      findingSet // from which publish makes the findings of the summary
+	examining  []*Variant // by a worker, now
+	noOrdinary string     // why ordinary builds have not started
+	working    int        // number of workers that have not ended
 }
 
 // Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.

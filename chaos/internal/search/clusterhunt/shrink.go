@@ -278,13 +278,17 @@ func (s *shrinking) try(ctx context.Context, c schedule.Candidate) (bool, error)
 	fixedClients := s.Space.Load.Clients > 0
 	granted := !s.Space.Virtual && len(s.tried) < realTriesMin
 	usedUp := !s.Space.Virtual && len(s.tried) >= realTriesMax
+	needed := s.best.Elapsed
+	if s.Space.Virtual {
+		needed += measuresMin * s.best.Elapsed
+	}
 
 	switch {
 	case c.Equal(s.smallest):
 		return true, nil
 	case fixedClients && c.Clients != s.original.Clients:
 		return false, nil
-	case usedUp || !granted && !s.affords(s.best.Elapsed):
+	case usedUp || !granted && !s.affords(needed):
 		return false, errSpent
 	}
 	return s.run(ctx, c)

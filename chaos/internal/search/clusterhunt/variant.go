@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/verdict"
 )
@@ -24,6 +25,9 @@ type Variant struct {
 	shown        *hunt.Outcome   // the run in Dir
 	failure      failure.Failure // the part of that run that belongs to the finding; a smaller run must keep the first symptom
 
+	atFirstTry bool         // see isFirstTry
+	measured   *retest.Test // nil until its rate was measured
+
 	stage  stage
 	merged bool // another variant stands for it
 	search *shrinking
@@ -33,13 +37,14 @@ func (v *Variant) showsIn(o *hunt.Outcome) bool { return o.Shows(&v.Finding, v.f
 
 // newVariant returns a part of a run as a variant that has not been examined.
 func (s *searcher) newVariant(o *hunt.Outcome, part findings.Part) *Variant {
-	v := &Variant{first: o, firstFailure: part.Symptoms}
+	v := &Variant{first: o, firstFailure: part.Symptoms, atFirstTry: s.isFirstTry(o)}
 	v.Finding = summary.Finding{
 		Symptom:      part.Symptom,
 		After:        time.Since(s.Began),
 		CPU:          s.Summary.CPU.Spent(),
 		Runs:         1,
 		Workload:     unusual(o.Run, s.Space.Workloads),
+		Folder:       s.Folder,
 		FirstDir:     o.Dir,
 		OnlyOrdinary: o.Replayed != "",
 	}
@@ -54,6 +59,7 @@ func (s *searcher) newVariant(o *hunt.Outcome, part findings.Part) *Variant {
 // show makes a run the one that the variant shows to the user.
 func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.shown = o
+	v.noteFaults(o, symptoms)
 	v.failure = symptoms
 	v.Symptoms = symptoms.Names()
 	v.Also = o.Symptoms.Without(v.Symptoms).Names()

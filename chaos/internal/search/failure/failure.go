@@ -22,6 +22,7 @@ import (
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -58,7 +59,7 @@ func Diagnosed(name string) diagnosis.Symptom {
 func (s Symptom) Diagnosed() diagnosis.Symptom { return Diagnosed(s.Name()) }
 
 // Accepts reports whether a team that knows one symptom has accepted another. "linearizable: stale-read" stands for each kind of stale
-// read. A known bug also stands for the vague symptoms that it explains.
+// read, and "availability" for each kind of stall. A known bug also stands for the vague symptoms that it explains.
 func Accepts(known, name string) bool {
 	kind := Diagnosed(name)
 	isStaleRead := Diagnosed(known) == diagnosis.Symptom(linearizability.StaleRead) && kind.Independent() && !kind.Loses()
@@ -67,7 +68,9 @@ func Accepts(known, name string) bool {
 	reason, isExit := strings.CutPrefix(name, ofExits)
 	isSameExit := isExit && known == ofExits+diagnosis.ShortKind(reason)
 
-	return known == name || isSameExit || isStaleRead || Diagnosed(known).Explains(kind)
+	isStall := known == "availability" && strings.HasPrefix(name, known+": ")
+
+	return known == name || isStall || isSameExit || isStaleRead || Diagnosed(known).Explains(kind)
 }
 
 // Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.
@@ -296,6 +299,18 @@ func (f Failure) Without(names []string) Failure {
 // Only returns the symptoms that have one of the names.
 func (f Failure) Only(names []string) Failure {
 	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return !slices.Contains(names, s.Name()) })
+}
+
+// Accepted returns the symptoms with these names. If the run tells the kinds of a check's violations, these decide about the whole check.
+func (f Failure) Accepted(names []string) Failure {
+	return sets.Filter(f, func(symptom Symptom) bool {
+		isKind := func(other Symptom) bool { return other.Check.Name == symptom.Check.Name && other.Kind != "" }
+		kinds := Failure(sets.Filter(f, isKind))
+		if symptom.Kind == "" && len(kinds) > 0 {
+			return len(kinds.Without(names)) == 0
+		}
+		return slices.Contains(names, symptom.Name())
+	})
 }
 
 // Names returns the name of each symptom.

@@ -73,7 +73,7 @@ func (t Traits) standsFor(other Traits) bool {
 // reads the damaged key.
 func (t Traits) hasSameDamage(other Traits) bool {
 	differsToo := len(sets.Intersect(t.Symptoms, replicaChecks)) > 0
-	sameCause := len(t.Causes)+len(other.Causes) == 0 || len(other.Causes) > 0 && slices.Contains(t.Causes, other.Causes[0])
+	sameCause := len(other.Causes) > 0 && slices.Contains(t.Causes, other.Causes[0])
 
 	return differsToo && sameCause && t.standsFor(other)
 }

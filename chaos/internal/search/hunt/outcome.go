@@ -190,9 +190,13 @@ func (o *Outcome) Until(symptoms failure.Failure) schedule.Schedule {
 	return cut
 }
 
-// Repeats reports whether both runs had the same input.
+// Repeats reports whether both runs had the same input. The first run of a hunt has no limit yet, and its repetitions get one.
 func (o *Outcome) Repeats(first *Outcome) bool {
-	return o.Run.String() == first.Run.String() && o.Replayed == first.Replayed && o.Model == first.Model
+	run := o.Run
+	if first.Run.Limit == 0 {
+		run.Limit = 0
+	}
+	return run.String() == first.Run.String() && o.Replayed == first.Replayed && o.Model == first.Model
 }
 
 // Overwritten reports whether the run misses acknowledged writes that never come back. Its final reads need not prove the loss, because

@@ -35,9 +35,10 @@ const All = "*"
 type Finding struct {
 	Check    string   `yaml:"check" json:"check"`
 	Reason   string   `yaml:"reason" json:"reason,omitempty"`
-	Until    string   `yaml:"until" json:"until,omitempty"`                 // its last day, such as 2027-03-31
-	Requests string   `yaml:"requests,omitempty" json:"requests,omitempty"` // Hit, or empty for any failure of the check
-	Entries  []string `yaml:"entries" json:"entries"`                       // patterns: see Lists
+	Until    string   `yaml:"until" json:"until,omitempty"`                  // its last day, such as 2027-03-31
+	Requests string   `yaml:"requests,omitempty" json:"requests,omitempty"`  // Hit, or empty for any failure of the check
+	Faults   Faults   `yaml:"faults,omitempty,flow" json:"faults,omitempty"` // that the run of a cluster must all have had
+	Entries  []string `yaml:"entries" json:"entries"`                        // patterns: see Lists
 }
 
 // Hit limits a finding to the requests that a fault has hit.
@@ -102,6 +103,7 @@ const head = `# Findings that the team has accepted for now. Name this file with
 #   reason   why it is accepted
 #   until    its last day, such as 2027-03-31
 #   requests with the value hit, only the requests that a fault hits may be wrong; earlier and later ones must be right
+#   faults   in a cluster, the types of faults that the bug needs; the same symptom without one of them is new
 #   entries  a star stands for any text, as in "* at worker → db*"; in a cluster, they are scenarios, or random
 `
 

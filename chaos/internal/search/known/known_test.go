@@ -79,3 +79,10 @@ func TestAPatternOfAnotherEntryCostsNoAllocation(t *testing.T) {
 		t.Errorf("got %v allocations", allocations)
 	}
 }
+
+func TestAMisspeltFaultIsRefused(t *testing.T) {
+	_, err := parse([]byte("findings:\n  - check: linearizable\n    faults: [powercut]\n    entries: [random]\n"))
+	if err == nil || !strings.Contains(err.Error(), "line 3") || !strings.Contains(err.Error(), "power-cut") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -11,6 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/harness/suggest"
 	"raftlab/internal/plaintext"
@@ -160,7 +162,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 }
 
 func findingOf(n *yaml.Node) (f Finding, _ error) {
-	keys := []string{"check", "reason", "until", "requests", "entries"}
+	keys := []string{"check", "reason", "until", "requests", "faults", "entries"}
 	fields, err := fieldsOf(n, keys...)
 	if err != nil {
 		return f, err
@@ -186,6 +188,11 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		f.Entries = append(f.Entries, entry)
 	}
 
+	f.Faults, err = faultsOf(fields["faults"])
+	if err != nil {
+		return f, err
+	}
+
 	_, badDay := time.Parse(time.DateOnly, f.Until)
 	switch {
 	case f.Check == "":
@@ -198,4 +205,19 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		return f, refuse(fields["until"], "until is %q; write a day as YEAR-MONTH-DAY, such as 2027-03-31", f.Until)
 	}
 	return f, nil
+}
+
+func faultsOf(n *yaml.Node) (kinds Faults, _ error) {
+	names := humanize.Strings(Faults(fault.Kinds()).without(fault.Chain))
+	for _, item := range itemsOf(n) {
+		name, err := textOf(resolved(item), "a fault")
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(names, name) {
+			return nil, refuse(item, "%q is no single type of fault; %s", name, suggest.Hint(name, names, "write a list such as [partition, crash]"))
+		}
+		kinds = fault.Union(kinds, Faults{fault.Kind(name)})
+	}
+	return kinds, nil
 }

@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/sets"
+	"raftlab/linearizability"
 )
 
 // This file says what became of the known findings, and writes the files that a team commits.
@@ -31,6 +32,10 @@ type KnownFinding struct {
 
 // Accepts reports whether its check may fail under an entry.
 func (f KnownFinding) Accepts(entry string) bool { return !f.Expired && f.Lists(entry) }
+
+func (f KnownFinding) acceptsEachLoss() bool {
+	return strings.HasSuffix(f.Check, ": "+string(linearizability.LostWrite)) && len(f.Faults) == 0 && f.Accepts(known.Random)
+}
 
 // fate counts the entries of a known finding: all that the list has, those under which it has failed, and those that have passed.
 func (l *List) fate(f KnownFinding, load []application.Command) (listed, failed, passed int) {
@@ -103,6 +108,12 @@ func (s *Summary) KnownLines() (lines []string) {
 		if f.OnlyHit() {
 			text = "for the requests that a fault hits " + text
 		}
+		if len(f.Faults) > 0 {
+			text = "under " + humanize.List(humanize.Strings(f.Faults)) + " " + text
+		}
+		if ofCluster && f.acceptsEachLoss() {
+			text += "; warning: it accepts every lost write, also that of a new bug, so name what it needs, such as faults: [power-cut]"
+		}
 		lines = append(lines, fmt.Sprintf("%q %s", f.Check, text))
 	}
 	return lines
@@ -119,19 +130,14 @@ func (f *Finding) isAcceptable() bool {
 // accepting returns the known findings that would accept it, beside the listed ones. If one of these has it already, its last day is over,
 // which only the team may change.
 func (f *Finding) accepting(listed []known.Finding) (added []known.Finding) {
+	if !f.ofLedger() {
+		return f.acceptingInCluster(listed)
+	}
+
 	isListed := func(check, entry string) bool {
 		return slices.ContainsFunc(listed, func(other known.Finding) bool {
 			return other.Check == check && other.Lists(entry) && (!other.OnlyHit() || slices.Contains(f.Losing, entry))
 		})
-	}
-
-	if !f.ofLedger() { // any random run may show the bug of a cluster
-		for _, symptom := range f.confirmedSymptoms() {
-			if !isListed(symptom, known.Random) {
-				added = append(added, known.Finding{Check: symptom, Entries: []string{known.All}})
-			}
-		}
-		return added
 	}
 
 	losses := known.Finding{Check: f.Symptom, Reason: lossReason, Requests: known.Hit}
@@ -155,6 +161,33 @@ func (f *Finding) accepting(listed []known.Finding) (added []known.Finding) {
 }
 
 const lossReason = "a fault may lose the requests that it hits"
+
+// acceptingInCluster lists no scenarios, because any run with the same faults may show the bug.
+func (f *Finding) acceptingInCluster(listed []known.Finding) (added []known.Finding) {
+	for _, symptom := range f.confirmedSymptoms() {
+		for _, faults := range f.faultsFor(symptom) {
+			hasIt := func(other known.Finding) bool {
+				return other.Check == symptom && other.Lists(known.Random) && !other.OnlyHit() && other.Faults.Within(faults)
+			}
+			if !slices.ContainsFunc(listed, hasIt) {
+				added = append(added, known.Finding{Check: symptom, Faults: faults, Entries: []string{known.All}})
+			}
+		}
+	}
+	return added
+}
+
+// faultsFor returns the smallest sets of faults under which a symptom has appeared. The hunts of earlier releases have not kept them.
+func (f *Finding) faultsFor(symptom string) []known.Faults {
+	var needs known.Needs
+	for _, v := range sets.Filter(f.AllVariants(), (*Finding).Confirmed) {
+		needs = needs.With(symptom, v.Needs[symptom]...)
+	}
+	if len(needs[symptom]) == 0 {
+		return []known.Faults{nil}
+	}
+	return needs[symptom]
+}
 
 // confirmedSymptoms leaves out the whole check if the finding is one kind of its violations.
 func (f *Finding) confirmedSymptoms() (names []string) {

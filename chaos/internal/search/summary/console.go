@@ -43,6 +43,11 @@ func (f *Finding) consoleLines() []string {
 	return slices.Concat(heading, labelled("", reasonLines), story, labelled("logs", log), rest)
 }
 
+// FirstLines returns what a hunt prints as soon as it has the finding, before shrinking.
+func (f *Finding) FirstLines() []string {
+	return append(StoryLines(f.Title, f.Diagnosis), f.commandLines()...)
+}
+
 // StoryLines returns the title, the story and the causes of a failed run for the console.
 func StoryLines(title string, d diagnosis.Diagnosis) []string {
 	return slices.Concat(labelled("title", wrapped(title, noteLinesMax)), labelled("story", d.StoryLines()), causeLines(d))

@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/findings"
+	"raftlab/chaos/internal/search/known"
 )
 
 // Finding is a group of runs with one symptom. Its fields describe its example, which is the best of its variants. Only Checks, After, CPU,
@@ -42,6 +43,8 @@ type Finding struct {
 	// Unproven has those of Faults and With that shrinking has not shown to be needed. The title leaves them out.
 	Unproven []string `json:"unproven,omitempty"`
 
+	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
+
 	Promise  string     `json:"promise,omitempty"`
 	Model    string     `json:"model,omitempty"`     // the value of --model that accepts the finding
 	JudgedBy string     `json:"judged_by,omitempty"` // the model that the hunt has chosen for its run
@@ -49,6 +52,7 @@ type Finding struct {
 	Shrunk   string     `json:"shrunk,omitempty"`
 	Dir      string     `json:"run,omitempty"` // of the run with this schedule
 	Repeat   string     `json:"repeat,omitempty"`
+	Folder   string     `json:"folder,omitempty"`    // of the project, as a value of --system
 	FirstDir string     `json:"first_run,omitempty"` // of the run before shrinking
 	Below    []OtherRun `json:"below,omitempty"`     // a run of each further variant and of each consequence
 	Ordinary *Ordinary  `json:"ordinary,omitempty"`  // only in virtual time
@@ -64,7 +68,6 @@ type Finding struct {
 	// The next fields are only for an application.
 	Standing  Standing   `json:"standing,omitempty"`  // see ledger.Standing; empty in the hunts up to 7b0146f0
 	Alone     bool       `json:"alone,omitempty"`     // the first of the entries has shown it alone in a fresh copy
-	Folder    string     `json:"folder,omitempty"`    // of the project, as a value of --system
 	Entries   []string   `json:"entries,omitempty"`   // under which it fails, such as "kill at db"
 	Losing    []string   `json:"losing,omitempty"`    // those of them that lose only the requests which they hit
 	Struck    []string   `json:"struck,omitempty"`    // the services at which these have hit

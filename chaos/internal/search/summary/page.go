@@ -294,7 +294,7 @@ func (f *Finding) commands() []string {
 	}
 
 	if f.Dir != "" {
-		code = append(code, "# see whether a fix helps; FIXED is its folder, which may be the same one", f.fixCommand(f.Dir))
+		code = append(code, "# see whether a fix helps; --system names its folder, which may be the same one", f.fixCommand(f.Dir))
 	}
 	if f.Ordinary != nil && f.Ordinary.Dir != "" {
 		code = append(code, "# read the report of the try with ordinary builds", filepath.Join(f.Ordinary.Dir, report.FileName))

@@ -11,6 +11,9 @@ import (
 // Absorb adds the runs and the symptoms of another variant.
 func (f *Finding) Absorb(other *Finding) {
 	f.count(other)
+	for symptom, sets := range other.Needs {
+		f.Needs = f.Needs.With(symptom, sets...)
+	}
 
 	further := fault.Except(other.AllSymptoms(), f.AllSymptoms())
 	f.Consequences = append(f.Consequences, further...)

@@ -1,0 +1,287 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"raftlab/chaos"
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/retest"
+	"raftlab/harness/scratch"
+)
+
+// fixTriesMax is the default of --count for the test of a fix.
+const fixTriesMax = 100
+
+// fixTest tries the findings of a cluster's run with a changed system: see package retest.
+type fixTest struct {
+	stdout, report io.Writer
+	run            former
+	read           func(dir string) (former, error) // applies the flags of replay
+	changes        map[string]string                // see otherSystem
+	out            string
+	count          int
+	untilFail      bool
+
+	runs       map[string]former // by retest.Situation.Run
+	remarks    []string          // of the last try
+	known      []known.Finding
+	others     []string // the further symptoms that have appeared
+	built      string   // the folder in which the tries share their programs
+	lastPassed string   // the directory of a try, which the next one replaces
+}
+
+// testsFix reports whether a replay with another program is the test of a fix.
+func (f former) testsFix() bool {
+	return len(f.failure) > 0 && f.judged.Application == nil && f.stopAt == 0
+}
+
+// withTests calls `do` with the tests of the run.
+func (x *fixTest) withTests(do func([]retest.Test) error) error {
+	tests, err := retest.Read(x.run.dir, x.run.failure)
+	if err != nil {
+		return usage("%w", err)
+	}
+
+	x.runs = map[string]former{}
+	for i := range tests {
+		tests[i].Situations = slices.DeleteFunc(tests[i].Situations, func(s retest.Situation) bool {
+			x.runs[s.Run], err = x.read(filepath.Join(x.run.dir, s.Run))
+			if err != nil {
+				fmt.Fprintln(x.stdout, "a run of the finding is left out: "+oneLine(err))
+			}
+			return err != nil
+		})
+		if len(tests[i].Situations) == 0 {
+			return err
+		}
+	}
+
+	built, err := scratch.Make()
+	if err != nil {
+		return err
+	}
+	defer built.Close()
+	x.built = built.Path()
+	return do(tests)
+}
+
+// judge prints the result for each finding, and ends with the worst verdict.
+func (x *fixTest) judge(ctx context.Context, original *launch.Plan) error {
+	changed, err := x.change(original)
+	if err != nil {
+		return err
+	}
+	x.known, err = changed.KnownFindings()
+	if err != nil {
+		return err
+	}
+	hasOriginal := len(x.changes) > 0 && !original.SameFolder(changed)
+
+	return x.withTests(func(tests []retest.Test) error {
+		worst := chaos.Pass
+		for _, test := range tests {
+			err := x.tryChanged(ctx, &test, hasOriginal)
+			if err != nil {
+				return err
+			}
+
+			v, reason := x.conclusion(&test)
+			newConsole(x.stdout).result(v, reason)
+			worst = chaos.Worst(worst, v)
+		}
+		printRemarks(x.stdout, x.remarks)
+		return ended(ctx, worst)
+	})
+}
+
+func (x *fixTest) change(p *launch.Plan) (*launch.Plan, error) {
+	if len(x.changes) == 0 {
+		return p, nil
+	}
+	return p.With(x.changes)
+}
+
+// tryChanged begins with the changed system, so that a failure is known early.
+func (x *fixTest) tryChanged(ctx context.Context, test *retest.Test, hasOriginal bool) error {
+	for n := 1; n <= x.count && test.Next() != nil && ctx.Err() == nil; n++ {
+		s := test.Next()
+		result, err := x.try(ctx, s, s.Now.Tries+s.Missed, newVersion)
+		if err != nil {
+			return err
+		}
+
+		x.remarks = result.Remarks()
+		recurs := x.tell(result, test)
+		if recurs || test.Reaches(result, x.runs[s.Run].judged) {
+			s.Now.Add(recurs)
+		} else {
+			s.Missed++
+		}
+		if recurs || x.untilFail && len(x.others) > 0 {
+			return nil
+		}
+
+		if n == 1 && hasOriginal {
+			x.tryOriginal(ctx, test)
+		}
+	}
+	return nil
+}
+
+// tryOriginal measures what the hunt has not.
+func (x *fixTest) tryOriginal(ctx context.Context, test *retest.Test) {
+	for n := 0; n < x.count && test.NextBefore() != nil && ctx.Err() == nil; n++ {
+		err := x.measure(ctx, test, test.NextBefore())
+		if err != nil {
+			fmt.Fprintln(x.stdout, "the original system is not tried: "+oneLine(err))
+			return
+		}
+	}
+}
+
+func (x *fixTest) measure(ctx context.Context, test *retest.Test, s *retest.Situation) error {
+	total, _, _ := test.Totals()
+	result, err := x.try(ctx, s, total.Tries+1, oldVersion)
+	switch {
+	case err != nil || result.Interrupted:
+		return err
+	case x.run.settings.Virtual() && !maps.Equal(result.Tested, x.run.judged.Tested):
+		return errors.New("its program has changed")
+	}
+
+	s.Before.Add(slices.ContainsFunc(failure.Of(result), test.IsShownBy))
+	return nil
+}
+
+// storeRates tries further seeds with the unchanged program, for a later test of a fix.
+func (x *fixTest) storeRates(ctx context.Context) error {
+	return x.withTests(func(tests []retest.Test) error {
+		for _, test := range tests {
+			for n := 1; n < x.count && ctx.Err() == nil; n++ {
+				err := x.measure(ctx, &test, &test.Situations[n%len(test.Situations)])
+				if err != nil {
+					return err
+				}
+			}
+
+			total, _, _ := test.Totals()
+			fmt.Fprintf(x.stdout, "%s: failed %s; the test of a fix will compare with this\n", test.Symptom, total)
+		}
+		return cmp.Or(retest.Write(x.run.dir, tests), ended(ctx, chaos.Fail))
+	})
+}
+
+// systemVersion is one of the two systems.
+type systemVersion string
+
+const (
+	oldVersion systemVersion = "before"
+	newVersion systemVersion = "now"
+)
+
+// try executes a situation with its nth further seed. In real time, the timing differs anyway.
+func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemVersion) (result chaos.Result, _ error) {
+	p, err := x.runs[s.Run].again(x.out)
+	if err == nil && v == newVersion {
+		p, err = x.change(p)
+	}
+	if err != nil {
+		return result, err
+	}
+
+	if p.Virtual() {
+		p.Schedule = retest.Reseeded(p.Schedule, n)
+		defer os.Setenv(launch.BuiltVariable, os.Getenv(launch.BuiltVariable))
+		built := filepath.Join(x.built, string(v))
+		err = errors.Join(os.MkdirAll(built, 0o700), os.Setenv(launch.BuiltVariable, built))
+	}
+	if err == nil {
+		result, err = execute(ctx, x.report, p)
+	}
+	if err != nil {
+		return result, err
+	}
+
+	err = os.RemoveAll(x.lastPassed)
+	x.lastPassed = ""
+	line := fmt.Sprintf("%-8sseed %d: %s  %s", v, p.Schedule.Seed, result.Verdict, result.Reason)
+	if result.Verdict == chaos.Pass {
+		x.lastPassed = result.Dir
+		line = humanize.Shorten(line, humanize.LineMax)
+	} else {
+		line += "   " + result.Dir
+	}
+	fmt.Fprintln(x.stdout, line)
+	return result, err
+}
+
+// tell prints the story of each symptom at its first appearance, and reports whether the finding is among them.
+func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
+	symptoms := failure.Of(result)
+	var accepted []string
+	for _, s := range symptoms {
+		isOther := func(name string) bool { return failure.Accepts(name, s.Name()) }
+		isKnown := func(f known.Finding) bool {
+			return !f.Expired(time.Now()) && f.Lists(known.Random) && f.Covers(s, result.Faults)
+		}
+
+		switch {
+		case s.Name() == test.Symptom, test.IsShownBy(s) && !slices.ContainsFunc(x.others, isOther):
+			printStory(x.stdout, result.Dir, failure.Failure{s})
+			return true
+		case slices.ContainsFunc(x.others, isOther), slices.ContainsFunc(x.known, isKnown):
+			accepted = append(accepted, s.Name())
+		}
+	}
+
+	further := symptoms.Without(symptoms.Accepted(accepted).Names())
+	if len(further) > 0 {
+		printOtherSymptom(x.stdout, further[0].Name(), test.Symptom)
+		printStory(x.stdout, result.Dir, further)
+		x.others = append(x.others, fault.Except(further.Names(), x.others)...)
+	}
+	return false
+}
+
+func (x *fixTest) conclusion(test *retest.Test) (chaos.Verdict, string) {
+	earlier, present, missed := test.Totals()
+	counts := fmt.Sprintf("failed %s before, %s now", earlier, present)
+	if missed > 0 {
+		counts += fmt.Sprintf("; %d more did not reach the situation", missed)
+	}
+
+	v := chaos.Unknown
+	text := fmt.Sprintf("%q may still be there: %s", test.Symptom, counts)
+	switch {
+	case present.Failed > 0:
+		v = chaos.Fail
+		text = fmt.Sprintf("%q is still there: %s", test.Symptom, counts)
+	case test.Convinces():
+		v = chaos.Pass
+		text = fmt.Sprintf("%q is gone: %s", test.Symptom, counts)
+	case earlier.Failed == 0 && x.run.settings.Virtual():
+		text += "; no other seed is known to fail, so undo the change, and try more with " + replayOf(x.run.dir) + " --count 50"
+	case earlier.Failed == 0:
+		text += "; no repetition is known to fail, so keep the original system, and give the changed one as a copy"
+	case test.Next() != nil:
+		text += "; this can be luck, so give a larger --count"
+	}
+
+	if len(x.others) > 0 {
+		return chaos.Fail, text + "; another symptom has appeared, of this or another bug: " + humanize.List(x.others)
+	}
+	return v, text
+}

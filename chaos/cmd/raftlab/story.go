@@ -1,0 +1,30 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/report"
+)
+
+// printStory prints the title, the story and the causes of the first symptom of a cluster's run, as its report has them.
+func printStory(stdout io.Writer, dir string, symptoms failure.Failure) {
+	if len(symptoms) == 0 || stdout == io.Discard {
+		return
+	}
+	run, err := report.Read(dir)
+	if err != nil || run.Application != nil { // the verdict has the reason
+		return
+	}
+
+	story := run.StoryOf(symptoms[0].Check.Name, symptoms[0].Kind)
+	for _, line := range summary.StoryLines(story.Headline, story.Diagnosis) {
+		fmt.Fprintln(stdout, line)
+	}
+}
+
+func printOtherSymptom(stdout io.Writer, name, former string) {
+	fmt.Fprint(stdout, paragraph(fmt.Sprintf("this is another symptom: %q, and not %q", name, former)))
+}

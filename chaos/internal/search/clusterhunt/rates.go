@@ -1,0 +1,116 @@
+package clusterhunt
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/retest"
+)
+
+// This file measures how often a finding appears, because the program with the bug is gone when its author tries a fix.
+
+// measuresMin is the number of tries that make a measurement. Shrinking leaves time for them.
+const measuresMin = 4
+
+// measure tries the shrunk and the first run of a finding with other seeds.
+func (s *searcher) measure(ctx context.Context, v *Variant) {
+	s.Lock()
+	due := s.Space.Virtual && v.Confirmed() && !v.merged && !v.OnlyOrdinary
+	test := s.testOf(v)
+	runs := map[string]*hunt.Outcome{v.Dir: v.shown, v.FirstDir: v.first}
+	s.Unlock()
+	if !due || !s.affords(measuresMin*v.shown.Elapsed) {
+		return
+	}
+
+	for i := range test.Situations { // the run that has found the bug would make a rare one look frequent
+		test.Situations[i].Before = retest.Tally{}
+	}
+	for n := 1; test.NextBefore() != nil && ctx.Err() == nil; n++ {
+		situation := test.NextBefore()
+		failed := runs[situation.Run]
+		if n > measuresMin && !s.affords(failed.Elapsed) {
+			break
+		}
+
+		o := s.execute(ctx, hunt.Outcome{Run: retest.Reseeded(failed.Run, n), Model: failed.Model, Examines: true})
+		s.Lock()
+		s.examined(o, v)
+		s.Unlock()
+		if o.Interrupted {
+			break
+		}
+		situation.Before.Add(slices.ContainsFunc(o.Symptoms, test.IsShownBy))
+	}
+
+	s.Lock()
+	defer s.Unlock()
+	total, _, _ := test.Totals()
+	if total.Tries >= measuresMin {
+		v.measured = &test
+	}
+}
+
+// testOf returns what is known about the rate of a variant, with whole paths. The caller holds the lock.
+func (s *searcher) testOf(v *Variant) retest.Test {
+	if v.measured != nil {
+		return retest.Test{Symptom: v.measured.Symptom, Situations: slices.Clone(v.measured.Situations)}
+	}
+
+	first := retest.Situation{Run: v.FirstDir}
+	if !s.Space.Virtual {
+		first.Before = retest.Tally{Failed: v.Repeated, Tries: v.Tries}
+	}
+	if v.atFirstTry {
+		first.Before.Add(true)
+	}
+
+	test := retest.Test{Symptom: v.Symptom, Situations: []retest.Situation{first}}
+	if !slices.Contains(v.failure.Names(), v.Symptom) {
+		test.Symptom = v.failure[0].Name()
+	}
+	if v.Dir != v.FirstDir {
+		test.Situations = []retest.Situation{{Run: v.Dir}, first}
+	}
+	return test
+}
+
+// isFirstTry reports whether a run is the first of its scenario, or of the hunt. Such a run is the only sample until the rate is
+// measured. Any other failed run was picked from many.
+func (s *searcher) isFirstTry(o *hunt.Outcome) bool {
+	if s.list == nil || s.Drawn == 0 {
+		return o.Searches()
+	}
+	r := s.list.rowOf[o.Run.Seed]
+	return o.Searches() && r != nil && r.runs == 1
+}
+
+// saveRates writes a file into both runs of a variant. Other findings may have the same run. The caller holds the lock.
+func (s *searcher) saveRates(v *Variant) {
+	for _, dir := range slices.Compact([]string{v.Dir, v.FirstDir}) {
+		var tests []retest.Test
+		for _, other := range s.variants() {
+			if other.Dir == dir || other.FirstDir == dir {
+				tests = append(tests, relativeTo(dir, s.testOf(other)))
+			}
+		}
+		if dir == "" || len(tests) == 0 {
+			continue
+		}
+
+		err := retest.Write(dir, tests)
+		if err != nil {
+			s.Say("not written: " + humanize.OneLine(err))
+		}
+	}
+}
+
+func relativeTo(dir string, test retest.Test) retest.Test {
+	for i, situation := range test.Situations {
+		test.Situations[i].Run, _ = filepath.Rel(dir, situation.Run) // both are below the folder of the hunt
+	}
+	return test
+}

@@ -1,0 +1,71 @@
+package known
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/search/failure"
+)
+
+// Faults is a set of types of faults.
+type Faults []fault.Kind
+
+// Injected returns the types that a run has begun until a time; zero means the whole run. A chain counts as the types of which it consists.
+func Injected(records []fault.Record, until time.Duration) (kinds Faults) {
+	for _, r := range records {
+		if r.Evidence.Outcome != fault.Skipped && (until == 0 || r.From <= until) {
+			kinds = fault.Union(kinds, scenarios.KindsOf(r.Fault))
+		}
+	}
+	slices.Sort(kinds)
+	return kinds
+}
+
+// includes has for a type of fault the simpler ones whose effect it has too.
+var includes = map[fault.Kind]Faults{
+	fault.PowerCut: {fault.Crash},
+	fault.PowerOff: {fault.Crash, fault.PowerCut},
+	fault.Rolling:  {fault.Crash},
+	fault.OneWay:   {fault.Partition},
+	fault.Bridge:   {fault.Partition},
+	fault.Ring:     {fault.Partition},
+}
+
+// Within reports whether a run with the other faults has all of these.
+func (f Faults) Within(other Faults) bool {
+	for _, kind := range other {
+		f = f.without(kind).without(includes[kind]...)
+	}
+	return len(f) == 0
+}
+
+func (f Faults) without(kinds ...fault.Kind) Faults {
+	return slices.DeleteFunc(slices.Clone(f), func(kind fault.Kind) bool { return slices.Contains(kinds, kind) })
+}
+
+// Covers reports whether the finding of a cluster stands for a symptom of a run with these faults.
+func (f Finding) Covers(s failure.Symptom, records []fault.Record) bool {
+	return !f.OnlyHit() && failure.Accepts(f.Check, s.Name()) && f.Faults.Within(Injected(records, s.Moment.At))
+}
+
+// Needs has for the name of each symptom the smallest sets of faults under which runs have shown it.
+type Needs map[string][]Faults
+
+// With returns a copy that also has these runs. Latency and idle clients are in most runs, and so tell no bugs apart.
+func (n Needs) With(symptom string, runs ...Faults) Needs {
+	sets := slices.Clone(n[symptom])
+	for _, faults := range runs {
+		faults = faults.without(fault.Delay, fault.DiskSlow, fault.Idle)
+		if !slices.ContainsFunc(sets, func(set Faults) bool { return set.Within(faults) }) {
+			sets = append(slices.DeleteFunc(sets, faults.Within), faults)
+		}
+	}
+
+	all := Needs{}
+	maps.Copy(all, n)
+	all[symptom] = sets
+	return all
+}

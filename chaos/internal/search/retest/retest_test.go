@@ -1,0 +1,79 @@
+package retest
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/verdict"
+)
+
+// passes counts how many of 1,000 changes pass within 100 tries, if the bug fails these shares of the runs before and after them.
+func passes(before, now float64) (passed int) {
+	random := rand.New(rand.NewPCG(1, 1))
+	for range 1000 {
+		test := Test{Situations: make([]Situation, 2)}
+		for s := test.NextBefore(); s != nil; s = test.NextBefore() {
+			s.Before.Add(random.Float64() < before)
+		}
+		for n := 0; n < 100 && test.Next() != nil; n++ {
+			test.Next().Now.Add(random.Float64() < now)
+		}
+		if test.Convinces() {
+			passed++
+		}
+	}
+	return passed
+}
+
+func TestAChangeThatFixesNothingHardlyEverPasses(t *testing.T) {
+	for _, rate := range []float64{0.01, 0.05, 0.1, 0.3, 0.5, 0.9} {
+		passed := passes(rate, rate)
+		t.Logf("rate %v: %d of 1,000", rate, passed)
+		if passed > 20 {
+			t.Errorf("seed 1: %d of 1,000 passed with a bug that fails %v of the runs", passed, rate)
+		}
+	}
+}
+
+func TestTheFixOfAFrequentBugPasses(t *testing.T) {
+	passed := passes(0.4, 0)
+	if passed < 990 {
+		t.Errorf("seed 1: only %d of 1,000 passed", passed)
+	}
+}
+
+func TestPassesAreNoEvidenceIfTheSituationHasNeverFailed(t *testing.T) {
+	test := Test{Situations: []Situation{{Before: Tally{0, 2}, Now: Tally{0, 10_000}}}}
+	if test.Convinces() || test.Next() != nil {
+		t.Error("the test convinces, or goes on")
+	}
+}
+
+func TestATryCountsOnlyIfItsChainReachesTheSituation(t *testing.T) {
+	result := func(v verdict.Verdict, outcome fault.Outcome) (r verdict.Result) {
+		r.Verdict = v
+		r.Faults = []fault.Record{{Chain: &chain.Record{}, Evidence: fault.Evidence{Outcome: outcome}}}
+		return r
+	}
+
+	for outcome, want := range map[fault.Outcome]bool{fault.Verified: true, fault.Skipped: false} {
+		got := new(Test).Reaches(result(verdict.Pass, outcome), result(verdict.Fail, fault.Verified))
+		if got != want {
+			t.Errorf("with a chain that is %s, got %v", outcome, got)
+		}
+	}
+}
+
+func TestAFileWithoutSituationsIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	if err := Write(dir, []Test{{Symptom: "linearizable"}}); err != nil {
+		t.Fatal(err)
+	}
+
+	_, err := Read(dir, nil)
+	if err == nil {
+		t.Error("got no error")
+	}
+}
