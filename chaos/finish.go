@@ -130,7 +130,7 @@ func (p *run) describe() {
 	r.NoMonitor = unsupported(p.noMonitor)
 	r.NoState = unsupported(harness.ReportsState(p.System))
 	r.HasFailover = p.pace.election.declared
-	r.Election = p.pace.now().Election
+	r.Election = p.pace.longestElection()
 	r.Tolerated = p.tolerated()
 	r.NoFailover = p.pace.noFailover
 	if p.Cluster != nil {

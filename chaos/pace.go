@@ -33,6 +33,9 @@ type pace struct {
 	mu                 sync.Mutex
 	election, recovery reaction
 	noFailover         bool
+	// firstElection is the one after the start, which is set before the first fault. It raises the bounds, because a run may have no other
+	// election that the lab can measure. It extends no fault, because it may include the start of nodes.
+	firstElection time.Duration
 }
 
 // reaction is the time that the system needs for an election, or for a recovery.
@@ -121,11 +124,20 @@ func (p *run) interval() time.Duration {
 // waiting time of clients. A measured recovery time does not, because a defect could be the reason for a slow recovery.
 func (p *pace) bounds(set Bounds, members int) Bounds {
 	now := p.now()
+	now.Election = p.longestElection()
 	b := set.Or(members, now)
 	if !p.recovery.declared {
 		b.Client = set.Or(members, harness.Pace{Election: now.Election}).Client
 	}
 	return b
+}
+
+// longestElection returns the time of an election that the bounds follow.
+func (p *pace) longestElection() time.Duration {
+	if p.election.declared {
+		return p.now().Election
+	}
+	return max(p.now().Election, p.firstElection)
 }
 
 // declaredRecovery returns the recovery time that the system declares, or zero.
@@ -147,6 +159,19 @@ func (p *run) measureElection(gap harness.Interval) {
 	isLivelock := liveness.Campaigns(p.monitor.Observed(), gap) > campaignsMax
 	if !isLivelock && p.pace.measured(&p.pace.election, took, true) {
 		p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))
+	}
+}
+
+// measureFirstElection takes the time from the start of the monitor to the first leader.
+func (p *run) measureFirstElection() {
+	if p.monitor == nil {
+		return
+	}
+
+	seen := p.monitor.Observed()
+	gap := seen.Leaderless[0]
+	if len(seen.Elections) > 0 && liveness.Campaigns(seen, gap) <= campaignsMax {
+		p.pace.firstElection = min(gap.To-gap.From, measureMax)
 	}
 }
 

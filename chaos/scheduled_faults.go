@@ -70,6 +70,7 @@ func (p *run) runSchedule(ctx context.Context) {
 	began := p.recorder.Now()
 	initial := harness.Names(p.Cluster)
 	p.record.ScheduleFrom = began
+	p.measureFirstElection()
 
 	limited, release := p.withinLimit(ctx)
 	defer release()
