@@ -131,6 +131,8 @@ func flagsOf(m traffic.Message) (flags string) {
 	for _, f := range m.Fields {
 		if f.IsBoolean() {
 			flags += f.Name + f.Value
+		} else if f.IsNumbered() { // protobuf omits what is false
+			flags += f.Name
 		}
 	}
 	return flags

@@ -14,7 +14,7 @@ const (
 	spansMax  = 16
 )
 
-// Body is what a message says in a JSON object.
+// Body is what a message says in a JSON object, or in protobuf.
 type Body struct {
 	Fields  []Field `json:"fields,omitempty"`
 	Entries []Span  `json:"entries,omitempty"`

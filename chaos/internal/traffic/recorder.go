@@ -205,7 +205,9 @@ func (r *Recorder) noteSent(c *conn, d *direction, e event) {
 		d.flying = append(d.flying, flight{message: d.latest, end: d.sent})
 	}
 
-	if m.Bytes <= BodyMax {
+	if protobuf := c.decoder.Protobuf(); protobuf != nil {
+		m.Body = protobufBody(protobuf)
+	} else if m.Bytes <= BodyMax && len(m.Fields) == 0 {
 		d.text = append(d.text, e.data...)
 		m.Body = bodyOf(d.text)
 	}

@@ -1,7 +1,8 @@
 // Package traffic records the messages between the nodes of a cluster in virtual time: when each was sent, and when it arrived.
 //
 // A Recorder only listens. It holds nothing back, draws no random number and sets no timer, so a seed gives the same run with it and
-// without it. The decoders of applications name the messages. Of a body in JSON, the record keeps the numbers and booleans, but no text.
+// without it. The decoders of applications name the messages. Of a body in JSON or protobuf, the record keeps the numbers and booleans, but
+// no text.
 package traffic
 
 import (

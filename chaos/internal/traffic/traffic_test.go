@@ -117,7 +117,7 @@ func TestAnOpenResponseHasManyMessages(t *testing.T) {
 	}
 }
 
-func TestACallOfGRPCHasItsNameAndFramingIsNoMessage(t *testing.T) {
+func TestACallOfGRPCHasItsNameAndNumbersAndFramingIsNoMessage(t *testing.T) {
 	var block, frames bytes.Buffer
 	encoder := hpack.NewEncoder(&block)
 	for _, field := range [][2]string{{":method", "POST"}, {":path", "/raft.Raft/RequestVote"}, {"content-type", "application/grpc"}} {
@@ -135,7 +135,7 @@ func TestACallOfGRPCHasItsNameAndFramingIsNoMessage(t *testing.T) {
 		framer.WritePing(false, [8]byte{})
 		w.send(true, frames.String())
 	}).Messages
-	if len(got) != 1 || got[0].Name != "/raft.Raft/RequestVote" || got[0].Arrived == 0 {
+	if len(got) != 1 || got[0].Name != "/raft.Raft/RequestVote" || got[0].Arrived == 0 || got[0].Value("#1") != "7" {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -199,5 +199,13 @@ func TestARecordIsReadAsItWasWrittenUnlessItIsDamaged(t *testing.T) {
 	}
 	if _, err := Read(dir); err == nil {
 		t.Error("half a file is no error")
+	}
+}
+
+func TestOfProtobufOnlyTheNumbersAreKept(t *testing.T) {
+	const text, minusOne, fixed, cut = "\x12\x02n1", "\x18\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "\x25\x09\x00\x00\x00", "\x2a\x7f\x08\x01"
+	got := protobufBody([]byte("\x08\xac\x02" + text + minusOne + fixed + cut)).Fields
+	if want := []Field{{"#1", "300"}, {"#3", "-1"}, {"#4", "9"}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

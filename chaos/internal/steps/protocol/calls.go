@@ -78,10 +78,11 @@ type batch struct {
 
 // piece collects the meaning of the piece that is being decoded.
 type piece struct {
-	Message       // but its ID is only that of the context
-	batchID int64 // that of the batch that it ends, which does not depend on where the piece begins
-	names   names
-	outcome outcome
+	Message        // but its ID is only that of the context
+	batchID  int64 // that of the batch that it ends, which does not depend on where the piece begins
+	names    names
+	outcome  outcome
+	protobuf []byte
 }
 
 func (p *piece) message(containedID int64) Message {

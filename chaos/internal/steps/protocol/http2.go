@@ -277,7 +277,7 @@ func (h *http2) data(r *reader, fromClient bool, header h2.FrameHeader, raw fram
 
 	switch {
 	case fromClient:
-		if s.isGRPC && s.requests.read(r, body, size) && s.requests.count > 1 {
+		if s.isGRPC && s.requests.read(&h.piece, r, body, size) && s.requests.count > 1 {
 			h.say(httpActions.named(command{writes: s.call.writes}, "message", "to", s.call.name), r.id)
 		}
 		s.call.id = cmp.Or(r.id, s.call.id)
@@ -286,7 +286,7 @@ func (h *http2) data(r *reader, fromClient bool, header h2.FrameHeader, raw fram
 	case !s.isGRPC:
 		s.bodyStart = append(s.bodyStart, body.bytes(bodyStartMax-len(s.bodyStart))...)
 		h.sayReply(s.call, Answer{}, neutral)
-	case !s.responses.read(r, body, size):
+	case !s.responses.read(&h.piece, r, body, size):
 		h.continueReply(s.call)
 	case s.answered:
 		h.push(httpActions.named(command{writes: s.call.writes}, "message", "of", s.call.name), r.id)
@@ -304,21 +304,29 @@ func (h *http2) data(r *reader, fromClient bool, header h2.FrameHeader, raw fram
 // grpcPrefixSize is that of the flag for compression and the size before each message.
 const grpcPrefixSize = 5
 
+// Protobuf returns the first message of gRPC that begins in the latest piece, as far as its first frame has it, or nil.
+func (c *Conn) Protobuf() []byte { return c.piece.protobuf }
+
 // grpcMessages follows the messages in one direction of a stream.
 type grpcMessages struct {
-	count  int
-	prefix []byte
-	left   int  // of the latest message
-	fresh  bool // all of it is left
+	count      int
+	prefix     []byte
+	left       int  // of the latest message
+	fresh      bool // all of it is left
+	compressed bool
 }
 
 // read reads the start of a frame of `size` bytes, and reports whether a message begins in it.
-func (m *grpcMessages) read(r *reader, body fields, size int) (begins bool) {
+func (m *grpcMessages) read(p *piece, r *reader, body fields, size int) (begins bool) {
 	for size > 0 && len(body) > 0 {
 		if m.left > 0 {
 			count := min(m.left, size)
-			if content := body.bytes(count); m.fresh {
+			content := body.bytes(count)
+			if m.fresh {
 				offerProtobuf(r, content, 4)
+			}
+			if m.fresh && !m.compressed && p.protobuf == nil {
+				p.protobuf = bytes.Clone(content)
 			}
 			m.fresh = false
 			m.left -= count
@@ -329,7 +337,7 @@ func (m *grpcMessages) read(r *reader, body fields, size int) (begins bool) {
 		m.prefix = append(m.prefix, body.byte())
 		size--
 		if len(m.prefix) == grpcPrefixSize {
-			*m = grpcMessages{count: m.count + 1, left: bigEndian(m.prefix[1:]), fresh: true}
+			*m = grpcMessages{count: m.count + 1, left: bigEndian(m.prefix[1:]), fresh: true, compressed: m.prefix[0] != 0}
 			begins = true
 		}
 	}
