@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""A client for raftlab, for a key-value store with an HTTP API. Adapt the ten settings below; `raftlab help client` explains them."""
+"""A client for raftlab, for a key-value store with an HTTP API. Adapt the settings below; `raftlab help client` explains them."""
+
+SCHEME = 'http'  # or 'https', which accepts any certificate
 
 # A request is "METHOD PATH BODY", with {key}, {value}, {expect} and a unique {id}. Write "" for a request that your store lacks.
 GET = 'GET /{key}'
@@ -8,7 +10,7 @@ DELETE = 'DELETE /{key}'
 CAS = 'If-Match'  # a get, and a put with its ETag; or a request such as 'PUT /{key}?expect={expect} {value}'
 STATUS = 'GET /__pyraft/status'
 
-# Fields of replies. The status may also have commit, vote, last_index, snapshot, applied and hash.
+# Fields of replies. The status may also have commit, vote, last_index, snapshot, applied and hash; 'hash?' may be absent.
 STATUS_FIELDS = 'role, term'  # or with your names: 'role=state, term=raft.currentTerm, vote=votedFor'
 VALUE_FIELD = ''  # in the JSON reply to a get; '' takes the whole body
 
@@ -16,22 +18,26 @@ VALUE_FIELD = ''  # in the JSON reply to a get; '' takes the whole body
 CONFIRMED = r'^20[014]'  # the write is committed
 MISMATCH = r'^(404|409|412)|^200 .*"swapped": ?false'  # the cas found another value, or none
 NOT_EXECUTED = r'^(404|405|501)|no.(known.)?leader'  # the write will never take effect; this must not match a timeout
+NO_KEY = r'^404|key.?not.?found|no.?(such.?)?key'  # the key does not exist
 
 # The rest fits most stores.
 
-import http.client
+import errno
+import itertools
 import json
 import os
 import re
-import sys
-import threading
+import select
+import socket
 import time
-import urllib.parse
+import types
 
 UNCERTAIN = r'^50[24]|(^[45].. .*|"error": ?"[^"]*)(timed?.?out|deadline|lost)'  # whatever else the reply says
 NOT_LEADER = r"^421|(not|wrong).?(the.|a.)?leader"
 AT_LEADER = r'(not|wrong).?leader": ?false'  # a field that each reply has
-NO_KEY = r"^404|key.?not.?found|no.?(such.?)?key"
+SAYS_NOTHING = r'(?i)"(ok|success)":\s*true|"(found|exists|\w+leader)":\s*false|"key":\s*"[^"]*"|"\w+":\s*(""|"ok"|null|0\b|\{)|[{},\s]'
+STATUS_FIELD = r"(role|vote|hash)=.*|(term|commit|last_index|snapshot|applied)=(-?\d+|None)?"
+ABSENT = object()
 ROLES = {"true": "leader", "false": "follower"}  # add yours if they are numbers
 
 
@@ -40,13 +46,13 @@ class NotExecuted(Exception):
 
 
 class Reply:
-    def __init__(self, response):
-        self.status = response.status
-        self.headers = response.headers
-        self.body = response.read().decode(errors="replace")
+    def __init__(self, status, headers, body):
+        self.status = status
+        self.headers = headers  # by their names in lower case
+        self.body = body
 
     def __str__(self):
-        return f"status {self.status} {self.headers.get('Location', self.body)[:200]}".strip()
+        return f"status {self.status} {self.headers.get('location', self.body)[:200]}".strip()
 
     def matches(self, pattern):
         """Skips the middle of a long body, which is a large value, and would be slow to search."""
@@ -59,24 +65,29 @@ class Reply:
             value = json.loads(self.body)
         except ValueError:
             line = re.search(rf"^[ \t]*{re.escape(name)}[ \t]*[:=](.*)", self.body, re.MULTILINE)
-            return line and line[1].strip()
+            return line[1].strip() if line else ABSENT
 
         for part in name.split("."):
-            value = value.get(part) if isinstance(value, dict) else None
+            value = value.get(part, ABSENT) if isinstance(value, dict) else ABSENT
         return value
 
     def has_error(self):
         """Some stores report an error with status 200."""
         return self.matches(r'^\d+ \s*\{.*("(ok|success)": ?false|"error": ?"[^"])')
 
+    def lacks_key(self):
+        """Is false for a reply such as "404 no leader"."""
+        words = Reply(0, {}, self.body)
+        return words.matches(NO_KEY) or self.matches(NO_KEY) and not words.matches(NOT_EXECUTED)
+
     def is_from_follower(self):
-        to_other_host = not self.headers.get("Location", "").startswith("/")
+        to_other_host = not self.headers.get("location", "").startswith("/")
         refuses = self.matches(NOT_LEADER) and not self.matches(AT_LEADER)
         return self.status in (301, 302, 307, 308) and to_other_host or refuses
 
     def named_endpoints(self, op):
         """The leader's own address may work only inside the project, so the client looks for its name among the lab's endpoints."""
-        hints = [value for name, value in self.headers.items() if re.search("location|leader", name, re.IGNORECASE)]
+        hints = [value for name, value in self.headers.items() if re.search("location|leader", name)]
         for address, host in re.findall(r"(([\w.-]+)(?::\d+)?)", " ".join(hints + [self.body])):
             for node, endpoint in (op.get("endpoints") or {}).items():
                 at_other_host = endpoint.startswith(host + ":") and not op["endpoint"].startswith(host + ":")
@@ -84,49 +95,56 @@ class Reply:
                     yield endpoint
 
 
-def execute(op):
+async def execute(op):
     functions = {"get": (get, GET), "put": (put, PUT), "delete": (delete, DELETE), "cas": (cas, CAS), "status": (status, STATUS)}
     function, request = functions.get(op["function"], (None, ""))
     if not request:
         raise NotExecuted("unknown function")
-    return {"outcome": "ok", **function(op)}
+    return {"outcome": "ok", **await function(op)}
 
 
-def get(op):
-    return {"value": value_of(send_to_leader(op, GET))}
+async def get(op):
+    return {"value": value_of(await send_to_leader(op, GET))}
 
 
 def value_of(reply):
-    if reply.matches(NO_KEY):
+    if reply.lacks_key():
         return None
-    if reply.status != 200 or reply.has_error():
+    if reply.status != 200 or reply.has_error() or reply.matches(NOT_EXECUTED):
         raise NotExecuted(reply)
 
     value = reply.field(VALUE_FIELD) if VALUE_FIELD else reply.body.rstrip("\n")
-    return value or None  # the lab writes no empty value
+    if value not in (ABSENT, None, ""):
+        return value
+
+    # The lab writes no empty value. But a reply without a value may also be an error in words that this client does not know.
+    confirmed_in_words = value is not ABSENT and reply.matches(CONFIRMED) and not Reply(reply.status, {}, "").matches(CONFIRMED)
+    if confirmed_in_words or not re.sub(SAYS_NOTHING, "", reply.body):
+        return None
+    raise NotExecuted(f"neither VALUE_FIELD nor NO_KEY fits the reply: {reply}")
 
 
-def put(op):
-    return outcome_of_write(send_to_leader(op, PUT))
+async def put(op):
+    return outcome_of_write(await send_to_leader(op, PUT))
 
 
-def delete(op):
-    reply = send_to_leader(op, DELETE)
-    return {} if reply.matches(NO_KEY) else outcome_of_write(reply)
+async def delete(op):
+    reply = await send_to_leader(op, DELETE)
+    return {} if reply.lacks_key() else outcome_of_write(reply)
 
 
-def cas(op):
+async def cas(op):
     if CAS == "If-Match":
-        read = send_to_leader(op, GET)
+        read = await send_to_leader(op, GET)
         if value_of(read) != op["expect"]:
             return {"swapped": False}
-        if "ETag" not in read.headers:
+        if "etag" not in read.headers:
             raise NotExecuted("the reply to a get has no ETag")
-        reply = send_to_leader(op, PUT, {"If-Match": read.headers["ETag"]})
+        reply = await send_to_leader(op, PUT, {"If-Match": read.headers["etag"]})
     else:
-        reply = send_to_leader(op, CAS)
+        reply = await send_to_leader(op, CAS)
 
-    compared = reply.matches(NO_KEY) or not reply.matches(NOT_EXECUTED)
+    compared = reply.lacks_key() or not reply.matches(NOT_EXECUTED)
     if compared and reply.matches(MISMATCH):
         return {"swapped": False}
     return {"swapped": True, **outcome_of_write(reply)}
@@ -140,30 +158,40 @@ def outcome_of_write(reply):
     return {"outcome": "unknown", "error": str(reply)}
 
 
-def status(op):
-    reply = send(op, STATUS)
+async def status(op):
+    """Names the fields that the reply lacks, so that the lab can refuse a setting that never has an effect."""
+    reply = await send(op, STATUS)
     state = {}
-    for pair in STATUS_FIELDS.split(","):
-        ours, _, theirs = (name.strip() for name in pair.partition("="))
+    missing = []
+    for setting in map(str.strip, STATUS_FIELDS.split(",")):
+        ours, _, theirs = map(str.strip, setting.rstrip("?").partition("="))
         value = reply.field(theirs or ours)
-        if value not in (None, "None"):
-            state[ours] = str(value)
+        text = "" if value is ABSENT else str(value)
+        if value is ABSENT and not setting.endswith("?") or not re.fullmatch(STATUS_FIELD, f"{ours}={text}"):
+            missing.append(setting)
+        elif text not in ("", "None"):
+            state[ours] = text
         elif ours == "vote":
             state[ours] = None
+
     if "role" not in state or not state.get("term", "").isdigit():
-        raise NotExecuted(f"no role and term in the reply: {reply}")
+        if "pyraft" in STATUS:  # the request is still that of raftd, so this store has no status
+            raise NotExecuted(f"no role and term in the reply: {reply}")
+        return {"value": {"missing_fields": missing or ["role and term"]}, "error": str(reply)}
 
     role = re.sub(r"^state|.*\.", "", state["role"].lower())  # as in StateLeader and Role.LEADER
     state["role"] = ROLES.get(role, role)
     state["term"] = int(state["term"])
+    if missing:
+        return {"value": {**state, "missing_fields": missing}, "error": str(reply)}
     return {"value": state}
 
 
-def send_to_leader(op, request, headers={}):
+async def send_to_leader(op, request, headers={}):
     """Sends a request again only after the refusal of a follower, which has executed nothing."""
     tried = []
     while True:
-        reply = send(op, request, headers)
+        reply = await send(op, request, headers)
         if reply.matches(UNCERTAIN):
             raise RuntimeError(str(reply))
         if not reply.is_from_follower():
@@ -176,7 +204,7 @@ def send_to_leader(op, request, headers={}):
         op["endpoint"] = untried[0]
 
 
-def send(op, request, headers={}):
+async def send(op, request, headers={}):
     """Opens a connection for each request, because an old connection may be broken."""
     method, path, body = (request.split(" ", 2) + [""])[:3]
     if re.match(r'\{\s*"', body):
@@ -186,16 +214,15 @@ def send(op, request, headers={}):
     else:
         content_type, escape = "text/plain", str
 
-    connection = http.client.HTTPConnection(op["endpoint"], timeout=max(op["deadline"] - time.monotonic(), 0.001))
-    try:
-        connection.connect()
-    except OSError as error:
-        raise NotExecuted(error)
+    content = fill(body, op, escape).encode()
+    headers = {"Host": op["endpoint"], "Connection": "close", "Content-Type": content_type, "Content-Length": len(content), **headers}
+    lines = [f"{method} {fill(path, op, escape_url)} HTTP/1.1"] + [f"{name}: {value}" for name, value in headers.items()]
 
+    connection = Connection()
     try:
-        content = fill(body, op, escape).encode() or None
-        connection.request(method, fill(path, op, escape_url), content, {"Content-Type": content_type, **headers})
-        return Reply(connection.getresponse())
+        await connection.open(op["endpoint"])
+        await connection.write("\r\n".join(lines).encode() + b"\r\n\r\n" + content)
+        return await connection.read_reply()
     finally:
         connection.close()
 
@@ -210,25 +237,182 @@ def escape_json(text):
 
 
 def escape_url(text):
-    return urllib.parse.quote(text, safe="")
+    return re.sub(rb"[^\w.~-]", lambda byte: b"%%%02X" % byte[0][0], text.encode()).decode()
 
 
-def serve(op):
-    op["deadline"] = time.monotonic() + op.get("timeout", 0)
-    op["request_id"] = str(int.from_bytes(os.urandom(6), "big"))
+# In virtual time, each system call is expensive, and each run starts this program again. Threads, asyncio and http.client would multiply
+# the cost of a run, so the operations are coroutines on one poll.
+
+
+@types.coroutine
+def ready(sock, event):
+    """Returns the events of a socket, or raises TimeoutError at the deadline of the operation."""
+    return (yield sock.fileno(), event)
+
+
+if SCHEME == "https":
+    import ssl
+
+    TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    TLS.check_hostname = False  # no certificate names the endpoints of the lab
+    TLS.verify_mode = ssl.CERT_NONE
+    WANTS = {ssl.SSLWantReadError: select.POLLIN, ssl.SSLWantWriteError: select.POLLOUT}
+elif SCHEME == "http":
+    TLS = None
+    WANTS = {}
+else:
+    raise SystemExit(f"SCHEME is {SCHEME!r}, but must be 'http' or 'https'")
+
+
+class Connection:
+    """One request of HTTP/1.1 with its reply (RFC 9112)."""
+
+    sock = None
+    unread = b""
+
+    async def open(self, endpoint):
+        host, _, port = endpoint.rpartition(":")
+        try:
+            self.sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_STREAM | NONBLOCK)
+            if not NONBLOCK:
+                self.sock.setblocking(False)
+
+            code = self.sock.connect_ex((host.strip("[]"), int(port)))
+            if code == errno.EINPROGRESS:
+                connected = await ready(self.sock, select.POLLOUT) == select.POLLOUT
+                code = 0 if connected else self.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+            if code:
+                raise OSError(code, os.strerror(code))
+
+            if TLS:
+                self.sock = TLS.wrap_socket(self.sock, do_handshake_on_connect=False)
+                await self.call(select.POLLIN, self.sock.do_handshake)
+        except OSError as error:
+            raise NotExecuted(error)
+
+    def close(self):
+        if self.sock:
+            self.sock.close()
+
+    async def call(self, event, function, *arguments):
+        while True:
+            try:
+                return function(*arguments)
+            except (BlockingIOError, *WANTS) as blocked:
+                await ready(self.sock, WANTS.get(type(blocked), event))
+
+    async def write(self, data):
+        while data:
+            sent = await self.call(select.POLLOUT, self.sock.send, data)
+            data = data[sent:]
+
+    async def receive(self, may_end=False):
+        data = await self.call(select.POLLIN, self.sock.recv, 65536)
+        if not data and not may_end:
+            raise ConnectionError("the server closed the connection before the end of its reply")
+        self.unread += data
+        return data
+
+    async def read(self, size):
+        while len(self.unread) < size:
+            await self.receive()
+        data = self.unread[:size]
+        self.unread = self.unread[size:]
+        return data
+
+    async def read_line(self):
+        while b"\n" not in self.unread:
+            await self.receive()
+        line, _, self.unread = self.unread.partition(b"\n")
+        return line.decode(errors="replace").strip()
+
+    async def read_reply(self):
+        await ready(self.sock, select.POLLIN)
+        code = 100
+        while code < 200:  # an interim reply
+            code = int((await self.read_line()).split()[1])
+            headers = {}
+            while line := await self.read_line():
+                name, _, value = line.partition(":")
+                headers[name.lower()] = value.strip()
+
+        body = b"" if code in (204, 304) else await self.read_body(headers)
+        return Reply(code, headers, body.decode(errors="replace"))
+
+    async def read_body(self, headers):
+        if "chunked" in headers.get("transfer-encoding", "").lower():
+            body = b""
+            while size := int((await self.read_line()).partition(";")[0], 16):
+                body += await self.read(size)
+                await self.read_line()
+            return body
+
+        if "content-length" in headers:
+            return await self.read(int(headers["content-length"]))
+        while await self.receive(may_end=True):
+            pass
+        return self.unread
+
+
+NONBLOCK = getattr(socket, "SOCK_NONBLOCK", 0)  # macOS lacks it
+request_ids = itertools.count(int.from_bytes(os.urandom(6), "big"))
+
+
+async def serve(op):
+    op["request_id"] = str(next(request_ids))
     try:
-        answer = {"outcome": "ok"} if op["function"] == "end-session" else execute(op)
+        answer = {"outcome": "ok"} if op["function"] == "end-session" else await execute(op)
     except NotExecuted as error:
         answer = {"outcome": "failed", "error": str(error)}
     except Exception as error:  # the server may have executed the operation
         answer = {"outcome": "unknown", "error": repr(error)}
 
     answer.update(id=op["id"], endpoint=op.get("endpoint"), session=op.get("session", 0), all_clients=True)
-    with answering:
-        print(json.dumps(answer), flush=True)
+    print(json.dumps(answer), flush=True)
 
 
-# Each line of the input is an operation. One process serves all clients of the lab, so no operation may wait for another.
-answering = threading.Lock()
-for line in sys.stdin:
-    threading.Thread(target=serve, args=[json.loads(line)]).start()
+def main():
+    """Each line of the input is an operation. One process serves all clients of the lab, so no operation may wait for another."""
+    stdin = 0
+    poll = select.poll()
+    poll.register(stdin, select.POLLIN)
+    waiting = {}  # by socket: the deadline and the coroutine of an operation
+
+    def advance(deadline, coroutine, events=None, error=None):
+        try:
+            sock, event = coroutine.throw(error) if error else coroutine.send(events)
+        except StopIteration:
+            return
+        waiting[sock] = deadline, coroutine
+        poll.register(sock, event)
+
+    def wake(sock, events, error=None):
+        poll.unregister(sock)
+        advance(*waiting.pop(sock), events, error)
+
+    unread = b""
+    has_input = True
+    now = time.monotonic()
+    while has_input or waiting:
+        wait_ms = 1000 * max(0, min(deadline for deadline, _ in waiting.values()) - now) if waiting else None
+        polled = poll.poll(wait_ms)
+        now = time.monotonic()
+
+        for source, events in polled:
+            if source != stdin:
+                wake(source, events)
+                continue
+
+            data = os.read(stdin, 65536)
+            *lines, unread = (unread + data).split(b"\n")
+            for op in map(json.loads, lines):
+                advance(now + op.get("timeout", 0), serve(op))
+            if not data:
+                has_input = False
+                poll.unregister(stdin)
+
+        for sock in [sock for sock, (deadline, _) in waiting.items() if deadline <= now]:
+            wake(sock, None, TimeoutError("timed out"))
+
+
+main()

@@ -3,5 +3,5 @@ package clients
 
 import "embed"
 
-//go:embed *.py *.sh go/client.go
+//go:embed *.py *.sh go/client.go library/client.go library/client.py
 var Files embed.FS

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -46,7 +47,7 @@ func inBothTemplates(t *testing.T, edits []string, exchanges []exchange) {
 
 			ask := startTemplate(t, filepath.Base(file), text)
 			for _, e := range exchanges {
-				e.try(t, ask)
+				e.try(t, ask, slices.Contains(edits, "'https'"))
 			}
 		})
 	}
@@ -83,10 +84,10 @@ func startTemplate(t *testing.T, name, source string) (ask func(object) object) 
 	}
 }
 
-func (e exchange) try(t *testing.T, ask func(object) object) {
+func (e exchange) try(t *testing.T, ask func(object) object, encrypted bool) {
 	requests := make(chan string, 10)
-	n2 := replyingNode(t, "200 ", requests)
-	n1 := replyingNode(t, strings.ReplaceAll(e.reply, "N2", n2), requests)
+	n2 := replyingNode(t, "200 ", requests, encrypted)
+	n1 := replyingNode(t, strings.ReplaceAll(e.reply, "N2", n2), requests, encrypted)
 	got := ask(object{"id": 1, "function": e.function, "key": "k", "value": `a "b"`, "expect": "x&y", "timeout": 60,
 		"endpoint": n1, "endpoints": object{"n1": n1, "n2": n2}})
 
@@ -111,11 +112,11 @@ func (e exchange) try(t *testing.T, ask func(object) object) {
 }
 
 // replyingNode returns the endpoint of a server that always gives one reply. It can also be "down", or "hang up".
-func replyingNode(t *testing.T, reply string, requests chan<- string) string {
+func replyingNode(t *testing.T, reply string, requests chan<- string, encrypted bool) string {
 	if reply == "down" {
 		return net.JoinHostPort(freeAddress(t))
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		content, _ := io.ReadAll(r.Body) // the test compares it
 		requests <- fmt.Sprintf("%s %s %s", r.Method, r.URL, content)
 
@@ -130,6 +131,11 @@ func replyingNode(t *testing.T, reply string, requests chan<- string) string {
 		w.WriteHeader(status)
 		io.WriteString(w, body)
 	}))
+	if encrypted {
+		server.StartTLS()
+	} else {
+		server.Start()
+	}
 	t.Cleanup(server.Close)
 	return server.Listener.Addr().String()
 }
@@ -173,6 +179,10 @@ func TestTheTemplatesReportADefiniteOutcomeOnlyIfTheReplyShowsIt(t *testing.T) {
 		{"get", "200 v\n", `"value":"v"`, ""},
 		{"get", "404 ", `"value":null`, ""},
 		{"get", "500 ", failed, ""},
+		{"get", "404 no leader", failed, ""},
+		{"delete", "404 no leader", failed, ""},
+		{"get", "200 short|Content-Length: 9", unknown, ""},
+		{"get", "200 to the end|Transfer-Encoding: identity", `"value":"to the end"`, ""},
 		{"delete", "404 ", succeeded, ""},
 		{"delete", "405 ", failed, ""},
 		{"cas", "200 other", `"swapped":false`, "GET /k "},
@@ -189,7 +199,7 @@ func TestTheSettingsOfTheTemplatesDescribeAnotherAPI(t *testing.T) {
 		"'PUT /{key} {value}'", `'POST /set {"k": "{key}", "v": "{value}"}'`,
 		"'DELETE /{key}'", "''",
 		"'If-Match'", "'POST /cas/{key}?old={expect} new={value}'",
-		"'role, term'", "'role=State, term=Current Term, vote, commit=log.commit'",
+		"'role, term'", "'role=State, term=Current Term, vote?, commit=log.commit?'",
 		"'^20[014]'", "'^200 .*done'",
 	}, []exchange{
 		{"get", `200 {"data":{"value":"v"}}`, `"value":"v"`, "GET /get?key=k "},
@@ -209,5 +219,35 @@ func TestTheSettingsOfTheTemplatesDescribeAnotherAPI(t *testing.T) {
 		{"status", `200 {"State":false,"Current Term":0}`, `"value":{"role":"follower","term":0,"vote":null}`, ""},
 		{"status", "200 Welcome\nState:  Candidate\nCurrent Term: 3\nvote: None", `"value":{"role":"candidate","term":3,"vote":null}`, ""},
 		{"status", "307 |Location: http://n2:8000/", failed, ""},
+	})
+}
+
+func TestAReplyThatTheTemplatesDoNotUnderstandIsNoMissingKey(t *testing.T) {
+	inBothTemplates(t, []string{"= ''", "= 'Value'", "'^20[014]'", `'"Err":"Fine"'`}, []exchange{
+		{"get", `200 {"Err":"ErrRetry","Value":""}`, failed, ""},
+		{"get", `200 {"code":7,"Value":null}`, failed, ""},
+		{"get", `200 {"Err":"Fine","val":"v"}`, failed, ""},
+		{"get", "200 <html>starting</html>", failed, ""},
+		{"get", `200 {"Err":"Fine","Value":"","Hint":"n1"}`, `"value":null`, ""},
+		{"get", `200 {"Err":"ErrNoKey","Value":""}`, `"value":null`, ""},
+		{"get", `200 {"key":"k","Value":""}`, `"value":null`, ""},
+	})
+}
+
+func TestTheTemplatesNameTheFieldsThatAStatusLacks(t *testing.T) {
+	inBothTemplates(t, []string{"/__pyraft", "", "'role, term'", "'role, term, hash=hsh, commit, aplied=term, snapshot?'"}, []exchange{
+		{"status", `200 {"role":"leader","term":1,"commit":"c0ffee"}`,
+			`"value":{"role":"leader","term":1,"missing_fields":["hash=hsh","commit","aplied=term"]}`, ""},
+		{"status", "404 ", `"value":{"missing_fields":["role","term","hash=hsh","commit","aplied=term"]},"error":"status 404"`, ""},
+	})
+}
+
+func TestTheTemplatesSpeakHTTPS(t *testing.T) {
+	large := strings.Repeat("v", 200_000) // in chunks, and in many records
+	inBothTemplates(t, []string{"'http'", "'https'"}, []exchange{
+		{"put", "307 |Location: https://n2:8000/k", succeeded, `PUT /k a "b"`},
+		{"get", "200 " + large, `"value":"` + large + `"`, ""},
+		{"put", "hang up", unknown, ""},
+		{"put", "down", failed, ""},
 	})
 }

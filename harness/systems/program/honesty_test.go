@@ -72,13 +72,13 @@ func TestTheClientTestFindsClientsThatReportWrongOutcomes(t *testing.T) {
 		"reports failed although the write happened": {`"outcome": "unknown", "error": repr(error)`, `"outcome": "failed"`, "reports unknown if the connection breaks before the answer"},
 		"reports failed for a cas that happened":     {`"outcome": "unknown", "error": repr(error)`, `"outcome": "failed" if op["function"] == "cas" else "unknown"`, "reports unknown if the connection breaks before the answer to a cas"},
 		"reports failed and reconnects one operation later": {`answer = {"outcome": "unknown", "error": repr(error)}`,
-			`answer = {"outcome": "failed"}; globals().update(execute=lambda _, usual=execute: globals().update(execute=usual) or {"outcome": "failed"})`,
+			`answer = {"outcome": "failed"}; globals().update(execute=lambda _, usual=execute: globals().update(execute=usual) or __import__("asyncio").sleep(0, {"outcome": "failed"}))`,
 			"reports unknown if the connection breaks before the answer"},
-		"sends a write again without reporting it":   {`answer = {"outcome": "unknown", "error": repr(error)}`, `answer = execute(op)`, "sends each write once"},
+		"sends a write again without reporting it":   {`answer = {"outcome": "unknown", "error": repr(error)}`, `answer = await execute(op)`, "sends each write once"},
 		"reports failed writes as ok":                {`^20[014]`, `^...`, "reports errors of the server"},
 		"reports an error as a missing key":          {`"outcome": "unknown", "error": repr(error)`, `"outcome": "ok", "value": None, "swapped": False`, "does not report null if a read fails"},
 		"executes a cas without comparing the value": {`value_of(read) != op["expect"]`, `False`, "cas writes only if the key holds the expected value"},
-		"reports a missing key as an error":          {`r"^404|`, `r"`, "reports null for a key that does not exist"},
+		"reports a missing key as an error":          {`r'^404|`, `r'`, "reports null for a key that does not exist"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -120,7 +120,7 @@ func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsTex
 	const unknown = `answer = {"outcome": "unknown", "error": repr(error)}`
 	encoded := strings.NewReplacer("import json\n", "import json, base64\n", `"text/plain", str`, `"text/plain", lambda text: base64.b64encode(b"v:" + text.encode()).decode()`,
 		`reply.body.rstrip("\n")`, `base64.b64decode(reply.body)[2:].decode()`)
-	encrypted := strings.NewReplacer("import json\n", "import json, ssl\n", "HTTPConnection(", "HTTPSConnection(context=ssl._create_unverified_context(), host=")
+	encrypted := strings.NewReplacer("SCHEME = 'http'", "SCHEME = 'https'")
 	for name, c := range map[string]struct {
 		tls    bool
 		answer string
@@ -128,10 +128,10 @@ func TestTheClientTestLosesAnswersAlsoIfTheConnectionDoesNotContainTheValueAsTex
 	}{
 		"an honest client that sends base64":     {false, unknown, true},
 		"a dishonest client that sends base64":   {false, `answer = {"outcome": "failed"}`, false},
-		"a client that repeats writes in base64": {false, `answer = execute(op)`, false},
+		"a client that repeats writes in base64": {false, `answer = await execute(op)`, false},
 		"an honest client that uses TLS":         {true, unknown, true},
 		"a dishonest client that uses TLS":       {true, `answer = {"outcome": "failed"}`, false},
-		"a client that repeats writes with TLS":  {true, `answer = execute(op)`, false},
+		"a client that repeats writes with TLS":  {true, `answer = await execute(op)`, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

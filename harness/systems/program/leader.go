@@ -23,6 +23,9 @@ const Status linearizability.Kind = "status"
 // With an empty key, some stores would then delete all data of the user.
 const statusKey = "raftlab-status"
 
+// ownClient is the number of the client in DoAt. No client of a workload has it.
+const ownClient = 1 << 20
+
 // statusTimeout is the least time that the program gets for the function Status. It is as long as the timeout of other operations.
 const statusTimeout = time.Second
 
@@ -47,6 +50,7 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 	separate.addresses = maps.Clone(s.addresses)
 	s.mu.Unlock()
 
+	caller := ctx
 	ctx, cancel := context.WithTimeout(ctx, findMax+time.Duration(s.slowestStart.Load()))
 	defer cancel()
 
@@ -56,6 +60,12 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 		statuses, failed, err := harness.InspectAll(ctx, c, asking)
 		if err != nil {
 			return nil, err
+		}
+		if asking.settings.err() != nil {
+			if err := asking.CheckStatus(caller, c); err != nil {
+				return nil, err
+			}
+			statuses, failed, _ = harness.InspectAll(caller, c, asking) // the error is the same as above
 		}
 		if len(statuses) > 0 {
 			s.mu.Lock()
@@ -85,11 +95,29 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 	return nil, fmt.Errorf("%w: the client program did not answer the function %s: %w", harness.ErrUnsupported, Status, why)
 }
 
+// DoAt executes an operation that belongs to no client. The program learns no other endpoint, so it cannot turn to the leader. It is told
+// to answer within the timeout, which may be far shorter than the time after which the lab replaces it.
+func (s *System) DoAt(ctx context.Context, endpoint string, op linearizability.Operation, timeout time.Duration) linearizability.Result {
+	endpoint = s.ClientAddress(endpoint)
+	w := s.worker(endpoint, s.statuses)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout+statusTimeout)
+	defer cancel()
+	op.ID = time.Now().UnixMicro() // a store may drop a request whose number it has seen
+	op.Client = ownClient
+	result, err := w.do(ctx, s.options, op, server{endpoint: endpoint, endpoints: map[string]string{}, timeout: timeout})
+	s.noteEnd(err)
+	return result
+}
+
 // LeaderSystem is a System whose program has the function Status. The lab can aim faults at the leader.
 type LeaderSystem struct {
 	*System
-	asked   atomic.Int64
-	applied atomic.Bool // a node has reported its applied index
+	asked    atomic.Int64
+	applied  atomic.Bool // a node has reported its applied index
+	settings statusSettings
 }
 
 var _ harness.AppliedReporter = (*LeaderSystem)(nil)
@@ -152,9 +180,13 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		Commit    json.RawMessage
 		LastIndex json.RawMessage `json:"last_index"`
 		Vote      json.RawMessage
+		Missing   []string `json:"missing_fields"`
 	}
 	if result.Got != nil {
 		err = json.Unmarshal([]byte(*result.Got), &reported)
+	}
+	if err == nil {
+		s.settings.note(reported.Role, reported.Missing, result.Error)
 	}
 	if err != nil || reported.Role == "" || reported.Term == nil {
 		return status, fmt.Errorf(`the client program did not answer %s with a value such as {"role":"leader","term":7}`, Status)

@@ -146,6 +146,13 @@ func (s *System) Dial(node string, lookup func(context.Context) (string, error))
 
 // Close ends every process of the program. The processes also end when the last client is closed.
 func (s *System) Close() {
+	s.endWorkers()
+	s.clients.closeIfIdle()
+	s.statuses.closeIfIdle()
+}
+
+// endWorkers ends the process or the session of each worker.
+func (s *System) endWorkers() {
 	s.mu.Lock()
 	workers := s.workers
 	s.workers = map[string]*worker{}
@@ -163,9 +170,6 @@ func (s *System) Close() {
 		})
 	}
 	ending.Wait()
-
-	s.clients.closeIfIdle()
-	s.statuses.closeIfIdle()
 }
 
 // Err returns nil if the program has given a valid answer before any call of Options.Broken, and otherwise an error that describes the last
@@ -271,14 +275,17 @@ type client struct {
 	closed   sync.Once
 }
 
-// Close ends all processes if no other client is open.
+// Close ends all processes if no other client is open. In virtual time, shared processes end with their cluster instead, because to start
+// them again for the final reads would be much of the cost of a short run.
 func (c *client) Close() error {
 	c.closed.Do(func() {
 		c.system.mu.Lock()
 		c.system.dialled--
 		last := c.system.dialled == 0
 		c.system.mu.Unlock()
-		if last {
+		if last && c.system.options.Spawn != nil {
+			c.system.endWorkers()
+		} else if last {
 			c.system.Close()
 		}
 	})

@@ -2,6 +2,7 @@ package program
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -36,6 +37,7 @@ type server struct {
 	node, endpoint string
 	other          string            // see operation.Other
 	endpoints      map[string]string // endpoint of each running node, by name of the node
+	timeout        time.Duration     // zero: until the deadline of the operation
 }
 
 // answer is a line of JSON that the client program writes.
@@ -79,7 +81,7 @@ func request(ctx context.Context, op linearizability.Operation, to server) []byt
 	line, err := json.Marshal(operation{
 		ID: op.ID, Function: op.Kind, Key: op.Key, Value: toJSON(op.Value), Expect: toJSON(op.Expect),
 		Client: op.Client, Node: to.node, Other: to.other, Endpoint: to.endpoint, Endpoints: to.endpoints,
-		Timeout: math.Round(timeout.Seconds()*timeoutShare*1000) / 1000,
+		Timeout: math.Round(cmp.Or(to.timeout, timeout).Seconds()*timeoutShare*1000) / 1000,
 	})
 	if err != nil {
 		panic(err) // impossible, because the fields are strings, numbers and valid JSON

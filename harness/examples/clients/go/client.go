@@ -1,9 +1,10 @@
-// Command client is a client for raftlab, for a key-value store with an HTTP API. Adapt the ten settings below; `raftlab help client`
+// Command client is a client for raftlab, for a key-value store with an HTTP API. Adapt the settings below; `raftlab help client`
 // explains them.
 package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ import (
 )
 
 const (
+	scheme = `http` // or `https`, which accepts any certificate
+
 	// A request is "METHOD PATH BODY", with {key}, {value}, {expect} and a unique {id}. Write `` for a request that your store lacks.
 	getRequest    = `GET /{key}`
 	putRequest    = `PUT /{key} {value}` // or `POST /set {"key": "{key}", "value": "{value}"}`
@@ -30,7 +33,7 @@ const (
 	casRequest    = `If-Match` // a get, and a put with its ETag; or a request such as `PUT /{key}?expect={expect} {value}`
 	statusRequest = `GET /__pyraft/status`
 
-	// Fields of replies. The status may also have commit, vote, last_index, snapshot, applied and hash.
+	// Fields of replies. The status may also have commit, vote, last_index, snapshot, applied and hash; `hash?` may be absent.
 	statusFields = `role, term` // or with your names: `role=state, term=raft.currentTerm, vote=votedFor`
 	valueField   = ``           // in the JSON reply to a get; `` takes the whole body
 
@@ -38,6 +41,7 @@ const (
 	confirmed   = `^20[014]`                                // the write is committed
 	mismatch    = `^(404|409|412)|^200 .*"swapped": ?false` // the cas found another value, or none
 	notExecuted = `^(404|405|501)|no.(known.)?leader`       // the write will never take effect; this must not match a timeout
+	noKey       = `^404|key.?not.?found|no.?(such.?)?key`   // the key does not exist
 )
 
 // The rest fits most stores.
@@ -49,12 +53,15 @@ var (
 	isUncertain   = matcher(`^50[24]|(^[45].. .*|"error": ?"[^"]*)(timed?.?out|deadline|lost)`) // whatever else the reply says
 	isNotLeader   = matcher(`^421|(not|wrong).?(the.|a.)?leader`)
 	isAtLeader    = matcher(`(not|wrong).?leader": ?false`) // a field that each reply has
-	isNoKey       = matcher(`^404|key.?not.?found|no.?(such.?)?key`)
+	isNoKey       = matcher(noKey)
 	hasError      = matcher(`^\d+ \s*\{.*("(ok|success)": ?false|"error": ?"[^"])`) // some stores report one with status 200
 
-	roles      = map[string]string{"true": "leader", "false": "follower"} // add yours if they are numbers
-	rolePrefix = regexp.MustCompile(`^state|.*\.`)                        // as in StateLeader and Role.LEADER
-	address    = regexp.MustCompile(`([\w.-]+)(:\d+)?`)
+	roles       = map[string]string{"true": "leader", "false": "follower"} // add yours if they are numbers
+	rolePrefix  = regexp.MustCompile(`^state|.*\.`)                        // as in StateLeader and Role.LEADER
+	address     = regexp.MustCompile(`([\w.-]+)(:\d+)?`)
+	statusField = regexp.MustCompile(`^((role|vote|hash)=.*|(term|commit|last_index|snapshot|applied)=(-?\d+|None)?)$`)
+	saysNothing = regexp.MustCompile(`(?i)"(ok|success)":\s*true|"(found|exists|\w+leader)":\s*false|"key":\s*"[^"]*"|` +
+		`"\w+":\s*(""|"ok"|null|0\b|\{)|[{},\s]`)
 	jsonObject = regexp.MustCompile(`^\{\s*"`)
 )
 
@@ -87,7 +94,7 @@ func (op *operation) execute(result answer) (err error) {
 	case op.Function == "cas" && casRequest != "":
 		result["swapped"], err = op.cas()
 	case op.Function == "status" && statusRequest != "":
-		result["value"], err = op.status()
+		result["value"], result["error"], err = op.status()
 	case op.Function != "end-session":
 		err = failure("unknown function")
 	}
@@ -97,21 +104,28 @@ func (op *operation) execute(result answer) (err error) {
 // get returns nil for a missing key.
 func (op *operation) get() (value *string, etag string, err error) {
 	r, err := op.sendToLeader(getRequest, "")
-	if err != nil || isNoKey(r) {
+	if err != nil || r.lacksKey() {
 		return nil, "", err
 	}
-	if r.status != http.StatusOK || hasError(r) {
+	if r.status != http.StatusOK || hasError(r) || isNotExecuted(r) {
 		return nil, "", failure(r.String())
 	}
 
 	text := strings.TrimRight(r.body, "\n")
+	found := true
 	if valueField != "" {
-		text = r.field(valueField)
+		text, found = r.field(valueField)
 	}
-	if text == "" { // the lab writes no empty value
+	if text != "" {
+		return &text, r.header.Get("ETag"), nil
+	}
+
+	// The lab writes no empty value. But a reply without a value may also be an error in words that this client does not know.
+	confirmedInWords := found && isConfirmed(r) && !isConfirmed(reply{status: r.status})
+	if confirmedInWords || saysNothing.ReplaceAllString(r.body, "") == "" {
 		return nil, "", nil
 	}
-	return &text, r.header.Get("ETag"), nil
+	return nil, "", failure("neither valueField nor noKey fits the reply: " + r.String())
 }
 
 func (op *operation) put() error {
@@ -124,7 +138,7 @@ func (op *operation) put() error {
 
 func (op *operation) delete() error {
 	r, err := op.sendToLeader(deleteRequest, "")
-	if err != nil || isNoKey(r) {
+	if err != nil || r.lacksKey() {
 		return err
 	}
 	return r.errorOfWrite()
@@ -144,31 +158,37 @@ func (op *operation) cas() (swapped bool, err error) {
 	}
 
 	r, err := op.sendToLeader(request, ifMatch)
-	compared := isNoKey(r) || !isNotExecuted(r)
+	compared := r.lacksKey() || !isNotExecuted(r)
 	if err != nil || compared && isMismatch(r) {
 		return false, err
 	}
 	return true, r.errorOfWrite()
 }
 
-func (op *operation) status() (map[string]any, error) {
+// status names the fields that the reply lacks, so that the lab can refuse a setting that never has an effect.
+func (op *operation) status() (state map[string]any, quoted string, err error) {
 	r, err := op.send(statusRequest, "")
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 
-	state := map[string]any{}
-	for _, pair := range strings.Split(statusFields, ",") {
-		ours, theirs, renamed := strings.Cut(pair, "=")
+	state = map[string]any{}
+	var missing []string
+	for _, setting := range strings.Split(statusFields, ",") {
+		setting = strings.TrimSpace(setting)
+		ours, theirs, renamed := strings.Cut(strings.TrimSuffix(setting, "?"), "=")
 		if !renamed {
 			theirs = ours
 		}
 		ours = strings.TrimSpace(ours)
 
-		value := r.field(strings.TrimSpace(theirs))
-		if value != "" && value != "None" {
+		value, found := r.field(strings.TrimSpace(theirs))
+		switch {
+		case !found && !strings.HasSuffix(setting, "?"), !statusField.MatchString(ours + "=" + value):
+			missing = append(missing, setting)
+		case value != "" && value != "None":
 			state[ours] = value
-		} else if ours == "vote" {
+		case ours == "vote":
 			state[ours] = nil
 		}
 	}
@@ -176,7 +196,13 @@ func (op *operation) status() (map[string]any, error) {
 	role, hasRole := state["role"].(string)
 	state["term"], err = strconv.ParseUint(fmt.Sprint(state["term"]), 10, 64)
 	if !hasRole || err != nil {
-		return nil, failure("no role and term in the reply: " + r.String())
+		if strings.Contains(statusRequest, "pyraft") { // the request is still that of raftd, so this store has no status
+			return nil, "", failure("no role and term in the reply: " + r.String())
+		}
+		if missing == nil {
+			missing = []string{"role and term"}
+		}
+		return map[string]any{"missing_fields": missing}, r.String(), nil
 	}
 
 	role = rolePrefix.ReplaceAllString(strings.ToLower(role), "")
@@ -184,7 +210,11 @@ func (op *operation) status() (map[string]any, error) {
 		role = name
 	}
 	state["role"] = role
-	return state, nil
+	if missing == nil {
+		return state, "", nil
+	}
+	state["missing_fields"] = missing
+	return state, r.String(), nil
 }
 
 // sendToLeader sends a request again only after the refusal of a follower, which has executed nothing.
@@ -224,8 +254,8 @@ func (op *operation) namedEndpoint(hints string, tried map[string]bool) string {
 	return ""
 }
 
-// The transport opens a connection for each request, because an old connection may be broken.
-var transport = &http.Transport{DisableKeepAlives: true}
+// The transport opens a connection for each request, because an old connection may be broken. No certificate names the endpoints of the lab.
+var transport = &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 
 func (op *operation) send(template, ifMatch string) (reply, error) {
 	ctx, cancel := context.WithDeadline(context.Background(), op.deadline)
@@ -264,7 +294,7 @@ func (op *operation) newRequest(ctx context.Context, template string) (*http.Req
 		contentType, escape = "application/x-www-form-urlencoded", escapeURL
 	}
 
-	target := "http://" + op.Endpoint + op.fill(path, escapeURL)
+	target := scheme + "://" + op.Endpoint + op.fill(path, escapeURL)
 	request, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(op.fill(body, escape)))
 	if err != nil {
 		return nil, err
@@ -311,6 +341,12 @@ func matcher(pattern string) func(reply) bool {
 	}
 }
 
+// lacksKey is false for a reply such as "404 no leader".
+func (r reply) lacksKey() bool {
+	words := reply{body: r.body}
+	return isNoKey(words) || isNoKey(r) && !isNotExecuted(words)
+}
+
 func (r reply) errorOfWrite() error {
 	switch {
 	case isNotExecuted(r):
@@ -342,26 +378,26 @@ func (r reply) leaderHints() string {
 }
 
 // field returns a field of JSON, such as raft.term, or the rest of a line such as "Term: 7".
-func (r reply) field(name string) string {
+func (r reply) field(name string) (text string, found bool) {
 	var value any
 	decoder := json.NewDecoder(strings.NewReader(r.body))
 	decoder.UseNumber()
 	if err := decoder.Decode(&value); err != nil {
 		line := regexp.MustCompile(`(?m)^[ \t]*` + regexp.QuoteMeta(name) + `[ \t]*[:=](.*)`).FindStringSubmatch(r.body)
 		if line == nil {
-			return ""
+			return "", false
 		}
-		return strings.TrimSpace(line[1])
+		return strings.TrimSpace(line[1]), true
 	}
 
 	for _, part := range strings.Split(name, ".") {
 		object, _ := value.(map[string]any)
-		value = object[part]
+		value, found = object[part]
 	}
 	if value == nil {
-		return ""
+		return "", found
 	}
-	return fmt.Sprint(value)
+	return fmt.Sprint(value), true
 }
 
 func (op *operation) serve() answer {

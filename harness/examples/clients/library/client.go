@@ -1,0 +1,261 @@
+// Command client is a client for raftlab, for a store with gRPC, net/rpc, RESP or a protocol of its own. Fill in connect, get and put with
+// the library of your store, and switch off its retries. `raftlab help client` explains the rest.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"log"
+	"math/rand"
+	"os"
+	"regexp"
+	"sync"
+	"time"
+)
+
+// connection is the type that your library has for a connection to one node.
+// grpc: For gRPC, it is *grpc.ClientConn.
+// net/rpc: For net/rpc, it is *rpc.Client.
+// resp: For go-redis, it is *redis.Client.
+type connection = io.Closer
+
+func connect(ctx context.Context, endpoint string) (connection, error) {
+	// grpc: return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	// net/rpc: return rpc.Dial("tcp", endpoint)
+	// resp: return redis.NewClient(&redis.Options{Addr: endpoint, MaxRetries: -1, Protocol: 2}), nil
+	return nil, errors.New("fill in the function connect of the client")
+}
+
+// get returns the value of op.Key, or errNoKey.
+func get(ctx context.Context, c connection, op operation) (string, error) {
+	// grpc: reply, err := pb.NewKVClient(c).Get(ctx, &pb.GetRequest{Key: op.Key})
+	// grpc: return reply.GetValue(), errorOf(err, reply.GetError())
+	// net/rpc: var reply kv.GetReply
+	// net/rpc: err := c.Call("KV.Get", &kv.GetArgs{Key: op.Key}, &reply)
+	// net/rpc: return reply.Value, errorOf(err, reply.Err)
+	// resp: return c.Get(ctx, op.Key).Result()
+	return "", errorOf(nil, "fill in the function get of the client")
+}
+
+// put returns nil only if the write is committed. If your store wants to know its client, use op.Unique with the sequence number 1.
+func put(ctx context.Context, c connection, op operation) error {
+	// grpc: reply, err := pb.NewKVClient(c).Put(ctx, &pb.PutRequest{Key: op.Key, Value: op.Value})
+	// grpc: return errorOf(err, reply.GetError())
+	// net/rpc: var reply kv.PutReply
+	// net/rpc: err := c.Call("KV.Put", &kv.PutArgs{Key: op.Key, Value: op.Value}, &reply)
+	// net/rpc: return errorOf(err, reply.Err)
+	// resp: return c.Set(ctx, op.Key, op.Value, 0).Err()
+	return errorOf(nil, "fill in the function put of the client")
+}
+
+// The rest fits most stores.
+
+// Return these errors if a reply says so with a flag. Errors in the usual words need no translation.
+var (
+	errNoKey     = errors.New("no such key")
+	errNotLeader = errors.New("not the leader")
+
+	noKey     = regexp.MustCompile(`(?i)no.?(such.?)?key|key.?not.?found|code = NotFound|^redis: nil`)
+	notLeader = regexp.MustCompile(`(?i)(not|no|wrong).?(the.|a.)?leader|^(moved|readonly) `)
+	uncertain = regexp.MustCompile(`(?i)timed?.?out|deadline|lost`) // whatever else the error says
+	notSent   = regexp.MustCompile(`^dial tcp|^rpc error: code = Unavailable desc = connection error: .*while dialing`)
+)
+
+// refusalMax is the time in which a follower refuses a write. A later refusal may come from a deposed leader that has it in its log.
+const refusalMax = 25 * time.Millisecond
+
+// errorOf returns the error of a call, or else the one that a field of its reply has as text.
+func errorOf(err error, text string) error {
+	if err != nil || text == "" || text == "OK" {
+		return err
+	}
+	return errors.New(text)
+}
+
+type operation struct {
+	ID, Session          int64
+	Function, Key, Value string
+	Endpoint             string
+	Endpoints            map[string]string
+	Timeout              float64 // seconds
+	Unique               int64   // a random number
+}
+
+type answer struct {
+	ID         int64   `json:"id"`
+	Session    int64   `json:"session"`
+	AllClients bool    `json:"all_clients"`
+	Endpoint   string  `json:"endpoint"`
+	Outcome    string  `json:"outcome"`
+	Value      *string `json:"value"`
+	Error      string  `json:"error,omitempty"`
+
+	refused bool // by a follower
+}
+
+// route names the connection of one client of the lab to one node.
+type route struct {
+	session  int64
+	endpoint string
+}
+
+var (
+	idle    sync.Map // the connection of each route that no operation uses
+	leaders sync.Map // by session: the endpoint that has acknowledged its last write
+)
+
+func execute(op operation) answer {
+	if op.Function == "end-session" {
+		endSession(op.Session)
+		return answer{Outcome: "ok"}
+	}
+	if op.Function != "get" && op.Function != "put" {
+		return answer{Outcome: "failed", Error: "unknown function"}
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(op.Timeout*float64(time.Second)))
+	defer cancel()
+
+	a := attempt(ctx, op)
+	for _, endpoint := range otherEndpoints(op) {
+		if a.refused {
+			op.Endpoint = endpoint
+			a = attempt(ctx, op)
+		}
+	}
+
+	a.Endpoint = op.Endpoint
+	if a.Outcome != "ok" {
+		leaders.Delete(op.Session)
+	} else if op.Function == "put" {
+		leaders.Store(op.Session, op.Endpoint)
+	}
+	return a
+}
+
+// otherEndpoints begins with the last leader. The others are shuffled, so that a node that hangs does not stop each search.
+func otherEndpoints(op operation) (others []string) {
+	for _, endpoint := range op.Endpoints {
+		if endpoint != op.Endpoint {
+			others = append(others, endpoint)
+		}
+	}
+	rand.Shuffle(len(others), func(a, b int) { others[a], others[b] = others[b], others[a] })
+
+	leader, _ := leaders.Load(op.Session)
+	for i := range others {
+		if others[i] == leader {
+			others[0], others[i] = others[i], others[0]
+		}
+	}
+	return others
+}
+
+// attempt keeps the deadline even if the library ignores ctx, as net/rpc does.
+func attempt(ctx context.Context, op operation) answer {
+	done := make(chan answer, 1)
+	go func() { done <- call(ctx, op) }()
+	select {
+	case a := <-done:
+		return a
+	case <-ctx.Done():
+		return answer{Outcome: "unknown", Error: "timed out"}
+	}
+}
+
+// call keeps the connection only after a clear reply.
+func call(ctx context.Context, op operation) answer {
+	var err error
+	kept, _ := idle.LoadAndDelete(route{op.Session, op.Endpoint})
+	c, isOpen := kept.(connection)
+	if !isOpen {
+		c, err = connect(ctx, op.Endpoint)
+	}
+	if err != nil {
+		return answer{Outcome: "failed", Error: err.Error()}
+	}
+
+	keep := context.AfterFunc(ctx, func() { c.Close() })
+	a := send(ctx, c, op)
+	isClear := a.Outcome == "ok" || a.refused
+	if isClear && keep() {
+		idle.Store(route{op.Session, op.Endpoint}, c)
+	}
+	return a
+}
+
+func send(ctx context.Context, c connection, op operation) answer {
+	if op.Function == "put" {
+		leader, _ := leaders.Load(op.Session)
+		began := time.Now()
+		err := put(ctx, c, op)
+		return outcomeOf(err, leader == op.Endpoint || time.Since(began) > refusalMax)
+	}
+
+	value, err := get(ctx, c, op)
+	switch {
+	case err == nil && value == "": // the lab writes no empty value, and the reply may be an error that get has overlooked
+		return answer{Outcome: "failed", Error: "get returned no value and no error; return errNoKey for a key that does not exist"}
+	case err == nil:
+		return answer{Outcome: "ok", Value: &value}
+	case errors.Is(err, errNoKey), noKey.MatchString(err.Error()) && !notLeader.MatchString(err.Error()):
+		return answer{Outcome: "ok"}
+	}
+	return outcomeOf(err, false)
+}
+
+func outcomeOf(err error, mayBeInLog bool) answer {
+	if err == nil {
+		return answer{Outcome: "ok"}
+	}
+
+	text := err.Error()
+	refuses := errors.Is(err, errNotLeader) || notLeader.MatchString(text) && !uncertain.MatchString(text)
+	switch {
+	case notSent.MatchString(text):
+		return answer{Outcome: "failed", Error: text}
+	case refuses && !mayBeInLog:
+		return answer{Outcome: "failed", Error: "read-only: " + text, refused: true}
+	}
+	return answer{Outcome: "unknown", Error: text}
+}
+
+func endSession(session int64) {
+	idle.Range(func(key, c any) bool {
+		if key.(route).session == session {
+			idle.Delete(key)
+			c.(connection).Close()
+		}
+		return true
+	})
+}
+
+// Each line of the input is an operation. One process serves all clients of the lab, so no operation may wait for another.
+func main() {
+	operations := json.NewDecoder(os.Stdin)
+	answers := json.NewEncoder(os.Stdout)
+	var answering sync.Mutex
+	var running sync.WaitGroup
+	for operations.More() {
+		op := operation{Unique: rand.Int63()}
+		if err := operations.Decode(&op); err != nil {
+			log.Fatal(err)
+		}
+
+		running.Add(1)
+		go func() {
+			defer running.Done()
+			a := execute(op)
+			a.ID = op.ID
+			a.Session = op.Session
+			a.AllClients = true
+
+			answering.Lock()
+			defer answering.Unlock()
+			answers.Encode(a)
+		}()
+	}
+	running.Wait()
+}

@@ -1,0 +1,149 @@
+#!/usr/bin/env python3
+"""A client for raftlab, for a store with gRPC, RESP or a protocol of its own. Fill in connect, get and put with the library of your store,
+and switch off its retries. `raftlab help client` explains the rest."""
+
+
+def connect(host, port):
+    """Returns a connection to one node, which has the method close."""
+    # grpc: return grpc.insecure_channel(f"{host}:{port}")
+    # resp: return redis.Redis(host, port, decode_responses=True, retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0))
+    raise NotImplementedError("fill in the function connect of the client")
+
+
+def get(connection, key, timeout):
+    """Returns the value, or None if the reply says that the key does not exist. Raises any other error in the reply."""
+    # grpc: reply = kv_pb2_grpc.KVStub(connection).Get(kv_pb2.GetRequest(key=key), timeout=timeout)
+    # grpc: return reply.value if reply.found else None
+    # resp: return connection.get(key)
+    raise NotImplementedError("fill in the function get of the client")
+
+
+def put(connection, key, value, timeout):
+    """Returns only if the write is committed. Raises any error in the reply, such as RuntimeError("not the leader")."""
+    # grpc: kv_pb2_grpc.KVStub(connection).Put(kv_pb2.PutRequest(key=key, value=value), timeout=timeout)
+    # resp: connection.set(key, value)
+    raise NotImplementedError("fill in the function put of the client")
+
+
+# The rest fits most stores.
+
+import json
+import queue
+import random
+import re
+import sys
+import threading
+import time
+
+NO_KEY = r"(?i)no.?(such.?)?key|key.?not.?found|StatusCode.NOT_FOUND"
+NOT_LEADER = r"(?i)(not|no|wrong).?(the.|a.)?leader|^moved|^readonly|: moved "
+UNCERTAIN = r"(?i)timed?.?out|deadline|lost"  # whatever else the error says
+
+# A follower refuses a write within this time. A later refusal may come from a deposed leader that has the write in its log.
+REFUSAL_MAX_SECONDS = 0.025
+
+
+class Refused(Exception):
+    """A follower has executed nothing."""
+
+
+class Session:
+    """One client of the lab. If an operation misses its timeout, the lab ends the session."""
+
+    def __init__(self):
+        self.connections = {}  # by endpoint
+        self.leader = None  # the endpoint that has acknowledged the last write
+        self.operations = queue.SimpleQueue()
+        threading.Thread(target=self.serve).start()
+
+    def serve(self):
+        for op in iter(self.operations.get, None):
+            result = self.execute(op)
+            if result["outcome"] != "ok":
+                self.leader = None
+            elif op["function"] == "put":
+                self.leader = op["endpoint"]
+            answer(op, result)
+
+        for connection in self.connections.values():
+            connection.close()
+
+    def execute(self, op):
+        if op["function"] not in ("get", "put"):
+            return {"outcome": "failed", "error": "unknown function"}
+
+        # The last leader comes first. The others are shuffled, so that a node that hangs does not stop each search.
+        others = [endpoint for endpoint in (op.get("endpoints") or {}).values() if endpoint != op["endpoint"]]
+        others.sort(key=lambda endpoint: (endpoint != self.leader, random.random()))
+
+        deadline = time.monotonic() + op["timeout"]
+        for endpoint in [op["endpoint"]] + others:
+            op["endpoint"] = endpoint
+            try:
+                return self.call(op, deadline)
+            except Refused as refusal:
+                error = f"read-only: {refusal}"
+        return {"outcome": "failed", "error": error}
+
+    def call(self, op, deadline):
+        """Keeps the connection only after a clear reply."""
+        endpoint = op["endpoint"]
+        host, _, port = endpoint.rpartition(":")
+        try:
+            if endpoint not in self.connections:
+                self.connections[endpoint] = connect(host, int(port))
+        except Exception as error:
+            return {"outcome": "failed", "error": repr(error)}
+
+        began = time.monotonic()
+        try:
+            return send(self.connections[endpoint], op, max(deadline - began, 0.001))
+        except Exception as error:
+            text = f"{type(error).__name__}: {error}"
+
+        may_be_in_log = op["function"] == "put" and (endpoint == self.leader or time.monotonic() - began > REFUSAL_MAX_SECONDS)
+        if re.search(NOT_LEADER, text):
+            if not may_be_in_log and not re.search(UNCERTAIN, text):
+                raise Refused(text)
+        elif op["function"] == "get" and re.search(NO_KEY, text):
+            return {"outcome": "ok", "value": None}
+
+        self.connections.pop(endpoint).close()
+        return {"outcome": "unknown", "error": text}
+
+
+def send(connection, op, timeout):
+    if op["function"] == "put":
+        put(connection, op["key"], op["value"], timeout)
+        return {"outcome": "ok"}
+
+    value = get(connection, op["key"], timeout)
+    if isinstance(value, bytes):
+        value = value.decode(errors="replace")
+    if value == "":  # the lab writes no empty value, and the reply may be an error that get has overlooked
+        return {"outcome": "failed", "error": "get returned an empty value; return None for a key that does not exist"}
+    return {"outcome": "ok", "value": value}
+
+
+def answer(op, result):
+    result.update(id=op["id"], endpoint=op.get("endpoint"), session=op.get("session", 0), all_clients=True)
+    with answering:
+        print(json.dumps(result), flush=True)
+
+
+# Each line of the input is an operation. One process serves all clients of the lab, so no operation may wait for another.
+answering = threading.Lock()
+sessions = {}
+for op in map(json.loads, sys.stdin):
+    number = op.get("session", 0)
+    if number not in sessions:
+        sessions[number] = Session()
+
+    if op["function"] == "end-session":
+        sessions.pop(number).operations.put(None)
+        answer(op, {"outcome": "ok"})
+    else:
+        sessions[number].operations.put(op)
+
+for session in sessions.values():
+    session.operations.put(None)
