@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
+	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
@@ -80,6 +81,11 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 	}
 	if finder, ok := harness.Capability[harness.LeaderFinder](p.System); ok && p.monitor == nil {
 		return p.findLeader(ctx, finder)
+	}
+	if client, ok := harness.Capability[*program.LeaderSystem](p.System); ok {
+		if err := client.CheckStatus(ctx, p.Cluster); err != nil {
+			return err
+		}
 	}
 	return p.awaitStatus(ctx)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/inferred"
 	"raftlab/harness"
 )
 
@@ -31,13 +32,17 @@ func (p *run) watch(ctx context.Context) error {
 	return nil
 }
 
-// findLeader starts the monitor if the client program reports the leader.
+// findLeader starts the monitor if the client program reports the leader, or if the lab can infer it. The judge takes an inferred leader
+// for unknown.
 func (p *run) findLeader(ctx context.Context, finder harness.LeaderFinder) error {
 	found := p.waiting("the client program to report the leader", nil)
 	system, err := finder.FindLeader(ctx, p.Cluster)
 	found()
 	if ctx.Err() != nil { // an interrupt says nothing about the client program
 		return nil
+	}
+	if errors.Is(err, harness.ErrOption) {
+		return err
 	}
 	if err != nil {
 		p.noMonitor = err
@@ -46,7 +51,12 @@ func (p *run) findLeader(ctx context.Context, finder harness.LeaderFinder) error
 	}
 
 	p.System = system
-	return p.watch(ctx)
+	err = p.watch(ctx)
+	if source := inferred.Source(system); source != "" {
+		p.noMonitor = errors.New("the client has no status, and the leader is only inferred from " + source)
+		p.say("%v", p.noMonitor)
+	}
+	return err
 }
 
 const announceEvery = 100 * time.Millisecond

@@ -97,6 +97,8 @@ type Observed struct {
 	Commit   uint64            `json:"commit"`          // highest commit index that a node has reported
 	Findings []Finding         `json:"findings"`
 	Last     map[string]Sample `json:"last"` // last sample of each node
+	// Inferred means that the samples have Status.Inferred. There are no Findings then.
+	Inferred bool `json:"inferred,omitempty"`
 }
 
 // Monitor requests the status of every node at regular intervals, with one goroutine for each node.
@@ -320,6 +322,7 @@ func (m *Monitor) take(node string, started time.Time, status Status, err error)
 		delete(m.series, node)
 	} else {
 		sample.Status = &status
+		m.seen.Inferred = m.seen.Inferred || status.Inferred
 		m.noteTerm(now, node, status.Term)
 		m.distinguish(status)
 		m.noteCurrentTerms(node, status)

@@ -24,7 +24,11 @@ func withFinding(all []Finding, f Finding) []Finding {
 	return append(all, f)
 }
 
-func (m *Monitor) find(f Finding) { m.seen.Findings = withFinding(m.seen.Findings, f) }
+func (m *Monitor) find(f Finding) {
+	if !m.seen.Inferred {
+		m.seen.Findings = withFinding(m.seen.Findings, f)
+	}
+}
 
 // noteTerm updates the highest term that a majority of the nodes has reached. noteTerm ignores nodes that have never
 // answered.

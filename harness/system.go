@@ -198,6 +198,8 @@ type Status struct {
 	Unready bool `json:"unready,omitempty"`
 	// TermMayFall turns off the rule TermMonotonic, for a system in which a node can forget a term, such as a standby of PostgreSQL.
 	TermMayFall bool `json:"term_may_fall,omitempty"`
+	// Inferred means that the node has not reported this status: the lab has concluded it, for example from a log. It breaks no Rule.
+	Inferred bool `json:"inferred,omitempty"`
 }
 
 // Client executes the operations of a workload on one node.

@@ -23,6 +23,9 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 
 	run := diagnosis.Run{System: r.System, Samples: r.Samples, Faults: r.Faults, Logs: r.timedLogs, Exceptions: r.exceptions}
 	run.Traffic = r.traffic
+	if r.Observed.Inferred { // they show a deposed leader as a follower
+		run.Samples = nil
+	}
 	for _, op := range r.History.Operations {
 		op.ServedBy = r.node(op.ServedBy)
 		run.Operations = append(run.Operations, op)

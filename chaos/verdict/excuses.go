@@ -128,7 +128,7 @@ func (j *judge) slowLeaders() (times []harness.Interval) {
 // reign returns the part of a time in which the leader of a term stayed in office.
 func (j *judge) reign(from, to time.Duration, term uint64) harness.Interval {
 	for _, gap := range j.result.Gaps {
-		if gap.To > from {
+		if gap.To > from && !j.result.Observed.Inferred {
 			to = min(to, gap.From)
 		}
 	}

@@ -40,7 +40,8 @@ type judge struct {
 // checks of the history are UNKNOWN. Judge sets the fields of Summary that follow from the record.
 func Judge(ctx context.Context, r Record) Result {
 	r.Observed.Findings = withoutExplained(r.Observed.Findings, r.Faults)
-	j := &judge{Record: r, result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: r.NoMonitor != ""}}
+	hidden := r.NoMonitor != "" && !r.Observed.Inferred
+	j := &judge{Record: r.withoutInferred(), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
 	s := &j.result
 	s.BesideCluster = r.Beside
 	s.Bugs = bugsOf(r.NodeLogs)
@@ -141,7 +142,7 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.violation(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, j.Failed.NodeLogs) })
 
 	j.checkAssertionsAndFaults()
-	j.add(checklist.Coverage, func() Check { return j.checkCoverage() })
+	j.add(checklist.Coverage, func() Check { return j.withInferred().checkCoverage() })
 	j.result.NoTakeover = j.noTakeover()
 	j.add(checklist.Availability, func() Check { return j.checkAvailability() })
 	j.checkEnvironment()

@@ -100,6 +100,9 @@ func (r Result) unshown() (sentences []string) {
 	if unproven := len(r.Faults) - r.provenFaults(); unproven > 0 {
 		sentences = append(sentences, "no effect was seen of "+humanize.Count(unproven, "further fault"))
 	}
+	if r.Observed.Inferred {
+		sentences = append(sentences, "the leader was only inferred, so Raft's rules were not checked; give the client a status for that")
+	}
 	if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
 		sentences = append(sentences, "the leader was not known, so the faults that target the leader hit all nodes in turn")
 	}

@@ -13,7 +13,10 @@ import (
 	"strings"
 )
 
-var variable = regexp.MustCompile(`^[A-Za-z_]\w*=`)
+var (
+	variable = regexp.MustCompile(`^[A-Za-z_]\w*=`)
+	argument = regexp.MustCompile(`^-|^[A-Za-z_][\w.-]*=`) // such as --fast, or log-size=10, which no shell takes for a variable
+)
 
 // Parse returns a setting with single spaces between its words.
 func Parse(text string) (string, error) {
@@ -24,12 +27,15 @@ func Parse(text string) (string, error) {
 		return "", errors.New("a setting needs a variable such as SYNC=always, or an argument such as --batch-size=10")
 	case strings.ContainsAny(text, `#"'`):
 		return "", fmt.Errorf("the setting %q cannot contain a quote or #; spaces separate its words", text)
-	case len(arguments) > 0 && !strings.HasPrefix(arguments[0], "-"):
+	case len(arguments) > 0 && !argument.MatchString(arguments[0]):
 		return "", fmt.Errorf("%q is neither a variable such as SYNC=always nor an argument such as --batch-size=10; "+
 			"in a list of YAML, quote a setting that has a comma", arguments[0])
 	}
 	return strings.Join(words, " "), nil
 }
+
+// IsVariable reports whether a word has the form NAME=value.
+func IsVariable(word string) bool { return variable.MatchString(word) }
 
 // Split returns the variables of the settings, each as NAME=value, and their arguments. Of two values for a variable, the later one stays.
 func Split(settings ...string) (variables, arguments []string) {
@@ -47,9 +53,30 @@ func Split(settings ...string) (variables, arguments []string) {
 // Replace adds variables to an environment, and removes their earlier values.
 func Replace(environment []string, variables ...string) []string {
 	for _, pair := range variables {
-		name, _, _ := strings.Cut(pair, "=")
-		environment = slices.DeleteFunc(environment, func(earlier string) bool { return strings.HasPrefix(earlier, name+"=") })
-		environment = append(environment, pair)
+		environment = append(Without(environment, pair), pair)
 	}
 	return environment
+}
+
+// Without removes from an environment the names of some variables, each given as NAME=value.
+func Without(environment []string, variables ...string) []string {
+	for _, pair := range variables {
+		name, _, _ := strings.Cut(pair, "=")
+		environment = slices.DeleteFunc(environment, func(earlier string) bool { return strings.HasPrefix(earlier, name+"=") })
+	}
+	return environment
+}
+
+// Contradicted returns the name of a variable that has two different values, or an empty string.
+func Contradicted(variables []string) string {
+	values := map[string]string{}
+	for _, pair := range variables {
+		name, value, _ := strings.Cut(pair, "=")
+		earlier, set := values[name]
+		if set && earlier != value {
+			return name
+		}
+		values[name] = value
+	}
+	return ""
 }

@@ -21,3 +21,13 @@ func TestASettingThatWouldNotReachANodeAsWrittenIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestANameWithADashOrADotIsAnArgument(t *testing.T) {
+	for _, text := range []string{"raft-log-max=10", "raft.fsync=no"} {
+		parsed, err := Parse("A=1 " + text)
+		_, arguments := Split(parsed)
+		if err != nil || !slices.Equal(arguments, []string{text}) {
+			t.Errorf("%s: got the arguments %q and the error %v", text, arguments, err)
+		}
+	}
+}

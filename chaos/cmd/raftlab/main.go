@@ -70,7 +70,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 	stderr = humanize.Screen(stderr)
 	root := command(stdout, stderr)
 	root.SetArgs(args)
-	e := exitFor(root.Execute())
+
+	err := refuseReplacedFlags(root, args)
+	if err == nil {
+		err = root.Execute()
+	}
+	e := exitFor(err)
 	if e.err != nil {
 		fmt.Fprintf(stderr, "raftlab: %s\n", oneLine(e.err))
 	}

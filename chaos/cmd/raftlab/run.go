@@ -197,7 +197,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])
 	}
 	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !result.Interrupted {
-		fmt.Fprint(stdout, "again   ", paragraph(p.Repeats(ctx, result))[len(indent):])
+		fmt.Fprint(stdout, "again   ", paragraph(p.Repeats(ctx, result, changes...))[len(indent):])
 		fmt.Fprintf(stdout, "real    not tried with ordinary builds; %s --ordinary --count 5\n", replayOf(result.Dir))
 	}
 	conclude(stdout, p, test.Dir, err)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/chaos/internal/inferred"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
@@ -39,6 +40,9 @@ func (p *Plan) ClientProgram() (client program.Options, err error) {
 
 // withClient lets the program in --client, if any, execute the operations of the system.
 func (p *Plan) withClient(system harness.System, options program.Options) (harness.System, error) {
+	if p.Client == "" && p.LeaderLog != "" {
+		return nil, usage("--leader-log has no effect without a client program")
+	}
 	if p.Client == "" {
 		return system, nil
 	}
@@ -77,10 +81,34 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 	}
 
 	s, err := program.New(system, options)
-	if err != nil || !reportsLeader {
-		return s, err
+	if err != nil {
+		return nil, err
 	}
-	return &program.LeaderSystem{System: s}, nil
+	return p.withLeader(s, reportsLeader)
+}
+
+// withLeader decides how a run learns the leader. Without failover, nothing is inferred: the leader then decides which outage is excused.
+func (p *Plan) withLeader(s *program.System, hasStatus bool) (_ harness.System, err error) {
+	hasPattern := p.LeaderLog != "" && p.LeaderLog != inferred.Off
+	switch {
+	case hasPattern && hasStatus:
+		return nil, usage("--leader-log has no effect, because the client has the function status")
+	case hasPattern && p.Pace.NoFailover:
+		return nil, usage("--leader-log has no effect with --no-failover")
+	case hasStatus:
+		return &program.LeaderSystem{System: s}, nil
+	case p.Pace.NoFailover || p.LeaderLog == inferred.Off:
+		return s, nil
+	}
+
+	finder := inferred.Finder{System: s}
+	if hasPattern {
+		finder.LeaderLog, err = inferred.Compile(p.LeaderLog)
+	}
+	if err != nil {
+		return nil, usage("--leader-log: %w", err)
+	}
+	return finder, nil
 }
 
 func closeSystem(s harness.System) {

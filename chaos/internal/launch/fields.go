@@ -14,6 +14,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/composefile"
+	"raftlab/internal/setting"
 	"raftlab/internal/xraftlab"
 )
 
@@ -38,12 +39,17 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 	}
 
 	f.forCommand(values)
+	variables := strings.Fields(values["node-env"])
 	f.Set.VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed && !(flag.Name == "compose" && f.filesAreSystem()) {
 			values[flag.Name] = flag.Value.String()
 		}
 	})
 	values["system"] = f.System
+	if f.given("node-env") { // the command line wins for each variable by itself
+		typed := strings.Fields(f.NodeEnv)
+		values["node-env"] = strings.Join(append(setting.Without(variables, typed...), typed...), " ")
+	}
 
 	all := NewFlags()
 	if err := setFields(all.Set, values, f.System); err != nil {

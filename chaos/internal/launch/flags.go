@@ -97,6 +97,8 @@ func (f *Flags) registerClients(s *pflag.FlagSet) {
 		"functions that the client program has, such as get,put (default: all functions of the workload)")
 	s.StringVar(&f.ClientCommands, "client-commands", "",
 		"commands of an administrator that the client program executes, such as compact,transfer")
+	s.StringVar(&f.LeaderLog, "leader-log", "", "for a client without status: a regular expression, the `pattern` of the line that a node "+
+		"logs when it becomes leader; none infers no leader (default: usual phrases, or else the node that takes writes)")
 	s.StringVar(&f.Model, "model", "", "what the system promises, if reads may be stale: eventual-registers, eventual-set, or another "+
 		"model of raftlab check; it also chooses the workload")
 	s.StringVar(&f.Level, "level", "",
@@ -244,10 +246,18 @@ func (s *size) Set(text string) error {
 	return nil
 }
 
-// list is a flag that can be repeated. Its value is separated by commas.
+// list is a flag that can be repeated.
 type list struct {
-	to  *string
-	set bool
+	to        *string
+	separator string // default: a comma
+	set       bool
+}
+
+// Repeatable reports whether the values of a flag add up.
+func Repeatable(f *pflag.Flag) bool {
+	_, isList := f.Value.(*list)
+	_, isSlice := f.Value.(pflag.SliceValue)
+	return isList || isSlice
 }
 
 func (l *list) String() string {
@@ -260,7 +270,7 @@ func (*list) Type() string { return "string" }
 
 func (l *list) Set(text string) error {
 	if l.set && text != "" {
-		text = *l.to + "," + text
+		text = *l.to + cmp.Or(l.separator, ",") + text
 	}
 	*l.to = text
 	l.set = true

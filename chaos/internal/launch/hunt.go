@@ -224,7 +224,7 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	a, _ := findAdapter(changes["system"]) // the new plan reports an error
 	built := []string{"mutant", "binary", "image", "baseline"}
 	if changes["system"] != "" && wholeName(a.name) != wholeName(p.System) {
-		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands")
+		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log")
 	}
 	becomesFolder := a.folder != nil && p.adapter.folder == nil && !p.Virtual()
 	if becomesFolder || changes["binary"]+changes["image"] != "" {

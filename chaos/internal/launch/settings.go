@@ -56,6 +56,7 @@ type Settings struct {
 	Functions     string `json:"functions,omitempty"` // separated by commas; empty: all functions of the workload
 
 	ClientCommands string `json:"client-commands,omitempty"` // separated by commas
+	LeaderLog      string `json:"leader-log,omitempty"`      // see inferred.Compile
 
 	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
 	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test

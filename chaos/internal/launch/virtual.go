@@ -41,8 +41,9 @@ func (virtualBackend) register(f *Flags, s *pflag.FlagSet) {
 		"example.com/mydb@v1.2.3; for some services of a folder: api=./cmd/api,db*=./cmd/db (default: each runs from its image)")
 	s.StringVar(&f.OldGo, "go-old", "", "main `package` of an older build: the nodes start with it, and the fault upgrade replaces it")
 	s.StringVar(&f.GoClient, "go-client", "", "main `package` of the client program, which then runs in virtual time too")
-	s.StringVar(&f.NodeArgs, "node-args", "", "further `arguments` of each node, separated by spaces, such as '--log-level debug'")
-	s.StringVar(&f.NodeEnv, "node-env", "", "further `variables` of each node, separated by spaces, such as LOG=debug")
+	s.Var(&list{to: &f.NodeArgs, separator: " "}, "node-args",
+		"further `arguments` of each node, separated by spaces, such as '--log-level debug'")
+	s.Var(&list{to: &f.NodeEnv, separator: " "}, "node-env", "further `variables` of each node, separated by spaces, such as LOG=debug")
 	s.BoolVar(&f.Cover, "cover", false,
 		"write the code that the nodes have reached to coverage.txt; raftlab hunt lists what no run has reached")
 	s.StringVar(&f.Date, "date", "", "`day` on which virtual time begins, such as 2027-01-31, so that your certificates are valid "+
@@ -105,6 +106,10 @@ func (f Flags) forBackend(values map[string]string) {
 }
 
 func (b virtualBackend) checkFlags(f *Flags) error {
+	if name := setting.Contradicted(strings.Fields(f.NodeEnv)); name != "" {
+		return usage("--node-env has two values for %s, of which only one would have an effect", name)
+	}
+
 	if a, err := findAdapter(f.System); err != nil || a.folder == nil {
 		for _, flag := range []string{"port", "profile", "copy-max"} {
 			if f.given(flag) {
@@ -289,7 +294,7 @@ func (p *Plan) buildPrograms(ctx context.Context, s *setup, b *virtual.Programs)
 		p.lab.Client = machine.Machine{Args: append([]string{"client"}, clientArguments(client.Command)...), Env: client.Env}
 		p.lab.Client.Program, s.tested["sha256_client"], err = p.buildGo(ctx, s, "client", overlay.Program{Package: p.GoClient}, nil)
 	} else if p.Client != "" {
-		p.lab.Client, s.tested["sha256_client"], err = p.clientMachine()
+		p.lab.Client, s.tested["sha256_client"], err = p.clientMachine(s.temp.Path())
 	}
 	return err
 }

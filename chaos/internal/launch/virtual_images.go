@@ -125,7 +125,7 @@ func (p *Plan) chooseDisks() {
 var findsPrograms = regexp.MustCompile(`^(\w*PATH|\w*HOME|\w+_ROOT|VIRTUAL_ENV|LANG)=`)
 
 // clientMachine returns the user's machine, on which a client in any language runs, and the hash of the client if it is a file.
-func (p *Plan) clientMachine() (m machine.Machine, sum string, err error) {
+func (p *Plan) clientMachine(temp string) (m machine.Machine, sum string, err error) {
 	client, err := p.ClientProgram()
 	if err != nil {
 		return m, "", err
@@ -145,6 +145,7 @@ func (p *Plan) clientMachine() (m machine.Machine, sum string, err error) {
 	}
 	if m.Args[0], err = filepath.Abs(m.Args[0]); err == nil {
 		sum, err = process.HashFile(m.Args[0])
+		m.Args = withoutShim(temp, m.Args, m.Env)
 	}
 	return m, sum, err
 }

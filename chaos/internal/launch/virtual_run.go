@@ -37,7 +37,9 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 	}
 
 	result, unjudged := recorded.Judge(ctx)
-	if result.Verdict == chaos.Environment && err != nil {
+	if errors.Is(err, harness.ErrOption) {
+		result.ExitCode = chaos.ExitUsage
+	} else if result.Verdict == chaos.Environment && err != nil {
 		err = p.withMachines(err)
 	} else if result.Verdict != chaos.Pass && len(result.Faults) == 0 && !result.Interrupted && test.Say != nil {
 		for _, line := range p.CommandLines() {
@@ -69,7 +71,7 @@ func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Rec
 	}
 
 	enter.BubbleAt(ctx, p.start, func(ctx context.Context) {
-		if p.lab.HasImages() {
+		if p.supervised() {
 			defer child.StayOnCore()()
 		}
 		ctx, cancel := context.WithCancelCause(ctx)
@@ -87,9 +89,10 @@ func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Rec
 	return recorded, err
 }
 
-// Repeats executes a run in virtual time again, and says in a sentence whether the second was the same. The plan is that of the first run.
-func (p *Plan) Repeats(ctx context.Context, first chaos.Result) string {
-	difference, err := p.again(ctx, first)
+// Repeats executes a run in virtual time again, and says in a sentence whether the second was the same. The plan is that of the first run,
+// and the changes are those that were made to its test.
+func (p *Plan) Repeats(ctx context.Context, first chaos.Result, changes ...func(*chaos.Test) error) string {
+	difference, err := p.again(ctx, first, changes)
 	switch {
 	case err != nil:
 		return "not known whether the seed repeats, because the second run has failed: " + humanize.OneLine(err)
@@ -100,7 +103,7 @@ func (p *Plan) Repeats(ctx context.Context, first chaos.Result) string {
 		first.Fingerprint)
 }
 
-func (p *Plan) again(ctx context.Context, first chaos.Result) (difference string, err error) {
+func (p *Plan) again(ctx context.Context, first chaos.Result, changes []func(*chaos.Test) error) (difference string, err error) {
 	temp, err := scratch.Make()
 	if err != nil {
 		return "", err
@@ -109,22 +112,30 @@ func (p *Plan) again(ctx context.Context, first chaos.Result) (difference string
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	second := *p
-	second.Out = temp.Path()
-	test, cleanup, err := second.Build(ctx, io.Discard, cancel)
+	before := *p // the second run uses p itself, because a change may start clients through it
+	defer func() { *p = before }()
+	p.Out = temp.Path()
+	test, cleanup, err := p.Build(ctx, io.Discard, cancel)
 	if err != nil {
 		return "", err
 	}
 	defer cleanup()
 
+	test.Say = func(string) {}
+	for _, change := range changes {
+		if err := change(&test); err != nil {
+			return "", err
+		}
+	}
+
 	if !maps.Equal(test.About.Tested, first.Tested) {
 		return "", errors.New("a program or an image has changed")
 	}
-	if _, err := second.record(ctx, test); err != nil || ctx.Err() != nil {
+	if _, err := p.record(ctx, test); err != nil || ctx.Err() != nil {
 		return "", errors.Join(err, context.Cause(ctx))
 	}
 
-	if difference = p.lab.Trace.Difference(second.lab.Trace); difference != "" {
+	if difference = before.lab.Trace.Difference(p.lab.Trace); difference != "" {
 		return difference, nil
 	}
 	digest, err := verdict.HistoryDigest(test.Dir.Dir())

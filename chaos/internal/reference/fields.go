@@ -26,7 +26,8 @@ The schema checks the names and the forms of these fields. It does not check the
 `
 
 const flagsIntroduction = "\n## Defaults of flags\n\n" +
-	"Each further field is the default of the flag of `raftlab run` with this name. The command line overrides it.\n" +
+	"Each further field is the default of the flag of `raftlab run` with this name. The command line overrides it,\n" +
+	"in `node-env` for each variable by itself.\n" +
 	"A hunt uses these fields too. There, `for` is the length of the hunt, and `faults` limits what it tries.\n" +
 	"The defaults below are those of a single run of a cluster. `raftlab hunt --help-all` has those of a hunt.\n"
 

@@ -1,0 +1,133 @@
+// Package inferred gives a status to a store that has no call for it. It takes role and term from the logs of the nodes. If these show no
+// leader, it looks at which node takes writes, and counts the changes as terms.
+//
+// Such a status can be wrong, so it only steers the faults. It is marked with harness.Status.Inferred, and no check reads it.
+package inferred
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"raftlab/harness"
+	"raftlab/harness/systems/program"
+	"raftlab/linearizability"
+)
+
+// nodesMin is the size of the smallest cluster that can elect another leader.
+const nodesMin = 3
+
+// Finder is a client program whose status is inferred if it has none.
+type Finder struct {
+	*program.System
+	LeaderLog *regexp.Regexp // the user's pattern for the line of a new leader; nil tries the usual phrases
+	// FoundInLogs, if set, learns the pattern with which the logs of a cluster show its leader.
+	FoundInLogs func(c harness.Cluster, pattern string)
+}
+
+// FindLeader implements harness.LeaderFinder. A LeaderLog without an effect is a harness.ErrOption.
+func (f Finder) FindLeader(ctx context.Context, c harness.Cluster) (harness.System, error) {
+	reporting, noStatus := f.System.FindLeader(ctx, c)
+	if noStatus == nil && f.LeaderLog != nil {
+		return nil, fmt.Errorf("%w: leader-log has no effect, because the client reports a status; delete it", harness.ErrOption)
+	}
+	if !errors.Is(noStatus, harness.ErrUnsupported) {
+		return reporting, noStatus
+	}
+
+	if f.LeaderLog != nil {
+		logged, err := findInLogs(ctx, c, f.LeaderLog)
+		if err != nil {
+			return nil, fmt.Errorf("%w: leader-log '%s': %w", harness.ErrOption, f.LeaderLog, err)
+		}
+		return f.following(c, logged), nil
+	}
+	if len(c.Nodes()) < nodesMin {
+		return nil, noStatus
+	}
+
+	logged, err := findInLogs(ctx, c, leaderPhrases...)
+	if err == nil {
+		return f.following(c, logged), nil
+	}
+	if slices.Contains(f.Kinds(), linearizability.Put) {
+		if written := findByWrites(ctx, c, f.System); written != nil {
+			return &system{System: f.System, cluster: c, source: written}, nil
+		}
+	}
+	return nil, fmt.Errorf("%w; nor do the logs or the writes show one leader, so add a status, or the field leader-log", noStatus)
+}
+
+func (f Finder) following(c harness.Cluster, l *logs) harness.System {
+	if f.FoundInLogs != nil {
+		f.FoundInLogs(c, l.elected.String())
+	}
+	return &system{System: f.System, cluster: c, source: l}
+}
+
+// source tells the role and the term of a node that runs. Its String continues "inferred from".
+type source interface {
+	fmt.Stringer
+	look(ctx context.Context, node string, process harness.Probe) (harness.Status, error)
+}
+
+// system is a harness.LeaderReporter that asks a source instead of the nodes.
+type system struct {
+	*program.System
+	cluster harness.Cluster
+	source  source
+}
+
+// Source returns from what the status of a system is inferred, or an empty string.
+func Source(s harness.System) string {
+	own, is := harness.Capability[*system](s)
+	if !is {
+		return ""
+	}
+	return own.source.String()
+}
+
+func (*system) ReportsOnlyLeader() {}
+
+// Inspect fails for a node that is down or paused, as a request would.
+func (s *system) Inspect(ctx context.Context, endpoint string) (harness.Status, error) {
+	node, err := s.nodeAt(ctx, endpoint)
+	if err != nil {
+		return harness.Status{}, err
+	}
+	process, err := s.cluster.Probe(ctx, node)
+	if err != nil {
+		return harness.Status{}, err
+	}
+	if process.State != harness.Running {
+		return harness.Status{}, fmt.Errorf("the process is %s", process.State)
+	}
+
+	status, err := s.source.look(ctx, node, process)
+	status.Inferred = true
+	return status, err
+}
+
+func (s *system) nodeAt(ctx context.Context, endpoint string) (string, error) {
+	for _, node := range harness.Names(s.cluster) {
+		own, err := s.cluster.Endpoint(ctx, node)
+		if err == nil && own == endpoint {
+			return node, nil
+		}
+	}
+	return "", fmt.Errorf("no node has the endpoint %s", endpoint)
+}
+
+const (
+	leader    = "leader"
+	candidate = "candidate"
+	follower  = "follower"
+)
+
+// reign is the latest leader that a source has seen.
+type reign struct {
+	node string
+	term uint64
+}

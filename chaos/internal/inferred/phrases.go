@@ -1,0 +1,69 @@
+package inferred
+
+import (
+	"errors"
+	"regexp"
+	"strconv"
+)
+
+// leaderPhrases are the usual words with which a node logs that it has won, the least ambiguous first. `raftlab init` writes the one that
+// fits into a compose file, so none has a quote or a dollar sign.
+var leaderPhrases = []*regexp.Regexp{
+	regexp.MustCompile(`(?i)bec(ame|omes?|oming).?(the |a )?(new )?leader`),
+	regexp.MustCompile(`(?i)entering leader`),
+	regexp.MustCompile(`(?i)(won|wins) (the )?election|election.won`),
+	regexp.MustCompile(`(?i)(candidate|transition|convert|switch|chang|promot).*(>|→|\bto)\W*leader\b`),
+	regexp.MustCompile(`(?i)\b(elected|now|i am) (as )?(the )?(new )?leader`),
+	regexp.MustCompile(`(?i)leader (in|for|at|of) term`),
+	regexp.MustCompile(`(?i)leader.elected`),
+	regexp.MustCompile(`(?i)(role|state)\W+leader\b`),
+}
+
+// These phrases tell the other changes of a node. They match its line in lower case.
+var (
+	campaigns = regexp.MustCompile(entering(candidate) + `|(start|begin)\w* (an? )?(new )?(leader )?election\b|election.started`)
+	stepsDown = regexp.MustCompile(entering(follower) + `|step\w*.?down`)
+	votes     = regexp.MustCompile(`voted for|voting for|grant\w* vote|vote.granted|start\w* (in|at|with) term`)
+	// A PreVote names a term that the node has not begun (thesis §9.6), and a timer runs before any campaign.
+	changesNothing = regexp.MustCompile(`pre.?(vot|candidate)|start\w* election.time`)
+
+	termNumber = regexp.MustCompile(`term\W{0,4}(?:\d+ ?(?:->|→|to) ?)?(\d+)`)
+)
+
+func entering(role string) string {
+	return `(bec(ame|om\w+).?(a )?|entering |(role|state)\W+|(->|→) ?|(transition|convert|revert|switch|chang).*\bto\W+)` + role +
+		`\b|\b` + role + ` (in|for|at) term`
+}
+
+// Off is the value of leader-log with which nothing is inferred.
+const Off = "none"
+
+// Compile reads the user's pattern for the line of a new leader. A group with the name term may mark its term.
+func Compile(pattern string) (*regexp.Regexp, error) {
+	compiled, err := regexp.Compile(pattern)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range compiled.SubexpNames() {
+		if name != "" && name != "term" {
+			return nil, errors.New("the group " + name + " has no effect; only (?P<term>...) has one")
+		}
+	}
+	return compiled, nil
+}
+
+// highestTerm returns zero if a line in lower case names no term. Lower terms are those of the past, or of entries.
+func highestTerm(line string) (highest uint64) {
+	for _, match := range termNumber.FindAllStringSubmatch(line, -1) {
+		highest = max(highest, number(match[1]))
+	}
+	return highest
+}
+
+func number(text string) uint64 {
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil {
+		return 0
+	}
+	return n
+}
