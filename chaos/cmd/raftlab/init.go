@@ -29,8 +29,10 @@ import (
 
 // initOptions are the flags that decide what init writes.
 type initOptions struct {
-	nodes, language string
-	profiles        []string
+	nodes, language    string
+	hasLanguage        bool // the user has chosen it
+	protocol           string
+	profiles, commands []string
 }
 
 func initCommand(stdout io.Writer) *cobra.Command {
@@ -44,13 +46,15 @@ func initCommand(stdout io.Writer) *cobra.Command {
 application, unless its files show replication, or it has only databases: see raftlab help applications.
 
 For a cluster, or with --nodes, the section names the services that are nodes, and init writes a client program. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
-raftd. For other systems, you write the routes of your HTTP API at its top. A line that begins with "unsure" names what the files do not show.
+raftd. For other systems, you write the routes of your HTTP API at its top, or with --protocol the calls of your library.
+A line that begins with "unsure" names what the files do not show.
 If the nodes are built from a Go module, the section also names their package for --backend virtual, or init says what to add. A client
-in Go is cheapest there: --language go.
+in Go is cheapest there: --language go. A store in Go needs no compose file: give --command for each node.
 
 Then init starts a copy of the project, asks its containers for their ports and roles, and corrects its own guesses. It tests the client, and
 runs it for 15 seconds without faults. If the project already runs, init uses it as it is, and writes only keys of its own.
 If the system lacks cas or delete, init adds the field functions. Without Docker, it runs Go source in virtual time instead.
+If the client has no status, but the logs show the leader, init isolates this node once in its copy, and adds the field leader-log.
 
 All else stays as it is. After a change, run init again: it then only tests. The last lines say what to run next.`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -59,7 +63,8 @@ All else stays as it is. After a change, run init again: it then only tests. The
 			}
 			return nil
 		},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
+			o.hasLanguage = c.Flags().Changed("language")
 			dir, err := projectOf(args, files)
 			if err != nil {
 				return err
@@ -85,7 +90,11 @@ All else stays as it is. After a change, run init again: it then only tests. The
 		"names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
 	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this profile of the project; can be repeated")
 	c.Flags().StringVar(&o.language, "language", "python",
-		"language of the client program: python, go or sh; in go and sh, it uses HTTP, and you adapt it to other protocols")
+		"language of the client program: python, go or sh; with --command, or for the library of a store in Go, the default is go")
+	c.Flags().StringVar(&o.protocol, "protocol", "",
+		"what clients speak: "+strings.Join(protocols, ", ")+" (default: what the Go source shows, or http)")
+	c.Flags().StringArrayVar(&o.commands, "command", nil,
+		"for a store in Go without a compose file: the command `line` of a node, such as './cmd/kv --id 1'; repeat it for each node")
 	c.Flags().BoolVar(&writeOnly, "write-only", false, "write the files, but start nothing")
 	return c
 }
@@ -111,6 +120,17 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	if err := new(starter.Proposal).Write(o.language); err != nil { // also if the folder has a client already
 		return false, usage("--language: %w", err)
 	}
+	if err := o.checkProtocol(); err != nil {
+		return false, err
+	}
+	written, err := writeComposeFile(stdout, dir, o.commands)
+	if err != nil {
+		return false, err
+	}
+	if written != nil {
+		o.nodes = cmp.Or(o.nodes, strings.Join(written.Names(), ","))
+	}
+
 	f, err := launch.OpenFolder(dir)
 	var none composefile.NoFileError
 	switch {
@@ -140,14 +160,14 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 		return false, usage("%s: %w%s", path, err, strings.TrimSuffix("; "+project.Inactive, "; "))
 	}
 
-	if err := p.Write(o.language); err != nil {
-		return false, usage("--language: %w", err)
-	}
 	p.Profile = strings.Join(o.profiles, ",")
 	if project.Inactive != "" {
 		p.Doubts = append(p.Doubts, project.Inactive)
 	}
 
+	if p.Application && o.protocol != "" {
+		return false, usage("--protocol has no effect, because %s looks like an application; name the nodes of a cluster with --nodes", path)
+	}
 	if p.Application {
 		return false, writeApplication(stdout, path, text, p)
 	}
@@ -166,8 +186,24 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
 	}
 
-	proposeGo(stdout, f, services, &p)
-	return writeProposal(stdout, f.Dir, path, text, p)
+	mains, sure := goPackages(f, p.Profile, services, p.Nodes[0])
+	if written != nil {
+		mains = []string{written.Package}
+		sure = true
+	}
+	main := ""
+	if sure {
+		main, _ = filepath.Abs(filepath.Join(f.Dir, mains[0])) // the compose file was read, so the working directory exists
+	}
+	if err := o.chooseClient(stdout, &p, main); err != nil {
+		return false, err
+	}
+
+	proposeGo(stdout, &p, mains, sure)
+	if written != nil {
+		p.Prepare = strings.TrimSuffix(written.Prepare()+" && "+p.Prepare, " && ")
+	}
+	return writeProposal(stdout, f.Dir, path, text, p, o)
 }
 
 // keepSection is prepareFolder for a project that has the section already.
@@ -178,6 +214,8 @@ func keepSection(stdout io.Writer, f *folder.Folder, o initOptions) error {
 		return usage("--nodes: change the nodes in the section x-raftlab of %s", f.File())
 	case len(o.profiles) > 0 && strings.Join(o.profiles, ",") != f.Flags["profile"]:
 		return usage("--profile: change the field profile in the section x-raftlab of %s", f.File())
+	case o.protocol != "":
+		return usage("--protocol has no effect on a client that exists; first delete it, and the section x-raftlab of %s", f.File())
 	case o.language == "go":
 		sayMissingGo(stdout, f)
 	}
@@ -192,22 +230,32 @@ func servicesOf(f *folder.Folder) ([]starter.Service, error) {
 
 // writeProposal writes the client program, and adds the section to the compose file, whose content is `text`. It returns true if the user
 // must first adapt one of them.
-func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Proposal) (adapt bool, err error) {
-	client, err := writeClient(stdout, dir, p.Client)
+func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Proposal, o initOptions) (adapt bool, err error) {
+	client, err := writeClient(stdout, dir, p.Client, o.protocol)
 	if err != nil {
 		return false, err
 	}
 
 	program := filepath.Join(dir, client)
-	if p.Prepare != "" {
+	if o.language == "go" {
 		client = starter.Program
 	}
-	if err := appendSection(stdout, path, text, survey.Mark(p.Section(client))); err != nil {
+	section := p.Section(client)
+	if o.usesLibrary() {
+		section += "  functions: get,put\n"
+	}
+	if len(o.commands) > 0 && overlay.Supported() == nil {
+		section += "  backend: virtual # delete this line for containers\n"
+	}
+	if err := appendSection(stdout, path, text, survey.Mark(section)); err != nil {
 		return false, err
 	}
 
 	if !p.Known {
-		advice := "write the routes of your HTTP API into the settings at its top; for another protocol, replace its function execute"
+		advice := "write the routes of your HTTP API into the settings at its top; init --protocol writes a client for another protocol"
+		if o.usesLibrary() {
+			advice = "fill in connect, get and put with the library of your store"
+		}
 		if filepath.Ext(program) == ".sh" {
 			advice = "it uses the HTTP API of raftd; replace its requests by those of your system"
 		}
@@ -243,11 +291,12 @@ func starts(path, sql string) error {
 }
 
 // writeClient copies an example client into the folder, unless a file with its name exists.
-func writeClient(stdout io.Writer, dir, example string) (name string, err error) {
+func writeClient(stdout io.Writer, dir, example, protocol string) (name string, err error) {
 	program, err := clients.Files.ReadFile(example)
 	if err != nil {
 		return "", err
 	}
+	program = withExamplesFor(protocol, program)
 	if filepath.Ext(example) == ".go" { // the folder may contain a Go package of the user
 		program = append([]byte("//go:build ignore\n\n"), program...)
 	}
@@ -279,16 +328,16 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 		system += " --backend virtual"
 	}
 
-	plan := func() (*launch.Plan, error) {
+	calm := func() *launch.Flags {
 		flags := launch.NewFlags()
 		flags.Scenario = "no-faults"
 		flags.System = dir
 		if withoutDocker {
 			_ = flags.Set.Set("backend", "virtual") // the flag takes any text
 		}
-		return flags.Plan()
+		return flags
 	}
-	p, err := plan()
+	p, err := calm().Plan()
 	if err != nil {
 		return err
 	}
@@ -302,11 +351,12 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 
 	ctx, stop := interruptible()
 	defer stop()
-	result, err := execute(ctx, stdout, p, withSurvey(p, named), withTrial(p))
+	var leader inference
+	result, err := execute(ctx, stdout, p, withSurvey(p, named), withTrial(p), leader.watch)
 	for errors.Is(err, errCorrected) && ctx.Err() == nil { // the survey and the trial each correct the section at most once
 		_ = os.RemoveAll(result.Dir) // nothing was tested, and the next run removes containers that are left
-		if p, err = plan(); err == nil {
-			result, err = execute(ctx, stdout, p, withTrial(p))
+		if p, err = calm().Plan(); err == nil {
+			result, err = execute(ctx, stdout, p, withTrial(p), leader.watch)
 		}
 	}
 	if err != nil {
@@ -317,6 +367,11 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 	case chaos.Pass:
 		if p.Virtual() { // no survey has run, but the guesses have worked
 			if err := survey.Unmark(p.Folder().File()); err != nil {
+				return err
+			}
+		}
+		if leader.pattern != "" {
+			if err := leader.propose(ctx, stdout, calm()); err != nil {
 				return err
 			}
 		}

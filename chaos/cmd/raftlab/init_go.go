@@ -21,9 +21,8 @@ import (
 // anyGo is an example for the field `go` if init finds no source.
 const anyGo = "example.com/mydb@v1.2.3 or ../mydb/cmd/mydb"
 
-// proposeGo adds the settings for virtual time to p, as far as the files show them, and says what is missing.
-func proposeGo(stdout io.Writer, f *folder.Folder, services []starter.Service, p *starter.Proposal) {
-	mains, sure := goPackages(f, p.Profile, services, p.Nodes[0])
+// proposeGo adds the settings for virtual time to p, as far as goPackages has found them, and says what is missing.
+func proposeGo(stdout io.Writer, p *starter.Proposal, mains []string, sure bool) {
 	switch {
 	case sure:
 		p.Go = mains[0]

@@ -41,7 +41,8 @@ func TestInitNamesTheGoPackageOfTheNodesOnlyIfTheFilesShowIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		var said, section strings.Builder
-		proposeGo(&said, &folder.Folder{Dir: dir}, services, &p)
+		mains, sure := goPackages(&folder.Folder{Dir: dir}, "", services, p.Nodes[0])
+		proposeGo(&said, &p, mains, sure)
 		for line := range strings.Lines(p.Section("client")) {
 			if strings.HasPrefix(line, "  go") {
 				section.WriteString(line)
@@ -55,7 +56,7 @@ func TestInitNamesTheGoPackageOfTheNodesOnlyIfTheFilesShowIt(t *testing.T) {
 
 func TestInitSaysNothingOfVirtualTimeForAKnownSystemWithoutGoSource(t *testing.T) {
 	var said strings.Builder
-	proposeGo(&said, &folder.Folder{Dir: t.TempDir()}, []starter.Service{{Name: "n1", Image: "postgres"}}, &starter.Proposal{Nodes: []string{"n1"}, Known: true})
+	proposeGo(&said, &starter.Proposal{Nodes: []string{"n1"}, Known: true}, nil, false)
 	if said.Len() > 0 {
 		t.Errorf("init said %q", &said)
 	}

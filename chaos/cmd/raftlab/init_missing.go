@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness/systems/folder"
@@ -23,6 +24,13 @@ services:
 // explainMissingFile says how to go on in a folder without a compose file, and returns the error. It chooses no file of a subfolder,
 // because that may start something else, such as a dashboard.
 func explainMissingFile(stdout io.Writer, dir string) error {
+	root, _ := filepath.Abs(dir) // without a working directory, there is no source
+	if mains := mainPackages(root); len(mains) > 0 {
+		main, _ := filepath.Rel(root, mains[0]) // both paths are absolute
+		fmt.Fprintf(stdout, "found   Go source, for which init needs only the command line of each node, such as:\n"+
+			"        raftlab init --command %s --command ...\n",
+			humanize.Quoted("./"+main+" --id 1 --listen :8001 --peers localhost:8002,localhost:8003"))
+	}
 	fmt.Fprintf(stdout, "example a %s for a cluster; change the arguments to those of your program:\n\n%s\n",
 		folder.ComposeFile, exampleCluster)
 

@@ -5,8 +5,11 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/fault"
+	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/linearizability"
 )
@@ -81,6 +84,50 @@ func TestInitWritesTheFunctionsOfAStoreWithoutCas(t *testing.T) {
 		text, _ := os.ReadFile("compose.yaml")
 		if string(text) != after || err == nil || errors.Is(err, errCorrected) != (before != after) {
 			t.Errorf("got %q and the error %v, want %q", text, err, after)
+		}
+	}
+}
+
+func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testing.T) {
+	for source, want := range map[string]string{
+		`import "net/rpc"`:         "rpc.Dial(",
+		`var s = grpc.NewServer()`: "grpc.NewClient(",
+		`var s, h = grpc.NewServer(), mux.Handle("PUT /kv/{key}")`: "net/http",
+	} {
+		enterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "api/api.go": "package api\n" + source,
+			"cmd/kv/main.go": `package main; import "example.com/kv/api"`, "cmd/ui/main.go": `package main; var h = mux.Handle("/")`})
+		var said strings.Builder
+		code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
+
+		file, _ := os.ReadFile("docker-compose.yml")
+		if code != chaos.ExitPass || !strings.Contains(string(file), "\n  go: ./cmd/kv\n") || strings.Contains(said.String(), "refuse") {
+			t.Fatalf("got the exit code %d and the file\n%s\n%s", code, file, &said)
+		}
+		client, _ := os.ReadFile("raftlab-client.go")
+		for _, sign := range []string{"rpc.Dial(", "grpc.NewClient(", "net/http"} {
+			if strings.Contains(string(client), sign) != (sign == want) {
+				t.Errorf("%s: the client must have only %s, but is wrong about %s", source, want, sign)
+			}
+		}
+	}
+}
+
+func TestAFailoverNeedsAnotherLeaderAndAWriteAfterIt(t *testing.T) {
+	faults := []fault.Record{{Leader: "n1", From: 10, To: 20}}
+	for _, c := range []struct {
+		elected harness.Election
+		written time.Duration
+		shown   bool
+	}{
+		{harness.Election{Node: "n2", At: 12}, 13, true},
+		{harness.Election{Node: "n1", At: 12}, 13, false},
+		{harness.Election{Node: "n2", At: 5}, 13, false},
+		{harness.Election{Node: "n2", At: 12}, 21, false},
+	} {
+		put := linearizability.Operation{Kind: linearizability.Put, Call: c.written, Return: c.written}
+		put.Outcome = linearizability.OK
+		if _, err := shownFailover(faults, []harness.Election{c.elected}, []linearizability.Operation{put}); (err == nil) != c.shown {
+			t.Errorf("%+v: got %v", c, err)
 		}
 	}
 }

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+// enterEditedExample works in a copy of the example store in virtual time. Each edit is a file, an old text and a new one.
+func enterEditedExample(t *testing.T, edits ...[3]string) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(storeWithClassicBugs)); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(dir)
+
+	for _, e := range append(edits, withField("backend: virtual"), withField("seed: 1")) {
+		text, err := os.ReadFile(e[0])
+		if err != nil || !strings.Contains(string(text), e[1]) {
+			t.Fatalf("%s lacks %q: %v", e[0], e[1], err)
+		}
+		if err := os.WriteFile(e[0], []byte(strings.Replace(string(text), e[1], e[2], 1)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func withField(line string) [3]string {
+	return [3]string{"docker-compose.yml", "x-raftlab:\n", "x-raftlab:\n  " + line + "\n"}
+}
+
+var (
+	undeclaredStatus = [3]string{"docker-compose.yml", ",status", ""}
+	noStatus         = [3]string{"client/main.go", `"/status"`, `"/none"`}
+)
+
+func wantSaid(t *testing.T, line string, code int, want string) {
+	t.Helper()
+	got := typed(line)
+	if got.code != code || !strings.Contains(strings.Join(strings.Fields(got.stdout+got.stderr), " "), want) {
+		t.Errorf("seed 1: %s: got %+v, want the exit code %d and %q", line, got, code, want)
+	}
+}
+
+func TestAChainOfLeadersNeedsNoStatus(t *testing.T) {
+	testenv.Long(t)
+	for source, logged := range map[string]string{"log lines": "leader in term", "which node takes writes": "round"} {
+		t.Run(source, func(t *testing.T) {
+			enterEditedExample(t, undeclaredStatus, noStatus, [3]string{"server/leader.go", `"leader in term`, `"` + logged})
+			wantSaid(t, "run deposed-leader --system .", chaos.ExitPass, "inferred from "+source)
+			wantSaid(t, "run deposed-leader --system . --node-env MISTAKE=local-read", chaos.ExitFail, "the seed repeats this run exactly")
+		})
+	}
+}
+
+func TestLogsThatLieCauseNoFailure(t *testing.T) {
+	testenv.Long(t)
+	for name, lie := range map[string][3]string{
+		"all lead one term": {"server/leader.go", `commit %d", n.term,`, `commit %d", 1000,`},
+		"no second leader":  {"server/leader.go", `log.Printf("leader in`, `log.Printf(map[bool]string{true: "leader"}[n.commit == 0] + " in`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enterEditedExample(t, undeclaredStatus, noStatus, lie)
+			for _, faults := range []string{"deposed-leader", "kill-leader"} {
+				wantSaid(t, "run --system . --rate 10 "+faults, chaos.ExitUnknown, "inferred from log lines")
+			}
+		})
+	}
+}
+
+func TestInitProposesAPatternThatHasShownAFailover(t *testing.T) {
+	testenv.Long(t)
+	enterEditedExample(t, undeclaredStatus, noStatus, withField("rate: 20"))
+	wantSaid(t, "init", chaos.ExitPass, "changed leader-log: ")
+	wantSaid(t, "run deposed-leader --system .", chaos.ExitPass, "inferred from log lines")
+	wantSaid(t, "run deposed-leader --system . --leader-log crowned", chaos.ExitUsage, "no node has logged such a line")
+}
+
+func TestAStatusFieldThatNeverComesEndsTheRun(t *testing.T) {
+	testenv.Long(t)
+	enterEditedExample(t, [3]string{"server/api.go", `"role":`, `"missing_fields": []string{"hash=hsh"}, "role":`})
+	for _, functions := range []string{"get,put", "get,put,status"} {
+		wantSaid(t, "run no-faults --system . --functions "+functions, chaos.ExitUsage, "looks for hash=hsh")
+	}
+}
+
+func TestTheSeedRepeatsAFailedRunOfInit(t *testing.T) {
+	testenv.Long(t)
+	wrongReads := [3]string{"server/api.go", "value = found\n", "value = found\nif n.applied > 100 { value = `c0-1` }\n"}
+	enterEditedExample(t, wrongReads, withField("rate: 20"))
+	wantSaid(t, "init", chaos.ExitFail, "the seed repeats this run exactly")
+}
+
+func TestTheVariablesOfTheNodesAddUp(t *testing.T) {
+	enterEditedExample(t, withField("node-env: A=1 B=1"))
+	wantSaid(t, "run no-faults --system . --dry-run --node-env B=2 --node-env C=3", chaos.ExitPass, "A=1 B=2 C=3")
+}

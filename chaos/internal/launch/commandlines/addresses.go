@@ -1,0 +1,126 @@
+package commandlines
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	loopback = regexp.MustCompile(`localhost|127\.0\.0\.1`)
+	// address matches a port on this machine or at a node, with the character before it and its host.
+	address = regexp.MustCompile(`(^|[=,@/ ;])(localhost|127\.0\.0\.1|0\.0\.0\.0|n\d|):(\d{2,5})\b`)
+	number  = regexp.MustCompile(`^\d{2,5}$`)
+
+	// These match the names of options.
+	ofOthers   = regexp.MustCompile(`(?i)peers?$|join|cluster$|member|seed|leader|nodes|servers`)
+	forClients = regexp.MustCompile(`(?i)client|api|kv|http|service`)
+	forOthers  = regexp.MustCompile(`(?i)raft|peer|metric|debug|pprof|admin|dash`)
+)
+
+// port is a port that the line of a node names.
+type port struct {
+	number, host string
+	option       string
+	alone        bool // it is the whole value of an option that does not name other nodes
+}
+
+func (n *node) namedPorts() (ports []port) {
+	option := ""
+	for _, word := range slices.Concat(n.variables, n.args) {
+		value := word
+		if strings.HasPrefix(word, "-") || slices.Contains(n.variables, word) {
+			option, value, _ = strings.Cut(word, "=")
+		}
+
+		matches := address.FindAllStringSubmatch(value, -1)
+		for _, m := range matches {
+			ports = append(ports, port{number: m[3], host: m[2], option: option, alone: len(matches) == 1 && !ofOthers.MatchString(option)})
+		}
+		if number.MatchString(value) && strings.HasSuffix(strings.ToLower(option), "port") {
+			ports = append(ports, port{number: value, option: option, alone: true})
+		}
+	}
+	return ports
+}
+
+// findPorts sets the ports on which the i-th node listens: the first single port of each option, and its place in a list of all nodes.
+func (c *Cluster) findPorts(i int) {
+	n := c.nodes[i]
+	named := n.namedPorts()
+	for _, p := range named {
+		list := slices.DeleteFunc(slices.Clone(named), func(other port) bool { return other.option != p.option })
+		ofFirstNode := slices.DeleteFunc(c.nodes[0].namedPorts(), func(other port) bool { return other.option != p.option })
+		ofLastNode := slices.DeleteFunc(c.nodes[len(c.nodes)-1].namedPorts(), func(other port) bool { return other.option != p.option })
+
+		own := p.alone && p == list[0]
+		if len(list) == len(c.nodes) && slices.Equal(ofFirstNode, ofLastNode) {
+			own = p == list[i]
+		}
+		if own && !n.listensOn(p.number) {
+			n.ports = append(n.ports, p)
+		}
+	}
+}
+
+func (n *node) listensOn(number string) bool {
+	return slices.ContainsFunc(n.ports, func(p port) bool { return p.number == number })
+}
+
+// separateHosts gives each address on this machine the name of its node.
+func (c *Cluster) separateHosts() {
+	for i, n := range c.nodes {
+		c.findPorts(i)
+		if len(n.ports) == 0 {
+			c.doubt("the command lines show no port for clients; write it into the field port, such as n1=8001,n2=8002,n3=8003")
+		}
+	}
+
+	for _, n := range c.nodes {
+		for _, words := range [][]string{n.variables, n.args} {
+			for i := range words {
+				words[i] = address.ReplaceAllStringFunc(words[i], func(text string) string { return c.withHost(n, text) })
+				if loopback.MatchString(words[i]) {
+					c.doubt("%s is on loopback, where no other node is; write n1, n2 and so on as hosts", words[i])
+				}
+			}
+		}
+	}
+}
+
+func (c *Cluster) withHost(n *node, text string) string {
+	parts := address.FindStringSubmatch(text)
+	if strings.HasPrefix(parts[2], "n") {
+		return text
+	}
+
+	for _, owner := range slices.Concat([]*node{n}, c.nodes) {
+		if owner.listensOn(parts[3]) {
+			return parts[1] + owner.name + ":" + parts[3]
+		}
+	}
+	return text
+}
+
+// clientPorts returns several ports if the names of the options do not tell which is for clients.
+func (n *node) clientPorts() []string {
+	var all, possible, likely []string
+	for _, p := range n.ports {
+		all = append(all, p.number)
+		if forOthers.MatchString(p.option) {
+			continue
+		}
+		possible = append(possible, p.number)
+		if forClients.MatchString(p.option) {
+			likely = append(likely, p.number)
+		}
+	}
+
+	switch {
+	case likely != nil:
+		return likely
+	case possible != nil:
+		return possible
+	}
+	return all
+}
