@@ -54,6 +54,7 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 	options.Command = client.Command
 	options.Env = client.Env
 	options.Spawn = client.Spawn
+	options.KeepShared = p.Virtual()
 
 	options.Functions = p.workload.Functions
 	reportsLeader := false

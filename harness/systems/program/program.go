@@ -35,6 +35,9 @@ type Options struct {
 	// Spawn, if set, starts a process of the program instead of Command. Virtual time uses it. The name tells the processes apart, and kill
 	// returns how the process has ended.
 	Spawn func(name string, stderr io.Writer) (stdin io.WriteCloser, stdout io.Reader, kill func() (state string), err error)
+	// KeepShared lets a process that serves all clients run until System.Close; the last client ends only its sessions. To start it again
+	// for the final reads would be much of the cost of a short run.
+	KeepShared bool
 }
 
 const invalidMax = 20
@@ -275,15 +278,14 @@ type client struct {
 	closed   sync.Once
 }
 
-// Close ends all processes if no other client is open. In virtual time, shared processes end with their cluster instead, because to start
-// them again for the final reads would be much of the cost of a short run.
+// Close ends all processes if no other client is open.
 func (c *client) Close() error {
 	c.closed.Do(func() {
 		c.system.mu.Lock()
 		c.system.dialled--
 		last := c.system.dialled == 0
 		c.system.mu.Unlock()
-		if last && c.system.options.Spawn != nil {
+		if last && c.system.options.KeepShared {
 			c.system.endWorkers()
 		} else if last {
 			c.system.Close()
