@@ -160,6 +160,8 @@ func TestWritesShowANewLeaderBeforeItsFirstCommit(t *testing.T) {
 		c.reply("ok", "read-only", "not the leader")
 		s := &system{cluster: c, source: findByWrites(t.Context(), c, c)}
 		wantRoles(t, s, "leader 1, follower 1, follower 1")
+		c.reply("ok", "hangs", "read-only")
+		wantRoles(t, s, "leader 1, follower 1, follower 1")
 		c.reply("hangs", "read-only", "hangs")
 		wantRoles(t, s, "follower 2, follower 2, leader 2")
 	})

@@ -76,13 +76,26 @@ func (w *writes) write(ctx context.Context, node string, timeout time.Duration) 
 	return result, time.Since(began)
 }
 
-func (w *writes) look(ctx context.Context, node string, _ harness.Probe) (harness.Status, error) {
+func (w *writes) try(ctx context.Context, node string) (acknowledged, waits bool) {
 	result, took := w.write(ctx, node, w.patience)
-	if result.Starting {
-		return harness.Status{}, harness.ErrStarting
+	return result.Outcome == linearizability.OK, result.Outcome == linearizability.Unknown && !result.Starting && took > w.patience/2
+}
+
+func (w *writes) look(ctx context.Context, node string, _ harness.Probe) (harness.Status, error) {
+	w.mu.Lock()
+	refusedLast := !w.takes[node]
+	latest := w.latest
+	w.mu.Unlock()
+
+	// A follower can be slow too, for example during an fsync. Then its leader still works, or it refuses the next write.
+	acknowledged, waits := w.try(ctx, node)
+	if waits && refusedLast {
+		leaderWorks, _ := w.try(ctx, latest.node)
+		if leaderWorks && latest.node != node {
+			return harness.Status{Role: follower, Term: latest.term}, nil
+		}
+		acknowledged, waits = w.try(ctx, node)
 	}
-	acknowledged := result.Outcome == linearizability.OK
-	waits := result.Outcome == linearizability.Unknown && took > w.patience/2
 
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -37,6 +37,9 @@ func askedWith(t *testing.T, fields map[string]string, args ...string) (asked, e
 func TestEachFieldTakesEffectOrIsRefusedAndTheCommandLineWins(t *testing.T) {
 	NewFlags().Set.VisitAll(func(flag *pflag.Flag) {
 		name, values := flag.Name, samples[flag.Value.Type()]
+		if name == "node-env" { // other variables add up
+			values = [2]string{"V=a", "V=b"}
+		}
 		if _, err := OpenFolder(writeFolder(t, "  client: c\n  variants: {v: {"+name+": "+values[0]+"}}")); err != nil {
 			return
 		}
