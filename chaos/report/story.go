@@ -93,6 +93,9 @@ func (r Run) Story() Story {
 		s.Lead = sentenced(r.Reason)
 	}
 
+	for _, warning := range r.Warnings {
+		s.Facts = append(s.Facts, Fact{Label: "warning", Text: sentenced(warning)})
+	}
 	judged := verdict.Result{Summary: r.Summary, Checks: r.Checks}
 	for _, limit := range judged.Caveats() {
 		s.Facts = append(s.Facts, Fact{Label: "limit", Text: sentenced(limit)})

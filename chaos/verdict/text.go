@@ -134,7 +134,7 @@ func (r Result) Lines() []string {
 	}
 
 	if r.WithoutWrite > 0 && len(r.Faults) > 0 {
-		leaders += fmt.Sprintf("; at most %v without a write", humanize.Duration(r.WithoutWrite))
+		leaders += fmt.Sprintf("; longest wait for a write %v", humanize.Duration(r.WithoutWrite))
 	}
 
 	passed := 0
