@@ -118,7 +118,7 @@ func (x *fixTest) change(p *launch.Plan) (*launch.Plan, error) {
 func (x *fixTest) tryChanged(ctx context.Context, test *retest.Test, hasOriginal bool) error {
 	for n := 1; n <= x.count && test.Next() != nil && ctx.Err() == nil; n++ {
 		s := test.Next()
-		result, err := x.try(ctx, s, s.Now.Tries+s.Missed, newVersion)
+		result, err := x.try(ctx, s, n-1, newVersion) // with one seed, two situations would begin with the same run
 		if err != nil {
 			return err
 		}
