@@ -214,7 +214,7 @@ func (p *run) faultDuration(t *scheduledFault) time.Duration {
 func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 	plannedEnd := p.recorder.Now()
 	majority := func() bool { return p.active.atWorst().Quorum(t.Voters()) }
-	if !majority() || !p.awaitElection(ctx, t.Record) || !t.Quorum || p.active.idle() {
+	if !majority() || !p.awaitElection(ctx, t.Record) || p.active.idle() {
 		return
 	}
 

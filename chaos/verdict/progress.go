@@ -56,7 +56,7 @@ func (p *progress) stalls(exempt ...harness.Interval) (stalls []liveness.Stall) 
 	for _, whole := range p.waits {
 		for _, w := range whole.parts(exempt) {
 			explains := func(s liveness.Stall) bool { return s.From <= middle(w.Interval) && middle(w.Interval) <= s.To }
-			if w.lasted() > w.bound && p.wasDemanded(w) && !p.failsToConverge(w) && !slices.ContainsFunc(stalls, explains) {
+			if w.lasted() > w.bound && p.isProven(w) && !p.failsToConverge(w) && !slices.ContainsFunc(stalls, explains) {
 				stalls = append(stalls, p.stallOf(w))
 			}
 		}
@@ -89,17 +89,23 @@ func (p *progress) longest(lack liveness.Symptom) (longest time.Duration) {
 	return longest
 }
 
-// wasDemanded reports whether clients still tried each connected voter in the second half of a wait for writes or reads, because perhaps
-// only one node serves. A leader without a no-op may also refuse reads until its first write.
-func (p *progress) wasDemanded(w wait) bool {
-	if w.lack != liveness.NoCommit && w.lack != liveness.NoRead {
-		return true
+// isProven reports whether the history rules out the harmless reasons for a wait.
+func (p *progress) isProven(w wait) bool {
+	firstHalf := harness.Interval{From: w.From, To: middle(w.Interval)}
+	switch w.lack {
+	case liveness.NoLeader: // the clients may not have repeated the function that failed
+		return !p.writes.succeeded(harness.Interval{From: firstHalf.To, To: w.To - noticedWithin})
+	case liveness.NoCommit:
+		return p.triedEachVoter(w)
+	case liveness.NoRead: // a leader without a no-op may refuse reads until its first write
+		return p.triedEachVoter(w) && p.writes.succeeded(firstHalf)
 	}
+	return true
+}
 
+// triedEachVoter reports whether clients still tried each connected voter in the second half of a wait. Perhaps only one node serves.
+func (p *progress) triedEachVoter(w wait) bool {
 	half := middle(w.Interval)
-	if w.lack == liveness.NoRead && !p.writes.succeeded(harness.Interval{From: w.From, To: half}) {
-		return false
-	}
 
 	var tried []string
 	for _, op := range w.failed {

@@ -184,6 +184,10 @@ func TestWhatACorrectStoreMayDoIsNoStall(t *testing.T) {
 	noFailover := func(r *Record) { r.NoFailover = true }
 	onlyRoles := func(r *Record) { r.Observed.Commit = 0 }
 	noStatus := func(r *Record) { r.NoMonitor = "no status" }
+	failedOnce := func(r *Record) {
+		r.History.Operations[0].Kind = linearizability.CAS
+		r.History.Operations[0].Outcome = linearizability.Failed
+	}
 	longBackoff := func(r *Record) {
 		for _, s := range r.samples["n2"][10:85] {
 			s.Status.Applied = 10
@@ -198,6 +202,7 @@ func TestWhatACorrectStoreMayDoIsNoStall(t *testing.T) {
 		"each majority has too little time":  healthy(t).chain(without("n2"), without("n3"), without("n2")).refuseWrites(),
 		"no client tries anything":           healthy(t).chain(without("n1")).spare(five...),
 		"no client tries the leader":         healthy(t).chain(without("n3")).spare("n1").refuseWrites().refuse(linearizability.Get),
+		"an unknown leader takes writes":     healthy(t).chain(without("n1")).with(failedOnce),
 		"a follower is cut off":              healthy(t).inject("partition n2").freeze("n2"),
 		"a follower is removed":              healthy(t).chain(chain.Span{Removed: []string{"n2"}}).freeze("n2"),
 		"a follower has little bandwidth":    healthy(t).inject("bandwidth n2").freeze("n2"),
@@ -282,7 +287,7 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 			r.Election = 25 * time.Second
 			r.Bounds = Bounds{}.Or(3, harness.Pace{Election: r.Election})
 		},
-		"an election storm: 190 terms in 1.9s": func(r *Record) {
+		"an election storm: 140 terms in 1.4s": func(r *Record) {
 			for i := range 20 {
 				r.Observed.Terms = append(r.Observed.Terms, harness.Term{At: time.Minute + time.Duration(i)*100*time.Millisecond, Term: uint64(10 * i)})
 			}

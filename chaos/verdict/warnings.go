@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
@@ -49,28 +50,34 @@ func (j *judge) raisedBound() string {
 		humanize.Duration(j.Election), humanize.Duration(raised), usual)
 }
 
-// stormSightings is how often in a row the monitor must see a storm. A node that returns raises the term only once.
-const stormSightings = 10
+// stormSightings is how many new terms the monitor must see in a storm, for which it needs about a second.
+const stormSightings = 15
 
 // electionStorm warns of terms that follow each other without an election timeout, even if a leader comes within the bound.
 func (p *progress) electionStorm() string {
-	seen := p.Observed.Terms
-	isHasty := func(i int) bool { return liveness.IsStorm(seen[i].Term-seen[i-1].Term, seen[i].At-seen[i-1].At) }
-
-	for first := 0; first < len(seen); first++ {
-		last := first
-		for last+1 < len(seen) && isHasty(last+1) {
-			last++
+	for seen := range slices.Chunk(p.Observed.Terms, stormSightings) {
+		var jump uint64 // a node that returns brings many terms at once
+		for i := 1; i < len(seen); i++ {
+			jump = max(jump, seen[i].Term-seen[i-1].Term)
 		}
 
-		hasFastClock := slices.Contains(p.needs(p.spanAt(seen[last].At)), liveness.FastClocks)
-		if last-first >= stormSightings && !hasFastClock && p.leaderKnown() {
+		last := seen[len(seen)-1]
+		terms := last.Term - seen[0].Term
+		lasted := last.At - seen[0].At
+		isStorm := len(seen) == stormSightings && liveness.IsStorm(terms-jump, lasted)
+		if isStorm && !p.hadFastClock(last.At) {
 			return fmt.Sprintf("an election storm: %s terms in %v; a candidate should wait for its election timeout before it tries again",
-				humanize.Thousands(seen[last].Term-seen[first].Term), humanize.Duration(seen[last].At-seen[first].At))
+				humanize.Thousands(terms), humanize.Duration(lasted))
 		}
-		first = last
 	}
 	return ""
+}
+
+// hadFastClock counts the whole time of a chain that has a fast clock in some span.
+func (p *progress) hadFastClock(at time.Duration) bool {
+	return slices.ContainsFunc(p.Faults, func(f fault.Record) bool {
+		return f.From <= at && at <= f.To && slices.Contains(liveness.Needed(liveness.Parts(f)), liveness.FastClocks)
+	})
 }
 
 const (
