@@ -12,7 +12,8 @@ import (
 type clock struct {
 	mu    sync.Mutex
 	by    time.Duration
-	reads uint64 // since the last change
+	reads uint64       // since the last change
+	rates []rateChange // only of a program; the oldest first
 
 	changed, used bool // at any time
 }

@@ -48,7 +48,7 @@ func (g *guest) turn() {
 			return
 		}
 
-		g.process.From = g.next.UnixNano()
+		g.process.From = g.clock.nodeTime(g.next)
 		g.prepare(g.process.Page)
 		err = g.process.Continue()
 	}
@@ -72,8 +72,8 @@ func (g *guest) turn() {
 
 // prepare writes what the process must know when it continues.
 func (g *guest) prepare(page *wire.Page) {
+	page.Now = g.clock.nodeTime(time.Now())
 	g.clock.mu.Lock()
-	page.Now = time.Now().UnixNano()
 	page.Skew = int64(g.clock.by)
 	g.clock.mu.Unlock()
 	if g.files != nil {
@@ -119,7 +119,7 @@ func (g *guest) hasRoom() bool { return g.process.In.Fits(wire.DataMax + 1024) }
 
 func (g *guest) tell(m wire.Message) {
 	now := time.Now()
-	m.At = now.UnixNano()
+	m.At = g.clock.nodeTime(now)
 	if g.next.IsZero() || now.Before(g.next) {
 		g.next = now
 	}
@@ -142,6 +142,7 @@ func (g *guest) collect() (alive bool) {
 			g.now.Out = mixed(g.now.Out, m)
 		}
 
+		m.At = g.clock.labTime(m.At).UnixNano()
 		result, err := g.execute(m)
 		g.process.Answer = result
 		if err != nil {
@@ -164,7 +165,7 @@ func (g *guest) record() {
 
 	g.next = time.Time{}
 	if p.Next != 0 {
-		g.next = time.Unix(0, p.Next)
+		g.next = g.clock.labTime(p.Next)
 	}
 
 	g.clock.mu.Lock()

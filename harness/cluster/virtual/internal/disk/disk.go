@@ -29,8 +29,9 @@ type Disk struct {
 	armed   *powerCut
 	kill    *pendingKill
 	trap    *trap
-	hit     bool // by a fault, at any time
-	used    bool // for a write, at any time
+	recent  []fileCall // the oldest first
+	hit     bool       // by a fault, at any time
+	used    bool       // for a write, at any time
 
 	undamaged *vfs.Mem  // the files before the last damage
 	flipped   string    // name in the Mem of the file with the last flipped bit

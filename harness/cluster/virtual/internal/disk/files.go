@@ -138,7 +138,7 @@ func (t *Tree) Careful() (careful, full bool) {
 	defer d.mu.Unlock()
 
 	stops := t.volumes && (d.kill != nil || d.trap != nil) // the files outside of the volumes must not be ahead of the kill
-	writesFail := d.faults.Full || d.faults.WriteError != ""
+	writesFail := d.faults.Full || d.faults.WriteError != "" || d.trap != nil && d.trap.faults.WriteError != ""
 	return stops || writesFail || len(t.shared) > 0, d.faults.Full
 }
 

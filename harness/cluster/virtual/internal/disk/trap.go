@@ -2,23 +2,79 @@ package disk
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/containers"
 )
 
-// trap is a crash or a power cut that waits for a file system call of a program.
+// trap is a fault that waits for a file system call of a program.
 type trap struct {
-	call diskfault.Call
-	cut  *powerCut
-	stop diskfault.Stop
+	disk    *Disk
+	call    diskfault.Call // without its name
+	names   []string       // of the calls that count
+	routine []fileCall     // these count only after another call
+
+	cut    *powerCut    // nil if the process lives on
+	faults harness.Disk // which the call meets in that case
+
+	stop     diskfault.Stop
+	sprungAt string // the name of the call
+}
+
+type fileCall struct{ name, file string }
+
+// recentCalls is enough to see the calls for one write of a client several times.
+const recentCalls = 16
+
+// Arm implements containers.Simulated.
+func (d *Disk) Arm(wanted containers.Trap) containers.ArmedTrap {
+	t := &trap{disk: d, call: diskfault.Call{After: true, Nth: wanted.Nth}, names: []string{"write", "fsync", "rename"}}
+	switch wanted.Fault {
+	case containers.KillAfter:
+		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "all"}, ended: make(chan struct{})}
+	case containers.CutPowerAfter:
+		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "none", Journal: wanted.Journal}, ended: make(chan struct{})}
+	case containers.ReturnError:
+		t.names = []string{"write", "fsync"}
+		t.faults = harness.Disk{WriteError: "EIO", SyncError: "EIO"}
+	case containers.Hang:
+		t.names = []string{"fsync"}
+		t.faults = harness.Disk{SyncHang: true}
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i, call := range d.recent {
+		if wanted.SkipsRoutine && slices.Contains(d.recent[:i], call) {
+			t.routine = append(t.routine, call)
+		}
+	}
+	d.trap = t
+	return t
+}
+
+func (t *trap) Sprung() (call, file string) {
+	t.disk.mu.Lock()
+	defer t.disk.mu.Unlock()
+	return t.sprungAt, t.stop.File
+}
+
+func (t *trap) Disarm() (calls int) {
+	t.disk.mu.Lock()
+	defer t.disk.mu.Unlock()
+	if t.disk.trap == t && t.sprungAt == "" {
+		t.disk.trap = nil
+	}
+	return t.stop.Calls
 }
 
 // StopAtCall ends the process at a call of its Tree, or after call.Within.
 func (d *Disk) StopAtCall(ctx context.Context, call diskfault.Call, cut harness.PowerCut) error {
-	t := &trap{call: call, cut: &powerCut{PowerCut: cut, ended: make(chan struct{})}}
+	t := &trap{disk: d, call: call, names: []string{call.Name}, cut: &powerCut{PowerCut: cut, ended: make(chan struct{})}}
 
 	d.mu.Lock()
 	d.writeBack(cut)
@@ -58,27 +114,58 @@ func (d *Disk) spring(t *trap) {
 }
 
 // trapped executes a call, unless a trap ends the process before it.
-func (d *Disk) trapped(call, file string, do func() error) error {
-	file = strings.TrimPrefix(file, "/")
-
-	d.mu.Lock()
-	t := d.trap
-	hit := false
-	if t != nil && t.call.Name == call && diskfault.Matches(t.call.File, file) {
-		t.stop.Calls++
-		hit = t.stop.Calls == t.call.Nth
-		if hit {
-			t.stop.File = file
-		}
-	}
-	d.mu.Unlock()
-
-	if !hit {
+func (d *Disk) trapped(name, file string, do func() error) error {
+	t := d.count(fileCall{name, strings.TrimPrefix(file, "/")})
+	switch {
+	case t == nil:
 		return do()
+	case t.cut == nil:
+		return d.withFaults(t.faults, do)
 	}
+
 	defer d.spring(t)
 	if t.call.After {
 		return do()
 	}
 	return nil
+}
+
+// count returns the trap if it has waited for this call.
+func (d *Disk) count(call fileCall) *trap {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.recent = append(d.recent[max(0, len(d.recent)+1-recentCalls):], call)
+
+	t := d.trap
+	if t == nil || slices.Contains(t.routine, call) {
+		return nil
+	}
+	t.routine = nil
+	if !slices.Contains(t.names, call.name) || !diskfault.Matches(t.call.File, call.file) {
+		return nil
+	}
+
+	t.stop.Calls++
+	if t.stop.Calls != t.call.Nth {
+		return nil
+	}
+	t.sprungAt = call.name
+	t.stop.File = call.file
+	return t
+}
+
+// withFaults ends the trap, and executes its call. An error is only for this call, and a hang stays.
+func (d *Disk) withFaults(faults harness.Disk, do func() error) error {
+	d.mu.Lock()
+	d.trap = nil
+	d.faults = faults
+	d.mu.Unlock()
+
+	err := do()
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.faults.WriteError = ""
+	d.faults.SyncError = ""
+	return err
 }

@@ -38,8 +38,9 @@ type Network struct {
 	dialed *sync.Cond // wakes every dial that waits
 	resent time.Time  // when the last connection between nodes sends again what a healed cut has dropped
 
-	requests uint64 // number of dials so far
-	tap      *Tap   // may be nil
+	bufferMax int    // see LimitBuffers
+	requests  uint64 // number of dials so far
+	tap       *Tap   // may be nil
 
 	containers bool // see EndHostsAsContainers
 }

@@ -42,10 +42,17 @@ func (c *Conn) SetOptions(o Options) {
 	}
 }
 
+// LimitBuffers replaces the buffer of all connections of programs, unless bytes is zero.
+func (n *Network) LimitBuffers(bytes int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.bufferMax = bytes
+}
+
 // capacity returns how many bytes the connection holds for the peer.
 func (c *Conn) capacity() int {
 	const unreadMax = 128 << 10 // the default of tcp_rmem, from which the buffer grows only while the program reads
-	all := c.host.net.buffer
+	all := cmp.Or(c.host.net.bufferMax, c.host.net.buffer)
 	unsent := min(cmp.Or(c.options.SendBuffer, all), cmp.Or(c.options.UnsentMax, all))
 	return min(all, unsent+cmp.Or(c.peer.options.ReceiveBuffer, unreadMax))
 }

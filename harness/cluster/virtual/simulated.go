@@ -1,0 +1,29 @@
+package virtual
+
+import (
+	"time"
+
+	"raftlab/internal/containers"
+)
+
+var _ containers.Simulated = (*programs)(nil)
+
+// SetClockRate moves the timers of the node at its next turn.
+func (c *programs) SetClockRate(node string, rate int) error {
+	m, err := c.member(node)
+	if err != nil {
+		return err
+	}
+	m.clock.setRate(time.Now(), rate)
+	return nil
+}
+
+func (c *programs) LimitBuffers(bytes int) { c.network.LimitBuffers(bytes) }
+
+func (c *programs) Arm(node string, t containers.Trap) (containers.ArmedTrap, error) {
+	m, err := c.member(node)
+	if err != nil {
+		return nil, err
+	}
+	return m.disk.Arm(t), nil
+}

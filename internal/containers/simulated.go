@@ -1,0 +1,38 @@
+package containers
+
+// Simulated is a cluster of programs in virtual time, where the lab provides their clocks, sockets and disks.
+type Simulated interface {
+	// SetClockRate lets the clocks of a node run so many times as fast as the lab's. They keep the lead that they have gained.
+	SetClockRate(node string, rate int) error
+	// LimitBuffers limits what a connection holds for its receiver, as tcp_wmem and tcp_rmem do (tcp(7)). Zero ends the limit.
+	LimitBuffers(bytes int)
+	// Arm sets a trap at the disk of a node.
+	Arm(node string, t Trap) (ArmedTrap, error)
+}
+
+// Trap is a fault that waits for one of the next calls with which a program changes its files.
+type Trap struct {
+	Fault TrapFault
+	Nth   int // from 1
+	// SkipsRoutine counts from the first call that the program has not been repeating, as it repeats the appends to its log.
+	SkipsRoutine bool
+	Journal      bool // see harness.PowerCut
+}
+
+// TrapFault is what happens at the call.
+type TrapFault int
+
+const (
+	KillAfter     TrapFault = iota // a write, an fsync or a rename
+	CutPowerAfter                  // the same
+	ReturnError                    // one write or fsync returns EIO
+	Hang                           // this fsync and all later ones wait until harness.Disker.SetDisk ends the fault
+)
+
+// ArmedTrap is a Trap at a disk.
+type ArmedTrap interface {
+	// Sprung returns the call and its file. Both are empty until the call has come.
+	Sprung() (call, file string)
+	// Disarm returns how many calls the trap has counted.
+	Disarm() (calls int)
+}
