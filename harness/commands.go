@@ -27,6 +27,7 @@ const (
 	TransferTask Task = "transfer" // runs at the leader, and makes the other node the leader
 	RemoveTask   Task = "remove"   // removes the other node from the cluster
 	AddTask      Task = "add"      // adds the other node again
+	LearnerTask  Task = "learner"  // makes the other node a member without a vote; MemberTask must then fail, and AddTask promotes it
 	MemberTask   Task = "member"   // changes nothing, and succeeds only if the other node is a member; this may be the node itself
 )
 

@@ -20,7 +20,7 @@ const commandFunction linearizability.Kind = "command"
 // Commands adds commands of an administrator to the system that starts the nodes. Pass it to New. The names are declared, so that the lab
 // knows them before a node runs, and never sends a command to a program that might mistake it for something else.
 //
-// The commands transfer, remove, add and member are tasks: see harness.Task.
+// The commands transfer, remove, add, learner and member are tasks: see harness.Task.
 type Commands struct {
 	harness.System
 	InContainer map[string][]string // by name: the program and its arguments; the cluster must be a harness.Executor
@@ -37,7 +37,7 @@ var (
 // Unwrap returns the system that starts the nodes: see harness.Capability.
 func (d *Commands) Unwrap() harness.System { return d.System }
 
-var tasks = []harness.Task{harness.TransferTask, harness.RemoveTask, harness.AddTask, harness.MemberTask}
+var tasks = []harness.Task{harness.TransferTask, harness.RemoveTask, harness.AddTask, harness.LearnerTask, harness.MemberTask}
 
 var commandName = regexp.MustCompile(`^[a-zA-Z][\w-]*$`)
 
@@ -60,6 +60,9 @@ func (d *Commands) Check() error {
 	adds := d.Performs(harness.AddTask)
 	if adds != d.Performs(harness.MemberTask) || d.Performs(harness.RemoveTask) && !adds {
 		return errors.New("the commands add and member need each other, and remove needs both: the lab proves each change, and adds a node after a removal")
+	}
+	if d.Performs(harness.LearnerTask) && !adds {
+		return errors.New("the command learner needs the commands add and member: the lab promotes each learner again")
 	}
 	return nil
 }
