@@ -1,8 +1,8 @@
 package fault
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"syscall"
 	"time"
@@ -14,13 +14,17 @@ import (
 // Chain lets one short-lived leader follow the other, each with a bare majority. The scenarios for Raft consist of this fault.
 const Chain Kind = "chain"
 
+const byNewNode = "replaced"
+
 func init() {
 	Register(Type{
 		Kind: Chain, Does: "lets one short-lived leader follow the other, each with a bare majority that shares one node with the last",
 		Impact: Impact{Nodes: Ended}, Target: All, Uses: usesForChain, Timeout: changeTimeout + restartMax,
 		Params: []Param{
-			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "for each leader, when it is cut off and what else happens"},
+			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "for each leader, when it is cut off and what else happens; or single steps"},
 			{Name: "rounds", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "how often the plan is executed"},
+			{Name: "removed", Unit: Word, Default: "returns", Words: []string{"returns", byNewNode},
+				Means: "whether a removed node is added again with its data, or an empty node takes its place; raftd always gets an empty one"},
 		},
 		Check: func(f Fault) error {
 			if f.Target != All {
@@ -42,8 +46,19 @@ func (f Fault) plan() chain.Plan {
 	return plan
 }
 
+// replacesRemoved is also true for a system whose adapter changes the members, because harness.Membership admits only new nodes.
+func (f Fault) replacesRemoved(s harness.System) bool {
+	hasOnlyAdapter := s != nil && hasMembership(s) && !harness.Performs(s, harness.AddTask)
+	return f.Word("removed") == byNewNode || hasOnlyAdapter
+}
+
 // usesForChain adds up what the faults need that the plan contains.
 func usesForChain(f Fault, s harness.System) (all []harness.Ability, lacking error) {
+	change := Leave
+	if f.replacesRemoved(s) {
+		change = Replace
+	}
+
 	parts := []Fault{{Kind: Partition}}
 	for _, part := range []struct {
 		need  chain.Need
@@ -53,7 +68,11 @@ func usesForChain(f Fault, s harness.System) (all []harness.Ability, lacking err
 		{chain.Pauses, Fault{Kind: Pause}},
 		{chain.PowerCuts, Fault{Kind: PowerCut}},
 		{chain.CallStops, Fault{Kind: Crash, Params: map[string]string{"after": "rename"}}},
-		{chain.Commands, Fault{Kind: Leave}},
+		{chain.Commands, Fault{Kind: change}},
+		{chain.NewNodes, Fault{Kind: Replace}},
+		{chain.Transfers, Fault{Kind: Transfer}},
+		{chain.OneWayCuts, Fault{Kind: OneWay}},
+		{chain.DiskHangs, Fault{Kind: DiskHang}},
 	} {
 		if f.plan().Needs(part.need) {
 			parts = append(parts, part.fault)
@@ -66,6 +85,9 @@ func usesForChain(f Fault, s harness.System) (all []harness.Ability, lacking err
 		if err != nil {
 			lacking = err
 		}
+	}
+	if f.plan().Needs(chain.Learners) && s != nil && !harness.Performs(s, harness.LearnerTask) {
+		lacking = fmt.Errorf("%s has no command learner (%s): %w", s.Name(), declareCommands, harness.ErrUnsupported)
 	}
 	return all, lacking
 }
@@ -92,8 +114,14 @@ func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
 			_, err := end(ctx, i, node, syscall.SIGKILL)
 			return err
 		},
-		Readmit: func(ctx context.Context, node string) error { return readmit(ctx, i, node) },
+		Patience: i.Patience, ReplacesRemoved: i.Fault.replacesRemoved(i.System),
 	}
+	if i.Past != nil {
+		for _, earlier := range i.Past() {
+			config.Earlier = cmp.Or(earlier.Chain, config.Earlier)
+		}
+	}
+
 	c.chain, err = chain.New(config, i.Fault.plan())
 	return err
 }
@@ -123,29 +151,4 @@ func (c *chained) Verify(i *Injection, f *Findings) {
 	} else {
 		f.unmet = append(f.unmet, evidence)
 	}
-}
-
-// readmit adds a node unless the leader lists it. Other nodes may have a configuration that was overwritten, or may be no members.
-func readmit(ctx context.Context, i *Injection, node string) error {
-	system, _ := harness.Capability[harness.Administrator](i.System)
-
-	return repeat(ctx, func(ctx context.Context, _ int) error {
-		if err := startIfEnded(ctx, i.Cluster, node); err != nil { // some stores end a node that was removed
-			return err
-		}
-
-		statuses, _, _ := harness.InspectAll(ctx, i.Cluster, i.System)
-		leader := chain.LatestLeader(statuses)
-		if leader == "" {
-			return errors.New("no node leads")
-		}
-
-		if system.Perform(ctx, i.Cluster, harness.MemberTask, leader, node) == nil {
-			return nil
-		}
-		if err := system.Perform(ctx, i.Cluster, harness.AddTask, leader, node); err != nil {
-			return err
-		}
-		return fmt.Errorf("%s does not list %s after the command add", leader, node) // unless the next try shows otherwise
-	})
 }

@@ -115,6 +115,8 @@ type Injection struct {
 	// Patience returns how long a stall must last until the rule of progress can decide. A chain keeps a stalled situation for so long.
 	// It is nil if the fault is injected by hand.
 	Patience func() time.Duration
+	// Past returns the faults of the run that have ended, so that a chain need not measure the store again. It may be nil.
+	Past func() []Record
 
 	action Action
 	stops  stops

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
@@ -112,6 +113,9 @@ func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
 	for _, f := range faults { // only now, because this moves the rest of the log
 		if stop := stopsFor[f.Fault.Kind]; stop != nil && f.Evidence.Outcome != fault.Skipped && slices.Contains(f.Nodes, node) {
 			log = withoutStops(log, stop)
+		}
+		if f.Chain.Has(node, chain.Fail) {
+			log = withoutStops(log, stopsFor[fault.DiskError])
 		}
 	}
 	return log

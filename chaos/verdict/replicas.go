@@ -108,25 +108,13 @@ func explains(f fault.Record, found harness.Finding) bool {
 
 	losesFiles := impact.Forgets || kind == fault.BitFlip || kind == fault.Wipe
 	delaysWrites := slices.Contains([]fault.Kind{fault.DiskHang, fault.DiskSlow, fault.DiskError, fault.DiskFull, fault.DiskFilled, fault.Failpoint}, kind)
+	delaysWrites = delaysWrites || f.Chain.Has(found.Node, chain.Hang, chain.Fail)
 	mayRestoreBackup := kind == fault.Command
 	return (leaves || losesFiles || delaysWrites || mayRestoreBackup) && lastedUntil(found.Since)
 }
 
 // removes reports whether a leader of a chain was asked to remove the node.
 func removes(c *chain.Record, node string) bool {
-	if c == nil {
-		return false
-	}
-
-	isRemoval := func(e chain.Event) bool {
-		return e.Peer == node && slices.Contains([]chain.Word{chain.Remove, chain.RemoveEarly, chain.Shrink}, e.What)
-	}
-	for _, round := range c.Rounds {
-		for _, reign := range round.Reigns {
-			if slices.ContainsFunc(reign.Events, isRemoval) {
-				return true
-			}
-		}
-	}
-	return false
+	removals := chain.Item{chain.Remove, chain.RemoveEarly, chain.Shrink, chain.Expel}
+	return slices.ContainsFunc(c.Events(), func(e chain.Event) bool { return e.Peer == node && removals.Has(e.What) })
 }

@@ -186,16 +186,18 @@ func explained(f fault.Type) [][]string {
 	return rows
 }
 
-// explainedPlan returns a table of what happens under each leader of a chain.
+// explainedPlan returns a table of what happens under each leader of a chain, or at each step.
 func explainedPlan(plan chain.Plan) [][]string {
-	rows := [][]string{{"LEADER", "PLAN", "MEANING"}}
+	rows := [][]string{{"ITEM", "PLAN", "MEANING"}}
 	for n, item := range plan {
 		number := fmt.Sprint(n + 1)
-		for _, m := range slices.Concat(chain.Lengths, chain.Additions) {
-			if item.Has(m.Word) {
-				rows = append(rows, []string{number, string(m.Word), m.Text})
-				number = ""
+		_, isStep := item.Step()
+		for _, m := range item.Meanings() {
+			if isStep && number != "" {
+				m.Word = item[0]
 			}
+			rows = append(rows, []string{number, string(m.Word), m.Text})
+			number = ""
 		}
 	}
 	return rows

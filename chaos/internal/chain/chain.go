@@ -10,6 +10,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -23,10 +24,15 @@ type Config struct {
 	Zero    time.Time // of the history
 	Journal bool      // see harness.PowerCut
 
+	Earlier *Record // of the last chain of this run; nil if there was none
+
+	// Patience returns how long a stall must last until the rule of progress can decide. It may be nil.
+	Patience func() time.Duration
+	// ReplacesRemoved lets an empty node take the place of a removed one. Otherwise, the same node returns with its data.
+	ReplacesRemoved bool
+
 	// Kill returns when the process of the node has ended.
 	Kill func(ctx context.Context, node string) error
-	// Readmit makes a node a member again, unless it is one.
-	Readmit func(ctx context.Context, node string) error
 }
 
 // Chain executes a plan. One goroutine calls Run, and then Heal.
@@ -34,31 +40,43 @@ type Chain struct {
 	Config
 	plan      Plan
 	inspector harness.Inspector
+	simulated containers.Simulated // nil outside of virtual time
 	record    Record
+	latest    statuses // the last answer of each node
+	renamed   []string // the files at whose renames earlier rounds have killed a node
+	exhausted bool     // a further round would only repeat an earlier one
 
 	// The first error of the lab ends the context of Run, and with it all waits.
 	err  error
 	stop context.CancelFunc
 
 	// What Heal must undo.
-	gate           *gate // nil if the backend has no tap
-	removeGate     func()
-	cuts           []harness.Cut
-	cutLinks       []harness.Link
-	clients        clients
-	killed, paused []string
-	removals       []*removal
-	readmitted     []string // they may still apply their removal, and end
+	gate             *gate // nil if the backend has no tap
+	removeGate       func()
+	cuts             []harness.Cut
+	closed           []harness.Link
+	cutSince, resent time.Time // of partitions
+	clients          clients
+	killed, paused   []string
+	deaf, mute       []string // by steps; a node that is cut off is both
+	fast, hung       []string
+	members          members
 
 	// The state of one round.
+	named    map[Word]string // the nodes that steps call a, b and so on
+	leader   string          // the latest that the chain has seen
+	majority []string        // of the reign that runs or follows; nil after a step
+	electors []string        // the voters before the first reign, from which all majorities come
 	late     []lateMessage
 	installs map[string]uint64 // by node: the snapshot that it must install
+	offered  []uint64          // the snapshots of leaders
 }
 
 // New returns an error that wraps harness.ErrUnsupported if the cluster cannot execute the plan.
 func New(config Config, plan Plan) (*Chain, error) {
 	inspector, inspects := harness.Capability[harness.Inspector](config.System)
 	_, tapped := config.Cluster.(containers.Tappable)
+	simulated, _ := config.Cluster.(containers.Simulated)
 
 	var lacks string
 	switch {
@@ -68,10 +86,10 @@ func New(config Config, plan Plan) (*Chain, error) {
 		lacks = "at least three nodes"
 	case config.Load == nil:
 		lacks = "the clients of a run"
-	case plan.Needs(Messages) && !tapped:
+	case plan.Needs(Messages) && (!tapped || simulated == nil):
 		lacks = "--backend virtual, because its plan delivers single messages"
 	default:
-		return &Chain{Config: config, plan: plan, inspector: inspector, stop: func() {}}, nil
+		return &Chain{Config: config, plan: plan, inspector: inspector, simulated: simulated, latest: statuses{}, stop: func() {}}, nil
 	}
 	return nil, fmt.Errorf("the chain of leaders needs %s: %w", lacks, harness.ErrUnsupported)
 }
@@ -86,33 +104,63 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 	c.installGate(ctx)
 	c.directClients(ctx)
 
-	leader := c.catchUp(ctx)
-	for len(c.record.Rounds) < rounds {
+	obstacle := c.prepare(ctx)
+	for len(c.record.Rounds) < rounds && !c.exhausted {
 		c.record.Rounds = append(c.record.Rounds, Round{From: c.now()})
-		if leader == "" {
-			c.miss("the connected nodes had no leader that reports a term and takes writes")
+		if obstacle != "" {
+			c.miss("%s", obstacle)
 			break
 		}
 
-		c.runRound(ctx, leader)
+		c.runRound(ctx)
 		if ctx.Err() != nil {
 			c.miss("the chain was stopped")
 			break
 		}
-		leader = c.catchUp(ctx)
-		c.requireInstalls(ctx)
+		c.record.Broken = !c.catchUp(ctx)
+		c.requireInstalls()
+		obstacle = c.obstacle()
 	}
+
+	c.record.Broken = c.record.Broken || c.err != nil
 	return &c.record, c.err
 }
 
-func (c *Chain) runRound(ctx context.Context, leader string) {
+// prepare finds the voters and their leader, and returns why no round can begin, or nothing.
+func (c *Chain) prepare(ctx context.Context) (obstacle string) {
+	if e := c.Earlier; e != nil {
+		c.record = Record{Election: e.Election, SnapshotEvery: e.SnapshotEvery, NoSnapshots: e.NoSnapshots, Broken: e.Broken}
+	}
+	if c.record.Broken {
+		return "the cluster had not recovered from an earlier chain"
+	}
+
+	seen := c.statuses(ctx, c.Nodes)
+	c.members = newMembers(c.Nodes, seen)
+	c.leader = seen.leader(c.Nodes)
+
+	hasJustServed := c.Earlier != nil && c.leader != ""
+	c.record.Broken = !hasJustServed && !c.catchUp(ctx)
+	return c.obstacle()
+}
+
+func (c *Chain) obstacle() string {
+	switch {
+	case c.record.Broken:
+		return "the connected nodes had no leader that reports a term and takes writes, or a follower did not catch up"
+	case len(c.voters()) < NodesMin:
+		return "the cluster had fewer than three voters"
+	}
+	return ""
+}
+
+func (c *Chain) runRound(ctx context.Context) {
 	c.installs = map[string]uint64{}
-	followers := c.shuffled(without(c.Nodes, leader))
-	majority := append(followers[:len(c.Nodes)/2], leader)
+	c.nameNodes()
 
 	for _, item := range c.plan {
-		majority = c.runReign(ctx, item, majority)
-		if majority == nil || ctx.Err() != nil {
+		c.round().Met = append(c.round().Met, true)
+		if !c.runItem(ctx, item) || ctx.Err() != nil {
 			break
 		}
 	}
@@ -120,61 +168,69 @@ func (c *Chain) runRound(ctx context.Context, leader string) {
 	if len(c.late) > 0 {
 		c.miss("the moment for the late message to %s did not come", c.late[0].To)
 	}
+	if c.majority == nil {
+		c.noteEach(Heal, sets.Intersect(c.Nodes, slices.Concat(c.faulty(), c.fast)))
+	}
+	c.majority = nil
 }
 
-// catchUp connects all nodes, and returns their leader when they have applied the same entries.
-func (c *Chain) catchUp(ctx context.Context) (leader string) {
-	c.reunite(ctx)
-	if len(c.removals) > 0 {
-		c.awaitRemovals(ctx)
-		c.awaitService(ctx) // a new commit decides the fate of all older changes
-		c.readmit(ctx)
+// runItem reports whether the round can go on.
+func (c *Chain) runItem(ctx context.Context, item Item) bool {
+	if step, ok := item.Step(); ok {
+		if c.majority != nil {
+			c.cut(ctx, Cut, without(c.Nodes, c.majority...))
+			c.majority = nil
+		}
+		return c.runStep(ctx, step)
 	}
 
-	leader = c.awaitService(ctx)
-	c.readmitted = nil
-	return leader
+	if c.majority == nil {
+		c.majority = c.firstMajority(ctx)
+	}
+	if c.majority != nil {
+		c.majority = c.runReign(ctx, item, c.majority)
+	}
+	return c.majority != nil
 }
 
-// reunite undoes all that separates the nodes.
+// catchUp heals all faults, and restores the members. It reports whether all nodes then follow a leader that serves.
+func (c *Chain) catchUp(ctx context.Context) bool {
+	c.reunite(ctx)
+	if c.members.changed() {
+		c.awaitCommands(ctx)
+		c.requireProgress(ctx, c.Nodes) // a new commit decides the fate of all older changes
+		if !c.restoreMembers(ctx) {
+			return false
+		}
+	}
+
+	// A node that returns with a higher term can depose the first leader that it finds.
+	for range leadersAfterHeal {
+		if !c.requireProgress(ctx, c.Nodes) {
+			return false
+		}
+		sleep.For(ctx, sampling)
+		if c.statuses(ctx, c.Nodes).leader(c.Nodes) == c.leader {
+			break
+		}
+	}
+
+	c.awaitCommands(ctx)
+	running := c.requireRunning(ctx, c.Nodes)
+	c.members.mayEnd = nil
+	return running
+}
+
+// leadersAfterHeal limits how often catchUp begins again, because a status may never show one leader for all nodes.
+const leadersAfterHeal = 5
+
+// reunite undoes all faults.
 func (c *Chain) reunite(ctx context.Context) {
 	for _, m := range c.late {
 		m.late = false
 	}
 	c.late = nil
-
-	c.connect(ctx, c.Nodes)
-	c.resume(ctx)
-	c.start(ctx, c.Nodes)
-}
-
-// awaitService returns a leader that has acknowledged a write, or nothing. A node that returns with a higher term can depose the first
-// one that it finds.
-func (c *Chain) awaitService(ctx context.Context) (leader string) {
-	served := poll(ctx, c.electionMax(), func() bool {
-		if len(c.removals) > 0 { // a removed node may have any term
-			leader = LatestLeader(c.statuses(ctx, c.Nodes))
-			return leader != "" && c.serves(ctx, leader)
-		}
-
-		leader = c.statuses(ctx, c.Nodes).leader(c.Nodes)
-		if leader == "" {
-			c.requireRunning(ctx, c.Nodes)
-			return false
-		}
-		if !c.serves(ctx, leader) {
-			return false
-		}
-
-		poll(ctx, c.elections(2), func() bool { return c.statuses(ctx, c.Nodes).agree() })
-		sleep.For(ctx, sampling)
-		return c.statuses(ctx, c.Nodes).leader(c.Nodes) == leader
-	})
-
-	if !served {
-		return ""
-	}
-	return leader
+	c.heal(ctx, c.Nodes)
 }
 
 // Heal undoes all that Run has left. It can be repeated.
@@ -187,8 +243,15 @@ func (c *Chain) Heal(ctx context.Context) error {
 		c.removeGate = nil
 	}
 
+	if c.simulated != nil {
+		c.simulated.LimitBuffers(0)
+	}
+
 	c.clients.dismiss()
-	c.readmit(ctx)
+	c.awaitCommands(ctx)
+	if c.members.changed() && !c.members.refused {
+		c.fail(c.tryToRestore(ctx, restoreMax))
+	}
 	return c.err
 }
 
@@ -214,7 +277,7 @@ func (c *Chain) previous() Reign {
 
 // nextItem is empty at the end of a round.
 func (c *Chain) nextItem() Item {
-	done := len(c.round().Reigns)
+	done := len(c.round().Met)
 	if done == len(c.plan) {
 		return nil
 	}
@@ -224,11 +287,18 @@ func (c *Chain) nextItem() Item {
 // miss notes that the round does not count. It goes on all the same, because it can still show a bug.
 func (c *Chain) miss(format string, args ...any) {
 	c.round().Missed = cmp.Or(c.round().Missed, fmt.Sprintf(format, args...))
+	if met := c.round().Met; len(met) > 0 {
+		met[len(met)-1] = false
+	}
 }
 
 func (c *Chain) note(e Event) {
 	e.At = c.now()
-	c.reign().Events = append(c.reign().Events, e)
+	if c.majority == nil {
+		c.round().Steps = append(c.round().Steps, e)
+	} else {
+		c.reign().Events = append(c.reign().Events, e)
+	}
 }
 
 func (c *Chain) now() time.Duration { return time.Since(c.Zero) }
@@ -253,9 +323,15 @@ func await(ctx context.Context, limit time.Duration, done func() bool) bool {
 	return repeat(ctx, limit, tick, done)
 }
 
-// poll is await for a condition that asks the nodes.
+// poll is await for a condition that asks the nodes. Its pauses grow with the wait, so that a long one costs little.
 func poll(ctx context.Context, limit time.Duration, done func() bool) bool {
-	return repeat(ctx, limit, asking, done)
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < limit; {
+		if done() {
+			return true
+		}
+		sleep.For(ctx, asking+min(time.Since(began)/8, statusMax))
+	}
+	return false
 }
 
 func repeat(ctx context.Context, limit, pause time.Duration, done func() bool) bool {

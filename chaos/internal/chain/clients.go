@@ -157,8 +157,7 @@ func (c *Chain) serves(ctx context.Context, node string) bool {
 }
 
 // pile gives a leader without a majority as many entries as the clients allow.
-func (c *Chain) pile(ctx context.Context) {
-	leader := c.reign().Leader
+func (c *Chain) pile(ctx context.Context, leader string) {
 	var writes batch
 	for range max(1, c.clients.desk.Waiting()-spareClients) {
 		writes = c.send(ctx, writes, &errand{Node: leader, Write: true, Patient: true})

@@ -14,5 +14,8 @@
 // what nodes send, in the order of each connection. On other backends, partitions separate the majorities, and the words that need
 // single messages are not possible.
 //
-// The package judges nothing: the usual checks do. Its [Record] says who led, and whether the situation of the plan arose.
+// An item can also be a single [Step], as in cut:b,compact:leader,need:b. Package rounds generates such plans. Each item has a condition,
+// and each round ends with a heal, after which all nodes must make progress.
+//
+// The package judges nothing: the usual checks do. Its [Record] says who led, who was connected, and whether the situation of the plan arose.
 package chain

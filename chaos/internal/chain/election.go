@@ -69,7 +69,7 @@ func (c *Chain) elect(ctx context.Context) bool {
 	e := &election{before: c.previous().Term, reported: map[string]uint64{}, told: map[string]uint64{}, begun: map[string]uint64{}}
 
 	// After a removal, the group may be no majority any more.
-	mayFail := len(c.removals) > 0
+	mayFail := c.members.changed()
 	limit := c.electionMax() / 2
 	if mayFail || len(c.late) > 0 { // a late message may block the only connection between two nodes
 		limit = min(limit, c.elections(4))
@@ -87,6 +87,7 @@ func (c *Chain) elect(ctx context.Context) bool {
 		return false
 	}
 
+	c.leader = r.Leader
 	r.Term = e.seen[r.Leader].Term
 	r.Elected = c.now()
 	c.measureElection()
@@ -238,27 +239,15 @@ func (c *Chain) electUndisturbed(ctx context.Context, e *election) {
 
 	c.releaseLate(ctx, func(lateMessage) bool { return true })
 	c.connect(ctx, r.Majority)
-	c.clients.dismiss()
-
-	stall := harness.Interval{From: c.now()}
-	allAnswered := len(e.seen) == len(r.Majority)
-	c.awaitLeader(ctx, e, c.electionMax())
-	if r.Leader != "" {
-		if c.plan.Needs(Messages) {
-			c.miss("%s was elected only when the lab no longer delivered single messages", r.Leader)
-		}
-		c.directClients(ctx)
-		return
+	if c.requireWrite(ctx, r.Majority) {
+		c.awaitLeader(ctx, e, c.elections(2))
 	}
 
-	// After a real partition, TCP may wait longer than this. A store with other services may leave its elections to them.
-	connected := c.gate != nil && allAnswered && len(e.seen) == len(r.Majority) && len(harness.Services(c.Cluster)) == 0
-	holdsElections := c.record.Election > 0 || len(e.candidates(r.Majority)) > 0
-	if connected && holdsElections && e.seen.allVote() && ctx.Err() == nil {
-		stall.To = c.now()
-		c.record.Stall = &stall
+	switch {
+	case r.Leader == "":
+		c.miss("%s elected no leader in %v", strings.Join(r.Majority, " and "), (c.now() - r.From).Round(time.Second))
+		c.stop()
+	case c.plan.Needs(Messages):
+		c.miss("%s was elected only when the lab no longer delivered single messages", r.Leader)
 	}
-
-	c.miss("%s elected no leader in %v", strings.Join(r.Majority, " and "), (c.now() - r.From).Round(time.Second))
-	c.stop()
 }

@@ -13,10 +13,10 @@ import (
 // gate holds what nodes send over closed links, with the tap of the network. It changes nothing, and each connection keeps its order,
 // so the nodes see only delays, and the end of a connection.
 type gate struct {
-	tap   containers.Tap
-	nodes []string
+	tap containers.Tap
 
 	mu      sync.Mutex // never held during a call of the tap
+	nodes   []string
 	open    func(harness.Link) bool
 	queues  []*queue // the oldest first
 	usesTCP bool     // one node has sent another something over TCP
@@ -57,13 +57,13 @@ func (g *gate) See(p containers.Piece) bool { return g.holds(p, false) }
 func (g *gate) SeeDatagram(p containers.Piece) bool { return g.holds(p, true) }
 
 func (g *gate) holds(p containers.Piece, datagram bool) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	link := harness.Link{From: p.Sender, To: p.Receiver}
 	if len(p.Data) == 0 || !within(g.nodes)(link) {
 		return false
 	}
 
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	g.usesTCP = g.usesTCP || !datagram
 	for _, q := range g.queues {
 		if q.conn == p.Conn && q.fromClient == p.FromClient {
@@ -77,6 +77,13 @@ func (g *gate) holds(p containers.Piece, datagram bool) bool {
 	}
 	g.queues = append(g.queues, &queue{Link: link, conn: p.Conn, fromClient: p.FromClient, datagram: datagram, data: slices.Clone(p.Data)})
 	return true
+}
+
+// admit lets the gate hold the messages of a new node too.
+func (g *gate) admit(node string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.nodes = with(g.nodes, node)
 }
 
 // openOnly opens these links, delivers what waits on them, and closes all others.

@@ -3,6 +3,7 @@ package chain
 import (
 	"context"
 	"slices"
+	"time"
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
@@ -20,6 +21,8 @@ func without(nodes []string, some ...string) []string {
 	return sets.Filter(nodes, func(node string) bool { return !slices.Contains(some, node) })
 }
 
+func with(nodes []string, node string) []string { return append(without(nodes, node), node) }
+
 // installGate does nothing on a backend without a tap.
 func (c *Chain) installGate(ctx context.Context) {
 	network, ok := c.Cluster.(containers.Tappable)
@@ -34,23 +37,42 @@ func (c *Chain) installGate(ctx context.Context) {
 
 // connect divides the nodes into a group and the rest. Both parts can talk among themselves.
 func (c *Chain) connect(ctx context.Context, group []string) {
-	if c.gate == nil {
-		c.partition(ctx, group)
-		return
-	}
+	c.closeOnly(ctx, across(group))
+}
 
-	inside := within(group)
-	outside := within(without(c.Nodes, group...))
-	c.fail(c.gate.openOnly(ctx, func(l harness.Link) bool { return inside(l) || outside(l) }))
+func across(group []string) func(harness.Link) bool {
+	return func(l harness.Link) bool { return slices.Contains(group, l.From) != slices.Contains(group, l.To) }
+}
+
+func touching(nodes ...string) func(harness.Link) bool {
+	return func(l harness.Link) bool { return slices.Contains(nodes, l.From) || slices.Contains(nodes, l.To) }
 }
 
 // control is like connect, but the messages in the group wait for a call of pass, if the chain has a gate.
 func (c *Chain) control(ctx context.Context, group []string) {
 	if c.gate == nil {
-		c.partition(ctx, group)
+		c.connect(ctx, group)
 		return
 	}
-	c.fail(c.gate.openOnly(ctx, within(without(c.Nodes, group...))))
+	c.closeOnly(ctx, touching(group...))
+}
+
+// closeOnly closes these links, and opens all others.
+func (c *Chain) closeOnly(ctx context.Context, closes func(harness.Link) bool) {
+	var links []harness.Link
+	for _, from := range c.Nodes {
+		for _, to := range without(c.Nodes, from) {
+			links = append(links, harness.Link{From: from, To: to})
+		}
+	}
+	links = sets.Filter(links, closes)
+
+	if c.gate == nil {
+		c.partition(ctx, links)
+	} else {
+		c.fail(c.gate.openOnly(ctx, func(l harness.Link) bool { return !slices.Contains(links, l) }))
+	}
+	c.closed = links
 }
 
 // pass delivers what waits on some links, gives the receivers a moment, and reports whether anything of Raft waited.
@@ -70,22 +92,16 @@ func (c *Chain) pass(ctx context.Context, links func(harness.Link) bool) bool {
 }
 
 // partition cuts the new links before it heals the old ones, so that the two majorities are never connected.
-func (c *Chain) partition(ctx context.Context, group []string) {
-	var links []harness.Link
-	for _, inside := range sets.Intersect(c.Nodes, group) {
-		for _, outside := range without(c.Nodes, group...) {
-			links = append(links, harness.Link{From: inside, To: outside}, harness.Link{From: outside, To: inside})
-		}
-	}
-	if len(links) > 0 && slices.Equal(links, c.cutLinks) {
+func (c *Chain) partition(ctx context.Context, links []harness.Link) {
+	if len(links) > 0 && slices.Equal(links, c.closed) {
 		return
 	}
 
 	ctx, cancel := uninterrupted(ctx)
 	defer cancel()
+	c.noteBackOff()
 	old := c.cuts
 	c.cuts = nil
-	c.cutLinks = links
 	if len(links) > 0 {
 		cut, err := c.Cluster.(harness.Networker).Cut(ctx, links)
 		c.fail(err)
@@ -99,5 +115,15 @@ func (c *Chain) partition(ctx context.Context, group []string) {
 			c.fail(err)
 			c.cuts = append(c.cuts, cut) // Heal tries again
 		}
+	}
+}
+
+// noteBackOff is for a change of the partition. TCP doubles its timeout with each retransmission (RFC 6298, §5.5), so the next one can take as
+// long as the link has been cut.
+func (c *Chain) noteBackOff() {
+	if len(c.closed) == 0 {
+		c.cutSince = time.Now()
+	} else if resent := time.Now().Add(time.Since(c.cutSince)); resent.After(c.resent) {
+		c.resent = resent
 	}
 }

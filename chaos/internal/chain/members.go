@@ -1,118 +1,254 @@
 package chain
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/virtual/bubble"
+	"raftlab/internal/containers"
+	"raftlab/internal/sets"
 )
+
+// This file keeps track of who votes, and restores the members after a round.
+
+type standing int
 
 const (
-	// commandMax ends a command at a leader that cannot commit it.
-	commandMax = 3 * time.Second
-	// readmitMax is the time that the fault leave also gives a change.
-	readmitMax = time.Minute
+	voter standing = iota
+	learner
+	outside
+	inDoubt // a change may or may not take effect, or the voters may not know it yet
 )
 
-// removal is a command that may take effect at any time until a later entry is committed.
-type removal struct {
-	node   string
-	result atomic.Pointer[error] // nil while the command runs
+// members is what the chain knows about the Raft configuration.
+type members struct {
+	size     int                 // the number of nodes at the start of the chain
+	learners []string            // the nodes that were learners then, and stay so
+	changes  map[string]standing // of the other nodes that may be no voters
+	commands []*command          // whose effect is not settled, the oldest first
+
+	mayEnd   []string // some stores end a node that is no member, or that applies its removal late
+	expelled []string // a leader was asked to remove them
+	refused  bool     // the store did not let the chain restore the members
 }
 
-func (r *removal) ended() bool { return r.result.Load() != nil }
+func newMembers(nodes []string, seen statuses) members {
+	isLearner := func(node string) bool { return seen[node].Role == "learner" }
+	return members{size: len(nodes), learners: sets.Filter(nodes, isLearner), changes: map[string]standing{}}
+}
 
-// removed returns the nodes that may be no members.
-func (c *Chain) removed() (nodes []string) {
-	for _, r := range c.removals {
-		nodes = append(nodes, r.node)
+func (m *members) of(node string) standing {
+	if slices.Contains(m.learners, node) {
+		return learner
 	}
-	return nodes
+	return m.changes[node]
 }
 
-// askToRemove starts the command at the leader. It prefers a node that is cut off, and still a member. The result is nil if no node leads.
-func (c *Chain) askToRemove(ctx context.Context) *removal {
-	leader := c.reign().Leader
-	shared := c.reign().Shared
-	choices := append(without(without(c.Nodes, c.reign().Majority...), shared...), shared...)
-	choices = slices.Concat(without(choices, c.removed()...), choices)
-	if c.status(ctx, leader).Role != "leader" {
-		c.miss("%s no longer led when it was to remove a node", leader)
+func (m *members) with(nodes []string, s standing) []string {
+	return sets.Filter(nodes, func(node string) bool { return m.of(node) == s })
+}
+
+// isListed reports whether the leader must send entries to the node.
+func (m *members) isListed(node string) bool { return m.of(node) == voter || m.of(node) == learner }
+
+func (m *members) changed() bool { return len(m.changes) > 0 }
+
+func (m *members) changedNodes() []string { return slices.Sorted(maps.Keys(m.changes)) }
+
+func (m *members) endedCommands() []*command { return sets.Filter(m.commands, (*command).ended) }
+
+func (c *Chain) voters() []string { return c.members.with(c.Nodes, voter) }
+
+// votersAtWorst returns the possible configuration in which a group has the smallest share of the votes.
+func (c *Chain) votersAtWorst(group []string) []string {
+	return append(c.voters(), without(c.members.with(c.Nodes, inDoubt), group...)...)
+}
+
+// hasQuorum reports whether a group is a majority of each configuration that may be in force.
+func (c *Chain) hasQuorum(group []string) bool {
+	voters := c.votersAtWorst(group)
+	return len(group) == len(c.Nodes) || 2*len(sets.Intersect(voters, group)) > len(voters)
+}
+
+// settle ends the doubt about the nodes whose commands had ended before a write that the whole group has applied. A command that has failed
+// may still wait in a node or at a cut, unless the group has all nodes.
+func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
+	m := &c.members
+	for _, node := range m.with(c.Nodes, inDoubt) {
+		concerns := func(cmd *command) bool { return cmd.node == node && cmd.task != harness.TransferTask }
+		commands := sets.Filter(m.commands, concerns)
+		failed := slices.ContainsFunc(commands, func(cmd *command) bool { return !cmd.succeeded() })
+		isOver := len(commands) > 0 && len(sets.Intersect(commands, ended)) == len(commands)
+		if !isOver || failed && len(group) < len(c.Nodes) {
+			continue
+		}
+
+		votes, err := c.isVoter(ctx, node)
+		last := commands[len(commands)-1]
+		switch {
+		case err != nil, !failed && votes != (last.task == harness.AddTask):
+			continue
+		case votes:
+			m.changes[node] = voter
+		case last.task == harness.LearnerTask && !failed:
+			m.changes[node] = learner
+		default:
+			m.changes[node] = outside
+		}
+		m.commands = slices.DeleteFunc(m.commands, concerns)
+	}
+}
+
+// startNewNode is the step start. The node is in doubt, because some join by themselves.
+func (c *Chain) startNewNode(ctx context.Context) bool {
+	node, err := c.addNode(ctx)
+	if errors.Is(err, containers.ErrNoSpares) {
+		c.miss("no spare node was left")
+		return false
+	}
+
+	c.fail(err)
+	c.named[TheNewNode] = node
+	c.note(Event{What: Start, Node: node})
+	poll(ctx, statusMax, func() bool { return c.status(ctx, node).Role != "" })
+	return err == nil
+}
+
+func (c *Chain) addNode(ctx context.Context) (string, error) {
+	ctx, cancel := uninterrupted(ctx)
+	defer cancel()
+	node, err := c.Cluster.(harness.ResizableCluster).Add(ctx)
+	if node.Name == "" {
+		return "", err
+	}
+
+	c.Nodes = with(c.Nodes, node.Name)
+	c.members.changes[node.Name] = inDoubt
+	c.members.mayEnd = with(c.members.mayEnd, node.Name)
+	if c.gate != nil {
+		c.gate.admit(node.Name)
+	}
+	c.applyCuts(ctx)
+	return node.Name, err
+}
+
+func (c *Chain) dropNode(ctx context.Context, node string) error {
+	ctx, cancel := uninterrupted(ctx)
+	defer cancel()
+	c.Nodes = without(c.Nodes, node)
+	delete(c.members.changes, node)
+	return c.Cluster.(harness.ResizableCluster).Drop(ctx, node)
+}
+
+// restoreMax is the time that the fault leave also gives a change.
+const restoreMax = time.Minute
+
+// refusal is a command that has not succeeded, however often the chain repeated it.
+type refusal struct {
+	command string
+	since   time.Duration
+	err     error
+}
+
+func (r refusal) Error() string { return fmt.Sprintf("%s: %v", r.command, r.err) }
+
+// restoreMembers reports whether the cluster has as many voters as before the round, or as many as its spare nodes allow.
+func (c *Chain) restoreMembers(ctx context.Context) bool {
+	err := c.tryToRestore(ctx, c.patience())
+	refused, isRefusal := errors.AsType[refusal](err)
+	if !isRefusal || ctx.Err() != nil || errors.Is(refused.err, harness.ErrUnsupported) {
+		c.fail(err)
+		return err == nil
+	}
+
+	span := c.newSpan(ctx, c.Nodes)
+	span.Interval = harness.Interval{From: refused.since, To: c.now()}
+	span.Refused = refused.command
+	c.record.Spans = append(c.record.Spans, span)
+	c.members.refused = true
+	return false
+}
+
+// tryToRestore gives each change the time `limit`. It can be repeated.
+func (c *Chain) tryToRestore(ctx context.Context, limit time.Duration) error {
+	m := &c.members
+	for m.changed() {
+		node := m.changedNodes()[0]
+		isSurplus := node == c.named[TheNewNode] && len(c.Nodes) > m.size
+		isBanned := c.ReplacesRemoved && slices.Contains(m.expelled, node) && m.of(node) != voter
+
+		task := harness.AddTask
+		if isSurplus || isBanned {
+			task = harness.RemoveTask
+		}
+		if err := c.insist(ctx, task, node, limit); err != nil {
+			return err
+		}
+		delete(m.changes, node)
+
+		if task == harness.RemoveTask {
+			if err := c.replace(ctx, node); err != nil {
+				return err
+			}
+		}
+	}
+
+	m.commands = nil
+	m.expelled = nil
+	return nil
+}
+
+// replace drops a node that is no member, and starts an empty one if the cluster is now too small.
+func (c *Chain) replace(ctx context.Context, node string) error {
+	if err := c.dropNode(ctx, node); err != nil || len(c.Nodes) >= c.members.size {
+		return err
+	}
+
+	newcomer, err := c.addNode(ctx)
+	if errors.Is(err, containers.ErrNoSpares) {
 		return nil
 	}
-
-	system, _ := harness.Capability[harness.Administrator](c.System)
-	r := &removal{node: choices[0]}
-	c.removals = append(c.removals, r)
-	go func() { // readmit waits for the result
-		bubble.Apart(c.Cluster, "remove", r.node)
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandMax)
-		defer cancel()
-		err := system.Perform(ctx, c.Cluster, harness.RemoveTask, leader, r.node)
-		r.result.Store(&err)
-	}()
-	return r
+	if err == nil {
+		c.note(Event{What: Replace, Node: node, Peer: newcomer})
+	}
+	return err
 }
 
-// remove waits only until the command has reached the leader. A correct one may refuse it.
-func (c *Chain) remove(ctx context.Context, word Word) {
-	r := c.askToRemove(ctx)
-	if r == nil {
-		return
-	}
-	c.note(Event{What: word, Node: c.reign().Leader, Peer: r.node})
-
-	arrival := asking
-	if c.gate == nil { // the command may start a program in a container
-		arrival = statusMax
-	}
-	if !await(ctx, arrival, r.ended) {
-		return
+// insist repeats add or remove until the leader shows its effect. Other nodes may have a configuration that was overwritten.
+func (c *Chain) insist(ctx context.Context, task harness.Task, node string, limit time.Duration) error {
+	refused := refusal{command: fmt.Sprintf("%s %s", task, node), since: c.now(), err: ctx.Err()}
+	isDone := func() bool {
+		votes, err := c.isVoter(ctx, node)
+		return err == nil && votes == (task == harness.AddTask)
 	}
 
-	// The leader has no reason to refuse the first change of a round, so the command itself may be wrong.
-	if err := *r.result.Load(); err != nil && word == Remove && len(c.removals) == 1 {
-		c.miss("%s refused to remove %s: %v", c.reign().Leader, r.node, err)
-	}
-}
-
-// shrink waits until the change is committed.
-func (c *Chain) shrink(ctx context.Context) {
-	r := c.askToRemove(ctx)
-	if r == nil || !await(ctx, answerMax, r.ended) {
-		return
-	}
-
-	if err := *r.result.Load(); err != nil {
-		c.miss("%s did not remove %s: %v", c.reign().Leader, r.node, err)
-		return
-	}
-	c.note(Event{What: Shrink, Node: c.reign().Leader, Peer: r.node})
-}
-
-// awaitRemovals returns when no command runs.
-func (c *Chain) awaitRemovals(ctx context.Context) {
-	for _, r := range c.removals {
-		await(ctx, answerMax, r.ended)
-	}
-}
-
-// readmit makes all nodes members again.
-func (c *Chain) readmit(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, readmitMax)
-	defer cancel()
-	c.awaitRemovals(ctx)
-
-	for _, r := range slices.Backward(c.removals) {
-		if err := c.Readmit(ctx, r.node); err != nil {
-			c.fail(fmt.Errorf("add %s again: %w", r.node, err))
-			return
+	mustAsk := task == harness.RemoveTask // the command member does not show a learner
+	done := poll(ctx, limit, func() bool {
+		if task == harness.AddTask {
+			c.revive(ctx, node)
 		}
-		c.readmitted = append(c.readmitted, r.node)
+		c.requireRunning(ctx, c.Nodes)
+		c.currentLeader(ctx)
+		if !mustAsk && isDone() {
+			return true
+		}
+
+		mustAsk = false
+		refused.err = cmp.Or(c.perform(ctx, task, c.leader, node, changeMax), errors.New("the command had no effect"))
+		if isDone() {
+			return true
+		}
+		c.probe(ctx, []string{c.leader}) // some leaders accept a change only after a commit of their own
+		return false
+	})
+
+	if !done {
+		return refused
 	}
-	c.removals = nil
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/harness/suggest"
+	"raftlab/internal/sets"
 )
 
 // Word is a part of an item of a plan.
@@ -59,12 +60,19 @@ const (
 type Need uint
 
 const (
-	Messages  Need = 1 << iota // the delivery of single messages, which only virtual time has
-	Kills                      // nodes can be killed and started
-	Pauses                     // nodes can be paused
-	PowerCuts                  // disks can lose what is not synced
-	CallStops                  // a node can be stopped at a file system call
-	Commands                   // the system has the commands add, remove and member
+	Messages   Need = 1 << iota // the delivery of single messages, which only virtual time has
+	Kills                       // nodes can be killed and started
+	Pauses                      // nodes can be paused
+	PowerCuts                   // disks can lose what is not synced
+	CallStops                   // a node can be stopped at a file system call
+	Commands                    // the system can add and remove members
+	Learners                    // the system has the command learner
+	NewNodes                    // the backend can start an empty node
+	Transfers                   // the system can transfer the leadership
+	OneWayCuts                  // a link can be cut in one direction
+	FastClocks                  // the timers of a node can fire early
+	DiskErrors                  // a write or an fsync can fail
+	DiskHangs                   // an fsync can block
 )
 
 // Meaning explains a word.
@@ -101,7 +109,7 @@ var Additions = []Meaning{
 	{Restart, Kills, "the shared node is killed and restarts"},
 	{Power, Kills | PowerCuts, "the shared node loses power, while clients write if the leader has served"},
 	{Tear, Kills | PowerCuts | CallStops, "the shared node loses power before an fsync, and keeps some sectors of the write"},
-	{Rename, Kills | CallStops, "the shared node is killed after it renames a file during a snapshot"},
+	{Rename, Kills | CallStops, "the shared node is killed after it renames a file during a snapshot; each round takes the next rename"},
 	{Interrupt, Messages | Kills | CallStops, "the shared node is behind the leader's snapshot, and is killed at one of its next fsyncs"},
 	{LateRequest, Messages, "a request to the shared node arrives after newer ones, or else in the next term"},
 	{LateSnapshot, Messages, "the shared node is behind the leader's snapshot, and the first large request to it arrives late"},
@@ -113,7 +121,7 @@ var Additions = []Meaning{
 	{Shrink, Commands, "the leader removes a node that is cut off, and commits this change"},
 }
 
-// Item is what happens under one leader: a length, and any additions.
+// Item is what happens under one leader: a length, and any additions. Or it has one word, which is the text of a Step.
 type Item []Word
 
 // Has reports whether the item has one of the words.
@@ -127,23 +135,14 @@ func (i Item) CutsOffLeader() bool { return !i.Has(Stay, Self) }
 // Plan is one round of a chain. Before and after each round, all nodes are connected and catch up.
 type Plan []Item
 
-const itemsMax = 12
+const itemsMax = 64
 
-// Parse reads a plan such as write+kill,elected+restart,serve.
+// Parse reads a plan such as write+kill,elected+restart,serve, or cut:b,compact:leader,need:b.
 func Parse(text string) (Plan, error) {
 	var plan Plan
 	for part := range strings.SplitSeq(text, ",") {
-		var item Item
-		allowed := Lengths
-		for word := range strings.SplitSeq(part, "+") {
-			if err := checkWord(word, allowed); err != nil {
-				return nil, fmt.Errorf("the item %q of the plan: %w", part, err)
-			}
-			item = append(item, Word(word))
-			allowed = Additions
-		}
-
-		if err := item.check(); err != nil {
+		item, err := parseItem(part)
+		if err != nil {
 			return nil, fmt.Errorf("the item %q of the plan: %w", part, err)
 		}
 		plan = append(plan, item)
@@ -156,6 +155,23 @@ func Parse(text string) (Plan, error) {
 		return nil, errors.New("the first item of a plan is for the node that leads already, so it cannot have vote, split, back or rival")
 	}
 	return plan, nil
+}
+
+func parseItem(text string) (item Item, _ error) {
+	whole := Item{Word(text)}
+	if step, ok := whole.Step(); ok {
+		return whole, step.check()
+	}
+
+	allowed := Lengths
+	for word := range strings.SplitSeq(text, "+") {
+		if err := checkWord(word, allowed); err != nil {
+			return nil, err
+		}
+		item = append(item, Word(word))
+		allowed = Additions
+	}
+	return item, item.check()
 }
 
 func checkWord(word string, allowed []Meaning) error {
@@ -208,20 +224,57 @@ func (p Plan) String() string {
 	return strings.TrimPrefix(text.String(), ",")
 }
 
-// Needs reports whether the plan needs one of these things.
-func (p Plan) Needs(some Need) bool {
-	for _, m := range slices.Concat(Lengths, Additions) {
-		if m.Needs&some != 0 && slices.ContainsFunc(p, func(i Item) bool { return i.Has(m.Word) }) {
-			return true
-		}
+// Meanings explains the words of the item.
+func (i Item) Meanings() []Meaning {
+	if step, ok := i.Step(); ok {
+		return step.meanings()
 	}
-	return false
+	return sets.Filter(slices.Concat(Lengths, Additions), func(m Meaning) bool { return i.Has(m.Word) })
 }
 
-// Smaller returns the plans that lack the last item, or one addition. Back, Rival and Read stay, because they change nothing that the nodes see.
+// Needs reports whether the plan needs one of these things.
+func (p Plan) Needs(some Need) bool { return p.AllNeeds()&some != 0 }
+
+// AllNeeds returns what the plan needs.
+func (p Plan) AllNeeds() (all Need) {
+	for _, item := range p {
+		for _, m := range item.Meanings() {
+			all |= m.Needs
+		}
+	}
+	return all
+}
+
+// Newcomers returns how many empty nodes a round needs at most.
+func (p Plan) Newcomers(replacesRemoved bool) (nodes int) {
+	if p.Needs(NewNodes) {
+		nodes++
+	}
+	if !replacesRemoved {
+		return nodes
+	}
+
+	for _, item := range p {
+		step, _ := item.Step()
+		for _, word := range slices.Concat(item, Item{step.Does}) {
+			nodes += removalsOf[word]
+		}
+	}
+	return nodes
+}
+
+var removalsOf = map[Word]int{Remove: 1, RemoveTwo: 2, RemoveEarly: 1, Shrink: 1}
+
+// Smaller returns the plans that lack the last item, one step, or one addition. Back, Rival and Read stay, because they change nothing that
+// the nodes see.
 func (p Plan) Smaller() (smaller []Plan) {
-	if len(p) > 2 {
-		smaller = append(smaller, p[:len(p)-1])
+	for n, item := range slices.Backward(p) {
+		rest := slices.Delete(slices.Clone(p), n, n+1)
+		_, isStep := item.Step()
+		isLastOfMany := n == len(p)-1 && n > 1
+		if _, err := Parse(rest.String()); err == nil && (isStep || isLastOfMany) {
+			smaller = append(smaller, rest)
+		}
 	}
 
 	for n, item := range p {

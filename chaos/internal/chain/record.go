@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,14 @@ type Record struct {
 	Rounds []Round `json:"rounds"`
 	// Election is the longest time that a majority needed for a new leader.
 	Election time.Duration `json:"election_ns,omitempty"`
+	// SnapshotEvery is the smallest number of entries after which a node took a snapshot by itself, if the chain has seen that.
+	SnapshotEvery uint64 `json:"snapshot_every,omitempty"`
+	// NoSnapshots means that the status showed none after many writes.
+	NoSnapshots bool `json:"no_snapshots,omitempty"`
+	// Broken means that the cluster did not recover after the heal of a round.
+	Broken bool `json:"broken,omitempty"`
 	// Stall is a time in which a majority ran and was connected, and elected nobody, although the store holds elections.
+	// Only the records of earlier releases have it, in place of Spans.
 	Stall *harness.Interval `json:"stall,omitempty"`
 	// Spans tell the rule of progress who was connected. They are in order and apart. Between them, the chain passed single messages
 	// or changed the cluster, so that it may itself have kept the store from serving.
@@ -41,6 +49,31 @@ type Round struct {
 	From   time.Duration `json:"from_ns"`
 	Reigns []Reign       `json:"reigns"`
 	Missed string        `json:"missed,omitempty"` // why the situation of the plan did not arise; empty if it did
+	// Met says for each item that was executed whether its condition came true.
+	Met []bool `json:"met,omitempty"`
+	// Steps has the events outside of the reigns.
+	Steps []Event `json:"steps,omitempty"`
+}
+
+// Events returns those of all rounds, in order. The record may be nil.
+func (r *Record) Events() (all []Event) {
+	if r == nil {
+		return nil
+	}
+
+	for _, round := range r.Rounds {
+		all = append(all, round.Steps...)
+		for _, reign := range round.Reigns {
+			all = append(all, reign.Events...)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
+	return all
+}
+
+// Has reports whether one of these things has happened to a node. The record may be nil.
+func (r *Record) Has(node string, words ...Word) bool {
+	return slices.ContainsFunc(r.Events(), func(e Event) bool { return e.Node == node && slices.Contains(words, e.What) })
 }
 
 // Reign is one execution of an item.
@@ -64,7 +97,8 @@ type Event struct {
 	Node  string        `json:"node"`
 	Peer  string        `json:"peer,omitempty"`  // the sender of a late message, the other candidate, or the node to remove
 	File  string        `json:"file,omitempty"`  // at which Node was stopped
-	Count int           `json:"count,omitempty"` // of the writes of Pile
+	Count int           `json:"count,omitempty"` // of writes, or of disk calls
+	When  string        `json:"when,omitempty"`  // the moment of a fault, such as "at disk call 2 of its vote"
 }
 
 var sentences = map[Word]string{
@@ -88,11 +122,32 @@ var sentences = map[Word]string{
 	RemoveEarly:  "{node} was asked to remove {peer} before its first message",
 	Shrink:       "{node} removed {peer}",
 	Read:         "a client read at the deposed {node}",
+
+	Cut:      "{node} was cut off",
+	Deaf:     "{node} could send, but not receive",
+	Mute:     "{node} could receive, but not send",
+	Fast:     "the clock of {node} ran fast",
+	Fail:     "{node} got a disk error",
+	Hang:     "the disk of {node} hung",
+	Lose:     "the waiting messages of {node} were lost",
+	Heal:     "the faults of {node} were healed",
+	Start:    "{node} started without data",
+	Write:    "{node} got {writes}",
+	Compact:  "{node} took a snapshot",
+	Wait:     "the election timeout of {node} passed",
+	Transfer: "{node} was asked to transfer the leadership to {peer}",
+	Add:      "{node} was asked to add {peer} as a voter",
+	Learner:  "{node} was asked to make {peer} a learner",
+	Expel:    "{node} was asked to remove {peer}",
+	Replace:  "{peer} replaced {node}",
+	Depend:   "{node} was needed for the majority",
+	Lead:     "{node} became the leader",
+	Spared:   "{node} made no further disk call",
 }
 
 func (e Event) String() string {
 	parts := strings.NewReplacer("{node}", e.Node, "{peer}", e.Peer, "{file}", e.File, "{writes}", humanize.Count(e.Count, "write"))
-	return parts.Replace(sentences[e.What])
+	return strings.TrimSpace(parts.Replace(sentences[e.What]) + " " + e.When)
 }
 
 // Leaders lists the leaders and their terms in order, such as "n1 (term 2) → n3 (3)".
@@ -124,9 +179,23 @@ func (r *Record) Evidence() (text string, reached bool) {
 		return r.Rounds[len(r.Rounds)-1].Missed, false
 	}
 
-	text = complete[0].Leaders()
+	return fmt.Sprintf("%s; %d of %s", complete[0].outline(), len(complete), humanize.Count(len(r.Rounds), "round")), true
+}
+
+// outline names the steps, the leaders, and the last event under them.
+func (r Round) outline() string {
+	var parts []string
+	for _, e := range r.Steps {
+		if e.What != Heal {
+			parts = append(parts, e.String())
+		}
+	}
+	if len(r.Reigns) > 0 {
+		parts = append(parts, r.Leaders())
+	}
+
 	var last Event // usually the point of the plan; reads at a deposed leader occur in most plans
-	for _, reign := range complete[0].Reigns {
+	for _, reign := range r.Reigns {
 		for _, e := range reign.Events {
 			if e.What != Read || last.What == "" {
 				last = e
@@ -134,7 +203,7 @@ func (r *Record) Evidence() (text string, reached bool) {
 		}
 	}
 	if last.What != "" {
-		text += "; " + last.String()
+		parts = append(parts, last.String())
 	}
-	return fmt.Sprintf("%s; %d of %s", text, len(complete), humanize.Count(len(r.Rounds), "round")), true
+	return cmp.Or(strings.Join(parts, "; "), "the nodes served")
 }

@@ -9,6 +9,23 @@ import (
 	"raftlab/internal/sleep"
 )
 
+// firstMajority returns the leader with just enough followers, or nil if steps have left too few.
+func (c *Chain) firstMajority(ctx context.Context) []string {
+	if len(c.round().Met) > 1 {
+		c.inject(ctx, Heal, c.Nodes)
+		c.currentLeader(ctx)
+	}
+
+	voters := c.voters()
+	if len(voters) < NodesMin || !slices.Contains(voters, c.leader) {
+		c.miss("a chain of leaders needs three voters, one of which leads")
+		return nil
+	}
+	c.electors = voters
+	followers := c.shuffled(without(voters, c.leader))
+	return append(followers[:len(voters)/2], c.leader)
+}
+
 // runReign executes one item, and returns the next majority. It returns nil if this one has elected nobody.
 func (c *Chain) runReign(ctx context.Context, item Item, majority []string) (next []string) {
 	majority = sets.Intersect(c.Nodes, majority)
@@ -18,7 +35,7 @@ func (c *Chain) runReign(ctx context.Context, item Item, majority []string) (nex
 
 	if !c.elect(ctx) {
 		// The last item only checks what the others have done. After a removal, it may be right that nobody wins.
-		if len(c.round().Reigns) < len(c.plan) {
+		if c.nextItem() != nil {
 			c.miss("%s elected no leader", strings.Join(majority, " and "))
 		}
 		return nil
@@ -26,7 +43,7 @@ func (c *Chain) runReign(ctx context.Context, item Item, majority []string) (nex
 
 	r := c.reign()
 	r.Shared = c.chooseShared()
-	next = append(without(c.Nodes, majority...), r.Shared...)
+	next = append(without(c.electors, majority...), r.Shared...)
 	if item.Has(Stay) {
 		next = majority
 	}
@@ -57,7 +74,7 @@ func (c *Chain) chooseShared() []string {
 	if r.Item.Has(Self) {
 		choices = slices.Insert(choices, 0, r.Leader)
 	}
-	return choices[:2*len(r.Majority)-len(c.Nodes)]
+	return choices[:2*len(r.Majority)-len(c.electors)]
 }
 
 // begin does what belongs between the election and the leader's first message.
@@ -92,7 +109,7 @@ func (c *Chain) startRival(ctx context.Context) {
 // narrow takes one voter away from the leader. It is a member in each configuration that the chain has asked for.
 func (c *Chain) narrow(ctx context.Context) {
 	r := c.reign()
-	voters := without(r.Shared, c.removed()...)
+	voters := without(r.Shared, c.members.changedNodes()...)
 	if len(voters) == 0 {
 		c.miss("%s had no voter that is a member of both configurations", r.Leader)
 		return
@@ -132,6 +149,9 @@ func (c *Chain) lead(ctx context.Context) (wrote bool) {
 	} else {
 		wrote = poll(ctx, c.elections(2), func() bool { return c.serves(ctx, r.Leader) })
 	}
+	if len(c.installs) > 0 {
+		c.statuses(ctx, r.Majority) // before the follower takes a snapshot of its own
+	}
 	if wrote {
 		wrote = c.serve(ctx)
 		blocked = blocked || r.Item.Has(LateRequest)
@@ -139,8 +159,24 @@ func (c *Chain) lead(ctx context.Context) (wrote bool) {
 
 	if !wrote && !blocked {
 		c.miss("%s acknowledged no write in term %d", r.Leader, r.Term)
+		c.keepStall(ctx)
 	}
 	return wrote
+}
+
+// keepStall follows a leader that did not serve. Its majority stays alone, because the other nodes could repair what the rule of progress
+// must see. If it does not recover, the chain ends.
+func (c *Chain) keepStall(ctx context.Context) {
+	r := c.reign()
+	if ctx.Err() != nil || !c.hasQuorum(r.Majority) {
+		return
+	}
+
+	c.releaseLate(ctx, func(m lateMessage) bool { return within(r.Majority)(m.Link) })
+	c.connect(ctx, r.Majority)
+	if !c.requireWrite(ctx, r.Majority) {
+		c.stop()
+	}
 }
 
 // serve is the part of lead after the first acknowledged write.
@@ -155,7 +191,7 @@ func (c *Chain) serve(ctx context.Context) bool {
 		c.useAll(ctx, r.Leader, 2)
 		c.writeAll(ctx, r.Leader, 10+c.Random.IntN(12))
 	case Snapshot:
-		c.writeUntilSnapshot(ctx)
+		c.leadUntilSnapshot(ctx)
 	}
 
 	if r.Item.Has(LateRequest) {
@@ -229,6 +265,7 @@ func (c *Chain) leadUntilCommit(ctx context.Context) {
 
 	if !committed {
 		c.miss("%s committed nothing in term %d", r.Leader, r.Term)
+		c.keepStall(ctx)
 	}
 }
 
@@ -252,7 +289,7 @@ func (c *Chain) testFormerLeader(ctx context.Context, wrote bool) {
 		c.miss("no client read at a deposed leader; the workload must be able to read what it has written")
 	}
 
-	resumed := c.resume(ctx)
+	resumed := c.resume(ctx, c.Nodes)
 	arrived := c.releaseDue(ctx, wrote)
 	if reads.sent() && (resumed || arrived) {
 		c.readLatest(ctx, former.Leader, 1)
@@ -263,7 +300,7 @@ func (c *Chain) testFormerLeader(ctx context.Context, wrote bool) {
 // awaitRival gives the other nodes the time to elect a leader too, after less than a majority has committed a write.
 func (c *Chain) awaitRival(ctx context.Context) {
 	r := c.reign()
-	others := without(c.Nodes, r.Majority...)
+	others := without(c.electors, r.Majority...)
 	c.control(ctx, r.Majority)
 	poll(ctx, c.elections(6), func() bool {
 		rival := c.statuses(ctx, others).leader(others)
@@ -275,7 +312,7 @@ func (c *Chain) awaitRival(ctx context.Context) {
 func (c *Chain) cutOff(ctx context.Context, leaving []string) {
 	r := c.reign()
 	if r.Item.Has(Pile) {
-		c.pile(ctx)
+		c.pile(ctx, r.Leader)
 	}
 	if r.Item.Has(Remove, RemoveTwo) {
 		c.remove(ctx, Remove)

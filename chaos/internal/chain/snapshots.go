@@ -1,17 +1,22 @@
 package chain
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/sets"
 )
 
 const (
 	writesAtOnce      = 8
+	writesBeyondKept  = 24 // more than the entries that a store under test should keep behind its snapshot
 	writesForSnapshot = 600
 	noSnapshot        = "no snapshot was seen in 600 writes; let the store take one every few hundred entries, and report `snapshot` in its status"
+
+	snapshotCommand = "snapshot"
 
 	// snapshotBytesMin tells a snapshot from the requests before it, which have no entry of a client.
 	snapshotBytesMin = 1024
@@ -24,7 +29,6 @@ func (r Record) LacksSnapshot() bool {
 
 // requestSnapshots does nothing if the system takes none on request. Errors do not matter: the status or the disk shows each snapshot.
 func (c *Chain) requestSnapshots(ctx context.Context, nodes []string) {
-	const command = "snapshot"
 	snapshotter, hasMethod := harness.Capability[harness.Snapshotter](c.System)
 	commander, _ := harness.Capability[harness.Commander](c.System)
 
@@ -36,30 +40,103 @@ func (c *Chain) requestSnapshots(ctx context.Context, nodes []string) {
 		case err != nil:
 		case hasMethod:
 			_ = snapshotter.Snapshot(ctx, endpoint)
-		case slices.Contains(harness.Commands(c.System), command):
-			_ = commander.RunCommand(ctx, c.Cluster, node, command)
+		case slices.Contains(harness.Commands(c.System), snapshotCommand):
+			_ = commander.RunCommand(ctx, c.Cluster, node, snapshotCommand)
 		}
 	}
 }
 
-// writeUntilSnapshot ends the chain if there is none, because further rounds would be as costly, and as useless.
-func (c *Chain) writeUntilSnapshot(ctx context.Context) {
+func (c *Chain) snapshotsOnRequest() bool {
+	_, hasMethod := harness.Capability[harness.Snapshotter](c.System)
+	return hasMethod || slices.Contains(harness.Commands(c.System), snapshotCommand)
+}
+
+// leadUntilSnapshot ends the chain if there is none, because further rounds would be as costly, and as useless.
+func (c *Chain) leadUntilSnapshot(ctx context.Context) {
 	r := c.reign()
-	before := c.status(ctx, r.Leader).Snapshot
-	for written := 0; written < writesForSnapshot; written += 3 * writesAtOnce {
-		if !c.writeAll(ctx, r.Leader, 3*writesAtOnce) {
-			c.miss("%s took no more writes in term %d", r.Leader, r.Term)
-			return
+	switch {
+	case c.writeUntilSnapshot(ctx, r.Leader, r.Majority, never):
+	case c.record.NoSnapshots:
+		c.miss(noSnapshot)
+		c.stop()
+	default:
+		c.miss("%s took no more writes in term %d", r.Leader, r.Term)
+		c.keepStall(ctx)
+	}
+}
+
+func never() bool { return false }
+
+// writeUntilSnapshot reports whether a node has taken a new snapshot. If the chain knows when that is due, it sends no write beyond it,
+// so that the log ends at the snapshot.
+func (c *Chain) writeUntilSnapshot(ctx context.Context, node string, group []string, givesUp func() bool) bool {
+	before := c.status(ctx, node)
+	atLeader := c.status(ctx, c.leader).Snapshot
+	now := before
+	for written := 0; now.Snapshot <= before.Snapshot; {
+		if c.record.NoSnapshots || written >= writesForSnapshot {
+			c.record.NoSnapshots = c.status(ctx, c.leader).Snapshot <= atLeader
+			return false
 		}
 
-		c.requestSnapshots(ctx, r.Majority)
-		if c.status(ctx, r.Leader).Snapshot > before {
-			return
+		count := writesBeyondKept
+		if left, known := c.untilSnapshot(ctx, now); known && left > -writesAtOnce {
+			count = min(count, max(1, left))
 		}
+		if givesUp() || c.members.of(node) == outside || !c.writeAll(ctx, c.leader, count) {
+			return false
+		}
+		written += count
+
+		if count < writesBeyondKept || c.snapshotsOnRequest() {
+			c.awaitFollowers(ctx, sets.Filter(group, c.members.isListed), c.elections(1), givesUp)
+			c.requestSnapshots(ctx, group)
+		}
+		now = c.status(ctx, node)
 	}
 
-	c.miss(noSnapshot)
-	c.stop()
+	if every := now.Snapshot - before.Snapshot; !c.snapshotsOnRequest() {
+		c.record.SnapshotEvery = min(every, cmp.Or(c.record.SnapshotEvery, every))
+	}
+	return true
+}
+
+// untilSnapshot returns how many entries the leader must still commit until a node takes a snapshot by itself.
+func (c *Chain) untilSnapshot(ctx context.Context, node harness.Status) (entries int, known bool) {
+	if c.record.SnapshotEvery == 0 {
+		return 0, false
+	}
+	index := progress(c.status(ctx, c.leader))
+	return int(node.Snapshot+c.record.SnapshotEvery) - int(index), index > 0
+}
+
+// fill writes until the next snapshot is due after a few more entries. It learns from the node how often they come.
+func (c *Chain) fill(ctx context.Context, node string) {
+	if c.snapshotsOnRequest() {
+		return
+	}
+	if c.record.SnapshotEvery == 0 {
+		c.compact(ctx, node)
+	}
+
+	left := writesForSnapshot
+	for _, other := range sets.Intersect(c.healthy(ctx), c.voters()) { // any of them may be the next leader
+		own, _ := c.untilSnapshot(ctx, c.status(ctx, other))
+		left = min(left, own)
+	}
+	c.writeAll(ctx, c.leader, max(0, left-2*writesAtOnce))
+}
+
+// compact is the step that makes a node take a snapshot.
+func (c *Chain) compact(ctx context.Context, node string) {
+	switch {
+	case c.writeUntilSnapshot(ctx, node, c.healthy(ctx), never):
+		c.note(Event{What: Compact, Node: node})
+	case c.record.NoSnapshots:
+		c.miss(noSnapshot)
+	default:
+		c.miss("%s took no snapshot, or %s no more writes", node, c.leader)
+	}
 }
 
 // awaitSnapshotRequest passes messages until the leader sends something large to a shared node that is behind its snapshot. This message
@@ -101,11 +178,20 @@ func (c *Chain) awaitSnapshotRequest(ctx context.Context) {
 	c.start(ctx, r.Shared)
 }
 
-// requireInstalls takes the large message for a snapshot if its receiver now has the one of the leader.
-// Many leaders keep old entries, and send these instead.
-func (c *Chain) requireInstalls(ctx context.Context) {
+// noteInstall takes the large message for a snapshot as soon as its receiver shows one that a leader has shown. Many leaders keep old
+// entries, and send these instead.
+func (c *Chain) noteInstall(node string, status harness.Status) {
+	if status.Role == "leader" && c.installs[node] == 0 && !slices.Contains(c.offered, status.Snapshot) {
+		c.offered = append(c.offered, status.Snapshot)
+	}
+	if status.Snapshot >= c.installs[node] && slices.Contains(c.offered, status.Snapshot) {
+		delete(c.installs, node)
+	}
+}
+
+func (c *Chain) requireInstalls() {
 	for _, node := range c.Nodes {
-		if c.installs[node] > 0 && c.status(ctx, node).Snapshot != c.installs[node] {
+		if c.installs[node] > 0 {
 			c.miss("%s caught up without the snapshot of the leader; let the store keep fewer entries behind its snapshot", node)
 		}
 	}

@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -21,6 +22,8 @@ func (c *Chain) statuses(ctx context.Context, nodes []string) statuses {
 	for _, node := range nodes {
 		if status, err := c.inspect(ctx, node); err == nil {
 			all[node] = status
+			c.latest[node] = status
+			c.noteInstall(node, status)
 		}
 	}
 	return all
@@ -80,24 +83,19 @@ func (s statuses) twoLead(term uint64) bool {
 	return leaders > 1
 }
 
-// allVote is false if a node has a role such as learner or witness, with which a majority of the nodes may be unable to elect.
-func (s statuses) allVote() bool {
-	for _, status := range s {
-		if status.Role != "leader" && status.Role != "follower" && !strings.Contains(status.Role, "candidate") {
-			return false
-		}
-	}
-	return true
-}
+// applied is how far the state of a node has got, as far as it tells.
+func applied(s harness.Status) uint64 { return cmp.Or(s.Applied, s.Commit) }
 
-// agree reports whether all nodes have applied the same entries, as far as they tell.
-func (s statuses) agree() bool {
-	indexes := map[uint64]bool{}
-	for _, status := range s {
-		indexes[progress(status)] = true
-	}
-	return len(indexes) == 1
-}
+// logEnd is the last index that a node is known to have.
+func logEnd(s harness.Status) uint64 { return max(progress(s), s.Snapshot, s.LastIndex) }
 
 // progress is zero for a store that reports neither index.
 func progress(s harness.Status) uint64 { return max(s.Commit, s.Applied) }
+
+func isCandidate(s harness.Status) bool { return strings.Contains(s.Role, "candidate") }
+
+// lastStatus returns the latest answer of a node, which is from before its fault if the node is killed or paused.
+func (c *Chain) lastStatus(ctx context.Context, node string) harness.Status {
+	c.statuses(ctx, c.running(ctx, []string{node}))
+	return c.latest[node]
+}

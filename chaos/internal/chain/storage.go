@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
@@ -59,11 +60,11 @@ func (c *Chain) loseUnsent(ctx context.Context) {
 	c.fail(c.gate.reset(ctx, between(r.Shared, without(c.Nodes, r.Majority...))))
 }
 
-// stopInSnapshot stops at the first rename. A store replaces its snapshot and then its log, and the second must not come first.
+// stopInSnapshot stops at the first rename that no earlier round has tried. A store replaces its snapshot and then its log, and the second must not come first.
 func (c *Chain) stopInSnapshot(ctx context.Context) {
 	r := c.reign()
 	before := c.status(ctx, r.Leader).Snapshot
-	stop := c.atCall(diskfault.Call{Name: "rename", After: true, Nth: 1}, harness.PowerCut{Keep: "all"})
+	stop := c.atCall(diskfault.Call{Name: "rename", After: true, Nth: len(c.renamed) + 1}, harness.PowerCut{Keep: "all"})
 	write := c.writer(ctx, writesAtOnce, writesForSnapshot)
 	request := sync.OnceFunc(func() { c.requestSnapshots(ctx, r.Shared) })
 
@@ -72,7 +73,14 @@ func (c *Chain) stopInSnapshot(ctx context.Context) {
 		write()
 	})
 
-	inSnapshot := strings.Contains(strings.ToLower(file), "snap") || c.status(ctx, r.Leader).Snapshot > before
+	// A file that comes again belongs to the next snapshot. Names often have an index or a time.
+	name := strings.Join(strings.FieldsFunc(file, unicode.IsDigit), "")
+	c.exhausted = len(c.renamed) > 0 && (name == "" || name == c.renamed[0])
+	c.renamed = append(c.renamed, name)
+
+	// A store that writes its snapshots in the background shows them later.
+	isShown := func() bool { return c.status(ctx, r.Leader).Snapshot > before }
+	inSnapshot := len(c.renamed) > 1 || strings.Contains(strings.ToLower(file), "snap") || poll(ctx, statusMax, isShown)
 	if !inSnapshot {
 		c.round().Missed = noSnapshot
 		c.stop()
@@ -106,6 +114,10 @@ func (c *Chain) stopShared(ctx context.Context, word Word, stop stopper, work fu
 	if !c.requireRunning(ctx, r.Shared) {
 		return ""
 	}
+	if len(c.running(ctx, r.Shared)) < len(r.Shared) {
+		c.miss("the shared node did not run")
+		return ""
+	}
 	before := c.disks(ctx, r.Shared)
 	c.killed = append(c.killed, r.Shared...)
 
@@ -132,12 +144,17 @@ func (c *Chain) stopShared(ctx context.Context, word Word, stop stopper, work fu
 	})
 	stopping.Wait()
 	c.fail(*result.Load())
+	return c.noteStops(calm, word, r.Shared, before)
+}
 
-	for _, node := range r.Shared {
-		await(calm, callMax, func() bool { return c.ended(calm, node) })
+// noteStops waits until the disks have ended the nodes, and returns the file at which one of them was stopped.
+func (c *Chain) noteStops(ctx context.Context, word Word, nodes []string, before map[string]harness.DiskCounters) (file string) {
+	for _, node := range nodes {
+		await(ctx, callMax, func() bool { return c.ended(ctx, node) })
 	}
-	after := c.disks(ctx, r.Shared)
-	for _, node := range r.Shared {
+
+	after := c.disks(ctx, nodes)
+	for _, node := range nodes {
 		file = max(file, c.noteStop(word, node, before[node], after[node]))
 	}
 	return file

@@ -81,6 +81,7 @@ func (t *timeline) addReigns() {
 
 // eventsOfChain has no event for the majority of a new leader, because the line of its election names it.
 func eventsOfChain(f fault.Record) (all []event) {
+	all = eventsOfSteps(f)
 	reigns := reignsOf(f)
 	for i, r := range reigns {
 		if !hasLeader(r) {

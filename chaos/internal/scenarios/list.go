@@ -16,6 +16,8 @@ const (
 var (
 	// A pile must be longer than the batch in which a leader sends its entries.
 	manyClients = schedule.Load{Clients: 18}
+	// This pile is longer than the writes before a snapshot on request.
+	longPile = schedule.Load{Clients: 40}
 	// Some stores limit a batch by its bytes, such as raftd to 64 KiB for the first one.
 	largePile = schedule.Load{Clients: 18, ValueSize: 8 << 10}
 	// Writes must be on their way, and later ones must not replace them before a read.
@@ -88,8 +90,8 @@ var classic = []Scenario{
 		Does: "a power cut tears a write of the shared node, which then stores more entries and restarts again",
 		plan: "write+tear+stay,write+restart,write", rounds: 5, load: largeValues},
 	{Name: "compaction-crash", Subject: "storage", Source: thesis + "§5.1",
-		Does: "the shared node is killed between its snapshot and its log",
-		plan: "write+rename,write", rounds: 1},
+		Does: "the shared node is killed after each rename of a compaction, such as between its snapshot and its log",
+		plan: "write+rename,write", rounds: 8},
 
 	{Name: "overlapping-changes", Subject: "membership", Source: thesis + "§4.1",
 		Does: "a leader that is cut off is asked for a second change before the first is committed",
@@ -130,6 +132,17 @@ var rarer = []Scenario{
 	{Name: "interrupted-snapshot", Subject: "snapshots", Source: paper + "§7, Figure 13",
 		Does: "a follower is killed while it installs a snapshot, and must then carry the next majority",
 		plan: "snapshot,elected+interrupt+stay,write+restart,write", rounds: 1, load: largeState},
+	{Name: "snapshot-positions", Subject: "snapshots", Source: paper + "§7, Figure 13",
+		Does: "a bare majority needs a node whose log ends before the leader's snapshot, at its own, or in conflict beyond the leader's",
+		plan: "cut:b,compact:leader,far-behind:b,cut:leader,need:b", rounds: 1, load: longPile,
+		sequels: []string{
+			"compact:b,compacted:b,cut:a,pile:a,write:leader,need:a",
+			"fill:b,cut:a,pile:a,compact:leader,longer:a,need:a",
+		}},
+	{Name: "churn-under-faults", Subject: "membership", Source: thesis + "§4.1, §4.2.2",
+		Does: "a follower is removed behind a network partition; then the leader is asked to remove a dead node, and is killed too",
+		plan: "cut:b,write:leader,remove:b,serve:all,restart:leader,serve:all", rounds: 1,
+		sequels: []string{"kill:b,write:leader,remove:b,kill:leader"}},
 	{Name: "figure-8-batches", Subject: "replication", Source: paper + "§5.4.2, Figure 8",
 		Does: "like figure-8, but with entries so large that the old ones may arrive without the leader's no-op",
 		plan: "elected+pile,elected+pile,commit+back,write", rounds: 2, load: largePile, needs: largeEntries},

@@ -55,6 +55,17 @@ func Named(name string) (Scenario, bool) {
 	return list[n], true
 }
 
+// OfPlans returns a scenario without a name, which executes each plan once.
+func OfPlans(plans ...string) Scenario {
+	return Scenario{Subject: "rounds", plan: plans[0], sequels: plans[1:]}
+}
+
+// WithLoad returns the scenario with other clients.
+func (s Scenario) WithLoad(load schedule.Load) Scenario {
+	s.load = load
+	return s
+}
+
 // Runnable returns the whole list.
 func Runnable() []Scenario { return slices.Clone(list) }
 
@@ -104,9 +115,9 @@ func (s Scenario) Unfit(c Cluster) string {
 		return "needs the workload registers, whose values can be large"
 	}
 
-	for _, kind := range s.Kinds() {
+	for _, kind := range s.kindsAt(c) {
 		switch {
-		case c.Has(kind):
+		case c.Has(kind), kind == fault.ClockRate && s.plan != "": // a chain sets the clocks of virtual time itself
 		case kind == fault.Leave:
 			return "needs the fault leave, with the commands add, remove and member"
 		default:
@@ -122,12 +133,17 @@ func (s Scenario) hitsLeader() bool {
 
 // AwaitsSnapshot reports whether the situation cannot arise before the status shows a snapshot.
 func (s Scenario) AwaitsSnapshot() bool {
-	return slices.ContainsFunc(s.Plan(), func(item chain.Item) bool { return item.Has(chain.Snapshot) })
+	return slices.ContainsFunc(s.Plan(), func(item chain.Item) bool {
+		step, _ := item.Step()
+		return item.Has(chain.Snapshot) || step.Does == chain.Compact
+	})
 }
 
 // Kinds returns the types of fault that a system must tolerate to pass the scenario.
-func (s Scenario) Kinds() (kinds []fault.Kind) {
-	for _, e := range s.Schedule(0, Cluster{}).Events {
+func (s Scenario) Kinds() []fault.Kind { return s.kindsAt(Cluster{}) }
+
+func (s Scenario) kindsAt(c Cluster) (kinds []fault.Kind) {
+	for _, e := range s.Schedule(0, c).Events {
 		kinds = fault.Union(kinds, KindsOf(e.Fault))
 	}
 	return kinds
@@ -143,13 +159,23 @@ func KindsOf(f fault.Fault) []fault.Kind {
 	kinds := []fault.Kind{fault.Partition}
 	add := func(kind fault.Kind, need chain.Need) {
 		if plan.Needs(need) {
-			kinds = append(kinds, kind)
+			kinds = fault.Union(kinds, []fault.Kind{kind})
 		}
 	}
 	add(fault.Crash, chain.Kills)
 	add(fault.Pause, chain.Pauses)
 	add(fault.PowerCut, chain.PowerCuts|chain.CallStops) // both need the lab's disks
-	add(fault.Leave, chain.Commands)
+	add(fault.OneWay, chain.OneWayCuts)
+	add(fault.ClockRate, chain.FastClocks)
+	add(fault.DiskError, chain.DiskErrors)
+	add(fault.DiskHang, chain.DiskHangs)
+	add(fault.Transfer, chain.Transfers)
+	add(fault.Replace, chain.NewNodes)
+	if f.Word("removed") == "replaced" {
+		add(fault.Replace, chain.Commands)
+	} else {
+		add(fault.Leave, chain.Commands)
+	}
 	return kinds
 }
 
@@ -179,14 +205,9 @@ func (s Scenario) ScheduleOn(b harness.Able, system harness.System, seed uint64,
 func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 	lines := s.lines
 	if s.plan != "" {
-		rounds := s.rounds
-		if !c.Virtual {
-			rounds = min(rounds, roundsInRealTime)
-		}
-		for n, plan := range s.Plans() {
-			lines += fmt.Sprintf("at %dms chain all plan=%s rounds=%d for 100ms\n", 100*(n+1), plan, rounds)
-		}
-		lines += "end 500ms"
+		lines = s.chainLines(c)
+	} else if c.replacesRemoved() {
+		lines = strings.ReplaceAll(lines, " leave ", " remove ")
 	}
 
 	run, err := schedule.ParseSchedule(strings.NewReader(lines))
@@ -196,6 +217,31 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 	run.Seed = seed
 	run.Load = s.Load()
 	return run
+}
+
+// chainLines has a line for each plan. A chain lasts as long as it needs, and delays those after it.
+func (s Scenario) chainLines(c Cluster) (lines string) {
+	rounds := s.rounds
+	if !c.Virtual {
+		rounds = min(rounds, roundsInRealTime)
+	}
+
+	for n, text := range s.Plans() {
+		params := "plan=" + text
+		if rounds > 0 {
+			params += fmt.Sprintf(" rounds=%d", rounds)
+		}
+		if plan, _ := chain.Parse(text); plan.Needs(chain.Commands) && c.replacesRemoved() {
+			params += " removed=replaced"
+		}
+		lines += fmt.Sprintf("at %dms chain all %s for 100ms\n", 100*(n+1), params)
+	}
+	return lines + fmt.Sprintf("end %dms", max(500, 100*(len(s.Plans())+3)))
+}
+
+// replacesRemoved reports whether a removed node must not return, but an empty one can take its place.
+func (c Cluster) replacesRemoved() bool {
+	return c.Has != nil && !c.Has(fault.Leave) && c.Has(fault.Replace)
 }
 
 // Reached reports whether the situation arose in a run with this load and these faults. The text is the evidence, or says why not.

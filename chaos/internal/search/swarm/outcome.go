@@ -28,7 +28,7 @@ func Partly(r verdict.Result) bool {
 func LimitOf(run schedule.Schedule, bound time.Duration) time.Duration {
 	const chainRound = 2 * time.Minute // it has no planned time, and gives up by itself if no leader comes
 
-	limit := 2*run.End + max(20*time.Second, bound)
+	limit := 2*run.End + max(time.Minute, bound)
 	for _, e := range run.Events {
 		if e.Fault.Kind == fault.Chain {
 			limit += time.Duration(e.Fault.Value("rounds")) * chainRound

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/schedule"
 )
 
@@ -39,6 +40,9 @@ func NewNodes(events ...schedule.Event) (nodes int) {
 			nodes += int(e.Fault.Value("count"))
 		case fault.Remove, fault.Replace:
 			nodes += max(1, len(e.Fault.Target.Names()))
+		case fault.Chain: // it goes on with a smaller cluster if it gets no more
+			plan, _ := chain.Parse(e.Fault.Word("plan"))
+			nodes += min(1, plan.Newcomers(e.Fault.Word("removed") == "replaced"))
 		}
 	}
 	return nodes

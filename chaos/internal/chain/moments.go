@@ -1,0 +1,153 @@
+package chain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/internal/containers"
+	"raftlab/internal/sleep"
+)
+
+// This file injects a fault in the middle of something that a node seldom does.
+
+var trapFaults = map[Word]containers.TrapFault{
+	Kill: containers.KillAfter, Power: containers.CutPowerAfter, Fail: containers.ReturnError, Hang: containers.Hang,
+}
+
+const (
+	// exitMax is how long a node may need to end after a disk error, as for the fault disk-error.
+	exitMax = 5 * time.Second
+	// receivedUnit is no power of two, so that its multiples fall into different pieces of a snapshot.
+	receivedUnit = 48 << 10
+)
+
+// injectAtMoment reports whether the round can go on.
+func (c *Chain) injectAtMoment(ctx context.Context, s Step, node string) bool {
+	if s.At == Snapshot {
+		c.inject(ctx, Heal, []string{node})
+		if !c.serveHealthy(ctx, nil) {
+			return false
+		}
+		for range routineWrites {
+			c.writeAll(ctx, c.leader, 1)
+		}
+	} else if slices.Contains(c.killed, node) { // the calls of its start must not count
+		c.cut(ctx, Cut, []string{node})
+		c.start(ctx, []string{node})
+		poll(ctx, c.elections(1), func() bool { return c.status(ctx, node).Role != "" })
+	}
+
+	if !c.requireRunning(ctx, []string{node}) {
+		return false
+	}
+	if s.At == Receive {
+		c.injectInData(ctx, s, node)
+	} else {
+		c.injectAtDisk(ctx, s, node)
+	}
+	return true
+}
+
+// routineWrites show the disk which calls belong to each write.
+const routineWrites = 6
+
+func (c *Chain) injectAtDisk(ctx context.Context, s Step, node string) {
+	trap, err := c.simulated.Arm(node, containers.Trap{Fault: trapFaults[s.Does], Nth: s.Nth, SkipsRoutine: s.At == Snapshot, Journal: c.Journal})
+	if err != nil {
+		c.fail(err)
+		return
+	}
+
+	came := c.bringAbout(ctx, s.At, node, func() bool {
+		call, _ := trap.Sprung()
+		return call != ""
+	})
+	sleep.For(ctx, reaction)
+	calls := trap.Disarm()
+
+	call, file := trap.Sprung()
+	if call == "" {
+		c.miss("%s made only %s for its %s", node, humanize.Count(calls, "disk call"), s.At)
+		if came {
+			c.note(Event{What: Spared, Node: node, Count: calls})
+		}
+		return
+	}
+
+	when := fmt.Sprintf("at disk call %d of its %s (%s of %s)", s.Nth, s.At, call, file)
+	c.note(Event{What: s.Does, Node: node, File: file, Count: s.Nth, When: when})
+	if s.Does == Hang {
+		c.hung = with(c.hung, node)
+		return
+	}
+
+	calm, cancel := uninterrupted(ctx)
+	defer cancel()
+	if await(calm, exitMax, func() bool { return c.ended(calm, node) }) {
+		c.killed = with(c.killed, node)
+	}
+}
+
+// bringAbout returns when the node is through the moment, or has met its fault. It reports false if neither has happened.
+func (c *Chain) bringAbout(ctx context.Context, moment Word, node string, sprung func() bool) bool {
+	switch moment {
+	case Snapshot:
+		return c.writeUntilSnapshot(ctx, node, c.healthy(ctx), sprung)
+	case CatchUp:
+		c.inject(ctx, Heal, []string{node})
+		return c.awaitFollowers(ctx, []string{node}, c.elections(3), sprung)
+	}
+
+	deposed := c.currentLeader(ctx)
+	if deposed == node { // it can vote only for the leader after the next
+		c.inject(ctx, Cut, []string{node})
+		c.requireWrite(ctx, c.healthy(ctx))
+		deposed = c.leader
+	}
+	c.inject(ctx, Cut, []string{deposed})
+	defer c.inject(ctx, Heal, []string{deposed})
+	c.inject(ctx, Heal, []string{node})
+
+	others := without(c.healthy(ctx), deposed)
+	return poll(ctx, c.elections(3), func() bool { return sprung() || c.statuses(ctx, others).leader(others) != "" })
+}
+
+// injectInData passes messages until the node has a part of what it lacks.
+func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
+	nodes := []string{node}
+	goal := applied(c.lastStatus(ctx, c.leader))
+	c.cut(ctx, Cut, nodes)
+	c.resume(ctx, nodes)
+
+	peers := c.healthy(ctx)
+	inward := between(peers, nodes)
+	outward := between(nodes, peers)
+	received := 0
+	isBehind := true
+	await(ctx, c.elections(3), func() bool {
+		for _, m := range c.gate.waiting(inward) {
+			received += m.size
+		}
+		if c.pass(ctx, func(l harness.Link) bool { return inward(l) || outward(l) }) {
+			isBehind = applied(c.status(ctx, node)) < goal
+		}
+		return !isBehind || received >= s.Nth*receivedUnit
+	})
+
+	size := humanize.Size(uint64(received >> 10 << 10))
+	if !isBehind || received < s.Nth*receivedUnit {
+		c.miss("%s received only %s to catch up", node, size)
+		c.inject(ctx, Heal, nodes)
+		return
+	}
+
+	noted := len(c.round().Steps)
+	c.inject(ctx, s.Does, nodes)
+	if len(c.round().Steps) > noted {
+		c.round().Steps[noted].When = "after the first " + size + " of what it lacked"
+	}
+}

@@ -1,0 +1,212 @@
+package chain
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/internal/sets"
+)
+
+// Step is an item of a plan that does one thing to one node. It is written WORD:NODE, as in cut:b. A fault can wait for a moment, as in
+// kill:b@vote-2, and a command can go to another node than the leader, as in remove:c@a.
+type Step struct {
+	Does, Node Word
+	At         Word // a moment or a node; may be empty
+	Nth        int  // of the moment
+}
+
+// Steps have these words, and some of those of a reign.
+const (
+	Cut      Word = "cut"
+	Deaf     Word = "deaf"
+	Mute     Word = "mute"
+	Fast     Word = "fast"
+	Throttle Word = "throttle"
+	Fail     Word = "fail"
+	Hang     Word = "hang"
+	Lose     Word = "lose"
+	Heal     Word = "heal"
+
+	Fill    Word = "fill"
+	Compact Word = "compact"
+	Wait    Word = "wait"
+
+	Start    Word = "start"
+	Add      Word = "add"
+	Learner  Word = "learner"
+	Transfer Word = "transfer"
+
+	Depend Word = "need"
+	Lead   Word = "lead"
+
+	Behind    Word = "behind"
+	FarBehind Word = "far-behind"
+	Longer    Word = "longer"
+	Compacted Word = "compacted"
+	OlderTerm Word = "older-term"
+	NewerTerm Word = "newer-term"
+)
+
+// Only events have these words.
+const (
+	Expel   Word = "expel"   // the step remove
+	Replace Word = "replace" // at the end of a round
+	Spared  Word = "spared"  // a fault has waited in vain for its disk call
+)
+
+// Steps are the words with which a step begins.
+var Steps = []Meaning{
+	{Cut, 0, "the node is cut off"},
+	{Deaf, OneWayCuts, "the node can send, but not receive"},
+	{Mute, OneWayCuts, "the node can receive, but not send"},
+	{Kill, Kills, "the node is killed"},
+	{Power, Kills | PowerCuts, "the node loses power"},
+	{Pause, Pauses, "the node is paused"},
+	{Restart, Kills, "the node is killed, and starts again"},
+	{Fast, Messages | FastClocks, "the clocks of the node run four times as fast"},
+	{Fail, Messages | Kills | DiskErrors, "a write or an fsync of the node returns EIO; needs a moment at the disk"},
+	{Hang, Messages | DiskHangs, "the fsyncs of the node block; needs a moment at the disk"},
+	{Throttle, Messages, "each connection buffers only 16 KiB, until the end of the chain; only with all"},
+	{Lose, Messages, "the messages from and to the node that wait at a cut are lost; otherwise they arrive at the heal"},
+	{Heal, 0, "all faults of the node end"},
+
+	{Write, 0, "when the healthy nodes have a leader, all clients but five write to the node"},
+	{Pile, 0, "these clients write to a node that cannot commit, and wait long for the answers"},
+	{Read, 0, "a client reads the latest write at the node"},
+	{Fill, 0, "clients write until the next snapshot is nearly due"},
+	{Compact, 0, "clients write until the node shows a new snapshot"},
+	{Wait, 0, "the time of an election passes"},
+
+	{Start, Commands | NewNodes, "an empty node starts; only with new"},
+	{Add, Commands, "the leader is asked to make the node a voter"},
+	{Learner, Commands | Learners, "the leader is asked to make the node a learner"},
+	{Remove, Commands, "the leader is asked to remove the node, which lives on"},
+	{Transfer, Transfers, "the leader is asked to transfer the leadership to the node"},
+
+	{Serve, 0, "the healthy nodes must make progress, and clients then read at the node"},
+	{Depend, 0, "the node is healed, and followers are cut off until the majority needs it; this majority must make progress"},
+	{Lead, 0, "like need; the node then meets only voters with older logs, so that it must become their leader"},
+
+	{Behind, 0, "the round counts only if the node has applied less than the leader"},
+	{FarBehind, 0, "the round counts only if the node has applied less than the leader's snapshot has"},
+	{Longer, 0, "the round counts only if the node is far behind, but its log goes beyond the leader's snapshot"},
+	{Compacted, 0, "the round counts only if the log of the node ends at its own snapshot"},
+	{OlderTerm, 0, "the round counts only if the node has an older term than the leader"},
+	{NewerTerm, 0, "the round counts only if the node has a newer term than the leader, or is a candidate"},
+}
+
+// A step names its node by one of these words.
+const (
+	TheLeader  Word = "leader"
+	AFollower  Word = "follower"
+	TheNewNode Word = "new"
+	Followers  Word = "followers"
+	AllNodes   Word = "all"
+)
+
+// letters name the voters at the start of a round, and first their leader.
+var letters = []Word{"a", "b", "c", "d", "e"}
+
+// Targets are the words for nodes.
+var Targets = []Meaning{
+	{"a", 0, "the leader at the start of the round"},
+	{"b", 0, "its first follower, in a random order"},
+	{"c", 0, "its second follower"},
+	{"d", 0, "its third follower"},
+	{"e", 0, "its fourth follower"},
+	{TheLeader, 0, "the node that leads now, or has led last"},
+	{AFollower, 0, "a healthy voter that does not lead; of several, the one with the last letter"},
+	{TheNewNode, 0, "the node of the step start"},
+	{AllNodes, 0, "all nodes; only with kill, power, restart, throttle, lose, heal, read and serve"},
+	{Followers, 0, "like all, but without the node that has led last"},
+}
+
+// A fault can wait for one of these moments, or for Vote or Snapshot.
+const (
+	CatchUp Word = "catch-up"
+	Receive Word = "receive"
+)
+
+// Moments are what a step brings about, to inject its fault in the middle of it.
+var Moments = []Meaning{
+	{Vote, Messages | CallStops, "the node is healed, and the leader is cut off for one election: the Nth disk call of the node"},
+	{Snapshot, Messages | CallStops, "the node is healed, and takes a snapshot: the Nth disk call, from the first that is no routine"},
+	{CatchUp, Messages | CallStops, "the node is healed, and truncates its log, installs a snapshot or appends entries: the Nth disk call"},
+	{Receive, Messages, "the node is healed, has received N times 48 KiB, and has not yet caught up"},
+}
+
+var (
+	several      = Item{AllNodes, Followers}
+	commandSteps = Item{Add, Learner, Remove, Transfer}
+	stepsAtDisk  = Item{Kill, Power, Fail, Hang}
+	stepsInData  = Item{Kill, Power, Pause, Cut}
+	stepsAtAll   = Item{Kill, Power, Restart, Throttle, Lose, Heal, Read, Serve}
+)
+
+// Step returns false if the item is a reign.
+func (i Item) Step() (Step, bool) {
+	does, rest, isStep := strings.Cut(string(i[0]), ":")
+	if !isStep {
+		return Step{}, false
+	}
+
+	node, at, _ := strings.Cut(rest, "@")
+	step := Step{Does: Word(does), Node: Word(node), At: Word(at)}
+	dash := strings.LastIndex(at, "-")
+	if nth, err := strconv.Atoi(at[dash+1:]); err == nil && dash > 0 && nth > 0 {
+		step.At = Word(at[:dash])
+		step.Nth = nth
+	}
+	return step, true
+}
+
+func (s Step) check() error {
+	if err := checkWord(string(s.Does), Steps); err != nil {
+		return err
+	}
+	if err := checkWord(string(s.Node), Targets); err != nil {
+		return err
+	}
+
+	switch {
+	case several.Has(s.Node) && !stepsAtAll.Has(s.Does):
+		return fmt.Errorf("%s is for one node, not for %s", s.Does, s.Node)
+	case s.Does == Start && s.Node != TheNewNode:
+		return errors.New("only an empty node can start: write start:new, or heal a node that was killed")
+	case s.Does == Throttle && s.Node != AllNodes:
+		return errors.New("all nodes have the same buffers: write throttle:all")
+	case s.At == "" && s.Does != Fail && s.Does != Hang:
+		return nil
+	case commandSteps.Has(s.Does) && s.Nth == 0 && !several.Has(s.At):
+		return checkWord(string(s.At), Targets)
+	}
+	return s.checkMoment()
+}
+
+func (s Step) checkMoment() error {
+	if s.Nth == 0 || several.Has(s.Node) {
+		return errors.New("a fault at a moment needs one node, the moment and a number from 1, as in kill:b@vote-2")
+	}
+	if err := checkWord(string(s.At), Moments); err != nil {
+		return err
+	}
+
+	possible := stepsAtDisk
+	if s.At == Receive {
+		possible = stepsInData
+	}
+	if !possible.Has(s.Does) {
+		return fmt.Errorf("%s cannot wait for the moment %s; use one of %v", s.Does, s.At, possible)
+	}
+	return nil
+}
+
+func (s Step) meanings() []Meaning {
+	is := func(word Word) func(Meaning) bool {
+		return func(m Meaning) bool { return m.Word == word }
+	}
+	return slices.Concat(sets.Filter(Steps, is(s.Does)), sets.Filter(Moments, is(s.At)))
+}
