@@ -64,6 +64,9 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 	for _, gap := range unfit {
 		head = append(head, "not tried: "+gap.What+": "+gap.Why)
 	}
+	if generator := space.Rounds(h.Shard.HasName, nil); generator != nil {
+		head = append(head, "generated rounds: "+humanize.Count(generator.Coverage().Pairs, "pair")+" of situations fit")
+	}
 	return head, h.drawn(space.Draw)
 }
 

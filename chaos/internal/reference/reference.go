@@ -13,7 +13,9 @@ const schemaFile = "x-raftlab.schema.json"
 // Files returns the content of each file, by its name.
 func Files() (map[string]string, error) {
 	schema, err := schemaText()
-	return map[string]string{"faults.md": faultsPage(), "fields.md": fieldsPage(), "scenarios.md": scenariosPage(), schemaFile: schema}, err
+	return map[string]string{
+		"faults.md": faultsPage(), "fields.md": fieldsPage(), "scenarios.md": scenariosPage(), "rounds.md": roundsPage(), schemaFile: schema,
+	}, err
 }
 
 // escapes keeps Markdown from reading a help text, such as db*=5432,etcd*=2379, as markup.

@@ -59,10 +59,12 @@ If the nodes use both, it takes the datagrams for gossip: a cut holds them, but 
 A power cut of a node resets its connections to the nodes that are cut off. Elsewhere the lab uses network partitions.
 It also directs the clients: they read the latest writes at each leader that serves, and at the deposed one.
 
-The waits follow the measured time of an election. If a majority elects nobody in 45 s, or longer in a slow store, the chain ends.
-In virtual time, this fails the check *availability*, provided that the nodes answer and have begun elections, and that no member was removed.
+The waits follow the measured time of an election. If a connected majority stalls, the chain keeps it alone until it recovers, or until
+the [rule of progress](../background/liveness.md) can decide. Learners belong to no majority.
+After a round, a removed node is added again. With removed=replaced, a spare node takes its place, or the cluster stays smaller if none is left.
+A hunt sets this if the store does not promise leave.
 
-A plan has one item for each leader. The first item is for the node that leads already. An item begins with one of these words:
+A plan has one item for each leader, and may have [steps](rounds.md#steps) too. The first leader is the node that leads already. Its item begins with one of these words:
 `
 
 func scenariosPage() string {

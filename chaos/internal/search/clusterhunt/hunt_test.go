@@ -60,7 +60,7 @@ func hunted(t *testing.T, s system, changes ...func(*hunt.Hunt, *swarm.Subject, 
 				space, err := swarm.New(subject)
 				return space, "", err
 			}}
-		h.Shard = summary.Shard{Count: 1} // no scenario belongs to the number 0
+		h.Shard = summary.Shard{Count: 1} // no scenario and no round belongs to the number 0
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, change := range changes {

@@ -28,7 +28,8 @@ type list struct {
 	running map[uint64]*ledger.Plan // by the seed of their run
 	rowOf   map[uint64]*row         // by the seed of a run, which the runs that examine it have too
 
-	elects bool // a chain has seen an election
+	elects   bool // a chain has seen an election
+	hopeless bool // see skipHopeless
 }
 
 // row is what the hunt knows about a scenario beside its tally.
@@ -92,22 +93,6 @@ func (l *list) next(longest time.Duration) (run swarm.Run, ok bool) {
 		}
 	}
 	return run, false
-}
-
-// repeat is like next, but takes the reached scenario with the fewest runs. One that has failed gets fewer: see recurringShare.
-func (l *list) repeat(longest time.Duration) (run swarm.Run, ok bool) {
-	turns := func(r *row) int {
-		if l.ledger.Status(r.Name) == ledger.Failed {
-			return r.runs * recurringShare
-		}
-		return r.runs
-	}
-
-	reached := sets.Filter(l.rows, func(r *row) bool { return r.reached })
-	if len(reached) == 0 {
-		return run, false
-	}
-	return l.begin(slices.MinFunc(reached, func(a, b *row) int { return turns(a) - turns(b) }), longest)
 }
 
 func (l *list) begin(r *row, longest time.Duration) (run swarm.Run, ok bool) {
@@ -186,6 +171,7 @@ func (l *list) skipHopeless(tried *row, o *hunt.Outcome) {
 		return
 	}
 
+	l.hopeless = true
 	l.skip("the lab saw no election in "+tried.Name, func(r *row) bool { return len(r.Plan()) > 0 })
 }
 

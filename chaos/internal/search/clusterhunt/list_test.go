@@ -142,25 +142,6 @@ func TestAShortHuntPassesAndSaysHowFarItHasCome(t *testing.T) {
 	}
 }
 
-func TestAfterTheListHalfOfTheTimeRepeatsTheReachedScenarios(t *testing.T) {
-	var runs []schedule.Schedule
-	hunted(t, recording(&runs), withList, missingFigure8(t, 2), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
-		h.Until = summary.UntilDeadline
-		h.Deadline = time.Now().Add(8 * time.Minute)
-	})
-
-	var all time.Duration
-	took := map[string]time.Duration{}
-	for _, run := range runs[2+len(scenarios.All()):] {
-		all += run.End
-		took[scenarioOf(run)] += run.End
-	}
-	random := took[""].Seconds() / all.Seconds()
-	if random < 0.35 || random > 0.65 || took[figure8] > 0 || len(took) != len(scenarios.All()) {
-		t.Errorf("seed 1: random runs have the share %.2f, and the times are %v", random, took)
-	}
-}
-
 func TestAHuntUntilAnEmptyListGetsItsVerdictFromARandomRun(t *testing.T) {
 	s, _, _ := hunted(t, healthy, withList, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = []string{"reset"} })
 	if s.Verdict != verdict.Pass || s.Ended() != 2 || s.Pace.OutOfTime {

@@ -18,12 +18,13 @@ import (
 // searcher is the hunt of a cluster in progress.
 type searcher struct {
 	*hunt.State
-	list    *list    // nil during the first run
-	drawing *drawing // the same
+	list       *list       // nil during the first run
+	drawing    *drawing    // the same
+	generating *generating // the same
 
 	listDone    bool
-	randomLead  time.Duration // how much more the random runs have cost since then than the repeated scenarios
-	knownModels []string      // like Finding.Model, for the known findings that have occurred
+	spent       costs
+	knownModels []string // like Finding.Model, for the known findings that have occurred
 
 	failedBefore []swarm.Run // of the last hunt, which this one has not begun yet
 
@@ -71,6 +72,7 @@ func (s *searcher) begin(ctx context.Context) error {
 	s.list = newList(s.State)
 	s.setAsideKnown(o)
 	s.drawing = newDrawing(s.State, o)
+	s.generating = newGenerating(s.State)
 	s.drawing.add(o)
 	s.count(o)
 

@@ -233,6 +233,7 @@ func (s *Summary) tail() string {
 	}
 	b.WriteString(s.scenariosSection())
 	b.WriteString(s.triedSection())
+	b.WriteString(s.roundsSection())
 	b.WriteString(s.pairsSection())
 
 	b.WriteString("\n## What was not tried\n\n")
@@ -399,6 +400,9 @@ func (s *Summary) printCluster(stdout io.Writer) {
 
 	fmt.Fprintln(stdout)
 	s.printScenarios(stdout)
+	if s.HasRounds() {
+		paragraph(stdout, "rounds", s.Rounds.String())
+	}
 	paragraph(stdout, "runs", counted(s.Runs))
 	paragraph(stdout, "faults", s.faultCounts())
 	if s.Code != nil {

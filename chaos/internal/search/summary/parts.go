@@ -95,6 +95,8 @@ func (s *Summary) leaveOut() bool {
 	withVariants := slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return len(f.Variants) == 0 })
 
 	switch {
+	case s.Rounds != nil && len(s.Rounds.Done()) > 0:
+		s.Rounds = s.Rounds.WithoutNames()
 	case len(s.Pairs) > 0:
 		s.Pairs = nil
 	case len(s.Undecided) > 0:
@@ -131,6 +133,7 @@ func Join(sum Summary, packed [][]byte, dir string, command func(file string) st
 	sum.Faults = map[string]Injections{}
 	sum.Workloads = map[string]int{}
 	sum.Pairs = Pairs{}
+	sum.Rounds = nil
 
 	for _, data := range packed {
 		var part Summary
@@ -177,6 +180,7 @@ func (s *Summary) join(part Summary) {
 	s.CPU = s.CPU.plus(part.CPU)
 	s.Pace.Join(part.Pace)
 	s.Pairs.join(part.Pairs)
+	s.Rounds = s.Rounds.Join(part.Rounds)
 
 	s.Unstarted = cmp.Or(s.Unstarted, part.Unstarted)
 	s.GaveUp = s.GaveUp || part.GaveUp

@@ -20,8 +20,11 @@ type Shard struct {
 const shardsMax = 1000
 
 // Has reports whether an entry belongs to the shard. Only its name decides, so the shards agree even if their lists differ.
-func (s Shard) Has(e ledger.Entry) bool {
-	sum := sha256.Sum256([]byte(e.Name()))
+func (s Shard) Has(e ledger.Entry) bool { return s.HasName(e.Name()) }
+
+// HasName is like Has, for anything that shards divide.
+func (s Shard) HasName(name string) bool {
+	sum := sha256.Sum256([]byte(name))
 	return s.Count == 0 || binary.BigEndian.Uint32(sum[:])%uint32(s.Count) == uint32(s.Number-1)
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/rounds"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
@@ -38,6 +39,7 @@ type Summary struct {
 	Faults    map[string]Injections `json:"faults"`
 	Workloads map[string]int        `json:"workloads"` // number of judged runs, for each that fits
 	Pairs     Pairs                 `json:"states,omitempty"`
+	Rounds    *rounds.Coverage      `json:"rounds,omitempty"` // nil if no generated round fits
 	Pace      Pace                  `json:"pace,omitzero"`
 	Undecided []Undecided           `json:"undecided,omitempty"`
 

@@ -112,6 +112,14 @@ func (s *Space) ScenarioRun(scenario scenarios.Scenario, seed uint64, varied boo
 		nodes = pick(r, clusters)
 	}
 
+	run := s.runOf(scenario, seed, nodes)
+	if varied {
+		run.Schedule.Settings = s.drawSettings(seed)
+	}
+	return run
+}
+
+func (s *Space) runOf(scenario scenarios.Scenario, seed uint64, nodes []string) Run {
 	run := Run{Schedule: s.scheduleOf(scenario, seed, nodes), About: scenario.Name}
 	plan := &run.Schedule
 	plan.Load = s.withFixedValues(s.bearable(plan.Load))
@@ -126,9 +134,6 @@ func (s *Space) ScenarioRun(scenario scenarios.Scenario, seed uint64, varied boo
 	}
 	if len(scenario.Plan()) > 0 && slices.Contains(s.Workloads, "registers") { // a chain asks for single reads and writes
 		plan.Workload = "registers"
-	}
-	if varied {
-		plan.Settings = s.drawSettings(seed)
 	}
 	return run
 }

@@ -1,0 +1,13 @@
+// Package rounds generates the short plans with which a hunt goes beyond its list. A round brings one node into a state, lets something
+// happen under a fault, and then makes that node matter:
+//
+//	learner:b,serve:all,cut:b,add:b,serve:all,cut:leader,need:b
+//
+// Here a learner is cut off, is promoted without knowing it, and must then vote.
+//
+// A round has one value of each dimension, and each value has a few steps (values.go). Most bugs need two values at once, so a [Generator]
+// covers them, as combinatorial testing does: first each value alone, then each feasible pair, and then triples. A value counts only if the
+// record shows that the conditions of its steps came true.
+//
+// Package chain executes the plans, and the usual checks judge them. No value names a system or a bug.
+package rounds

@@ -1,0 +1,156 @@
+package rounds
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/schedule"
+)
+
+const seed = 7
+
+func anything[T any](T) bool { return true }
+
+func ableCluster() Cluster {
+	return Cluster{Sizes: []int{3, 5}, Allows: anything[chain.Plan], Bears: anything[schedule.Load], Rejoins: true, Spares: 3}
+}
+
+// execute lets the generator draw runs in which the items meet their conditions if `meets` says so.
+func execute(g *Generator, runs int, meets func(chain.Item) bool) (all []Run) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	for range runs {
+		run := g.Next(random, 12)
+		var records []*chain.Record
+		for _, r := range run.Rounds {
+			var executed chain.Round
+			for _, item := range r.Plan {
+				executed.Met = append(executed.Met, meets(item))
+			}
+			records = append(records, &chain.Record{Rounds: []chain.Round{executed}})
+		}
+		g.Add(run, records)
+		all = append(all, run)
+	}
+	return all
+}
+
+func plansOf(c Cluster) (plans []chain.Plan) {
+	for _, run := range execute(New(c, anything, nil), 12, anything) {
+		for _, r := range run.Rounds {
+			plans = append(plans, r.Plan)
+		}
+	}
+	return plans
+}
+
+func TestEachValueIsInSomeFeasibleRound(t *testing.T) {
+	s := newSpace(anything, true)
+	for name, v := range named {
+		if s.plainest(v) == nil {
+			t.Errorf("no round can have the value %q", name)
+		}
+	}
+}
+
+func TestConstraintsNameOnlyValuesThatExist(t *testing.T) {
+	for _, v := range named {
+		for _, name := range slices.Concat(v.only, v.not) {
+			if named[name] == nil {
+				t.Errorf("%q names the unknown value %q", v.Name, name)
+			}
+		}
+	}
+}
+
+func TestFewRoundsCoverEachFeasiblePair(t *testing.T) {
+	g := New(ableCluster(), anything, nil)
+	execute(g, 50, anything)
+
+	if c := g.Coverage(); len(c.Reached) != c.Pairs || c.Pairs < 1000 {
+		t.Errorf("seed %d: %s", seed, c)
+	}
+}
+
+func TestAPairWithoutEvidenceDoesNotCount(t *testing.T) {
+	g := New(ableCluster(), anything, nil)
+	execute(g, 10, func(item chain.Item) bool { return item[0] != "lose:all" })
+
+	c := g.Coverage()
+	if !slices.Contains(c.Missing, "lost") || strings.Contains(strings.Join(c.Reached, "\n"), "lost") {
+		t.Errorf("seed %d: no message was lost, but only these values are missing: %v", seed, c.Missing)
+	}
+}
+
+func TestTheNextHuntGoesOnWithTheRest(t *testing.T) {
+	first := New(ableCluster(), anything, nil)
+	execute(first, 30, anything)
+	done := first.Coverage().Done()
+
+	next := New(ableCluster(), anything, done)
+	execute(next, 30, anything)
+	if c := next.Coverage(); len(done) == c.Pairs || len(c.Done()) != c.Pairs {
+		t.Errorf("seed %d: after %d pairs, %s", seed, len(done), c)
+	}
+}
+
+func TestShardsWithOneSeedCoverAllPairsTogether(t *testing.T) {
+	var sum *Coverage
+	for shard := range 3 {
+		g := New(ableCluster(), func(name string) bool { return len(name)%3 == shard }, nil)
+		execute(g, 28, anything)
+		sum = sum.Join(g.Coverage())
+	}
+
+	if len(sum.Reached) != sum.Pairs {
+		t.Errorf("seed %d: %s", seed, sum)
+	}
+}
+
+func TestNoRoundHasWhatTheClusterDoesNotAllow(t *testing.T) {
+	for _, need := range []chain.Need{chain.Messages, chain.Kills, chain.Commands, chain.PowerCuts | chain.DiskErrors | chain.FastClocks} {
+		c := ableCluster()
+		c.Allows = func(p chain.Plan) bool { return !p.Needs(need) }
+		for _, plan := range plansOf(c) {
+			if plan.Needs(need) {
+				t.Fatalf("seed %d: %s needs %b", seed, plan, need)
+			}
+		}
+	}
+}
+
+func TestARemovedNodeReturnsOnlyIfTheStoreAllowsIt(t *testing.T) {
+	c := ableCluster()
+	c.Rejoins = false
+	for _, plan := range plansOf(c) {
+		if _, after, _ := strings.Cut(plan.String(), "remove:b"); strings.Contains(after, "add:b") {
+			t.Errorf("seed %d: %s", seed, plan)
+		}
+	}
+}
+
+func TestTheFaultsOfAMomentGoThroughTheCallsThatTheStoreMakes(t *testing.T) {
+	const made = 11
+	random := rand.New(rand.NewPCG(seed, 0))
+	values := newSpace(anything, true).plainest(named["in a vote"])
+	all := calls{}
+
+	hit := map[int]bool{}
+	inVain := 0
+	for range 4 * made {
+		nth := all.next(random, values)
+		event := chain.Event{What: chain.Kill, Count: nth, When: "at a call"}
+		if nth > made {
+			event = chain.Event{What: chain.Spared, Count: made}
+			inVain++
+		}
+		hit[min(nth, made+1)] = true
+		all.learn(Round{values: values}, chain.Round{Steps: []chain.Event{event}})
+	}
+
+	if len(hit) != made+1 || inVain != 1 {
+		t.Errorf("seed %d: of %d calls, the faults tried %v, and %d came too late", seed, made, hit, inVain)
+	}
+}

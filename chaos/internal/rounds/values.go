@@ -1,0 +1,217 @@
+package rounds
+
+import "slices"
+
+// Dimension is one choice of a round. Its first value is the plain one, which a short round has wherever it can.
+type Dimension struct {
+	Name   string
+	Values []*Value
+}
+
+// Value is a part of a round.
+type Value struct {
+	Name string // no two values have the same
+	// Steps has X for the node of the round. In a moment, FAULT stands for the value of the next dimension, and N for a number.
+	Steps string
+
+	weight int  // how often it is drawn, if coverage does not decide; low if it costs much
+	absent bool // nothing happens, so that no pair has it
+
+	only []string // of each dimension that it names, the round must have one of these values
+	not  []string
+
+	vote                vote
+	dimension, position int
+}
+
+// vote is what a value has to do with the vote of the node.
+type vote int
+
+const (
+	keepsVote vote = iota
+	losesVote
+	isRemoved
+	gainsVote
+	doubtsVotes // no bare majority is sure until all nodes have been connected
+	needsVote   // a node without a vote is added first
+)
+
+// The positions of the dimensions with which the code deals.
+const (
+	ofCluster  = 0
+	ofSize     = 1
+	ofNode     = 2
+	ofTail     = 6
+	ofLog      = 7
+	ofMessages = 10
+	ofMoment   = 11
+	ofBlow     = 12
+	ofEnd      = 13
+)
+
+const (
+	leader      = "leader"
+	newNode     = "new node"
+	largeValues = "large values"
+	longBacklog = "long backlog"
+	leaderChain = "chain of leaders"
+)
+
+var (
+	voters     = []string{"follower", leader, "just promoted"}
+	nonVoters  = []string{"learner", "just demoted", "removed", newNode}
+	nonMembers = []string{"removed", newNode}
+
+	cutsOff       = []string{"cut", "cannot send"}
+	holdsMessages = []string{"cut", "cannot send", "cannot receive", "leader cut", "leader cannot receive"}
+	atLeader      = []string{"leader cut", "leader cannot receive"}
+	lagging       = []string{"behind", "behind the snapshot", "longer than the snapshot"}
+	atDisk        = []string{"in a vote", "in a snapshot", "in a catch-up"}
+
+	// After these, the others may be no majority without the leader.
+	shrinks = []string{"leader removed", "down to one node"}
+)
+
+// Dimensions are in the order of their steps. All rounds of a run have the same values of the first two.
+var Dimensions = []Dimension{
+	{"the cluster", []*Value{
+		{Name: "3 nodes", weight: 4},
+		{Name: "4 nodes", weight: 1},
+		{Name: "5 nodes", weight: 1},
+	}},
+	{"sizes", []*Value{
+		{Name: "small", weight: 4, absent: true},
+		{Name: largeValues, weight: 2, Steps: "throttle:all"},
+		{Name: longBacklog, weight: 1},
+	}},
+	{"the node", []*Value{
+		{Name: "follower", weight: 10},
+		{Name: leader, weight: 8},
+		{Name: "learner", weight: 2, Steps: "learner:X,serve:all", vote: losesVote},
+		{Name: "just demoted", weight: 1, Steps: "learner:X", vote: losesVote},
+		{Name: "just promoted", weight: 1, Steps: "learner:X,serve:all,add:X,serve:all"},
+		{Name: "removed", weight: 1, Steps: "remove:X,serve:all", vote: isRemoved},
+		{Name: newNode, weight: 1, Steps: "start:new", vote: losesVote},
+	}},
+	{"its clock", []*Value{
+		{Name: "right clock", weight: 9, absent: true},
+		{Name: "fast clock", weight: 1, Steps: "fast:X"},
+	}},
+	{"its snapshot", []*Value{
+		{Name: "any snapshot", weight: 8, absent: true},
+		{Name: "log ends at its snapshot", weight: 2, Steps: "compact:X,compacted:X", not: nonMembers},
+		{Name: "snapshot is due", weight: 1, Steps: "fill:X", not: nonMembers},
+	}},
+	{"the fault", []*Value{
+		{Name: "cut", weight: 10, Steps: "cut:X"},
+		{Name: "kill", weight: 3, Steps: "kill:X"},
+		{Name: "power cut", weight: 2, Steps: "power:X"},
+		{Name: "pause", weight: 2, Steps: "pause:X"},
+		{Name: "cannot send", weight: 2, Steps: "mute:X"},
+		{Name: "cannot receive", weight: 2, Steps: "deaf:X", not: []string{leader}},
+		{Name: "leader cut", weight: 3, Steps: "cut:a", not: slices.Concat(lagging, []string{leader})},
+		{Name: "leader cannot receive", weight: 1, Steps: "deaf:a", not: slices.Concat(lagging, []string{leader, "newer term"}),
+			only: []string{"all heals", "is needed for an election", "all restart", leaderChain}},
+	}},
+	{"its last entries", []*Value{
+		{Name: "committed", weight: 10, absent: true},
+		{Name: "conflicting", weight: 3, Steps: "pile:X", only: slices.Concat(cutsOff, lagging, []string{leader})},
+		{Name: "uncommitted change", weight: 2, Steps: "remove:c@X", vote: doubtsVotes,
+			only: slices.Concat(cutsOff, lagging, []string{leader})},
+	}},
+	{"its log", []*Value{
+		{Name: "current", weight: 3, absent: true},
+		{Name: "behind", weight: 3, Steps: "write:leader,behind:X"},
+		{Name: "behind the snapshot", weight: 3, Steps: "compact:leader,far-behind:X"},
+		{Name: "longer than the snapshot", weight: 3, Steps: "compact:leader,longer:X",
+			only: []string{"conflicting", "snapshot is due", longBacklog}},
+	}},
+	{"its term", []*Value{
+		{Name: "same term", weight: 6, absent: true},
+		{Name: "newer term", weight: 4, Steps: "wait:X,newer-term:X", only: slices.Concat(holdsMessages, []string{"follower", "just promoted"})},
+		{Name: "older term, by elections", weight: 1, not: atLeader,
+			Steps: "restart:leader,serve:leader,restart:leader,serve:leader,older-term:X"},
+		{Name: "older term, by transfers", weight: 2, not: atLeader,
+			Steps: "serve:leader,transfer:follower,transfer:follower,serve:leader,older-term:X"},
+	}},
+	{"meanwhile", []*Value{
+		{Name: "nothing", weight: 16, absent: true},
+		{Name: "transfer to it", weight: 3, Steps: "transfer:X"},
+		{Name: "transfer to another", weight: 1, Steps: "transfer:follower"},
+		{Name: "it is added", weight: 5, Steps: "add:X,serve:leader", only: nonVoters, not: atLeader, vote: gainsVote},
+		{Name: "it is demoted", weight: 1, Steps: "learner:X", only: voters, vote: losesVote},
+		{Name: "it is removed", weight: 2, Steps: "remove:X", not: nonMembers, vote: isRemoved},
+		{Name: "transfer during its promotion", weight: 1, Steps: "add:X,transfer:X", only: nonVoters, vote: gainsVote},
+		{Name: "transfer during its demotion", weight: 1, Steps: "learner:X,transfer:X", only: voters, vote: losesVote},
+		{Name: "transfer during its removal", weight: 2, Steps: "remove:X,transfer:X", only: voters, vote: isRemoved},
+		{Name: "another is added", weight: 1, Steps: "start:new,add:new,serve:leader", only: voters, not: atLeader},
+		{Name: "leader removed", weight: 2, Steps: "remove:leader"},
+		{Name: "down to one node", weight: 1, Steps: "serve:leader,remove:X,serve:leader,remove:follower,serve:leader",
+			only: slices.Concat(voters, []string{"3 nodes"}), not: atLeader, vote: isRemoved},
+	}},
+	{"held messages", []*Value{
+		{Name: "delivered", weight: 1},
+		{Name: "lost", weight: 1, Steps: "lose:all", only: holdsMessages},
+	}},
+	{"the moment", []*Value{
+		{Name: "no moment", weight: 14, absent: true, only: []string{"no second fault"}},
+		{Name: "in a vote", weight: 1, Steps: "FAULT:X@vote-N", only: voters, not: atLeader},
+		{Name: "in a snapshot", weight: 1, Steps: "FAULT:X@snapshot-N", not: slices.Concat(nonMembers, atLeader)},
+		{Name: "in a catch-up", weight: 4, Steps: "FAULT:X@catch-up-N", only: lagging},
+		{Name: "in a snapshot's transfer", weight: 5, Steps: "FAULT:X@receive-N", only: []string{"behind the snapshot", largeValues}},
+	}},
+	{"the fault at the moment", []*Value{
+		{Name: "no second fault", weight: 1, absent: true, only: []string{"no moment"}},
+		{Name: "killed then", weight: 3, Steps: "kill"},
+		{Name: "power cut then", weight: 3, Steps: "power"},
+		{Name: "disk error then", weight: 2, Steps: "fail", only: atDisk},
+		{Name: "disk delay then", weight: 2, Steps: "hang", only: atDisk},
+		{Name: "cut then", weight: 2, Steps: "cut", only: []string{"in a snapshot's transfer"}},
+	}},
+	{"the end", []*Value{
+		{Name: "all heals", weight: 5},
+		{Name: "stays faulty", weight: 3, Steps: "serve:all"},
+		{Name: "is needed", weight: 3, Steps: "need:X", vote: needsVote},
+		{Name: "is needed for an election", weight: 5, Steps: "cut:leader,need:X", not: shrinks, vote: needsVote},
+		{Name: "leads", weight: 3, Steps: "lead:X,heal:all,serve:all,need:b,need:c", not: shrinks, vote: needsVote},
+		{Name: "restarts", weight: 2, Steps: "need:X,cut:leader,restart:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
+		{Name: "loses power", weight: 1, Steps: "need:X,cut:leader,power:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
+		{Name: "all restart", weight: 1, Steps: "heal:all,serve:all,restart:all"},
+		{Name: leaderChain, weight: 3, not: shrinks, vote: needsVote},
+	}},
+}
+
+// These steps come before a value that needs the vote of the node, if there is a doubt, or if the node has none.
+const (
+	endsDoubt = "heal:all,serve:all"
+	addsNode  = endsDoubt + ",add:X,serve:all"
+)
+
+// A drawn leader of a chain has one of the lengths, and at most one word of each group.
+var (
+	reignLengths   = []string{"write", "write", "serve", "elected", "elected", "append", "commit", "probe", "snapshot"}
+	reignAdditions = [][]string{
+		{"pile"},
+		{"kill", "pause"},
+		{"restart", "power"},
+		{"remove", "remove", "late-request", "late-reply"},
+	}
+)
+
+var named = map[string]*Value{}
+
+func init() {
+	for d, dimension := range Dimensions {
+		for position, v := range dimension.Values {
+			v.dimension = d
+			v.position = position
+			named[v.Name] = v
+		}
+	}
+}
+
+// allows reports whether the constraints of v let a round have the other value too.
+func (v *Value) allows(other *Value) bool {
+	restricts := slices.ContainsFunc(v.only, func(name string) bool { return named[name].dimension == other.dimension })
+	return !slices.Contains(v.not, other.Name) && (!restricts || slices.Contains(v.only, other.Name))
+}

@@ -1,0 +1,79 @@
+package clusterhunt
+
+import (
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/rounds"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
+)
+
+// generating makes the runs with generated rounds. The caller of each method holds the lock.
+type generating struct {
+	*hunt.State
+	generator *rounds.Generator     // nil if no round fits
+	running   map[uint64]rounds.Run // by seed
+	begun     int
+	fruitless int // runs in a row without a judged round
+}
+
+func newGenerating(s *hunt.State) *generating {
+	g := &generating{State: s, running: map[uint64]rounds.Run{}}
+	g.generator = s.Space.Rounds(s.Shard.HasName, g.earlierPairs())
+	if g.generator != nil {
+		s.Summary.Rounds = g.generator.Coverage()
+	}
+	return g
+}
+
+// earlierPairs returns those that the last hunt of this system and shard has reached or inherited.
+func (g *generating) earlierPairs() []string {
+	for _, dir := range g.Earlier {
+		last, err := summary.Read(dir)
+		isSame := err == nil && last.System == g.Summary.System && last.Backend == g.Summary.Backend
+		if isSame && last.Rounds != nil {
+			return last.Rounds.Done()
+		}
+	}
+	return nil
+}
+
+func (g *generating) next() swarm.Run {
+	seed := swarm.RoundsSeed(g.Seed+g.Shard.FirstSeed(), g.begun)
+	g.begun++
+
+	run, drawn := g.Space.RoundsRun(g.generator, seed)
+	g.running[seed] = drawn
+	if _, listed := g.Summary.Faults[string(fault.Chain)]; !listed {
+		g.Summary.Faults[string(fault.Chain)] = summary.Injections{}
+	}
+	return run
+}
+
+// add takes in a run of the search, and reports whether it had generated rounds.
+func (g *generating) add(o *hunt.Outcome) bool {
+	drawn, isOwn := g.running[o.Run.Seed]
+	if !isOwn || o.Label != swarm.RoundsLabel(drawn) { // a finding of the last hunt may have the same seed
+		return false
+	}
+	delete(g.running, o.Run.Seed)
+
+	records := make([]*chain.Record, len(drawn.Rounds))
+	for _, f := range o.Faults {
+		wasExecuted := f.Evidence.Outcome == fault.Verified || f.Evidence.Outcome == fault.Unmet
+		if wasExecuted && o.Judged() && o.Recovered() && f.Number <= len(records) {
+			records[f.Number-1] = f.Chain
+		}
+	}
+
+	before := g.Summary.Rounds.Rounds
+	g.generator.Add(drawn, records)
+	g.Summary.Rounds = g.generator.Coverage()
+
+	g.fruitless++
+	if g.Summary.Rounds.Rounds > before {
+		g.fruitless = 0
+	}
+	return true
+}
