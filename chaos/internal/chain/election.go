@@ -50,7 +50,11 @@ func (e *election) see(now statuses) {
 	e.seen = now
 	for node, status := range now {
 		campaigns := status.Role == "candidate" || e.told[node] < status.Term
-		if status.Term > e.reported[node] && campaigns {
+		begins := status.Term > e.reported[node] && campaigns
+		if status.Inferred { // a silent node is given the term of the latest leader
+			begins = status.Role == "candidate"
+		}
+		if begins {
 			e.begun[node] = status.Term
 		}
 		e.reported[node] = status.Term

@@ -51,3 +51,13 @@ func TestTheLabDelaysAVoteAndNotTheGossipBeforeIt(t *testing.T) {
 		}
 	})
 }
+
+func TestAnInferredTermAloneProvesNoCampaign(t *testing.T) {
+	e := election{before: 1, reported: map[string]uint64{}, begun: map[string]uint64{}}
+	e.see(statuses{"n1": {Role: "follower", Term: 2, Inferred: true}, "n2": {Role: "follower", Term: 2, Inferred: true}})
+	e.see(statuses{"n1": {Role: "follower", Term: 2, Inferred: true}, "n2": {Role: "candidate", Term: 2, Inferred: true}})
+
+	if got := e.candidates([]string{"n1", "n2"}); !slices.Equal(got, []string{"n2"}) {
+		t.Errorf("the candidates are %v, want n2", got)
+	}
+}
