@@ -19,7 +19,7 @@ const campaignBytes = 8 << 10
 // holdsElections reports whether the system declares that it replaces its leader, or its nodes show this. A role and a term alone do
 // not, because any database with a primary reports them. A store with other services may leave its elections to them.
 func (j *judge) holdsElections() bool {
-	if j.HasFailover || j.NoFailover || len(j.Services) > 0 || !j.leaderKnown() {
+	if j.HasFailover || j.NoFailover || len(j.Services) > 0 {
 		return j.HasFailover
 	}
 

@@ -182,8 +182,6 @@ func TestWhatACorrectStoreMayDoIsNoStall(t *testing.T) {
 	lagging := func(s *harness.Status) { s.Applied -= 5 }
 	cached := func(s *harness.Status) { s.Applied -= s.Applied % 10 }
 	noFailover := func(r *Record) { r.NoFailover = true }
-	onlyRoles := func(r *Record) { r.Observed.Commit = 0 }
-	noStatus := func(r *Record) { r.NoMonitor = "no status" }
 	failedOnce := func(r *Record) {
 		r.History.Operations[0].Kind = linearizability.CAS
 		r.History.Operations[0].Outcome = linearizability.Failed
@@ -211,9 +209,6 @@ func TestWhatACorrectStoreMayDoIsNoStall(t *testing.T) {
 		"a leader without a no-op is behind": healthy(t).freeze("n1").freeze("n2").spare(five...),
 		"the leader backs off":               healthy(t).inject("crash n2").with(longBackoff),
 		"a store without failover":           healthy(t).with(noFailover).inject("crash n3").refuseWrites(),
-		"a primary that may be fixed":        healthy(t).with(onlyRoles).inject("crash n1").refuseWrites(),
-		"such a primary in a chain":          healthy(t).with(onlyRoles).chain(without("n1")).refuseWrites(),
-		"a hidden primary":                   healthy(t).with(noStatus).inject("crash n1").refuseWrites(),
 	} {
 		r, c := run.judged()
 		if c.Verdict != Pass || len(r.Warnings) > 0 {
@@ -303,6 +298,32 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 		r, c := healthy(t).inject("crash n3").with(plant).judged()
 		if c.Verdict != Pass || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], want) {
 			t.Errorf("want PASS with the warning %q, got %+v and %q", want, c, r.Warnings)
+		}
+	}
+}
+
+func TestAnOutageOfAStoreThatMayHaveNoFailoverFailsOnlyIfItHoldsElections(t *testing.T) {
+	onlyRoles := func(r *Record) { r.Observed.Commit = 0 }
+	noStatus := func(r *Record) {
+		r.NoMonitor = "no status"
+		r.Observed = harness.Observed{}
+		r.samples = nil
+	}
+
+	for name, run := range map[string]*cluster{
+		"a primary that may be fixed": healthy(t).with(onlyRoles).inject("crash n1").refuseWrites(),
+		"such a primary in a chain":   healthy(t).with(onlyRoles).chain(without("n1")).refuseWrites(),
+		"a hidden primary":            healthy(t).with(noStatus).inject("crash n1").refuseWrites(),
+	} {
+		r, c := run.judged()
+		if c.Verdict != Pass || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "--election") {
+			t.Errorf("%s: want PASS with a warning, got %+v and %q", name, c, r.Warnings)
+		}
+
+		run.NodeLogs = []NodeLog{{Node: "n1", text: "candidate in term 1"}}
+		_, c = run.judged()
+		if c.Verdict != Fail {
+			t.Errorf("%s, with an election in its log: want FAIL, got %+v", name, c)
 		}
 	}
 }

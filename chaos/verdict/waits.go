@@ -144,7 +144,7 @@ func (p *progress) leaderWaits() (waits []wait) {
 // be wrong, which the check "coverage" reports.
 func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) {
 	exempt := p.uncounted
-	mayNeedEachNode := p.NoFailover || !p.HasFailover && !p.leaderKnown()
+	mayNeedEachNode := p.NoFailover || !p.leaderKnown() && !p.holdsElections()
 	if mayNeedEachNode {
 		exempt = merged(slices.Concat(exempt, timesOf(p.Faults, disrupts)))
 	}

@@ -15,8 +15,16 @@ import (
 // warn fills Summary.Warnings.
 func (p *progress) warn() {
 	p.result.Warnings = nil
-	for _, s := range p.stalls() {
+	stalls := p.stalls()
+	for _, s := range stalls {
 		p.warnOfOutage(fmt.Sprintf("%s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From)), s.Beside)
+	}
+
+	isUnjudged := len(stalls) == 0 && p.result.WithoutWrite > p.Bounds.Client && !p.NoFailover && !p.holdsElections()
+	if isUnjudged {
+		p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(
+			"no write for %v although a majority was connected; the lab does not know whether this system fails over, "+
+				"so set --election to demand it, or --no-failover", humanize.Duration(p.result.WithoutWrite)))
 	}
 
 	for _, text := range []string{p.raisedBound(), p.electionStorm(), p.slowWrites()} {

@@ -20,11 +20,11 @@ var (
 	singleCampaign = bug{"single-campaign", "A candidate does not begin a new election after its timeout", "paper §5.2",
 		"Keep the election timer running in a candidate, with a new random timeout for each term."}
 	refusedVotes = bug{"refused-votes", "The voters refuse each candidate, or always split the election", "paper §5.2, §5.4.1",
-		"Check the comparison of logs and terms, the members that each node counts, and that timeouts are random."}
+		"Check how logs and terms are compared, which members count, and that timeouts are random."}
 	hastyCandidate = bug{"election-storm", "A candidate tries again without waiting for its election timeout", "paper §5.2",
 		"Begin an election only when a random timeout has passed."}
 	disruptiveNode = bug{"disruptive-node", "A node that does not hear the leader in time deposes it again and again", "thesis §4.2.3, §9.6",
-		"Use PreVote, refuse votes while a leader is heard, and send heartbeats to each follower independently."}
+		"Use PreVote, refuse votes while a leader is heard, and let nothing delay heartbeats."}
 	noCheckQuorum = bug{"no-check-quorum", "A leader without a majority keeps its followers from an election", "thesis §6.2",
 		"Use CheckQuorum: step down if no majority has replied within an election timeout."}
 	leaderWithoutDisk = bug{"leader-without-disk", "A leader that cannot write goes on sending heartbeats", "thesis §6.2",
@@ -36,7 +36,7 @@ var (
 	stuckApply = bug{"stuck-apply", "A follower does not apply entries that it knows to be committed", "paper Figure 2",
 		"Wake the apply loop whenever commitIndex is above lastApplied, also after a snapshot."}
 	stuckSnapshot = bug{"stuck-snapshot", "A follower does not get past the leader's snapshot", "paper §7",
-		"Send the snapshot if nextIndex is compacted, repeat a failed transfer, and accept entries that directly follow it."}
+		"Send it if nextIndex is compacted, retry after errors, and accept the entry after it."}
 	stuckReplication = bug{"stuck-replication", "The leader does not send a follower the entries that it lacks", "paper §5.3",
 		"Retry after each error or refusal: lower nextIndex, and free what counts as in flight."}
 )

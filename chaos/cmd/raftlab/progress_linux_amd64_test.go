@@ -1,0 +1,74 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
+)
+
+// exampleWith returns a copy of the example store in which one text of a file is replaced.
+func exampleWith(t *testing.T, file, correct, wrong string) (dir string) {
+	t.Helper()
+	dir = filepath.Join(t.TempDir(), "store")
+	if err := os.CopyFS(dir, os.DirFS(storeWithClassicBugs)); err != nil {
+		t.Fatal(err)
+	}
+
+	path := filepath.Join(dir, "server", file)
+	source, err := os.ReadFile(path)
+	if err != nil || !strings.Contains(string(source), correct) {
+		t.Fatalf("%s lacks %q: %v", file, correct, err)
+	}
+	if err := os.WriteFile(path, []byte(strings.Replace(string(source), correct, wrong, 1)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func scenarioResult(t *testing.T, store, scenario string, flags ...string) (r verdict.Result, output string) {
+	t.Helper()
+	out := t.TempDir()
+
+	var said strings.Builder
+	run(append([]string{"run", scenario, "--system", store, "--backend", "virtual", "--seed", "1", "--out", out}, flags...), &said, &said)
+	r, err := verdict.ReadResult(filepath.Join(out, "latest"))
+	if err != nil {
+		t.Fatalf("%s, seed 1: %v\n%s", scenario, err, &said)
+	}
+	return r, said.String()
+}
+
+func TestAStallInAShortFaultOrAChainFailsWithItsSymptom(t *testing.T) {
+	testenv.Long(t)
+	needsAll := exampleWith(t, "leader.go", "ownTerm && n.hasQuorum(hasEntry)", `ownTerm && hasEntry("n1") && hasEntry("n2") && hasEntry("n3")`)
+	neverCampaigns := exampleWith(t, "node.go", "case time.Now().Before(", `case n.leaderID != "": case time.Now().Before(`)
+
+	for _, c := range []struct{ store, scenario, symptom, says string }{
+		{needsAll, "follower-down", "availability: no-commit", "The leader waits for a node that is away"},
+		{needsAll, "deposed-leader", "availability: no-commit", "A leader with a majority committed no write"},
+		{neverCampaigns, "leader-down", "availability: no-leader", "A follower does not begin an election"},
+		{neverCampaigns, "deposed-leader", "availability: no-leader", "A connected majority had no leader"},
+	} {
+		r, output := scenarioResult(t, c.store, c.scenario)
+		if !slices.Contains(failure.Of(r).Names(), c.symptom) || !strings.Contains(output, c.says) {
+			t.Errorf("%s, seed 1: want %q and %q:\n%s", c.scenario, c.symptom, c.says, output)
+		}
+	}
+}
+
+func TestAStoreWithSlowElectionsPassesWithAWarning(t *testing.T) {
+	testenv.Long(t)
+	for _, scenario := range []string{"stale-node", "full-restart", "deposed-leader"} {
+		r, output := scenarioResult(t, storeWithClassicBugs, scenario, "--node-args", "-election 6s -heartbeat 1s")
+		if r.Verdict != chaos.Pass || !strings.Contains(output, "warning an election took") {
+			t.Errorf("%s, seed 1:\n%s", scenario, output)
+		}
+	}
+}
