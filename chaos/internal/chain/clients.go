@@ -24,8 +24,9 @@ const (
 
 // clients remembers the writes of the chain.
 type clients struct {
-	desk  *errands.Desk[linearizability.Operation]
-	count int
+	desk      *errands.Desk[linearizability.Operation]
+	count     int
+	dismissed bool // they choose their own operations, and take no errand
 
 	pending               batch
 	acknowledged, doubted []*linearizability.Operation // the oldest first
@@ -34,11 +35,13 @@ type clients struct {
 // directClients returns when the clients have ended their own operations.
 func (c *Chain) directClients(ctx context.Context) {
 	c.clients.desk = &errands.Desk[linearizability.Operation]{}
+	c.clients.dismissed = false
 	c.clients.count = c.Load.Direct(c.clients.desk)
 	await(ctx, answerMax, func() bool { return c.clients.desk.Waiting() == c.clients.count })
 }
 
 func (c *clients) dismiss() {
+	c.dismissed = true
 	if c.desk != nil {
 		c.desk.Close()
 	}
@@ -82,7 +85,7 @@ func (b batch) sent() bool {
 
 // send waits for a free client, and returns the batch with the errand.
 func (c *Chain) send(ctx context.Context, b batch, e *errand) batch {
-	if !await(ctx, answerMax, func() bool { return c.clients.desk.Send(e) }) {
+	if c.clients.dismissed || !await(ctx, answerMax, func() bool { return c.clients.desk.Send(e) }) {
 		return b
 	}
 	if e.Write {
