@@ -20,3 +20,19 @@ func TestAnInferredLeaderTakesNoExcuseAway(t *testing.T) {
 		}
 	}
 }
+
+func TestACommandThatAnInferredLeaderRefusesIsNoStall(t *testing.T) {
+	for inferred, want := range map[bool]Verdict{false: Fail, true: Pass} {
+		r, ops := lively()
+		r.Faults[0].Refused = fault.RefusedCommand{Interval: harness.Interval{From: 10 * time.Second, To: 44 * time.Second}, Command: "add n1"}
+		r.Bounds = Bounds{}.Or(3, harness.Pace{})
+		r.TryAll = []int{1}
+		r.History.Operations = ops
+
+		j := &judge{Record: r}
+		j.result.Observed.Inferred = inferred
+		if got := j.checkAvailability(); got.Verdict != want {
+			t.Errorf("inferred: %t: got %+v, want %s", inferred, got, want)
+		}
+	}
+}

@@ -189,6 +189,10 @@ func (p *progress) clientWaits() (waits []wait) {
 
 // commandWaits returns the times in which the lab repeated a command in vain. A command may need nodes that another fault holds.
 func (p *progress) commandWaits() (waits []wait) {
+	if p.result.Observed.Inferred { // the lab may have asked a node that does not lead
+		return nil
+	}
+
 	for _, f := range outages(p.Faults) {
 		refusal := f.Refused
 		span, _ := liveness.SpanOf(f)

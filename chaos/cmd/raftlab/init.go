@@ -370,6 +370,10 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 				return err
 			}
 		}
+		if result.Observed.Inferred && p.Pace.Election == 0 {
+			fmt.Fprintln(stdout, "add     to x-raftlab how long a failover takes, such as election: 1s; "+
+				"without this or a status, an outage during a fault is no finding")
+		}
 		if leader.pattern != "" {
 			if err := leader.propose(ctx, stdout, calm()); err != nil {
 				return err
