@@ -5,7 +5,7 @@ IMAGE_TAGS := dev lab
 BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
-S       ?= default pause-leader member-churn partition-minority kill-all leader-chain
+S       ?= default pause-leader member-churn partition-minority kill-all leader-chain churn-under-faults
 GOTEST  ?= go run ./harness/testenv/internal/gotest
 TESTFLAGS ?=
 GOBUILD := go build -ldflags=-s

@@ -71,6 +71,7 @@ func usesForChain(f Fault, s harness.System) (all []harness.Ability, lacking err
 		{chain.Commands, Fault{Kind: change}},
 		{chain.NewNodes, Fault{Kind: Replace}},
 		{chain.Transfers, Fault{Kind: Transfer}},
+		{chain.Successors, Fault{Kind: Transfer, Params: map[string]string{"first": lost}}},
 		{chain.OneWayCuts, Fault{Kind: OneWay}},
 		{chain.DiskHangs, Fault{Kind: DiskHang}},
 	} {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"
 )
 
@@ -160,10 +161,21 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	mayBlock := !slices.Contains(healthy, at) || !c.hasQuorum(healthy) || needsNode && !isReachable
 	if mayBlock {
 		await(ctx, c.arrival(), cmd.ended)
-	} else if await(ctx, answerMax, cmd.ended) && !cmd.succeeded() {
-		c.miss("%s did not execute %s %s: %v", at, s.Does, node, *cmd.result.Load())
+		return
+	}
+
+	// A leader may refuse a node that has just started.
+	for try := 1; await(ctx, answerMax, cmd.ended) && !cmd.succeeded(); try++ {
+		if s.Does != Add || try == addTries {
+			c.miss("%s did not execute %s %s: %v", at, s.Does, node, *cmd.result.Load())
+			return
+		}
+		sleep.For(ctx, statusMax)
+		cmd = c.ask(ctx, cmd.task, c.currentLeader(ctx), node)
 	}
 }
+
+const addTries = 3
 
 // askToRemove is for a reign. It prefers a node that is cut off, and still a member. The result is nil if no node leads.
 func (c *Chain) askToRemove(ctx context.Context) *command {

@@ -82,14 +82,19 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 	for _, node := range m.with(c.Nodes, inDoubt) {
 		concerns := func(cmd *command) bool { return cmd.node == node && cmd.task != harness.TransferTask }
 		commands := sets.Filter(m.commands, concerns)
-		failed := slices.ContainsFunc(commands, func(cmd *command) bool { return !cmd.succeeded() })
 		isOver := len(commands) > 0 && len(sets.Intersect(commands, ended)) == len(commands)
-		if !isOver || failed && len(group) < len(c.Nodes) {
+		if !isOver {
+			continue
+		}
+
+		last := commands[len(commands)-1]
+		mayUndoLast := func(cmd *command) bool { return !cmd.succeeded() && cmd.task != last.task }
+		failed := !last.succeeded() || slices.ContainsFunc(commands, mayUndoLast)
+		if failed && len(group) < len(c.Nodes) {
 			continue
 		}
 
 		votes, err := c.isVoter(ctx, node)
-		last := commands[len(commands)-1]
 		switch {
 		case err != nil, !failed && votes != (last.task == harness.AddTask):
 			continue

@@ -69,6 +69,7 @@ const (
 	Learners                    // the system has the command learner
 	NewNodes                    // the backend can start an empty node
 	Transfers                   // the system can transfer the leadership
+	Successors                  // its command transfer names the next leader
 	OneWayCuts                  // a link can be cut in one direction
 	FastClocks                  // the timers of a node can fire early
 	DiskErrors                  // a write or an fsync can fail

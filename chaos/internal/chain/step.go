@@ -208,5 +208,10 @@ func (s Step) meanings() []Meaning {
 	is := func(word Word) func(Meaning) bool {
 		return func(m Meaning) bool { return m.Word == word }
 	}
-	return slices.Concat(sets.Filter(Steps, is(s.Does)), sets.Filter(Moments, is(s.At)))
+
+	all := slices.Concat(sets.Filter(Steps, is(s.Does)), sets.Filter(Moments, is(s.At)))
+	if s.Does == Transfer && s.Node != AFollower {
+		all[0].Needs |= Successors
+	}
+	return all
 }

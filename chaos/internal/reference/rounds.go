@@ -43,7 +43,7 @@ The lab demands progress only from nodes that are a majority of each configurati
 
 const momentsIntroduction = `
 A command goes to the leader, or to the node after an @, as in remove:c@a. If a fault may block the command, the next steps do not wait for it.
-The adapters of raftd and etcd let the leader choose its successor.
+If the leader chooses its successor itself, as in raftd, only transfer:follower is possible.
 
 A fault can wait for a moment, as in kill:b@vote-2. At the disk, kill and power count each write, fsync and rename, and follow the call.
 The fault fail counts writes and fsyncs, and hang only fsyncs. For the moment receive, use kill, power, pause or cut.
