@@ -30,6 +30,7 @@ type Generator struct {
 	calls calls
 
 	singles, pairs []tuple        // the feasible ones
+	short          []choice       // the short rounds that are left
 	others         map[tuple]bool // those of other shards and of earlier hunts
 	tries          map[tuple]int
 	pending        map[tuple]int // in runs that have not ended
@@ -58,10 +59,34 @@ func New(c Cluster, isOwn func(name string) bool, earlier []string) *Generator {
 		return nil
 	}
 
-	for _, t := range slices.Concat(g.singles, g.pairs) {
+	for _, t := range g.pairs {
 		g.others[t] = g.earlier[t.String()] || !isOwn(t.String())
 	}
+	for _, t := range g.singles {
+		if isOwn(t.String()) {
+			g.addShortRounds(t[0])
+		}
+	}
 	return g
+}
+
+// addShortRounds gives a value as much of each short end as it allows, unless earlier hunts have reached all pairs of that round.
+func (g *Generator) addShortRounds(v *Value) {
+	for _, end := range shortEnds {
+		values := []*Value{v}
+		for _, name := range end {
+			if g.plainest(append(values, named[name])...) != nil {
+				values = append(values, named[name])
+			}
+		}
+
+		short := g.plainest(values...)
+		isListed := slices.ContainsFunc(g.short, func(other choice) bool { return slices.Equal(short, other) })
+		hasNewPair := slices.ContainsFunc(slices.Collect(short.tuples(2)), func(t tuple) bool { return !g.earlier[t.String()] })
+		if !isListed && hasNewPair {
+			g.short = append(g.short, short)
+		}
+	}
 }
 
 func (g *Generator) fits(v *Value) bool {
@@ -153,9 +178,14 @@ func (g *Generator) isOpen(t tuple) bool {
 
 // choose returns the values of the next round, which has the `fixed` ones.
 func (g *Generator) choose(random *rand.Rand, fixed []*Value) choice {
-	isUntried := func(t tuple) bool { return g.tries[t] == 0 && g.isOpen(t) }
-	if aim, found := g.aim(random, sets.Filter(g.singles, isUntried), fixed); found {
-		return g.plainest(aim...)
+	for _, n := range random.Perm(len(g.short)) {
+		if short := g.short[n]; fixed == nil || slices.Equal(fixed, short[:ofSize+1]) {
+			g.short = slices.Delete(g.short, n, n+1)
+			if g.plainest(short...) != nil { // see dropSnapshots
+				return short
+			}
+			break
+		}
 	}
 
 	size := 2

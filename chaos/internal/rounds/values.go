@@ -81,8 +81,8 @@ var Dimensions = []Dimension{
 	}},
 	{"sizes", []*Value{
 		{Name: "small", weight: 4, absent: true},
-		{Name: largeValues, weight: 2, Steps: "throttle:all"},
-		{Name: longBacklog, weight: 1},
+		{Name: largeValues, weight: 2, Steps: "throttle:all", only: lagging},
+		{Name: longBacklog, weight: 1, only: lagging},
 	}},
 	{"the node", []*Value{
 		{Name: "follower", weight: 10},
@@ -180,6 +180,10 @@ var Dimensions = []Dimension{
 		{Name: leaderChain, weight: 3, not: shrinks, vote: needsVote},
 	}},
 }
+
+// shortEnds are those of the short rounds, which try each value alone. In the first, the leader must go on without the node. In the second,
+// the node must go on without the leader, and without anything that it has missed.
+var shortEnds = [][]string{{"stays faulty"}, {"is needed for an election", "lost"}}
 
 // These steps come before a value that needs the vote of the node, if there is a doubt, or if the node has none.
 const (
