@@ -25,15 +25,37 @@ func simplerChains(c Candidate) (smaller []Candidate) {
 			smaller = append(smaller, next)
 		}
 
-		if e.Fault.Value("rounds") > 1 {
-			add("rounds", "1")
-		}
 		plan, _ := chain.Parse(e.Fault.Word("plan")) // ParseFault has checked it
 		for _, simpler := range plan.Smaller() {
 			add("plan", simpler.String())
 		}
+		if e.Fault.Value("rounds") > 1 { // last, because each round is another chance for a smaller plan
+			add("rounds", "1")
+		}
 	}
 	return smaller
+}
+
+// lastRoundAlone returns a candidate with only the last of several generated rounds. Without the others it has another timing, so it is
+// executed several times.
+func lastRoundAlone(c Candidate) []Candidate {
+	last := len(c.Schedule.Events) - 1
+	if last < 1 || c.Schedule.Events[last].Fault.Kind != fault.Chain {
+		return nil
+	}
+
+	f := c.Schedule.Events[last].Fault
+	if plan, _ := chain.Parse(f.Word("plan")); !plan.HasSteps() {
+		return nil
+	}
+	alone := c.without(func(i int, _ Event) bool { return i < last })
+	alone.Schedule.Events[0].Fault = withParam(f, "rounds", "5")
+	return []Candidate{alone}
+}
+
+// foundBroken reports whether a chain did nothing, because the cluster had not recovered from the faults before it.
+func foundBroken(executed *chain.Record) bool {
+	return executed != nil && executed.Broken && len(executed.Rounds) == 1 && len(executed.Rounds[0].Met) == 0
 }
 
 // withRoundsUntil returns a chain without the rounds that began after a moment.

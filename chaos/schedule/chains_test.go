@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -20,5 +21,25 @@ func TestACutChainEndsWithTheRoundOfTheFailure(t *testing.T) {
 	cut := s.Cut([]fault.Record{executed}, 0, 4*time.Second)
 	if cut.Events[0].Fault.Value("rounds") != 2 || s.Events[0].Fault.Value("rounds") != 3 {
 		t.Errorf("got %s from %s, want two of three rounds", cut.Events[0], s.Events[0])
+	}
+}
+
+func TestARoundThatFailsOnlySometimesShrinksToItsFewestSteps(t *testing.T) {
+	s, err := ParseSchedule(strings.NewReader(`
+		at 100ms chain all plan=kill:b,need:b for 100ms
+		at 200ms chain all plan=fast:b,cut:b,write:leader,transfer:b,need:b for 100ms
+		end 500ms`))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	shrinker := Shrinker{Tries: 1, Rate: 1, Quick: true, Try: func(_ context.Context, c Candidate) (bool, error) {
+		last := c.Schedule.Events[len(c.Schedule.Events)-1].Fault
+		isLucky := c.Schedule.String() == s.String() || last.Value("rounds") > 1
+		return isLucky && strings.Contains(last.Word("plan"), "cut:b") && strings.Contains(last.Word("plan"), "transfer:b"), nil
+	}}
+	smallest, err := shrinker.Shrink(t.Context(), Candidate{Schedule: s})
+	if events := smallest.Schedule.Events; err != nil || len(events) != 1 || events[0].Fault.Word("plan") != "cut:b,transfer:b" {
+		t.Errorf("got %v, %s", err, smallest.Schedule)
 	}
 }

@@ -77,8 +77,8 @@ type reduction struct {
 
 // steps begins with time, because each later try is then cheaper.
 func (s *Shrinker) steps() []reduction {
-	first := []reduction{{smaller: withoutGaps}, {smaller: latestFaults, removes: true, single: true}, {smaller: earlierHalf},
-		{smaller: withoutTypes, removes: true}}
+	first := []reduction{{smaller: withoutGaps}, {smaller: lastRoundAlone}, {smaller: latestFaults, removes: true, single: true},
+		{smaller: earlierHalf}, {smaller: withoutTypes, removes: true}}
 	simpler := []reduction{{smaller: simplerChains}, {smaller: s.withOneCommand}, {smaller: withoutSettings}}
 	if s.Quick {
 		few := []reduction{{smaller: withoutOneOfFew, removes: true}}

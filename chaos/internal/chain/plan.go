@@ -246,6 +246,14 @@ func (p Plan) AllNeeds() (all Need) {
 	return all
 }
 
+// HasSteps reports whether an item is a Step.
+func (p Plan) HasSteps() bool {
+	return slices.ContainsFunc(p, func(item Item) bool {
+		_, isStep := item.Step()
+		return isStep
+	})
+}
+
 // Newcomers returns how many empty nodes a round needs at most.
 func (p Plan) Newcomers(replacesRemoved bool) (nodes int) {
 	if p.Needs(NewNodes) {
