@@ -44,7 +44,7 @@ type Chain struct {
 	record    Record
 	latest    statuses // the last answer of each node
 	renamed   []string // the files at whose renames earlier rounds have killed a node
-	exhausted bool     // a further round would only repeat an earlier one
+	exhausted bool     // a further round would only repeat an earlier one, or its stall
 
 	// The first error of the lab ends the context of Run, and with it all waits.
 	err  error

@@ -27,10 +27,11 @@ const (
 
 // members is what the chain knows about the Raft configuration.
 type members struct {
-	size     int                 // the number of nodes at the start of the chain
-	learners []string            // the nodes that were learners then, and stay so
-	changes  map[string]standing // of the other nodes that may be no voters
-	commands []*command          // whose effect is not settled, the oldest first
+	size      int                 // the number of nodes at the start of the chain
+	learners  []string            // the nodes that were learners then, and stay so
+	witnesses []string            // they had applied nothing then, so they may keep no state
+	changes   map[string]standing // of the other nodes that may be no voters
+	commands  []*command          // whose effect is not settled, the oldest first
 
 	mayEnd   []string // some stores end a node that is no member, or that applies its removal late
 	expelled []string // a leader was asked to remove them
@@ -39,7 +40,10 @@ type members struct {
 
 func newMembers(nodes []string, seen statuses) members {
 	isLearner := func(node string) bool { return seen[node].Role == "learner" }
-	return members{size: len(nodes), learners: sets.Filter(nodes, isLearner), changes: map[string]standing{}}
+	isWitness := func(node string) bool { return seen[node].Role != "" && applied(seen[node]) == 0 }
+	return members{
+		size: len(nodes), learners: sets.Filter(nodes, isLearner), witnesses: sets.Filter(nodes, isWitness), changes: map[string]standing{},
+	}
 }
 
 func (m *members) of(node string) standing {

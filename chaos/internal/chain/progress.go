@@ -62,6 +62,7 @@ func (c *Chain) beginSpan(ctx context.Context, group []string) (end func()) {
 		span.Down = without(c.Nodes, c.running(context.WithoutCancel(ctx), c.Nodes)...) // a removed node may have ended meanwhile
 		if c.hasQuorum(without(group, span.Down...)) && !slices.ContainsFunc(c.late, isInGroup) && span.To > span.From {
 			c.record.Spans = append(c.record.Spans, span)
+			c.exhausted = c.exhausted || span.To-span.From >= c.patience()
 		}
 	}
 }
@@ -131,7 +132,7 @@ func (c *Chain) awaitFollowers(ctx context.Context, nodes []string, limit time.D
 	goal := applied(c.lastStatus(ctx, c.leader))
 	isBehind := func(node string) bool {
 		status, answered := c.statuses(ctx, []string{node})[node]
-		return !answered || applied(status) < goal
+		return !answered || applied(status) < goal && !slices.Contains(c.members.witnesses, node)
 	}
 
 	behind := without(nodes, c.leader)

@@ -141,7 +141,7 @@ var sentences = map[Word]string{
 	Expel:    "{node} was asked to remove {peer}",
 	Replace:  "{peer} replaced {node}",
 	Depend:   "{node} was needed for the majority",
-	Lead:     "{node} became the leader",
+	Lead:     "{node} led a bare majority",
 	Spared:   "{node} made no further disk call",
 }
 

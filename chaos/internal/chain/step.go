@@ -88,7 +88,7 @@ var Steps = []Meaning{
 
 	{Serve, 0, "the healthy nodes must make progress, and clients then read at the node"},
 	{Depend, 0, "the node is healed, and followers are cut off until the majority needs it; this majority must make progress"},
-	{Lead, 0, "like need; the node then meets only voters with older logs, so that it must become their leader"},
+	{Lead, 0, "like need; the node then meets only voters with older logs, so that it must lead them; a second lead has the other voters"},
 
 	{Behind, 0, "the round counts only if the node has applied less than the leader"},
 	{FarBehind, 0, "the round counts only if the node has applied less than the leader's snapshot has"},

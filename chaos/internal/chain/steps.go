@@ -139,7 +139,7 @@ func (c *Chain) awaitTimeout(ctx context.Context, node string) {
 	c.note(Event{What: Wait, Node: node})
 }
 
-// serveHealthy leaves all faults as they are. A stall is no miss: the situation has arisen, and the rule of progress judges it.
+// serveHealthy leaves all faults as they are. A stall at the last step is no miss: the situation has arisen, and the rule of progress judges it.
 func (c *Chain) serveHealthy(ctx context.Context, readers []string) bool {
 	healthy := c.healthy(ctx)
 	if !c.hasQuorum(healthy) {
@@ -151,6 +151,9 @@ func (c *Chain) serveHealthy(ctx context.Context, readers []string) bool {
 		c.awaitCommands(ctx) // so that the next write settles them
 	}
 	if !c.requireProgress(ctx, healthy) {
+		if c.nextItem() != nil {
+			c.miss("the healthy nodes made no progress before the next step")
+		}
 		return false
 	}
 	c.readAt(ctx, without(readers, c.leader))
@@ -179,20 +182,18 @@ func (c *Chain) depend(ctx context.Context, node string) bool {
 // handOverByLog follows a write in a bare majority. Its other nodes are cut off, and no voter outside of it can get the vote of the node
 // (paper, §5.4.1).
 func (c *Chain) handOverByLog(ctx context.Context, node string) bool {
-	if c.leader != node {
-		current := without(c.healthy(ctx), node)
-		next := without(c.Nodes, current...)
-		for _, other := range without(current, c.leader) { // with an even number of voters, two majorities share two nodes
-			if !c.hasQuorum(next) {
-				next = with(next, other)
-			}
+	current := without(c.healthy(ctx), node)
+	next := without(c.Nodes, current...)
+	for _, other := range without(current, c.leader) { // with an even number of voters, two majorities share two nodes
+		if !c.hasQuorum(next) {
+			next = with(next, other)
 		}
+	}
 
-		c.inject(ctx, Cut, without(current, next...))
-		c.inject(ctx, Heal, without(next, node))
-		if !c.serveHealthy(ctx, c.Nodes) {
-			return false
-		}
+	c.inject(ctx, Cut, without(current, next...))
+	c.inject(ctx, Heal, without(next, node))
+	if !c.serveHealthy(ctx, c.Nodes) {
+		return false
 	}
 
 	if c.leader == node {

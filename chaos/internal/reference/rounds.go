@@ -22,7 +22,8 @@ and only the commands that it offers: snapshot, transfer, add, remove, member an
 
 ## What a hunt covers
 
-A round has one value of each dimension. The hunt first tries each value alone, then each feasible pair of values, and then prefers new triples.
+A round has one value of each dimension. The hunt first tries each value in three short rounds, one of them with a snapshot.
+It goes on with each feasible pair of values, and then prefers new triples.
 A pair counts only if the conditions of its steps came true in a run that was judged. Most conditions need the indexes in the status.
 The hunt gives a pair up after three tries, and learns from the store how many disk calls a moment has.
 

@@ -13,6 +13,8 @@ import (
 // choice has a value for each dimension, or nil.
 type choice []*Value
 
+func (c choice) equals(other choice) bool { return slices.Equal(c, other) }
+
 // tuple has one to three values, in the order of their dimensions.
 type tuple [3]*Value
 

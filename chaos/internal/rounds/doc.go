@@ -6,7 +6,7 @@
 // Here a learner is cut off, is promoted without knowing it, and must then vote.
 //
 // A round has one value of each dimension, and each value has a few steps (values.go). Most bugs need two values at once, so a [Generator]
-// covers them, as combinatorial testing does: first each value alone in a short round, then each feasible pair, and then triples. A value counts only if the
+// covers them, as combinatorial testing does: first each value in a few short rounds, then each feasible pair, and then triples. A value counts only if the
 // record shows that the conditions of its steps came true.
 //
 // Package chain executes the plans, and the usual checks judge them. No value names a system or a bug.

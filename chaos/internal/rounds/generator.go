@@ -70,18 +70,18 @@ func New(c Cluster, isOwn func(name string) bool, earlier []string) *Generator {
 	return g
 }
 
-// addShortRounds gives a value as much of each short end as it allows, unless earlier hunts have reached all pairs of that round.
+// addShortRounds gives a value as many of its companions as it allows, unless earlier hunts have reached all pairs of that round.
 func (g *Generator) addShortRounds(v *Value) {
-	for _, end := range shortEnds {
+	for _, companions := range shortRounds {
 		values := []*Value{v}
-		for _, name := range end {
+		for _, name := range companions {
 			if g.plainest(append(values, named[name])...) != nil {
 				values = append(values, named[name])
 			}
 		}
 
 		short := g.plainest(values...)
-		isListed := slices.ContainsFunc(g.short, func(other choice) bool { return slices.Equal(short, other) })
+		isListed := slices.ContainsFunc(g.short, short.equals)
 		hasNewPair := slices.ContainsFunc(slices.Collect(short.tuples(2)), func(t tuple) bool { return !g.earlier[t.String()] })
 		if !isListed && hasNewPair {
 			g.short = append(g.short, short)
@@ -134,12 +134,17 @@ func (g *Generator) Next(random *rand.Rand, rounds int) (run Run) {
 
 	for try := 0; len(run.Rounds) < rounds && (try < 4*rounds || len(run.Rounds) == 0); try++ {
 		values := g.choose(random, fixed)
+		if values == nil {
+			break
+		}
+
 		r := newRound(values, g.calls.next(random, values), g.drawReigns(random))
 		newcomers := r.Plan.Newcomers(!g.Rejoins)
 		if newcomers > spares && len(run.Rounds) > 0 {
 			continue
 		}
 
+		g.short = slices.DeleteFunc(g.short, values.equals)
 		spares = max(0, spares-newcomers)
 		fixed = values[:ofSize+1]
 		run.Rounds = append(run.Rounds, r)
@@ -176,16 +181,16 @@ func (g *Generator) isOpen(t tuple) bool {
 	return !g.others[t]
 }
 
-// choose returns the values of the next round, which has the `fixed` ones.
+// choose returns the values of the next round, which has the `fixed` ones. It returns nil if short rounds wait for another run.
 func (g *Generator) choose(random *rand.Rand, fixed []*Value) choice {
 	for _, n := range random.Perm(len(g.short)) {
 		if short := g.short[n]; fixed == nil || slices.Equal(fixed, short[:ofSize+1]) {
-			g.short = slices.Delete(g.short, n, n+1)
-			if g.plainest(short...) != nil { // see dropSnapshots
-				return short
-			}
-			break
+			return short
 		}
+	}
+
+	if len(g.short) > 0 {
+		return nil
 	}
 
 	size := 2
@@ -269,6 +274,7 @@ func (g *Generator) dropSnapshots() {
 	for _, v := range g.all() {
 		if strings.Contains(v.Name, "snapshot") && !v.absent {
 			g.values.remove(v)
+			g.short = slices.DeleteFunc(g.short, func(c choice) bool { return slices.Contains(c, v) })
 		}
 	}
 }

@@ -38,7 +38,7 @@ func execute(g *Generator, runs int, meets func(chain.Item) bool) (all []Run) {
 }
 
 func plansOf(c Cluster) (plans []chain.Plan) {
-	for _, run := range execute(New(c, anything, nil), 12, anything) {
+	for _, run := range execute(New(c, anything, nil), 24, anything) {
 		for _, r := range run.Rounds {
 			plans = append(plans, r.Plan)
 		}
@@ -67,7 +67,7 @@ func TestConstraintsNameOnlyValuesThatExist(t *testing.T) {
 
 func TestFewRoundsCoverEachFeasiblePair(t *testing.T) {
 	g := New(ableCluster(), anything, nil)
-	execute(g, 50, anything)
+	execute(g, 60, anything)
 
 	if c := g.Coverage(); len(c.Reached) != c.Pairs || c.Pairs < 1000 {
 		t.Errorf("seed %d: %s", seed, c)
@@ -90,7 +90,7 @@ func TestTheNextHuntGoesOnWithTheRest(t *testing.T) {
 	done := first.Coverage().Done()
 
 	next := New(ableCluster(), anything, done)
-	execute(next, 30, anything)
+	execute(next, 36, anything)
 	if c := next.Coverage(); len(done) == c.Pairs || len(c.Done()) != c.Pairs {
 		t.Errorf("seed %d: after %d pairs, %s", seed, len(done), c)
 	}
@@ -100,7 +100,7 @@ func TestShardsWithOneSeedCoverAllPairsTogether(t *testing.T) {
 	var sum *Coverage
 	for shard := range 3 {
 		g := New(ableCluster(), func(name string) bool { return len(name)%3 == shard }, nil)
-		execute(g, 28, anything)
+		execute(g, 36, anything)
 		sum = sum.Join(g.Coverage())
 	}
 

@@ -173,7 +173,7 @@ var Dimensions = []Dimension{
 		{Name: "stays faulty", weight: 3, Steps: "serve:all"},
 		{Name: "is needed", weight: 3, Steps: "need:X", vote: needsVote},
 		{Name: "is needed for an election", weight: 5, Steps: "cut:leader,need:X", not: shrinks, vote: needsVote},
-		{Name: "leads", weight: 3, Steps: "lead:X,heal:all,serve:all,need:b,need:c", not: shrinks, vote: needsVote},
+		{Name: "leads", weight: 3, Steps: "lead:X,lead:X", not: shrinks, vote: needsVote},
 		{Name: "restarts", weight: 2, Steps: "need:X,cut:leader,restart:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
 		{Name: "loses power", weight: 1, Steps: "need:X,cut:leader,power:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
 		{Name: "all restart", weight: 1, Steps: "heal:all,serve:all,restart:all"},
@@ -181,9 +181,14 @@ var Dimensions = []Dimension{
 	}},
 }
 
-// shortEnds are those of the short rounds, which try each value alone. In the first, the leader must go on without the node. In the second,
-// the node must go on without the leader, and without anything that it has missed.
-var shortEnds = [][]string{{"stays faulty"}, {"is needed for an election", "lost"}}
+// shortRounds has the values that go with each value in its first rounds. The leader must go on without the node. The node must go on
+// without the leader, and without anything that it has missed. And it must lead with what a snapshot has brought, because a third of the
+// known bugs of Raft implementations involve one, mostly beside a second situation.
+var shortRounds = [][]string{
+	{"stays faulty"},
+	{"is needed for an election", "lost"},
+	{"behind the snapshot", "leads", "lost", largeValues},
+}
 
 // These steps come before a value that needs the vote of the node, if there is a doubt, or if the node has none.
 const (

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+// runPlan executes one chain at a store. The plan may be followed by further parameters.
+func runPlan(t *testing.T, plan string, args ...string) (int, string) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "schedule.txt")
+	text := fmt.Sprintf("load clients=18 keys=32 rate=150 value-size=8KiB\nat 100ms chain all plan=%s for 100ms\nend 500ms\n", plan)
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return withSeedOne(t, append([]string{"run", "--schedule", file}, args...)...)
+}
+
+func TestACorrectStorePassesEachKindOfStepWithEvidence(t *testing.T) {
+	testenv.Long(t)
+	for plan, evidence := range map[string]string{
+		"kill:b@vote-3,need:b":                         "was killed at disk call 3 of its vote (rename of data/state)",
+		"power:b@snapshot-1,lead:b":                    "lost power at disk call 1 of its snapshot (write of data/snapshot.new)",
+		"cut:b,write:leader,fail:b@catch-up-2,need:b":  "got a disk error at disk call 2 of its catch-up",
+		"hang:b@vote-1,serve:all":                      "hung at disk call 1 of its vote (fsync of data/state.new)",
+		"remove:b,serve:all,remove:c,restart:a,need:a": "was needed for the majority",
+
+		"throttle:all,cut:b,compact:leader,far-behind:b,lose:all,kill:b@receive-1,need:b": "was killed after the first",
+	} {
+		code, said := runPlan(t, plan, "--system", storeWithClassicBugs)
+		if code != chaos.ExitPass || !strings.Contains(said, evidence) {
+			t.Errorf("seed 1, %s: got the exit code %d, want PASS and %q: %s", plan, code, evidence, said)
+		}
+	}
+}
+
+func TestAStepWhoseConditionDoesNotComeTrueDoesNotPass(t *testing.T) {
+	testenv.Long(t)
+	code, said := runPlan(t, "kill:b@vote-50", "--system", storeWithClassicBugs)
+	if code != chaos.ExitUnknown || !strings.Contains(said, "disk calls for its vote") {
+		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the cause: %s", code, said)
+	}
+}
+
+func TestASpareNodeReplacesARemovedOne(t *testing.T) {
+	testenv.Long(t)
+	code, said := runPlan(t, "cut:b,remove:b,serve:all removed=replaced",
+		"-f", storeWithClassicBugs+"/docker-compose.yml", "-f", storeWithClassicBugs+"/spares.yml")
+	if code != chaos.ExitPass || !strings.Contains(said, "s1 replaced n") {
+		t.Errorf("seed 1: got the exit code %d, want PASS and a new node: %s", code, said)
+	}
+}
+
+func TestAnAddThatNeverSucceedsFails(t *testing.T) {
+	testenv.Long(t)
+	store := changedStore(t, "&& len(members) > 0", "&& !add")
+
+	code, said := runPlan(t, "remove:b,serve:all", "--system", store)
+	if code != chaos.ExitFail || !strings.Contains(said, "the command add n") {
+		t.Errorf("seed 1: got the exit code %d, want FAIL and the command: %s", code, said)
+	}
+}
+
+func TestGeneratedRoundsFindABugForWhichNoScenarioIsWritten(t *testing.T) {
+	testenv.Long(t)
+	const afterSelfRemoval = `if !add && id == n.id { go func() { panic("the leader removes itself") }() }; allowed :=`
+	store := changedStore(t, "allowed :=", afterSelfRemoval)
+
+	code, said := withSeedOne(t, "hunt", "--system", store, "--faults", "partition,leave", "--until-fail", "--count", "60", "--for", "1h", "--parallel", "1")
+	if code != chaos.ExitFail || !strings.Contains(said, "the leader removes itself") || !strings.Contains(said, "generated rounds") {
+		t.Errorf("seed 1: got the exit code %d, want FAIL and the panic: %s", code, said)
+	}
+}
