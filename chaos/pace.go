@@ -162,6 +162,17 @@ func (p *run) measureElection(gap harness.Interval) {
 	}
 }
 
+// measureBesideFaults is for an election during several faults that would exceed the bound. It counts from the last change of the faults,
+// which may have ended a stall, and only if they leave a majority undisturbed.
+func (p *run) measureBesideFaults(gap harness.Interval, voters []string) {
+	isUndisturbed := p.active.atWorst().Quorum(voters) && len(liveness.Needed(p.active.now())) == 0
+	unchanged := p.sinceLastChange(gap)
+	isSlow := gap.To-gap.From > p.patience().Leader && unchanged.To-unchanged.From > usualElection
+	if isUndisturbed && isSlow {
+		p.measureElection(unchanged)
+	}
+}
+
 // measureFirstElection takes the time from the start of the monitor to the first leader.
 func (p *run) measureFirstElection() {
 	if p.monitor == nil {

@@ -36,6 +36,18 @@ func TestAStoreThatElectsALeaderInEightSecondsCanPass(t *testing.T) {
 	}
 }
 
+func TestASlowElectionBesideAnotherFaultRaisesTheBound(t *testing.T) {
+	const lines = "seed 1\nload rate=20\nat 100ms crash follower for 40s\nat 5s crash leader for 3s\nend 42s"
+	x := virtualTest(t, raftd(t), lines, "--heartbeat", "500ms", "--election", "11s")
+	x.System = undeclared{x.System.(*raftkv.System)}
+	x.Nodes = 5
+
+	result := judged(t, x)
+	if result.Verdict != chaos.Pass || len(result.Warnings) != 1 {
+		t.Errorf("seed 1: got %s (%s) with %q, want PASS with a warning", result.Verdict, result.Reason, result.Warnings)
+	}
+}
+
 // kvdTest returns a test of three nodes of kvd in virtual time.
 func kvdTest(t *testing.T, system harness.System, lines string) chaos.Test {
 	t.Helper()

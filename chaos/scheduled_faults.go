@@ -465,10 +465,15 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 	})
 
 	// A fault that ends nodes later begins some time before the leader ends, so it cannot measure an election.
-	measures := !p.active.disturbed(f.Number) && f.Quorum && !f.Fault.Kind.Type().Impact.Later
-	if measures && next >= 0 {
+	measures := f.Quorum && !f.Fault.Kind.Type().Impact.Later
+	alone := !p.active.disturbed(f.Number)
+	switch {
+	case !measures:
+	case next >= 0 && alone:
 		p.measureElection(harness.Interval{From: f.From, To: seen[next].At})
-	} else if measures && !mayStall && ctx.Err() != nil {
+	case next >= 0:
+		p.measureBesideFaults(harness.Interval{From: f.From, To: seen[next].At}, f.Voters())
+	case alone && !mayStall && ctx.Err() != nil:
 		p.pace.measured(&p.pace.election, 0, false)
 	}
 	return next >= 0

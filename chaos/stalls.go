@@ -139,13 +139,19 @@ func (p *run) followerStalls() bool {
 
 // undecided reports whether a wait has lasted for some time since the faults last changed, but not yet for longer than its bound.
 func (p *run) undecided(wait harness.Interval, least, bound time.Duration) bool {
+	wait = p.sinceLastChange(wait)
+	return wait.To-wait.From >= least && p.recorder.Now()-wait.From < bound+beyondBound
+}
+
+// sinceLastChange returns the part of a wait after the last injection or heal. Its length is negative if there is none.
+func (p *run) sinceLastChange(wait harness.Interval) harness.Interval {
 	for _, f := range p.active.since(0, 0) {
 		wait.From = max(wait.From, f.InForce, f.HealedAt)
 		if f.ResentAt < wait.To {
 			wait.From = max(wait.From, f.ResentAt)
 		}
 	}
-	return wait.To-wait.From >= least && p.recorder.Now()-wait.From < bound+beyondBound
+	return wait
 }
 
 // tolerated returns verdict.Record.Tolerated: what neither the system promises, nor the schedule names.
