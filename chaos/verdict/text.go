@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/inferred"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -101,7 +102,7 @@ func (r Result) unshown() (sentences []string) {
 		sentences = append(sentences, "no effect was seen of "+humanize.Count(unproven, "further fault"))
 	}
 	if r.Observed.Inferred {
-		sentences = append(sentences, "the leader was only inferred, so Raft's rules were not checked; give the client a status for that")
+		sentences = append(sentences, inferred.Caveat)
 	}
 	if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
 		sentences = append(sentences, "the leader was not known, so the faults that target the leader hit all nodes in turn")

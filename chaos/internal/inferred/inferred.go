@@ -16,6 +16,9 @@ import (
 	"raftlab/linearizability"
 )
 
+// Caveat follows the PASS of a run or a hunt with such a status.
+const Caveat = "the leader was only inferred, so Raft's rules were not checked; give the client a status for that"
+
 // nodesMin is the size of the smallest cluster that can elect another leader.
 const nodesMin = 3
 

@@ -470,6 +470,20 @@ func TestASystemInWhichNoNodeTakesOverDoesNotPass(t *testing.T) {
 	}
 }
 
+func TestAHuntSaysThatTheLeaderWasOnlyInferred(t *testing.T) {
+	s, _, _ := hunted(t, healthy, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Runs = 6
+		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
+			r, err := system(healthy).execute(ctx, file, out, 0)
+			r.Observed.Inferred = true
+			return r, err
+		}
+	})
+	if !strings.Contains(s.Page(), "the leader was only inferred") {
+		t.Error(s.Page())
+	}
+}
+
 func TestABugOfOneFunctionHidesNoBugInOtherWorkloads(t *testing.T) {
 	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
 		if run.Workload == "versions" || run.Workload == "watch" {

@@ -51,6 +51,7 @@ func (s *State) AddRun(o *Outcome) (word string) {
 	s.Summary.Runs[word]++
 	s.addPace(o)
 	s.Summary.Limits = fault.Union(s.Summary.Limits, o.Limits)
+	s.Summary.InferredLeader = s.Summary.InferredLeader || o.Observed.Inferred
 	for _, text := range o.Warnings {
 		s.Summary.Warn(summary.Warning{Run: o.Label, Text: text})
 	}

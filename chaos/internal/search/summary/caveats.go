@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/inferred"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/verdict"
@@ -74,6 +75,9 @@ func (s *Summary) unshown() (lines []string) {
 
 	if untried := s.Untried(); len(untried) > 0 && s.Scenarios.Extent() == "" { // otherwise the table says more
 		lines = append(lines, "not proven yet: "+strings.Join(untried, ", "))
+	}
+	if s.InferredLeader {
+		lines = append(lines, inferred.Caveat)
 	}
 	if s.Uncompared {
 		lines = append(lines, "replicas were not compared")

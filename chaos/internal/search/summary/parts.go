@@ -186,6 +186,7 @@ func (s *Summary) join(part Summary) {
 	s.GaveUp = s.GaveUp || part.GaveUp
 	s.Interrupted = s.Interrupted || part.Interrupted
 	s.Uncompared = s.Uncompared || part.Uncompared
+	s.InferredLeader = s.InferredLeader || part.InferredLeader
 
 	s.Gaps = fault.Union(s.Gaps, part.Gaps)
 	s.NotChecked = fault.Union(s.NotChecked, part.NotChecked)

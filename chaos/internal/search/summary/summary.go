@@ -57,7 +57,8 @@ type Summary struct {
 	// Again is the command that hunts in the same cluster, without a budget. It is empty in a saved hunt.
 	Again string `json:"-"`
 
-	UncomparedRuns int `json:"uncompared_runs,omitempty"` // judged runs in which nothing has compared the replicas
+	UncomparedRuns int  `json:"uncompared_runs,omitempty"` // judged runs in which nothing has compared the replicas
+	InferredLeader bool `json:"inferred_leader,omitempty"` // see harness.Status.Inferred
 
 	CPU     CPU     `json:"cpu,omitzero"`
 	Proven  int     `json:"proven_faults"`
