@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
@@ -20,6 +21,7 @@ import (
 func (j *judge) checkAvailability() Check {
 	p := j.progress()
 	j.result.WithoutWrite = p.withoutWrite()
+	j.result.NoTakeover = p.noTakeover()
 	p.warn()
 
 	c := p.withNeedlessTerms(p.checkStalls())
@@ -29,9 +31,12 @@ func (j *judge) checkAvailability() Check {
 		j.result.Stalls = append(j.result.Stalls, stuck)
 	}
 
+	abandoned := p.abandonedWait()
 	switch {
 	case c.Verdict != Pass:
 		return c
+	case abandoned != "":
+		return c.with(Unknown, abandoned)
 	case len(j.TryAll) == 0:
 		return c.with(Unknown, "no client tried all nodes")
 	case j.NoMonitor == "" && !j.leaderKnown():
@@ -75,6 +80,37 @@ func (p *progress) checkStalls() Check {
 		}
 	}
 	return c.with(Fail, strings.Join(reasons, "; and "))
+}
+
+// abandonedWait describes a wait on which a chain has given up, and which no check explains. For example, a follower that gives no status
+// has no lag, and a later restart may repair it.
+func (p *progress) abandonedWait() string {
+	hasFailed := slices.ContainsFunc(p.result.Checks, func(c Check) bool { return c.Verdict == Fail })
+	if hasFailed || p.Interrupted || p.NoFailover {
+		return ""
+	}
+
+	const unproven = ", but the record proves no stall; see whether each node gave its status and caught up"
+	patience := max(p.Bounds.Client, p.Bounds.Converge, Bounds{}.Or(0, harness.Pace{}).Converge)
+	unpromised := p.unpromised()
+	hasBegun := func(r chain.Round) bool { return len(r.Met) > 0 }
+
+	for _, f := range p.Faults {
+		if f.Chain == nil || !slices.ContainsFunc(f.Chain.Rounds, hasBegun) { // the store may not fit chains
+			continue
+		}
+		if f.Chain.Broken {
+			return fmt.Sprintf("the cluster did not recover after a round of fault #%d%s", f.Number, unproven)
+		}
+
+		for _, s := range f.Chain.Spans { // a span ends as soon as its nodes make progress
+			waited := longestOutside(s.Interval, unpromised)
+			if waited > patience {
+				return fmt.Sprintf("fault #%d waited %v for the progress of a connected majority%s", f.Number, humanize.Duration(waited), unproven)
+			}
+		}
+	}
+	return ""
 }
 
 // reasonOf adds to a stall the most frequent error that its clients got from connected nodes.
@@ -144,24 +180,6 @@ func (j *judge) termsDuring(f fault.Record) int {
 		}
 	}
 	return int(last - f.Term)
-}
-
-// withoutWrite returns Summary.WithoutWrite. In a workload without plain writes, each function that is no read counts.
-func (p *progress) withoutWrite() (longest time.Duration) {
-	writes := p.writes
-	if len(writes) == 0 {
-		writes = p.load.only(func(op *operation) bool { return !liveness.IsRead(op) && !listened(*op) })
-	}
-
-	exempt := merged(slices.Concat(withoutMajority(p.Faults, possible), p.idle(), p.interrupted()))
-	for _, w := range writes.unanswered(p.load.end()) {
-		w.From = max(w.From, p.ScheduleFrom)
-		w.idle = p.untried
-		for _, part := range w.parts(exempt) {
-			longest = max(longest, part.lasted())
-		}
-	}
-	return longest
 }
 
 func (p *progress) lookedAt() string {

@@ -72,18 +72,15 @@ func (j *judge) withoutFailover() (times []harness.Interval) {
 	return times
 }
 
-// noTakeover returns Summary.NoTakeover. A leader that still runs does not count: its heartbeats may keep the others from an election.
-func (j *judge) noTakeover() bool {
-	noChance := slices.Concat(j.slowed(), withoutMajority(j.Faults, possible), j.idle(), j.bursts())
-	for _, f := range j.Faults {
-		if len(f.Effect.Cut) > 0 { // the only node that reaches a majority may lack entries
-			noChance = append(noChance, harness.Interval{From: f.From, To: f.To})
-		}
+// noTakeover returns Summary.NoTakeover: an outage that the rule of progress would report if the store were known to hold elections.
+func (p *progress) noTakeover() bool {
+	if p.NoFailover || p.result.WithoutWrite <= p.Bounds.Client || p.holdsElections() {
+		return false
 	}
-	noChance = merged(noChance)
 
-	return slices.ContainsFunc(j.withoutFailover(), func(gone harness.Interval) bool {
-		stops := func(f fault.Record) bool { return f.From == gone.From && f.Fault.Kind.Type().Impact.StopsProcess() }
-		return slices.ContainsFunc(j.Faults, stops) && longestOutside(gone, noChance) >= j.Bounds.Leader
-	})
+	explained := slices.Concat(p.slowed(), p.bursts(), p.unpromised())
+	for _, s := range p.stalls() {
+		explained = append(explained, s.Interval)
+	}
+	return p.withoutWrite(explained...) > p.Bounds.Client
 }

@@ -102,21 +102,26 @@ func TestForAStoreWithoutFailoverThatHidesItsLeaderWaitsCountFromTheHeal(t *test
 }
 
 func TestAMissingTakeoverIsNotedOnlyIfAMajorityHadTheTime(t *testing.T) {
+	short := func(r *Record) { r.Faults[0].To = 14 * time.Second }
+	newTerm := func(r *Record) { r.Observed.Terms = []harness.Term{{At: 12 * time.Second, Term: 2}} }
+	noStatus := func(r *Record) { r.NoMonitor = "no status" }
+
 	for name, c := range map[string]struct {
-		change func(*Record)
-		want   bool
+		run  *cluster
+		want bool
 	}{
-		"nothing happens":     {func(*Record) {}, true},
-		"no majority is left": {func(r *Record) { r.Faults[0].Effect.Down = five[:2] }, false},
-		"links are cut too":   {func(r *Record) { r.Faults[0].Effect.Cut = []harness.Link{{From: "n2", To: "n1"}} }, false},
-		"it still sends":      {func(r *Record) { r.Faults[0].Fault.Kind = fault.OneWay }, false},
-		"the fault is short":  {func(r *Record) { r.Faults[0].To = 14 * time.Second }, false},
-		"a new term begins":   {func(r *Record) { r.Observed.Terms[0] = harness.Term{At: 12 * time.Second, Term: 2} }, false},
+		"the leader is killed":       {healthy(t).inject("crash n1"), true},
+		"a hidden leader is cut off": {healthy(t).inject("partition n1").with(noStatus), true},
+		"no majority is left":        {healthy(t).inject("crash n1,n2"), false},
+		"links are cut too":          {healthy(t).inject("crash n1").inject("partition n2 from=n3"), false},
+		"the leader still sends":     {healthy(t).inject("one-way n1"), false},
+		"the fault is short":         {healthy(t).inject("crash n1").with(short), false},
+		"a new term begins":          {healthy(t).inject("crash n1").with(newTerm), false},
 	} {
-		r, _ := failover(31 * time.Second)
-		r.Bounds = Bounds{}.Or(3, harness.Pace{})
-		if c.change(&r); (&judge{Record: r}).noTakeover() != c.want {
-			t.Errorf("a fault hits the leader, and %s: want %v", name, c.want)
+		c.run.Observed.Commit = 0
+		r, _ := c.run.refuseWrites().judged()
+		if r.NoTakeover != c.want {
+			t.Errorf("%s: want %v", name, c.want)
 		}
 	}
 }

@@ -143,7 +143,6 @@ func (j *judge) checkAll(ctx context.Context) {
 
 	j.checkAssertionsAndFaults()
 	j.add(checklist.Coverage, func() Check { return j.withInferred().checkCoverage() })
-	j.result.NoTakeover = j.noTakeover()
 	j.add(checklist.Availability, func() Check { return j.checkAvailability() })
 	j.checkEnvironment()
 	j.completeMoments()

@@ -91,7 +91,7 @@ type Summary struct {
 	Application *application.Record `json:"application,omitempty"`
 	// BesideCluster is Record.Beside.
 	BesideCluster *application.Record `json:"beside_cluster,omitempty"`
-	// NoTakeover is true if the leader was stopped for longer than Bounds.Leader, and the other nodes did nothing although they were a majority.
+	// NoTakeover is true if a node was stopped or cut off, and the others took no write within Bounds.Client although they were a majority.
 	// It is false for a store that is known to hold elections, which fails the check "availability" then.
 	NoTakeover bool `json:"no_takeover,omitempty"`
 	// Fingerprint is equal for two runs in which the nodes have done the same: see harness.Exact.

@@ -1,0 +1,58 @@
+package verdict
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/liveness"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// withoutWrite returns Summary.WithoutWrite outside of some times. In a workload without plain writes, each function that is no read counts.
+func (p *progress) withoutWrite(exempt ...harness.Interval) (longest time.Duration) {
+	writes := p.writes
+	if len(writes) == 0 {
+		writes = p.load.only(func(op *operation) bool { return !liveness.IsRead(op) && !listened(*op) })
+	}
+
+	var wanted, acknowledged []time.Duration
+	for _, op := range writes {
+		if op.Starting {
+			continue
+		}
+		wanted = append(wanted, op.Call)
+		if op.Outcome == linearizability.OK {
+			acknowledged = append(acknowledged, op.Return)
+		}
+	}
+	wanted = append(wanted, p.awaitedByChains(writes)...)
+
+	exempt = merged(slices.Concat(exempt, withoutMajority(p.Faults, possible), p.idle(), p.interrupted()))
+	for _, from := range wanted {
+		w := wait{Interval: harness.Interval{From: max(from, p.ScheduleFrom), To: p.load.end()}, idle: p.untried}
+		next, _ := slices.BinarySearch(acknowledged, from)
+		if next < len(acknowledged) {
+			w.To = acknowledged[next]
+		}
+		if w.To-w.From <= longest {
+			continue
+		}
+
+		for _, part := range w.parts(exempt) {
+			longest = max(longest, part.lasted())
+		}
+	}
+	return longest
+}
+
+// awaitedByChains returns the starts of the spans that have led to a write. A chain waits for a leader before it lets a client try.
+func (p *progress) awaitedByChains(writes load) (starts []time.Duration) {
+	for _, f := range outages(p.Faults) {
+		span, isSpan := liveness.SpanOf(f)
+		if isSpan && span.Refused == "" && writes.succeeded(span.Interval) {
+			starts = append(starts, span.From)
+		}
+	}
+	return starts
+}
