@@ -160,6 +160,7 @@ func (c *Chain) runRound(ctx context.Context) {
 
 	for _, item := range c.plan {
 		c.round().Met = append(c.round().Met, true)
+		c.round().Began = append(c.round().Began, c.now())
 		if !c.runItem(ctx, item) || ctx.Err() != nil {
 			break
 		}

@@ -51,6 +51,8 @@ type Round struct {
 	Missed string        `json:"missed,omitempty"` // why the situation of the plan did not arise; empty if it did
 	// Met says for each item that was executed whether its condition came true.
 	Met []bool `json:"met,omitempty"`
+	// Began has the time of each of these items.
+	Began []time.Duration `json:"began_ns,omitempty"`
 	// Steps has the events outside of the reigns.
 	Steps []Event `json:"steps,omitempty"`
 }

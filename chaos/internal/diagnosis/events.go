@@ -18,6 +18,7 @@ type event struct {
 	clues clue
 	text  string
 	heal  string // the text for its end; empty if the end needs no line of its own
+	step  bool   // of a round
 }
 
 func (e event) overlaps(from, to time.Duration) bool { return e.From <= to && from <= e.To }

@@ -56,7 +56,7 @@ func newIncident(t *timeline, v Violation) *incident {
 
 	if len(c.proofs) == 0 && v.At > 0 {
 		c.prove(v.At, "", "%s", v.Sentence)
-		c.beginAt(v.At - lookBack)
+		c.beginWithRound(v.At, v.At-lookBack)
 	}
 	if slices.Contains(election, v.Symptom) {
 		c.includeFirstLeader()
@@ -312,7 +312,7 @@ func (c *incident) describeExit() {
 	} else {
 		c.title = node + " ended by itself"
 		c.prove(c.LastAnswer(node), node, "%s answers for the last time", node)
-		c.beginAt(c.window.To - lookBack)
+		c.beginWithRound(c.window.To, c.window.To-lookBack)
 	}
 	c.window.To += time.Second // for its last lines
 

@@ -40,7 +40,7 @@ func (c *incident) describeStall() {
 		}
 
 		c.prove(s.From, s.Follower, "from now on: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
-		c.beginAt(s.From - lookBack/2)
+		c.beginWithRound(c.stalledUntil(), s.From-lookBack/2)
 		if line, count := c.mostRepeated(); count >= repeatedMin {
 			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), quote(line.Text))
 		}

@@ -47,15 +47,23 @@ func (c *incident) stallCauses() []Cause {
 	switch {
 	case s == nil:
 	case s.Symptom == liveness.EndlessElections:
-		return c.causesOfElections()
+		return c.unlessMembersChanged(c.causesOfElections())
 	case s.Symptom == liveness.NoLeader:
-		return c.causesOfNoLeader()
+		return c.unlessMembersChanged(c.causesOfNoLeader())
 	case s.Follower != "":
 		return c.causesOfLag()
 	case s.Symptom == liveness.NoCommit:
 		return c.causesOfNoCommit()
 	}
 	return nil
+}
+
+// unlessMembersChanged drops the causes that look like a stale configuration, with which a node asks the wrong voters, or none.
+// No status shows the configuration.
+func (c *incident) unlessMembersChanged(causes []Cause) []Cause {
+	changed := slices.ContainsFunc(c.events, func(e event) bool { return e.clues.has(changedMembers) && e.From < c.stalledUntil() })
+	alike := []string{refusedVotes.name, singleCampaign.name, noElectionTimer.name}
+	return slices.DeleteFunc(causes, func(cause Cause) bool { return changed && slices.Contains(alike, cause.Name) })
 }
 
 // withRole returns those of the nodes whose last role contains a word.

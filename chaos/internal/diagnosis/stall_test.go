@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
@@ -17,6 +19,7 @@ type stalledRun struct {
 	liveness.Stall
 	statuses       []harness.Status // of n1, n2 and n3
 	termsPerSecond uint64
+	faults         []fault.Record
 	logged         string                  // by n2
 	writes         linearizability.Outcome // at n1
 }
@@ -24,7 +27,7 @@ type stalledRun struct {
 func (s stalledRun) explain() Diagnosis {
 	s.Interval = harness.Interval{From: 10 * time.Second, To: 30 * time.Second}
 	s.Connected = []string{"n1", "n2"}
-	run := Run{System: "raft", Samples: map[string][]harness.Sample{}, Logs: map[string][]records.LogLine{}}
+	run := Run{System: "raft", Faults: s.faults, Samples: map[string][]harness.Sample{}, Logs: map[string][]records.LogLine{}}
 
 	for second := range uint64(30) {
 		at := time.Duration(second+1) * time.Second
@@ -66,6 +69,7 @@ func TestTheCauseOfAStallFollowsFromTheLastStatuses(t *testing.T) {
 	}
 	elections := liveness.Stall{Symptom: liveness.EndlessElections}
 	noCommit := liveness.Stall{Symptom: liveness.NoCommit}
+	removal := []fault.Record{roundAt(time.Second, "remove:b", chain.Expel)}
 
 	for i, c := range []struct {
 		want bug
@@ -86,6 +90,8 @@ func TestTheCauseOfAStallFollowsFromTheLastStatuses(t *testing.T) {
 		{stuckReplication, stuckAtStatus(harness.Status{Applied: 60})},
 
 		{bug{}, stalledRun{Stall: noLeader()}},
+		{bug{}, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 4, faults: removal}},
+		{bug{}, stalledRun{Stall: noLeader(), statuses: withRoles("follower follower leader"), faults: removal}},
 		{bug{}, stalledRun{Stall: noCommit, statuses: withRoles("leader follower"), writes: linearizability.Unknown}},
 		{bug{}, stuckAtStatus(harness.Status{Applied: 60, LastIndex: 90})},
 	} {

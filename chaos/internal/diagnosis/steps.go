@@ -34,6 +34,7 @@ func eventsOfSteps(f fault.Record) (all []event) {
 
 			e := event{Interval: harness.Interval{From: seen.At, To: seen.At}, nodes: []string{seen.Node}, text: seen.String()}
 			e.clues = chainClues[seen.What] | stepClues[seen.What]
+			e.step = true
 			heals := func(later chain.Event) bool { return later.What == chain.Heal && later.Node == seen.Node }
 			if heal := slices.IndexFunc(round.Steps[i:], heals); heal > 0 && lastUntilHeal.Has(seen.What) {
 				e.To = round.Steps[i+heal].At + sampleLag

@@ -6,12 +6,16 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 
@@ -74,6 +78,7 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.With = slices.Concat(commandsOf(run), settingsOf(run))
 	v.Unproven = slices.Concat(v.Faults, v.With)
 	v.Promise = hunt.PromiseOf(run, len(o.Nodes))
+	v.describeRound(o, symptoms.CutAt(o.Faults))
 
 	v.Model = s.accepting(o, symptoms)
 	v.JudgedBy = o.Model
@@ -83,6 +88,27 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	if v.OnlyOrdinary {
 		v.Repeat = "raftlab replay " + humanize.Quoted(o.Dir) + " --count 10 --until-fail"
 	}
+}
+
+// describeRound takes the faults for the title, and the promise, from the steps that have led to a violation at a time.
+func (v *Variant) describeRound(o *hunt.Outcome, at time.Duration) {
+	v.RoundFaults = nil
+	records := diagnosis.WithoutOtherRounds(o.Faults, at)
+	if !slices.Equal(v.Faults, []string{string(fault.Chain)}) || !slices.ContainsFunc(records, diagnosis.HasSteps) {
+		return
+	}
+
+	var steps chain.Plan
+	for _, r := range records {
+		steps = append(steps, diagnosis.ExecutedSteps(r, at)...)
+	}
+	v.RoundFaults = diagnosis.FaultsOfSteps(steps)
+
+	var faults []fault.Fault
+	for _, kind := range known.Injected(records, at) {
+		faults = append(faults, fault.Fault{Kind: kind})
+	}
+	v.Promise = swarm.PromiseOf(faults, len(o.Nodes))
 }
 
 // reasonOf describes some symptoms of a run. A long reason of one symptom does not push the others out of the summary.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/failure"
 )
@@ -17,11 +19,43 @@ type Faults []fault.Kind
 func Injected(records []fault.Record, until time.Duration) (kinds Faults) {
 	for _, r := range records {
 		if r.Evidence.Outcome != fault.Skipped && (until == 0 || r.From <= until) {
-			kinds = fault.Union(kinds, scenarios.KindsOf(r.Fault))
+			kinds = fault.Union(kinds, kindsOf(r, until))
 		}
 	}
 	slices.Sort(kinds)
 	return kinds
+}
+
+// kindsOf leaves out the steps that a round had not begun. A kill at a disk call needs the disks of a power cut, but is none.
+func kindsOf(r fault.Record, until time.Duration) Faults {
+	f := r.Fault
+	if f.Kind != fault.Chain {
+		return Faults{f.Kind}
+	}
+
+	plan, _ := chain.Parse(f.Word("plan")) // ParseFault has checked it
+	if diagnosis.HasSteps(r) {
+		plan = diagnosis.ExecutedSteps(r, until)
+		f.Params = maps.Clone(f.Params)
+		f.Params["plan"] = plan.String()
+	}
+
+	switch {
+	case len(plan) == 0:
+		return nil
+	case plan.Needs(chain.PowerCuts):
+		return scenarios.KindsOf(f)
+	}
+	return Faults(scenarios.KindsOf(f)).without(fault.PowerCut)
+}
+
+// Suspected returns the types that a violation at a time may need. No later run would have the faults of all generated rounds again, so
+// those of earlier rounds count only if they can leave damage on a disk.
+func Suspected(records []fault.Record, at time.Duration) Faults {
+	recent := Injected(diagnosis.WithoutOtherRounds(records, at), at)
+	return slices.DeleteFunc(Injected(records, at), func(kind fault.Kind) bool {
+		return !slices.Contains(recent, kind) && kind != fault.PowerCut && kind != fault.DiskError
+	})
 }
 
 // includes has for a type of fault the simpler ones whose effect it has too.

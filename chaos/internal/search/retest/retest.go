@@ -15,8 +15,11 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
@@ -157,7 +160,8 @@ func Reseeded(run schedule.Schedule, n int) schedule.Schedule {
 }
 
 // Reaches reports whether a try could have shown the symptom of a failed run: its check has a result, and the same kinds of faults have
-// had an effect. A chain must have reached its situation even if the bug had kept it from that.
+// had an effect. A chain must have reached its situation even if the bug had kept it from that. Of many generated rounds, only the failed
+// one counts.
 func (t *Test) Reaches(try, failed verdict.Result) bool {
 	if try.Interrupted || try.Verdict != verdict.Pass && try.Verdict != verdict.Fail && !swarm.Partly(try) {
 		return false
@@ -171,17 +175,35 @@ func (t *Test) Reaches(try, failed verdict.Result) bool {
 	}
 
 	at := symptoms.CutAt(failed.Faults)
-	for _, f := range failed.Faults {
+	for _, f := range diagnosis.WithoutOtherRounds(failed.Faults, at) {
 		matters := (at == 0 || f.From <= at) && (f.Evidence.Outcome == fault.Verified || f.Chain != nil)
 		repeats := func(other fault.Record) bool {
 			isLike := other.Fault.Kind == f.Fault.Kind && (f.Chain == nil || other.Number == f.Number)
-			return isLike && other.Evidence.Outcome == fault.Verified
+			return isLike && (other.Evidence.Outcome == fault.Verified || meetsSameSteps(other, f, at))
 		}
 		if matters && !slices.ContainsFunc(try.Faults, repeats) {
 			return false
 		}
 	}
 	return true
+}
+
+// meetsSameSteps reports whether a round of a try came as far as the failed one, and met each condition that this had met. A generated plan
+// may have further conditions, which the store never meets.
+func meetsSameSteps(try, failed fault.Record, until time.Duration) bool {
+	if !diagnosis.HasSteps(failed) || len(failed.Chain.Rounds) != 1 || try.Chain == nil || try.Chain.Broken {
+		return false
+	}
+
+	steps := len(diagnosis.ExecutedSteps(failed, until))
+	return slices.ContainsFunc(try.Chain.Rounds, func(round chain.Round) bool {
+		for i, met := range failed.Chain.Rounds[0].Met[:steps] {
+			if i >= len(round.Met) || met && !round.Met[i] {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // FileName is in the directory of a run, and has a test for each of its findings.

@@ -77,3 +77,23 @@ func TestAFileWithoutSituationsIsRefused(t *testing.T) {
 		t.Error("got no error")
 	}
 }
+
+func TestATryMustMeetOnlyWhatTheFailedRoundHasMet(t *testing.T) {
+	result := func(v verdict.Verdict, rounds ...[]bool) (r verdict.Result) {
+		r.Verdict = v
+		for i, met := range rounds {
+			record := &chain.Record{Rounds: []chain.Round{{Met: met}}, Broken: v == verdict.Fail && i == 1}
+			steps := fault.Fault{Kind: fault.Chain, Params: map[string]string{"plan": "behind:b,transfer:b"}}
+			r.Faults = append(r.Faults, fault.Record{Number: i + 1, Fault: steps, Chain: record})
+		}
+		return r
+	}
+	failed := result(verdict.Fail, []bool{true, true}, []bool{false, true})
+
+	for _, transferred := range []bool{true, false} {
+		try := result(verdict.Pass, []bool{false, false}, []bool{false, transferred})
+		if new(Test).Reaches(try, failed) != transferred {
+			t.Errorf("wrong for a try whose transfer is %v", transferred)
+		}
+	}
+}

@@ -42,6 +42,8 @@ type Finding struct {
 	Background bool     `json:"background,omitempty"` // its schedule has only latency or idle clients
 	// Unproven has those of Faults and With that shrinking has not shown to be needed. The title leaves them out.
 	Unproven []string `json:"unproven,omitempty"`
+	// RoundFaults has the faults and commands of the failed round, if that has only steps. The finding may not need all of them.
+	RoundFaults []string `json:"round_faults,omitempty"`
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
 

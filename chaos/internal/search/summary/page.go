@@ -99,7 +99,7 @@ func (s *Summary) Annotations() []string { return s.asRun("hunt").Annotations() 
 var outcomes = []struct{ word, means string }{
 	{string(verdict.Pass), "every check passed"},
 	{Partly, "no violation, but some fault has no evidence or met no client; the run alone would be UNKNOWN"},
-	{Slow, "no wrong answer, but clients waited too long, which the system does not promise to avoid"},
+	{Slow, "no wrong answer, but the cluster or a follower stalled, which the system does not promise to avoid"},
 	{Accepted, "only violations that a known finding accepts"},
 	{string(verdict.Fail), "a violation"},
 	{string(verdict.Unknown), "a check could not decide, or a long wait has an excuse"},

@@ -63,6 +63,8 @@ func (f *Finding) faultsText() string {
 		return "after faults at steps, of which none has failed alone yet"
 	case len(f.Entries) == 1:
 		return "after " + f.Entries[0]
+	case len(f.RoundFaults) > 0:
+		return "after steps with " + humanize.List(f.RoundFaults)
 	case slices.Equal(f.Faults, []string{string(fault.Chain)}):
 		return "under a chain of leaders"
 	case len(f.Faults) > 0:
@@ -188,7 +190,7 @@ func (f *Finding) advice() (sentences []string) {
 
 	switch {
 	case !f.needsPromise() || !f.Confirmed():
-	case len(f.Faults) > 1 && !f.faultsProven():
+	case len(f.Faults) > 1 && !f.faultsProven(), len(f.RoundFaults) > 1:
 		sentences = append(sentences, fmt.Sprintf(
 			"One fault needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise))
 	default:

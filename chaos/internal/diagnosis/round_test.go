@@ -1,0 +1,38 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+)
+
+// roundAt returns a round with one event each second.
+func roundAt(from time.Duration, plan string, events ...chain.Word) (f fault.Record) {
+	f.Fault = fault.Fault{Kind: fault.Chain, Params: map[string]string{"plan": plan}}
+	f.From = from
+	f.To = from
+
+	round := chain.Round{From: from, Met: []bool{true}}
+	for _, what := range events {
+		round.Steps = append(round.Steps, chain.Event{At: f.To, What: what, Node: "n1", Peer: "n2"})
+		f.To += time.Second
+	}
+	f.Chain = &chain.Record{Rounds: []chain.Round{round}}
+	return f
+}
+
+func TestAStoryHasAllStepsOfTheFailedRoundAndNoEarlierOne(t *testing.T) {
+	for _, steps := range []int{1, 14} {
+		failed := roundAt(2*time.Second, "transfer:b", slices.Repeat([]chain.Word{chain.Transfer}, steps)...)
+		run := Run{Faults: []fault.Record{roundAt(time.Second, "power:b", chain.Power), failed}}
+
+		story := strings.Join(Explain(run, Violation{At: failed.To}).StoryLines(), "\n")
+		if strings.Count(story, "transfer") != steps || strings.Contains(story, "power") {
+			t.Errorf("a round of %d steps has the story:\n%s", steps, story)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package clusterhunt
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/verdict"
+)
+
+// roundsOfTwoSteps returns rounds of one second each, in which a third step begins only at the end.
+func roundsOfTwoSteps(plans ...string) (records []fault.Record) {
+	for i, plan := range plans {
+		var r fault.Record
+		r.Fault = fault.Fault{Kind: fault.Chain, Params: map[string]string{"plan": plan}}
+		r.From = time.Duration(i) * time.Second
+		r.To = r.From + time.Second
+		r.Chain = &chain.Record{Rounds: []chain.Round{{Met: []bool{true, true, true}, Began: []time.Duration{r.From, r.From, r.To}}}}
+		records = append(records, r)
+	}
+	return records
+}
+
+const inSecondRound = 1500 * time.Millisecond
+
+func TestTheTitleAndThePromiseComeFromTheFailedRound(t *testing.T) {
+	for _, c := range []struct{ plan, title, promise string }{
+		{"cut:a,transfer:b,power:b", "after steps with partition, transfer", ""},
+		{"kill:b@vote-1,serve:all", "after steps with crash", ""},
+		{"power:b,serve:all", "after steps with power-cut", "durability"},
+		{"cut:b,write", "under a chain of leaders", ""},
+	} {
+		var o hunt.Outcome
+		o.Nodes = []string{"n1", "n2", "n3"}
+		o.Faults = roundsOfTwoSteps("power:b,heal:b", c.plan)
+		var v Variant
+		v.Faults = []string{string(fault.Chain)}
+
+		v.describeRound(&o, inSecondRound)
+		if !strings.HasSuffix(v.Subject(), c.title) || v.Promise != c.promise {
+			t.Errorf("%s: got %q, and the promise %q", c.plan, v.Subject(), v.Promise)
+		}
+	}
+}
+
+func TestAKnownFindingNeedsOnlyTheDiskDamageOfEarlierRounds(t *testing.T) {
+	for earlier, want := range map[string]known.Faults{
+		"pause:b,kill:b@vote-1": {fault.Partition, fault.Transfer},
+		"pause:b,power:b":       {fault.Partition, fault.PowerCut, fault.Transfer},
+	} {
+		got := known.Suspected(roundsOfTwoSteps(earlier, "cut:a,transfer:b,power:b"), inSecondRound)
+		if !slices.Equal(got, want) {
+			t.Errorf("after %s: got %v, want %v", earlier, got, want)
+		}
+	}
+}
+
+func TestAKnownPanicNeedsNoFaultThatCameAfterIt(t *testing.T) {
+	var o hunt.Outcome
+	o.Verdict = verdict.Fail
+	o.Checks = []verdict.Check{{Name: verdict.PanicsCheck, Verdict: verdict.Fail}}
+	o.Bugs = map[string]string{"panic boom": "n1: panic: boom"}
+	o.Moments = []verdict.Moment{{Check: verdict.PanicsCheck, At: inSecondRound}}
+	o.Faults = roundsOfTwoSteps("cut:b", "cut:a", "power:b")
+
+	var v Variant
+	v.noteFaults(&o, failure.Of(o.Result))
+	got := v.Needs[verdict.PanicsCheck+": panic boom"]
+	if len(got) != 1 || !slices.Equal(got[0], known.Faults{fault.Partition}) {
+		t.Errorf("got %v", v.Needs)
+	}
+}
