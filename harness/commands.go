@@ -28,7 +28,7 @@ const (
 	RemoveTask   Task = "remove"   // removes the other node from the cluster
 	AddTask      Task = "add"      // adds the other node again
 	LearnerTask  Task = "learner"  // makes the other node a member without a vote; MemberTask must then fail, and AddTask promotes it
-	MemberTask   Task = "member"   // changes nothing, and succeeds only if the other node is a member; this may be the node itself
+	MemberTask   Task = "member"   // changes nothing, and succeeds only if the other node is a voter; this may be the node itself
 )
 
 // Administrator is a System that performs some tasks, for the faults `transfer` and `leave`.

@@ -16,7 +16,8 @@ var Own = []Field{
 		"go build -o bin/client ."},
 	{"environment", "Variables for the compose file, for `prepare` and for the client. They can refer to those of your shell or of `.env`.",
 		"SYNC: always\nPASSWORD: ${DB_PASSWORD:-test}\n"},
-	{"commands", "Commands of an administrator, by name. The fault `command` repeats them in the container of a node.",
+	{"commands", "Commands of an administrator, by name. The fault `command` repeats them in the container of a node. " +
+		"`transfer`, `add`, `remove`, `learner` and `member` concern another node; `member` must fail for a learner.",
 		"compact: dbctl compact\n"},
 	{"setup", "For an application: a command for each named service. They run once in each copy, in this order, before the load.",
 		"api: ./create-user.sh\n"},

@@ -96,7 +96,7 @@ func (f *Flags) registerClients(s *pflag.FlagSet) {
 	s.StringVar(&f.Functions, "functions", "",
 		"functions that the client program has, such as get,put (default: all functions of the workload)")
 	s.StringVar(&f.ClientCommands, "client-commands", "",
-		"commands of an administrator that the client program executes, such as compact,transfer")
+		"commands of an administrator that the client program executes, such as compact,transfer,add,remove,member,learner")
 	s.StringVar(&f.LeaderLog, "leader-log", "", "for a client without status: a regular expression, the `pattern` of the line that a node "+
 		"logs when it becomes leader; none infers no leader (default: usual phrases, or else the node that takes writes)")
 	s.StringVar(&f.Model, "model", "", "what the system promises, if reads may be stale: eventual-registers, eventual-set, or another "+
