@@ -2,7 +2,6 @@ package clusterhunt
 
 import (
 	"slices"
-	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
@@ -48,15 +47,6 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 // noteFaults keeps under which faults a run has shown symptoms of the variant, for the known.yml of the hunt.
 func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
 	for _, symptom := range symptoms {
-		v.Needs = v.Needs.With(symptom.Name(), known.Suspected(o.Faults, timeOf(symptom, failure.Of(o.Result))))
+		v.Needs = v.Needs.With(symptom.Name(), known.Suspected(o.Faults, failure.Failure{symptom}.TimeIn(o.Result)))
 	}
-}
-
-// timeOf returns zero if the time is unknown. The message of a panic has no moment, but shares that of its check if it is the only one.
-func timeOf(symptom failure.Symptom, all failure.Failure) time.Duration {
-	others := sets.Filter(all, func(s failure.Symptom) bool { return s.Check.Name == symptom.Check.Name && s.Kind != symptom.Kind })
-	if symptom.Moment.At == 0 && len(others) == 1 && others[0].Kind == "" {
-		return others[0].Moment.At
-	}
-	return symptom.Moment.At
 }

@@ -242,6 +242,27 @@ func (f Failure) CutAt(faults []fault.Record) (at time.Duration) {
 	return at
 }
 
+// TimeIn is like CutAt, but also has a time for some symptoms without a moment: the middle of a stall, and for the only message of a panic
+// the moment of its check. It tells which faults came before, but a run cannot be cut there.
+func (f Failure) TimeIn(r verdict.Result) time.Duration {
+	if len(f) == 0 || f[0].Moment.At > 0 {
+		return f.CutAt(r.Faults)
+	}
+
+	first := f[0]
+	for _, s := range r.Stalls {
+		if s.Check == first.Check.Name && (first.Kind == "" || first.Kind == string(s.Symptom)) {
+			return (s.From + s.To) / 2
+		}
+	}
+
+	others := sets.Filter(Of(r), func(s Symptom) bool { return s.Check.Name == first.Check.Name && s.Kind != first.Kind })
+	if len(others) == 1 && others[0].Kind == "" {
+		return others[0].Moment.At
+	}
+	return 0
+}
+
 // Commands returns the names of the commands that a run has begun until a time, the latest first. Zero means the whole run.
 func Commands(faults []fault.Record, until time.Duration) (names []string) {
 	var all []fault.Execution

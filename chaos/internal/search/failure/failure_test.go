@@ -4,7 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/verdict"
+	"raftlab/harness"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -71,5 +73,15 @@ func TestAcceptedStaleReadsLeaveEachLossOfTheSameRun(t *testing.T) {
 		if len(left) != min(i, 1) {
 			t.Errorf("of %q, %q are not accepted, want only the losses", Of(run).Names(), left)
 		}
+	}
+}
+
+func TestTheTimeOfAStallIsItsMiddle(t *testing.T) {
+	r := failing("availability")
+	r.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoLeader, Interval: harness.Interval{From: 10, To: 30}}}
+
+	got := Of(r).TimeIn(r)
+	if got != 20 {
+		t.Errorf("got %v, want 20ns", got)
 	}
 }

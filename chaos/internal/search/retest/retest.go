@@ -174,7 +174,7 @@ func (t *Test) Reaches(try, failed verdict.Result) bool {
 		}
 	}
 
-	at := symptoms.CutAt(failed.Faults)
+	at := symptoms.TimeIn(failed)
 	for _, f := range diagnosis.WithoutOtherRounds(failed.Faults, at) {
 		matters := (at == 0 || f.From <= at) && (f.Evidence.Outcome == fault.Verified || f.Chain != nil)
 		repeats := func(other fault.Record) bool {
