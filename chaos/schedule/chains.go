@@ -53,11 +53,6 @@ func lastRoundAlone(c Candidate) []Candidate {
 	return []Candidate{alone}
 }
 
-// foundBroken reports whether a chain did nothing, because the cluster had not recovered from the faults before it.
-func foundBroken(executed *chain.Record) bool {
-	return executed != nil && executed.Broken && len(executed.Rounds) == 1 && len(executed.Rounds[0].Met) == 0
-}
-
 // withRoundsUntil returns a chain without the rounds that began after a moment.
 func withRoundsUntil(f fault.Fault, executed *chain.Record, at time.Duration) fault.Fault {
 	later := slices.IndexFunc(executed.Rounds, func(r chain.Round) bool { return r.From > at })

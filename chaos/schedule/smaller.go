@@ -249,8 +249,7 @@ func (s Schedule) Cut(faults []fault.Record, start, at time.Duration) Schedule {
 	healed := start
 	triggered := quietMin
 	for _, f := range faults {
-		didNothing := foundBroken(f.Chain) && len(cut.Events) > 0
-		if f.From > at || didNothing || f.Number < 1 || f.Number > len(s.Events) {
+		if f.From > at || f.Number < 1 || f.Number > len(s.Events) {
 			continue
 		}
 

@@ -1,6 +1,7 @@
 package clusterhunt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
@@ -120,9 +122,16 @@ func (s *shrinking) conclude(ctx context.Context, err error) {
 // untilViolation returns the smallest candidate without what follows its violation, and the time of the violation, which may be zero.
 func (s *shrinking) untilViolation() (schedule.Candidate, time.Duration) {
 	at := s.symptoms.CutAt(s.best.Faults)
+	faults := s.best.Faults
+
+	// A stall has no moment, but a round keeps it by itself for as long as it takes.
+	if round, found := diagnosis.FailedRound(faults, s.symptoms.TimeIn(s.best.Result)); found {
+		at = min(cmp.Or(at, round.To), round.To)
+	}
+
 	c := s.smallest
 	if at > 0 {
-		c.Schedule = c.Schedule.Cut(s.best.Faults, s.best.ScheduleFrom, at)
+		c.Schedule = c.Schedule.Cut(faults, s.best.ScheduleFrom, at)
 	}
 	return c, at
 }

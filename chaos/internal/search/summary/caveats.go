@@ -134,7 +134,7 @@ func (s *Summary) next() string {
 	case len(WithStatus(s.Scenarios.Cells, ledger.Untried)) > 0:
 		return s.Again + " --until list    # begins with the untried scenarios"
 	case s.Verdict == verdict.Pass:
-		return s.Again + " --for 1h    # more seeds and random faults"
+		return s.Again + " --for 1h    # generated rounds and random faults"
 	}
 	return ""
 }
