@@ -114,8 +114,9 @@ func TestAPassNamesWhatVirtualTimeCouldNotDo(t *testing.T) {
 		{inMemory, "crash n1", ""},
 	} {
 		result := chaostest.Virtual(t, test(t, c.run, "at 100ms "+c.fault+" for 500ms\nend 1500ms"))
-		if !strings.Contains(result.Reason, c.want) || (c.want == "") != (len(result.Limits) == 0) {
-			t.Errorf("after %s, want the limit %q, got: %s", c.fault, c.want, result.Reason)
+		remarks := strings.Join(result.Remarks(), "\n")
+		if !strings.Contains(remarks, c.want) || (c.want == "") != (len(result.Limits) == 0) {
+			t.Errorf("after %s, want the limit %q, got: %s", c.fault, c.want, remarks)
 		}
 	}
 }
