@@ -156,7 +156,9 @@ func (c *Chain) obstacle() string {
 
 func (c *Chain) runRound(ctx context.Context) {
 	c.installs = map[string]uint64{}
-	c.nameNodes()
+	if c.plan.HasSteps() { // otherwise it would change which nodes a seed draws for the reigns
+		c.nameNodes()
+	}
 
 	for _, item := range c.plan {
 		c.round().Met = append(c.round().Met, true)
