@@ -61,9 +61,6 @@ func (d *Commands) Check() error {
 	if adds != d.Performs(harness.MemberTask) || d.Performs(harness.RemoveTask) && !adds {
 		return errors.New("the commands add and member need each other, and remove needs both: the lab proves each change, and adds a node after a removal")
 	}
-	if d.Performs(harness.LearnerTask) && !adds {
-		return errors.New("the command learner needs the commands add and member: the lab promotes each learner again")
-	}
 	return nil
 }
 
@@ -74,13 +71,17 @@ func (d *Commands) names() []string {
 // Commands returns the names of the commands that are no tasks, including those of the wrapped system.
 func (d *Commands) Commands() []string {
 	names := slices.DeleteFunc(append(d.names(), harness.Commands(d.System)...), func(name string) bool {
-		return slices.Contains(tasks, harness.Task(name))
+		return slices.Contains(tasks, harness.Task(name)) && d.Performs(harness.Task(name))
 	})
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
+// Performs takes learner for an ordinary command unless add can promote the node again.
 func (d *Commands) Performs(t harness.Task) bool {
+	if t == harness.LearnerTask && !d.Performs(harness.AddTask) {
+		return false
+	}
 	return slices.Contains(d.names(), string(t)) || harness.Performs(d.System, t)
 }
 
