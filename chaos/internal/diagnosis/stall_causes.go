@@ -86,10 +86,12 @@ func (c *incident) electionsDuringStall() (n int) {
 
 func (c *incident) causesOfElections() []Cause {
 	var terms uint64
+	allTookPart := true // a node whose term stands still may be blocked, and refuse nothing
 	from := c.Stall.From + stallEdge
 	for _, node := range c.Stall.Connected {
 		first, _ := c.lastReport(node, from)
 		terms = max(terms, max(c.lastStatus(node).Term, first.Term)-first.Term)
+		allTookPart = allTookPart && c.lastStatus(node).Term > first.Term
 	}
 
 	lasted := c.stalledUntil() - from
@@ -100,7 +102,7 @@ func (c *incident) causesOfElections() []Cause {
 		return []Cause{hastyCandidate.because(fmt.Sprintf("%s terms began in %v", humanize.Thousands(terms), humanize.Duration(lasted)))}
 	case elected > 1:
 		return []Cause{disruptiveNode.because(fmt.Sprintf("%d elections had a winner, and further ones followed", elected))}
-	case elected == 0 && len(c.withRole("leader", c.Stall.Connected)) == 0:
+	case elected == 0 && allTookPart && len(c.withRole("leader", c.Stall.Connected)) == 0:
 		return []Cause{refusedVotes.because("the terms rose, and no node won")}
 	}
 	return nil

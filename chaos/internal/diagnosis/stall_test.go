@@ -33,7 +33,9 @@ func (s stalledRun) explain() Diagnosis {
 		at := time.Duration(second+1) * time.Second
 		for i, status := range s.statuses {
 			node := fmt.Sprint("n", i+1)
-			status.Term = 1 + second*s.termsPerSecond
+			if status.Term == 0 {
+				status.Term = 1 + second*s.termsPerSecond
+			}
 			run.Samples[node] = append(run.Samples[node], harness.Sample{At: at, Node: node, Status: &status})
 		}
 		run.Logs["n2"] = append(run.Logs["n2"], records.LogLine{At: at, Text: s.logged})
@@ -90,6 +92,7 @@ func TestTheCauseOfAStallFollowsFromTheLastStatuses(t *testing.T) {
 		{stuckReplication, stuckAtStatus(harness.Status{Applied: 60})},
 
 		{bug{}, stalledRun{Stall: noLeader()}},
+		{bug{}, stalledRun{Stall: elections, statuses: []harness.Status{{Role: "candidate"}, {Role: "follower", Term: 1}}, termsPerSecond: 4}},
 		{bug{}, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 4, faults: removal}},
 		{bug{}, stalledRun{Stall: noLeader(), statuses: withRoles("follower follower leader"), faults: removal}},
 		{bug{}, stalledRun{Stall: noCommit, statuses: withRoles("leader follower"), writes: linearizability.Unknown}},
