@@ -219,7 +219,7 @@ func clientProblems(client string, system harness.System, result chaos.Result) (
 		return nil
 	}
 	if c, ok := harness.Capability[interface{ Ended() (int, error) }](system); ok {
-		if times, last := c.Ended(); times > 0 {
+		if times, last := c.Ended(); times > 0 && result.Halt == nil { // a halt ends the client too
 			texts = append(texts, fmt.Sprintf("the client program ended by itself, %s; the last error: %v; see client.log",
 				humanize.Count(times, "time"), last))
 		}
