@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/mutants"
 	"raftlab/internal/outdir"
@@ -90,8 +91,12 @@ func clusterRows(all []outcome) [][]string {
 	for _, o := range all {
 		var kinds []string
 		for _, f := range o.Faults {
+			names := diagnosis.FaultsOfSteps(diagnosis.ExecutedSteps(f, 0))
+			if len(names) == 0 {
+				names = []string{string(f.Fault.Kind)}
+			}
 			if f.Evidence.Outcome == fault.Verified {
-				kinds = fault.Union(kinds, []string{string(f.Fault.Kind)})
+				kinds = fault.Union(kinds, names)
 			}
 		}
 
