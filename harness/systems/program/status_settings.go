@@ -16,20 +16,21 @@ import (
 // statusSettings finds the settings of a client that do not fit the status of its store. A run with them would check less than its user
 // thinks.
 type statusSettings struct {
-	mu       sync.Mutex
-	answered bool
-	missing  []string // the fields that each answer has lacked
-	reply    string   // of the store, if the client has quoted one
-	roles    map[string]bool
+	mu             sync.Mutex
+	*statusAnswers // nil until the first one; a pointer keeps LeaderSystem comparable
+}
+
+type statusAnswers struct {
+	missing []string // the fields that each answer has lacked
+	reply   string   // of the store, if the client has quoted one
+	roles   map[string]bool
 }
 
 func (s *statusSettings) note(role string, missing []string, reply string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.answered {
-		s.answered = true
-		s.missing = slices.Clone(missing)
-		s.roles = map[string]bool{}
+	if s.statusAnswers == nil {
+		s.statusAnswers = &statusAnswers{missing: slices.Clone(missing), roles: map[string]bool{}}
 	}
 
 	s.missing = slices.DeleteFunc(s.missing, func(field string) bool { return !slices.Contains(missing, field) })
@@ -43,6 +44,9 @@ func (s *statusSettings) note(role string, missing []string, reply string) {
 func (s *statusSettings) err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.statusAnswers == nil {
+		return nil
+	}
 	if len(s.missing) > 0 {
 		return fmt.Errorf("%w: the client looks for %s in the status, but no node has reported it; correct its settings for the status, "+
 			"or write ? after a field that may be absent; a node replied: %s", harness.ErrOption, strings.Join(s.missing, ", "), s.reply)
