@@ -30,6 +30,7 @@ func TestACorrectStorePassesEachKindOfStepWithEvidence(t *testing.T) {
 		"cut:b,write:leader,fail:b@catch-up-2,need:b":  "got a disk error at disk call 2 of its catch-up",
 		"hang:b@vote-1,serve:all":                      "hung at disk call 1 of its vote (fsync of data/state.new)",
 		"remove:b,serve:all,remove:c,restart:a,need:a": "was needed for the majority",
+		"cut:a,remove:b,link:b@a,read:all":             "could reach each other",
 
 		"throttle:all,cut:b,compact:leader,far-behind:b,lose:all,kill:b@receive-1,need:b": "was killed after the first",
 	} {

@@ -58,7 +58,8 @@ type Chain struct {
 	cutSince, resent time.Time // of partitions
 	clients          clients
 	killed, paused   []string
-	deaf, mute       []string // by steps; a node that is cut off is both
+	deaf, mute       []string       // by steps; a node that is cut off is both
+	linked           []harness.Link // open, although their nodes are deaf or mute
 	fast, hung       []string
 	members          members
 
@@ -233,6 +234,10 @@ func (c *Chain) reunite(ctx context.Context) {
 		m.late = false
 	}
 	c.late = nil
+	c.linked = nil
+
+	c.setClocks(c.fast, 1)
+	c.fast = nil
 	c.heal(ctx, c.Nodes)
 }
 

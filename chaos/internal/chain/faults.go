@@ -32,15 +32,15 @@ func (c *Chain) inject(ctx context.Context, fault Word, nodes []string) {
 	case Pause:
 		c.pause(ctx, nodes)
 	case Fast:
-		c.fast = with(c.fast, nodes[0])
-		c.fail(c.simulated.SetClockRate(nodes[0], fastRate))
+		c.fast = slices.Concat(c.fast, nodes)
+		c.setClocks(nodes, fastRate)
 		c.noteEach(fault, nodes)
 	case Throttle:
 		c.simulated.LimitBuffers(smallBuffer)
 	case Lose:
 		c.lose(ctx, nodes)
 	case Heal:
-		c.noteEach(Heal, sets.Intersect(nodes, slices.Concat(c.faulty(), c.fast)))
+		c.noteEach(Heal, sets.Intersect(nodes, c.faulty()))
 		c.heal(ctx, nodes)
 	}
 }
@@ -51,7 +51,14 @@ func (c *Chain) noteEach(word Word, nodes []string) {
 	}
 }
 
+func (c *Chain) setClocks(nodes []string, rate int) {
+	for _, node := range nodes {
+		c.fail(c.simulated.SetClockRate(node, rate))
+	}
+}
+
 func (c *Chain) cut(ctx context.Context, fault Word, nodes []string) {
+	c.linked = slices.DeleteFunc(c.linked, touching(nodes...))
 	if fault != Mute {
 		c.deaf = slices.Concat(c.deaf, nodes)
 	}
@@ -64,7 +71,22 @@ func (c *Chain) cut(ctx context.Context, fault Word, nodes []string) {
 func (c *Chain) applyCuts(ctx context.Context) { c.closeOnly(ctx, c.isCut) }
 
 func (c *Chain) isCut(l harness.Link) bool {
-	return slices.Contains(c.mute, l.From) || slices.Contains(c.deaf, l.To)
+	isAffected := slices.Contains(c.mute, l.From) || slices.Contains(c.deaf, l.To)
+	return isAffected && !slices.Contains(c.linked, l)
+}
+
+// link gives two nodes the time for a few messages, before the next step lets others take part.
+func (c *Chain) link(ctx context.Context, node, peer string) {
+	both := []harness.Link{{From: node, To: peer}, {From: peer, To: node}}
+	if peer == "" || peer == node || !slices.ContainsFunc(both, c.isCut) {
+		c.miss("%s had no link to open", node)
+		return
+	}
+
+	c.linked = append(c.linked, both...)
+	c.applyCuts(ctx)
+	c.note(Event{What: Link, Node: node, Peer: peer})
+	sleep.For(ctx, c.arrival())
 }
 
 func (c *Chain) lose(ctx context.Context, nodes []string) {
@@ -94,13 +116,8 @@ func (c *Chain) cutPower(ctx context.Context, nodes []string) {
 	c.noteStops(ctx, Power, nodes, before)
 }
 
-// heal ends all faults of some nodes. Their links to nodes that are cut off stay closed.
+// heal lets some nodes take part again. Their links to nodes that are cut off stay closed.
 func (c *Chain) heal(ctx context.Context, nodes []string) {
-	for _, node := range sets.Intersect(nodes, c.fast) {
-		c.fail(c.simulated.SetClockRate(node, 1))
-	}
-	c.fast = without(c.fast, nodes...)
-
 	for _, node := range sets.Intersect(nodes, c.hung) {
 		c.fail(c.Cluster.(harness.Disker).SetDisk(ctx, node, harness.Disk{}))
 	}

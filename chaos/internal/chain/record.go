@@ -128,6 +128,7 @@ var sentences = map[Word]string{
 	Cut:      "{node} was cut off",
 	Deaf:     "{node} could send, but not receive",
 	Mute:     "{node} could receive, but not send",
+	Link:     "{node} and {peer} could reach each other",
 	Fast:     "the clock of {node} ran fast",
 	Fail:     "{node} got a disk error",
 	Hang:     "the disk of {node} hung",

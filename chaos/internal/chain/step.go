@@ -11,7 +11,7 @@ import (
 )
 
 // Step is an item of a plan that does one thing to one node. It is written WORD:NODE, as in cut:b. A fault can wait for a moment, as in
-// kill:b@vote-2, and a command can go to another node than the leader, as in remove:c@a.
+// kill:b@vote-2, and a command or a link can go to another node than the leader, as in remove:c@a.
 type Step struct {
 	Does, Node Word
 	At         Word // a moment or a node; may be empty
@@ -23,6 +23,7 @@ const (
 	Cut      Word = "cut"
 	Deaf     Word = "deaf"
 	Mute     Word = "mute"
+	Link     Word = "link"
 	Fast     Word = "fast"
 	Throttle Word = "throttle"
 	Fail     Word = "fail"
@@ -62,16 +63,17 @@ var Steps = []Meaning{
 	{Cut, 0, "the node is cut off"},
 	{Deaf, OneWayCuts, "the node can send, but not receive"},
 	{Mute, OneWayCuts, "the node can receive, but not send"},
+	{Link, 0, "the node and the leader reach each other despite their cuts, until one of them is cut again"},
 	{Kill, Kills, "the node is killed"},
 	{Power, Kills | PowerCuts, "the node loses power"},
 	{Pause, Pauses, "the node is paused"},
 	{Restart, Kills, "the node is killed, and starts again"},
-	{Fast, Messages | FastClocks, "the clocks of the node run four times as fast"},
+	{Fast, Messages | FastClocks, "the clocks of the node run four times as fast, until the end of the round"},
 	{Fail, Messages | Kills | DiskErrors, "a write or an fsync of the node returns EIO; needs a moment at the disk"},
 	{Hang, Messages | DiskHangs, "the fsyncs of the node block; needs a moment at the disk"},
 	{Throttle, Messages, "each connection buffers only 16 KiB, until the end of the chain; only with all"},
 	{Lose, Messages, "the messages from and to the node that wait at a cut are lost; otherwise they arrive at the heal"},
-	{Heal, 0, "all faults of the node end"},
+	{Heal, 0, "all faults of the node end, except a fast clock"},
 
 	{Write, 0, "when the healthy nodes have a leader, all clients but five write to the node"},
 	{Pile, 0, "these clients write to a node that cannot commit, and wait long for the answers"},
@@ -120,7 +122,7 @@ var Targets = []Meaning{
 	{TheLeader, 0, "the node that leads now, or has led last"},
 	{AFollower, 0, "a healthy voter that does not lead; of several, the one with the last letter"},
 	{TheNewNode, 0, "the node of the step start"},
-	{AllNodes, 0, "all nodes; only with kill, power, restart, throttle, lose, heal, read and serve"},
+	{AllNodes, 0, "all nodes; only with kill, power, restart, fast, throttle, lose, heal, read and serve"},
 	{Followers, 0, "like all, but without the node that has led last"},
 }
 
@@ -143,7 +145,7 @@ var (
 	commandSteps = Item{Add, Learner, Remove, Transfer}
 	stepsAtDisk  = Item{Kill, Power, Fail, Hang}
 	stepsInData  = Item{Kill, Power, Pause, Cut}
-	stepsAtAll   = Item{Kill, Power, Restart, Throttle, Lose, Heal, Read, Serve}
+	stepsAtAll   = Item{Kill, Power, Restart, Fast, Throttle, Lose, Heal, Read, Serve}
 )
 
 // Step returns false if the item is a reign.
@@ -168,7 +170,7 @@ func (s Step) check() error {
 		return err
 	}
 	if err := checkWord(string(s.Node), Targets); err != nil {
-		return err
+		return fmt.Errorf("%w (a is the first leader, and b to e are its followers)", err)
 	}
 
 	switch {
@@ -180,7 +182,7 @@ func (s Step) check() error {
 		return errors.New("all nodes have the same buffers: write throttle:all")
 	case s.At == "" && s.Does != Fail && s.Does != Hang:
 		return nil
-	case commandSteps.Has(s.Does) && s.Nth == 0 && !several.Has(s.At):
+	case (commandSteps.Has(s.Does) || s.Does == Link) && s.Nth == 0 && !several.Has(s.At):
 		return checkWord(string(s.At), Targets)
 	}
 	return s.checkMoment()

@@ -90,6 +90,8 @@ func (c *Chain) runStep(ctx context.Context, s Step) bool {
 		c.compact(ctx, node)
 	case Wait:
 		c.awaitTimeout(ctx, node)
+	case Link:
+		c.link(ctx, node, c.resolve(ctx, cmp.Or(s.At, TheLeader)))
 
 	case Add, Learner, Remove, Transfer:
 		c.runCommand(ctx, s, node)
