@@ -22,10 +22,15 @@ and only the commands that it offers: snapshot, transfer, add, remove, member an
 
 ## What a hunt covers
 
-A round has one value of each dimension. The hunt first tries each value in three short rounds, one of them with a snapshot.
-It goes on with each feasible pair of values, and then prefers new triples.
+A round has one value of each dimension. The hunt first tries the values one by one in short rounds: the leader must serve without the node,
+the node without the leader, and the node must lead after a snapshot. Each command also waits at a leader without a majority, and reaches the node
+inside a snapshot. The hunt goes on with each feasible pair of values, and then prefers new triples.
+
+Beside the pairs, it tries each fault at each disk call of a vote, a truncation, and of taking and installing a snapshot. It learns these calls from
+the store. If a moment has more than 16, the others are left to chance.
+
 A pair counts only if the conditions of its steps came true in a run that was judged. Most conditions need the indexes in the status.
-The hunt gives a pair up after three tries, and learns from the store how many disk calls a moment has.
+The hunt gives a pair up after three tries.
 
 The summary says how many pairs were reached, and hunt.json names them. Shards divide the pairs, and the next hunt with the same --out goes on with the rest.
 
@@ -43,7 +48,7 @@ The lab demands progress only from nodes that are a majority of each configurati
 `
 
 const momentsIntroduction = `
-A command goes to the leader, or to the node after an @, as in remove:c@a. If a fault may block the command, the next steps do not wait for it.
+A command or a link goes to the leader, or to the node after an @, as in remove:c@a. If a fault may block the command, the next steps do not wait for it.
 If the leader chooses its successor itself, as in raftd, only transfer:follower is possible.
 
 A fault can wait for a moment, as in kill:b@vote-2. At the disk, kill and power count each write, fsync and rename, and follow the call.

@@ -2,6 +2,7 @@ package rounds
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"raftlab/chaos/internal/chain"
 )
@@ -24,7 +25,7 @@ func occasionOf(c choice) occasion {
 type sequence struct {
 	length   int  // the most calls that rounds have seen
 	complete bool // a round has seen the end of the calls
-	untried  []int
+	tried    []int
 }
 
 // callsAhead is how far a round looks beyond the known calls. To replace a file takes four: write, fsync, rename, and an fsync of the folder.
@@ -45,29 +46,42 @@ func (all calls) next(random *rand.Rand, c choice) int {
 	}
 	s := all[o]
 
+	if len(s.untried()) == 0 {
+		s.tried = nil
+	}
+	untried := s.untried()
+	nth := untried[random.IntN(len(untried))]
+	s.tried = append(s.tried, nth)
+	return nth
+}
+
+func (s *sequence) untried() (numbers []int) {
 	last := max(1, s.length)
 	if !s.complete {
 		last = max(callsAhead, s.length) + callsAhead
 	}
-	for {
-		if len(s.untried) == 0 {
-			s.untried = random.Perm(last)
-		}
-		nth := s.untried[0] + 1
-		s.untried = s.untried[1:]
-		if nth <= last {
-			return nth
+
+	for nth := 1; nth <= last; nth++ {
+		if !slices.Contains(s.tried, nth) {
+			numbers = append(numbers, nth)
 		}
 	}
+	return numbers
 }
 
-func (all calls) learn(r Round, executed chain.Round) {
+// sweepMax leaves the further calls of a store that makes very many to later rounds.
+const sweepMax = 16
+
+// learn reports whether the round has come to its moment, and should be repeated with another call.
+func (all calls) learn(r Round, executed chain.Round) (goesOn bool) {
 	s := all[occasionOf(r.values)]
 	for _, e := range executed.Steps {
 		isAtCall := e.When != "" || e.What == chain.Spared
 		if s != nil && isAtCall && e.Count > 0 {
 			s.length = max(s.length, e.Count)
 			s.complete = s.complete || e.What == chain.Spared
+			goesOn = len(s.untried()) > 0 && len(s.tried) < sweepMax
 		}
 	}
+	return goesOn
 }

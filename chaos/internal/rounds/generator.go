@@ -30,12 +30,15 @@ type Generator struct {
 	calls calls
 
 	singles, pairs []tuple        // the feasible ones
-	short          []choice       // the short rounds that are left
 	others         map[tuple]bool // those of other shards and of earlier hunts
 	tries          map[tuple]int
 	pending        map[tuple]int // in runs that have not ended
 	reached        map[tuple]bool
 	earlier        map[string]bool
+
+	short   queue // the short rounds that have not begun
+	again   queue // those that have a further disk call, or no verdict
+	retried queue
 
 	executed    int
 	noSnapshots bool
@@ -68,25 +71,6 @@ func New(c Cluster, isOwn func(name string) bool, earlier []string) *Generator {
 		}
 	}
 	return g
-}
-
-// addShortRounds gives a value as many of its companions as it allows, unless earlier hunts have reached all pairs of that round.
-func (g *Generator) addShortRounds(v *Value) {
-	for _, companions := range shortRounds {
-		values := []*Value{v}
-		for _, name := range companions {
-			if g.plainest(append(values, named[name])...) != nil {
-				values = append(values, named[name])
-			}
-		}
-
-		short := g.plainest(values...)
-		isListed := slices.ContainsFunc(g.short, short.equals)
-		hasNewPair := slices.ContainsFunc(slices.Collect(short.tuples(2)), func(t tuple) bool { return !g.earlier[t.String()] })
-		if !isListed && hasNewPair {
-			g.short = append(g.short, short)
-		}
-	}
 }
 
 func (g *Generator) fits(v *Value) bool {
@@ -144,7 +128,8 @@ func (g *Generator) Next(random *rand.Rand, rounds int) (run Run) {
 			continue
 		}
 
-		g.short = slices.DeleteFunc(g.short, values.equals)
+		r.isShort = g.short.has(values) || g.again.has(values)
+		g.dequeue(values.equals)
 		spares = max(0, spares-newcomers)
 		fixed = values[:ofSize+1]
 		run.Rounds = append(run.Rounds, r)
@@ -183,14 +168,11 @@ func (g *Generator) isOpen(t tuple) bool {
 
 // choose returns the values of the next round, which has the `fixed` ones. It returns nil if short rounds wait for another run.
 func (g *Generator) choose(random *rand.Rand, fixed []*Value) choice {
-	for _, n := range random.Perm(len(g.short)) {
-		if short := g.short[n]; fixed == nil || slices.Equal(fixed, short[:ofSize+1]) {
-			return short
-		}
-	}
-
 	if len(g.short) > 0 {
-		return nil
+		return g.short.draw(random, fixed)
+	}
+	if again := g.again.draw(random, fixed); again != nil && random.IntN(2) == 0 {
+		return again
 	}
 
 	size := 2
@@ -255,28 +237,30 @@ func (g *Generator) Add(run Run, records []*chain.Record) {
 	for n, r := range run.Rounds {
 		r.values.each(func(t tuple) { g.pending[t]-- })
 		if records[n] == nil || len(records[n].Rounds) == 0 || len(records[n].Rounds[0].Met) == 0 {
+			g.retry(r)
 			continue
 		}
 
 		executed := records[n].Rounds[0]
 		g.executed++
-		g.calls.learn(r, executed)
-		r.shown(executed).each(func(t tuple) { g.reached[t] = true })
-		if records[n].NoSnapshots {
-			g.dropSnapshots()
+		if g.calls.learn(r, executed) && r.isShort {
+			g.again = append(g.again, r.values)
 		}
+		r.shown(executed).each(func(t tuple) { g.reached[t] = true })
+		g.noSnapshots = g.noSnapshots || records[n].NoSnapshots
+	}
+
+	if g.noSnapshots {
+		g.dropSnapshots()
 	}
 }
 
 // dropSnapshots ends the rounds that would wait in vain for a snapshot. Their pairs still count as not reached.
 func (g *Generator) dropSnapshots() {
-	g.noSnapshots = true
-	for _, v := range g.all() {
-		if strings.Contains(v.Name, "snapshot") && !v.absent {
-			g.values.remove(v)
-			g.short = slices.DeleteFunc(g.short, func(c choice) bool { return slices.Contains(c, v) })
-		}
+	for _, v := range sets.Filter(g.all(), (*Value).needsSnapshots) {
+		g.values.remove(v)
 	}
+	g.dequeue(func(c choice) bool { return slices.ContainsFunc(c, (*Value).needsSnapshots) })
 }
 
 // Coverage returns what the rounds have reached.

@@ -154,3 +154,47 @@ func TestTheFaultsOfAMomentGoThroughTheCallsThatTheStoreMakes(t *testing.T) {
 		t.Errorf("seed %d: of %d calls, the faults tried %v, and %d came too late", seed, made, hit, inVain)
 	}
 }
+
+func TestAShortRoundIsRepeatedForEachDiskCall(t *testing.T) {
+	const made = 10
+	g := New(ableCluster(), anything, nil)
+	vote := g.plainest(named["in a vote"], named["leads"])
+	g.short = queue{vote}
+
+	random := rand.New(rand.NewPCG(seed, 0))
+	hit := map[int]bool{}
+	for len(g.short) > 0 {
+		run := g.Next(random, 1)
+		event := chain.Event{What: chain.Spared, Count: made}
+		if nth := run.Rounds[0].nth; nth <= made {
+			event = chain.Event{What: chain.Kill, Count: nth, When: "at a call"}
+			hit[nth] = true
+		}
+		g.Add(run, []*chain.Record{{Rounds: []chain.Round{{Met: []bool{true}, Steps: []chain.Event{event}}}}})
+		g.short = slices.Clone(g.again) // so that no other round comes between
+	}
+
+	if len(hit) != made {
+		t.Errorf("seed %d: of %d calls, the repetitions tried %v", seed, made, hit)
+	}
+}
+
+func TestAShortRoundWithoutAVerdictGetsOneMoreTry(t *testing.T) {
+	g := New(ableCluster(), anything, nil)
+	g.short = g.short[:1]
+	first := g.short[0]
+
+	random := rand.New(rand.NewPCG(seed, 0))
+	tries := 0
+	for range 40 {
+		run := g.Next(random, 1)
+		g.Add(run, []*chain.Record{nil})
+		if run.Rounds[0].values.equals(first) {
+			tries++
+		}
+	}
+
+	if tries != 2 {
+		t.Errorf("seed %d: the round was tried %d times", seed, tries)
+	}
+}

@@ -13,9 +13,10 @@ import (
 type Round struct {
 	Plan chain.Plan
 
-	values choice
-	owners []*Value // of each item of the plan
-	nth    int      // of its moment
+	values  choice
+	owners  []*Value // of each item of the plan
+	nth     int      // of its moment
+	isShort bool
 }
 
 // newRound writes the plan. `reigns` is for a round that ends with a chain of leaders.
@@ -65,7 +66,7 @@ func nodeOf(v *Value) string {
 	switch v.Name {
 	case leader:
 		return "a"
-	case newNode:
+	case newNode, newLearner:
 		return "new"
 	}
 	return "b"

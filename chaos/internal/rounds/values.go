@@ -1,6 +1,9 @@
 package rounds
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Dimension is one choice of a round. Its first value is the plain one, which a short round has wherever it can.
 type Dimension struct {
@@ -38,20 +41,25 @@ const (
 
 // The positions of the dimensions with which the code deals.
 const (
-	ofCluster  = 0
-	ofSize     = 1
-	ofNode     = 2
-	ofTail     = 6
-	ofLog      = 7
-	ofMessages = 10
-	ofMoment   = 11
-	ofBlow     = 12
-	ofEnd      = 13
+	ofCluster   = 0
+	ofSize      = 1
+	ofNode      = 2
+	ofTail      = 6
+	ofLog       = 7
+	ofMeanwhile = 9
+	ofMessages  = 11
+	ofMoment    = 12
+	ofBlow      = 13
+	ofEnd       = 14
 )
 
 const (
 	leader      = "leader"
 	newNode     = "new node"
+	newLearner  = "new learner"
+	withLeader  = "cut off with the leader"
+	meetsLeader = "meets the old leader first"
+	overtaken   = "is overtaken"
 	largeValues = "large values"
 	longBacklog = "long backlog"
 	leaderChain = "chain of leaders"
@@ -59,12 +67,12 @@ const (
 
 var (
 	voters     = []string{"follower", leader, "just promoted"}
-	nonVoters  = []string{"learner", "just demoted", "removed", newNode}
+	nonVoters  = []string{"learner", "just demoted", "removed", newNode, newLearner}
 	nonMembers = []string{"removed", newNode}
 
 	cutsOff       = []string{"cut", "cannot send"}
-	holdsMessages = []string{"cut", "cannot send", "cannot receive", "leader cut", "leader cannot receive"}
-	atLeader      = []string{"leader cut", "leader cannot receive"}
+	holdsMessages = []string{"cut", "cannot send", "cannot receive", "leader cut", "leader cannot receive", withLeader}
+	atLeader      = []string{"leader cut", "leader cannot receive", withLeader}
 	lagging       = []string{"behind", "behind the snapshot", "longer than the snapshot"}
 	atDisk        = []string{"in a vote", "in a snapshot", "in a catch-up"}
 
@@ -91,11 +99,13 @@ var Dimensions = []Dimension{
 		{Name: "just demoted", weight: 1, Steps: "learner:X", vote: losesVote},
 		{Name: "just promoted", weight: 1, Steps: "learner:X,serve:all,add:X,serve:all"},
 		{Name: "removed", weight: 1, Steps: "remove:X,serve:all", vote: isRemoved},
+		{Name: newLearner, weight: 2, Steps: "start:new,learner:new,serve:all", vote: losesVote},
 		{Name: newNode, weight: 1, Steps: "start:new", vote: losesVote},
 	}},
-	{"its clock", []*Value{
+	{"the clocks", []*Value{
 		{Name: "right clock", weight: 9, absent: true},
 		{Name: "fast clock", weight: 1, Steps: "fast:X"},
+		{Name: "fast followers", weight: 1, Steps: "fast:followers", only: atLeader},
 	}},
 	{"its snapshot", []*Value{
 		{Name: "any snapshot", weight: 8, absent: true},
@@ -111,7 +121,8 @@ var Dimensions = []Dimension{
 		{Name: "cannot receive", weight: 2, Steps: "deaf:X", not: []string{leader}},
 		{Name: "leader cut", weight: 3, Steps: "cut:a", not: slices.Concat(lagging, []string{leader})},
 		{Name: "leader cannot receive", weight: 1, Steps: "deaf:a", not: slices.Concat(lagging, []string{leader, "newer term"}),
-			only: []string{"all heals", "is needed for an election", "all restart", leaderChain}},
+			only: []string{"all heals", "is needed for an election", "all restart", meetsLeader, leaderChain}},
+		{Name: withLeader, weight: 6, Steps: "cut:a,cut:X,link:X@a,pile:a", only: []string{newLearner}, not: lagging},
 	}},
 	{"its last entries", []*Value{
 		{Name: "committed", weight: 10, absent: true},
@@ -128,7 +139,7 @@ var Dimensions = []Dimension{
 	}},
 	{"its term", []*Value{
 		{Name: "same term", weight: 6, absent: true},
-		{Name: "newer term", weight: 4, Steps: "wait:X,newer-term:X", only: slices.Concat(holdsMessages, []string{"follower", "just promoted"})},
+		{Name: "newer term", weight: 4, Steps: "wait:X,newer-term:X", only: slices.Concat(holdsMessages, voters)},
 		{Name: "older term, by elections", weight: 1, not: atLeader,
 			Steps: "restart:leader,serve:leader,restart:leader,serve:leader,older-term:X"},
 		{Name: "older term, by transfers", weight: 2, not: atLeader,
@@ -148,6 +159,10 @@ var Dimensions = []Dimension{
 		{Name: "leader removed", weight: 2, Steps: "remove:leader"},
 		{Name: "down to one node", weight: 1, Steps: "serve:leader,remove:X,serve:leader,remove:follower,serve:leader",
 			only: slices.Concat(voters, []string{"3 nodes"}), not: atLeader, vote: isRemoved},
+	}},
+	{"after that", []*Value{
+		{Name: "nothing more", weight: 6, absent: true},
+		{Name: "a later snapshot", weight: 1, Steps: "compact:leader,far-behind:X", only: lagging},
 	}},
 	{"held messages", []*Value{
 		{Name: "delivered", weight: 1},
@@ -171,23 +186,17 @@ var Dimensions = []Dimension{
 	{"the end", []*Value{
 		{Name: "all heals", weight: 5},
 		{Name: "stays faulty", weight: 3, Steps: "serve:all"},
+		{Name: meetsLeader, weight: 3, Steps: "link:X@a,read:all", only: []string{"leader cut", "leader cannot receive"}},
 		{Name: "is needed", weight: 3, Steps: "need:X", vote: needsVote},
 		{Name: "is needed for an election", weight: 5, Steps: "cut:leader,need:X", not: shrinks, vote: needsVote},
 		{Name: "leads", weight: 3, Steps: "lead:X,lead:X", not: shrinks, vote: needsVote},
+		{Name: overtaken, weight: 6, Steps: "restart:leader,compact:leader,need:X,restart:X,lead:X",
+			only: []string{"disk delay then", "follower", "nothing"}},
 		{Name: "restarts", weight: 2, Steps: "need:X,cut:leader,restart:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
 		{Name: "loses power", weight: 1, Steps: "need:X,cut:leader,power:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
 		{Name: "all restart", weight: 1, Steps: "heal:all,serve:all,restart:all"},
 		{Name: leaderChain, weight: 3, not: shrinks, vote: needsVote},
 	}},
-}
-
-// shortRounds has the values that go with each value in its first rounds. The leader must go on without the node. The node must go on
-// without the leader, and without anything that it has missed. And it must lead with what a snapshot has brought, because a third of the
-// known bugs of Raft implementations involve one, mostly beside a second situation.
-var shortRounds = [][]string{
-	{"stays faulty"},
-	{"is needed for an election", "lost"},
-	{"behind the snapshot", "leads", "lost", largeValues},
 }
 
 // These steps come before a value that needs the vote of the node, if there is a doubt, or if the node has none.
@@ -223,4 +232,9 @@ func init() {
 func (v *Value) allows(other *Value) bool {
 	restricts := slices.ContainsFunc(v.only, func(name string) bool { return named[name].dimension == other.dimension })
 	return !slices.Contains(v.not, other.Name) && (!restricts || slices.Contains(v.only, other.Name))
+}
+
+// needsSnapshots reports whether the steps wait until a status shows a snapshot.
+func (v *Value) needsSnapshots() bool {
+	return !v.absent && (strings.Contains(v.Name, "snapshot") || strings.Contains(v.Steps, "compact:"))
 }

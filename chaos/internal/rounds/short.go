@@ -1,0 +1,96 @@
+package rounds
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"raftlab/internal/sets"
+)
+
+// This file lists the rounds with which a hunt begins. Each has one value in a setting, and is plain otherwise.
+
+// setting has values of which a round takes each that is still possible.
+type setting []string
+
+var (
+	// The leader must go on without the node.
+	withoutNode = setting{"stays faulty"}
+	// The node must go on without the leader, and without anything that it has missed.
+	withoutLeader = setting{"is needed for an election", "lost", "behind"}
+	// The node must lead with what a snapshot has brought. A third of the known bugs of Raft implementations involve one.
+	afterSnapshot = setting{"behind the snapshot", "leads", "lost", largeValues}
+
+	// A command waits at a leader without a majority, and the node is the first to hear of it.
+	uncommitted = setting{"leader cut", meetsLeader}
+	// The node hears of a command only through a snapshot.
+	insideSnapshot = setting{"a later snapshot", "leads", "lost"}
+
+	// A node votes, takes a snapshot, truncates its log, or installs a snapshot.
+	diskWork = []setting{
+		{"in a vote", "leads"},
+		{"in a snapshot", overtaken, "leads"},
+		{"in a catch-up", "conflicting", "lost", "leads"},
+		{"in a catch-up", "behind the snapshot", "lost", overtaken, "leads"},
+	}
+)
+
+func settingsOf(v *Value) []setting {
+	isInOtherSettings := v.dimension == ofMessages || v.Name == overtaken || slices.Contains(atDisk, v.Name)
+
+	switch {
+	case isInOtherSettings, v.Name == leaderChain: // a chain is never short
+		return nil
+	case v.dimension == ofBlow:
+		return diskWork
+	case v.dimension == ofEnd:
+		return []setting{afterSnapshot}
+	case v.dimension == ofMeanwhile:
+		return []setting{withoutNode, withoutLeader, afterSnapshot, uncommitted, insideSnapshot}
+	}
+	return []setting{withoutNode, withoutLeader, afterSnapshot}
+}
+
+// addShortRounds leaves out each round whose pairs earlier hunts have all reached.
+func (g *Generator) addShortRounds(v *Value) {
+	for _, setting := range settingsOf(v) {
+		values := []*Value{v}
+		for _, name := range setting {
+			if g.plainest(append(values, named[name])...) != nil {
+				values = append(values, named[name])
+			}
+		}
+
+		short := g.plainest(values...)
+		hasNewPair := slices.ContainsFunc(slices.Collect(short.tuples(2)), func(t tuple) bool { return !g.earlier[t.String()] })
+		if !g.short.has(short) && hasNewPair {
+			g.short = append(g.short, short)
+		}
+	}
+}
+
+// queue has rounds that wait for a run.
+type queue []choice
+
+func (q queue) has(c choice) bool { return slices.ContainsFunc(q, c.equals) }
+
+// draw returns a round with the `fixed` values, or nil.
+func (q queue) draw(random *rand.Rand, fixed []*Value) choice {
+	fitting := sets.Filter(q, func(c choice) bool { return fixed == nil || slices.Equal(fixed, c[:ofSize+1]) })
+	if len(fitting) == 0 {
+		return nil
+	}
+	return fitting[random.IntN(len(fitting))]
+}
+
+func (g *Generator) dequeue(unwanted func(choice) bool) {
+	g.short = slices.DeleteFunc(g.short, unwanted)
+	g.again = slices.DeleteFunc(g.again, unwanted)
+}
+
+// retry gives a short round without a verdict a second chance. Another round of its run may have broken the cluster.
+func (g *Generator) retry(r Round) {
+	if r.isShort && !g.retried.has(r.values) {
+		g.retried = append(g.retried, r.values)
+		g.again = append(g.again, r.values)
+	}
+}
