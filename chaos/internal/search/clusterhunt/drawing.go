@@ -77,6 +77,10 @@ func (s *drawing) draw(space swarm.Space) swarm.Run {
 	for skipped := 0; ; skipped++ {
 		run := space.Draw(s.Seed + s.Shard.FirstSeed() + uint64(s.fresh))
 		s.fresh++
+		if skipped < space.Round() && s.roundsReplace(run) {
+			continue
+		}
+
 		recurs := func(f *summary.Finding) bool { return wouldRecurIn(f, run.WithoutClosingRestart(), space.Workloads) }
 		if skipped == space.Round() || !slices.ContainsFunc(s.Summary.Findings, recurs) {
 			return run
@@ -86,6 +90,12 @@ func (s *drawing) draw(space swarm.Space) swarm.Run {
 			return run
 		}
 	}
+}
+
+// roundsReplace is false for other workloads, which have no rounds, and in real time, where rounds cannot aim at moments.
+func (s *drawing) roundsReplace(run swarm.Run) bool {
+	hasExactRounds := s.Space.Virtual && s.Summary.HasRounds()
+	return hasExactRounds && run.Aim.State.InRounds() && unusual(run.Schedule, s.Space.Workloads) == ""
 }
 
 // One of recurringShare runs that would probably show a finding again is still executed, because another bug may need the same faults.

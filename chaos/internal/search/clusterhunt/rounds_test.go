@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/rounds"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
@@ -63,5 +64,27 @@ func TestTheNextHuntInheritsTheReachedPairs(t *testing.T) {
 
 	if !slices.Equal(next.Rounds.Earlier, first.Rounds.Reached) || len(next.Rounds.Earlier) == 0 {
 		t.Errorf("seed 1: after %v, the next hunt has %v", first.Rounds, next.Rounds)
+	}
+}
+
+func TestRandomRunsLeaveStatesOnlyToRoundsThatWereExecuted(t *testing.T) {
+	space, err := swarm.New(swarm.Subject{
+		Clusters: [][]string{swarm.Names(3)}, Leader: true, Virtual: true, Possible: func(fault.Fault) error { return nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for executed, want := range map[int]bool{0: true, 1: false} {
+		s := &drawing{State: &hunt.State{Space: space}}
+		s.Summary.Rounds = &rounds.Coverage{Rounds: executed}
+
+		drawn := false
+		for range space.Round() {
+			drawn = drawn || s.draw(*space).Aim.State == swarm.CatchingUp
+		}
+		if drawn != want {
+			t.Errorf("seed 0: after %d rounds, a random run aims at a node that catches up: %v", executed, drawn)
+		}
 	}
 }

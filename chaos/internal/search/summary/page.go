@@ -350,7 +350,7 @@ func (s *Summary) notTried() (lines []string) {
 	list("Possible, but not reached, without evidence or not judged", s.Untried(), "; a longer hunt tries more")
 	list("Only as the background of whole runs, and not as an aimed fault",
 		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
-	list("No record shows a fault in these states", s.Pairs.unstruck(), "; some states show only if status reports indexes and snapshots")
+	list("No record shows a fault in these states", s.unstruck(), "; some states show only if status reports indexes and snapshots")
 
 	for _, gap := range s.Gaps {
 		lines = append(lines, gap.What+": "+gap.Why)

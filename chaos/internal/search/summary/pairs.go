@@ -51,10 +51,11 @@ func (s *Summary) pairsSection() string {
 		reached, len(s.Pairs)*len(s.Faults), rows.String())
 }
 
-// unstruck returns the states in which no proven fault has struck.
-func (p Pairs) unstruck() (states []string) {
-	for _, state := range slices.Sorted(maps.Keys(p)) {
-		if len(p[state]) == 0 {
+// unstruck returns the states in which no proven fault has struck, except those of which the rounds keep their own account.
+func (s *Summary) unstruck() (states []string) {
+	for _, state := range slices.Sorted(maps.Keys(s.Pairs)) {
+		isLeftToRounds := state.InRounds() && s.HasRounds()
+		if len(s.Pairs[state]) == 0 && !isLeftToRounds {
 			states = append(states, string(state))
 		}
 	}
