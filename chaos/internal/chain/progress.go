@@ -130,13 +130,15 @@ func (c *Chain) answers(ctx context.Context, node string, reads bool) bool {
 // awaitFollowers reports whether the nodes have applied what the leader has now, as far as they tell.
 func (c *Chain) awaitFollowers(ctx context.Context, nodes []string, limit time.Duration, givesUp func() bool) bool {
 	goal := applied(c.lastStatus(ctx, c.leader))
+	var seen statuses
 	isBehind := func(node string) bool {
-		status, answered := c.statuses(ctx, []string{node})[node]
+		status, answered := seen[node]
 		return !answered || applied(status) < goal && !slices.Contains(c.members.witnesses, node)
 	}
 
 	behind := without(nodes, c.leader)
 	poll(ctx, limit, func() bool {
+		seen = c.statuses(ctx, behind)
 		behind = sets.Filter(behind, isBehind)
 		return len(behind) == 0 || givesUp()
 	})

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"raftlab/harness"
@@ -14,13 +15,28 @@ import (
 // statusMax is the time that the monitor also gives a node for its status.
 const statusMax = 500 * time.Millisecond
 
+// statusSpacing gives the requests to several nodes an order, so that a seed repeats the run.
+const statusSpacing = 2*time.Microsecond + 11
+
 // statuses has the status of each node that has answered.
 type statuses map[string]harness.Status
 
+// statuses asks the nodes at nearly the same time. In virtual time, the client program then sends all requests in one turn.
 func (c *Chain) statuses(ctx context.Context, nodes []string) statuses {
+	answers := make([]harness.Status, len(nodes))
+	errs := make([]error, len(nodes))
+	var requests sync.WaitGroup
+	for i, node := range nodes {
+		requests.Go(func() {
+			time.Sleep(time.Duration(i) * statusSpacing)
+			answers[i], errs[i] = c.inspect(ctx, node)
+		})
+	}
+	requests.Wait()
+
 	all := statuses{}
-	for _, node := range nodes {
-		if status, err := c.inspect(ctx, node); err == nil {
+	for i, node := range nodes {
+		if status := answers[i]; errs[i] == nil {
 			all[node] = status
 			c.latest[node] = status
 			c.noteInstall(node, status)

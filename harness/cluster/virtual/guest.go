@@ -43,6 +43,7 @@ type guest struct {
 	running  chan struct{}    // closed after the first turn
 	root     string
 	next     time.Time // of its first message or timer, at which its next turn begins; zero if it has none
+	latest   time.Time // at which it gets that turn
 	sockets  map[int]*socket
 	accepted int
 	files    *disk.Tree
@@ -74,6 +75,9 @@ const stallMax = 20 * time.Millisecond
 // nodeLag is how long the turn of a node waits for further messages and timers, because the switch to another process costs more than most
 // turns. The node still sees each of them at its own time, and the network deducts the wait from the latency, which is never shorter.
 const nodeLag = usualDelay / 2
+
+// inputLag is the same for the operations that a client gets. A reply of a node never waits, because a late answer would blur the history.
+const inputLag = nodeLag
 
 func (k *conductor) newGuest(m machine.Machine, name string, h *network.Host, random *rand.Rand) *guest {
 	return &guest{

@@ -85,7 +85,7 @@ func (g *guest) socketCall(m wire.Message) (int64, error) {
 	case wire.Bind:
 		return 0, s.bind(placeOf(m.A, m.B == 1))
 	case wire.Dial:
-		s.dial(tcpAddress(m.A), placeOf(m.B, false))
+		s.dial(tcpAddress(m.A), placeOf(m.B, false), age(m))
 	case wire.Option:
 		return s.setOption(m.A, m.B), nil
 	case wire.Data:
@@ -172,7 +172,7 @@ func (s *socket) setOption(option, value int64) (lost int64) {
 	return lost
 }
 
-func (s *socket) dial(to *net.TCPAddr, from network.Place) {
+func (s *socket) dial(to *net.TCPAddr, from network.Place, late time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	if timeout := s.options.UserTimeout; timeout > 0 {
@@ -180,7 +180,7 @@ func (s *socket) dial(to *net.TCPAddr, from network.Place) {
 	}
 
 	go func() {
-		opened, err := s.g.hostFor(to.IP).DialFrom(ctx, "tcp", to.String(), from)
+		opened, err := s.g.hostFor(to.IP).DialFrom(ctx, "tcp", to.String(), from, late)
 		s.g.k.mu.Lock()
 		s.conn, _ = opened.(*network.Conn)
 		s.refusal = err

@@ -20,6 +20,7 @@ func (g *guest) due(now time.Time) time.Time {
 	defer g.k.mu.Unlock()
 	if !g.next.IsZero() && g.next.Before(g.resumed) { // the clock jumps over a pause
 		g.next = g.resumed
+		g.latest = g.resumed.Add(g.lag)
 	}
 
 	switch {
@@ -30,7 +31,7 @@ func (g *guest) due(now time.Time) time.Time {
 	case g.process == nil || g.next.IsZero():
 		return g.next
 	}
-	return g.next.Add(g.lag)
+	return g.latest
 }
 
 // turn hands the process what is new. If its time has come, the process then runs until all its goroutines wait.
@@ -43,7 +44,7 @@ func (g *guest) turn() {
 		if g.next.IsZero() {
 			return
 		}
-		mayLag := time.Until(g.next) > -g.lag && g.hasRoom()
+		mayLag := time.Now().Before(g.latest) && g.hasRoom()
 		if mayLag {
 			return
 		}
@@ -120,12 +121,25 @@ func (g *guest) hasRoom() bool { return g.process.In.Fits(wire.DataMax + 1024) }
 func (g *guest) tell(m wire.Message) {
 	now := time.Now()
 	m.At = g.clock.nodeTime(now)
-	if g.next.IsZero() || now.Before(g.next) {
-		g.next = now
+	if m.Op == wire.Input {
+		g.expect(now, inputLag)
+	} else {
+		g.expect(now, g.lag)
 	}
 
 	g.process.In.Put(m)
 	g.now.In = mixed(g.now.In, m)
+}
+
+// expect notes the time of a message or a timer, and how long its turn may wait for further ones.
+func (g *guest) expect(at time.Time, lag time.Duration) {
+	isFirst := g.next.IsZero()
+	if isFirst || at.Before(g.next) {
+		g.next = at
+	}
+	if latest := at.Add(lag); isFirst || latest.Before(g.latest) {
+		g.latest = latest
+	}
 }
 
 func mixed(hash uint64, m wire.Message) uint64 {
@@ -165,7 +179,7 @@ func (g *guest) record() {
 
 	g.next = time.Time{}
 	if p.Next != 0 {
-		g.next = g.clock.labTime(p.Next)
+		g.expect(g.clock.labTime(p.Next), g.lag)
 	}
 
 	g.clock.mu.Lock()

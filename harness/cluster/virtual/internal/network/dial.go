@@ -32,11 +32,11 @@ var connectTimeouts = [...]time.Duration{1, 1, 1, 1, 1, 2, 4, 8, 16, 32, 64}
 
 // Dial connects to an address such as "n2:7000". If a cut drops the request or the answer, dial tries again after a timeout.
 func (h *Host) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return h.DialFrom(ctx, network, address, Place{})
+	return h.DialFrom(ctx, network, address, Place{}, 0)
 }
 
-// DialFrom is Dial with a local address, whose parts may be zero.
-func (h *Host) DialFrom(ctx context.Context, network, address string, from Place) (net.Conn, error) {
+// DialFrom is Dial with a local address, whose parts may be zero. The process has asked for the connection `late` ago.
+func (h *Host) DialFrom(ctx context.Context, network, address string, from Place, late time.Duration) (net.Conn, error) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -76,7 +76,7 @@ func (h *Host) DialFrom(ctx context.Context, network, address string, from Place
 	for arrived := (time.Time{}); !past(arrived); { // the heal of a slow link can bring the answer earlier
 		question, _ := n.delay(there, random, 0)
 		answer, _ := n.delay(back, random, 0)
-		at := time.Now().Add(question + answer)
+		at := time.Now().Add(max(0, question-late) + answer)
 		if arrived.IsZero() || at.Before(arrived) {
 			arrived = at
 			time.AfterFunc(time.Until(arrived), n.wakeDials)
