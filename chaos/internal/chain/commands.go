@@ -86,7 +86,7 @@ func (c *Chain) isVoter(ctx context.Context, node string) (bool, error) {
 // ask starts a command, and does not wait for it.
 func (c *Chain) ask(ctx context.Context, task harness.Task, at, node string) *command {
 	m := &c.members
-	for _, earlier := range m.commands { // a client program has one process for each command, except for removals
+	for _, earlier := range m.commands { // among the commands of one kind, only different removals overlap
 		if earlier.task == task && (task != harness.RemoveTask || earlier.node == node && earlier.at == at) {
 			await(ctx, answerMax, earlier.ended)
 		}

@@ -170,7 +170,18 @@ func (s *System) executes(name string) bool {
 	return ok && slices.Contains(d.OfClient, name)
 }
 
-// command sends a command to the program. Each command has a process of its own for each node, so that a slow one delays nothing else.
+// lockIdleWorker returns a worker for a command at a node. Commands that overlap get different processes, so that a slow one delays no
+// other. Those that follow each other get the same, because its start costs more than most commands.
+func (s *System) lockIdleWorker(node string) *worker {
+	for number := 1; ; number++ {
+		w := s.worker(fmt.Sprintf("commands %d at %s", number, node), nil)
+		if w.mu.TryLock() {
+			return w
+		}
+	}
+}
+
+// command sends a command to the program.
 func (s *System) command(ctx context.Context, c harness.Cluster, name, node, other string) error {
 	endpoint, err := c.Endpoint(ctx, node)
 	if err != nil {
@@ -185,12 +196,7 @@ func (s *System) command(ctx context.Context, c harness.Cluster, name, node, oth
 		}
 	}
 
-	purpose := name + " at " + node
-	if name == string(harness.RemoveTask) { // two removals at one leader must be able to overlap
-		purpose += " of " + other
-	}
-	w := s.worker(purpose, nil)
-	w.mu.Lock()
+	w := s.lockIdleWorker(node)
 	defer w.mu.Unlock()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

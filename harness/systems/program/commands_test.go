@@ -86,3 +86,17 @@ func TestATaskInAnotherLetterCaseIsRefused(t *testing.T) {
 		t.Errorf("got %v, want an error that suggests transfer", err)
 	}
 }
+
+func TestOnlyCommandsThatOverlapGetDifferentProcesses(t *testing.T) {
+	s, _ := dial(t, "cat", nil)
+	first := s.lockIdleWorker("db1")
+	overlapping := s.lockIdleWorker("db1")
+	first.mu.Unlock()
+	overlapping.mu.Unlock()
+
+	later := s.lockIdleWorker("db1")
+	later.mu.Unlock()
+	if overlapping == first || later != first {
+		t.Errorf("after %q, an overlapping command got %q, and a later one %q", first.name, overlapping.name, later.name)
+	}
+}
