@@ -176,12 +176,13 @@ func parseItem(text string) (item Item, _ error) {
 }
 
 func checkWord(word string, allowed []Meaning) error {
+	if slices.ContainsFunc(allowed, func(m Meaning) bool { return m.Word == Word(word) }) {
+		return nil
+	}
+
 	var names []string
 	for _, m := range allowed {
 		names = append(names, string(m.Word))
-	}
-	if slices.Contains(names, word) {
-		return nil
 	}
 	return fmt.Errorf("%q is not possible at this place; %s", word, suggest.Hint(word, names, "use "+strings.Join(names, ", ")))
 }
