@@ -31,8 +31,9 @@ const patienceVariable = "PATIENCE"
 // oftenVariable calls kernel.LookOften for a test.
 const oftenVariable = "LOOK_OFTEN"
 
-// environment is that of a supervisor. Signals for preemption would only interrupt its waits.
-var environment = []string{"GODEBUG=asyncpreemptoff=1", "GOGC=400"}
+// environment is that of a supervisor. Signals for preemption would only interrupt its waits. Without HOST_PROC, an init function
+// of testcontainers-go would read the state of all processes of the machine: see HideProcesses in chaos/internal/child.
+var environment = []string{"GODEBUG=asyncpreemptoff=1", "GOGC=400", "HOST_PROC=/dev/null/raftlab"}
 
 // Start starts the supervisor of a service. As with overlay.Start, prepare fills in the Page, and the first turn begins at once. A
 // supervisor that cannot set up the service, or cannot go on, sends wire.Broken and ends.
