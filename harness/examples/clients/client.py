@@ -2,6 +2,7 @@
 """A client for raftlab, for a key-value store with an HTTP API. Adapt the settings below; `raftlab help client` explains them."""
 
 SCHEME = 'http'  # or 'https', which accepts any certificate
+KEEP_CONNECTIONS = False  # True makes runs in virtual time cheaper; an idle connection must not block a node
 
 # A request is "METHOD PATH BODY", with {key}, {value}, {expect} and a unique {id}. Write "" for a request that your store lacks.
 GET = 'GET /{key}'
@@ -23,6 +24,7 @@ NO_KEY = r'^404|key.?not.?found|no.?(such.?)?key'  # the key does not exist
 # The rest fits most stores.
 
 import errno
+import functools
 import itertools
 import json
 import os
@@ -45,24 +47,32 @@ class NotExecuted(Exception):
     """The operation has had no effect, and never will."""
 
 
+@functools.lru_cache
+def compiled(pattern):
+    return re.compile(pattern, re.IGNORECASE | re.DOTALL)
+
+
 class Reply:
     def __init__(self, status, headers, body):
         self.status = status
         self.headers = headers  # by their names in lower case
         self.body = body
+        self.edges = f"{status} {body[:256]}{body[256:][-256:]}"  # the middle of a large value would be slow to search
 
     def __str__(self):
         return f"status {self.status} {self.headers.get('location', self.body)[:200]}".strip()
 
     def matches(self, pattern):
-        """Skips the middle of a long body, which is a large value, and would be slow to search."""
-        edges = self.body[:256] + self.body[256:][-256:]
-        return bool(pattern and re.search(pattern, f"{self.status} {edges}", re.IGNORECASE | re.DOTALL))
+        return bool(pattern and compiled(pattern).search(self.edges))
+
+    @functools.cached_property
+    def document(self):
+        return json.loads(self.body)
 
     def field(self, name):
         """Returns a field of JSON, such as raft.term, or the rest of a line such as "Term: 7"."""
         try:
-            value = json.loads(self.body)
+            value = self.document
         except ValueError:
             line = re.search(rf"^[ \t]*{re.escape(name)}[ \t]*[:=](.*)", self.body, re.MULTILINE)
             return line[1].strip() if line else ABSENT
@@ -205,7 +215,7 @@ async def send_to_leader(op, request, headers={}):
 
 
 async def send(op, request, headers={}):
-    """Opens a connection for each request, because an old connection may be broken."""
+    """Sends a request once, also if a kept connection turns out to be broken."""
     method, path, body = (request.split(" ", 2) + [""])[:3]
     if re.match(r'\{\s*"', body):
         content_type, escape = "application/json", escape_json
@@ -215,16 +225,12 @@ async def send(op, request, headers={}):
         content_type, escape = "text/plain", str
 
     content = fill(body, op, escape).encode()
-    headers = {"Host": op["endpoint"], "Connection": "close", "Content-Type": content_type, "Content-Length": len(content), **headers}
+    headers = {"Host": op["endpoint"], "Content-Type": content_type, "Content-Length": len(content), **headers}
+    if not KEEP_CONNECTIONS:
+        headers["Connection"] = "close"
     lines = [f"{method} {fill(path, op, escape_url)} HTTP/1.1"] + [f"{name}: {value}" for name, value in headers.items()]
 
-    connection = Connection()
-    try:
-        await connection.open(op["endpoint"])
-        await connection.write("\r\n".join(lines).encode() + b"\r\n\r\n" + content)
-        return await connection.read_reply()
-    finally:
-        connection.close()
+    return await server_at(op["endpoint"]).exchange("\r\n".join(lines).encode() + b"\r\n\r\n" + content)
 
 
 def fill(template, op, escape):
@@ -264,20 +270,68 @@ else:
     raise SystemExit(f"SCHEME is {SCHEME!r}, but must be 'http' or 'https'")
 
 
+class Server:
+    """Remembers the address of an endpoint and its idle connections, until a request fails."""
+
+    IDLE_SECONDS = 1  # a server may close a connection that has been idle for longer
+
+    def __init__(self, endpoint):
+        host, _, port = endpoint.rpartition(":")
+        self.family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        self.name = host.strip("[]").encode(), int(port)
+        self.address = None
+        self.idle = []  # the latest last
+
+    def resolve(self):
+        if not self.address:
+            *_, self.address = socket.getaddrinfo(*self.name, self.family, socket.SOCK_STREAM)[0]
+        return self.address
+
+    def close_idle(self):
+        while self.idle:
+            self.idle.pop().close()
+
+    async def exchange(self, request):
+        if self.idle and time.monotonic() - self.idle[-1].replied > self.IDLE_SECONDS:
+            self.close_idle()
+
+        connection = self.idle.pop() if self.idle else Connection()
+        try:
+            if not connection.sock:
+                await connection.open(self)
+            await connection.write(request)
+            reply = await connection.read_reply()
+        except Exception:
+            connection.close()
+            self.close_idle()
+            self.address = None
+            raise
+
+        if connection.persists and not connection.unread:
+            self.idle.append(connection)
+        else:
+            connection.close()
+        return reply
+
+
+server_at = functools.lru_cache(Server)
+
+
 class Connection:
-    """One request of HTTP/1.1 with its reply (RFC 9112)."""
+    """Speaks HTTP/1.1 (RFC 9112)."""
 
     sock = None
     unread = b""
+    persists = KEEP_CONNECTIONS
+    replied = None  # the time of the last reply
 
-    async def open(self, endpoint):
-        host, _, port = endpoint.rpartition(":")
+    async def open(self, server):
         try:
-            self.sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_STREAM | NONBLOCK)
+            self.sock = socket.socket(server.family, STREAM)
             if not NONBLOCK:
                 self.sock.setblocking(False)
 
-            code = self.sock.connect_ex((host.strip("[]"), int(port)))
+            code = self.sock.connect_ex(server.resolve())
             if code == errno.EINPROGRESS:
                 connected = await ready(self.sock, select.POLLOUT) == select.POLLOUT
                 code = 0 if connected else self.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
@@ -326,17 +380,25 @@ class Connection:
         line, _, self.unread = self.unread.partition(b"\n")
         return line.decode(errors="replace").strip()
 
+    async def read_fields(self):
+        fields = {}
+        while line := await self.read_line():
+            name, _, value = line.partition(":")
+            fields[name.lower()] = value.strip()
+        return fields
+
     async def read_reply(self):
         await ready(self.sock, select.POLLIN)
         code = 100
         while code < 200:  # an interim reply
-            code = int((await self.read_line()).split()[1])
-            headers = {}
-            while line := await self.read_line():
-                name, _, value = line.partition(":")
-                headers[name.lower()] = value.strip()
+            version, number, *_ = (await self.read_line()).split()
+            code = int(number)
+            headers = await self.read_fields()
 
+        if version != "HTTP/1.1" or "close" in headers.get("connection", "").lower():
+            self.persists = False
         body = b"" if code in (204, 304) else await self.read_body(headers)
+        self.replied = time.monotonic()
         return Reply(code, headers, body.decode(errors="replace"))
 
     async def read_body(self, headers):
@@ -345,16 +407,21 @@ class Connection:
             while size := int((await self.read_line()).partition(";")[0], 16):
                 body += await self.read(size)
                 await self.read_line()
+            if self.persists:
+                await self.read_fields()  # the trailer
             return body
 
         if "content-length" in headers:
             return await self.read(int(headers["content-length"]))
+
+        self.persists = False
         while await self.receive(may_end=True):
             pass
         return self.unread
 
 
 NONBLOCK = getattr(socket, "SOCK_NONBLOCK", 0)  # macOS lacks it
+STREAM = socket.SOCK_STREAM | NONBLOCK
 request_ids = itertools.count(int.from_bytes(os.urandom(6), "big"))
 
 
@@ -392,11 +459,12 @@ def main():
 
     unread = b""
     has_input = True
-    now = time.monotonic()
     while has_input or waiting:
-        wait_ms = 1000 * max(0, min(deadline for deadline, _ in waiting.values()) - now) if waiting else None
-        polled = poll.poll(wait_ms)
-        now = time.monotonic()
+        if waiting:
+            first_deadline = min(deadline for deadline, _ in waiting.values())
+            polled = poll.poll(1000 * max(0, first_deadline - time.monotonic()))
+        else:
+            polled = [(stdin, select.POLLIN)]  # the read waits, which saves a call
 
         for source, events in polled:
             if source != stdin:
@@ -406,11 +474,12 @@ def main():
             data = os.read(stdin, 65536)
             *lines, unread = (unread + data).split(b"\n")
             for op in map(json.loads, lines):
-                advance(now + op.get("timeout", 0), serve(op))
+                advance(time.monotonic() + op.get("timeout", 0), serve(op))
             if not data:
                 has_input = False
                 poll.unregister(stdin)
 
+        now = time.monotonic()
         for sock in [sock for sock, (deadline, _) in waiting.items() if deadline <= now]:
             wake(sock, None, TimeoutError("timed out"))
 

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"raftlab/harness/testenv"
@@ -27,10 +29,20 @@ type exchange struct {
 	sends    string // the request that the last node gets; empty: any
 }
 
-// inBothTemplates replaces settings by pairs of old and new text, and tries each exchange in Python and in Go.
+// inBothTemplates tries each exchange in Python and in Go.
 func inBothTemplates(t *testing.T, edits []string, exchanges []exchange) {
+	withBothTemplates(t, edits, func(t *testing.T, ask func(object) object) {
+		for _, e := range exchanges {
+			e.try(t, ask, slices.Contains(edits, "'https'"))
+		}
+	})
+}
+
+// withBothTemplates replaces settings by pairs of old and new text, which are written as in Python, and starts each template.
+func withBothTemplates(t *testing.T, edits []string, test func(t *testing.T, ask func(object) object)) {
 	testenv.Slow(t)
-	for file, quote := range map[string]string{"client.py": "'", "go/client.go": "`"} {
+	toGo := strings.NewReplacer("'", "`", "KEEP_CONNECTIONS = F", "keepConnections = f", "KEEP_CONNECTIONS = T", "keepConnections = t")
+	for file, language := range map[string]*strings.Replacer{"client.py": strings.NewReplacer(), "go/client.go": toGo} {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			source, err := Files.ReadFile(file)
 			if err != nil {
@@ -38,17 +50,14 @@ func inBothTemplates(t *testing.T, edits []string, exchanges []exchange) {
 			}
 			text := string(source)
 			for i := 0; i < len(edits); i += 2 {
-				old := strings.ReplaceAll(edits[i], "'", quote)
+				old := language.Replace(edits[i])
 				if !strings.Contains(text, old) {
 					t.Fatalf("the template has no setting %s", old)
 				}
-				text = strings.Replace(text, old, strings.ReplaceAll(edits[i+1], "'", quote), 1)
+				text = strings.Replace(text, old, language.Replace(edits[i+1]), 1)
 			}
 
-			ask := startTemplate(t, filepath.Base(file), text)
-			for _, e := range exchanges {
-				e.try(t, ask, slices.Contains(edits, "'https'"))
-			}
+			test(t, startTemplate(t, filepath.Base(file), text))
 		})
 	}
 }
@@ -249,5 +258,35 @@ func TestTheTemplatesSpeakHTTPS(t *testing.T) {
 		{"get", "200 " + large, `"value":"` + large + `"`, ""},
 		{"put", "hang up", unknown, ""},
 		{"put", "down", failed, ""},
+	})
+}
+
+func TestTheTemplatesSendNoWriteAgainWhenAKeptConnectionBreaks(t *testing.T) {
+	edits := []string{"KEEP_CONNECTIONS = False", "KEEP_CONNECTIONS = True", "'PUT /{key} {value}'", "'GET /set/{key}/{value}'"}
+	withBothTemplates(t, edits, func(t *testing.T, ask func(object) object) {
+		var connections sync.Map
+		var requests atomic.Int64
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			requests.Add(1)
+			if _, isKept := connections.LoadOrStore(r.RemoteAddr, true); isKept {
+				panic(http.ErrAbortHandler)
+			}
+			w.(http.Flusher).Flush() // the reply has chunks
+		}))
+		defer node.Close()
+
+		put := object{"id": 1, "function": "put", "key": "k", "value": "v", "timeout": 60, "endpoint": node.Listener.Addr().String()}
+		var sent int64
+		var outcome any = "ok"
+		for ; outcome == "ok" && sent < 100; sent++ { // on a slow machine, a connection may have been idle for too long
+			outcome = ask(put)["outcome"]
+		}
+
+		if outcome != "unknown" || sent == 1 || requests.Load() != sent {
+			t.Errorf("put %d was %v after %d requests; want unknown on a kept connection, and one request for each put", sent, outcome, requests.Load())
+		}
+		if next := ask(put); next["outcome"] != "ok" {
+			t.Errorf("the next put got %v, want ok on a new connection", next)
+		}
 	})
 }

@@ -26,6 +26,8 @@ import (
 const (
 	scheme = `http` // or `https`, which accepts any certificate
 
+	keepConnections = false // true makes runs in virtual time cheaper; an idle connection must not block a node
+
 	// A request is "METHOD PATH BODY", with {key}, {value}, {expect} and a unique {id}. Write `` for a request that your store lacks.
 	getRequest    = `GET /{key}`
 	putRequest    = `PUT /{key} {value}` // or `POST /set {"key": "{key}", "value": "{value}"}`
@@ -254,8 +256,12 @@ func (op *operation) namedEndpoint(hints string, tried map[string]bool) string {
 	return ""
 }
 
-// The transport opens a connection for each request, because an old connection may be broken. No certificate names the endpoints of the lab.
-var transport = &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+var transport = &http.Transport{
+	DisableKeepAlives:   !keepConnections,
+	MaxIdleConnsPerHost: 100,
+	IdleConnTimeout:     time.Second,
+	TLSClientConfig:     &tls.Config{InsecureSkipVerify: true}, // no certificate names the endpoints of the lab
+}
 
 func (op *operation) send(template, ifMatch string) (reply, error) {
 	ctx, cancel := context.WithDeadline(context.Background(), op.deadline)
@@ -300,6 +306,12 @@ func (op *operation) newRequest(ctx context.Context, template string) (*http.Req
 		return nil, err
 	}
 	request.Header.Set("Content-Type", contentType)
+
+	// Even a GET may be a write. The transport sends it again if a kept connection breaks, unless it has a body that cannot be read twice.
+	if keepConnections && method == http.MethodGet {
+		request.Body = io.NopCloser(request.Body)
+		request.GetBody = nil
+	}
 	return request, nil
 }
 
