@@ -170,7 +170,7 @@ func (r refusal) Error() string { return fmt.Sprintf("%s: %v", r.command, r.err)
 func (c *Chain) restoreMembers(ctx context.Context) bool {
 	err := c.tryToRestore(ctx, c.patience())
 	refused, isRefusal := errors.AsType[refusal](err)
-	if !isRefusal || ctx.Err() != nil || errors.Is(refused.err, harness.ErrUnsupported) {
+	if !isRefusal || c.err != nil || errors.Is(refused.err, harness.ErrUnsupported) {
 		c.fail(err)
 		return err == nil
 	}
@@ -179,7 +179,7 @@ func (c *Chain) restoreMembers(ctx context.Context) bool {
 	span.Interval = harness.Interval{From: refused.since, To: c.now()}
 	span.Refused = refused.command
 	c.record.Spans = append(c.record.Spans, span)
-	c.members.refused = true
+	c.members.refused = ctx.Err() == nil // otherwise, Heal tries again
 	return false
 }
 

@@ -65,3 +65,16 @@ func TestAHuntWithOnlyExpensiveRunsSaysSo(t *testing.T) {
 		t.Errorf("seed 1: got %s: %s", s.Verdict, s.Reason)
 	}
 }
+
+func TestOnlyTheFirstOutlierAfterManyCheapRunsGetsMoreTime(t *testing.T) {
+	longer := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.CPU = time.Hour
+		h.Deadline = time.Now().Add(time.Hour)
+	}
+	s, _, _ := hunted(t, healthy, withList, burning(20, 21, false), longer)
+
+	page := s.Page()
+	if !strings.Contains(page, "ended after 6m") || !strings.Contains(page, "ended after 2m") {
+		t.Errorf("seed 1:\n%s", page)
+	}
+}

@@ -32,12 +32,23 @@ const (
 	calmRuns  = 10
 )
 
+// After usualRuns runs within their share, the first that needs more gets outlierShares. It is likely a livelock, such as endless
+// snapshots, which is costly and must last for the whole bound.
+const (
+	usualRuns     = 10
+	outlierShares = 3
+)
+
 func (s *State) length() time.Duration { return s.Deadline.Sub(s.Began) }
 
 // share returns the CPU time that one run in virtual time may use.
 func (s *State) share() time.Duration {
 	budget := min(cmp.Or(s.CPU, s.length()), s.length())
-	return max(min(budget/runShares, shareMax), shareMin, calmRuns*s.calmCPU)
+	share := max(min(budget/runShares, shareMax), shareMin, calmRuns*s.calmCPU)
+	if s.Drawn > usualRuns && !s.overspent {
+		return outlierShares * share
+	}
+	return share
 }
 
 // CPUSpent reports whether the runs have used Hunt.CPU, with those that execute now. The caller holds the lock.
@@ -85,6 +96,7 @@ func (s *State) noteExpense(o *Outcome) {
 		return
 	}
 
+	s.overspent = true
 	o.Expense = fmt.Sprintf("too expensive, and ended after %v of CPU time", humanize.Duration(o.CPU))
 	switch {
 	case o.loop() != "":

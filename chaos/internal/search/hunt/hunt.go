@@ -99,8 +99,9 @@ type State struct {
 
 	LongestSearch time.Duration // of the drawn runs, in real time
 
-	metered time.Duration // the CPU time that counts for Hunt.CPU
-	calmCPU time.Duration // of the first run in virtual time, without its builds
+	metered   time.Duration // the CPU time that counts for Hunt.CPU
+	calmCPU   time.Duration // of the first run in virtual time, without its builds
+	overspent bool          // a run was too expensive
 }
 
 // Conduct calls `search` with a context that ends in time for the deadline, and writes the summary. An error of `search` means that it
