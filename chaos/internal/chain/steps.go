@@ -7,7 +7,6 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/sets"
-	"raftlab/internal/sleep"
 )
 
 // This file executes the steps of a plan.
@@ -121,14 +120,15 @@ func (c *Chain) writeBacklog(ctx context.Context, node string) {
 	c.note(Event{What: Write, Node: node, Count: count})
 }
 
-// readAt does not wait for the answers, because a node that is cut off may have none.
+// readAt waits only briefly for the answers, because a node that is cut off may have none. But a heal must not overtake a stale one.
 func (c *Chain) readAt(ctx context.Context, nodes []string) {
+	var reads batch
 	for _, node := range without(nodes, c.killed...) {
 		if c.clients.desk.Waiting() > 1 {
-			c.readLatest(ctx, node, 1)
+			reads = append(reads, c.readLatest(ctx, node, 1)...)
 		}
 	}
-	sleep.For(ctx, reaction)
+	await(ctx, sampling, reads.ended)
 }
 
 // awaitTimeout ends early if the node has begun an election.
