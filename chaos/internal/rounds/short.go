@@ -15,6 +15,8 @@ type setting []string
 var (
 	// The leader must go on without the node.
 	withoutNode = setting{"stays faulty"}
+	// So must a bare majority, which shows whether the node still counts for the quorum.
+	withoutItsVote = setting{"a bare majority serves"}
 	// The node must go on without the leader, and without anything that it has missed.
 	withoutLeader = setting{"is needed for an election", "lost", "behind"}
 	// The node must lead with what a snapshot has brought. A third of the known bugs of Raft implementations involve one.
@@ -44,10 +46,16 @@ func settingsOf(v *Value) []setting {
 		return diskWork
 	case v.dimension == ofEnd:
 		return []setting{afterSnapshot}
-	case v.dimension == ofMeanwhile:
-		return []setting{withoutNode, withoutLeader, afterSnapshot, uncommitted, insideSnapshot}
 	}
-	return []setting{withoutNode, withoutLeader, afterSnapshot}
+
+	all := []setting{withoutNode, withoutLeader, afterSnapshot}
+	if v.vote == losesVote || v.vote == isRemoved {
+		all[0] = withoutItsVote
+	}
+	if v.dimension == ofMeanwhile {
+		all = append(all, uncommitted, insideSnapshot)
+	}
+	return all
 }
 
 // addShortRounds leaves out each round whose pairs earlier hunts have all reached.

@@ -140,6 +140,9 @@ var Dimensions = []Dimension{
 	{"its term", []*Value{
 		{Name: "same term", weight: 6, absent: true},
 		{Name: "newer term", weight: 4, Steps: "wait:X,newer-term:X", only: slices.Concat(holdsMessages, voters)},
+		// With PreVote, only an offer to lead raises the term of a node that nobody hears.
+		{Name: "newer term, by a transfer", weight: 2, Steps: "transfer:X,cut:X,write:leader,newer-term:X",
+			only: []string{"cannot send", "current", "lost", "follower", "just promoted"}},
 		{Name: "older term, by elections", weight: 1, not: atLeader,
 			Steps: "restart:leader,serve:leader,restart:leader,serve:leader,older-term:X"},
 		{Name: "older term, by transfers", weight: 2, not: atLeader,
@@ -186,6 +189,7 @@ var Dimensions = []Dimension{
 	{"the end", []*Value{
 		{Name: "all heals", weight: 5},
 		{Name: "stays faulty", weight: 3, Steps: "serve:all"},
+		{Name: "a bare majority serves", weight: 1, Steps: "serve:all,need:leader"},
 		{Name: meetsLeader, weight: 3, Steps: "link:X@a,read:all", only: []string{"leader cut", "leader cannot receive"}},
 		{Name: "is needed", weight: 3, Steps: "need:X", vote: needsVote},
 		{Name: "is needed for an election", weight: 5, Steps: "cut:leader,need:X", not: shrinks, vote: needsVote},
