@@ -1,13 +1,12 @@
-// Command dragonboat is a small key-value store on Dragonboat, which stores its log in Pebble. The nodes learn the addresses for Raft
-// by gossip over UDP and TCP. The store knows nothing of raftlab.
+// Command dragonboat is a small key-value store on Dragonboat, which stores its log in Pebble. It knows nothing of raftlab.
 package main
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 
@@ -20,34 +19,72 @@ import (
 
 const shard = 1
 
+var gossip = flag.Bool("gossip", false, "learn the addresses for Raft by gossip over UDP and TCP")
+
 func main() { kv.Main(start) }
 
 func start(n kv.Node) (kv.Replica, error) {
-	members, seeds := map[uint64]dragonboat.Target{}, []string{}
-	for i, host := range n.Hosts {
-		members[uint64(i+1)], seeds = fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1), append(seeds, host+":7001")
-	}
-	gossip, err := net.ResolveUDPAddr("udp4", seeds[n.ID-1]) // gossip advertises no names
+	r := replica{node: n, machine: &machine{state: state{Values: kv.Values{}}}}
+	founders := n.Hosts[:len(n.Hosts)-n.Spares]
+	settings, err := r.hostConfig(founders)
 	if err != nil {
 		return nil, err
 	}
-	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir: n.Data, RTTMillisecond: 100, RaftAddress: n.Hosts[n.ID-1] + ":7000",
-		NodeHostID: members[n.ID], AddressByNodeHostID: true,
-		Gossip: config.GossipConfig{BindAddress: gossip.String(), AdvertiseAddress: gossip.String(), Seed: seeds},
-		Expert: config.ExpertConfig{LogDB: config.GetTinyMemLogDBConfig()}, // the default needs up to 8 GB
-	})
+	r.host, err = dragonboat.NewNodeHost(settings)
 	if err != nil {
 		return nil, err
 	}
-	return replica{host, n.ID}, host.StartReplica(members, false, func(_, _ uint64) statemachine.IStateMachine { return machine{kv.Values{}} }, config.Config{
-		ShardID: shard, ReplicaID: n.ID, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true, PreVote: true, SnapshotEntries: 200, CompactionOverhead: 50,
+
+	joins := n.ID > uint64(len(founders))
+	members := map[uint64]dragonboat.Target{}
+	if !joins {
+		for i := range uint64(len(founders)) {
+			members[i+1] = r.target(i + 1)
+		}
+	}
+	return r, r.host.StartReplica(members, joins, func(_, _ uint64) statemachine.IStateMachine { return r.machine }, config.Config{
+		ShardID: shard, ReplicaID: n.ID, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true, PreVote: true, SnapshotEntries: 100, CompactionOverhead: 10,
+		// This holds after a promotion too: a voter panics if it replays the entry that added it as a learner (addNonVoting in raft.go).
+		IsNonVoting: joins,
 	})
 }
 
 type replica struct {
-	host *dragonboat.NodeHost
-	id   uint64
+	host    *dragonboat.NodeHost
+	node    kv.Node
+	machine *machine
+}
+
+var _ kv.Administered = replica{}
+
+func (r replica) hostConfig(founders []string) (config.NodeHostConfig, error) {
+	self := r.node.Hosts[r.node.ID-1]
+	c := config.NodeHostConfig{NodeHostDir: r.node.Data, RTTMillisecond: 100, RaftAddress: self + ":7000"}
+	// The defaults are for thousands of Raft groups: 16 databases with up to 8 GB, and over a hundred workers.
+	c.Expert.LogDB = config.GetTinyMemLogDBConfig()
+	c.Expert.LogDB.Shards = 1
+	c.Expert.Engine = config.EngineConfig{ExecShards: 1, CommitShards: 1, ApplyShards: 1, SnapshotShards: 2, CloseShards: 1}
+	if !*gossip {
+		return c, nil
+	}
+
+	address, err := net.ResolveUDPAddr("udp4", self+":7001") // gossip advertises no names
+	if err != nil {
+		return c, err
+	}
+	c.NodeHostID, c.AddressByNodeHostID = r.target(r.node.ID), true
+	c.Gossip = config.GossipConfig{BindAddress: address.String(), AdvertiseAddress: address.String()}
+	for _, host := range founders {
+		c.Gossip.Seed = append(c.Gossip.Seed, host+":7001")
+	}
+	return c, nil
+}
+
+func (r replica) target(id uint64) dragonboat.Target {
+	if *gossip {
+		return fmt.Sprintf("00000000-0000-4000-8000-%012d", id)
+	}
+	return r.node.Hosts[id-1] + ":7000"
 }
 
 func (r replica) Do(ctx context.Context, c kv.Command) (kv.Result, error) {
@@ -71,29 +108,21 @@ func refused(err error) error {
 
 func (r replica) Status() (leads bool, term uint64) {
 	leader, term, known, _ := r.host.GetLeaderID(shard) // after an error, known is false
-	return known && leader == r.id, term
+	return known && leader == r.node.ID, term
 }
 
-// machine needs no lock, because Dragonboat runs no other method beside Update (statemachine/rsm.go).
-type machine struct{ values kv.Values }
-
-func (m machine) Update(entry statemachine.Entry) (statemachine.Result, error) {
-	var c kv.Command
-	if err := json.Unmarshal(entry.Cmd, &c); err != nil {
-		return statemachine.Result{}, err
+// Progress lacks the commit index and the vote, because the reader of the log has them only from the start (replayLog in node.go).
+func (r replica) Progress() map[string]any {
+	log, err := r.host.GetLogReader(shard)
+	if err != nil {
+		return nil // the replica was removed
 	}
-	return statemachine.Result{Value: uint64(m.values.Apply(c).Status)}, nil
+	snapshot := log.Snapshot()
+	if snapshot.Index > 0 {
+		defer snapshot.Unref() // otherwise its file is never deleted (logreader.go)
+	}
+
+	applied, hash := r.machine.applied()
+	_, last := log.GetRange()
+	return map[string]any{"applied": applied, "hash": fmt.Sprintf("%08x", hash), "last_index": last, "snapshot": snapshot.Index}
 }
-
-func (m machine) Lookup(c any) (any, error) { return m.values.Apply(c.(kv.Command)), nil }
-
-func (m machine) SaveSnapshot(to io.Writer, _ statemachine.ISnapshotFileCollection, _ <-chan struct{}) error {
-	return json.NewEncoder(to).Encode(m.values)
-}
-
-func (m machine) RecoverFromSnapshot(from io.Reader, _ []statemachine.SnapshotFile, _ <-chan struct{}) error {
-	clear(m.values)
-	return json.NewDecoder(from).Decode(&m.values)
-}
-
-func (machine) Close() error { return nil }

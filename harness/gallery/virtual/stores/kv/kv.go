@@ -9,6 +9,7 @@ import (
 	"flag"
 	"io"
 	"log"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -56,42 +57,82 @@ type Replica interface {
 	Status() (leads bool, term uint64)
 }
 
+// Administered is a Replica that an administrator can watch and change.
+type Administered interface {
+	Replica
+	// Progress returns further fields of the status.
+	Progress() map[string]any
+	// Administer executes a command. Other is the id of the node that it concerns, or 0.
+	Administer(ctx context.Context, command string, other uint64) error
+}
+
 // Node describes a node. Its id is its position in Hosts, from 1.
 type Node struct {
-	ID    uint64
-	Hosts []string
-	Data  string
+	ID     uint64
+	Hosts  []string
+	Data   string
+	Spares int // so many hosts at the end of Hosts wait until they are added
 }
+
+// idOf returns 0 for an unknown host.
+func (n Node) idOf(host string) uint64 { return uint64(slices.Index(n.Hosts, host) + 1) }
 
 // Main reads the flags, starts the replica, and serves HTTP on port 8000.
 func Main(start func(Node) (Replica, error)) {
 	self := flag.String("self", "", "host name of this node")
-	nodes := flag.String("nodes", "", "host names of all nodes, such as n1,n2,n3")
+	nodes := flag.String("nodes", "", "host names of the first members, such as n1,n2,n3")
+	spares := flag.String("spares", "", "host names of the nodes that can be added")
 	data := flag.String("data", "data", "directory of the log")
 	flag.Parse()
-	n := Node{Hosts: strings.Split(*nodes, ","), Data: *data}
-	if n.ID = uint64(slices.Index(n.Hosts, *self) + 1); n.ID == 0 {
-		log.Fatalf("-self %q is not in -nodes", *self)
+
+	others := strings.FieldsFunc(*spares, func(c rune) bool { return c == ',' })
+	n := Node{Hosts: append(strings.Split(*nodes, ","), others...), Data: *data, Spares: len(others)}
+	if n.ID = n.idOf(*self); n.ID == 0 {
+		log.Fatalf("-self %q is neither in -nodes nor in -spares", *self)
 	}
 	replica, err := start(n)
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	mux := http.NewServeMux()
 	for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodDelete} {
 		mux.HandleFunc(method+" /kv/{key...}", func(w http.ResponseWriter, r *http.Request) { serve(replica, method, w, r) })
 	}
-	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
-		leads, term := replica.Status()
-		json.NewEncoder(w).Encode(map[string]any{"role": map[bool]string{true: "leader", false: "follower"}[leads], "term": term})
-	})
+	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(status(replica)) })
+	if a, ok := replica.(Administered); ok {
+		mux.HandleFunc("POST /{command}", func(w http.ResponseWriter, r *http.Request) { n.administer(a, w, r) })
+	}
 	log.Fatal(http.ListenAndServe(*self+":8000", mux))
 }
 
 const (
 	timeout  = 5 * time.Second
-	valueMax = 8 << 10 // bytes; a command must fit into a datagram
+	valueMax = 1 << 20 // bytes
 )
+
+func status(replica Replica) map[string]any {
+	leads, term := replica.Status()
+	fields := map[string]any{"role": "follower", "term": term}
+	if leads {
+		fields["role"] = "leader"
+	}
+	if a, ok := replica.(Administered); ok {
+		maps.Copy(fields, a.Progress())
+	}
+	return fields
+}
+
+// administer executes a command, which may concern the node with the HTTP address in ?to=.
+func (n Node) administer(replica Administered, w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
+
+	host, _, _ := strings.Cut(r.URL.Query().Get("to"), ":")
+	if err := replica.Administer(ctx, r.PathValue("command"), n.idOf(host)); err != nil {
+		http.Error(w, err.Error(), http.StatusGatewayTimeout)
+	}
+}
 
 func serve(replica Replica, method string, w http.ResponseWriter, r *http.Request) {
 	value, err := io.ReadAll(http.MaxBytesReader(w, r.Body, valueMax))
