@@ -17,6 +17,9 @@ import (
 )
 
 func (g *guest) execute(m wire.Message) (int64, error) {
+	wall := m.At + g.process.Skew
+	m.At = g.clock.labTime(m.At).UnixNano()
+
 	switch {
 	case m.Op == protocol.Exited && m.ID == protocol.Main:
 		g.exited = true
@@ -39,15 +42,16 @@ func (g *guest) execute(m wire.Message) (int64, error) {
 	case m.ID >= wire.FirstSocket:
 		return g.socketCall(m)
 	case g.files != nil:
-		return 0, g.fileCall(m)
+		return 0, g.fileCall(m, wall)
 	}
 	return 0, nil
 }
 
-// fileCall passes a call to the disk. It returns the error of a fault.
-func (g *guest) fileCall(m wire.Message) error {
+// fileCall passes a call to the disk. It returns the error of a fault. Files get the time of the wall clock of their node, which
+// the guest shows for them until it restarts.
+func (g *guest) fileCall(m wire.Message, wall int64) error {
 	g.syncBefore(m)
-	err := g.files.Call(m, wire.FileTime(m.At+g.process.Skew), g.process.File)
+	err := g.files.Call(m, wire.FileTime(wall), g.process.File)
 	var number syscall.Errno
 	if err == nil || errors.As(err, &number) || g.ended() {
 		return err

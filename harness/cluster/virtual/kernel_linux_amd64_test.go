@@ -16,6 +16,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/testenv"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -88,6 +89,17 @@ func TestEachCallMakesDurableWhatLinuxPromisesAndNoMore(t *testing.T) {
 func TestARestartKeepsPermissionsTimesAndLinks(t *testing.T) {
 	log, _ := guests(t, virtual.Programs{Binary: built(t, "./testdata/guest")}, restart, "kept")
 	if want := strings.Repeat("drwxr-x--- 10 -rw-r----- 10 true\ndone\n", 2); log != want {
+		t.Errorf("want:\n%sgot:\n%s", want, log)
+	}
+}
+
+func TestARestartKeepsTheTimeThatAFastClockGaveAFile(t *testing.T) {
+	log, _ := guests(t, virtual.Programs{Binary: built(t, "./testdata/guest")}, func(ctx context.Context, c harness.Cluster) error {
+		err := c.(containers.Simulated).SetClockRate("n1", 4)
+		time.Sleep(20 * time.Second)
+		return errors.Join(err, restart(ctx, c))
+	}, "late")
+	if want := strings.Repeat("01:40\ndone\n", 2); log != want {
 		t.Errorf("want:\n%sgot:\n%s", want, log)
 	}
 }

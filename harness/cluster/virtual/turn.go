@@ -156,7 +156,6 @@ func (g *guest) collect() (alive bool) {
 			g.now.Out = mixed(g.now.Out, m)
 		}
 
-		m.At = g.clock.labTime(m.At).UnixNano()
 		result, err := g.execute(m)
 		g.process.Answer = result
 		if err != nil {

@@ -185,6 +185,17 @@ func kept() {
 	fmt.Println(dir.Mode(), dir.ModTime().Second(), file.Mode(), file.ModTime().Second(), os.SameFile(file, must(os.Stat("link"))))
 }
 
+// late creates a file after the faults have begun, and shows its time at each start.
+func late() {
+	if _, err := os.Stat("file"); err != nil {
+		for range 100 { // a timer that is set keeps its rate
+			time.Sleep(time.Second)
+		}
+		create("file", "x")
+	}
+	fmt.Println(must(os.Stat("file")).ModTime().Format("04:05"))
+}
+
 // asserts uses its file as the SDK of Antithesis does.
 func asserts() {
 	f := must(os.OpenFile(os.Getenv("ANTITHESIS_SDK_LOCAL_OUTPUT"), os.O_RDWR|os.O_CREATE, 0o644))

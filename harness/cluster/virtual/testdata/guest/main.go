@@ -24,7 +24,7 @@ func main() {
 	must(0, os.Chdir(os.Args[2]))
 	map[string]func(){
 		"linux": linux, "direct": direct, "lacking": lacking, "durable": durable, "lookups": lookups, "asserts": asserts, "timeouts": timeouts,
-		"machine": machine, "kept": kept, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
+		"machine": machine, "kept": kept, "late": late, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
 		"unseeded": unseeded, "gossip": gossip, "later": later, "window": window, "reread": reread, "insist": insist, "latency": latency,
 		"unfinished": unfinished, "woken": woken, "replace": replace,
 		"elapsed": func() { fmt.Println(time.Since(time.Now())) },
