@@ -358,10 +358,12 @@ func TestTheTimeWithoutAWriteBeginsWhenOneIsFirstWanted(t *testing.T) {
 		op.Outcome = linearizability.Failed
 		r.History.Operations = append(r.History.Operations, op)
 	}
+	reads := func(r *Record) { r.History.Operations[len(r.History.Operations)-1].Kind = linearizability.Get }
 	elects := func(r *Record) { r.Faults[0].Chain.Spans[0].From = wanted }
 
 	for name, run := range map[string]*cluster{
 		"a write hangs beyond the next success": healthy(t).with(hangs),
+		"the clients hang in reads":             healthy(t).with(hangs).with(reads),
 		"a chain waits for a leader":            healthy(t).chain(chain.Span{}).with(elects),
 	} {
 		r, _ := run.judged()

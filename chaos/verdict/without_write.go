@@ -10,26 +10,42 @@ import (
 )
 
 // withoutWrite returns Summary.WithoutWrite outside of some times. In a workload without plain writes, each function that is no read counts.
-func (p *progress) withoutWrite(exempt ...harness.Interval) (longest time.Duration) {
+func (p *progress) withoutWrite(exempt ...harness.Interval) time.Duration {
 	writes := p.writes
 	if len(writes) == 0 {
 		writes = p.load.only(func(op *operation) bool { return !liveness.IsRead(op) && !listened(*op) })
 	}
 
-	var wanted, acknowledged []time.Duration
+	var wanted []time.Duration
 	for _, op := range writes {
-		if op.Starting {
-			continue
-		}
-		wanted = append(wanted, op.Call)
-		if op.Outcome == linearizability.OK {
-			acknowledged = append(acknowledged, op.Return)
+		if !op.Starting {
+			wanted = append(wanted, op.Call)
 		}
 	}
 	wanted = append(wanted, p.awaitedByChains(writes)...)
 
+	// If all clients hang in reads, as at a paused leader, none tries a write. Any success ends such a wait.
+	var hung []time.Duration
+	for _, op := range p.load.only(liveness.IsRead) {
+		if !op.Starting && op.Outcome != linearizability.OK && len(writes) > 0 {
+			hung = append(hung, op.Call)
+		}
+	}
+
 	exempt = merged(slices.Concat(exempt, withoutMajority(p.Faults, possible), p.idle(), p.interrupted()))
-	for _, from := range wanted {
+	return max(p.untilSuccess(wanted, writes, exempt), p.untilSuccess(hung, p.load, exempt))
+}
+
+// untilSuccess returns the longest time from one of the starts to the next success among some operations.
+func (p *progress) untilSuccess(starts []time.Duration, ops load, exempt []harness.Interval) (longest time.Duration) {
+	var acknowledged []time.Duration
+	for _, op := range ops {
+		if !op.Starting && op.Outcome == linearizability.OK {
+			acknowledged = append(acknowledged, op.Return)
+		}
+	}
+
+	for _, from := range starts {
 		w := wait{Interval: harness.Interval{From: max(from, p.ScheduleFrom), To: p.load.end()}, idle: p.untried}
 		next, _ := slices.BinarySearch(acknowledged, from)
 		if next < len(acknowledged) {
