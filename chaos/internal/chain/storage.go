@@ -83,6 +83,9 @@ func (c *Chain) stopInSnapshot(ctx context.Context) {
 	inSnapshot := len(c.renamed) > 1 || strings.Contains(strings.ToLower(file), "snap") || poll(ctx, statusMax, isShown)
 	if !inSnapshot {
 		c.round().Missed = noSnapshot
+		if file != "" {
+			c.round().Missed = "no snapshot was seen at the first rename, of " + file + ": neither this name nor the status of the leader showed one"
+		}
 		c.stop()
 	}
 }
