@@ -54,7 +54,7 @@ func (s *Summary) pairsSection() string {
 // unstruck returns the states in which no proven fault has struck, except those of which the rounds keep their own account.
 func (s *Summary) unstruck() (states []string) {
 	for _, state := range slices.Sorted(maps.Keys(s.Pairs)) {
-		isLeftToRounds := state.InRounds() && s.HasRounds()
+		isLeftToRounds := state.InRounds() && s.HasRounds() && s.Backend == "virtual"
 		if len(s.Pairs[state]) == 0 && !isLeftToRounds {
 			states = append(states, string(state))
 		}

@@ -26,9 +26,9 @@ const (
 	InChange   State = "in a change of members"
 )
 
-// InRounds reports whether generated rounds bring about the state exactly, and at less cost. Receiving is none of these, because only a flood
-// of writes reaches it in a store that keeps a long log. Nor are the commands, because a round has no other clients beside them.
-func (s State) InRounds() bool { return s == FarBehind || s == CatchingUp || s == Elected }
+// InRounds reports whether generated rounds bring about the state and its strikes exactly, and at less cost. They have no power cut of all
+// other nodes, no flood of writes for a store that keeps a long log, and no clients beside a command.
+func (s State) InRounds() bool { return s == CatchingUp || s == Elected }
 
 // stateRule says how a run reaches a state, and what it does there.
 type stateRule struct {
