@@ -68,6 +68,23 @@ func TestAnAddThatNeverSucceedsFails(t *testing.T) {
 	}
 }
 
+func TestANodeMayExitWhenItsDiskHangs(t *testing.T) {
+	testenv.Long(t)
+	const sync = "must(n.disk.log.Sync())"
+	store := changedStore(t, sync, "defer watchdog().Stop(); "+sync)
+	const watchdog = `package main
+		import ("os"; "time")
+		func watchdog() *time.Timer { return time.AfterFunc(100*time.Millisecond, func() { os.Exit(1) }) }`
+	if err := os.WriteFile(filepath.Join(store, "server", "watchdog.go"), []byte(watchdog), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	code, said := runPlan(t, "cut:b,write:leader,hang:b@catch-up-1,wait:b,need:b", "--system", store)
+	if code != chaos.ExitPass {
+		t.Errorf("seed 1: got the exit code %d, want PASS: %s", code, said)
+	}
+}
+
 func TestGeneratedRoundsFindABugForWhichNoScenarioIsWritten(t *testing.T) {
 	testenv.Long(t)
 	const afterSelfRemoval = `if !add && id == n.id { go func() { panic("the leader removes itself") }() }; allowed :=`

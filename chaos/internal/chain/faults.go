@@ -120,6 +120,7 @@ func (c *Chain) cutPower(ctx context.Context, nodes []string) {
 func (c *Chain) heal(ctx context.Context, nodes []string) {
 	for _, node := range sets.Intersect(nodes, c.hung) {
 		c.fail(c.Cluster.(harness.Disker).SetDisk(ctx, node, harness.Disk{}))
+		c.requireRunning(ctx, []string{node})
 	}
 	c.hung = without(c.hung, nodes...)
 

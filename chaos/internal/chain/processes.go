@@ -14,6 +14,8 @@ func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 	for _, node := range without(nodes, c.killed...) {
 		switch {
 		case !c.ended(ctx, node):
+		case slices.Contains(c.hung, node): // a watchdog may end it, as under the fault disk-hang
+			c.killed = append(c.killed, node)
 		case !slices.Contains(c.members.mayEnd, node):
 			c.fail(fmt.Errorf("%s has ended by itself", node))
 		case c.members.isListed(node):
