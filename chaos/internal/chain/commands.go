@@ -130,7 +130,7 @@ func (c *Chain) arrival() time.Duration {
 	return asking
 }
 
-// runCommand is the step of a command. If a fault may block the command, the next steps overlap with it, and a refusal is no miss.
+// runCommand is the step of a command. If a fault may block the command, the next steps overlap with it.
 func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	at := c.resolve(ctx, cmp.Or(s.At, TheLeader))
 	if at == "" || slices.Contains(c.killed, at) {
@@ -160,13 +160,16 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	cmd := c.ask(ctx, harness.Task(s.Does), at, node)
 	mayBlock := !slices.Contains(healthy, at) || !c.hasQuorum(healthy) || needsNode && !isReachable
 	if mayBlock {
-		await(ctx, c.arrival(), cmd.ended)
+		refused := await(ctx, c.arrival(), cmd.ended) && !cmd.succeeded()
+		if refused && s.Does != Transfer { // a transfer that fails is a situation of its own
+			c.miss("%s refused %s %s: %v", at, s.Does, node, *cmd.result.Load())
+		}
 		return
 	}
 
 	// A leader may refuse a node that has just started.
 	for try := 1; await(ctx, answerMax, cmd.ended) && !cmd.succeeded(); try++ {
-		if s.Does != Add || try == addTries {
+		if s.Does != Add || try == changeTries {
 			c.miss("%s did not execute %s %s: %v", at, s.Does, node, *cmd.result.Load())
 			return
 		}
@@ -175,7 +178,7 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	}
 }
 
-const addTries = 3
+const changeTries = 3
 
 // askToRemove is for a reign. It prefers a node that is cut off, and still a member. The result is nil if no node leads.
 func (c *Chain) askToRemove(ctx context.Context) *command {

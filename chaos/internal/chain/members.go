@@ -98,19 +98,33 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 			continue
 		}
 
+		isDemotion := last.task == harness.LearnerTask && !failed
 		votes, err := c.isVoter(ctx, node)
 		switch {
+		case isDemotion && votes:
+			c.miss("%s still voted after the command learner", node)
+			continue
 		case err != nil, !failed && votes != (last.task == harness.AddTask):
 			continue
 		case votes:
 			m.changes[node] = voter
-		case last.task == harness.LearnerTask && !failed:
+		case isDemotion && c.hasJoined(ctx, node):
 			m.changes[node] = learner
 		default:
 			m.changes[node] = outside
 		}
 		m.commands = slices.DeleteFunc(m.commands, concerns)
 	}
+}
+
+// hasJoined reports whether a learner has heard of a leader. The command learner of some stores succeeds for any node, but adds none.
+func (c *Chain) hasJoined(ctx context.Context, node string) bool {
+	knowsTerm := func() bool { return c.lastStatus(ctx, node).Term >= c.latest[c.leader].Term }
+	if node == c.named[TheNewNode] && !poll(ctx, c.elections(1), knowsTerm) {
+		c.miss("the command learner did not add %s", node)
+		return false
+	}
+	return true
 }
 
 // startNewNode is the step start. The node is in doubt, because some join by themselves.
@@ -236,7 +250,9 @@ func (c *Chain) insist(ctx context.Context, task harness.Task, node string, limi
 		return err == nil && votes == (task == harness.AddTask)
 	}
 
-	mustAsk := task == harness.RemoveTask // the command member does not show a learner
+	// The command member does not show a learner, so only the answer tells whether one was removed.
+	mustAsk := task == harness.RemoveTask
+	tries := 0
 	done := poll(ctx, limit, func() bool {
 		if task == harness.AddTask {
 			c.revive(ctx, node)
@@ -247,9 +263,11 @@ func (c *Chain) insist(ctx context.Context, task harness.Task, node string, limi
 			return true
 		}
 
-		mustAsk = false
-		refused.err = cmp.Or(c.perform(ctx, task, c.leader, node, changeMax), errors.New("the command had no effect"))
-		if isDone() {
+		err := c.perform(ctx, task, c.leader, node, changeMax)
+		tries++
+		mustAsk = mustAsk && err != nil && c.members.of(node) == learner && tries < changeTries
+		refused.err = cmp.Or(err, errors.New("the command had no effect"))
+		if !mustAsk && isDone() {
 			return true
 		}
 		c.probe(ctx, []string{c.leader}) // some leaders accept a change only after a commit of their own

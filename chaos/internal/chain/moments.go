@@ -99,6 +99,9 @@ func (c *Chain) bringAbout(ctx context.Context, moment Word, node string, sprung
 		return c.writeUntilSnapshot(ctx, node, c.healthy(ctx), sprung)
 	case CatchUp:
 		c.inject(ctx, Heal, []string{node})
+		if applied(c.lastStatus(ctx, c.leader)) == 0 { // no status can tell when the node has caught up
+			await(ctx, c.elections(1), sprung)
+		}
 		return c.awaitFollowers(ctx, []string{node}, c.elections(3), sprung)
 	}
 
@@ -127,13 +130,19 @@ func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
 	inward := between(peers, nodes)
 	outward := between(nodes, peers)
 	received := 0
+	term := c.status(ctx, node).Term
 	isBehind := true
 	await(ctx, c.elections(3), func() bool {
 		for _, m := range c.gate.waiting(inward) {
 			received += m.size
 		}
 		if c.pass(ctx, func(l harness.Link) bool { return inward(l) || outward(l) }) {
-			isBehind = applied(c.status(ctx, node)) < goal
+			now := c.status(ctx, node)
+			isBehind = applied(now) < goal
+			if now.Term > term { // the next leader begins its transfer anew
+				term = now.Term
+				received = 0
+			}
 		}
 		return !isBehind || received >= s.Nth*receivedUnit
 	})

@@ -121,7 +121,10 @@ func (c *Chain) fill(ctx context.Context, node string) {
 
 	left := writesForSnapshot
 	for _, other := range sets.Intersect(c.healthy(ctx), c.voters()) { // any of them may be the next leader
-		own, _ := c.untilSnapshot(ctx, c.status(ctx, other))
+		own, known := c.untilSnapshot(ctx, c.status(ctx, other))
+		if !known {
+			c.miss("the status did not show when the next snapshot was due")
+		}
 		left = min(left, own)
 	}
 	c.writeAll(ctx, c.leader, max(0, left-2*writesAtOnce))

@@ -49,6 +49,7 @@ const (
 	Compacted Word = "compacted"
 	OlderTerm Word = "older-term"
 	NewerTerm Word = "newer-term"
+	Campaigns Word = "campaigns"
 )
 
 // Only events have these words.
@@ -78,7 +79,7 @@ var Steps = []Meaning{
 	{Write, 0, "when the healthy nodes have a leader, all clients but five write to the node"},
 	{Pile, 0, "these clients write to a node that cannot commit, and wait long for the answers"},
 	{Read, 0, "a client reads the latest write at the node"},
-	{Fill, 0, "clients write until the next snapshot is nearly due"},
+	{Fill, 0, "clients write until the next snapshot is nearly due; with the command snapshot, it always is"},
 	{Compact, 0, "clients write until the node shows a new snapshot"},
 	{Wait, 0, "the time of an election passes"},
 
@@ -97,7 +98,8 @@ var Steps = []Meaning{
 	{Longer, 0, "the round counts only if the node is far behind, but its log goes beyond the leader's snapshot"},
 	{Compacted, 0, "the round counts only if the log of the node ends at its own snapshot"},
 	{OlderTerm, 0, "the round counts only if the node has an older term than the leader"},
-	{NewerTerm, 0, "the round counts only if the node has a newer term than the leader, or is a candidate"},
+	{NewerTerm, 0, "the round counts only if the node has a newer term than the leader"},
+	{Campaigns, 0, "the round counts only if the node has a newer term than the leader, or is a candidate"},
 }
 
 // A step names its node by one of these words.

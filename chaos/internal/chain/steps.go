@@ -94,7 +94,7 @@ func (c *Chain) runStep(ctx context.Context, s Step) bool {
 
 	case Add, Learner, Remove, Transfer:
 		c.runCommand(ctx, s, node)
-	case Behind, FarBehind, Longer, Compacted, OlderTerm, NewerTerm:
+	case Behind, FarBehind, Longer, Compacted, OlderTerm, NewerTerm, Campaigns:
 		c.checkState(ctx, s.Does, node)
 	default:
 		c.inject(ctx, s.Does, nodes)
@@ -230,6 +230,8 @@ func isInState(state Word, node, leader harness.Status) bool {
 		return node.Snapshot > 0 && logEnd(node) == node.Snapshot
 	case OlderTerm:
 		return node.Term < leader.Term
+	case NewerTerm:
+		return node.Term > leader.Term
 	default:
 		return node.Term > leader.Term || isCandidate(node)
 	}
