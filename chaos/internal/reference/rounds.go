@@ -33,9 +33,11 @@ A pair counts only if the conditions of its steps came true in a run that was ju
 The hunt gives a pair up after three tries.
 
 The summary says how many pairs were reached, and hunt.json names them. Shards divide the pairs, and the next hunt with the same --out goes on with the rest.
+It repeats the short rounds in between, because the store may have changed.
 
 Rounds begin after twelve scenarios, and get a quarter of the time until the list ends. After it, they get four fifths, or half if the system has
-several workloads. Random runs get the rest. A hunt with --until list has no rounds.
+several workloads. Random runs get the rest; in virtual time with one workload, they wait for the end of the short rounds.
+A hunt with --until list has no rounds.
 
 X is the node of the round. Large values have 8 KiB, so that a snapshot exceeds a socket buffer. A long backlog has 67 writes in place of 13.
 `

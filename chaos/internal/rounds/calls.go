@@ -26,6 +26,7 @@ type sequence struct {
 	length   int  // the most calls that rounds have seen
 	complete bool // a round has seen the end of the calls
 	tried    []int
+	swept    bool // rounds have tried each call, or sweepMax of them
 }
 
 // callsAhead is how far a round looks beyond the known calls. To replace a file takes four: write, fsync, rename, and an fsync of the folder.
@@ -44,15 +45,8 @@ func (all calls) next(random *rand.Rand, c choice) int {
 	if all[o] == nil {
 		all[o] = &sequence{}
 	}
-	s := all[o]
-
-	if len(s.untried()) == 0 {
-		s.tried = nil
-	}
-	untried := s.untried()
-	nth := untried[random.IntN(len(untried))]
-	s.tried = append(s.tried, nth)
-	return nth
+	untried := all[o].untried()
+	return untried[random.IntN(len(untried))]
 }
 
 func (s *sequence) untried() (numbers []int) {
@@ -72,16 +66,22 @@ func (s *sequence) untried() (numbers []int) {
 // sweepMax leaves the further calls of a store that makes very many to later rounds.
 const sweepMax = 16
 
-// learn reports whether the round has come to its moment, and should be repeated with another call.
-func (all calls) learn(r Round, executed chain.Round) (goesOn bool) {
-	s := all[occasionOf(r.values)]
-	for _, e := range executed.Steps {
-		isAtCall := e.When != "" || e.What == chain.Spared
-		if s != nil && isAtCall && e.Count > 0 {
-			s.length = max(s.length, e.Count)
-			s.complete = s.complete || e.What == chain.Spared
-			goesOn = len(s.untried()) > 0 && len(s.tried) < sweepMax
-		}
+// learn reports whether the round has come to its moment.
+func (s *sequence) learn(nth int, executed chain.Round) bool {
+	countsCalls := func(e chain.Event) bool { return (e.When != "" || e.What == chain.Spared) && e.Count > 0 }
+	n := slices.IndexFunc(executed.Steps, countsCalls)
+	if n < 0 {
+		return false
 	}
-	return goesOn
+
+	s.length = max(s.length, executed.Steps[n].Count)
+	s.complete = s.complete || executed.Steps[n].What == chain.Spared
+	s.tried = append(s.tried, nth)
+
+	isThrough := len(s.untried()) == 0
+	s.swept = s.swept || isThrough || len(s.tried) >= sweepMax
+	if isThrough {
+		s.tried = nil
+	}
+	return true
 }

@@ -37,7 +37,7 @@ type Generator struct {
 	earlier        map[string]bool
 
 	short   queue // the short rounds that have not begun
-	again   queue // those that have a further disk call, or no verdict
+	again   queue // those of earlier hunts, with a further disk call, or with a second chance
 	retried queue
 
 	executed    int
@@ -243,9 +243,7 @@ func (g *Generator) Add(run Run, records []*chain.Record) {
 
 		executed := records[n].Rounds[0]
 		g.executed++
-		if g.calls.learn(r, executed) && r.isShort {
-			g.again = append(g.again, r.values)
-		}
+		g.sweep(r, executed)
 		r.shown(executed).each(func(t tuple) { g.reached[t] = true })
 		g.noSnapshots = g.noSnapshots || records[n].NoSnapshots
 	}

@@ -90,7 +90,7 @@ func TestTheNextHuntGoesOnWithTheRest(t *testing.T) {
 	done := first.Coverage().Done()
 
 	next := New(ableCluster(), anything, done)
-	execute(next, 36, anything)
+	execute(next, 48, anything) // a quarter of them repeat the short rounds
 	if c := next.Coverage(); len(done) == c.Pairs || len(c.Done()) != c.Pairs {
 		t.Errorf("seed %d: after %d pairs, %s", seed, len(done), c)
 	}
@@ -147,7 +147,7 @@ func TestTheFaultsOfAMomentGoThroughTheCallsThatTheStoreMakes(t *testing.T) {
 			inVain++
 		}
 		hit[min(nth, made+1)] = true
-		all.learn(Round{values: values}, chain.Round{Steps: []chain.Event{event}})
+		all[occasionOf(values)].learn(nth, chain.Round{Steps: []chain.Event{event}})
 	}
 
 	if len(hit) != made+1 || inVain != 1 {
@@ -196,5 +196,16 @@ func TestAShortRoundWithoutAVerdictGetsOneMoreTry(t *testing.T) {
 
 	if tries != 2 {
 		t.Errorf("seed %d: the round was tried %d times", seed, tries)
+	}
+}
+
+func TestTheNextHuntStillHasEachShortRound(t *testing.T) {
+	first := New(ableCluster(), anything, nil)
+	want := len(first.short)
+	execute(first, 20, anything)
+
+	next := New(ableCluster(), anything, first.Coverage().Done())
+	if len(next.short) > 0 || len(next.again) != want {
+		t.Errorf("seed %d: of %d short rounds, %d come first, and %d beside the new pairs", seed, want, len(next.short), len(next.again))
 	}
 }

@@ -95,5 +95,8 @@ func (r Round) shown(executed chain.Round) choice {
 	if shown[ofMoment] == nil {
 		shown[ofBlow] = nil
 	}
+	if shown[ofBlow] == nil && shown[ofEnd] == named[overtaken] {
+		shown[ofEnd] = nil
+	}
 	return shown
 }

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"raftlab/chaos/internal/chain"
 	"raftlab/internal/sets"
 )
 
@@ -27,11 +28,12 @@ var (
 	// The node hears of a command only through a snapshot.
 	insideSnapshot = setting{"a later snapshot", "leads", "lost"}
 
-	// A node votes, takes a snapshot, truncates its log, or installs a snapshot.
-	diskWork = []setting{
+	// A node votes, takes a snapshot, truncates its log, receives a snapshot, or installs it.
+	moments = []setting{
 		{"in a vote", "leads"},
 		{"in a snapshot", overtaken, "leads"},
 		{"in a catch-up", "conflicting", "lost", "leads"},
+		{"in a snapshot's transfer", "leads"},
 		{"in a catch-up", "behind the snapshot", "lost", overtaken, "leads"},
 	}
 )
@@ -43,7 +45,7 @@ func settingsOf(v *Value) []setting {
 	case isInOtherSettings, v.Name == leaderChain: // a chain is never short
 		return nil
 	case v.dimension == ofBlow:
-		return diskWork
+		return moments
 	case v.dimension == ofEnd:
 		return []setting{afterSnapshot}
 	}
@@ -58,7 +60,7 @@ func settingsOf(v *Value) []setting {
 	return all
 }
 
-// addShortRounds leaves out each round whose pairs earlier hunts have all reached.
+// addShortRounds lets a round wait if earlier hunts have reached all its pairs. The store may have changed since then.
 func (g *Generator) addShortRounds(v *Value) {
 	for _, setting := range settingsOf(v) {
 		values := []*Value{v}
@@ -70,11 +72,18 @@ func (g *Generator) addShortRounds(v *Value) {
 
 		short := g.plainest(values...)
 		hasNewPair := slices.ContainsFunc(slices.Collect(short.tuples(2)), func(t tuple) bool { return !g.earlier[t.String()] })
-		if !g.short.has(short) && hasNewPair {
+		switch {
+		case g.short.has(short), g.again.has(short):
+		case hasNewPair:
 			g.short = append(g.short, short)
+		default:
+			g.again = append(g.again, short)
 		}
 	}
 }
+
+// HasShortRounds reports whether some have not begun.
+func (g *Generator) HasShortRounds() bool { return len(g.short) > 0 }
 
 // queue has rounds that wait for a run.
 type queue []choice
@@ -95,10 +104,25 @@ func (g *Generator) dequeue(unwanted func(choice) bool) {
 	g.again = slices.DeleteFunc(g.again, unwanted)
 }
 
-// retry gives a short round without a verdict a second chance. Another round of its run may have broken the cluster.
+// retry gives a short round that has missed its verdict or its moment a second chance. Another round of its run may have broken the cluster.
 func (g *Generator) retry(r Round) {
 	if r.isShort && !g.retried.has(r.values) {
 		g.retried = append(g.retried, r.values)
+		g.again = append(g.again, r.values)
+	}
+}
+
+// sweep repeats a short round until its fault has met each disk call of its moment.
+func (g *Generator) sweep(r Round, executed chain.Round) {
+	if !slices.Contains(atDisk, r.values[ofMoment].Name) {
+		return
+	}
+
+	calls := g.calls[occasionOf(r.values)]
+	switch {
+	case !calls.learn(r.nth, executed):
+		g.retry(r)
+	case r.isShort && !calls.swept:
 		g.again = append(g.again, r.values)
 	}
 }

@@ -90,7 +90,7 @@ var Dimensions = []Dimension{
 	{"sizes", []*Value{
 		{Name: "small", weight: 4, absent: true},
 		{Name: largeValues, weight: 2, Steps: "throttle:all", only: lagging},
-		{Name: longBacklog, weight: 1, only: lagging},
+		{Name: longBacklog, weight: 1, only: []string{"behind", "longer than the snapshot"}},
 	}},
 	{"the node", []*Value{
 		{Name: "follower", weight: 10},
@@ -102,10 +102,9 @@ var Dimensions = []Dimension{
 		{Name: newLearner, weight: 2, Steps: "start:new,learner:new,serve:all", vote: losesVote},
 		{Name: newNode, weight: 1, Steps: "start:new", vote: losesVote},
 	}},
-	{"the clocks", []*Value{
+	{"its clock", []*Value{
 		{Name: "right clock", weight: 9, absent: true},
 		{Name: "fast clock", weight: 1, Steps: "fast:X"},
-		{Name: "fast followers", weight: 1, Steps: "fast:followers", only: atLeader},
 	}},
 	{"its snapshot", []*Value{
 		{Name: "any snapshot", weight: 8, absent: true},
@@ -120,7 +119,7 @@ var Dimensions = []Dimension{
 		{Name: "cannot send", weight: 2, Steps: "mute:X"},
 		{Name: "cannot receive", weight: 2, Steps: "deaf:X", not: []string{leader}},
 		{Name: "leader cut", weight: 3, Steps: "cut:a", not: slices.Concat(lagging, []string{leader})},
-		{Name: "leader cannot receive", weight: 1, Steps: "deaf:a", not: slices.Concat(lagging, []string{leader, "newer term"}),
+		{Name: "leader cannot receive", weight: 1, Steps: "deaf:a", not: slices.Concat(lagging, []string{leader, "it campaigns"}),
 			only: []string{"all heals", "is needed for an election", "all restart", meetsLeader, leaderChain}},
 		{Name: withLeader, weight: 6, Steps: "cut:a,cut:X,link:X@a,pile:a", only: []string{newLearner}, not: lagging},
 	}},
@@ -139,7 +138,7 @@ var Dimensions = []Dimension{
 	}},
 	{"its term", []*Value{
 		{Name: "same term", weight: 6, absent: true},
-		{Name: "newer term", weight: 4, Steps: "wait:X,newer-term:X", only: slices.Concat(holdsMessages, voters)},
+		{Name: "it campaigns", weight: 4, Steps: "wait:X,campaigns:X", only: slices.Concat(holdsMessages, voters)},
 		// With PreVote, only an offer to lead raises the term of a node that nobody hears.
 		{Name: "newer term, by a transfer", weight: 2, Steps: "transfer:X,cut:X,write:leader,newer-term:X",
 			only: []string{"cannot send", "current", "lost", "follower", "just promoted"}},
@@ -168,7 +167,8 @@ var Dimensions = []Dimension{
 		{Name: "a later snapshot", weight: 1, Steps: "compact:leader,far-behind:X", only: lagging},
 	}},
 	{"held messages", []*Value{
-		{Name: "delivered", weight: 1},
+		{Name: "none held", weight: 1, absent: true, not: holdsMessages},
+		{Name: "delivered", weight: 1, only: holdsMessages},
 		{Name: "lost", weight: 1, Steps: "lose:all", only: holdsMessages},
 	}},
 	{"the moment", []*Value{
@@ -176,7 +176,8 @@ var Dimensions = []Dimension{
 		{Name: "in a vote", weight: 1, Steps: "FAULT:X@vote-N", only: voters, not: atLeader},
 		{Name: "in a snapshot", weight: 1, Steps: "FAULT:X@snapshot-N", not: slices.Concat(nonMembers, atLeader)},
 		{Name: "in a catch-up", weight: 4, Steps: "FAULT:X@catch-up-N", only: lagging},
-		{Name: "in a snapshot's transfer", weight: 5, Steps: "FAULT:X@receive-N", only: []string{"behind the snapshot", largeValues}},
+		{Name: "in a snapshot's transfer", weight: 5, Steps: "FAULT:X@receive-N", only: []string{"behind the snapshot", largeValues},
+			not: []string{"delivered"}}, // their bytes would pass for the snapshot
 	}},
 	{"the fault at the moment", []*Value{
 		{Name: "no second fault", weight: 1, absent: true, only: []string{"no moment"}},

@@ -47,10 +47,16 @@ func (s *searcher) nextRun(left time.Duration) (swarm.Run, bool) {
 	switch {
 	case s.Until == summary.UntilList && !s.needsSpare():
 		return swarm.Run{}, false
-	case hasRounds && s.roundsLag(s.spent.list/listPerRounds+s.spent.random*s.roundsShare()):
+	case hasRounds && s.shortRoundsFirst(), hasRounds && s.roundsLag(s.spent.list/listPerRounds+s.spent.random*s.roundsShare()):
 		return s.generating.next(), true
 	}
 	return s.drawing.next(left)
+}
+
+// shortRoundsFirst lets the random runs wait, unless that would take long, or leave a workload untested.
+func (s *searcher) shortRoundsFirst() bool {
+	areQuick := s.Space.Virtual && s.generating.fruitless == 0
+	return areQuick && len(s.Space.Workloads) <= 1 && s.generating.generator.HasShortRounds()
 }
 
 // roundsLag reports whether the rounds have had less than their due. Those that still run count like the earlier ones.
