@@ -95,8 +95,10 @@ func (l *list) next(longest time.Duration) (run swarm.Run, ok bool) {
 	return run, false
 }
 
+func (l *list) nextSeed() uint64 { return swarm.ScenarioSeed(l.Seed+l.Shard.FirstSeed(), len(l.rowOf)) }
+
 func (l *list) begin(r *row, longest time.Duration) (run swarm.Run, ok bool) {
-	seed := swarm.ScenarioSeed(l.Seed+l.Shard.FirstSeed(), len(l.rowOf))
+	seed := l.nextSeed()
 	run = l.Space.ScenarioRun(r.Scenario, seed, r.runs > 0)
 	if run.Schedule.End > longest {
 		return run, false

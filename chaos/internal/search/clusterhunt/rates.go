@@ -8,12 +8,17 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/retest"
+	"raftlab/chaos/schedule"
 )
 
 // This file measures how often a finding appears, because the program with the bug is gone when its author tries a fix.
 
-// measuresMin is the number of tries that make a measurement. Shrinking leaves time for them.
-const measuresMin = 4
+const (
+	// measuresMin is the number of tries that make a measurement. Shrinking leaves time for them.
+	measuresMin = 4
+	// otherScenariosMax limits the search for a situation in which a rare finding is frequent.
+	otherScenariosMax = 20
+)
 
 // measure tries the shrunk and the first run of a finding with other seeds.
 func (s *searcher) measure(ctx context.Context, v *Variant) {
@@ -29,21 +34,9 @@ func (s *searcher) measure(ctx context.Context, v *Variant) {
 	for i := range test.Situations { // the run that has found the bug would make a rare one look frequent
 		test.Situations[i].Before = retest.Tally{}
 	}
-	for n := 1; test.NextBefore() != nil && ctx.Err() == nil; n++ {
-		situation := test.NextBefore()
-		failed := runs[situation.Run]
-		if n > measuresMin && !s.affords(failed.Elapsed) {
-			break
-		}
-
-		o := s.execute(ctx, hunt.Outcome{Run: retest.Reseeded(failed.Run, n), Model: failed.Model, Examines: true})
-		s.Lock()
-		s.examined(o, v)
-		s.Unlock()
-		if o.Interrupted {
-			break
-		}
-		situation.Before.Add(slices.ContainsFunc(o.Symptoms, test.IsShownBy))
+	s.trySeeds(ctx, v, &test, runs)
+	if test.IsRare() {
+		test.Situations = append(test.Situations, s.measureOtherScenario(ctx, v, test.Symptom)...)
 	}
 
 	s.Lock()
@@ -52,6 +45,69 @@ func (s *searcher) measure(ctx context.Context, v *Variant) {
 	if total.Tries >= measuresMin {
 		v.measured = &test
 	}
+}
+
+// trySeeds counts the failures of each situation. The runs have its directory as their key.
+func (s *searcher) trySeeds(ctx context.Context, v *Variant, test *retest.Test, runs map[string]*hunt.Outcome) {
+	for n := 1; test.NextBefore() != nil && ctx.Err() == nil; n++ {
+		situation := test.NextBefore()
+		failed := runs[situation.Run]
+		if n > measuresMin && !s.affords(failed.Elapsed) {
+			return
+		}
+
+		o := s.execute(ctx, hunt.Outcome{Run: retest.Reseeded(failed.Run, n), Model: failed.Model, Examines: true})
+		s.Lock()
+		s.examined(o, v)
+		s.Unlock()
+		if o.Interrupted {
+			return
+		}
+		situation.Before.Add(slices.ContainsFunc(o.Symptoms, test.IsShownBy))
+	}
+}
+
+// measureOtherScenario returns the situation of the next scenario that shows a symptom, or nothing. A hunt may meet a bug by luck, before it
+// comes to the scenario that aims at it.
+func (s *searcher) measureOtherScenario(ctx context.Context, v *Variant, symptom string) []retest.Situation {
+	for _, run := range s.otherScenarios(v) {
+		if ctx.Err() != nil || !s.affords(measuresMin*v.first.Elapsed) {
+			break
+		}
+
+		o := s.execute(ctx, hunt.Outcome{Run: run, Model: s.modelFor(run), Examines: true})
+		shows := slices.Contains(o.Symptoms.Names(), symptom)
+		s.Lock()
+		o.Kept = shows
+		s.examined(o, v)
+		s.Unlock()
+
+		if shows {
+			test := retest.Test{Symptom: symptom, Situations: []retest.Situation{{Run: o.Dir}}}
+			s.trySeeds(ctx, v, &test, map[string]*hunt.Outcome{o.Dir: o})
+			return test.Situations
+		}
+	}
+	return nil
+}
+
+// otherScenarios plans a run of those that have not passed.
+func (s *searcher) otherScenarios(v *Variant) (planned []schedule.Schedule) {
+	s.Lock()
+	defer s.Unlock()
+	if s.list == nil {
+		return nil
+	}
+
+	for _, r := range s.list.rows {
+		mayShow := r.runs == 0 && !r.skipped || len(r.failures) > 0
+		if mayShow && r != s.list.rowOf[v.first.Run.Seed] && len(planned) < otherScenariosMax {
+			seed := s.list.nextSeed()
+			s.list.rowOf[seed] = r
+			planned = append(planned, s.Space.ScenarioRun(r.Scenario, seed, false).Schedule)
+		}
+	}
+	return planned
 }
 
 // testOf returns what is known about the rate of a variant, with whole paths. The caller holds the lock.

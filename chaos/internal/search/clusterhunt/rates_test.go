@@ -2,6 +2,7 @@ package clusterhunt
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
 
@@ -51,5 +53,25 @@ func TestAFindingIsPrintedAtOnceAndTriedWithOrdinaryBuildsAfterTheList(t *testin
 		if !found {
 			t.Fatalf("seed 1: %q is missing, or too early:\n%s", want, &said)
 		}
+	}
+}
+
+func TestAFindingThatWasMetByLuckIsMeasuredInTheScenarioThatAimsAtIt(t *testing.T) {
+	store := func(run schedule.Schedule) verdict.Check {
+		isLucky := run.Seed == swarm.ScenarioSeed(1, 0) && has(run, fault.PowerCut)
+		if isLucky || scenarioOf(run) == "late-replies" {
+			return verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+		}
+		return verdict.Check{}
+	}
+	s, _, _ := hunted(t, store, withList, untilFirstFinding)
+
+	dir := s.Findings[0].Dir
+	tests, err := retest.Read(dir, nil)
+	if err != nil || tests[0].IsRare() {
+		t.Fatalf("seed 1: got %+v and %v, want a frequent situation", tests, err)
+	}
+	for _, situation := range tests[0].Situations {
+		read(t, filepath.Join(dir, situation.Run), hunt.ScheduleFile)
 	}
 }

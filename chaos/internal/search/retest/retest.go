@@ -39,6 +39,11 @@ const (
 	// The rate of a bug is known well enough after so many failures, or too low to measure after so many tries.
 	failuresEnough = 5
 	measuresMax    = 20
+	// With fewer failures in these tries, the test of a fix needs some 80 passes or more.
+	failuresMin = 3
+
+	// A single failure may have been luck, so it counts as one in at least so many tries.
+	singleTriesMin = 3
 )
 
 // Tally counts runs.
@@ -72,11 +77,15 @@ func (s *Situation) passChance(passes int) float64 {
 	if s.Before.Failed == 0 {
 		return 1
 	}
+
 	tries := s.Before.Tries + passes
+	if s.Before.Failed == 1 {
+		tries = max(s.Before.Tries, singleTriesMin) + passes
+	}
 	return float64(tries-s.Before.Failed+1) / float64(tries+2)
 }
 
-// Test has the situations of one finding: the shrunk one, and the first one.
+// Test has the situations of one finding: the shrunk one, the first one, and for a rare finding another scenario.
 type Test struct {
 	Symptom    string      `json:"symptom"` // see failure.Symptom.Name
 	Situations []Situation `json:"situations"`
@@ -96,6 +105,12 @@ func (t *Test) Totals() (before, now Tally, missed int) {
 		missed += s.Missed
 	}
 	return before, now, missed
+}
+
+// IsRare reports whether the whole measurement has had too few failures for a short test.
+func (t *Test) IsRare() bool {
+	before, _, _ := t.Totals()
+	return before.Tries >= measuresMax && before.Failed < failuresMin
 }
 
 // Convinces reports whether the tries are good evidence that the symptom is gone.

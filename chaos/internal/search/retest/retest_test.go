@@ -97,3 +97,12 @@ func TestATryMustMeetOnlyWhatTheFailedRoundHasMet(t *testing.T) {
 		}
 	}
 }
+
+func TestASingleFailureAsksFor74Passes(t *testing.T) {
+	for tries, want := range map[int]bool{73: false, 74: true} {
+		test := Test{Situations: []Situation{{Before: Tally{1, 1}, Now: Tally{0, tries}}}}
+		if test.Convinces() != want {
+			t.Errorf("after %d passes, the test convinces: %t", tries, !want)
+		}
+	}
+}
