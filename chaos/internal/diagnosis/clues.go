@@ -21,6 +21,7 @@ const (
 	betweenFiles // a node was killed at a rename
 	damagedFile
 	diskFailed
+	syncFailed // or a step has let a disk call fail, which may have been an fsync
 	cutOff
 	paused
 	lateRequest

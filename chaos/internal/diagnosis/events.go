@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // event is something that a fault did to some nodes.
@@ -27,6 +28,15 @@ func (e event) overlaps(from, to time.Duration) bool { return e.From <= to && fr
 func (t *timeline) happened(what clue, node string, from, to time.Duration) bool {
 	return slices.ContainsFunc(t.events, func(e event) bool {
 		return e.clues.has(what) && slices.Contains(e.nodes, node) && e.overlaps(from, to)
+	})
+}
+
+// exposedSyncs returns the failed fsyncs whose node has later lost power during the story. Linux marks their pages as clean, so the
+// data can be read until then, however long ago they were (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
+func (c *incident) exposedSyncs() []event {
+	return sets.Filter(c.events, func(e event) bool {
+		isExposed := func(node string) bool { return c.happened(lostPower, node, max(e.From, c.window.From), c.window.To) }
+		return e.clues.has(syncFailed) && e.From <= c.window.To && slices.ContainsFunc(e.nodes, isExposed)
 	})
 }
 
@@ -96,6 +106,13 @@ func eventOf(f fault.Record) event {
 	case fault.PowerCut:
 		e.text = "the lab begins to cut the power of " + nodes
 		e.heal = "the lab restarts " + nodes
+	case fault.DiskError:
+		call := "fsync"
+		if f.Fault.Params["call"] == "write" {
+			call = "write"
+		}
+		e.text = fmt.Sprintf("each %s fails at %s for %v", call, nodes, lasted)
+		e.clues |= syncFailed.given(call == "fsync" && f.Evidence.Outcome == fault.Verified)
 	default:
 		e.text = fmt.Sprintf("fault at %s for %v: %s", nodes, lasted, f.Name())
 	}

@@ -12,6 +12,10 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 		return !slices.ContainsFunc(c.reports, func(s harness.Sample) bool { return has(*s.Status) })
 	}
 
+	if len(c.exposedSyncs()) > 0 {
+		hints = append(hints, "The data of a failed fsync stays readable, also after a restart, but a power cut removes it. Write it again.")
+	}
+
 	switch {
 	case c.Symptom == TwoLeaders:
 		hints = append(hints, "If a term may have several leaders by design, as in openraft, report term * N + leader id as the term, "+

@@ -72,6 +72,7 @@ var stepNames = map[chain.Word]string{
 	chain.Kill:    "crash",
 	chain.Restart: "crash",
 	chain.Power:   "power-cut",
+	chain.Pause:   "pause",
 	chain.Fast:    "clock-rate",
 	chain.Fail:    "disk-error",
 	chain.Hang:    "disk-hang",

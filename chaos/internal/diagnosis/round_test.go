@@ -36,3 +36,18 @@ func TestAStoryHasAllStepsOfTheFailedRoundAndNoEarlierOne(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoryNamesAnOldFailedFsyncOnlyIfItsNodeLosesPower(t *testing.T) {
+	for node, want := range map[string]bool{"n1": true, "n2": false} {
+		failed := fault.Record{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{node}}
+		failed.Evidence.Outcome = fault.Verified
+		failed.From = time.Second
+		failed.To = 2 * time.Second
+		cut := roundAt(time.Minute, "power:b", chain.Power)
+
+		story := strings.Join(Explain(Run{Faults: []fault.Record{failed, cut}}, Violation{At: cut.To}).StoryLines(), "\n")
+		if strings.Contains(story, "each fsync fails") != want {
+			t.Errorf("after a failed fsync at %s, the story is:\n%s", node, story)
+		}
+	}
+}

@@ -35,6 +35,9 @@ const (
 func (c *incident) describeStall() {
 	if s := c.Stall; s != nil {
 		c.title = stallTitles[s.Symptom]
+		if s.Symptom == liveness.NoCommit && len(c.reports) == 0 {
+			c.title = "A connected majority acknowledged no write"
+		}
 		if name, _, _ := strings.Cut(s.Command, " "); name != "" {
 			c.title = fmt.Sprintf("The command %s never succeeded", name)
 		}

@@ -120,3 +120,10 @@ func TestTheStoryOfAStallHasEachStatusAndTheMostRepeatedLine(t *testing.T) {
 		}
 	}
 }
+
+func TestWithoutAStatusTheTitleOfAStallClaimsNoLeader(t *testing.T) {
+	title := stalledRun{Stall: liveness.Stall{Symptom: liveness.NoCommit}}.explain().Title
+	if title != "A connected majority acknowledged no write" {
+		t.Errorf("got %q", title)
+	}
+}

@@ -13,7 +13,7 @@ var stepClues = map[chain.Word]clue{
 	chain.Cut:  cutOff,
 	chain.Deaf: cutOff,
 	chain.Mute: cutOff,
-	chain.Fail: diskFailed | restarted,
+	chain.Fail: diskFailed | syncFailed | restarted,
 
 	chain.Add:     changedMembers,
 	chain.Learner: changedMembers,

@@ -23,7 +23,7 @@ const (
 	background weight = iota // such as latency
 	healing
 	turning // an election, or a fault that is a clue
-	ofRound // a step or an election of the failed round
+	ofRound // a step or an election of the failed round, or a failed fsync before a power cut
 	proving
 )
 
@@ -39,6 +39,11 @@ func (c *incident) story() (lines []Line) {
 	}
 
 	all := c.circumstances()
+	for _, e := range c.exposedSyncs() {
+		line := Line{e.From, e.text}
+		all = slices.DeleteFunc(all, func(other weighedLine) bool { return other.Line == line })
+		all = append(all, weighedLine{line, ofRound})
+	}
 	for _, line := range c.proofs {
 		all = append(all, weighedLine{line, proving})
 	}
