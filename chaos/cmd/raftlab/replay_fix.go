@@ -235,7 +235,7 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 	for _, s := range symptoms {
 		isOther := func(name string) bool { return failure.Accepts(name, s.Name()) }
 		isKnown := func(f known.Finding) bool {
-			return !f.Expired(time.Now()) && f.Lists(known.Random) && f.Covers(s, result.Faults)
+			return !f.Expired(time.Now()) && f.Lists(known.Random) && f.Covers(s, result)
 		}
 
 		switch {

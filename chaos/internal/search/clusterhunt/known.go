@@ -18,7 +18,7 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 	var names []string
 	listed := s.Summary.Scenarios.Known
 	for i, f := range listed {
-		accepted := failure.Failure(sets.Filter(o.Symptoms, func(symptom failure.Symptom) bool { return f.Covers(symptom, o.Faults) }))
+		accepted := failure.Failure(sets.Filter(o.Symptoms, func(symptom failure.Symptom) bool { return f.Covers(symptom, o.Result) }))
 		if len(accepted) == 0 || !f.Accepts(s.list.entryOf(o)) {
 			continue
 		}

@@ -33,6 +33,7 @@ func TestTheTitleAndThePromiseComeFromTheFailedRound(t *testing.T) {
 	for _, c := range []struct{ plan, title, promise string }{
 		{"cut:a,transfer:b,power:b", "after steps with partition, transfer", ""},
 		{"kill:b@vote-1,serve:all", "after steps with crash", ""},
+		{"pause:b,serve:all", "after steps with pause", ""},
 		{"power:b,serve:all", "after steps with power-cut", "durability"},
 		{"cut:b,write", "under a chain of leaders", ""},
 	} {
@@ -74,5 +75,26 @@ func TestAKnownPanicNeedsNoFaultThatCameAfterIt(t *testing.T) {
 	got := v.Needs[verdict.PanicsCheck+": panic boom"]
 	if len(got) != 1 || !slices.Equal(got[0], known.Faults{fault.Partition}) {
 		t.Errorf("got %v", v.Needs)
+	}
+}
+
+func TestAKnownFindingHidesNoBugOfALaterRound(t *testing.T) {
+	var run verdict.Result
+	run.Faults = roundsOfTwoSteps("pause:b,power:b", "cut:a,transfer:b")
+	symptom := failure.Symptom{Check: verdict.Check{Name: "linearizable"}, Moment: verdict.Moment{At: inSecondRound}}
+
+	for _, c := range []struct {
+		faults known.Faults
+		want   bool
+	}{
+		{known.Faults{fault.Pause}, false},
+		{known.Faults{fault.PowerCut}, false},
+		{known.Faults{fault.Transfer}, true},
+		{known.Suspected(run.Faults, inSecondRound), true},
+	} {
+		got := known.Finding{Check: "linearizable", Faults: c.faults}.Covers(symptom, run)
+		if got != c.want {
+			t.Errorf("a finding with the faults %v accepts the symptom: %t", c.faults, got)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/verdict"
 )
 
 // Faults is a set of types of faults.
@@ -80,19 +81,32 @@ func (f Faults) without(kinds ...fault.Kind) Faults {
 	return slices.DeleteFunc(slices.Clone(f), func(kind fault.Kind) bool { return slices.Contains(kinds, kind) })
 }
 
-// Covers reports whether the finding of a cluster stands for a symptom of a run with these faults.
-func (f Finding) Covers(s failure.Symptom, records []fault.Record) bool {
-	return !f.OnlyHit() && failure.Accepts(f.Check, s.Name()) && f.Faults.Within(Injected(records, s.Moment.At))
+// telling leaves out latency and idle clients, which are in most runs, and so tell no bugs apart.
+func (f Faults) telling() Faults { return f.without(fault.Delay, fault.DiskSlow, fault.Idle) }
+
+// Covers reports whether the finding of a cluster stands for a symptom of a run. Most runs with generated rounds have an earlier power cut,
+// so the damage of earlier rounds counts only for a finding that names all faults of the failed round too.
+func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
+	if f.OnlyHit() || !failure.Accepts(f.Check, s.Name()) {
+		return false
+	}
+
+	at := failure.Failure{s}.TimeIn(run)
+	recent := Injected(diagnosis.WithoutOtherRounds(run.Faults, at), at)
+	if recent.telling().Within(f.Faults) {
+		return f.Faults.Within(Suspected(run.Faults, at))
+	}
+	return f.Faults.Within(recent)
 }
 
 // Needs has for the name of each symptom the smallest sets of faults under which runs have shown it.
 type Needs map[string][]Faults
 
-// With returns a copy that also has these runs. Latency and idle clients are in most runs, and so tell no bugs apart.
+// With returns a copy that also has these runs.
 func (n Needs) With(symptom string, runs ...Faults) Needs {
 	sets := slices.Clone(n[symptom])
 	for _, faults := range runs {
-		faults = faults.without(fault.Delay, fault.DiskSlow, fault.Idle)
+		faults = faults.telling()
 		if !slices.ContainsFunc(sets, func(set Faults) bool { return set.Within(faults) }) {
 			sets = append(slices.DeleteFunc(sets, faults.Within), faults)
 		}
