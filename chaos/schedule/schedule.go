@@ -306,7 +306,7 @@ func (s *Schedule) parseLine(words []string) (err error) {
 		var text string
 		text, err = setting.Parse(strings.Join(words[1:], " "))
 		s.Settings = append(s.Settings, text)
-	case words[0] == "tolerate" && len(words) > 1:
+	case words[0] == "tolerate":
 		s.Tolerated, err = parseTolerated(words[1:])
 	case words[0] == "check":
 		s.Check, err = parseName(words)

@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"fmt"
+
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
@@ -22,5 +24,8 @@ func (s Schedule) Tolerant(named ...fault.Fault) Schedule {
 
 func parseTolerated(words []string) ([]string, error) {
 	promises, err := liveness.Parse(words...)
+	if err == nil && len(promises) == 0 {
+		return nil, fmt.Errorf("tolerate names nothing; use %s, or all", humanize.List(humanize.Strings(liveness.Promises)))
+	}
 	return humanize.Strings(promises), err
 }

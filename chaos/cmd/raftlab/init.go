@@ -123,12 +123,12 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	if err := o.checkProtocol(); err != nil {
 		return false, err
 	}
-	written, err := writeComposeFile(stdout, dir, o.commands)
+	written, err := writeComposeFile(stdout, dir, o)
 	if err != nil {
 		return false, err
 	}
 	if written != nil {
-		o.nodes = cmp.Or(o.nodes, strings.Join(written.Names(), ","))
+		o.nodes = strings.Join(written.Names(), ",")
 	}
 
 	f, err := launch.OpenFolder(dir)

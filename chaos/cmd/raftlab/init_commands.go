@@ -14,18 +14,31 @@ import (
 )
 
 // writeComposeFile describes the nodes of --command in a new compose file. Without commands, it returns nil.
-func writeComposeFile(stdout io.Writer, dir string, commands []string) (*commandlines.Cluster, error) {
-	if len(commands) == 0 {
+func writeComposeFile(stdout io.Writer, dir string, o initOptions) (*commandlines.Cluster, error) {
+	if len(o.commands) == 0 {
 		return nil, nil
+	}
+	if o.nodes != "" || len(o.profiles) > 0 {
+		return nil, usage("--command makes a node of each line, so leave out --nodes and --profile")
+	}
+	if _, err := os.Stat(dir); err != nil {
+		return nil, usage("--command needs the folder of your source: %w", err)
 	}
 	_, err := launch.OpenFolder(dir)
 	if !errors.As(err, new(composefile.NoFileError)) {
 		return nil, usage("--command needs a folder without a compose file, which %s is not; change the commands in that file", dir)
 	}
 
-	cluster, err := commandlines.Read(dir, commands)
+	cluster, err := commandlines.Read(dir, o.commands)
 	if err != nil {
 		return nil, usage("--command: %w", err)
+	}
+	main, err := filepath.Abs(filepath.Join(dir, cluster.Package))
+	if err != nil {
+		return nil, err
+	}
+	if moduleOf(main) == "" {
+		return nil, usage("--command: %s belongs to no Go module; first run go mod init", cluster.Package)
 	}
 
 	path := filepath.Join(dir, folder.ComposeFile)

@@ -131,3 +131,23 @@ func TestAFailoverNeedsAnotherLeaderAndAWriteAfterIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAWrongCommandOrProtocolNamesItsCauseAndWritesNothing(t *testing.T) {
+	enterFiles(t, map[string]string{"kv/go.mod": "module kv\n", "kv/main.go": "package main\n", "loose/main.go": "package main\n"})
+	for flags, want := range map[string]string{
+		"--command /kv":                  "must be relative",
+		"--command=-race":                "flags of go run",
+		"--command ./kv>log":             "no shell",
+		"--command ./loose":              "no Go module",
+		"--command ./kv --nodes x":       "leave out --nodes",
+		"--command ./kv --profile x":     "leave out --nodes and --profile",
+		"--command ./kv missing":         "no such file",
+		"--command ./kv --protocol grcp": "use http, grpc",
+	} {
+		got := typed("init --write-only " + flags)
+		files, _ := os.ReadDir(".")
+		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) || len(files) != 2 {
+			t.Fatalf("%s: got %+v and the files %v, want %q", flags, got, files, want)
+		}
+	}
+}

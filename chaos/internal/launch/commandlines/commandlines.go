@@ -64,6 +64,9 @@ func Read(dir string, lines []string) (*Cluster, error) {
 		c.mountPaths(dir, n)
 	}
 
+	if len(lines) == 1 {
+		c.doubt("one line gives one node; for a cluster, delete this file, and repeat --command for each node")
+	}
 	c.separateHosts()
 	return c, nil
 }
@@ -73,7 +76,7 @@ func (n *node) parse(line string) (pkg string, err error) {
 	var words []string
 	for word, err := range syntax.NewParser().WordsSeq(strings.NewReader(line)) {
 		if err != nil {
-			return "", err
+			return "", fmt.Errorf("%w; no shell runs the line, so write only variables, the package and its arguments", err)
 		}
 		fields, err := expand.Fields(&expand.Config{NoUnset: true}, word)
 		if err != nil {
@@ -89,8 +92,13 @@ func (n *node) parse(line string) (pkg string, err error) {
 	if len(words) > 1 && words[0] == "go" && words[1] == "run" {
 		words = words[2:]
 	}
-	if len(words) == 0 {
+	switch {
+	case len(words) == 0:
 		return "", errors.New("the line names no package")
+	case strings.HasPrefix(words[0], "-"):
+		return "", fmt.Errorf("the package must come before %s; leave out the flags of go run", words[0])
+	case path.IsAbs(words[0]):
+		return "", errors.New("the package must be relative to the folder of the project, such as ./cmd/server")
 	}
 
 	n.args = words[1:]
