@@ -146,7 +146,9 @@ func TestAPatternOfTheUserCanMarkTheTerm(t *testing.T) {
 func TestAPatternThatShowsNoLeaderOrSeveralIsRefused(t *testing.T) {
 	c := &scripted{}
 	c.log("n1 ready", "n2 ready", "n3 ready")
-	for pattern, want := range map[string]string{"crowned": "no node has logged", "ready": "only the leader may"} {
+	for pattern, want := range map[string]string{
+		"crowned": "no node has logged", "ready": "only the leader may", "(?P<term>ready)": "no number",
+	} {
 		_, err := findInLogs(t.Context(), c, regexp.MustCompile(pattern))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", pattern, err, want)
@@ -173,6 +175,15 @@ func TestWritesShowNoLeaderUnlessAllOtherNodesRefuseThem(t *testing.T) {
 		c.reply("ok", "read-only", other)
 		if findByWrites(t.Context(), c, c) != nil {
 			t.Errorf("a leader was inferred although n3 said %q", other)
+		}
+	}
+}
+
+func TestABrokenPatternIsRefusedBeforeTheRun(t *testing.T) {
+	for pattern, want := range map[string]string{"won (": "missing closing )", "won|": "empty line", "(?P<t>1)": "no effect"} {
+		_, err := Compile(pattern)
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", pattern, err, want)
 		}
 	}
 }

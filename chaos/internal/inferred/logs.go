@@ -89,9 +89,17 @@ func read(ctx context.Context, from containers.Containers, node string, after ti
 
 // begin takes the lines from before the first fault, and returns an error unless they show one leader.
 func (l *logs) begin(lines []line) error {
-	if !slices.ContainsFunc(lines, func(one line) bool { return l.elected.MatchString(one.Text) }) {
+	first := slices.IndexFunc(lines, func(one line) bool { return l.elected.MatchString(one.Text) })
+	if first < 0 {
 		return errors.New("no node has logged such a line, although the cluster serves clients")
 	}
+	if group := l.elected.SubexpIndex("term"); group > 0 {
+		term := l.elected.FindStringSubmatch(lines[first].Text)[group]
+		if strings.Trim(term, "0123456789") != "" {
+			return fmt.Errorf("the group term matches %q, which is no number", term)
+		}
+	}
+
 	for _, one := range lines {
 		l.take(one)
 	}
