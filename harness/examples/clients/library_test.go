@@ -35,7 +35,7 @@ var filledIn = map[string]*strings.Replacer{
 		`raise NotImplementedError("fill in the function put of the client")`, "get(connection, key, timeout)"),
 }
 
-// lineServer gives its replies on one connection, and then hangs up.
+// lineServer gives its replies to one connection at a time, and then hangs up.
 func lineServer(t *testing.T, replies ...string) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -44,13 +44,15 @@ func lineServer(t *testing.T, replies ...string) string {
 	t.Cleanup(func() { listener.Close() })
 
 	go func() {
-		conn, err := listener.Accept()
-		if err != nil {
-			return
-		}
-		defer conn.Close()
-		for requests := bufio.NewScanner(conn); requests.Scan() && len(replies) > 0; replies = replies[1:] {
-			fmt.Fprintln(conn, replies[0])
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			for requests := bufio.NewScanner(conn); requests.Scan() && len(replies) > 0; replies = replies[1:] {
+				fmt.Fprintln(conn, replies[0])
+			}
+			conn.Close()
 		}
 	}()
 	return listener.Addr().String()
@@ -78,6 +80,8 @@ func TestTheTemplatesForALibraryFindTheLeaderAndReportOnlyCertainOutcomes(t *tes
 			{"put", []string{"|not the leader"}, "ok <nil>"},
 			{"put", []string{"|not the leader: leadership lost"}, "unknown <nil>"},
 			{"put", []string{"|", "|not the leader"}, "unknown <nil>"}, // a deposed leader may have the write
+			{"put", []string{"|", "|busy", "|not the leader"}, "unknown <nil>"},
+			{"get", []string{"|code = NotFound, StatusCode.NOT_FOUND: leader not found"}, "unknown <nil>"},
 			{"put", nil, "unknown <nil>"},
 			{"cas", nil, "failed <nil>"},
 		} {

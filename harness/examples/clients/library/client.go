@@ -12,6 +12,7 @@ import (
 	"os"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -60,6 +61,7 @@ var (
 	noKey     = regexp.MustCompile(`(?i)no.?(such.?)?key|key.?not.?found|code = NotFound|^redis: nil`)
 	notLeader = regexp.MustCompile(`(?i)(not|no|wrong).?(the.|a.)?leader|^(moved|readonly) `)
 	uncertain = regexp.MustCompile(`(?i)timed?.?out|deadline|lost`) // whatever else the error says
+	ofCluster = regexp.MustCompile(uncertain.String() + `|leader`)  // such as "leader not found"
 	notSent   = regexp.MustCompile(`^dial tcp|^rpc error: code = Unavailable desc = connection error: .*while dialing`)
 )
 
@@ -104,6 +106,8 @@ type route struct {
 var (
 	idle    sync.Map // the connection of each route that no operation uses
 	leaders sync.Map // by session: the endpoint that has acknowledged its last write
+
+	lastLeader atomic.Value // of all sessions; only the acknowledgement of another node replaces it
 )
 
 func execute(op operation) answer {
@@ -131,6 +135,7 @@ func execute(op operation) answer {
 		leaders.Delete(op.Session)
 	} else if op.Function == "put" {
 		leaders.Store(op.Session, op.Endpoint)
+		lastLeader.Store(op.Endpoint)
 	}
 	return a
 }
@@ -189,9 +194,10 @@ func call(ctx context.Context, op operation) answer {
 func send(ctx context.Context, c connection, op operation) answer {
 	if op.Function == "put" {
 		leader, _ := leaders.Load(op.Session)
+		hasLed := leader == op.Endpoint || lastLeader.Load() == op.Endpoint
 		began := time.Now()
 		err := put(ctx, c, op)
-		return outcomeOf(err, leader == op.Endpoint || time.Since(began) > refusalMax)
+		return outcomeOf(err, hasLed || time.Since(began) > refusalMax)
 	}
 
 	value, err := get(ctx, c, op)
@@ -200,7 +206,7 @@ func send(ctx context.Context, c connection, op operation) answer {
 		return answer{Outcome: "failed", Error: "get returned no value and no error; return errNoKey for a key that does not exist"}
 	case err == nil:
 		return answer{Outcome: "ok", Value: &value}
-	case errors.Is(err, errNoKey), noKey.MatchString(err.Error()) && !notLeader.MatchString(err.Error()):
+	case errors.Is(err, errNoKey), noKey.MatchString(err.Error()) && !ofCluster.MatchString(err.Error()):
 		return answer{Outcome: "ok"}
 	}
 	return outcomeOf(err, false)

@@ -13,6 +13,7 @@ def connect(host, port):
 def get(connection, key, timeout):
     """Returns the value, or None if the reply says that the key does not exist. Raises any other error in the reply."""
     # grpc: reply = kv_pb2_grpc.KVStub(connection).Get(kv_pb2.GetRequest(key=key), timeout=timeout)
+    # grpc: if reply.error: raise RuntimeError(reply.error)
     # grpc: return reply.value if reply.found else None
     # resp: return connection.get(key)
     raise NotImplementedError("fill in the function get of the client")
@@ -20,7 +21,8 @@ def get(connection, key, timeout):
 
 def put(connection, key, value, timeout):
     """Returns only if the write is committed. Raises any error in the reply, such as RuntimeError("not the leader")."""
-    # grpc: kv_pb2_grpc.KVStub(connection).Put(kv_pb2.PutRequest(key=key, value=value), timeout=timeout)
+    # grpc: reply = kv_pb2_grpc.KVStub(connection).Put(kv_pb2.PutRequest(key=key, value=value), timeout=timeout)
+    # grpc: if reply.error: raise RuntimeError(reply.error)
     # resp: connection.set(key, value)
     raise NotImplementedError("fill in the function put of the client")
 
@@ -50,6 +52,8 @@ class Refused(Exception):
 class Session:
     """One client of the lab. If an operation misses its timeout, the lab ends the session."""
 
+    last_leader = None  # of all sessions; only the acknowledgement of another node replaces it
+
     def __init__(self):
         self.connections = {}  # by endpoint
         self.leader = None  # the endpoint that has acknowledged the last write
@@ -63,6 +67,7 @@ class Session:
                 self.leader = None
             elif op["function"] == "put":
                 self.leader = op["endpoint"]
+                Session.last_leader = op["endpoint"]
             answer(op, result)
 
         for connection in self.connections.values():
@@ -95,17 +100,18 @@ class Session:
         except Exception as error:
             return {"outcome": "failed", "error": repr(error)}
 
+        has_led = endpoint in (self.leader, Session.last_leader)
         began = time.monotonic()
         try:
             return send(self.connections[endpoint], op, max(deadline - began, 0.001))
         except Exception as error:
             text = f"{type(error).__name__}: {error}"
 
-        may_be_in_log = op["function"] == "put" and (endpoint == self.leader or time.monotonic() - began > REFUSAL_MAX_SECONDS)
+        may_be_in_log = op["function"] == "put" and (has_led or time.monotonic() - began > REFUSAL_MAX_SECONDS)
         if re.search(NOT_LEADER, text):
             if not may_be_in_log and not re.search(UNCERTAIN, text):
                 raise Refused(text)
-        elif op["function"] == "get" and re.search(NO_KEY, text):
+        elif op["function"] == "get" and re.search(NO_KEY, text) and not re.search(UNCERTAIN + "|leader", text):
             return {"outcome": "ok", "value": None}
 
         self.connections.pop(endpoint).close()
