@@ -215,7 +215,8 @@ func keepSection(stdout io.Writer, f *folder.Folder, o initOptions) error {
 	case len(o.profiles) > 0 && strings.Join(o.profiles, ",") != f.Flags["profile"]:
 		return usage("--profile: change the field profile in the section x-raftlab of %s", f.File())
 	case o.protocol != "":
-		return usage("--protocol has no effect on a client that exists; first delete it, and the section x-raftlab of %s", f.File())
+		return usage("--protocol has no effect on a client that exists; first delete it, and the section x-raftlab of %s; "+
+			"if init --command has written this file, delete all of it, and give --command again", f.File())
 	case o.language == "go":
 		sayMissingGo(stdout, f)
 	}

@@ -26,7 +26,8 @@ func writeComposeFile(stdout io.Writer, dir string, o initOptions) (*commandline
 	}
 	_, err := launch.OpenFolder(dir)
 	if !errors.As(err, new(composefile.NoFileError)) {
-		return nil, usage("--command needs a folder without a compose file, which %s is not; change the commands in that file", dir)
+		return nil, usage("--command needs a folder without a compose file, which %s is not; "+
+			"change the commands in that file, or delete it if init has written it", dir)
 	}
 
 	cluster, err := commandlines.Read(dir, o.commands)

@@ -53,7 +53,7 @@ func (c *Cluster) findPorts(i int) {
 		ofFirstNode := slices.DeleteFunc(c.nodes[0].namedPorts(), func(other port) bool { return other.option != p.option })
 		ofLastNode := slices.DeleteFunc(c.nodes[len(c.nodes)-1].namedPorts(), func(other port) bool { return other.option != p.option })
 
-		own := p.alone && p == list[0]
+		own := p.alone && p == list[0] && !c.belongsToEarlier(i, p)
 		if len(list) == len(c.nodes) && slices.Equal(ofFirstNode, ofLastNode) {
 			own = p == list[i]
 		}
@@ -61,6 +61,13 @@ func (c *Cluster) findPorts(i int) {
 			n.ports = append(n.ports, p)
 		}
 	}
+}
+
+// belongsToEarlier reports whether a node before the i-th listens on a port under another option, as with --raft :7001 and --bootstrap :7001.
+func (c *Cluster) belongsToEarlier(i int, p port) bool {
+	return slices.ContainsFunc(c.nodes[:i], func(n *node) bool {
+		return slices.ContainsFunc(n.ports, func(own port) bool { return own.number == p.number && own.option != p.option })
+	})
 }
 
 func (n *node) listensOn(number string) bool {

@@ -78,7 +78,7 @@ func (n *node) parse(line string) (pkg string, err error) {
 		if err != nil {
 			return "", fmt.Errorf("%w; no shell runs the line, so write only variables, the package and its arguments", err)
 		}
-		fields, err := expand.Fields(&expand.Config{NoUnset: true}, word)
+		fields, err := expand.Fields(&expand.Config{NoUnset: true, ProcSubst: refuseProcess}, word)
 		if err != nil {
 			return "", err
 		}
@@ -112,15 +112,21 @@ func (n *node) parse(line string) (pkg string, err error) {
 	return pkg, nil
 }
 
+func refuseProcess(*syntax.ProcSubst) (string, error) {
+	return "", errors.New("no shell runs the line, so name a file in place of a process substitution")
+}
+
 // settingsFiles has the endings of the files that a node only reads. Any other file may be data of an earlier cluster.
 var settingsFiles = []string{".json", ".yaml", ".yml", ".toml", ".conf", ".cfg", ".ini", ".txt", ".pem", ".crt", ".key"}
 
-// mountPaths gives a node the files with settings that it names, and a volume for each absolute path of a directory.
+// mountPaths gives a node the files with settings that it names, and a volume for each absolute path.
 func (c *Cluster) mountPaths(dir string, n *node) {
 	for _, word := range slices.Concat(n.variables, n.args) {
 		value := word[strings.Index(word, "=")+1:]
-		if path.IsAbs(value) && path.Ext(value) == "" && !strings.HasPrefix(value+"/", WorkDir+"/") {
-			n.volumes = append(n.volumes, value)
+		volume := volumeFor(value)
+		if volume != "" && !slices.Contains(n.volumes, volume) {
+			n.volumes = append(n.volumes, volume)
+			c.doubt("%s is an empty volume, because a line names %s; correct this in volumes if it is no directory for data", volume, value)
 		}
 		if !filepath.IsLocal(value) || !slices.Contains(settingsFiles, path.Ext(value)) {
 			continue
@@ -131,10 +137,25 @@ func (c *Cluster) mountPaths(dir string, n *node) {
 			continue
 		}
 		n.volumes = append(n.volumes, "./"+path.Clean(value)+":"+path.Join(WorkDir, value)+":ro")
+		c.doubt("%s is mounted read-only; delete it from volumes if a node writes it", value)
 		if loopback.Match(text) {
 			c.doubt("%s has addresses on loopback; write n1, n2 and so on as their hosts", value)
 		}
 	}
+}
+
+// volumeFor returns the directory that a path needs, or an empty string. A name with an extension is taken for a file.
+func volumeFor(value string) string {
+	dir := path.Clean(value)
+	if path.Ext(dir) != "" {
+		dir = path.Dir(dir)
+	}
+
+	contains := func(other string) bool { return strings.HasPrefix(dir+"/", other+"/") }
+	if !path.IsAbs(dir) || dir == "/" || slices.ContainsFunc([]string{WorkDir, "/dev", "/proc", "/sys", "/etc"}, contains) {
+		return ""
+	}
+	return dir
 }
 
 func (c *Cluster) doubt(format string, args ...any) {

@@ -24,6 +24,7 @@ func TestEachLocalAddressGetsTheNameOfItsNode(t *testing.T) {
 		"go run main.go --peers=a=127.0.0.1:91,b=127.0.0.1:92,c=127.0.0.1:93": "[--peers=a=n1:91,b=n2:92,c=n3:93] [92]",
 		". -raft :700A -http :800A -join http://localhost:8001":               "[-raft n2:7002 -http n2:8002 -join http://n1:8001] [8002]",
 		". localhost:800A localhost:800B localhost:800C":                      "[n2:8002 n3:8003 n1:8001] [8002]",
+		". -raft :700A -http :800A -bootstrap localhost:7001":                 "[-raft n2:7002 -http n2:8002 -bootstrap n1:7001] [8002]",
 		"PORT=80 . -peers 'nB:80 nC:80'":                                      "[-peers n3:80 n1:80] [80]",
 	} {
 		var lines []string
@@ -41,12 +42,12 @@ func TestEachLocalAddressGetsTheNameOfItsNode(t *testing.T) {
 }
 
 func TestTheFileKeepsTextAsTextAndMountsWhatTheLineNames(t *testing.T) {
-	c, err := Read(store(t), []string{`. -config=kv.yml -dir /tmp/kv -name 'a: $b #c'`})
+	c, err := Read(store(t), []string{`. -config=kv.yml -dir /tmp/kv -db /var/kv/raft.db -log /dev/stdout -prefix / -name 'a: $b #c'`})
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := fmt.Sprint(c.ComposeFile(), c.Doubts)
-	for _, want := range []string{`"a: $$b #c"`, `["/data","./kv.yml:/data/kv.yml:ro","/tmp/kv"]`, "kv.yml has addresses on loopback"} {
+	for _, want := range []string{`"a: $$b #c"`, `["/data","./kv.yml:/data/kv.yml:ro","/tmp/kv","/var/kv"]`, "read-only", "kv.yml has addresses on loopback"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s\nlacks %s", got, want)
 		}
@@ -54,7 +55,7 @@ func TestTheFileKeepsTextAsTextAndMountsWhatTheLineNames(t *testing.T) {
 }
 
 func TestALineThatStartsNoPackageIsRefused(t *testing.T) {
-	for _, line := range []string{"", "./bin/kv -id 1", ". -id $ID", ". -id 1 &", ". 'open", ". $(date)"} {
+	for _, line := range []string{"", "./bin/kv -id 1", ". -id $ID", ". -id 1 &", ". 'open", ". $(date)", ". <(date)"} {
 		if _, err := Read(store(t), []string{line}); err == nil {
 			t.Errorf("%q was accepted", line)
 		}
