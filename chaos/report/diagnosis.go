@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/linearizability"
 )
 
 // diagnose explains the violation of a cluster.
@@ -38,8 +39,8 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 	return diagnosis.Explain(run, v)
 }
 
-// stallOf returns the stall that a violation is about, or nil. A stall that has lasted to the end of the load also explains why the
-// healed nodes do not agree or answer.
+// stallOf returns the stall that a violation is about, or nil. A stall that has lasted to the end of the load, or after which no write
+// has succeeded, also explains why the healed nodes do not agree or answer.
 func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
 	for _, s := range r.stalls {
 		if s.Check == m.Check && (m.Kind == "" || m.Kind == string(s.Symptom)) {
@@ -50,12 +51,15 @@ func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
 		return nil
 	}
 
-	var lastCall time.Duration
+	var lastCall, lastWrite time.Duration
 	for _, op := range harness.LoadByReturn(r.History.Operations) {
 		lastCall = max(lastCall, op.Call)
+		if op.Outcome == linearizability.OK && op.Kind != linearizability.Get {
+			lastWrite = max(lastWrite, op.Call)
+		}
 	}
 	for _, s := range r.stalls {
-		if s.To >= lastCall {
+		if s.To >= lastCall || s.From >= lastWrite {
 			return &s
 		}
 	}

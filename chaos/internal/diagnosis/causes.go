@@ -67,7 +67,7 @@ var rules = []rule{
 	{of(DeposedRead), lateReply, lateRequest | readBeforeReply, unsafeLease, "it answered only after a late reply had reached it"},
 	{of(DeposedRead), 0, changedMembers | wrongClock, localRead, "it answered after a majority had gone on to a later term"},
 	{of(DeposedRead), wrongClock, 0, unsafeLease, "it answered while a clock was wrong"},
-	{of(NewLeaderRead), 0, changedMembers, earlyRead, "the leader had the write, and missed it before the first write of its term"},
+	{of(NewLeaderRead), 0, changedMembers | readWhileCut, earlyRead, "the leader had the write, and missed it before the first write of its term"},
 	{of(FollowerRead), 0, 0, followerRead, "a follower missed the write, and returned it later in the same term"},
 	{of(LeaderRead), 0, 0, ackBeforeApply, "the leader missed its own write, and returned it later in the same term"},
 	{of("", MissedWrite), missedOwnWrite, 0, ackBeforeApply, "before any fault, a node missed a write that it had acknowledged itself"},

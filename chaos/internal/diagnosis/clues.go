@@ -48,6 +48,7 @@ const (
 	missedOwnWrite     // see timeline.missesOwnWrite
 	readsExpired       // the deposed leader later refused reads, although it still took itself for the leader
 	readBeforeReply    // it had answered the read, or an earlier one, without a late reply
+	readWhileCut       // the node with the wrong reply was cut off, so it has asked no new leader
 	refusedWhenDeposed // the node that refused a write had led at the call, in a term that was over at the reply
 	inventedValue      // a read of the run returned a value that no client had sent
 	otherDamage        // the run has different replicas, two leaders in a term, or a change of members
@@ -107,6 +108,7 @@ func (c *incident) clues() clue {
 	if m := c.missed; m != nil {
 		all |= readsExpired.given(c.refusedReadsAfter(m.wrong)) | ackedAlone.given(c.acknowledgedAlone(m.write))
 		all |= missedOwnWrite.given(c.missesOwnWrite(*m)) | readBeforeReply.given(c.readsWithoutReply(m.wrong))
+		all |= readWhileCut.given(c.cutThroughout(m.wrong))
 	}
 
 	write, isRefusal := c.refusalOf(c.Violation)
@@ -275,4 +277,11 @@ func (t *timeline) lastedOut(op operation) bool {
 
 func (t *timeline) acknowledgedAlone(write operation) bool {
 	return wrote(write) && write.Return < t.isolatedUntil(write) && t.ledThroughout(write)
+}
+
+// cutThroughout reports whether a step kept the server of an operation cut off until its reply.
+func (t *timeline) cutThroughout(op operation) bool {
+	return slices.ContainsFunc(t.events, func(e event) bool {
+		return e.step && e.clues.has(cutOff) && slices.Contains(e.nodes, t.server(op)) && e.From <= op.Call && end(op) <= e.To-sampleLag
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -37,8 +38,12 @@ var (
 		"Wake the apply loop whenever commitIndex is above lastApplied, also after a snapshot."}
 	stuckSnapshot = bug{"stuck-snapshot", "A follower does not get past the leader's snapshot", "paper §7",
 		"Send it if nextIndex is compacted, retry after errors, and accept the entry after it."}
-	stuckReplication = bug{"stuck-replication", "The leader does not send a follower the entries that it lacks", "paper §5.3",
+	stuckReplication = bug{"stuck-replication", "Replication to a follower does not recover from an error or a refusal", "paper §5.3",
 		"Retry after each error or refusal: lower nextIndex, and free what counts as in flight."}
+	unheardTerm = bug{"unheard-term", "A node does not learn of the later term of another", "paper §5.1",
+		"Refuse each request of an older term with a reply that has the own term, also a PreVote."}
+	outdatedMembers = bug{"outdated-members", "A node campaigns or votes by an outdated configuration", "thesis §4.1",
+		"Update the members after each truncation or snapshot, and vote whatever they are."}
 )
 
 // stallCauses returns what the last statuses point to, or nothing.
@@ -46,10 +51,12 @@ func (c *incident) stallCauses() []Cause {
 	s := c.Stall
 	switch {
 	case s == nil:
+	case c.snapshotsDuringStall() >= snapshotsMin:
+		return []Cause{stuckSnapshot.because(fmt.Sprintf("one node got %d messages with a snapshot", c.snapshotsDuringStall()))}
 	case s.Symptom == liveness.EndlessElections:
-		return c.unlessMembersChanged(c.causesOfElections())
+		return c.consideringMembers(c.causesOfElections())
 	case s.Symptom == liveness.NoLeader:
-		return c.unlessMembersChanged(c.causesOfNoLeader())
+		return c.consideringMembers(c.causesOfNoLeader())
 	case s.Follower != "":
 		return c.causesOfLag()
 	case s.Symptom == liveness.NoCommit:
@@ -58,12 +65,45 @@ func (c *incident) stallCauses() []Cause {
 	return nil
 }
 
-// unlessMembersChanged drops the causes that look like a stale configuration, with which a node asks the wrong voters, or none.
-// No status shows the configuration.
-func (c *incident) unlessMembersChanged(causes []Cause) []Cause {
-	changed := slices.ContainsFunc(c.events, func(e event) bool { return e.clues.has(changedMembers) && e.From < c.stalledUntil() })
+// snapshotsMin is the number of messages after which a transfer during a stall looks endless.
+const snapshotsMin = 20
+
+// snapshotsDuringStall returns the most requests with a snapshot that have reached one stalled node.
+func (c *incident) snapshotsDuringStall() (most int) {
+	counts := map[string]int{}
+	for _, m := range c.Traffic.Messages {
+		during := c.Stall.From < m.Arrived && m.Arrived < c.stalledUntil()
+		if during && m.Status == "" && c.isStalled(m.From) && c.isStalled(m.To) && strings.Contains(strings.ToLower(m.Name), "snapshot") {
+			counts[m.To]++
+			most = max(most, counts[m.To])
+		}
+	}
+	return most
+}
+
+// consideringMembers drops the causes that look like a stale configuration, with which a node asks the wrong voters, or none.
+// No status shows the configuration, so it is blamed only if a stalled node was cut off during a change of the failed round.
+func (c *incident) consideringMembers(causes []Cause) []Cause {
+	changes := sets.Filter(c.events, func(e event) bool { return e.clues.has(changedMembers) && e.From < c.stalledUntil() })
+	if len(changes) == 0 {
+		return causes
+	}
+
 	alike := []string{refusedVotes.name, singleCampaign.name, noElectionTimer.name}
-	return slices.DeleteFunc(causes, func(cause Cause) bool { return changed && slices.Contains(alike, cause.Name) })
+	others := sets.Filter(causes, func(cause Cause) bool { return !slices.Contains(alike, cause.Name) })
+	start, inRound := c.roundStart(c.stalledUntil())
+	if !inRound || len(others) == len(causes) {
+		return others
+	}
+
+	for _, change := range changes {
+		for _, node := range c.Stall.Connected {
+			if change.From >= start && c.happened(cutOff, node, change.From, change.From) {
+				return append(others, outdatedMembers.because(node+" was cut off during a change of members, and then no node won"))
+			}
+		}
+	}
+	return others
 }
 
 // withRole returns those of the nodes whose last role contains a word.
@@ -159,6 +199,8 @@ func (c *incident) causesOfLag() []Cause {
 		return []Cause{stuckApply.because(fmt.Sprintf("%s, with commit index %d", seen, follower.Commit))}
 	case follower.LastIndex >= c.lastStatus(leaders[0]).Applied: // it may have the entries
 		return nil
+	case follower.Term > c.lastStatus(leaders[0]).Term && follower.Applied >= leader.Snapshot:
+		return []Cause{unheardTerm.because(fmt.Sprintf("%s was in term %d, and its leader stayed in an older one", node, follower.Term))}
 	case follower.Applied > 0 && follower.Applied == follower.Snapshot:
 		return []Cause{stuckSnapshot.because(seen + ", the end of its snapshot"), stuckReplication.because(seen)}
 	case follower.Applied < leader.Snapshot:
@@ -190,8 +232,18 @@ func (c *incident) causesOfNoCommit() []Cause {
 	case !wroteBefore: // the logs of its followers may conflict with its own
 	case writes[linearizability.Failed] > 0 && writes[linearizability.Unknown] == 0:
 		return []Cause{refusingLeader.because(leaders[0] + " led, and refused each write")}
-	case writes[linearizability.Unknown] > 0 && len(away) > 0:
+	case writes[linearizability.Unknown] > 0 && len(away) > 0 && !c.followerMayLag(leaders[0]):
 		return []Cause{needsAllNodes.because(fmt.Sprintf("%s stopped committing without %s", leaders[0], humanize.List(away)))}
 	}
 	return nil
+}
+
+// followerMayLag reports whether a connected follower has had a fault, and its status does not show that it has caught up since.
+func (c *incident) followerMayLag(leader string) bool {
+	return slices.ContainsFunc(c.Stall.Connected, func(node string) bool {
+		applied := c.lastStatus(node).Applied
+		isCurrent := node == leader || applied > 0 && applied >= c.lastStatus(leader).Applied
+		hits := func(e event) bool { return e.clues != 0 && slices.Contains(e.nodes, node) && e.From < c.stalledUntil() }
+		return !isCurrent && slices.ContainsFunc(c.events, hits)
+	})
 }

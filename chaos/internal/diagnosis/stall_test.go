@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -20,6 +21,7 @@ type stalledRun struct {
 	statuses       []harness.Status // of n1, n2 and n3
 	termsPerSecond uint64
 	faults         []fault.Record
+	sent           string                  // by n1 to n2, twice a second
 	logged         string                  // by n2
 	writes         linearizability.Outcome // at n1
 }
@@ -39,6 +41,8 @@ func (s stalledRun) explain() Diagnosis {
 			run.Samples[node] = append(run.Samples[node], harness.Sample{At: at, Node: node, Status: &status})
 		}
 		run.Logs["n2"] = append(run.Logs["n2"], records.LogLine{At: at, Text: s.logged})
+		message := traffic.Message{From: "n1", To: "n2", Sent: at, Arrived: at, Name: s.sent}
+		run.Traffic.Messages = append(run.Traffic.Messages, message, message)
 
 		put := operation{Kind: linearizability.Put, Node: "n1", Call: at, Return: at + 1}
 		put.Outcome = s.writes
@@ -72,6 +76,10 @@ func TestTheCauseOfAStallFollowsFromTheLastStatuses(t *testing.T) {
 	elections := liveness.Stall{Symptom: liveness.EndlessElections}
 	noCommit := liveness.Stall{Symptom: liveness.NoCommit}
 	removal := []fault.Record{roundAt(time.Second, "remove:b", chain.Expel)}
+	missedChange := []fault.Record{roundAt(time.Second, "cut:b", chain.Cut, chain.Add, chain.Heal)}
+	missedChange[0].Chain.Broken = true
+	followerCut := []fault.Record{roundAt(time.Second, "cut:b", chain.Cut)}
+	followerCut[0].Chain.Rounds[0].Steps[0].Node = "n2"
 
 	for i, c := range []struct {
 		want bug
@@ -90,7 +98,11 @@ func TestTheCauseOfAStallFollowsFromTheLastStatuses(t *testing.T) {
 		{stuckApply, stuckAtStatus(harness.Status{Applied: 60, Commit: 90})},
 		{stuckSnapshot, stuckAtStatus(harness.Status{Applied: 40})},
 		{stuckReplication, stuckAtStatus(harness.Status{Applied: 60})},
+		{unheardTerm, stuckAtStatus(harness.Status{Applied: 60, Term: 2})},
+		{stuckSnapshot, stalledRun{Stall: noCommit, sent: "InstallSnapshot"}},
+		{outdatedMembers, stalledRun{Stall: noLeader(), statuses: withRoles("candidate follower"), faults: missedChange}},
 
+		{bug{}, stalledRun{Stall: noCommit, statuses: withRoles("leader follower candidate"), writes: linearizability.Unknown, faults: followerCut}},
 		{bug{}, stalledRun{Stall: noLeader()}},
 		{bug{}, stalledRun{Stall: elections, statuses: []harness.Status{{Role: "candidate"}, {Role: "follower", Term: 1}}, termsPerSecond: 4}},
 		{bug{}, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 4, faults: removal}},
