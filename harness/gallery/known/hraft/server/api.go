@@ -25,17 +25,22 @@ const (
 type api struct {
 	raft    *raft.Raft
 	store   *store
+	nodes   []raft.Server // all that can be members
 	leaders http.RoundTripper
 }
 
-func newAPI(r *raft.Raft, s *store) http.Handler {
-	a := api{r, s, &http.Transport{MaxIdleConnsPerHost: 100}}
+func newAPI(r *raft.Raft, s *store, nodes []raft.Server) http.Handler {
+	a := api{r, s, nodes, &http.Transport{MaxIdleConnsPerHost: 100}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /kv/{key...}", a.atLeader(a.read))
 	mux.HandleFunc("PUT /kv/{key...}", a.atLeader(a.write)) // with ?expect=VALUE: 412 unless the key has this value
 	mux.HandleFunc("DELETE /kv/{key...}", a.atLeader(a.write))
 	mux.HandleFunc("GET /status", a.status)
 	mux.HandleFunc("POST /transfer", a.transfer)
+	mux.HandleFunc("POST /add", a.atLeader(a.withOther(a.add)))
+	mux.HandleFunc("POST /learner", a.atLeader(a.withOther(a.demote)))
+	mux.HandleFunc("POST /remove", a.atLeader(a.withOther(a.remove)))
+	mux.HandleFunc("POST /member", a.withOther(a.checkVoter))
 	mux.HandleFunc("POST /snapshot", func(w http.ResponseWriter, _ *http.Request) {
 		if err := r.Snapshot().Error(); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			failed(w, err)
@@ -92,30 +97,18 @@ func (a api) write(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// transfer gives the leadership to the node with the HTTP address in ?to=, or else to a node that Raft chooses.
-func (a api) transfer(w http.ResponseWriter, r *http.Request) {
-	to := raft.ServerID(r.URL.Query().Get("to"))
-	if to == "" {
-		failed(w, a.raft.LeadershipTransfer().Error())
-		return
-	}
-	for _, member := range a.raft.GetConfiguration().Configuration().Servers {
-		if member.ID == to {
-			failed(w, a.raft.LeadershipTransferToServer(to, member.Address).Error())
-			return
-		}
-	}
-	http.Error(w, fmt.Sprintf("%q is no member", to), http.StatusBadRequest)
-}
-
 func (a api) status(w http.ResponseWriter, _ *http.Request) {
 	term, role := a.raft.CurrentTerm(), a.raft.State()
 	if a.raft.CurrentTerm() != term {
 		http.Error(w, "the term has just changed", http.StatusServiceUnavailable)
 		return
 	}
+
 	index, hash := a.store.applied()
-	json.NewEncoder(w).Encode(map[string]any{"role": strings.ToLower(role.String()), "term": term, "applied": index, "hash": fmt.Sprintf("%016x", hash)})
+	json.NewEncoder(w).Encode(map[string]any{
+		"role": strings.ToLower(role.String()), "term": term, "applied": index, "hash": fmt.Sprintf("%016x", hash),
+		"commit": a.raft.CommitIndex(), "last_index": a.raft.LastIndex(), "snapshot": json.Number(a.raft.Stats()["last_snapshot_index"]),
+	})
 }
 
 // failed replies with the error, if there is one. Raft returns the three errors below only before it appends an entry.
