@@ -42,6 +42,12 @@ func writeComposeFile(stdout io.Writer, dir string, o initOptions) (*commandline
 		return nil, usage("--command: %s belongs to no Go module; first run go mod init", cluster.Package)
 	}
 
+	dockerfile := filepath.Join(dir, commandlines.DockerfileName)
+	if err := os.WriteFile(dockerfile, []byte(commandlines.Dockerfile), 0o644); err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(stdout, "wrote   %s\n", dockerfile)
+
 	path := filepath.Join(dir, folder.ComposeFile)
 	if err := os.WriteFile(path, []byte(cluster.ComposeFile()), 0o644); err != nil {
 		return nil, err

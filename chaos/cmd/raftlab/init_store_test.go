@@ -151,3 +151,15 @@ func TestAWrongCommandOrProtocolNamesItsCauseAndWritesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestTheComposeFileOfCommandsNamesADockerfileThatExists(t *testing.T) {
+	enterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n"})
+	got := typed("init --write-only --command .")
+
+	text, _ := os.ReadFile("docker-compose.yml")
+	_, rest, _ := strings.Cut(string(text), " dockerfile: ")
+	name, _, _ := strings.Cut(rest, "\n")
+	if _, err := os.Stat(name); err != nil {
+		t.Errorf("%v, after %+v, in\n%s", err, got, text)
+	}
+}

@@ -177,12 +177,16 @@ func (c *Cluster) Prepare() string {
 	return "CGO_ENABLED=0 GOOS=linux go build -o " + program + " " + humanize.Quoted(c.Package)
 }
 
+// The Dockerfile is a file of its own, because docker-compose 1 refuses dockerfile_inline.
+const (
+	DockerfileName = "raftlab.Dockerfile"
+	Dockerfile     = "FROM scratch\nCOPY " + program + " /\n"
+)
+
 const head = `x-node: &node
   build:
     context: .
-    dockerfile_inline: |
-      FROM scratch
-      COPY ` + program + ` /
+    dockerfile: ` + DockerfileName + `
   entrypoint: [/` + program + `]
   working_dir: ` + WorkDir + `
 
