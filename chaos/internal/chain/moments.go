@@ -157,6 +157,7 @@ func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
 	noted := len(c.round().Steps)
 	c.inject(ctx, s.Does, nodes)
 	if len(c.round().Steps) > noted {
+		c.round().Steps[noted].Count = s.Nth
 		c.round().Steps[noted].When = "after the first " + size + " of what it lacked"
 	}
 }

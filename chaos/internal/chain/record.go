@@ -99,7 +99,7 @@ type Event struct {
 	Node  string        `json:"node"`
 	Peer  string        `json:"peer,omitempty"`  // the sender of a late message, the other candidate, or the node to remove
 	File  string        `json:"file,omitempty"`  // at which Node was stopped
-	Count int           `json:"count,omitempty"` // of writes, or of disk calls
+	Count int           `json:"count,omitempty"` // of writes, of disk calls, or of the pieces of a transfer
 	When  string        `json:"when,omitempty"`  // the moment of a fault, such as "at disk call 2 of its vote"
 }
 

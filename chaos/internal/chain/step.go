@@ -95,7 +95,7 @@ var Steps = []Meaning{
 
 	{Behind, 0, "the round counts only if the node has applied less than the leader"},
 	{FarBehind, 0, "the round counts only if the node has applied less than the leader's snapshot has"},
-	{Longer, 0, "the round counts only if the node is far behind, but its log goes beyond the leader's snapshot"},
+	{Longer, 0, "the round counts only if the node is far behind, but its log goes beyond the leader's snapshot; without last_index, its pile tells"},
 	{Compacted, 0, "the round counts only if the log of the node ends at its own snapshot"},
 	{OlderTerm, 0, "the round counts only if the node has an older term than the leader"},
 	{NewerTerm, 0, "the round counts only if the node has a newer term than the leader"},

@@ -37,14 +37,15 @@ const piecesMax = 3
 
 // next returns each number once before it repeats one.
 func (all calls) next(random *rand.Rand, c choice) int {
-	if c[ofMoment].Name == "in a snapshot's transfer" {
-		return 1 + random.IntN(piecesMax)
-	}
-
 	o := occasionOf(c)
-	if all[o] == nil {
+	switch {
+	case all[o] != nil:
+	case o.moment.Name == "in a snapshot's transfer":
+		all[o] = &sequence{length: piecesMax, complete: true}
+	default:
 		all[o] = &sequence{}
 	}
+
 	untried := all[o].untried()
 	return untried[random.IntN(len(untried))]
 }

@@ -39,7 +39,7 @@ var (
 )
 
 func settingsOf(v *Value) []setting {
-	isInOtherSettings := v.dimension == ofMessages || v.Name == overtaken || slices.Contains(atDisk, v.Name)
+	isInOtherSettings := v.dimension == ofMessages || v.dimension == ofMoment || v.Name == overtaken
 
 	switch {
 	case isInOtherSettings, v.Name == leaderChain: // a chain is never short
@@ -112,9 +112,9 @@ func (g *Generator) retry(r Round) {
 	}
 }
 
-// sweep repeats a short round until its fault has met each disk call of its moment.
+// sweep repeats a short round until its fault has met each disk call or piece of its moment.
 func (g *Generator) sweep(r Round, executed chain.Round) {
-	if !slices.Contains(atDisk, r.values[ofMoment].Name) {
+	if r.values[ofMoment].absent {
 		return
 	}
 

@@ -108,7 +108,7 @@ var Dimensions = []Dimension{
 	}},
 	{"its snapshot", []*Value{
 		{Name: "any snapshot", weight: 8, absent: true},
-		{Name: "log ends at its snapshot", weight: 2, Steps: "compact:X,compacted:X", not: nonMembers},
+		{Name: "log ends at its snapshot", weight: 2, Steps: "fill:X,compact:X,compacted:X", not: nonMembers},
 		{Name: "snapshot is due", weight: 1, Steps: "fill:X", not: nonMembers},
 	}},
 	{"the fault", []*Value{
