@@ -43,6 +43,9 @@ func writeComposeFile(stdout io.Writer, dir string, o initOptions) (*commandline
 	}
 
 	dockerfile := filepath.Join(dir, commandlines.DockerfileName)
+	if old, err := os.ReadFile(dockerfile); err == nil && string(old) != commandlines.Dockerfile {
+		return nil, usage("--command would replace your %s; rename or delete it", dockerfile)
+	}
 	if err := os.WriteFile(dockerfile, []byte(commandlines.Dockerfile), 0o644); err != nil {
 		return nil, err
 	}
