@@ -95,3 +95,14 @@ func TestGeneratedRoundsFindABugForWhichNoScenarioIsWritten(t *testing.T) {
 		t.Errorf("seed 1: got the exit code %d, want FAIL and the panic: %s", code, said)
 	}
 }
+
+func TestASlowStaleReadAtADeposedLeaderFails(t *testing.T) {
+	testenv.Long(t)
+	const read = "func (n *Node) read(ctx context.Context, look func() error) error {"
+	store := changedStore(t, read, read+" time.Sleep(20 * time.Millisecond)")
+
+	code, said := withSeedOne(t, "run", "deposed-leader", "--system", store, "--node-env", "MISTAKE=local-read")
+	if code != chaos.ExitFail {
+		t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
+	}
+}

@@ -79,7 +79,7 @@ func (c *Chain) isCut(l harness.Link) bool {
 func (c *Chain) link(ctx context.Context, node, peer string) {
 	both := []harness.Link{{From: node, To: peer}, {From: peer, To: node}}
 	if peer == "" || peer == node || !slices.ContainsFunc(both, c.isCut) {
-		c.miss("%s had no link to open", node)
+		c.miss("the step link needs another node from which %s is cut off", node)
 		return
 	}
 

@@ -292,8 +292,11 @@ func (c *Chain) testFormerLeader(ctx context.Context, wrote bool) {
 	resumed := c.resume(ctx, c.Nodes)
 	arrived := c.releaseDue(ctx, wrote)
 	if reads.sent() && (resumed || arrived) {
-		c.readLatest(ctx, former.Leader, 1)
+		reads = c.readLatest(ctx, former.Leader, 1)
 		sleep.For(ctx, reaction)
+	}
+	if r.Item.Has(Read) { // the next majority must not overtake the stale answer of a slow store
+		await(ctx, sampling, reads.ended)
 	}
 }
 

@@ -64,7 +64,7 @@ var Steps = []Meaning{
 	{Cut, 0, "the node is cut off"},
 	{Deaf, OneWayCuts, "the node can send, but not receive"},
 	{Mute, OneWayCuts, "the node can receive, but not send"},
-	{Link, 0, "the node and the leader reach each other despite their cuts, until one of them is cut again"},
+	{Link, 0, "the node and the leader, or the node after an @, reach each other despite their cuts, until one of them is cut again"},
 	{Kill, Kills, "the node is killed"},
 	{Power, Kills | PowerCuts, "the node loses power"},
 	{Pause, Pauses, "the node is paused"},

@@ -13,9 +13,10 @@ Beside its [scenarios](scenarios.md), the hunt of a cluster generates short roun
 under a fault, and then makes that node matter. It ends with a heal, the [rule of progress](../background/liveness.md), and reads.
 
     at 100ms chain all plan=learner:b,serve:all,cut:b,add:b,serve:leader,cut:leader,need:b for 100ms
+    end 1s
 
-Here a learner is cut off, is promoted without knowing it, and must then vote. Each round is such a line of a [schedule](schedules.md).
-A failed one shrinks to its fewest steps. You can edit it, and run it with raftlab run --schedule FILE.
+Here a learner is cut off, is promoted without knowing it, and must then vote. Each round is one line of a [schedule](schedules.md).
+A failed one shrinks to its fewest steps. You can edit it, and run it with raftlab run --schedule FILE --system FOLDER.
 
 Rounds need three to five nodes, and a [status](client.md) with the role and the term. They have only the faults that the store promises to survive,
 and only the commands that it offers: snapshot, transfer, add, remove, member and learner. A new node needs a spare one.
@@ -46,6 +47,7 @@ const stepsIntroduction = `
 ## Steps
 
 A step is WORD:NODE. If its condition does not come true, the round goes on, but is *not reached*. A stall ends the round.
+A node is *healthy* if it runs, and has no cut and no hung disk; a link does not heal it.
 The lab demands progress only from nodes that are a majority of each configuration that may be in force.
 `
 
