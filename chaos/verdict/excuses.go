@@ -2,12 +2,15 @@ package verdict
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
 )
 
@@ -74,7 +77,27 @@ func (j *judge) notHealed() []harness.Interval {
 }
 
 func (j *judge) slowed() []harness.Interval {
-	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders(), j.starved()))
+	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders(), j.starved(), j.saturated()))
+}
+
+// saturated returns the times in which the padded values of the clients alone took half of a limited bandwidth. With their encoding, the
+// queue of a correct store may then grow until each write times out.
+func (j *judge) saturated() []harness.Interval {
+	size, _ := strconv.ParseFloat(fmt.Sprint(j.Options["value_size"]), 64) // an int in a run, and a float64 in its file
+
+	return timesOf(j.Faults, func(f fault.Record) bool {
+		if f.Fault.Kind != fault.Bandwidth || f.Evidence.Outcome == fault.Skipped {
+			return false
+		}
+
+		offered := 0.0
+		for _, op := range j.History.Operations {
+			if liveness.IsWrite(&op) && f.From <= op.Call && op.Call <= f.To {
+				offered += size
+			}
+		}
+		return 2*offered > f.Fault.Value("rate")*(f.To-f.From).Seconds()
+	})
 }
 
 // starved returns the times in which a majority had a limit of memory, or the leader of a store that may have no failover. Before the

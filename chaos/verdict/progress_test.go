@@ -372,3 +372,12 @@ func TestTheTimeWithoutAWriteBeginsWhenOneIsFirstWanted(t *testing.T) {
 		}
 	}
 }
+
+func TestALimitedBandwidthExplainsAStallOnlyIfTheValuesFillIt(t *testing.T) {
+	for size, want := range map[int]Verdict{100: Fail, 64 << 10: Unknown} {
+		padded := func(r *Record) { r.Options = map[string]any{"value_size": size} }
+		if _, c := healthy(t).with(padded).inject("bandwidth n1").refuseWrites().judged(); c.Verdict != want {
+			t.Errorf("values of %d bytes: want %s, got %+v", size, want, c)
+		}
+	}
+}
