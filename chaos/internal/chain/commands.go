@@ -168,8 +168,10 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	}
 
 	// A leader may refuse a node that has just started.
+	began := time.Now()
 	for try := 1; await(ctx, answerMax, cmd.ended) && !cmd.succeeded(); try++ {
-		if s.Does != Add || try == changeTries {
+		triedEnough := try >= changeTries && time.Since(began) > commandMax
+		if s.Does != Add || triedEnough {
 			c.miss("%s did not execute %s %s: %v", at, s.Does, node, *cmd.result.Load())
 			return
 		}

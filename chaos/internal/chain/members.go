@@ -108,6 +108,8 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 			continue
 		case votes:
 			m.changes[node] = voter
+		case last.task == harness.AddTask: // it may be a learner that the store promotes by itself, as raftd does
+			continue
 		case isDemotion && c.hasJoined(ctx, node):
 			m.changes[node] = learner
 		default:

@@ -1,6 +1,12 @@
 package chain
 
-import "testing"
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"raftlab/harness"
+)
 
 func TestProgressIsDemandedOnlyFromAMajorityOfEachPossibleConfiguration(t *testing.T) {
 	for _, test := range []struct {
@@ -28,5 +34,29 @@ func TestLearnersBelongToNoMajority(t *testing.T) {
 
 	if !c.hasQuorum([]string{"n1", "n2"}) || c.hasQuorum([]string{"n1", "n4", "n5"}) {
 		t.Errorf("the voters are %v", c.voters())
+	}
+}
+
+// withoutN4 is a system in which each command succeeds, unless it is about n4.
+type withoutN4 struct{ harness.System }
+
+func (withoutN4) Performs(harness.Task) bool { return true }
+
+func (withoutN4) Perform(_ context.Context, _ harness.Cluster, _ harness.Task, _, other string) error {
+	if other == "n4" {
+		return errors.New("no voter")
+	}
+	return nil
+}
+
+func TestANodeWhoseAddHasFailedMayStillGetItsVote(t *testing.T) {
+	c := Chain{Config: Config{System: withoutN4{}, Nodes: []string{"n1", "n2", "n3", "n4"}}, leader: "n1"}
+	add := &command{task: harness.AddTask, at: "n1", node: "n4"}
+	add.result.Store(new(errors.New("not ready yet")))
+	c.members = members{changes: map[string]standing{"n4": inDoubt}, commands: []*command{add}}
+
+	c.settle(t.Context(), c.members.endedCommands(), c.Nodes)
+	if c.hasQuorum([]string{"n1", "n2"}) {
+		t.Error("progress is demanded from two of four possible voters")
 	}
 }
