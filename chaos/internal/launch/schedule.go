@@ -147,7 +147,16 @@ func (p *Plan) drawScenario(seed uint64) error {
 		return usage("the scenario %s delivers single messages, so it needs --backend virtual", scenario.Name)
 	}
 
-	p.Schedule, p.Unsupported = scenario.ScheduleOn(p.able, p.open("", ""), seed, scenarios.Cluster{Virtual: p.Virtual()})
+	notPromised, err := swarm.ParseExceptions(p.notPromised())
+	if err != nil {
+		return usage("--not-promised: %w", err)
+	}
+	system := p.open("", "")
+	has := func(kind fault.Kind) bool {
+		return !slices.Contains(notPromised, string(kind)) && p.possible(fault.Fault{Kind: kind}, system) == nil
+	}
+
+	p.Schedule, p.Unsupported = scenario.ScheduleOn(p.able, system, seed, scenarios.Cluster{Virtual: p.Virtual(), Has: has})
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"raftlab/chaos/fault"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/testenv"
@@ -261,5 +262,19 @@ func TestVirtualTimeTakesTheFilesOfTheOptionF(t *testing.T) {
 	p := planned(t, "no-faults --backend virtual "+namingFiles[0])
 	if !slices.Equal(p.services, []string{"db1", "db2"}) {
 		t.Errorf("got the services %q", p.services)
+	}
+}
+
+func TestAScenarioReplacesARemovedNodeOnlyIfItMustNotReturn(t *testing.T) {
+	const hraft = "--system ../../../harness/gallery/known/hraft"
+	for flags, want := range map[string]fault.Kind{
+		hraft:                           fault.Leave,
+		hraft + " --not-promised leave": fault.Remove,
+		"--system raftd":                fault.Remove,
+	} {
+		p := planned(t, "removed-node --backend virtual --seed 1 "+flags)
+		if got := p.Schedule.Events[0].Fault.Kind; got != want {
+			t.Errorf("%s: the fault is %s, want %s", flags, got, want)
+		}
 	}
 }
