@@ -1,7 +1,6 @@
 package verdict
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -164,23 +163,28 @@ func (p *progress) stallOf(w wait) liveness.Stall {
 }
 
 // reported returns how many terms the connected nodes began during a stall, and whether they mostly had no leader. It ignores the edges
-// of the stall, at which a node that was cut off brings its terms.
+// of the stall, and a single jump of the term, with which a node that was cut off brings its terms.
 func (p *progress) reported(s liveness.Stall) (terms uint64, leaderless bool) {
 	reports := 0
 	leading := 0
 	for _, node := range s.Connected {
-		var first uint64
+		var seen []uint64
 		for _, sample := range p.samples[node] {
 			if sample.Status == nil || sample.At < s.From+noticedWithin || sample.At > s.To-noticedWithin {
 				continue
 			}
 
-			first = min(cmp.Or(first, sample.Status.Term), sample.Status.Term)
-			terms = max(terms, sample.Status.Term-first)
+			if term := sample.Status.Term; term > 0 {
+				seen = append(seen, term)
+			}
 			reports++
 			if sample.Status.Role == "leader" {
 				leading++
 			}
+		}
+
+		if seen = slices.Compact(seen); len(seen) > 2 {
+			terms = max(terms, slices.Max(seen)-slices.Min(seen))
 		}
 	}
 	return terms, 2*leading*len(s.Connected) < reports

@@ -128,6 +128,16 @@ func (c *cluster) judged() (Result, Check) {
 	return r, verdictOf(r, checklist.Availability)
 }
 
+// jumpTerm raises the term of a node once, in the middle of the trouble.
+func (c *cluster) jumpTerm(node string) *cluster {
+	for _, s := range c.samples[node] {
+		if s.At > middle(troubled) {
+			s.Status.Term += 100
+		}
+	}
+	return c
+}
+
 func campaigning(s *harness.Status) {
 	s.Role = "candidate"
 	s.Term = s.Applied
@@ -147,6 +157,7 @@ func TestEachStallHasItsSymptomAlthoughTheStoreRecoversLater(t *testing.T) {
 		liveness.NoLeader: {
 			"no follower campaigns":  healthy(t).inject("crash n1").refuseWrites(),
 			"in a chain":             healthy(t).chain(without("n1")).refuseWrites(),
+			"the term jumps once":    healthy(t).inject("crash n1").jumpTerm("n2").refuseWrites(),
 			"in a chain of 94f2b095": healthy(t).chain().with(oldStall).refuseWrites(),
 		},
 		liveness.EndlessElections: {"terms rise": healthy(t).inject("partition n1").report("n2", campaigning).refuseWrites()},

@@ -51,7 +51,7 @@ func (p *progress) warnOfOutage(what string, beside []liveness.Promise) {
 func (j *judge) raisedBound() string {
 	usual := Bounds{}.Or(0, harness.Pace{}).Leader
 	raised := Bounds{}.Or(0, harness.Pace{Election: j.Election}).Leader
-	if j.HasFailover || raised == usual || j.Bounds.Leader != raised {
+	if j.HasFailover || raised < usual+time.Second || j.Bounds.Leader != raised {
 		return ""
 	}
 	return fmt.Sprintf("an election took %v, so the bound without a leader is %v, and not %v; to fix the bound, set --leader-within or --election",
