@@ -18,7 +18,10 @@ var withNonvoter = flag.Bool("nonvoter", true, "let the old leader reach the non
 
 func main() {
 	flag.Parse()
-	n1, n2, n3, n4 := newNode("n1"), newNode("n2"), newNode("n3"), newNode("n4")
+	n1 := newNode("n1")
+	n2 := newNode("n2")
+	n3 := newNode("n3")
+	n4 := newNode("n4")
 	nodes := []*node{n1, n2, n3, n4}
 	for _, n := range nodes {
 		n.start(nodes)
@@ -77,7 +80,8 @@ func (n *node) start(peers []*node) {
 	}
 
 	config := raft.DefaultConfig()
-	config.LocalID, config.LogOutput = raft.ServerID(n.LocalAddr()), io.Discard
+	config.LocalID = raft.ServerID(n.LocalAddr())
+	config.LogOutput = io.Discard
 	store := raft.NewInmemStore()
 	var err error
 	n.raft, err = raft.NewRaft(config, n, store, store, raft.NewInmemSnapshotStore(), n)

@@ -27,7 +27,8 @@ func main() {
 		members.Servers = append(members.Servers, n.Server)
 	}
 	check(nodes[0].raft.BootstrapCluster(members).Error())
-	first, others := leaderFirst(nodes), nodes[1:]
+	first := leaderFirst(nodes)
+	others := nodes[1:]
 	check(first.write("first").Error())
 	awaitApplied(nodes, "first")
 

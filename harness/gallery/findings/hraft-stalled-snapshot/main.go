@@ -40,7 +40,8 @@ func main() {
 }
 
 func run() (recovered bool) {
-	n2, n3 := listen(), listen()
+	n2 := listen()
+	n3 := listen()
 	nodes := []*raft.Raft{start("n2", n2), start("n3", n3)}
 
 	leader := exec.Command(must(os.Executable()), os.Args[1:]...)
@@ -81,7 +82,8 @@ func listen() *raft.NetworkTransport {
 
 func start(id raft.ServerID, transport raft.Transport) *raft.Raft {
 	config := raft.DefaultConfig()
-	config.LocalID, config.LogOutput = id, logs()
+	config.LocalID = id
+	config.LogOutput = logs()
 	store := raft.NewInmemStore()
 	return must(raft.NewRaft(config, zeros{}, store, store, raft.NewInmemSnapshotStore(), transport))
 }

@@ -72,7 +72,8 @@ func (r replica) hostConfig(founders []string) (config.NodeHostConfig, error) {
 	if err != nil {
 		return c, err
 	}
-	c.NodeHostID, c.AddressByNodeHostID = r.target(r.node.ID), true
+	c.NodeHostID = r.target(r.node.ID)
+	c.AddressByNodeHostID = true
 	c.Gossip = config.GossipConfig{BindAddress: address.String(), AdvertiseAddress: address.String()}
 	for _, host := range founders {
 		c.Gossip.Seed = append(c.Gossip.Seed, host+":7001")
