@@ -163,3 +163,15 @@ func TestTheComposeFileOfCommandsNamesADockerfileThatExists(t *testing.T) {
 		t.Errorf("%v, after %+v, in\n%s", err, got, text)
 	}
 }
+
+func TestInitKeepsAnEditedDockerfile(t *testing.T) {
+	const edited = "FROM debian\n"
+	enterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "cmd/kv/main.go": "package main", "raftlab.Dockerfile": edited})
+	var said strings.Builder
+	code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
+
+	file, _ := os.ReadFile("raftlab.Dockerfile")
+	if code == chaos.ExitPass || string(file) != edited || !strings.Contains(said.String(), "would replace your") {
+		t.Errorf("got the exit code %d and the file\n%s\n%s", code, file, &said)
+	}
+}
