@@ -129,6 +129,7 @@ func (p *Plan) makeSchedule(seed uint64) error {
 	if p.Seed != "" {
 		p.Schedule.Seed = seed
 	}
+	p.Schedule = p.forScenarios().CompleteChains(p.Schedule)
 	p.Scenario = "schedule"
 	return p.fitsAs("--schedule " + p.ScheduleFile)
 }
@@ -147,17 +148,17 @@ func (p *Plan) drawScenario(seed uint64) error {
 		return usage("the scenario %s delivers single messages, so it needs --backend virtual", scenario.Name)
 	}
 
-	notPromised, err := swarm.ParseExceptions(p.notPromised())
-	if err != nil {
-		return usage("--not-promised: %w", err)
-	}
-	system := p.open("", "")
-	has := func(kind fault.Kind) bool {
-		return !slices.Contains(notPromised, string(kind)) && p.possible(fault.Fault{Kind: kind}, system) == nil
-	}
-
-	p.Schedule, p.Unsupported = scenario.ScheduleOn(p.able, system, seed, scenarios.Cluster{Virtual: p.Virtual(), Has: has})
+	p.Schedule, p.Unsupported = scenario.ScheduleOn(p.able, p.open("", ""), seed, p.forScenarios())
 	return nil
+}
+
+// forScenarios describes the system, so that a single run has the faults that a hunt would choose.
+func (p *Plan) forScenarios() scenarios.Cluster {
+	notPromised, _ := swarm.ParseExceptions(p.notPromised()) // checkRanges reports the error
+	has := func(kind fault.Kind) bool {
+		return !slices.Contains(notPromised, string(kind)) && p.possible(fault.Fault{Kind: kind}, p.open("", "")) == nil
+	}
+	return scenarios.Cluster{Virtual: p.Virtual(), Has: has}
 }
 
 func (p *Plan) composeFaults(seed uint64) error {

@@ -278,3 +278,18 @@ func TestAScenarioReplacesARemovedNodeOnlyIfItMustNotReturn(t *testing.T) {
 		}
 	}
 }
+
+func TestAWrittenChainReplacesANodeThatMustNotReturnUnlessItSaysOtherwise(t *testing.T) {
+	const dragonboat = "--system ../../../harness/gallery/virtual/stores/dragonboat"
+	for param, want := range map[string]string{"": "replaced", "removed=returns": "returns"} {
+		file := filepath.Join(t.TempDir(), "schedule.txt")
+		if err := os.WriteFile(file, []byte("at 100ms chain all plan=remove:a "+param+" for 100ms\nend 1s\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+
+		p := planned(t, "default --seed 1 --schedule "+file+" "+dragonboat)
+		if got := p.Schedule.Events[0].Fault.Word("removed"); got != want {
+			t.Errorf("with %q, removed is %s, want %s", param, got, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ package scenarios
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -216,7 +217,7 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 	}
 	run.Seed = seed
 	run.Load = s.Load()
-	return run
+	return c.CompleteChains(run)
 }
 
 // chainLines has a line for each plan. A chain lasts as long as it needs, and delays those after it.
@@ -231,12 +232,27 @@ func (s Scenario) chainLines(c Cluster) (lines string) {
 		if rounds > 0 {
 			params += fmt.Sprintf(" rounds=%d", rounds)
 		}
-		if plan, _ := chain.Parse(text); plan.Needs(chain.Commands) && c.replacesRemoved() {
-			params += " removed=replaced"
-		}
 		lines += fmt.Sprintf("at %dms chain all %s for 100ms\n", 100*(n+1), params)
 	}
 	return lines + fmt.Sprintf("end %dms", max(500, 100*(len(s.Plans())+3)))
+}
+
+// CompleteChains lets each chain replace the nodes that it removes, if they must not return and the chain leaves that open.
+func (c Cluster) CompleteChains(run schedule.Schedule) schedule.Schedule {
+	run.Events = slices.Clone(run.Events)
+	for i := range run.Events {
+		f := &run.Events[i].Fault
+		if f.Kind != fault.Chain || f.Params["removed"] != "" {
+			continue
+		}
+
+		plan, _ := chain.Parse(f.Word("plan")) // the schedule has been checked
+		if plan.Needs(chain.Commands) && c.replacesRemoved() {
+			f.Params = maps.Clone(f.Params)
+			f.Params["removed"] = "replaced"
+		}
+	}
+	return run
 }
 
 // replacesRemoved reports whether a removed node must not return, but an empty one can take its place.
