@@ -392,3 +392,22 @@ func TestALimitedBandwidthExplainsAStallOnlyIfTheValuesFillIt(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyACommandThatKeepsFailingGetsAWarning(t *testing.T) {
+	failed := chain.Answer{Command: chain.Transfer, Error: "timeout"}
+	for name, c := range map[string]struct {
+		answers  []chain.Answer
+		warnings int
+	}{
+		"three failures":        {[]chain.Answer{failed, failed, failed}, 1},
+		"another command works": {[]chain.Answer{failed, failed, failed, {Command: chain.Add}}, 1},
+		"two failures":          {[]chain.Answer{failed, failed}, 0},
+		"one success":           {[]chain.Answer{failed, failed, {Command: chain.Transfer}, failed}, 0},
+	} {
+		run := healthy(t).chain(chain.Span{})
+		run.Faults[0].Chain.Rounds = []chain.Round{{Answers: c.answers}}
+		if r, _ := run.judged(); len(r.Warnings) != c.warnings {
+			t.Errorf("%s: got the warnings %q, want %d", name, r.Warnings, c.warnings)
+		}
+	}
+}

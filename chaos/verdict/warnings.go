@@ -2,10 +2,12 @@ package verdict
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
@@ -32,6 +34,35 @@ func (p *progress) warn() {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}
 	}
+	p.result.Warnings = append(p.result.Warnings, p.failingCommands()...)
+}
+
+// failuresMin is how often a command must fail. A single failure can follow from an election.
+const failuresMin = 3
+
+// failingCommands warns of each command that never worked in a chain. This is no violation, because the client may send it wrongly.
+func (j *judge) failingCommands() (warnings []string) {
+	errorsOf := map[chain.Word][]string{}
+	for _, f := range j.Faults {
+		if f.Chain == nil {
+			continue
+		}
+		for _, round := range f.Chain.Rounds {
+			for _, answer := range round.Answers {
+				errorsOf[answer.Command] = append(errorsOf[answer.Command], answer.Error)
+			}
+		}
+	}
+
+	for _, command := range slices.Sorted(maps.Keys(errorsOf)) {
+		errs := errorsOf[command]
+		hasWorked := slices.Contains(errs, "")
+		if !hasWorked && len(errs) >= failuresMin {
+			warnings = append(warnings, fmt.Sprintf("the command %s failed in all %d tries of this run that no fault could block; the last error: %s",
+				command, len(errs), humanize.Printable(errs[len(errs)-1])))
+		}
+	}
+	return warnings
 }
 
 // warnOfOutage warns of the first outage in each situation that the store need not survive.

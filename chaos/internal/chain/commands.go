@@ -173,11 +173,25 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 		triedEnough := try >= changeTries && time.Since(began) > commandMax
 		if s.Does != Add || triedEnough {
 			c.miss("%s did not execute %s %s: %v", at, s.Does, node, *cmd.result.Load())
-			return
+			break
 		}
 		sleep.For(ctx, statusMax)
 		cmd = c.ask(ctx, cmd.task, c.currentLeader(ctx), node)
 	}
+	c.noteAnswer(cmd)
+}
+
+// noteAnswer leaves out a command about the leader itself, which a correct store may refuse.
+func (c *Chain) noteAnswer(cmd *command) {
+	if !cmd.ended() || cmd.at == cmd.node {
+		return
+	}
+
+	answer := Answer{Command: Word(cmd.task)}
+	if err := *cmd.result.Load(); err != nil {
+		answer.Error = err.Error()
+	}
+	c.round().Answers = append(c.round().Answers, answer)
 }
 
 const changeTries = 3

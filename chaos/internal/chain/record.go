@@ -55,6 +55,14 @@ type Round struct {
 	Began []time.Duration `json:"began_ns,omitempty"`
 	// Steps has the events outside of the reigns.
 	Steps []Event `json:"steps,omitempty"`
+	// Answers has the result of each command that no fault could block.
+	Answers []Answer `json:"answers,omitempty"`
+}
+
+// Answer is the result of a command.
+type Answer struct {
+	Command Word   `json:"command"`
+	Error   string `json:"error,omitempty"`
 }
 
 // Events returns those of all rounds, in order. The record may be nil.
