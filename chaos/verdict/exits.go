@@ -1,8 +1,10 @@
 package verdict
 
 import (
+	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
@@ -51,4 +53,23 @@ func (j *judge) withExits() []fault.Record {
 		})
 	}
 	return all
+}
+
+// excusedAssertion warns of an assertion of C that has ended a node when a fault allowed it to end. Unlike a panic, an assertion cannot name
+// the error of a disk, so it may be the way in which the node stops on purpose.
+func (j *judge) excusedAssertion() string {
+	if len(j.exits()) > 0 {
+		return "" // the run fails, and quotes the reason
+	}
+
+	for _, log := range j.NodeLogs {
+		for line := range strings.Lines(log.text) {
+			// These are the words of __assert_fail in glibc and in musl.
+			if strings.Contains(line, ": Assertion `") || strings.Contains(line, "Assertion failed: ") {
+				return fmt.Sprintf("%s failed an assertion; this is a bug unless it stops that way after a fault of its disk: %s",
+					log.Node, diagnosis.ExitOf(log.Node, line).Line)
+			}
+		}
+	}
+	return ""
 }

@@ -298,6 +298,9 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 				r.Observed.Terms = append(r.Observed.Terms, harness.Term{At: time.Minute + time.Duration(i)*100*time.Millisecond, Term: uint64(10 * i)})
 			}
 		},
+		"Assertion `a != b' failed": func(r *Record) {
+			r.NodeLogs = []NodeLog{{Node: "n3", text: "started\nserver: log.c:89: insert: Assertion `a != b' failed.\nstarted\n"}}
+		},
 		"their median was 300ms, and 1ms before": func(r *Record) {
 			for i, op := range r.History.Operations {
 				if op.Call > troubled.To {
