@@ -23,8 +23,8 @@ import (
 // A hunt on several machines consists of parts. Each is a shard with seeds of its own, and returns its summary in few bytes.
 
 // Pack returns the summary in at most `most` bytes. The files of a part are lost, so it leaves out their paths. If the rest does not fit,
-// it shortens texts, then leaves out what other parts say too, then variants, and at last the lightest findings. The verdict and their
-// checks always stay.
+// it shortens texts, then leaves out what other parts say too, then diagrams and variants, then the lightest findings, and at last the story.
+// The verdict and the failed checks always stay.
 func (s Summary) Pack(most int) ([]byte, error) {
 	s = s.withoutFiles()
 	for {
@@ -93,9 +93,10 @@ func (s *Summary) compressed() ([]byte, error) {
 // leaveOut removes what the sum of the parts will miss least. It reports whether there was anything to remove.
 func (s *Summary) leaveOut() bool {
 	withVariants := slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return len(f.Variants) == 0 })
+	withDiagram := slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return f.Diagnosis.Diagram == nil })
 
 	switch {
-	case s.Rounds != nil && len(s.Rounds.Done()) > 0:
+	case s.Rounds != nil && len(s.Rounds.Done())+len(s.Rounds.Missing) > 0:
 		s.Rounds = s.Rounds.WithoutNames()
 	case len(s.Pairs) > 0:
 		s.Pairs = nil
@@ -107,11 +108,16 @@ func (s *Summary) leaveOut() bool {
 		s.Scenarios = nil
 	case len(s.Warnings) > 0:
 		s.Warnings = s.Warnings[:len(s.Warnings)-1]
+	case len(withDiagram) > 0:
+		withDiagram[len(withDiagram)-1].Diagnosis.Diagram = nil
 	case len(withVariants) > 0:
 		withVariants[len(withVariants)-1].leaveOutVariant()
 	case len(s.Findings) > 1:
 		s.LeftOut = fault.Union(s.LeftOut, s.Findings[len(s.Findings)-1].Checks)
 		s.Findings = s.Findings[:len(s.Findings)-1]
+	case len(s.Findings) == 1 && len(s.Findings[0].Diagnosis.Story)+len(s.Findings[0].Diagnosis.Log) > 0:
+		s.Findings[0].Diagnosis.Story = nil
+		s.Findings[0].Diagnosis.Log = nil
 	default:
 		return false
 	}
