@@ -3,6 +3,7 @@ package verdict
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -55,6 +56,9 @@ func (j *judge) withExits() []fault.Record {
 	return all
 }
 
+// abortsInC matches the line of __assert_fail in glibc and in musl.
+var abortsInC = regexp.MustCompile(": Assertion `.*' failed|" + `Assertion failed: .* \(.+: .+: \d+\)`)
+
 // excusedAssertion warns of an assertion of C that has ended a node when a fault allowed it to end. Unlike a panic, an assertion cannot name
 // the error of a disk, so it may be the way in which the node stops on purpose.
 func (j *judge) excusedAssertion() string {
@@ -64,8 +68,7 @@ func (j *judge) excusedAssertion() string {
 
 	for _, log := range j.NodeLogs {
 		for line := range strings.Lines(log.text) {
-			// These are the words of __assert_fail in glibc and in musl.
-			if strings.Contains(line, ": Assertion `") || strings.Contains(line, "Assertion failed: ") {
+			if strings.Contains(line, "Assertion") && abortsInC.MatchString(line) { // package regexp is slow
 				return fmt.Sprintf("%s failed an assertion; this is a bug unless it stops that way after a fault of its disk: %s",
 					log.Node, diagnosis.ExitOf(log.Node, line).Line)
 			}

@@ -163,7 +163,7 @@ func (p *progress) stallOf(w wait) liveness.Stall {
 }
 
 // reported returns how many terms the connected nodes began during a stall, and whether they mostly had no leader. It ignores the edges
-// of the stall, and a single jump of the term, with which a node that was cut off brings its terms.
+// of the stall, at which a node that was cut off brings its terms.
 func (p *progress) reported(s liveness.Stall) (terms uint64, leaderless bool) {
 	reports := 0
 	leading := 0
@@ -182,12 +182,20 @@ func (p *progress) reported(s liveness.Stall) (terms uint64, leaderless bool) {
 				leading++
 			}
 		}
-
-		if seen = slices.Compact(seen); len(seen) > 2 {
-			terms = max(terms, slices.Max(seen)-slices.Min(seen))
-		}
+		terms = max(terms, termsBegun(seen))
 	}
 	return terms, 2*leading*len(s.Connected) < reports
+}
+
+// termsBegun counts the largest jump as one term, because a node may only have learnt of it.
+func termsBegun(seen []uint64) uint64 {
+	var rise, largest uint64
+	slices.Sort(seen)
+	for i := 1; i < len(seen); i++ {
+		rise += seen[i] - seen[i-1]
+		largest = max(largest, seen[i]-seen[i-1])
+	}
+	return rise - largest + min(largest, 1)
 }
 
 func (w wait) String() string {

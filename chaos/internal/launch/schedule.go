@@ -129,7 +129,9 @@ func (p *Plan) makeSchedule(seed uint64) error {
 	if p.Seed != "" {
 		p.Schedule.Seed = seed
 	}
-	p.Schedule = p.forScenarios().CompleteChains(p.Schedule)
+	if !p.Reused { // a replay must do what its run did, and the chains of a hunt are complete
+		p.Schedule = p.forScenarios().CompleteChains(p.Schedule)
+	}
 	p.Scenario = "schedule"
 	return p.fitsAs("--schedule " + p.ScheduleFile)
 }
