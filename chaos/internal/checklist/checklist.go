@@ -103,7 +103,8 @@ var all = []Check{
 	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: diagnosis.Crashed,
 		Headline: "A node reported a bug in its log.",
 		FailsIf: "the log of a node, or that of a service since the start of the load, contains a panic or a data race. A panic that " +
-			"names the error of a disk that the lab has broken does not count"},
+			"names the error of a disk that the lab has broken does not count. " +
+			"A failed assertion of C cannot name it, so it is a warning if the node was allowed to end"},
 	{Name: Assertions, Class: Safety, Excuse: Wrong,
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},
