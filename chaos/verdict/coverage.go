@@ -25,6 +25,7 @@ type coverage struct {
 	missing []string
 
 	exempt    []string // faults during which no node could lead
+	chains    []string // they send operations of their own
 	cutOff    []string // faults during which clients could not reach the leader
 	tolerated []string // faults during which the store need not serve
 	tooBrief  []string // faults that gave the store no time
@@ -89,6 +90,8 @@ func (v *coverage) examineFaults() {
 		name := fmt.Sprintf("#%d (%s)", f.Number, f.Name())
 		switch {
 		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
+		case f.Fault.Kind == fault.Chain:
+			v.chains = append(v.chains, fmt.Sprintf("#%d", f.Number))
 		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
 			v.exempt = append(v.exempt, name)
 		case !couldServe(f, reached) && v.unserved(f) != "":
@@ -125,6 +128,9 @@ func (v *coverage) looked() string {
 
 	if len(v.exempt) > 0 {
 		text += "; exempt because no node could lead: " + strings.Join(v.exempt, ", ")
+	}
+	if len(v.chains) > 0 {
+		text += "; exempt because a chain sends operations of its own: " + strings.Join(v.chains, ", ")
 	}
 	if len(v.cutOff) > 0 {
 		text += "; exempt because clients could not reach the leader: " + strings.Join(v.cutOff, ", ")

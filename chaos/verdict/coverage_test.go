@@ -424,3 +424,13 @@ func TestCoverageDoesNotCountElectionsThatItCannotSee(t *testing.T) {
 		t.Errorf("the check says %q", c.Looked)
 	}
 }
+
+func TestTheCoverageCheckDoesNotCallAChainLeaderless(t *testing.T) {
+	faults, ops, elections := honest()
+	become(&faults[1], fault.Chain, fault.All, five...)
+
+	c := coverageOf(kinds, planned(t)[:2], faults, ops, elections)
+	if c.Verdict != Pass || !strings.HasSuffix(c.Looked, "a chain sends operations of its own: #2") {
+		t.Errorf("got %+v", c)
+	}
+}
