@@ -301,6 +301,9 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 		"Assertion `a != b' failed": func(r *Record) {
 			r.NodeLogs = []NodeLog{{Node: "n3", text: "started\nserver: log.c:89: insert: Assertion `a != b' failed.\nstarted\n"}}
 		},
+		"Assertion failed: a != b": func(r *Record) { // src/exit/assert.c of musl
+			r.NodeLogs = []NodeLog{{Node: "n3", text: "Assertion failed: a != b (log.c: insert: 89)\n"}}
+		},
 		"their median was 300ms, and 1ms before": func(r *Record) {
 			for i, op := range r.History.Operations {
 				if op.Call > troubled.To {
@@ -412,5 +415,17 @@ func TestOnlyACommandThatKeepsFailingGetsAWarning(t *testing.T) {
 		if r, _ := run.judged(); len(r.Warnings) != c.warnings {
 			t.Errorf("%s: got the warnings %q, want %d", name, r.Warnings, c.warnings)
 		}
+	}
+}
+
+func TestABoundThatHasRisenByLessThanASecondGetsNoWarning(t *testing.T) {
+	usual := Bounds{}.Or(3, harness.Pace{}).Leader
+	r, _ := healthy(t).inject("crash n3").with(func(r *Record) {
+		r.Election = usual/3 + 100*time.Millisecond
+		r.Bounds = Bounds{}.Or(3, harness.Pace{Election: r.Election})
+	}).judged()
+
+	if len(r.Warnings) > 0 {
+		t.Errorf("got %q", r.Warnings)
 	}
 }

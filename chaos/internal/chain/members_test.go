@@ -60,3 +60,18 @@ func TestANodeWhoseAddHasFailedMayStillGetItsVote(t *testing.T) {
 		t.Error("progress is demanded from two of four possible voters")
 	}
 }
+
+func TestARoundRecordsARefusalUnlessTheCommandIsAboutItsReceiver(t *testing.T) {
+	var c Chain
+	c.record.Rounds = []Round{{}}
+	for _, node := range []string{"n1", "n2"} {
+		transfer := &command{task: harness.TransferTask, at: "n1", node: node}
+		transfer.result.Store(new(errors.New("not to " + node)))
+		c.noteAnswer(transfer)
+	}
+
+	want := Answer{Command: Transfer, Error: "not to n2"}
+	if got := c.round().Answers; len(got) != 1 || got[0] != want {
+		t.Errorf("got %+v, want only %+v", got, want)
+	}
+}

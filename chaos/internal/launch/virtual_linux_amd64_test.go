@@ -293,3 +293,20 @@ func TestAWrittenChainReplacesANodeThatMustNotReturnUnlessItSaysOtherwise(t *tes
 		}
 	}
 }
+
+func TestAReplayKeepsItsChainAsItWas(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "schedule.txt")
+	if err := os.WriteFile(file, []byte("at 100ms chain all plan=remove:a for 100ms\nend 1s\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	settings := parsed(t, "default --seed 1 --schedule "+file+" --system ../../../harness/gallery/virtual/stores/dragonboat")
+	settings.Reused = true
+	p, err := settings.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := p.Schedule.Events[0].Fault.Word("removed"); got != "returns" {
+		t.Errorf("removed is %s", got)
+	}
+}
