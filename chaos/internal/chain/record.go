@@ -59,6 +59,13 @@ type Round struct {
 	Answers []Answer `json:"answers,omitempty"`
 }
 
+// Place says where in a chain a fault was injected.
+type Place struct {
+	Round int    `json:"round"`          // from 1
+	Word  Word   `json:"word"`           // such as Kill, or Bare for the partition of a reign
+	When  string `json:"when,omitempty"` // see Event.When
+}
+
 // Answer is the result of a command.
 type Answer struct {
 	Command Word   `json:"command"`

@@ -52,8 +52,9 @@ const (
 	Campaigns Word = "campaigns"
 )
 
-// Only events have these words.
+// Only records have these words.
 const (
+	Bare    Word = "bare"    // the partition that leaves a reign its bare majority
 	Expel   Word = "expel"   // the step remove
 	Replace Word = "replace" // at the end of a round
 	Spared  Word = "spared"  // a fault has waited in vain for its disk call

@@ -1,0 +1,75 @@
+package fault
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/chain"
+)
+
+// partsFromEvents converts the record of a chain of b8737008 or earlier, which has only a note for each fault.
+func (r Record) partsFromEvents() (parts []Record) {
+	if r.Chain == nil {
+		return nil
+	}
+
+	for n, round := range r.Chain.Rounds {
+		end := r.To
+		if n+1 < len(r.Chain.Rounds) {
+			end = r.Chain.Rounds[n+1].From
+		}
+
+		events := slices.Clone(round.Steps)
+		for _, reign := range round.Reigns {
+			cut := chain.Event{At: reign.From, What: chain.Bare}
+			parts = append(parts, r.notedPart(n+1, cut, Except(r.Members, reign.Majority), cmp.Or(reign.To, end)))
+			events = append(events, reign.Events...)
+		}
+
+		for _, e := range events {
+			if _, injects := faultOfWord[e.What]; injects {
+				parts = append(parts, r.notedPart(n+1, e, []string{e.Node}, cmp.Or(notedEnd(round, e), end)))
+			}
+		}
+	}
+	return parts
+}
+
+// notedPart takes an event for the evidence of its fault.
+func (r Record) notedPart(round int, e chain.Event, nodes []string, end time.Duration) Record {
+	f := faultOfWord[e.What]
+	f.Target = Named(nodes)
+
+	part := Record{
+		Number: r.Number, Fault: f, Text: f.String(), Nodes: nodes, Place: chain.Place{Round: round, Word: e.What, When: e.When},
+		From: e.At, InForce: e.At, To: max(end, e.At+1), HealedAt: max(end, e.At+1),
+		Evidence: Evidence{Outcome: Verified, Says: e.String()},
+	}
+	part.SetEffects(Union(r.Members, nodes), Effect{})
+	return part
+}
+
+// notedEnd returns when the node of an event took part again, or zero if that was at the end of the round.
+func notedEnd(round chain.Round, e chain.Event) time.Duration {
+	if e.What == chain.Restart || e.What == chain.Interrupt || e.Peer != "" {
+		return e.At
+	}
+
+	for _, reign := range round.Reigns {
+		switch {
+		case reign.From < e.At:
+		case e.What == chain.Pause:
+			return reign.To
+		case slices.Contains(reign.Majority, e.Node):
+			return reign.From
+		}
+	}
+
+	for _, heal := range round.Steps {
+		if heal.What == chain.Heal && heal.Node == e.Node && heal.At >= e.At && e.What != chain.Fast {
+			return heal.At
+		}
+	}
+	return 0
+}

@@ -1,0 +1,25 @@
+package fault
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Injections returns the faults that a run has injected, in the order of their starts. A chain is replaced by its parts, and a
+// fault that was skipped is left out.
+func Injections(records ...Record) (all []Record) {
+	for _, r := range records {
+		switch {
+		case r.Fault.Kind != Chain:
+			all = append(all, r)
+		case r.Parts == nil:
+			all = append(all, r.partsFromEvents()...)
+		default:
+			all = append(all, r.Parts...)
+		}
+	}
+
+	all = slices.DeleteFunc(all, func(r Record) bool { return r.Evidence.Outcome == Skipped })
+	slices.SortStableFunc(all, func(a, b Record) int { return cmp.Compare(a.From, b.From) })
+	return all
+}
