@@ -72,6 +72,9 @@ func options() {
 		for _, name := range []int{unix.TCP_NODELAY, unix.TCP_KEEPIDLE, unix.TCP_KEEPCNT, unix.TCP_USER_TIMEOUT} {
 			say("option of TCP", must(unix.GetsockoptInt(fd, unix.IPPROTO_TCP, name)), nil)
 		}
+		for _, name := range []int{unix.SO_RCVTIMEO, unix.SO_SNDTIMEO} {
+			say("timeout of a socket", must(unix.GetsockoptTimeval(fd, unix.SOL_SOCKET, name)).Nano(), nil)
+		}
 		say("invalid option", "", unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, 0))
 	})
 }

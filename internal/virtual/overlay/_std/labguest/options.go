@@ -123,6 +123,9 @@ func (s *socket) option(level, name uintptr, to unsafe.Pointer, size *uint32) er
 		n = either[int32](s.listens, 1, 0)
 	case general && name == syscall.SO_LINGER:
 		value = unsafe.Slice((*byte)(unsafe.Pointer(&s.linger)), syscall.SizeofLinger)
+	case general && (name == syscall.SO_RCVTIMEO || name == syscall.SO_SNDTIMEO):
+		// No socket has a timeout. grpc-go reads both for its statistics (Getsockopt in internal/channelz).
+		value = make([]byte, unsafe.Sizeof(syscall.Timeval{}))
 	case level == syscall.IPPROTO_TCP && name == syscall.TCP_INFO: // servers read the state to learn whether a client has gone
 		value = make([]byte, *size+1)
 		value[0] = s.state()
