@@ -76,6 +76,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	if p.recorder != nil {
 		unrecorded = errors.Join(unrecorded, p.recorder.Close())
 		r.Written = p.recorder.Counts()
+		r.Work = p.traffic.Work(p.zero)
 	}
 	if p.journal != nil {
 		unrecorded = errors.Join(unrecorded, p.journal.Close())

@@ -19,8 +19,6 @@ const (
 	hurryForFsync = time.Second
 	// longAbsence is the longest planned time for which a node is away without the full rate.
 	longAbsence = 3 * time.Second
-	// calmWarmUp is the default of Test.WarmUp for a calm load. The warm-up still lasts until each function has succeeded.
-	calmWarmUp = 300 * time.Millisecond
 )
 
 // hurryBriefly gives the clients their full rate for a moment. The monitor may call it before the load has started.

@@ -44,6 +44,7 @@ func (r *Recorded) LeftBehind(left []string, unknown error) {
 // limits in real time.
 func (r *Recorded) Judge(ctx context.Context) (Result, error) {
 	defer r.lock.Release()
+	defer r.traffic.Close()
 	ctx, cancel := r.test.untilDeadline(ctx)
 	defer cancel()
 

@@ -48,7 +48,7 @@ type Test struct {
 	AtLeader int
 	// ValueSize is the number of bytes to which clients pad the values of registers, at most 1 MiB. See schedule.Load.
 	ValueSize int
-	WarmUp    time.Duration // default 2 s, or 0.3 s with Schedule.Load.Calm
+	WarmUp    time.Duration // default 2 s, or 0.3 s with Schedule.Load.Calm, or 1 ms before a chain
 	// OperationTimeout is the time that a client has for one operation; default 1 s. A longer one raises the default of Bounds.Client.
 	OperationTimeout time.Duration
 	// StartTimeout limits the start of the cluster, and then again the wait until every node is ready. The default is 60 s, or
@@ -128,6 +128,8 @@ func (t Test) Record(ctx context.Context) (*Recorded, error) {
 // execute takes one copy of the system through the schedule. If `baseline` is not nil, it replaces that of an application.
 func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run, error) {
 	p := &run{Test: t, began: time.Now(), pace: newPace(t.Pace, t.System)}
+	p.traffic.Dir = t.Dir.Dir()
+	p.traffic.Rate = t.Rate
 	p.active.noFailover = p.pace.now().NoFailover
 	p.subject = equalNodes{p}
 	if system, ok := harness.Capability[*application.System](t.System); ok {
@@ -172,10 +174,8 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	load := schedule.Load{Clients: t.Clients, Keys: t.Keys, Rate: t.Rate, ValueSize: t.ValueSize}.Or(t.Schedule.Load).Or(schedule.DefaultLoad)
 	load.AtLeader = cmp.Or(t.AtLeader, t.Schedule.Load.AtLeaderOf(load.Clients))
 	t.Clients, t.Keys, t.Rate, t.AtLeader, t.ValueSize = load.Clients, load.Keys, load.Rate, load.AtLeader, load.ValueSize
-	if load.Calm > 0 {
-		t.WarmUp = cmp.Or(t.WarmUp, calmWarmUp)
-	}
-	t.Nodes, t.WarmUp = cmp.Or(t.Nodes, t.Schedule.Nodes, 5), cmp.Or(t.WarmUp, 2*time.Second)
+	t.Nodes = cmp.Or(t.Nodes, t.Schedule.Nodes, 5)
+	t.WarmUp = cmp.Or(t.WarmUp, usualWarmUp(t.Schedule.Events, load))
 	t.StartTimeout = cmp.Or(t.StartTimeout, max(time.Minute, 3*newPace(t.Pace, t.System).now().Recovery))
 	t.OperationTimeout = cmp.Or(t.OperationTimeout, operationMax)
 	t.Scenario, t.Out = cmp.Or(t.Scenario, t.System.Name()), cmp.Or(t.Out, "runs")
@@ -219,6 +219,17 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 		return nil, fmt.Errorf("chaos: %w", err)
 	}
 	return lock, nil
+}
+
+// usualWarmUp returns the default of Test.WarmUp. A warm-up also lasts until each client has had an answer, and each function a success.
+func usualWarmUp(events []schedule.Event, load schedule.Load) time.Duration {
+	switch {
+	case len(events) > 0 && events[0].Fault.Kind == fault.Chain: // it waits for a leader, and writes what its steps need
+		return time.Millisecond
+	case load.Calm > 0:
+		return 300 * time.Millisecond
+	}
+	return 2 * time.Second
 }
 
 // describeInSchedule corrects the lines `workload` and `nodes` if the test overrides them, so that executed.txt repeats this run.

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
@@ -55,6 +56,7 @@ type Record struct {
 	NoState       string             `json:"no_state,omitempty"`      // why the states of the nodes cannot be compared; empty if they can
 	NoRaftLogs    string             `json:"no_raft_logs,omitempty"`  // why some Raft logs are missing; empty if all were read
 	Interruptions []harness.Interval `json:"interruptions,omitempty"` // times in which the lab did not forward the connections of clients
+	Work          liveness.Work      `json:"work,omitzero"`
 
 	// These fields are nil if the run ended before the step.
 	Healed    *Healed     `json:"healed,omitempty"`

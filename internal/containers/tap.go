@@ -32,6 +32,8 @@ type Witness interface {
 	// Arrived says how many bytes of one direction have reached the receiver's socket since the start of the connection. The rules of See
 	// apply.
 	Arrived(conn uint64, fromClient bool, total uint64)
+	// SentDatagram names the two hosts of each packet of UDP.
+	SentDatagram(sender, receiver string)
 }
 
 // DatagramListener is a Listener that also decides about UDP while the Tap intercepts. Only virtual time shows that.

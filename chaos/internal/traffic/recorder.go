@@ -1,6 +1,8 @@
 package traffic
 
 import (
+	"cmp"
+	"io"
 	"regexp"
 	"slices"
 	"sync"
@@ -11,9 +13,8 @@ import (
 )
 
 const (
-	// backlogMax is the memory for events that are not decoded yet. A run that passes with less traffic never pays for the decoders.
-	backlogMax = 32 << 20
-	eventBytes = 100 // about the size of an event without its data
+	// backlogMax limits the events that are not decoded yet. A run that passes with less traffic never pays for the decoders.
+	backlogMax = 400_000
 
 	messagesMax = 100_000
 	// BodyMax is the size of the largest message whose Body is read.
@@ -28,12 +29,16 @@ var contentLength = regexp.MustCompile(`\n(?i:content-length):`)
 
 // Recorder implements containers.Witness. The zero value is ready for use.
 type Recorder struct {
-	mu           sync.Mutex
-	backlog      []event
-	backlogBytes int
+	Dir  string  // for a temporary file
+	Rate float64 // of the load, in operations per second
 
-	conns  map[uint64]*conn
-	record Record // its times count from 1970
+	mu      sync.Mutex
+	tally   tally
+	backlog []event
+	spool   spool // has the data of the backlog
+
+	conns  map[uint64]*conn // nil until the backlog is decoded
+	record Record           // its times count from 1970
 }
 
 // event is a piece that was sent, the end of one direction, or an arrival.
@@ -42,7 +47,7 @@ type event struct {
 	conn             uint64
 	fromClient, end  bool
 	sender, receiver string
-	data             []byte
+	size             int
 	arrived          uint64
 }
 
@@ -75,29 +80,42 @@ func (*Recorder) Tapped(containers.Tap, error) {}
 
 // See implements containers.Listener.
 func (r *Recorder) See(p containers.Piece) (hold bool) {
-	r.add(event{conn: p.Conn, fromClient: p.FromClient, end: p.End, sender: p.Sender, receiver: p.Receiver, data: p.Data})
+	if len(p.Data) > 0 {
+		r.count(p.Sender, p.Receiver)
+	}
+	r.add(event{conn: p.Conn, fromClient: p.FromClient, end: p.End, sender: p.Sender, receiver: p.Receiver}, p.Data)
 	return false
 }
 
 // Arrived implements containers.Witness.
 func (r *Recorder) Arrived(conn uint64, fromClient bool, total uint64) {
-	r.add(event{conn: conn, fromClient: fromClient, arrived: total})
+	r.add(event{conn: conn, fromClient: fromClient, arrived: total}, nil)
 }
 
-func (r *Recorder) add(e event) {
+func (r *Recorder) add(e event, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	e.at = time.Duration(time.Now().UnixNano())
-	if r.backlogBytes >= backlogMax {
-		r.decodeBacklog()
-		r.decode(e)
-		return
+	e.size = len(data)
+	if r.conns == nil && len(r.backlog) < backlogMax {
+		err := r.spool.add(r.Dir, data)
+		if err == nil {
+			r.backlog = append(r.backlog, e)
+			return
+		}
 	}
 
-	e.data = slices.Clone(e.data)
-	r.backlog = append(r.backlog, e)
-	r.backlogBytes += eventBytes + len(e.data)
+	r.decodeBacklog()
+	r.decode(e, data)
+}
+
+// Close forgets the messages that are not decoded yet.
+func (r *Recorder) Close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.backlog = nil
+	r.spool.clear()
 }
 
 // Record returns the messages until now, on a clock that begins at `zero`.
@@ -122,22 +140,30 @@ func (r *Recorder) Record(zero time.Time) Record {
 }
 
 func (r *Recorder) decodeBacklog() {
-	if r.conns == nil {
-		r.conns = map[uint64]*conn{}
+	if r.conns != nil {
+		return
 	}
+	r.conns = map[uint64]*conn{}
+
+	spooled := r.spool.reader()
 	for _, e := range r.backlog {
-		r.decode(e)
+		data := make([]byte, e.size)
+		if _, err := io.ReadFull(spooled, data); err != nil {
+			r.record.Full = cmp.Or(r.record.Full, e.at)
+		}
+		r.decode(e, data)
 	}
 	r.backlog = nil
+	r.spool.clear()
 }
 
 // decode follows the arrivals also when the record is full, so that no message in it looks lost.
-func (r *Recorder) decode(e event) {
+func (r *Recorder) decode(e event, data []byte) {
 	isFull := max(len(r.record.Messages), len(r.conns)) >= messagesMax
 	if isFull && r.record.Full == 0 {
 		r.record.Full = e.at
 	}
-	isRecorded := len(e.data) > 0 && r.record.Full == 0
+	isRecorded := len(data) > 0 && r.record.Full == 0
 
 	c := r.conns[e.conn]
 	if c == nil && !isRecorded {
@@ -153,7 +179,7 @@ func (r *Recorder) decode(e event) {
 		d = &c.client
 	}
 	if isRecorded && c.decoder != nil {
-		r.noteSent(c, d, e)
+		r.noteSent(c, d, e, data)
 	}
 	for len(d.flying) > 0 && d.flying[0].end <= e.arrived {
 		r.record.Messages[d.flying[0].message].Arrived = e.at
@@ -169,9 +195,9 @@ func (r *Recorder) decode(e event) {
 	}
 }
 
-func (r *Recorder) noteSent(c *conn, d *direction, e event) {
-	d.sent += uint64(len(e.data))
-	said := c.decoder.Feed(e.fromClient, e.data, false)
+func (r *Recorder) noteSent(c *conn, d *direction, e event, data []byte) {
+	d.sent += uint64(len(data))
+	said := c.decoder.Feed(e.fromClient, data, false)
 
 	isFraming := said.Name == "" && !said.Opaque && !d.unfinished // such as a PING of HTTP/2
 	if said.Setup || isFraming {
@@ -180,14 +206,14 @@ func (r *Recorder) noteSent(c *conn, d *direction, e event) {
 
 	continues := said.Name == "" && d.unfinished && (d.sized || e.at-r.record.Messages[d.latest].Sent <= writesApart)
 	if !continues {
-		d.sized = said.Name != "" && said.Rest == protocol.RestFollows && contentLength.Match(e.data)
+		d.sized = said.Name != "" && said.Rest == protocol.RestFollows && contentLength.Match(data)
 		d.latest = len(r.record.Messages)
 		d.text = nil
 		r.record.Messages = append(r.record.Messages, Message{From: e.sender, To: e.receiver, Sent: e.at})
 	}
 
 	m := &r.record.Messages[d.latest]
-	m.Bytes += len(e.data)
+	m.Bytes += len(data)
 	m.Arrived = 0
 	if said.Name != "" {
 		m.Answers = c.pair(said, e.fromClient, d.latest+1)
@@ -208,7 +234,7 @@ func (r *Recorder) noteSent(c *conn, d *direction, e event) {
 	if protobuf := c.decoder.Protobuf(); protobuf != nil {
 		m.Body = protobufBody(protobuf)
 	} else if m.Bytes <= BodyMax && len(m.Fields) == 0 {
-		d.text = append(d.text, e.data...)
+		d.text = append(d.text, data...)
 		m.Body = bodyOf(d.text)
 	}
 	if !d.unfinished || m.Bytes > BodyMax {

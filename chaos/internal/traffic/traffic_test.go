@@ -151,20 +151,46 @@ func TestAnUnknownProtocolHasOnlySizes(t *testing.T) {
 }
 
 func TestAFullRecordStopsGrowingButStillNotesArrivals(t *testing.T) {
-	piece := strings.Repeat(binary, 100)
 	backlog := 0
 	r := recorded(t, func(w *wire) {
-		for range messagesMax + 10 {
-			w.send(true, piece)
-			backlog = max(backlog, len(w.backlog)*len(piece))
+		for range backlogMax + 10 {
+			w.send(true, binary)
+			backlog = max(backlog, len(w.backlog))
 		}
 		w.deliver(true)
 	})
 	if len(r.Messages) != messagesMax || r.Full != time.Second || backlog > backlogMax {
-		t.Fatalf("%d messages, full at %v, after a backlog of %d bytes", len(r.Messages), r.Full, backlog)
+		t.Fatalf("%d messages, full at %v, after a backlog of %d events", len(r.Messages), r.Full, backlog)
 	}
 	if r.Messages[messagesMax-1].Arrived == 0 {
 		t.Error("the last message looks lost")
+	}
+}
+
+func TestLargeMessagesAreDecodedOnlyOnDemandUnlessNoFileTakesThem(t *testing.T) {
+	const count = 40
+	large := fmt.Sprintf("POST /snapshot HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s", 1<<20, strings.Repeat("x", 1<<20))
+
+	for dir, wantsEarly := range map[string]bool{t.TempDir(): false, filepath.Join(t.TempDir(), "missing"): true} {
+		early := false
+		got := recorded(t, func(w *wire) {
+			w.Dir = dir
+			for range count {
+				w.send(true, large)
+				w.send(false, reply)
+			}
+			early = len(w.record.Messages) > 0
+		}).Messages
+
+		left, _ := os.ReadDir(dir)
+		if early != wantsEarly || len(got) != 2*count || len(left) > 0 {
+			t.Fatalf("in %s: decoded early: %t; %d messages; files %v", dir, early, len(got), left)
+		}
+		for i := 1; i < len(got); i += 2 {
+			if got[i].Answers != i || len(got[i].Fields) != 1 {
+				t.Errorf("in %s: reply %d is %+v", dir, i, got[i])
+			}
+		}
 	}
 }
 

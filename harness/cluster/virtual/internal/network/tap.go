@@ -53,8 +53,9 @@ func addrPort(a *net.TCPAddr) netip.AddrPort {
 	return netip.AddrPortFrom(a.AddrPort().Addr().Unmap(), uint16(a.Port))
 }
 
-func (c *Conn) betweenContainers() bool {
-	own, other := c.host.Name, c.peer.host.Name
+func (c *Conn) betweenContainers() bool { return areTwoContainers(c.host.Name, c.peer.host.Name) }
+
+func areTwoContainers(own, other string) bool {
 	return own != other && own != harness.ClientSide && other != harness.ClientSide
 }
 

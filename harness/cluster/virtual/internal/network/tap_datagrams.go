@@ -18,6 +18,7 @@ type heldDatagram struct {
 
 // holdsDatagram shows a datagram for the named host to the listeners that want to see it, and reports whether the Tap keeps it.
 func (t *Tap) holdsDatagram(from *Host, to string, d Datagram, random *rand.Rand) bool {
+	t.showDatagram(from.Name, to)
 	if !t.intercepts || from.Name == to {
 		return false
 	}
@@ -42,6 +43,15 @@ func (t *Tap) holdsDatagram(from *Host, to string, d Datagram, random *rand.Rand
 	own := rand.New(rand.NewPCG(random.Uint64(), 0)) // the sender goes on using its source
 	t.heldDatagrams = append(t.heldDatagrams, heldDatagram{piece.Conn, func() { from.carry(to, d, own) }})
 	return true
+}
+
+// showDatagram tells the witnesses of a datagram.
+func (t *Tap) showDatagram(from, to string) {
+	for _, listener := range t.listeners {
+		if witness, ok := listener.(containers.Witness); ok && areTwoContainers(from, to) {
+			witness.SentDatagram(from, to)
+		}
+	}
 }
 
 // takeDatagram removes the datagram with this number, if the Tap holds one.

@@ -21,6 +21,8 @@ func (w *witness) Arrived(conn uint64, fromClient bool, total uint64) {
 	}
 }
 
+func (w *witness) SentDatagram(string, string) {}
+
 func TestAWitnessLearnsOfHeldBytesOnlyWhenTheyArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1, time.Millisecond, Window, &limit.Set{})

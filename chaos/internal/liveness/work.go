@@ -1,0 +1,82 @@
+package liveness
+
+import (
+	"fmt"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+)
+
+// A livelock can keep the machine so busy that virtual time hardly passes. So a wait also exceeds its bound when one node has sent
+// another more messages than a busy link carries within the bound.
+
+const (
+	// BurstLength is the time for which messages are counted together.
+	BurstLength = 100 * time.Millisecond
+	// floodMin is the shortest wait that counts as a flood. A correct leader may repair a long log with one message for each entry.
+	floodMin = 2 * time.Second
+
+	busyRateMin          = 2000 // twice what a node can send in virtual time if it waits for each reply
+	messagesPerOperation = 10
+)
+
+// Work has the times in which nodes sent each other unusually many messages. Only virtual time counts them.
+type Work struct {
+	BusyRate int     `json:"busy_rate"`        // see the function BusyRate
+	Bursts   []Burst `json:"bursts,omitempty"` // in the order of their times
+}
+
+// BusyRate returns the most messages in a second that one node needs to send to another under a load.
+func BusyRate(operationsPerSecond float64) int {
+	return max(busyRateMin, int(messagesPerOperation*operationsPerSecond))
+}
+
+// Link is one direction between two nodes.
+type Link struct {
+	From string `json:"from"`
+	To   string `json:"to"`
+}
+
+// Burst is a time of BurstLength in which a link exceeded the busy rate. Each write to a socket counts as a message.
+type Burst struct {
+	Link
+	At       time.Duration `json:"at_ns"`
+	Messages int           `json:"messages"`
+}
+
+// Flood is the work on one link during a wait.
+type Flood struct {
+	Link
+	Messages int `json:"messages"`
+	Bound    int `json:"bound"`
+}
+
+// Flood returns the busiest link of a wait, and reports whether it has exceeded the bound. If a node is named, only its links count.
+func (w Work) Flood(wait harness.Interval, bound time.Duration, node string) (flood Flood, exceeds bool) {
+	if len(w.Bursts) == 0 || wait.To-wait.From < floodMin {
+		return flood, false
+	}
+
+	sent := map[Link]int{}
+	for _, b := range w.Bursts {
+		isDuring := wait.From <= b.At && b.At+BurstLength <= wait.To
+		concernsNode := node == "" || b.From == node || b.To == node
+		if !isDuring || !concernsNode {
+			continue
+		}
+
+		sent[b.Link] += b.Messages
+		if sent[b.Link] > flood.Messages {
+			flood = Flood{Link: b.Link, Messages: sent[b.Link]}
+		}
+	}
+
+	flood.Bound = int(bound.Seconds() * float64(w.BusyRate))
+	return flood, flood.Messages > flood.Bound
+}
+
+func (f Flood) String() string {
+	return fmt.Sprintf("a livelock: %s sent %s messages to %s in this time, and %s use up the bound",
+		f.From, humanize.Thousands(f.Messages), f.To, humanize.Thousands(f.Bound))
+}
