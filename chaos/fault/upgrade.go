@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/panics"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
@@ -306,10 +307,8 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 	}
 }
 
-// ReportsBug matches log lines that report a bug of the program itself, such as a Go panic or a report of the race detector.
-// The phrases of raftd count for every system, because the lab does not know that it tests raftd if a client program executes the
-// operations.
-var ReportsBug = regexp.MustCompile(`(?m)^.*(panic: |panic serving |fatal error: |"panic":|\bpanic=|bug in a handler|no correct member sends|WARNING: DATA RACE|goroutine \d+ \[running\]).*$`)
+// ReportsBug matches log lines that report a bug of the program itself, such as a panic, a failed assertion or a data race.
+var ReportsBug = panics.Line
 
 // QuotedMax limits how many bytes of a log line an error quotes, because the line may contain a whole stack trace.
 const QuotedMax = 300

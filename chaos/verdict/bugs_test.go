@@ -2,34 +2,55 @@ package verdict
 
 import (
 	"maps"
+	"os"
 	"slices"
-	"strings"
 	"testing"
+	"testing/fstest"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/panics"
 	"raftlab/linearizability"
 )
 
 func TestReportsOfBugsHaveOneKindForEachMessage(t *testing.T) {
 	const first = "10:00:01 http: panic serving 10.0.0.1:4711: no key k7\ngoroutine 7 [running]:\n"
 	const later = "10:00:09 http: panic serving 10.0.0.2:4999: no key k9\npanic: index out of range [5]\nWARNING: DATA RACE\n"
-	bugs := bugsOf([]NodeLog{{Node: "n1", reports: findBugs([]byte(first))}, {Node: "n2", reports: findBugs([]byte(later))}})
+	bugs := bugsOf([]NodeLog{
+		{Node: "n1", reports: firstOfEachKind(panics.Find(first))},
+		{Node: "n2", reports: firstOfEachKind(panics.Find(later))},
+	})
 	want := []string{"WARNING DATA RACE", "panic index out of range", "panic serving no key"}
 	if !slices.Equal(slices.Sorted(maps.Keys(bugs)), want) || bugs[want[1]] != "n2: panic: index out of range [5]" {
 		t.Errorf("got %q, want the kinds %q", bugs, want)
 	}
 }
 
-func TestEachPhraseThatReportsABugMakesItsLineSuspect(t *testing.T) {
-	phrases := strings.TrimSuffix(strings.TrimPrefix(fault.ReportsBug.String(), "(?m)^.*("), ").*$")
-	example := strings.NewReplacer(`\b`, "", `\d+`, "7", `\[`, "[", `\]`, "]")
+const rustPanic = "started\nthread 'worker' panicked at src/log.rs:7:5:\nno entry\n"
 
-	for phrase := range strings.SplitSeq(phrases, "|") {
-		line := "10:00:01 " + example.Replace(phrase) + " and more"
-		for _, log := range []string{line, "started\n" + line + "\nstopped\n"} {
-			if got := fault.ReportsBug.Find(suspectLines([]byte(log))); string(got) != line {
-				t.Errorf("found %q in %q; bugWords needs a part of each phrase", got, log)
-			}
+func TestAPanicOfRustFailsUnlessTheLabHasBrokenTheDiskOfItsNode(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(rustPanic)}}); err != nil {
+		t.Fatal(err)
+	}
+
+	for broken, want := range map[string]Verdict{"n1": Pass, "n2": Fail} {
+		faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{broken}}}
+		got := checkPanics(readNodeLogs(dir, []string{"n1"}, nil, faults), "")
+		if got.Verdict != want {
+			t.Errorf("with a disk error at %s, got %+v", broken, got)
+		}
+	}
+}
+
+func TestAnExitStandsForItsOwnReportUnlessThatIsOfGo(t *testing.T) {
+	for _, c := range []struct {
+		log  string
+		want int
+	}{{rustPanic, 0}, {"panic: no entry\n", 1}, {"AssertionError: other\n" + rustPanic, 1}} {
+		got := bugsOf([]NodeLog{{Node: "n1", reports: firstOfEachKind(panics.Find(c.log))}}, diagnosis.ExitOf("n1", c.log))
+		if len(got) != c.want {
+			t.Errorf("got %q from %q", got, c.log)
 		}
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"math"
 	"regexp"
 	"slices"
-	"strings"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/panics"
 )
 
 // diagnosed returns the record without its logs, as package diagnosis needs it.
@@ -56,21 +56,20 @@ func (j *judge) withExits() []fault.Record {
 	return all
 }
 
-// abortsInC matches the line of __assert_fail in glibc and in musl.
-var abortsInC = regexp.MustCompile(": Assertion `.*' failed|" + `Assertion failed: .* \(.+: .+: \d+\)`)
+var diskError = regexp.MustCompile(`(?i)input/output error|I/O error|no space left on device`)
 
-// excusedAssertion warns of an assertion of C that has ended a node when a fault allowed it to end. Unlike a panic, an assertion cannot name
-// the error of a disk, so it may be the way in which the node stops on purpose.
-func (j *judge) excusedAssertion() string {
+// excusedReport warns of a report that fails no check, because the lab had broken the disk of its node. An assertion cannot name the error
+// of a disk, and one failed thread takes others with it, so this may be the way in which the node stops on purpose.
+func (j *judge) excusedReport() string {
 	if len(j.exits()) > 0 {
 		return "" // the run fails, and quotes the reason
 	}
 
 	for _, log := range j.NodeLogs {
-		for line := range strings.Lines(log.text) {
-			if strings.Contains(line, "Assertion") && abortsInC.MatchString(line) { // package regexp is slow
-				return fmt.Sprintf("%s failed an assertion; this is a bug unless it stops that way after a fault of its disk: %s",
-					log.Node, diagnosis.ExitOf(log.Node, line).Line)
+		for _, report := range panics.Find(log.text) {
+			if log.Bug == "" && !report.OfGo && !diskError.MatchString(report.Text) {
+				return fmt.Sprintf("%s failed an assertion or panicked; this is a bug unless it stops that way after a fault of its disk: %s",
+					log.Node, diagnosis.ExitOf(log.Node, report.Text).Line)
 			}
 		}
 	}

@@ -20,9 +20,11 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/panics"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
 	"raftlab/internal/mask"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -46,15 +48,24 @@ func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fa
 		}
 
 		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err), text: string(text)}
-		searched := suspectLines(withoutRefusals(text, node, faults))
-		if line := fault.ReportsBug.Find(searched); line != nil {
-			log.Bug = mask.Plain(string(line[:min(len(line), fault.QuotedMax)]))
-			log.reports = findBugs(searched)
-			log.bugAt = writtenAt(dir, node, strings.TrimSpace(log.Bug))
+		reports := panics.Find(string(withoutRefusals(text, node, faults)))
+		if hadDiskErrors(node, faults) { // excusedReport warns of the others
+			reports = sets.Filter(reports, func(r panics.Report) bool { return r.OfGo })
+		}
+		if len(reports) > 0 {
+			log.Bug = mask.Plain(quoted(reports[0].Text))
+			log.reports = firstOfEachKind(reports)
+			log.bugAt = writtenAt(dir, node, strings.TrimSpace(mask.Plain(quoted(reports[0].First))))
 		}
 		logs = append(logs, log)
 	}
 	return logs
+}
+
+func hadDiskErrors(node string, faults []fault.Record) bool {
+	return slices.ContainsFunc(fault.Injections(faults...), func(f fault.Record) bool {
+		return stopsFor[f.Fault.Kind] != nil && slices.Contains(f.Nodes, node)
+	})
 }
 
 // writtenAt returns the time of the first line with this text since the start of the load, if the lab has recorded it.

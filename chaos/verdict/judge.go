@@ -44,8 +44,8 @@ func Judge(ctx context.Context, r Record) Result {
 	j := &judge{Record: r.withoutInferred(), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
 	s := &j.result
 	s.BesideCluster = r.Beside
-	s.Bugs = bugsOf(r.NodeLogs)
 	s.Exits = j.exits()
+	s.Bugs = bugsOf(r.NodeLogs, s.Exits...)
 	s.Gaps = timesWithoutLeader(r.Faults, r.Observed)
 	s.Leaderless = total(s.Gaps)
 	s.Elections = len(r.Observed.Elections)

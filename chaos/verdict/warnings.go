@@ -29,7 +29,7 @@ func (p *progress) warn() {
 				"so set --election to demand it, or --no-failover", humanize.Duration(p.result.WithoutWrite)))
 	}
 
-	for _, text := range []string{p.raisedBound(), p.electionStorm(), p.slowWrites(), p.excusedAssertion()} {
+	for _, text := range []string{p.raisedBound(), p.electionStorm(), p.slowWrites(), p.excusedReport()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}

@@ -102,9 +102,9 @@ var all = []Check{
 		FailsIf:  "an answer reports an internal error"},
 	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: diagnosis.Crashed,
 		Headline: "A node reported a bug in its log.",
-		FailsIf: "the log of a node, or that of a service since the start of the load, contains a panic or a data race. A panic that " +
-			"names the error of a disk that the lab has broken does not count. " +
-			"A failed assertion of C cannot name it, so it is a warning if the node was allowed to end"},
+		FailsIf: "the log of a node, or that of a service since the start of the load, contains a panic, a failed assertion, a data " +
+			"race, or an exception that has ended a thread: in Go, Rust, Java, Python, C or C++. One that names the error of a disk that " +
+			"the lab has broken does not count. Outside of Go, neither does an error of the network, and after a disk error each is a warning"},
 	{Name: Assertions, Class: Safety, Excuse: Wrong,
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},

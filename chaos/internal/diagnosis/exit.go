@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"raftlab/chaos/internal/panics"
 )
 
 // reportLinesMax is how far before the end of a log the report of a crash may begin. Dumps are long, and buffered output can follow them.
@@ -17,25 +19,13 @@ type Exit struct {
 	Line string `json:"line,omitempty"` // its assertion, panic or exception, or else the last message in its log
 }
 
-var (
-	// assertion matches a line that names the place in the code at which a program has given up.
-	assertion = regexp.MustCompile(strings.Join([]string{
-		`(?i:\bassert(ion)?\b.*\bfail(ed|ure)\b|\bfailed assert)`,
-		`(^|\] |: )(Check|CHECK) failed`, // glog
-		`==> \S+:\d+ `,                   // Redis, below its heading
-		`(^|\s)(panic|fatal error): `,    // Go
-		`panicked at |terminate called `,
-		`SUMMARY: \w+Sanitizer`,
-	}, "|"))
-
-	// fatal matches a line that says less: the level of a logger, or a signal.
-	fatal = regexp.MustCompile(`^F\d{4} \d|\b(FATAL|PANIC)\b|(?i:level\W{1,3}(fatal|panic)\b)|\bSIG(SEGV|BUS|FPE|ILL)\b|crashed by signal`)
-)
+// fatal matches a line that says less: the level of a logger, or a signal.
+var fatal = regexp.MustCompile(`^F\d{4} \d|\b(FATAL|PANIC)\b|(?i:level\W{1,3}(fatal|panic)\b)|\bSIG(SEGV|BUS|FPE|ILL)\b|crashed by signal`)
 
 // ExitOf returns the exit of a node with this log.
 func ExitOf(node, log string) Exit {
 	lines := lastProcess(linesOf(log))
-	reason := cmp.Or(lastMatch(lines, assertion), newException(lines), lastMatch(lines, fatal), lastMessage(lines))
+	reason := cmp.Or(lastMatch(lines, panics.GivesUp), newException(lines), lastMatch(lines, fatal), lastMessage(lines))
 	return Exit{Node: node, Line: quote(reason)}
 }
 
@@ -94,13 +84,21 @@ var wordOrComparison = regexp.MustCompile(`[\pL\pN]+|[<>=!]=| [<>] `)
 func (e Exit) Kind() string {
 	ownName := regexp.MustCompile(`\b` + regexp.QuoteMeta(e.Node) + `\b`)
 	line := ownName.ReplaceAllString(e.Line, "")
-	if !assertion.MatchString(line) {
+	if !panics.GivesUp.MatchString(line) {
 		return shape(line)
 	}
 
 	hasDigit := func(word string) bool { return strings.ContainsFunc(word, unicode.IsDigit) }
 	words := slices.DeleteFunc(wordOrComparison.FindAllString(line, -1), hasDigit)
 	return strings.Join(strings.Fields(strings.Join(words, " ")), " ")
+}
+
+// IsSymptom reports whether known.yml knows the exit by its kind. It knows a panic of Go by the check of the logs.
+func (e Exit) IsSymptom() bool { return e.Kind() != "" && !panics.OfGo.MatchString(e.Line) }
+
+// HasReason reports whether the line of a node says the same as that of the exit.
+func (e Exit) HasReason(node, line string) bool {
+	return e.Line != "" && (strings.Contains(line, e.Line) || ExitOf(node, line).Kind() == e.Kind())
 }
 
 // ShortKind returns the first words of a kind, under which earlier releases have written it into known.yml.

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/panics"
 	"raftlab/internal/mask"
 )
 
@@ -262,7 +263,7 @@ func (c *incident) linesDuring(node string) (lines []rareLine) {
 			positions[l.shape] = len(lines)
 			lines = append(lines, l)
 		}
-		if fault.ReportsBug.MatchString(line.Text) {
+		if panics.Line.MatchString(line.Text) {
 			break
 		}
 	}

@@ -133,6 +133,8 @@ func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
 		return Failure{{Check: c, Title: title, Reason: title + ": " + c.Reason}}
 	case c.Name == verdict.AssertionsCheck && len(r.Violated) > 0:
 		return kindsOf(c, r.Violated)
+	case c.Name == verdict.PanicsCheck && len(r.Bugs) == 0 && failsByExit(r):
+		return nil
 	case c.Name == verdict.PanicsCheck:
 		return withMessages(whole, r.Bugs)
 	case c.Name == verdict.ServerErrorsCheck:
@@ -178,15 +180,21 @@ func separatedOf(c verdict.Check, r verdict.Result) Failure {
 	return append(losses, others...)
 }
 
-// exitsOf returns a kind for each reason of dead nodes. A panic has a check of its own.
+// exitsOf returns a kind for each reason of dead nodes. A panic of Go has a check of its own.
 func exitsOf(c verdict.Check, exits []diagnosis.Exit) Failure {
 	reasons := map[string]string{}
 	for _, exit := range slices.Backward(exits) {
-		if exit.Kind() != "" && !fault.ReportsBug.MatchString(exit.Line) {
+		if exit.IsSymptom() {
 			reasons[exit.Kind()] = c.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line
 		}
 	}
 	return kindsOf(c, reasons)
+}
+
+// failsByExit reports whether the reason of a dead node is a symptom of the run.
+func failsByExit(r verdict.Result) bool {
+	failed := func(c verdict.Check) bool { return c.Name == verdict.HealedCheck && c.Verdict == verdict.Fail }
+	return slices.ContainsFunc(r.Checks, failed) && slices.ContainsFunc(r.Exits, diagnosis.Exit.IsSymptom)
 }
 
 // stallsOf returns a kind for each stall. The runs of 94f2b095 and earlier have only the whole check.
