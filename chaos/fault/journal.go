@@ -61,7 +61,7 @@ func openJournal(path string, flags int) (*Journal, error) {
 	return &Journal{file: file}, nil
 }
 
-// Write appends an entry and fsyncs the file.
+// Write appends an entry and fsyncs the file. A fault in virtual time ends with the lab, so its entry need not be durable.
 func (j *Journal) Write(e JournalEntry) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -70,7 +70,7 @@ func (j *Journal) Write(e JournalEntry) error {
 	if err == nil {
 		_, err = j.file.Write(append(line, '\n'))
 	}
-	if err == nil {
+	if err == nil && e.Backend != "virtual" {
 		err = j.file.Sync()
 	}
 	if err != nil {

@@ -320,8 +320,14 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	if p.Cover {
 		h.Packages = p.GoPackages
 	}
+
+	variables := func(within time.Duration) []string {
+		return []string{launch.BuiltVariable + "=" + built.Path(), child.FaultsVariable + "=" + within.String()}
+	}
+	pool := newPool(variables(0)...) // in virtual time, the schedule has the limit
+	defer pool.Close()
+
 	first := true
-	place := func(do func()) { do() } // the first run compiles, on all cores
 	executeAs := func(ctx context.Context, model, file, out string, within time.Duration) (r verdict.Result, err error) {
 		request := h.request
 		request.Model = model
@@ -333,9 +339,15 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 			h.giveBaseline(&request)
 		}
 
-		place(func() {
-			r, err = inChild(ctx, request, launch.BuiltVariable+"="+built.Path(), child.FaultsVariable+"="+within.String())
-		})
+		fresh := freshChild(variables(within)...)
+		switch {
+		case first || !p.Virtual(): // the first run compiles, on all cores
+			r, err = inChild(ctx, request, fresh)
+		case p.Application():
+			child.OnOneCore(func() { r, err = inChild(ctx, request, fresh) })
+		default:
+			r, err = inChild(ctx, request, pool.Run)
+		}
 
 		if first && r.Dir != "" && r.Verdict != chaos.Pass && !r.Interrupted { // the nodes may have the wrong arguments
 			for _, line := range p.CommandLines() {
@@ -372,9 +384,6 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 			return nil, "", err
 		}
 		first = false
-		if p.Virtual() {
-			place = child.OnOneCore
-		}
 
 		space, err := p.Space(&calm, h.faults)
 		if err != nil {
@@ -408,7 +417,7 @@ func replayOrdinary(ctx context.Context, run, out string) (verdict.Result, error
 	if err != nil {
 		return verdict.Result{}, err
 	}
-	return inChild(ctx, f.request(filepath.Join(run, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out))
+	return inChild(ctx, f.request(filepath.Join(run, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out), freshChild())
 }
 
 // givenWords returns the user's flags of `raftlab run`, except some.

@@ -20,7 +20,7 @@ import (
 	"raftlab/internal/composefile"
 )
 
-// Each run of a hunt has a process of its own. The hunt writes a launch.Request into the directory Request.Out, and reads the run
+// A hunt executes each run in another process. The hunt writes a launch.Request into the directory Request.Out, and reads the run
 // directory from there, or else a refusal.
 const (
 	childName   = "execute-request"
@@ -34,13 +34,28 @@ type refusal struct {
 	ExitCode int    `json:"exit_code"`
 }
 
+// childRunner lets a child execute the request in a directory. Its results are those of child.Run.
+type childRunner func(ctx context.Context, dir string) (last string, err error)
+
+// freshChild starts a process for each request.
+func freshChild(variables ...string) childRunner {
+	return func(ctx context.Context, dir string) (string, error) {
+		return child.Run(ctx, []string{childName, dir}, append(child.HideProcesses(), variables...)...)
+	}
+}
+
+// newPool keeps its processes. It is for the runs of a cluster in virtual time, which are so short that a start would be much of their cost.
+func newPool(variables ...string) *child.Pool {
+	return &child.Pool{Arguments: []string{childName}, Variables: append(child.HideProcesses(), variables...)}
+}
+
 // inChild executes a request, and returns the result of its run.
-func inChild(ctx context.Context, r launch.Request, variables ...string) (verdict.Result, error) {
+func inChild(ctx context.Context, r launch.Request, run childRunner) (verdict.Result, error) {
 	if err := writeJSON(filepath.Join(r.Out, requestFile), r); err != nil {
 		return verdict.Result{}, err
 	}
 
-	last, ended := child.Run(ctx, []string{childName, r.Out}, append(child.HideProcesses(), variables...)...)
+	last, ended := run(ctx, r.Out)
 	if name, missing := os.Readlink(filepath.Join(r.Out, "latest")); missing == nil {
 		return verdict.ReadResult(filepath.Join(r.Out, name))
 	}
@@ -58,31 +73,44 @@ func inChild(ctx context.Context, r launch.Request, variables ...string) (verdic
 // childCommand is the other side of inChild.
 func childCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
-		Use:    childName + " DIRECTORY",
-		Short:  "Execute one run of a hunt",
+		Use:    childName + " [DIRECTORY]",
+		Short:  "Execute one run of a hunt, or all that the hunt sends",
 		Hidden: true,
-		Args:   oneRun,
+		Args:   cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			child.ShowProcesses()
+			ctx, stop := interruptible()
+			defer stop()
 
-			var r launch.Request
-			if err := readJSON(filepath.Join(args[0], requestFile), &r); err != nil {
-				return usage("%w", err)
+			if len(args) == 1 {
+				return executeIn(ctx, stdout, args[0])
 			}
-			e := exitFor(executeRequest(stdout, r))
-			if e.err != nil {
-				e.err = cmp.Or(writeJSON(filepath.Join(args[0], refusalFile), refusal{oneLine(e.err), e.code}), e.err)
-			}
-			return e
+			return child.Serve(func(dir string) error {
+				if e := exitFor(executeIn(ctx, stdout, dir)); e.err != nil {
+					return e
+				}
+				return ctx.Err()
+			})
 		},
 	}
 }
 
-func executeRequest(stdout io.Writer, r launch.Request) error {
-	guide := child.Parent[application.Report, application.Order]()
-	ctx, stop := interruptible()
-	defer stop()
+// executeIn executes the request in a directory.
+func executeIn(ctx context.Context, stdout io.Writer, dir string) error {
+	var r launch.Request
+	if err := readJSON(filepath.Join(dir, requestFile), &r); err != nil {
+		return usage("%w", err)
+	}
 
+	e := exitFor(executeRequest(ctx, stdout, r))
+	if e.err != nil {
+		e.err = cmp.Or(writeJSON(filepath.Join(dir, refusalFile), refusal{oneLine(e.err), e.code}), e.err)
+	}
+	return e
+}
+
+func executeRequest(ctx context.Context, stdout io.Writer, r launch.Request) error {
+	guide := child.Parent[application.Report, application.Order]()
 	if r.Backend == "virtual" { // its start is a large part of such a run
 		child.UseHugePages()
 		composefile.Validated = true

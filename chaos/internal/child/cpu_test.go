@@ -17,3 +17,13 @@ func TestTheCPUTimeOfAProcessHasAllItsDescendants(t *testing.T) {
 		t.Errorf("%v, want 3s", got)
 	}
 }
+
+func TestTheListsOfChildrenSpareTheSearchThroughAllProcesses(t *testing.T) {
+	proc := fstest.MapFS{"10/task/10/children": {}, "10/task/15/children": {Data: []byte("11 99 ")}, "11/task/11/children": {Data: []byte("12 ")}}
+	for _, pid := range []string{"10", "11", "12", "20"} {
+		proc[pid+"/stat"] = &fstest.MapFile{Data: []byte(pid + " (a) S 1 0 0 0 0 0 9 9 9 9 10 20 30 40 9 9")}
+	}
+	if got := TreeCPU(proc, 10); got != 3*time.Second {
+		t.Errorf("%v, want 3s", got)
+	}
+}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// MeterInterval is the time between two calls of a Meter. Each look reads the state of all processes of the machine.
+// MeterInterval is the time between two calls of a Meter.
 const MeterInterval = 500 * time.Millisecond
 
 // Meter receives the CPU time of a program so far: while it runs, and after its end. This includes its processes, but no containers.

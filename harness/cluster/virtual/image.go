@@ -35,6 +35,10 @@ func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
 		Began: g.k.realBegin, Boot: g.k.began.Add(-uptime).UnixNano(), Init: c.Init,
 	}
 
+	if g.getsOneProcessor() {
+		spec.Main.Env = append(spec.Main.Env, "GOMAXPROCS=1")
+	}
+
 	err := os.Mkdir(g.root, 0o700)
 	if c.Root != "/" {
 		spec.Layer = g.k.storage.path("layer", m.Name)
@@ -48,6 +52,14 @@ func (g *guest) startImage(prepare func(*wire.Page)) (*overlay.Process, error) {
 		return nil, err
 	}
 	return supervisor.Start(spec, prepare)
+}
+
+// getsOneProcessor reports whether a node that is written in Go should run its goroutines on one thread. Only one thread runs at a time
+// anyway, and each wake of a second one costs several stops. One start in four keeps its threads, whose goroutines interleave more.
+func (g *guest) getsOneProcessor() bool {
+	isNode := g.disk != nil && !g.machine.Beside && !g.k.setup.Application
+	hasOwn := overlay.Variable(g.machine.Env, "GOMAXPROCS") != ""
+	return isNode && !hasOwn && g.k.randomFor(g.name+" processors").IntN(4) > 0
 }
 
 // checkSupervisor ends the run if a supervisor is gone, although neither its service nor the lab has ended it.

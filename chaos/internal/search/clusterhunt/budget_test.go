@@ -78,3 +78,22 @@ func TestOnlyTheFirstOutlierAfterManyCheapRunsGetsMoreTime(t *testing.T) {
 		t.Errorf("seed 1:\n%s", page)
 	}
 }
+
+func TestAHuntThatSpendsMostOfItsBudgetWithoutAVerdictIsUnknown(t *testing.T) {
+	cheapRuns := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		usual := h.Execute
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			if ctx.Err() == nil {
+				child.MeterOf(ctx)(time.Second)
+			}
+			return usual(ctx, file, out, within)
+		}
+	}
+
+	for expensive, want := range map[int]verdict.Verdict{2: verdict.Pass, 20: verdict.Unknown} { // they get 25 and 75 of the 100 s
+		s, _, _ := hunted(t, healthy, withList, cheapRuns, burning(expensive, expensive, false))
+		if s.Verdict != want {
+			t.Errorf("seed 1: with the expensive run %d, got %s, want %s: %s", expensive, s.Verdict, want, s.Reason)
+		}
+	}
+}

@@ -149,6 +149,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 	case r.reached:
 	case outcome == ledger.Missed:
 		r.evidence = evidence
+		o.Kept = o.Kept || r.runs == 1 // its logs may say why
 		lines = append(lines, "not reached: "+humanize.Printable(humanize.Shorten(evidence, summary.LineMax)))
 	default:
 		r.evidence = humanize.Shorten(cmp.Or(o.Expense, humanize.Error(o.Err), o.Reason), summary.LineMax)

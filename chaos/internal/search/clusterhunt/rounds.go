@@ -1,6 +1,9 @@
 package clusterhunt
 
 import (
+	"maps"
+	"slices"
+
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/rounds"
@@ -15,7 +18,10 @@ type generating struct {
 	generator *rounds.Generator     // nil if no round fits
 	running   map[uint64]rounds.Run // by seed
 	begun     int
-	fruitless int // runs in a row without a judged round
+
+	// fruitless counts the runs in a row without a judged round. Runs that overlap count as one, because an outage hits them all.
+	fruitless  int
+	overlapped []uint64 // the seeds of those that were running when it last grew
 }
 
 func newGenerating(s *hunt.State) *generating {
@@ -71,9 +77,12 @@ func (g *generating) add(o *hunt.Outcome) bool {
 	g.generator.Add(drawn, records)
 	g.Summary.Rounds = g.generator.Coverage()
 
-	g.fruitless++
-	if g.Summary.Rounds.Rounds > before {
+	switch {
+	case g.Summary.Rounds.Rounds > before:
 		g.fruitless = 0
+	case !slices.Contains(g.overlapped, o.Run.Seed):
+		g.fruitless++
+		g.overlapped = slices.Collect(maps.Keys(g.running))
 	}
 	return true
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"raftlab/chaos/internal/humanize"
@@ -12,7 +11,6 @@ import (
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 )
 
 // searcher is the hunt of a cluster in progress.
@@ -31,7 +29,8 @@ type searcher struct {
 	found      findingSet // from which publish makes the findings of the summary
 	examining  []*Variant // by a worker, now
 	noOrdinary string     // why ordinary builds have not started
-	working    int        // number of workers that have not ended
+
+	workers workers
 }
 
 // Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
@@ -113,43 +112,32 @@ func (s *searcher) save() {
 	s.State.Save()
 }
 
-// search returns when all workers have ended.
-func (s *searcher) search(ctx context.Context) {
-	var workers sync.WaitGroup
-	s.working = s.Parallel
-	for range s.Parallel {
-		workers.Go(func() {
-			for ctx.Err() == nil && s.work(ctx) {
-			}
-		})
-	}
-	workers.Wait()
-}
-
 // work does one stage of the examination of a variant, or executes a new run. It returns false if this worker has nothing more to do.
 func (s *searcher) work(ctx context.Context) bool {
+	s.Lock()
 	variant, run, ok := s.next(ctx)
+	number := s.Drawn
+	s.Unlock()
+
 	switch {
 	case variant != nil:
 		s.examine(ctx, variant)
 	case ok:
 		o := s.execute(ctx, hunt.Outcome{Run: run.Schedule, Label: run.About, Model: s.modelFor(run.Schedule)})
 		s.count(o)
+		s.adaptToMachine(ctx, o, number)
 		s.retryExcused(ctx, o)
 	}
 	return ok
 }
 
-// next returns the next work of a worker: a variant, or else a new run.
+// next returns the next work of a worker: a variant, or else a new run. The caller holds the lock.
 func (s *searcher) next(ctx context.Context) (*Variant, swarm.Run, bool) {
-	s.Lock()
-	defer s.Unlock()
-
 	searchEnded := s.CountReached() || s.CPUSpent()
 	variant := s.nextToExamine(searchEnded)
 
 	// The machine may have turned out to be too small. A surplus worker still examines, because the others may be in long runs.
-	isSurplus := s.working > s.Workers
+	isSurplus := s.workers.working > s.Workers
 	if variant == nil && !searchEnded && !isSurplus {
 		if run, fits := s.failedOrNextRun(hunt.TimeLeft(ctx)); fits {
 			s.Drawn++
@@ -160,7 +148,7 @@ func (s *searcher) next(ctx context.Context) (*Variant, swarm.Run, bool) {
 	}
 
 	if variant == nil {
-		s.working--
+		s.workers.working--
 		return nil, swarm.Run{}, false
 	}
 	s.examining = append(s.examining, variant)
@@ -187,22 +175,4 @@ func (s *searcher) count(o *hunt.Outcome) {
 	lines = append(lines, s.file(o, o.Symptoms, nil)...)
 	s.Say(strings.Join(lines, "\n"+summary.Indent))
 	s.Release(o)
-
-	if word != summary.Stopped {
-		s.adaptToMachine(o)
-	}
-}
-
-// adaptToMachine lowers the number of workers, or ends the hunt, if the machine cannot execute the runs. The caller holds the lock.
-func (s *searcher) adaptToMachine(o *hunt.Outcome) {
-	if o.Err != nil || o.Verdict == verdict.Environment {
-		s.NoteBroken()
-		return
-	}
-
-	s.Broken = 0
-	if o.Busy && s.Workers > (s.Parallel+1)/2 {
-		s.Workers--
-		s.Say("the machine is overloaded; from now on, " + humanize.Count(s.Workers, "run") + " at a time")
-	}
 }

@@ -15,7 +15,11 @@ import (
 // has some too. After the list, they share the time with random runs. The caller of each method holds the lock.
 
 // costs is what each kind of run has used.
-type costs struct{ list, rounds, random time.Duration }
+type costs struct {
+	list, rounds, random time.Duration
+	// penalty lets rounds that get no verdict leave their time to the others, until one of them has a verdict again.
+	penalty time.Duration
+}
 
 const (
 	// scenariosFirst is the number of scenarios before the first round. They give a frequent bug a simple example.
@@ -66,7 +70,7 @@ func (s *searcher) roundsLag(due time.Duration) bool {
 	if ended == 0 {
 		return begun == 0
 	}
-	return s.spent.rounds*time.Duration(begun)/time.Duration(ended) <= due
+	return s.spent.rounds*time.Duration(begun)/time.Duration(ended)+s.spent.penalty <= due
 }
 
 func (s *searcher) roundsShare() time.Duration {
@@ -99,7 +103,8 @@ func (s *searcher) charge(o *hunt.Outcome) {
 
 	switch {
 	case s.generating.add(o):
-		s.spent.rounds += cost << s.generating.fruitless // rounds that never get a verdict leave their time to the others
+		s.spent.rounds += cost
+		s.spent.penalty = cost<<s.generating.fruitless - cost
 	case s.list.entryOf(o) != known.Random:
 		s.spent.list += cost
 	case len(o.Run.Events) > 0:

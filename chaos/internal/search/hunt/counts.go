@@ -121,10 +121,21 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 
 // addPace counts a run, even one that the end of the hunt has stopped: it may be the only one with faults.
 func (s *State) addPace(o *Outcome) {
-	run := summary.Pace{Longest: o.Elapsed}
-	if s.Summary.Pace.First == 0 {
-		run = summary.Pace{First: o.Elapsed}
+	cost := o.Elapsed
+	if s.isVirtual(o) {
+		cost = cmp.Or(o.CPU, cost)
 	}
+
+	run := summary.Pace{Longest: o.Elapsed}
+	switch {
+	case s.Summary.Pace.First == 0:
+		run = summary.Pace{First: o.Elapsed}
+	case o.Judged() || len(o.Symptoms) > 0: // the finding decides
+		run.Judged = cost
+	case !o.Interrupted || s.isVirtual(o): // only virtual time lets a livelock prolong a run until the hunt ends
+		run.Unjudged = cost
+	}
+
 	if o.Speed != nil {
 		run.Virtual = *o.Speed
 	}

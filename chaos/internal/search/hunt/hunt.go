@@ -170,7 +170,7 @@ func (s *State) concluded(interrupted bool) summary.Summary {
 	return result
 }
 
-// Save writes the summary so far, so that the findings outlive a hunt that is killed.
+// Save writes the summary so far, so that the results outlive a hunt that is killed.
 func (s *State) Save() {
 	result := s.concluded(true)
 	if err := result.Write(s.Dir); err != nil {
@@ -281,6 +281,6 @@ func (s *State) NoteBroken() {
 		s.End()
 	case s.Broken == summary.BrokenMax/2 && s.Workers > 1:
 		s.Workers = 1
-		s.Say("several runs could not be executed; from now on, one run at a time")
+		s.Say("several runs could not be executed; for now, one run at a time")
 	}
 }

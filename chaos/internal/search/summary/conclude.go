@@ -10,8 +10,8 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-// Conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, more runs that were
-// judged than runs that were not, half of the tried scenarios reached, no type of fault that defeats the checks, and no open finding.
+// Conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, a verdict for most
+// runs and most of their time, half of the tried scenarios reached, no type of fault that defeats the checks, and no open finding.
 func (s *Summary) Conclude() {
 	s.Proven = 0
 	for _, n := range s.Faults {
@@ -65,6 +65,7 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	open := len(s.Findings) > 0 && !s.Findings[0].IsDismissed()
 	defeating := s.kinds(Injections.defeats)
 	expensive := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == TooExpensive })
+	mostlyWasted := s.Pace.Unjudged > s.Pace.Judged
 
 	switch {
 	case s.Scenarios != nil && len(s.Scenarios.Missing) > 0:
@@ -79,7 +80,7 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return "a run failed again alone: " + Excuses[cmp.Or(s.Findings[0].Excuse, Overloaded)]
 	case open:
 		return "progress stopped in a run, and the hunt could not repeat this run often enough"
-	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns()):
+	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns() || mostlyWasted):
 		return "a run was " + s.Undecided[expensive].Reason
 	case s.Scenarios.mostlyMissed() != "":
 		return s.Scenarios.mostlyMissed()
@@ -92,6 +93,9 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 			humanize.List(defeating), tried)
 	case s.Unrepeated > 0:
 		return "a run has excused a failed check or a slow start, and the hunt could not repeat this run alone"
+	case mostlyWasted:
+		percent := 100 * s.Pace.Unjudged.Seconds() / (s.Pace.Unjudged + s.Pace.Judged).Seconds()
+		return fmt.Sprintf("runs that had no verdict took %.0f %% of the hunt's time; the others found nothing in %s", percent, tried)
 	}
 	return ""
 }

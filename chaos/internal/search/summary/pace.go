@@ -18,6 +18,10 @@ type Pace struct {
 	Longest   time.Duration `json:"longest_run_ns"`        // of the further runs of the search, in real time
 	// Virtual has the times of all runs of the search, and the node that was busiest in any of them. It is zero in real time.
 	Virtual harness.Speed `json:"virtual,omitzero"`
+	// Judged and Unjudged are what the further runs of the search have cost, with and without a verdict: CPU time in virtual time, and
+	// otherwise real time.
+	Judged   time.Duration `json:"judged_ns,omitempty"`
+	Unjudged time.Duration `json:"unjudged_ns,omitempty"`
 }
 
 // Join adds the times of a run, or of another hunt.
@@ -25,6 +29,8 @@ func (p *Pace) Join(other Pace) {
 	p.OutOfTime = p.OutOfTime || other.OutOfTime
 	p.First = max(p.First, other.First)
 	p.Longest = max(p.Longest, other.Longest)
+	p.Judged += other.Judged
+	p.Unjudged += other.Unjudged
 
 	p.Virtual.Virtual += other.Virtual.Virtual
 	p.Virtual.CPU += other.Virtual.CPU
