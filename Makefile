@@ -177,8 +177,15 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 	@$(FOR_ALL) bin/lab
 	@docker build -q -t raftlab/lab:dev bin/lab $(QUIET)
 
-chaos: build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run a cluster under faults and check it: S=scenario SEED=n BACKEND=auto|docker|process
-	@bin/raftlab run $(S) $(if $(SEED),--seed $(SEED)) --backend $(BACKEND) --parallel 0
+# The power cuts are the simulator's, because those of real nodes need FUSE and a privilege. MUTANT has a default only for the images.
+PLANTED = $(if $(filter-out file,$(origin MUTANT)),$(addprefix --mutant ,$(MUTANT)))
+SEEDED  = $(addprefix --seed ,$(SEED))
+chaos: build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run clusters under faults and check them: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
+	@bin/raftlab run $(S) $(SEEDED) $(PLANTED) --backend $(BACKEND) --parallel 0
+	@printf '\nrun     power cuts and other faults, in the simulator\n'
+	@bin/raftlab sim --seeds 200 $(SEEDED) $(PLANTED) --brief --last 15 --html runs/simulator.html
+	@echo "limit   the default scenarios leave out disk faults, clocks, and exact orders of messages such as Figure 8"
+	@echo "next    hunt for them (Linux on amd64): bin/raftlab hunt --backend virtual"
 
 upgrade: build ## upgrade a cluster from the previous release to this source and back, under load
 	@.ci/upgrade

@@ -33,6 +33,8 @@ type simOptions struct {
 	marks  bool
 	last   int
 	html   string
+	mutant string
+	brief  bool
 }
 
 func simCommand(stdout io.Writer) *cobra.Command {
@@ -47,6 +49,10 @@ Without --seed, --seeds or --for, sim runs 1000 seeds. It stops at the first fai
 repeats this run.`,
 		Args: noWords,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if o.mutant != "" {
+				return simulateMutant(o.mutant, c.Flags(), stdout)
+			}
+
 			given := 0
 			for _, name := range []string{"seeds", "for", "seed", "plan"} {
 				if c.Flags().Changed(name) {
@@ -95,6 +101,8 @@ repeats this run.`,
 	f.BoolVar(&o.marks, "marks", false, "exit with code 2 if any of the rare events in the simulator's list (marks) never occurred")
 	f.IntVar(&o.last, "last", 40, "number of last events that a failing run prints")
 	f.StringVar(&o.html, "html", "trace.html", "write the timeline of a failed or single run to this file; none writes no file")
+	f.StringVar(&o.mutant, "mutant", "", "compile the simulator with this planted bug; needs Go and the source")
+	f.BoolVar(&o.brief, "brief", false, "print one line if all seeds pass, and no statistics")
 	return c
 }
 
@@ -136,8 +144,11 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 		return usage("%w", err)
 	}
 	if r.Failure != nil {
+		fmt.Fprint(stdout, "title   ", paragraph(r.Failure.Message)[len(indent):])
+		label := "story   "
 		for _, line := range r.Story {
-			fmt.Fprintln(stdout, line)
+			fmt.Fprintln(stdout, label+line)
+			label = indent
 		}
 	}
 
@@ -152,7 +163,7 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 		}
 	}
 
-	repeat := strings.Join(launch.CalledAs(os.Args[0]), " ") + " sim " + how
+	repeat := cmp.Or(os.Getenv(simCommandVariable), labCommand([]string{"sim"})) + " " + how
 	switch {
 	case first != nil && (r.TraceHash != first.TraceHash || r.Failure == nil):
 		again := "no failure"
@@ -190,6 +201,12 @@ func (o simOptions) many(stdout, progress io.Writer) error {
 		return usage("--seed: %w", err)
 	}
 
+	statistics := stdout
+	if o.brief {
+		statistics = io.Discard
+		progress = io.Discard
+	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	debug.SetGCPercent(campaign.GCPercent)
@@ -207,7 +224,7 @@ func (o simOptions) many(stdout, progress io.Writer) error {
 		}
 		t.add(r)
 		if r.Failure != nil {
-			t.line(stdout)
+			t.line(statistics)
 			return o.one(r.Plan, fmt.Sprintf("--seed %d", seed), &r, stdout)
 		}
 		if now := time.Now(); now.Sub(t.printed) >= time.Second {
@@ -216,8 +233,8 @@ func (o simOptions) many(stdout, progress io.Writer) error {
 		}
 	}
 
-	t.line(stdout)
-	fmt.Fprintf(stdout, "faults: %v\n", t.faults)
+	t.line(statistics)
+	fmt.Fprintf(statistics, "faults: %v\n", t.faults)
 	if ctx.Err() != nil {
 		return exit{chaos.ExitInterrupted, errors.New("interrupted; all completed seeds passed")}
 	}
@@ -262,12 +279,19 @@ func (t *simTotals) judgeMarks(o simOptions, stdout io.Writer) error {
 			never = append(never, m)
 		}
 	}
-	if len(never) > 0 {
+	if len(never) > 0 && (o.marks || !o.brief) {
 		fmt.Fprintf(stdout, "never seen: %s\n", strings.Join(never, ", "))
 		if o.marks {
 			fmt.Fprintln(stdout, "UNKNOWN: some rare events never occurred, so the simulator did not test them")
 			return exit{chaos.ExitUnknown, nil}
 		}
+	}
+
+	if o.brief {
+		powerCuts := t.faults[sim.Crash] + t.faults[sim.CrashAll] // the other types wait for a moment that may not come
+		newConsole(stdout).result(chaos.Pass, fmt.Sprintf("no violation found in %s, with at least %s",
+			humanize.Count(t.seeds, "simulated cluster"), humanize.Count(powerCuts, "power cut")))
+		return nil
 	}
 	fmt.Fprintln(stdout, "PASS")
 	return nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/harness/testenv"
 	"raftlab/node/sim"
 )
 
@@ -47,6 +49,7 @@ func TestSimulatorErrorsHaveTheirOwnMessageAndExitCode(t *testing.T) {
 		code int
 		says string
 	}{
+		{[]string{"--mutant", "no-such-bug"}, 64, "no-such-bug"},
 		{[]string{"--seed", "3", "--marks"}, 64, "--marks needs many seeds"},
 		{[]string{"--seed", "3", "--seeds", "2", "--trace"}, 64, "without --seeds and --for"},
 		{[]string{"--seed", "3", "--shrink"}, 64, "--shrink needs a failing run, and this run passes"},
@@ -77,5 +80,26 @@ func TestASimulatorRunThatIsNotDeterministicIsAFailure(t *testing.T) {
 	err := simOptions{html: "none"}.one(sim.Draw(3), "--seed 3", &before, &said)
 	if exitFor(err).code != chaos.ExitFail || !strings.Contains(said.String(), "FAIL the run is not deterministic") {
 		t.Errorf("got the error %v, want exit code 1; output:\n%s", err, said.String())
+	}
+}
+
+func TestMakeChaosPlantsItsMutantInTheClustersAndInTheSimulator(t *testing.T) {
+	for variable, want := range map[string]int{"MUTANT=no-log-check": 2, "SEED=1": 0} {
+		dry := exec.Command("make", "-n", "-C", "../../..", "chaos", "BACKEND=process", variable)
+		out, err := dry.CombinedOutput()
+		if err != nil || strings.Count(string(out), "--mutant") != want {
+			t.Errorf("with %s, want --mutant %d times: %v\n%s", variable, want, err, out)
+		}
+	}
+}
+
+func TestThePowerCutsOfMakeChaosFindAReplyBeforeItsFsync(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+
+	got := invoke(t, nil, "sim", "--seeds", "200", "--brief", "--html", "none", "--mutant", "reply-before-fsync")
+	isTold := strings.HasPrefix(got.stdout, "title ") && strings.Contains(got.stdout, "sim --mutant reply-before-fsync --seed ")
+	if got.code != chaos.ExitFail || !isTold {
+		t.Errorf("exit code %d; want a failure with its title and its command:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }
