@@ -77,7 +77,7 @@ func (p *run) announce(m *harness.Monitor) (end func()) {
 
 			seen := m.Observed()
 			for _, e := range seen.Elections[printed:] {
-				p.say("leader %s term %d%s", e.Node, e.Term, p.leaderlessBefore(e, seen.Leaderless))
+				p.say("leader %s term %d", e.Node, e.Term)
 			}
 			printed = len(seen.Elections)
 			if p.Progress != nil {
@@ -109,28 +109,6 @@ func (p *run) progress(m *harness.Monitor) Progress {
 		}
 	}
 	return now
-}
-
-// leaderlessBefore describes the time without a leader before an election, or returns an empty string if this time was short.
-func (p *run) leaderlessBefore(e harness.Election, gaps []harness.Interval) string {
-	var longest time.Duration
-	for _, gap := range gaps {
-		// Consider only gaps that ended at about the time of the election.
-		if gap.To != 0 && (gap.To-e.At).Abs() < announceEvery {
-			longest = max(longest, gap.To-gap.From)
-		}
-	}
-	for _, f := range p.active.now() {
-		// Some faults take seconds to inject, during which the leader still leads.
-		if f.InForce > 0 && f.HitLeader && e.Term == f.Term+1 {
-			longest = max(longest, e.At-f.InForce)
-		}
-	}
-
-	if longest < announceEvery {
-		return ""
-	}
-	return fmt.Sprintf(" (no leader for %v)", humanize.Duration(longest))
 }
 
 // leaderTarget returns the node for clients that query the leader. While a fault affects the leader, these clients continue to

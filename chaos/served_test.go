@@ -9,7 +9,7 @@ import (
 	"raftlab/linearizability"
 )
 
-func TestTheLongestGapIsTheLongestTimeWithoutASuccessfulOperation(t *testing.T) {
+func TestTheLongestGapLastsFromAnAttemptToTheNextSuccess(t *testing.T) {
 	var ops []linearizability.Operation
 	for _, o := range []struct {
 		call, ret time.Duration
@@ -24,8 +24,8 @@ func TestTheLongestGapIsTheLongestTimeWithoutASuccessfulOperation(t *testing.T) 
 		ops = append(ops, op)
 	}
 	s := report.WholeRun(ops)
-	if s.LongestGap != 8*time.Second || s.GapFrom != 4*time.Second || s.Median != 2*time.Second || s.P99 != 5*time.Second {
-		t.Errorf("the summary of the run is %+v; want a gap of 8 s that begins at 4 s, a median of 2 s and a P99 of 5 s", s)
+	if s.LongestGap != 7*time.Second || s.GapFrom != 5*time.Second || s.Median != 2*time.Second || s.P99 != 5*time.Second {
+		t.Errorf("the summary of the run is %+v; want a gap of 7 s that begins at 5 s, a median of 2 s and a P99 of 5 s", s)
 	}
 	if s := report.WholeRun(nil); s != (report.Served{}) {
 		t.Errorf("the summary of a run without operations is %+v, want only zeros", s)
@@ -43,11 +43,11 @@ func TestTheLongestGapExcludesThePauseBeforeTheFinalReads(t *testing.T) {
 		op("healed", 1, 2, linearizability.OK), op("healed", 3, 4, linearizability.OK),
 		op(harness.FinalReads, 34, 35, linearizability.OK),
 	}
-	if s := report.WholeRun(ops); s.LongestGap != 2*time.Second || s.P99 != time.Second {
+	if s := report.WholeRun(ops); s.LongestGap != time.Second || s.P99 != time.Second {
 		t.Errorf("the pause before the final reads must not count as a gap, got %+v", s)
 	}
 	ops = append(ops, op("healed", 5, 11, linearizability.Unknown))
-	if s := report.WholeRun(ops); s.LongestGap != 7*time.Second || s.GapFrom != 4*time.Second {
-		t.Errorf("want a gap of 7 s, from the last successful operation at 4 s to the end of the load at 11 s; got %+v", s)
+	if s := report.WholeRun(ops); s.LongestGap != 6*time.Second || s.GapFrom != 5*time.Second {
+		t.Errorf("want a gap of 6 s, from the call at 5 s to the end of the load at 11 s; got %+v", s)
 	}
 }

@@ -81,7 +81,7 @@ func (p *run) lastStatuses() string {
 func byNode(texts map[string]string) string {
 	var parts []string
 	for _, node := range slices.Sorted(maps.Keys(texts)) {
-		parts = append(parts, fmt.Sprintf("%s: %.200s", node, strings.Join(strings.Fields(texts[node]), " ")))
+		parts = append(parts, node+": "+humanize.ShortenWords(texts[node], 200))
 	}
 	return strings.Join(parts, "; ")
 }

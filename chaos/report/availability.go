@@ -16,9 +16,9 @@ type Service struct {
 	OK        int
 	Median    time.Duration
 	P99       time.Duration
-	Gap       time.Duration // longest time without a successful operation
+	Gap       time.Duration // longest time in which clients tried and no operation succeeded
 	GapFrom   time.Duration // start of Gap
-	ClientGap time.Duration // longest time without a successful operation for a single client
+	ClientGap time.Duration // the same for a single client
 	Client    int           // number of this client
 }
 
@@ -101,6 +101,9 @@ func endOf(ops []linearizability.Operation) (end time.Duration) {
 	return end
 }
 
+// hangMax limits the search for operations that began within a time and ended after it.
+const hangMax = time.Minute
+
 // service summarizes the operations that ended between two times. An operation that never returned counts at the time of its
 // call. The operations must be in the order of harness.LoadByReturn.
 func service(ops []linearizability.Operation, from, to time.Duration) Service {
@@ -110,30 +113,33 @@ func service(ops []linearizability.Operation, from, to time.Duration) Service {
 	}
 
 	var took []time.Duration
-	last, lastOf := from, map[int]time.Duration{}
+	all := outages{served: from}
+	ofClient := map[int]*outages{}
 	for _, op := range harness.EndedSince(ops, from) {
-		at := cmp.Or(op.Return, op.Call)
-		if at > to {
+		if op.Return > to+hangMax {
 			break
 		}
-		if _, known := lastOf[op.Client]; !known {
-			lastOf[op.Client] = from
-		}
-		if op.Outcome != linearizability.OK {
+		if op.Call > to {
 			continue
 		}
+		if ofClient[op.Client] == nil {
+			ofClient[op.Client] = &outages{served: from}
+		}
 
-		s.OK++
-		took = append(took, op.Return-op.Call)
-		s.gap(last, at)
-		last = at
-		s.clientGap(op.Client, at-lastOf[op.Client])
-		lastOf[op.Client] = at
+		attempt := harness.Interval{From: op.Call, To: min(max(op.Call, op.Return), to)}
+		succeeded := op.Outcome == linearizability.OK && op.Return <= to
+		all.add(attempt, succeeded)
+		ofClient[op.Client].add(attempt, succeeded)
+		if succeeded {
+			s.OK++
+			took = append(took, op.Return-op.Call)
+		}
 	}
 
-	s.gap(last, to)
-	for client, since := range lastOf {
-		s.clientGap(client, to-since)
+	s.Gap = all.longest
+	s.GapFrom = all.longestFrom
+	for client, own := range ofClient {
+		s.clientGap(client, own.longest)
 	}
 
 	if len(took) > 0 {
@@ -143,14 +149,37 @@ func service(ops []linearizability.Operation, from, to time.Duration) Service {
 	return s
 }
 
-func (s *Service) gap(from, to time.Duration) {
-	if to-from > s.Gap {
-		s.Gap, s.GapFrom = to-from, from
-	}
-}
-
 func (s *Service) clientGap(client int, gap time.Duration) {
 	if gap > s.ClientGap || gap == s.ClientGap && client < s.Client {
 		s.ClientGap, s.Client = gap, client
+	}
+}
+
+// retryPauseMax is the longest time between two attempts in which clients still count as trying.
+const retryPauseMax = time.Second
+
+// outages finds the longest time in which clients tried and did not succeed.
+type outages struct {
+	served               time.Duration    // the last success
+	open                 harness.Interval // the attempts since then
+	longest, longestFrom time.Duration
+}
+
+// add takes the attempts in the order of their ends.
+func (o *outages) add(attempt harness.Interval, succeeded bool) {
+	attempt.From = max(attempt.From, o.served)
+	continues := o.open.To > 0 && attempt.From <= o.open.To+retryPauseMax
+	if continues {
+		attempt.From = min(attempt.From, o.open.From)
+	}
+	o.open = attempt
+
+	if attempt.To-attempt.From > o.longest {
+		o.longest = attempt.To - attempt.From
+		o.longestFrom = attempt.From
+	}
+	if succeeded {
+		o.served = attempt.To
+		o.open = harness.Interval{}
 	}
 }

@@ -47,6 +47,9 @@ func (r Run) figures() []Figure {
 		figures = append(figures,
 			Figure{"longest outage", Short(r.Served.LongestGap), "no successful operation from " + clock(r.Served.GapFrom)})
 	}
+	if r.Application == nil {
+		figures = append(figures, Figure{"no write", Measured(r.WithoutWrite), "at most, while a majority was connected"})
+	}
 	if r.LeaderKnown() {
 		figures = append(figures, Figure{"without a leader", Short(r.Leaderless), humanize.Count(r.Elections, "election")})
 	}

@@ -272,6 +272,7 @@ func (d *keyDrawing) operation(r Run, op Marked, ends [2]float64) {
 func (d *keyDrawing) faults(r Run) {
 	first, last := d.moments[0], d.moments[len(d.moments)-1]
 	for _, f := range r.faultsDuring(first.at, last.at) {
+		f.From = min(max(f.From, f.InForce), f.To, last.at)
 		from := d.position(f.From)
 		to := d.position(f.To)
 		if f.To > last.at {

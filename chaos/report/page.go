@@ -131,13 +131,13 @@ func (r Run) HTML(w io.Writer) error {
 	return nil
 }
 
-// cluster returns a text such as "5 nodes of raftkv, backend process".
+// cluster returns a text such as "5 nodes of raftd, backend process".
 func (r Run) cluster() string {
 	nodes := len(r.Nodes)
 	if nodes == 0 {
 		nodes = len(r.nodes())
 	}
-	text := strings.TrimSpace(r.System)
+	text := humanize.System(strings.TrimSpace(r.System))
 	if nodes > 0 {
 		text = humanize.Count(nodes, "node") + " of " + text
 	}
@@ -155,7 +155,12 @@ func (r Run) details() []Fact {
 			facts = append(facts, Fact{Label: prefix + name, Text: values[name]})
 		}
 	}
-	add("", optionTexts(r.Options))
+
+	options := optionTexts(r.Options)
+	if name, has := options["system"]; has {
+		options["system"] = humanize.System(name)
+	}
+	add("", options)
 	add("tested ", r.Tested)
 	add("", r.Versions)
 	add("node ", groupByValue(r.Claims))

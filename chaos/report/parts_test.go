@@ -58,7 +58,7 @@ func TestTheTimelineShowsAddedAndRemovedNodes(t *testing.T) {
 	for _, node := range []string{"n1", "n2", "n3", "n4", "n5", "n6"} {
 		contains(t, page, `class="name" text-anchor="end">`+node+"<")
 	}
-	contains(t, page, "5 nodes of raftkv", "<title>n2 follower in term 2\n0.000 s to 5.000 s", "<title>n6 follower in term 3\n8.000 s to 11.900 s")
+	contains(t, page, "5 nodes of raftd", "<title>n2 follower in term 2\n0.000 s to 5.000 s", "<title>n6 follower in term 3\n8.000 s to 11.900 s")
 	for at, want := range map[time.Duration]string{
 		4 * second: "n1 leader in term 2, n2 follower in term 2, n3 follower in term 2, n4 follower in term 2, n5 follower in term 2.",
 		6500 * ms:  "n1 pre-candidate in term 2, n3 leader in term 3, n4 follower in term 3, n5 follower in term 3.",
@@ -102,8 +102,8 @@ func TestAvailabilityIsMeasuredBeforeDuringAndAfterEachFault(t *testing.T) {
 	if s := a.Before; s.OK != 10 || s.Median != 10*ms || s.PerSecond() != 10 || s.To != 1*second {
 		t.Errorf("the availability before the fault is %+v; want 10 successes in 1 s, with a median of 10 ms", s)
 	}
-	if s := a.During; s.OK != 2 || s.P99 != 100*ms || s.Gap != 1480*ms || s.Client != 2 || s.ClientGap != 1900*ms {
-		t.Errorf("the availability during the fault is %+v; want 2 successes, a P99 of 100 ms, a gap of 1.48 s, and 1.9 s without an answer for client 2", s)
+	if s := a.During; s.OK != 2 || s.P99 != 100*ms || s.Gap != 1480*ms || s.Client != 2 || s.ClientGap != second {
+		t.Errorf("the availability during the fault is %+v; want 2 successes, a P99 of 100 ms, a gap of 1.48 s, and 1 s without an answer for client 2", s)
 	}
 	if s := a.After; s.OK != 1 || s.To != 3075*ms {
 		t.Errorf("the availability after the fault is %+v; want one success until 3.075 s", s)

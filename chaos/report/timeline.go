@@ -120,11 +120,16 @@ func tickText(t time.Duration) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.3f", t.Seconds()), "0"), ".") + " s"
 }
 
+// shades is paler while the lab injects a fault. That can take seconds in containers, in which the nodes may still work.
 func (t *timeline) shades(top, bottom float64) {
 	t.open("g", "clip-path", "url(#plot)")
-	for _, f := range t.run.Faults {
-		if f.Done() {
-			t.span("rect", f.From, f.To, "class", "shade", "y", top, "height", bottom-top)
+	for _, f := range fault.Injections(t.run.Faults...) {
+		inForce := max(f.From, f.InForce)
+		if inForce > f.From {
+			t.span("rect", f.From, inForce, "class", "shade pale", "y", top, "height", bottom-top)
+		}
+		if f.To > inForce {
+			t.span("rect", inForce, f.To, "class", "shade", "y", top, "height", bottom-top)
 		}
 	}
 	t.close("g")

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
 	"raftlab/linearizability"
 )
@@ -27,7 +28,7 @@ var (
 	serveCSS string
 
 	pages = template.Must(template.New("pages").Funcs(template.FuncMap{
-		"mark": report.Mark, "lower": report.Lower, "short": report.Short,
+		"mark": report.Mark, "lower": report.Lower, "system": humanize.System, "short": report.Short,
 		"date": func(t time.Time) string {
 			if t.IsZero() {
 				return "–"
@@ -96,7 +97,7 @@ const trendMax = 30
 func trends(runs []listed) []trend {
 	var all []trend
 	for _, run := range runs {
-		title := strings.Join([]string{run.Scenario, run.System, run.Backend}, " · ")
+		title := strings.Join([]string{run.Scenario, humanize.System(run.System), run.Backend}, " · ")
 		if run.Mutant() != "" {
 			title += " · planted bug " + run.Mutant()
 		}
@@ -124,7 +125,7 @@ func (s *Server) index(w http.ResponseWriter, r *http.Request) {
 
 	shown := slices.DeleteFunc(slices.Clone(all), func(run listed) bool {
 		text := strings.ToLower(fmt.Sprint(run.Name, " ", run.Scenario, " ", run.Seed, " ", run.Reason, " ",
-			run.Backend, " ", run.System, " ", run.Mutant()))
+			run.Backend, " ", humanize.System(run.System), " ", run.Mutant()))
 		return verdict != "" && run.Verdict != verdict ||
 			slices.ContainsFunc(strings.Fields(strings.ToLower(words)), func(word string) bool { return !strings.Contains(text, word) })
 	})
@@ -195,7 +196,7 @@ func rows(a, b report.Run) []row {
 	group = "Test"
 	both("scenario", func(r report.Run) string { return r.Scenario })
 	both("seed", func(r report.Run) string { return fmt.Sprint(r.Seed) })
-	both("system", func(r report.Run) string { return r.System })
+	both("system", func(r report.Run) string { return humanize.System(r.System) })
 	both("backend", func(r report.Run) string { return r.Backend })
 	both("nodes", func(r report.Run) string { return strings.Join(r.Nodes, " ") })
 	merged(a.Options, b.Options, func(name string, x, y any) { add(strings.ReplaceAll(name, "_", " "), text(x), text(y)) })

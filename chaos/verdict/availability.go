@@ -20,7 +20,7 @@ import (
 // which times do not count, and which faults may have caused a stall.
 func (j *judge) checkAvailability() Check {
 	p := j.progress()
-	j.result.WithoutWrite = p.withoutWrite()
+	j.result.WithoutWrite = p.measuredWithoutWrite()
 	j.result.NoTakeover = p.noTakeover()
 	p.warn()
 
@@ -188,10 +188,13 @@ func (p *progress) lookedAt() string {
 
 	text := "longest times: "
 	if p.NoMonitor == "" {
-		text += fmt.Sprintf("%v without a leader (bound %v), ", longest(liveness.NoLeader), humanize.Duration(b.Leader))
+		text += fmt.Sprintf("%v in which clients waited for a leader (bound %v), ", longest(liveness.NoLeader), humanize.Duration(b.Leader))
 	}
-	text += fmt.Sprintf("%v without a write, %v without a successful operation for one of %s (bound %v)",
-		humanize.Duration(p.result.WithoutWrite), longest(liveness.UnservedClient), humanize.Count(len(p.TryAll), "client"),
+	if p.result.WithoutWrite > 0 {
+		text += fmt.Sprintf("%v without a write, ", humanize.Duration(p.result.WithoutWrite))
+	}
+	text += fmt.Sprintf("%v without a successful operation for one of %s (bound %v)",
+		longest(liveness.UnservedClient), humanize.Count(len(p.TryAll), "client"),
 		humanize.Duration(b.Client))
 	if stuck := longest(liveness.StuckFollower); stuck > 0 {
 		text += fmt.Sprintf(", %v until a follower advanced", stuck)

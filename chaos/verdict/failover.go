@@ -74,7 +74,7 @@ func (j *judge) withoutFailover() (times []harness.Interval) {
 
 // noTakeover returns Summary.NoTakeover: an outage that the rule of progress would report if the store were known to hold elections.
 func (p *progress) noTakeover() bool {
-	if p.NoFailover || p.result.WithoutWrite <= p.Bounds.Client || p.holdsElections() {
+	if p.NoFailover || p.holdsElections() {
 		return false
 	}
 

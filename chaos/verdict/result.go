@@ -72,6 +72,7 @@ type Summary struct {
 	Counts     linearizability.Counts `json:"operations"`
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
 	// WithoutWrite is the longest time in which clients tried to write and no write was acknowledged, while a node could reach a majority.
+	// It is zero if the run has not measured it, because the lab held the clients back during a longer time without a leader.
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.
 	Warnings []string `json:"warnings,omitempty"`

@@ -134,10 +134,6 @@ func (r Result) Lines() []string {
 		}
 	}
 
-	if r.WithoutWrite > 0 && len(r.Faults) > 0 {
-		leaders += fmt.Sprintf("; longest wait for a write %v", humanize.Duration(r.WithoutWrite))
-	}
-
 	passed := 0
 	applied := len(r.Checks)
 	others := []string{""}
@@ -164,6 +160,9 @@ func (r Result) Lines() []string {
 			humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)),
 		"leaders " + leaders,
 	}
+	if waits := r.longestWaits(); len(waits) > 0 && len(r.Faults) > 0 {
+		lines = append(lines, "longest "+strings.Join(waits, "; "))
+	}
 	for _, check := range r.Checks {
 		if check.CheckedBy == "" {
 			continue
@@ -183,6 +182,18 @@ func (r Result) Lines() []string {
 		lines = append(lines, "speed   "+r.Speed.String())
 	}
 	return lines
+}
+
+// longestWaits leaves out a figure that the run has not measured.
+func (r Result) longestWaits() (waits []string) {
+	if len(r.Gaps) > 0 {
+		gap := slices.MaxFunc(r.Gaps, func(a, b harness.Interval) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
+		waits = append(waits, fmt.Sprintf("no leader for %v, from %.1fs", humanize.Duration(gap.To-gap.From), gap.From.Seconds()))
+	}
+	if r.WithoutWrite > 0 {
+		waits = append(waits, fmt.Sprintf("no write for %v", humanize.Duration(r.WithoutWrite)))
+	}
+	return waits
 }
 
 // checkLines returns what each check examined, and the paths of the drawings of violations.

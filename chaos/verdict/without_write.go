@@ -4,12 +4,33 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
-// withoutWrite returns Summary.WithoutWrite outside of some times. In a workload without plain writes, each function that is no read counts.
+// gapPrecision is one interval of the monitor at each end of a time without a leader.
+const gapPrecision = 200 * time.Millisecond
+
+// measuredWithoutWrite returns Summary.WithoutWrite. If the lab held the clients back during a longer time without a leader, their longest
+// wait would make the store look better than it was.
+func (p *progress) measuredWithoutWrite() time.Duration {
+	longest := p.withoutWrite()
+	held := timesOf(p.Faults, func(f fault.Record) bool { return isIdle(f) || f.Chain != nil })
+
+	for _, gap := range p.result.Gaps {
+		isLonger := gap.To-gap.From > longest+max(gapPrecision, longest/10)
+		isUntried := slices.ContainsFunc(held, func(i harness.Interval) bool { return overlap(i, gap) })
+		if isLonger && isUntried {
+			return 0
+		}
+	}
+	return longest
+}
+
+// withoutWrite returns the longest wait for a write outside of some times. In a workload without plain writes, each function that is no
+// read counts.
 func (p *progress) withoutWrite(exempt ...harness.Interval) time.Duration {
 	writes := p.writes
 	if len(writes) == 0 {

@@ -73,6 +73,17 @@ func Shorten(text string, most int) string {
 	return string(runes[:most]) + "…"
 }
 
+// ShortenWords is like Shorten, but returns one line, and ends after a whole word unless that loses half of it.
+func ShortenWords(text string, most int) string {
+	text = strings.Join(strings.Fields(text), " ")
+	short := Shorten(text, most)
+	lastSpace := strings.LastIndex(short, " ")
+	if short == text || lastSpace < len(short)/2 {
+		return short
+	}
+	return short[:lastSpace] + " …"
+}
+
 func Strings[T ~string](list []T) []string {
 	all := make([]string, len(list))
 	for i, w := range list {
@@ -162,4 +173,12 @@ func Wrap(text string, width int) []string {
 func OneLine(err error) string {
 	text, _, _ := strings.Cut(strings.TrimSpace(mask.Text(err.Error())), "\n\n")
 	return Printable(strings.Join(strings.Fields(strings.ReplaceAll(text, "\n", "; ")), " "))
+}
+
+// System returns the name by which users know a system. Flags and stored runs call raftd by the name of its adapter.
+func System(name string) string {
+	if name == "raftkv" {
+		return "raftd"
+	}
+	return name
 }

@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"time"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/mutants"
@@ -35,6 +36,7 @@ type Plan struct {
 	Asked       Request // without the defaults
 	Schedule    schedule.Schedule
 	Unsupported []string // fault types that the scenario leaves out, with the reasons
+	Listed      bool     // the run is one of several that `raftlab run` lists in a table
 
 	origin   string // where the schedule comes from, for errors
 	backend  backend
@@ -199,8 +201,5 @@ func (p *Plan) Adopted() bool { return p.backend.owner() != "" }
 
 // Subject returns the name of the system. If there is no --system, Subject returns the name of the project or of the pods.
 func (p *Plan) Subject() string {
-	if p.System == raftd.name { // flags and stored runs keep the name of its adapter
-		return "raftd"
-	}
-	return cmp.Or(p.System, p.Project, p.Compose, p.Selector)
+	return cmp.Or(humanize.System(p.System), p.Project, p.Compose, p.Selector)
 }

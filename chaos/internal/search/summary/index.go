@@ -28,7 +28,7 @@ var (
 	indexHTML string
 
 	indexTemplate = template.Must(template.New("index").Funcs(template.FuncMap{
-		"mark": report.Mark, "lower": report.Lower, "count": humanize.Count, "join": strings.Join,
+		"mark": report.Mark, "lower": report.Lower, "system": humanize.System, "count": humanize.Count, "join": strings.Join,
 	}).Parse(indexHTML))
 
 	indexPolicy = "default-src 'none'; style-src 'sha256-" + report.Digest(string(report.Style())) +

@@ -164,7 +164,7 @@ func (s *Summary) Page() string {
 
 func (s *Summary) head() string {
 	text := fmt.Sprintf("# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n",
-		s.Verdict, markdown(s.System), markdown(s.Reason), s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
+		s.Verdict, markdown(humanize.System(s.System)), markdown(s.Reason), s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
 	if s.Interrupted {
 		text += "It was interrupted.\n"
 	}
