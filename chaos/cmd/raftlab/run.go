@@ -185,14 +185,14 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 		return result, exit{result.ExitCode, err}
 	}
 
+	if !p.Reused || p.Listed {
+		printStory(stdout, result.Dir, failure.Of(result))
+	}
 	for _, line := range result.Lines() {
 		fmt.Fprintln(stdout, line)
 	}
 	c.result(result.Verdict, result.Reason)
 	printRemarks(stdout, result.Remarks())
-	if !p.Reused {
-		printStory(stdout, result.Dir, failure.Of(result))
-	}
 	for _, text := range clientProblems(p.Client, test.System, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])
 	}

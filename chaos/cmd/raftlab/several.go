@@ -110,6 +110,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 			if parallel > 1 {
 				out = ordered.writer(i)
 			}
+			p.Listed = true
 			result, err := execute(ctx, out, p)
 			if exitFor(err).code == chaos.ExitUsage {
 				end()
@@ -119,6 +120,10 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 				result.Verdict = chaos.Environment
 				result.Reason = oneLine(err)
 			}
+			if err != nil {
+				newConsole(out).result(result.Verdict, result.Reason)
+			}
+			result.Seed = p.Schedule.Seed
 			all[i] = outcome{p.Scenario, p.Subject(), result}
 			fmt.Fprintln(out)
 			return nil

@@ -4,54 +4,42 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/mutants"
-	"raftlab/internal/outdir"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
 // This file prints the end of several runs.
 
-// printMatrix prints a table of the runs, and the reason for each that did not pass. It also writes both to table.md.
+// printMatrix prints a table of the runs, and the reason for each that did not pass. It also writes the pages that link the reports.
 func printMatrix(stdout io.Writer, out string, all []outcome) error {
-	rows := verdictRows(all)
+	page := matrixPage{Rows: verdictRows(all)}
 	isApplication := func(o outcome) bool { return o.Application != nil }
 	if len(systemsOf(all)) == 1 && !slices.ContainsFunc(all, isApplication) {
-		rows = clusterRows(all)
+		page.Rows = clusterRows(all)
 	}
+	fmt.Fprint(stdout, humanize.Table(page.Rows))
 
-	var reasons strings.Builder
 	for _, o := range all {
+		run := o.linked()
+		page.Runs = append(page.Runs, run)
+		page.Verdict = chaos.Worst(cmp.Or(page.Verdict, chaos.Nothing), o.Verdict)
 		if o.Verdict != chaos.Pass {
-			line := fmt.Sprintf("%s on %s: %s  %s   %s", o.scenario, o.system, o.Verdict, o.Reason, o.Dir)
-			fmt.Fprintln(&reasons, strings.TrimRight(line, " ")) // a run that could not start has no directory
+			line := fmt.Sprintf("%s: %s  %s   %s", run.Name, o.Verdict, run.Title, o.Dir)
+			fmt.Fprintln(stdout, strings.TrimRight(line, " ")) // a run that could not start has no directory
 		}
 	}
 
-	var md strings.Builder
-	for i, row := range rows {
-		md.WriteString("| " + strings.Join(row, " | ") + " |\n")
-		if i == 0 {
-			md.WriteString("|" + strings.Repeat("---|", len(row)) + "\n")
-		}
-	}
-	md.WriteString("\n" + strings.ReplaceAll(reasons.String(), "\n", "\n\n"))
-
-	path := filepath.Join(out, "table.md")
-	fmt.Fprintf(stdout, "%s%stable   %s\n", humanize.Table(rows), reasons.String(), path)
-	if err := outdir.Make(out); err != nil { // the directory does not exist if no run could start
-		return err
-	}
-	return os.WriteFile(path, []byte(md.String()), 0o644)
+	page.Lead = shownBy(all)
+	fmt.Fprintf(stdout, "table   %s\nreports %s\n", filepath.Join(out, matrixMarkdown), filepath.Join(out, matrixHTML))
+	return page.write(out)
 }
 
 func systemsOf(all []outcome) (systems []string) {
@@ -90,13 +78,9 @@ func clusterRows(all []outcome) [][]string {
 	rows := [][]string{{"SCENARIO", "FAULTS", "OPERATIONS", "NO WRITE", "RESULT"}}
 	for _, o := range all {
 		var kinds []string
-		for _, f := range o.Faults {
-			names := diagnosis.FaultsOfSteps(diagnosis.ExecutedSteps(f, 0))
-			if len(names) == 0 {
-				names = []string{string(f.Fault.Kind)}
-			}
+		for _, f := range fault.Injections(o.Faults...) {
 			if f.Evidence.Outcome == fault.Verified {
-				kinds = fault.Union(kinds, names)
+				kinds = fault.Union(kinds, []string{string(f.Fault.Kind)})
 			}
 		}
 
@@ -128,6 +112,11 @@ func concludeMatrix(stdout io.Writer, worst chaos.Verdict, all []outcome) {
 
 // shownBy claims linearizability only if each run has passed this check.
 func shownBy(all []outcome) string {
+	failed := sets.Filter(all, func(o outcome) bool { return o.Verdict == chaos.Fail })
+	if len(failed) > 0 {
+		return fmt.Sprintf("%d of %s failed", len(failed), humanize.Count(len(all), "run"))
+	}
+
 	passed := sets.Filter(all, func(o outcome) bool { return o.Verdict == chaos.Pass })
 	linearizable := sets.Filter(passed, func(o outcome) bool {
 		return slices.ContainsFunc(o.Checks, func(c chaos.Check) bool { return c.Name == "linearizable" && c.Verdict == chaos.Pass })

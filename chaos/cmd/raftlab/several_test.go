@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -212,5 +213,39 @@ func TestSeveralRunsClaimOnlyWhatTheirCheckersHaveShown(t *testing.T) {
 		if got := shownBy([]outcome{o, o}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestOnePageLinksTheReportsWithTheirSeeds(t *testing.T) {
+	out := t.TempDir()
+	o := outcome{scenario: "<b>", system: "raftd"}
+	o.Verdict = chaos.Pass
+	o.Seed = 4711
+	o.Dir = filepath.Join(out, "run #1")
+	err := errors.Join(os.Mkdir(o.Dir, 0o700), os.WriteFile(filepath.Join(o.Dir, report.FileName), nil, 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if err := printMatrix(io.Discard, out, []outcome{o}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{matrixHTML, matrixMarkdown} {
+		page, _ := os.ReadFile(filepath.Join(out, name))
+		linked := regexp.MustCompile(`(?s)run%20%231/report.html.*4711`).Match(page)
+		if !linked || strings.Contains(string(page), "<b>") {
+			t.Errorf("%s must have the link, the seed, and the name as text:\n%s", name, page)
+		}
+	}
+}
+
+func TestAFailedRunAmongSeveralBeginsWithItsTitleAndStory(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Linux(t)
+	t.Parallel()
+
+	got := invoke(t, nil, "run", "default", "leader-chain", "--mutant", "local-read", "--backend", "process", "--seed", "1", "--out", t.TempDir())
+	if !regexp.MustCompile(`\ntitle .*\n( .*\n)*story .*\n(.+\n)*FAIL (?s:.*)\nFAIL +[12] of 2 runs failed`).MatchString(got.stdout) {
+		t.Errorf("with the seed 1:\n%s%s", got.stdout, got.stderr)
 	}
 }

@@ -11,18 +11,29 @@ import (
 
 // printStory prints the title, the story and the causes of the first symptom of a cluster's run, as its report has them.
 func printStory(stdout io.Writer, dir string, symptoms failure.Failure) {
-	if len(symptoms) == 0 || stdout == io.Discard {
+	if stdout == io.Discard {
 		return
 	}
-	run, err := report.Read(dir)
-	if err != nil || run.Application != nil { // the verdict has the reason
+	story := storyOf(dir, symptoms)
+	if story.Headline == "" {
 		return
 	}
 
-	story := run.StoryOf(symptoms[0].Check.Name, symptoms[0].Kind)
 	for _, line := range summary.StoryLines(story.Headline, story.Diagnosis) {
 		fmt.Fprintln(stdout, line)
 	}
+}
+
+// storyOf is empty if only the verdict has the reason, as for an application.
+func storyOf(dir string, symptoms failure.Failure) report.Story {
+	if len(symptoms) == 0 {
+		return report.Story{}
+	}
+	run, err := report.Read(dir)
+	if err != nil || run.Application != nil {
+		return report.Story{}
+	}
+	return run.StoryOf(symptoms[0].Check.Name, symptoms[0].Kind)
 }
 
 func printOtherSymptom(stdout io.Writer, name, former string) {

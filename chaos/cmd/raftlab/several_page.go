@@ -1,0 +1,93 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	_ "embed"
+	"errors"
+	"fmt"
+	"html/template"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/report"
+	"raftlab/internal/outdir"
+)
+
+// The pages about several runs lie beside the directories of these runs.
+const (
+	matrixMarkdown = "table.md"
+	matrixHTML     = "table.html"
+)
+
+//go:embed several_page.html
+var matrixTemplate string
+
+type matrixPage struct {
+	Verdict chaos.Verdict
+	Lead    string
+	Rows    [][]string // the first is the head
+	Runs    []linkedRun
+}
+
+type linkedRun struct {
+	Name, Title string
+	Verdict     chaos.Verdict
+	Seed        uint64
+	Report      string // a relative URL; empty if the run has no report
+}
+
+func (o outcome) linked() linkedRun {
+	run := linkedRun{Name: o.scenario + " on " + o.system, Verdict: o.Verdict, Seed: o.Seed}
+	run.Title = cmp.Or(storyOf(o.Dir, failure.Of(o.Result)).Headline, o.Reason)
+
+	_, missing := os.Stat(filepath.Join(o.Dir, report.FileName))
+	if o.Dir != "" && missing == nil {
+		run.Report = "./" + url.PathEscape(filepath.Base(o.Dir)) + "/" + report.FileName
+	}
+	return run
+}
+
+func (p matrixPage) write(out string) error {
+	var html bytes.Buffer
+	functions := template.FuncMap{"style": report.Style, "lower": report.Lower}
+	err := template.Must(template.New("").Funcs(functions).Parse(matrixTemplate)).Execute(&html, p)
+	if err != nil {
+		return err
+	}
+
+	if err := outdir.Make(out); err != nil { // the directory does not exist if no run could start
+		return err
+	}
+	return errors.Join(
+		os.WriteFile(filepath.Join(out, matrixHTML), html.Bytes(), 0o644),
+		os.WriteFile(filepath.Join(out, matrixMarkdown), p.markdown(), 0o644))
+}
+
+func (p matrixPage) markdown() []byte {
+	var md bytes.Buffer
+	for i, row := range p.Rows {
+		for _, cell := range row {
+			fmt.Fprintf(&md, "| %s ", humanize.Markdown(cell))
+		}
+		md.WriteString("|\n")
+		if i == 0 {
+			md.WriteString("|" + strings.Repeat("---|", len(row)) + "\n")
+		}
+	}
+
+	md.WriteString("\n")
+	for _, run := range p.Runs {
+		name := humanize.Markdown(run.Name)
+		if run.Report != "" {
+			name = fmt.Sprintf("[%s](%s)", name, run.Report)
+		}
+		fmt.Fprintf(&md, "- %s, seed %d: %s, %s\n", name, run.Seed, run.Verdict, humanize.Markdown(run.Title))
+	}
+	return md.Bytes()
+}
