@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"slices"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -16,8 +17,11 @@ func (p *run) backOff() time.Duration {
 }
 
 // resentAt returns fault.Record.ResentAt for a fault that has just been healed.
-func (p *run) resentAt(f fault.Fault) time.Duration {
-	dropsPackets := f.Kind.Type().Impact.Cut != nil || f.Kind == fault.PowerCut || f.Kind == fault.BitFlip || f.Kind == fault.Chain
+func (p *run) resentAt(healed fault.Record) time.Duration {
+	dropsPackets := slices.ContainsFunc(fault.Injections(healed), func(f fault.Record) bool {
+		kind := f.Fault.Kind
+		return kind.Type().Impact.Cut != nil || kind == fault.PowerCut || kind == fault.BitFlip
+	})
 	if left := p.backOff(); left > 0 && dropsPackets {
 		return p.recorder.Now() + left
 	}

@@ -11,7 +11,6 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application/watch"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/systems/program"
@@ -59,8 +58,7 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 
 	reached := p.Cluster // clients connect to this cluster, which is a proxy if a fault cuts clients off from nodes
 	_, cutsClients := p.Cluster.(harness.ClientCutter)
-	hitsClients := func(e schedule.Event) bool { return e.Fault.HitsClients() }
-	if !cutsClients && slices.ContainsFunc(p.Schedule.Events, hitsClients) {
+	if !cutsClients && slices.ContainsFunc(p.Schedule.Planned(), fault.Fault.HitsClients) {
 		p.front = proxy.NewClients(p.Cluster, p.System)
 		reached = p.front
 	}

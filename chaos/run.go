@@ -133,10 +133,10 @@ func (p *run) header() linearizability.Header {
 	}
 	p.noteModel(header)
 
-	changesTimers := func(e schedule.Event) bool { return e.Fault.Kind == fault.ClockJump || e.Fault.Kind == fault.ClockRate }
+	changesTimers := func(f fault.Fault) bool { return f.Kind == fault.ClockJump || f.Kind == fault.ClockRate }
 	// A lock that the lab builds from registers expires by the clock of the lab.
 	usesOwnTimers := p.Workload.Apply == nil || slices.Contains(harness.Kinds(p.System), workload.Acquire)
-	if slices.ContainsFunc(p.Schedule.Events, changesTimers) && usesOwnTimers {
+	if slices.ContainsFunc(p.Schedule.Planned(), changesTimers) && usesOwnTimers {
 		header.Meta["timers"] = "changed" // see judge.WithHeader
 	}
 	return header

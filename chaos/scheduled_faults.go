@@ -385,7 +385,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	calm()
 	p.active.change(&t.Injection, func(f *fault.Record) {
 		f.HealedAt = p.recorder.Now()
-		f.ResentAt = p.resentAt(f.Fault)
+		f.ResentAt = p.resentAt(*f)
 	})
 	if mayLoseData {
 		p.load.ReadFirst(p.patience().Leader)

@@ -88,6 +88,16 @@ func (s *callStop) apply(ctx context.Context, i *Injection, cut harness.PowerCut
 	return err
 }
 
+// result returns the file at which a node was stopped, if any, and whether its disk has kept only a part of a write.
+func (s *callStop) result(node string) (file string, torn bool) {
+	before := s.before[node]
+	after := s.after[node]
+	if len(after.Stops) > len(before.Stops) {
+		file = after.Stops[len(after.Stops)-1].File
+	}
+	return file, after.KeptSec > before.KeptSec && after.LostSec > before.LostSec
+}
+
 // verify does not require the call: a system may make it rarely or never, and the node has ended all the same.
 func (s *callStop) verify(i *Injection, f *Findings) {
 	call := i.Fault.call()

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"syscall"
+	"slices"
 	"time"
 
 	"raftlab/chaos/internal/chain"
@@ -19,7 +19,7 @@ const byNewNode = "replaced"
 func init() {
 	Register(Type{
 		Kind: Chain, Does: "lets one short-lived leader follow the other, each with a bare majority that shares one node with the last",
-		Impact: Impact{Nodes: Ended}, Target: All, Uses: usesForChain, Timeout: changeTimeout + restartMax,
+		Impact: Impact{Nodes: Ended}, Target: All, Uses: usesOfPlan, Timeout: changeTimeout + restartMax,
 		Params: []Param{
 			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "for each leader, when it is cut off and what else happens; or single steps"},
 			{Name: "rounds", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "how often the plan is executed"},
@@ -30,20 +30,11 @@ func init() {
 			if f.Target != All {
 				return fmt.Errorf("the target must be all, not %s", f.Target)
 			}
-			_, err := chain.Parse(f.Word("plan"))
+			_, err := parsePlan(f.Word("plan"))
 			return err
 		},
 		New: func() Action { return &chained{} },
 	})
-}
-
-// plan is empty for other faults than Chain.
-func (f Fault) plan() chain.Plan {
-	if f.Kind != Chain {
-		return nil
-	}
-	plan, _ := chain.Parse(f.Word("plan")) // Check reports the error
-	return plan
 }
 
 // replacesRemoved is also true for a system whose adapter changes the members, because harness.Membership admits only new nodes.
@@ -52,42 +43,31 @@ func (f Fault) replacesRemoved(s harness.System) bool {
 	return f.Word("removed") == byNewNode || hasOnlyAdapter
 }
 
-// usesForChain adds up what the faults need that the plan contains.
-func usesForChain(f Fault, s harness.System) (all []harness.Ability, lacking error) {
-	change := Leave
+// usesOfPlan adds up what the faults of a plan need.
+func usesOfPlan(f Fault, s harness.System) (all []harness.Ability, lacking error) {
 	if f.replacesRemoved(s) {
-		change = Replace
+		f = f.with("removed", byNewNode)
 	}
 
-	parts := []Fault{{Kind: Partition}}
-	for _, part := range []struct {
-		need  chain.Need
-		fault Fault
-	}{
-		{chain.Kills, Fault{Kind: Crash}},
-		{chain.Pauses, Fault{Kind: Pause}},
-		{chain.PowerCuts, Fault{Kind: PowerCut}},
-		{chain.CallStops, Fault{Kind: Crash, Params: map[string]string{"after": "rename"}}},
-		{chain.Commands, Fault{Kind: change}},
-		{chain.NewNodes, Fault{Kind: Replace}},
-		{chain.Transfers, Fault{Kind: Transfer}},
-		{chain.Successors, Fault{Kind: Transfer, Params: map[string]string{"first": lost}}},
-		{chain.OneWayCuts, Fault{Kind: OneWay}},
-		{chain.DiskHangs, Fault{Kind: DiskHang}},
-	} {
-		if f.plan().Needs(part.need) {
-			parts = append(parts, part.fault)
+	plan := f.Plan()
+	for _, step := range plan.Actions() {
+		part, disturbs := f.faultOf(step)
+		if !disturbs || part.Kind.Type().Uses == nil || step.Does == chain.Fast { // virtual time has the clocks for this word
+			continue
 		}
-	}
+		if part.Kind == Transfer && plan.Needs(chain.Successors) {
+			part = part.with("first", lost)
+		}
 
-	for _, part := range parts {
 		abilities, err := part.Kind.Type().Uses(part, s)
 		all = Union(all, abilities)
-		if err != nil {
-			lacking = err
+		lacking = cmp.Or(err, lacking)
+		if step.AtDisk() {
+			all = Union(all, []harness.Ability{harness.StopAtCalls})
 		}
 	}
-	if f.plan().Needs(chain.Learners) && s != nil && !harness.Performs(s, harness.LearnerTask) {
+
+	if plan.Needs(chain.Learners) && s != nil && !harness.Performs(s, harness.LearnerTask) {
 		lacking = fmt.Errorf("%s has no command learner (%s): %w", s.Name(), declareCommands, harness.ErrUnsupported)
 	}
 	return all, lacking
@@ -105,16 +85,14 @@ func (f Fault) lacksStatus(s harness.System) error {
 
 type chained struct {
 	chain *chain.Chain // nil if the cluster cannot execute the plan
+	stage stage
 }
 
 func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
+	c.stage = stage{whole: i, zero: time.Now().Add(-i.From)}
 	config := chain.Config{
 		Cluster: i.Cluster, System: i.System, Load: i.Load, Nodes: i.Members, Random: i.Random,
-		Zero: time.Now().Add(-i.From), Journal: fromCompose(i.Cluster),
-		Kill: func(ctx context.Context, node string) error {
-			_, err := end(ctx, i, node, syscall.SIGKILL)
-			return err
-		},
+		Zero: c.stage.zero, Inject: c.stage.inject,
 		Patience: i.Patience, ReplacesRemoved: i.Fault.replacesRemoved(i.System),
 	}
 	if i.Past != nil {
@@ -123,7 +101,7 @@ func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
 		}
 	}
 
-	c.chain, err = chain.New(config, i.Fault.plan())
+	c.chain, err = chain.New(config, i.Fault.Plan())
 	return err
 }
 
@@ -132,11 +110,14 @@ func (c *chained) Act(ctx context.Context, i *Injection) (err error) {
 	return err
 }
 
-func (c *chained) Heal(ctx context.Context, _ *Injection) error {
+func (c *chained) Heal(ctx context.Context, i *Injection) error {
 	if c.chain == nil {
 		return nil
 	}
-	return c.chain.Heal(ctx)
+
+	err := c.chain.Heal(ctx)
+	i.Parts = c.stage.records()
+	return err
 }
 
 // Verify gives the outcome Unmet if the situation of the plan did not arise. That depends on the store, and is no failure of the lab.
@@ -151,5 +132,30 @@ func (c *chained) Verify(i *Injection, f *Findings) {
 		f.Say("%s", evidence)
 	} else {
 		f.unmet = append(f.unmet, evidence)
+	}
+	verifyParts(i.Record, f)
+}
+
+// verifyParts requires the evidence of each fault of a chain. A brief one may meet nothing, but not all of one type.
+func verifyParts(whole Record, f *Findings) {
+	var proven, reported []Kind
+	for _, part := range whole.Parts {
+		if part.Evidence.Outcome == Verified {
+			proven = append(proven, part.Fault.Kind)
+		}
+	}
+
+	for _, part := range whole.Parts {
+		kind := part.Fault.Kind
+		problem := part.Name() + ": " + part.Evidence.Says
+
+		switch {
+		case part.Evidence.Outcome == Verified, isCommand(part.Place.Word):
+		case part.Evidence.Outcome != Unmet:
+			f.missing = Union(f.missing, []string{problem})
+		case !slices.Contains(proven, kind) && !slices.Contains(reported, kind):
+			f.unmet = append(f.unmet, problem)
+			reported = append(reported, kind)
+		}
 	}
 }

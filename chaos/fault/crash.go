@@ -67,6 +67,9 @@ type crash struct {
 }
 
 func (c *crash) Apply(ctx context.Context, i *Injection) error {
+	if i.order.AtDisk() {
+		return i.armTrap()
+	}
 	if i.Fault.atCall() {
 		return c.stop.apply(ctx, i, harness.PowerCut{Keep: "all"})
 	}
@@ -143,7 +146,7 @@ func (c *crash) Verify(i *Injection, f *Findings) {
 		if during.State == harness.Exited {
 			i.verifyExit(f, node, during.Exit)
 		}
-		f.Require(another(before, after), "%s was not restarted", node)
+		i.verifyRestart(f, node)
 		f.Say("%s ended with exit code %d, %s", node, during.Exit, succession(before, after))
 	}
 	if i.Fault.atCall() {
@@ -162,6 +165,15 @@ func (c *crash) Verify(i *Injection, f *Findings) {
 // The function another reports whether the node runs after the fault in a new process.
 func another(before, after harness.Probe) bool {
 	return after.State == harness.Running && !after.Same(before)
+}
+
+// verifyRestart requires a new process after the heal. One that has ended again shows in another exit code.
+func (i *Injection) verifyRestart(f *Findings, node string) {
+	during := i.Seen.During[node]
+	after := i.Seen.After[node]
+
+	endedAgain := during.State == harness.Exited && after.State == harness.Exited && after.Exit != during.Exit
+	f.Require(endedAgain || another(i.Seen.Before[node], after), "%s was not restarted", node)
 }
 
 // succession returns the ids of the processes before and after a fault, such as "pid 100 → 200".

@@ -105,7 +105,8 @@ const FilledSize = 64 << 20
 
 // BreaksDisk reports whether the fault needs nodes that run on simulated disks.
 func (f Fault) BreaksDisk() bool {
-	return slices.Contains(diskKinds, f.Kind) || f.atCall() || f.plan().Needs(chain.PowerCuts|chain.CallStops)
+	breaks := func(part Fault) bool { return slices.Contains(diskKinds, part.Kind) || part.atCall() }
+	return slices.ContainsFunc(f.Planned(), breaks) || slices.ContainsFunc(f.Plan().Actions(), chain.Step.AtDisk)
 }
 
 // background reports whether the fault only sets the time of an fsync. It may last a whole run, so its heal must not hide that a node has
@@ -161,6 +162,9 @@ type brokenDisk struct {
 func (b *brokenDisk) Apply(ctx context.Context, i *Injection) (err error) {
 	if b.before, err = reachDisks(ctx, i); err != nil {
 		return err
+	}
+	if i.order.AtDisk() {
+		return i.armTrap()
 	}
 	err = atOnce(i.Nodes, "disk of", func(node string) error { return i.Cluster.(harness.Disker).SetDisk(ctx, node, b.disk(i.Fault)) })
 	if err == nil && i.Fault.Kind == DiskFilled {

@@ -188,7 +188,8 @@ func (f *Findings) Say(format string, args ...any) {
 func (f *Findings) Dropped(n uint64) { f.dropped += n }
 
 // checkTargets requires that the injection and the heal returned no error. It also requires that each target ran before the fault
-// and runs after the heal, unless another fault has stopped the target.
+// and is not paused after the heal, unless another fault has stopped the target. If a target has ended, that may be the effect of the
+// fault, and the checks of the run judge it.
 func checkTargets(nodes []string, o Observations) *Findings {
 	f := &Findings{}
 	for _, node := range nodes {
@@ -202,8 +203,13 @@ func checkTargets(nodes []string, o Observations) *Findings {
 		}
 		after, probed := o.After[node]
 		f.Require(probed, "%s could not be probed after the fault", node)
-		f.Require(!probed || after.State == harness.Running || slices.Contains(o.HeldAfter, node),
-			"the process of %s was not running after the heal (state: %s)", node, after.State)
+		switch {
+		case !probed, after.State == harness.Running, slices.Contains(o.HeldAfter, node):
+		case after.State == harness.Exited:
+			f.Say("after the heal, %s had ended with exit code %d", node, after.Exit)
+		default:
+			f.Require(false, "the process of %s was not running after the heal (state: %s)", node, after.State)
+		}
 	}
 	if o.Unsupported {
 		f.Skip("%s", o.ApplyError)

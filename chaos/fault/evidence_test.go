@@ -96,7 +96,7 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		{"crash and restart", &crash{}, died, Verified, "pid 100 → 200"},
 		{"crash that did not end the process", &crash{}, with(died, func(o *Observations) { o.During = probes(running) }), Indeterminate, "had not ended"},
 		{"crash by another signal", &crash{}, with(died, func(o *Observations) { o.During = probes(harness.Probe{State: harness.Exited, Exit: 1}) }), Indeterminate, "ended with exit code 1, not by SIGKILL"},
-		{"crash without a restart", &crash{}, with(died, func(o *Observations) { o.After = probes(killed) }), Indeterminate, "not running after the heal (state: exited)"},
+		{"crash without a restart", &crash{}, with(died, func(o *Observations) { o.After = probes(killed) }), Indeterminate, "was not restarted"},
 		{"crash after which the old process runs", &crash{}, with(died, func(o *Observations) { o.After = probes(running) }), Indeterminate, "n1 was not restarted"},
 		{"crash of a node that was down", &crash{}, with(died, func(o *Observations) { o.Before = probes(killed) }), Skipped, "n1 was not running before the fault (state: exited)"},
 		{"crash without a probe during the fault", &crash{}, with(died, func(o *Observations) { o.During = nil }), Indeterminate, "had not ended"},

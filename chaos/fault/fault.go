@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -139,6 +140,13 @@ func (f Fault) complete(t Type) error {
 		return fmt.Errorf("%w %s: %w", ErrFault, f.Kind, err)
 	}
 	return nil
+}
+
+// with returns a copy that has a parameter.
+func (f Fault) with(name, value string) Fault {
+	f.Params = maps.Collect(maps.All(f.Params))
+	f.Params[name] = value
+	return f
 }
 
 // Validate returns an error if ParseFault would refuse the fault.

@@ -15,7 +15,7 @@ func (r Record) partsFromEvents() (parts []Record) {
 	}
 
 	for n, round := range r.Chain.Rounds {
-		end := r.To
+		end := max(r.To, r.HealedAt)
 		if n+1 < len(r.Chain.Rounds) {
 			end = r.Chain.Rounds[n+1].From
 		}
@@ -29,7 +29,7 @@ func (r Record) partsFromEvents() (parts []Record) {
 
 		for _, e := range events {
 			if _, injects := faultOfWord[e.What]; injects {
-				parts = append(parts, r.notedPart(n+1, e, []string{e.Node}, cmp.Or(notedEnd(round, e), end)))
+				parts = append(parts, r.notedPart(n+1, e, []string{subjectOf(e, r.Members)}, cmp.Or(notedEnd(round, e), end)))
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func (r Record) partsFromEvents() (parts []Record) {
 
 // notedPart takes an event for the evidence of its fault.
 func (r Record) notedPart(round int, e chain.Event, nodes []string, end time.Duration) Record {
-	f := faultOfWord[e.What]
+	f, _ := r.Fault.faultOf(chain.Step{Does: e.What})
 	f.Target = Named(nodes)
 
 	part := Record{
@@ -46,13 +46,18 @@ func (r Record) notedPart(round int, e chain.Event, nodes []string, end time.Dur
 		From: e.At, InForce: e.At, To: max(end, e.At+1), HealedAt: max(end, e.At+1),
 		Evidence: Evidence{Outcome: Verified, Says: e.String()},
 	}
-	part.SetEffects(Union(r.Members, nodes), Effect{})
+	if !isCommand(e.What) {
+		part.SetEffects(Union(r.Members, nodes), Effect{})
+	}
 	return part
 }
 
 // notedEnd returns when the node of an event took part again, or zero if that was at the end of the round.
 func notedEnd(round chain.Round, e chain.Event) time.Duration {
-	if e.What == chain.Restart || e.What == chain.Interrupt || e.Peer != "" {
+	if chain.Removals.Has(e.What) {
+		return 0
+	}
+	if e.What == chain.Restart || e.What == chain.Interrupt || isCommand(e.What) {
 		return e.At
 	}
 
@@ -72,4 +77,12 @@ func notedEnd(round chain.Round, e chain.Event) time.Duration {
 		}
 	}
 	return 0
+}
+
+// subjectOf returns the node that a command was about, or else the node of the event.
+func subjectOf(e chain.Event, members []string) string {
+	if e.What == chain.Transfer && !slices.Contains(members, e.Peer) { // the leader has chosen
+		return e.Node
+	}
+	return cmp.Or(e.Peer, e.Node)
 }

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
+	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
 
@@ -122,6 +123,9 @@ type Injection struct {
 	// Past returns the faults of the run that have ended, so that a chain need not measure the store again. It may be nil.
 	Past func() []Record
 
+	order chain.Order          // zero unless the fault is a part of a chain
+	trap  containers.ArmedTrap // nil unless that order waits for a disk call
+
 	action Action
 	stops  stops
 	tried  bool // Inject has begun to apply the fault
@@ -143,6 +147,9 @@ func (i *Injection) Prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
 	i.action = i.newAction()
+	if i.order.Does == chain.Fast {
+		i.action = &simulatedClock{}
+	}
 	i.Seen.Relayed = harness.Relayed(i.Cluster)
 	var err, unread error
 	i.Seen.Before, err = Probe(ctx, i.Cluster, i.Nodes)
@@ -159,7 +166,10 @@ func (i *Injection) Inject(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, i.timeout())
 	defer cancel()
 
-	err := cmp.Or(i.Fault.reaches(i.Nodes, Except(i.Nodes, i.Services)), i.Fault.Supports(i.Cluster, i.System))
+	err := i.Fault.reaches(i.Nodes, Except(i.Nodes, i.Services))
+	if err == nil && i.order.Does == "" { // a chain has asked for all its parts
+		err = i.Fault.Supports(i.Cluster, i.System)
+	}
 	if err == nil {
 		i.tried = true
 		err = i.action.Apply(ctx, i)

@@ -71,7 +71,12 @@ func (p *partition) Apply(ctx context.Context, i *Injection) (err error) {
 	if err := i.Fault.Fits(i.Nodes, i.Members, i.Services...); err != nil {
 		return err
 	}
-	p.cut, err = i.Cluster.(harness.Networker).Cut(ctx, p.links)
+
+	cut := i.order.Gate
+	if cut == nil {
+		cut = i.Cluster.(harness.Networker).Cut
+	}
+	p.cut, err = cut(ctx, p.links)
 	return err
 }
 
@@ -117,6 +122,10 @@ func (p *partition) Verify(i *Injection, f *Findings) {
 	}
 	f.Require(len(p.left) == 0, "%s not removed by the heal", humanize.Count(len(p.left), "rule"))
 	f.Dropped(total)
+	if i.order.Gate != nil {
+		f.Say("%s held", humanize.Count(int(total), "message"))
+		return
+	}
 	f.Say("%s %s dropped by %s", humanize.Thousands(total), dropUnit(i.Seen.Relayed), humanize.Count(len(p.dropped), "rule"))
 }
 

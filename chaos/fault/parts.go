@@ -3,6 +3,8 @@ package fault
 import (
 	"cmp"
 	"slices"
+
+	"raftlab/chaos/internal/chain"
 )
 
 // Injections returns the faults that a run has injected, in the order of their starts. A chain is replaced by its parts, and a
@@ -22,4 +24,15 @@ func Injections(records ...Record) (all []Record) {
 	all = slices.DeleteFunc(all, func(r Record) bool { return r.Evidence.Outcome == Skipped })
 	slices.SortStableFunc(all, func(a, b Record) int { return cmp.Compare(a.From, b.From) })
 	return all
+}
+
+// IsPart reports whether a chain has injected the fault.
+func (r Record) IsPart() bool { return r.Place.Round > 0 }
+
+// RemovesNodes reports whether the targets were to leave the cluster. In a chain, the commands that add them have the same type.
+func (r Record) RemovesNodes() bool {
+	if isCommand(r.Place.Word) {
+		return chain.Removals.Has(r.Place.Word)
+	}
+	return r.Fault.Kind == Leave || r.Fault.Kind.Type().Impact.Members == Leaves
 }

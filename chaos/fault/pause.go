@@ -56,7 +56,7 @@ func (p *pause) Verify(i *Injection, f *Findings) {
 		if stopped, known := p.stopped[node]; known && during.State == harness.Paused {
 			f.Require(during.Ran == stopped.Ran, "%s ran while it was paused: its threads got a CPU %d times", node, during.Ran-stopped.Ran)
 		}
-		f.Require(after.Same(before), "%s runs as another process after the fault (%s)", node, succession(before, after))
+		f.Require(after.Same(before) || after.State == harness.Exited, "%s runs as another process after the fault (%s)", node, succession(before, after))
 		if p.onlyNetwork {
 			f.Say("the network of %s stood still, and its code continued", node)
 		} else {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 )
@@ -50,7 +51,14 @@ func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
 	if p.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
+	if i.order.AtDisk() {
+		return i.armTrap()
+	}
+
 	cut.Hold = heldFor
+	if i.order.Does == chain.Power {
+		cut.Hold = i.order.Hold
+	}
 	if cut.Keep == "some" {
 		cut.Gather = gatherFor
 	}
@@ -77,7 +85,7 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		during := i.Seen.During[node]
 		f.Require(during.State == harness.Exited && during.Exit == killedExit, "%s was not ended by SIGKILL during the fault", node)
-		f.Require(another(i.Seen.Before[node], i.Seen.After[node]), "%s was not restarted", node)
+		i.verifyRestart(f, node)
 
 		before, read := p.before[node]
 		after, again := p.after[node]
@@ -109,6 +117,11 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 
 	if i.Fault.atCall() { // the moment is the point of this fault: after an fsync, there may be nothing to lose
 		p.stop.verify(i, f)
+		return
+	}
+
+	if i.order.Does == chain.Power { // the chain has chosen the moment
+		f.Say("the disk of %s counted the power cut", i.Nodes[0])
 		return
 	}
 

@@ -373,9 +373,21 @@ func offset(word string) (time.Duration, error) {
 // Random returns a generator of random numbers. Each combination of seed and stream has its own sequence of numbers.
 func Random(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
 
+// Planned returns all faults that the schedule may inject: see fault.Fault.Planned.
+func (s Schedule) Planned() (all []fault.Fault) {
+	for _, e := range s.Events {
+		all = append(all, e.Fault.Planned()...)
+	}
+	return all
+}
+
+func (s Schedule) plans(kind fault.Kind) bool {
+	return slices.ContainsFunc(s.Planned(), func(f fault.Fault) bool { return f.Kind == kind })
+}
+
 // DiskSize returns the size in bytes that the disk of each node must have, or 0 if any size is sufficient.
 func (s Schedule) DiskSize() int64 {
-	if slices.ContainsFunc(s.Events, func(e Event) bool { return e.Fault.Kind == fault.DiskFilled }) {
+	if s.plans(fault.DiskFilled) {
 		return fault.FilledSize
 	}
 	return 0
@@ -388,5 +400,5 @@ func (s Schedule) BreaksDisks() bool {
 
 // Upgrades reports whether the schedule changes the build of a node.
 func (s Schedule) Upgrades() bool {
-	return slices.ContainsFunc(s.Events, func(e Event) bool { return e.Fault.Kind == fault.Upgrade })
+	return s.plans(fault.Upgrade)
 }

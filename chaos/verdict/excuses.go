@@ -49,7 +49,7 @@ func whole(present bool) []harness.Interval {
 
 // diskFailed includes a repair that has taken writes from a node, unless the user has asked for a fault that does so.
 func (j *judge) diskFailed() []harness.Interval {
-	return whole(j.Failed.Disk != "" || slices.ContainsFunc(j.Faults, func(f fault.Record) bool {
+	return whole(j.Failed.Disk != "" || slices.ContainsFunc(fault.Injections(j.Faults...), func(f fault.Record) bool {
 		return !f.Fault.Kind.Type().Impact.Forgets && slices.ContainsFunc(f.Refusals, func(r fault.Refusal) bool { return r.Undone })
 	}))
 }

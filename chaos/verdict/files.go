@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/panics"
 	"raftlab/chaos/internal/records"
@@ -113,6 +112,7 @@ func withoutStops(log []byte, stop *regexp.Regexp) []byte {
 // withoutRefusals blanks the parts of a log in which the node refused to run with damaged files, or with a disk that returned errors. A
 // panic is a usual way to refuse.
 func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
+	faults = fault.Injections(faults...)
 	for _, f := range faults {
 		for _, r := range f.Refusals {
 			for at := max(r.LogFrom, 0); r.Node == node && at < min(r.LogTo, len(log)); at++ {
@@ -122,11 +122,8 @@ func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
 	}
 
 	for _, f := range faults { // only now, because this moves the rest of the log
-		if stop := stopsFor[f.Fault.Kind]; stop != nil && f.Evidence.Outcome != fault.Skipped && slices.Contains(f.Nodes, node) {
+		if stop := stopsFor[f.Fault.Kind]; stop != nil && slices.Contains(f.Nodes, node) {
 			log = withoutStops(log, stop)
-		}
-		if f.Chain.Has(node, chain.Fail) {
-			log = withoutStops(log, stopsFor[fault.DiskError])
 		}
 	}
 	return log

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
@@ -88,7 +87,7 @@ const rejoinWithin = 10 * time.Second
 // withoutExplained leaves out what a correct node may forget because of a fault.
 func withoutExplained(findings []harness.Finding, faults []fault.Record) []harness.Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(found harness.Finding) bool {
-		return slices.ContainsFunc(faults, func(f fault.Record) bool { return explains(f, found) })
+		return slices.ContainsFunc(fault.Injections(faults...), func(f fault.Record) bool { return explains(f, found) })
 	})
 }
 
@@ -101,20 +100,13 @@ func explains(f fault.Record, found harness.Finding) bool {
 	impact := kind.Type().Impact
 
 	// The process of a node that has left may drop its state, and join as a new member.
-	leaves := kind == fault.Leave || impact.Members == fault.Leaves || removes(f.Chain, found.Node)
+	leaves := f.RemovesNodes()
 	if found.Rule != harness.VotePersistent {
 		return leaves && lastedUntil(found.At-rejoinWithin)
 	}
 
 	losesFiles := impact.Forgets || kind == fault.BitFlip || kind == fault.Wipe
 	delaysWrites := slices.Contains([]fault.Kind{fault.DiskHang, fault.DiskSlow, fault.DiskError, fault.DiskFull, fault.DiskFilled, fault.Failpoint}, kind)
-	delaysWrites = delaysWrites || f.Chain.Has(found.Node, chain.Hang, chain.Fail)
 	mayRestoreBackup := kind == fault.Command
 	return (leaves || losesFiles || delaysWrites || mayRestoreBackup) && lastedUntil(found.Since)
-}
-
-// removes reports whether a leader of a chain was asked to remove the node.
-func removes(c *chain.Record, node string) bool {
-	removals := chain.Item{chain.Remove, chain.RemoveEarly, chain.Shrink, chain.Expel}
-	return slices.ContainsFunc(c.Events(), func(e chain.Event) bool { return e.Peer == node && removals.Has(e.What) })
 }

@@ -1,9 +1,13 @@
 package containers
 
+import "time"
+
 // Simulated is a cluster of programs in virtual time, where the lab provides their clocks, sockets and disks.
 type Simulated interface {
 	// SetClockRate lets the clocks of a node run so many times as fast as the lab's. They keep the lead that they have gained.
 	SetClockRate(node string, rate int) error
+	// ReadClock returns what the monotonic clock of a node shows.
+	ReadClock(node string) (time.Time, error)
 	// LimitBuffers limits what a connection holds for its receiver, as tcp_wmem and tcp_rmem do (tcp(7)). Zero ends the limit.
 	LimitBuffers(bytes int)
 	// Arm sets a trap at the disk of a node.
@@ -31,8 +35,14 @@ const (
 
 // ArmedTrap is a Trap at a disk.
 type ArmedTrap interface {
-	// Sprung returns the call and its file. Both are empty until the call has come.
-	Sprung() (call, file string)
+	// Sprung is zero until the call has come.
+	Sprung() TrappedCall
 	// Disarm returns how many calls the trap has counted.
 	Disarm() (calls int)
+}
+
+// TrappedCall is the call at which a trap has sprung.
+type TrappedCall struct {
+	Name, File string
+	At         time.Time
 }

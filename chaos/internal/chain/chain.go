@@ -22,7 +22,6 @@ type Config struct {
 	Nodes   []string
 	Random  *rand.Rand
 	Zero    time.Time // of the history
-	Journal bool      // see harness.PowerCut
 
 	Earlier *Record // of the last chain of this run; nil if there was none
 
@@ -31,8 +30,8 @@ type Config struct {
 	// ReplacesRemoved lets an empty node take the place of a removed one. Otherwise, the same node returns with its data.
 	ReplacesRemoved bool
 
-	// Kill returns when the process of the node has ended.
-	Kill func(ctx context.Context, node string) error
+	// Inject returns the faults that it has begun, also after an error. The end of ctx leaves none of them half done.
+	Inject func(ctx context.Context, o Order) ([]*Injection, error)
 }
 
 // Chain executes a plan. One goroutine calls Run, and then Heal.
@@ -53,14 +52,12 @@ type Chain struct {
 	// What Heal must undo.
 	gate             *gate // nil if the backend has no tap
 	removeGate       func()
-	cuts             []harness.Cut
-	closed           []harness.Link
-	cutSince, resent time.Time // of partitions
+	inForce          []*Injection   // the oldest first
+	cuts             []cut          // of steps
+	linked           []harness.Link // open despite these cuts
+	held             []harness.Link // closed at the gate, without a fault
+	cutSince, resent time.Time      // of partitions
 	clients          clients
-	killed, paused   []string
-	deaf, mute       []string       // by steps; a node that is cut off is both
-	linked           []harness.Link // open, although their nodes are deaf or mute
-	fast, hung       []string
 	members          members
 
 	// The state of one round.
@@ -173,7 +170,7 @@ func (c *Chain) runRound(ctx context.Context) {
 		c.miss("the moment for the late message to %s did not come", c.late[0].To)
 	}
 	if c.majority == nil {
-		c.noteEach(Heal, sets.Intersect(c.Nodes, slices.Concat(c.faulty(), c.fast)))
+		c.noteEach(Heal, sets.Intersect(c.Nodes, slices.Concat(c.faulty(), c.fast())))
 	}
 	c.majority = nil
 }
@@ -236,9 +233,9 @@ func (c *Chain) reunite(ctx context.Context) {
 	c.late = nil
 	c.linked = nil
 
-	c.setClocks(c.fast, 1)
-	c.fast = nil
-	c.heal(ctx, c.Nodes)
+	c.cuts = nil
+	c.applyCuts(ctx)
+	c.end(ctx, c.inForce)
 }
 
 // Heal undoes all that Run has left. It can be repeated.

@@ -133,7 +133,7 @@ func (c *Chain) arrival() time.Duration {
 // runCommand is the step of a command. If a fault may block the command, the next steps overlap with it.
 func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	at := c.resolve(ctx, cmp.Or(s.At, TheLeader))
-	if at == "" || slices.Contains(c.killed, at) {
+	if at == "" || slices.Contains(c.killed(), at) {
 		c.miss("no node could get the command %s", s.Does)
 		return
 	}

@@ -17,5 +17,7 @@
 // An item can also be a single [Step], as in cut:b,compact:leader,need:b. Package rounds generates such plans. Each item has a condition,
 // and each round ends with a heal, after which all nodes must make progress.
 //
+// The package only decides when and where. It gives an [Order] for each fault to package fault, which injects, heals and proves it.
+//
 // The package judges nothing: the usual checks do. Its [Record] says who led, who was connected, and whether the situation of the plan arose.
 package chain

@@ -9,40 +9,101 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file injects and heals the faults of steps.
+// This file orders faults, and knows which are in force.
 
-const (
-	fastRate = 4
-	// smallBuffer is the default of tcp_wmem (tcp(7)). With it, a small snapshot blocks its sender as a large one would.
-	smallBuffer = 16 << 10
-)
+// smallBuffer is the default of tcp_wmem (tcp(7)). With it, a small snapshot blocks its sender as a large one would.
+const smallBuffer = 16 << 10
 
-func (c *Chain) inject(ctx context.Context, fault Word, nodes []string) {
-	switch fault {
+// inject executes a word that begins or ends a fault.
+func (c *Chain) inject(ctx context.Context, word Word, nodes []string) {
+	c.disturb(ctx, Order{Step: Step{Does: word}, Nodes: nodes})
+}
+
+func (c *Chain) disturb(ctx context.Context, o Order) {
+	switch o.Does {
 	case Cut, Deaf, Mute:
-		c.cut(ctx, fault, nodes)
-		c.noteEach(fault, nodes)
-	case Kill:
-		c.kill(ctx, Kill, nodes)
-	case Restart:
-		c.kill(ctx, Restart, nodes)
-		c.start(ctx, nodes)
-	case Power:
-		c.cutPower(ctx, nodes)
-	case Pause:
-		c.pause(ctx, nodes)
-	case Fast:
-		c.fast = slices.Concat(c.fast, nodes)
-		c.setClocks(nodes, fastRate)
-		c.noteEach(fault, nodes)
+		c.cut(ctx, o.Does, o.Nodes)
+		for _, node := range o.Nodes {
+			c.note(Event{What: o.Does, Node: node, Count: o.Nth, When: o.When})
+		}
 	case Throttle:
 		c.simulated.LimitBuffers(smallBuffer)
 	case Lose:
-		c.lose(ctx, nodes)
+		c.lose(ctx, o.Nodes)
 	case Heal:
-		c.noteEach(Heal, sets.Intersect(nodes, c.faulty()))
-		c.heal(ctx, nodes)
+		c.noteEach(Heal, sets.Intersect(o.Nodes, c.faulty()))
+		c.heal(ctx, o.Nodes)
+	case Restart:
+		c.hit(ctx, o)
+		c.start(ctx, o.Nodes)
+	default:
+		c.hit(ctx, o)
 	}
+}
+
+// hit orders a fault at those of its nodes that run, and notes it.
+func (c *Chain) hit(ctx context.Context, o Order) {
+	if !c.requireRunning(ctx, o.Nodes) {
+		return
+	}
+	if (Item{Kill, Restart, Power}).Has(o.Does) {
+		c.resume(ctx, o.Nodes)
+	}
+	if o.Does == Fast { // it holds for later processes too
+		o.Nodes = without(o.Nodes, c.fast()...)
+	} else {
+		o.Nodes = c.running(ctx, o.Nodes)
+	}
+
+	if o.NamesType() {
+		c.hitWithType(ctx, o)
+		return
+	}
+	for _, f := range c.order(ctx, o) {
+		c.note(Event{What: o.Does, Node: f.Nodes[0], Count: o.Nth, When: o.When})
+	}
+}
+
+// hitWithType is for a fault of which the chain knows only what its Injection says.
+func (c *Chain) hitWithType(ctx context.Context, o Order) {
+	if len(o.Nodes) == 0 {
+		c.miss("no node ran for the step %s:%s", o.Does, o.Node)
+		return
+	}
+
+	o.Seed = c.Random.Uint64()
+	for _, f := range c.order(ctx, o) {
+		c.note(Event{What: Injected, Node: f.Nodes[0], Fault: f.Name, Count: o.Nth, When: o.When})
+	}
+	c.end(ctx, c.inState(Over))
+	c.followCluster(ctx)
+
+	// The clients are idle between two steps, and most faults act only on a message or a disk call.
+	c.write(ctx, c.leader, min(writesAtOnce, c.clients.desk.Waiting()-spareClients))
+	sleep.For(ctx, c.arrival())
+}
+
+// followCluster follows a fault that may have replaced a node. The new node gets the letter of the old one.
+func (c *Chain) followCluster(ctx context.Context) {
+	now := harness.Names(c.Cluster)
+	newcomers := without(now, c.Nodes...)
+	if len(newcomers) == 0 {
+		return
+	}
+
+	for letter, node := range c.named {
+		if !slices.Contains(now, node) {
+			c.named[letter] = newcomers[0]
+		}
+	}
+	for _, node := range newcomers {
+		if c.gate != nil {
+			c.gate.admit(node)
+		}
+	}
+	c.Nodes = now
+	c.applyCuts(ctx)
+	c.currentLeader(ctx)
 }
 
 func (c *Chain) noteEach(word Word, nodes []string) {
@@ -51,90 +112,57 @@ func (c *Chain) noteEach(word Word, nodes []string) {
 	}
 }
 
-func (c *Chain) setClocks(nodes []string, rate int) {
-	for _, node := range nodes {
-		c.fail(c.simulated.SetClockRate(node, rate))
+// order is the only way in which a chain injects a fault.
+func (c *Chain) order(ctx context.Context, o Order) []*Injection {
+	if len(o.Nodes) == 0 {
+		return nil
 	}
+
+	o.Round = len(c.record.Rounds)
+	o.Members = c.Nodes
+	o.Leader = c.leader
+	injections, err := c.Inject(ctx, o)
+	c.inForce = append(c.inForce, injections...)
+	c.fail(err)
+	return injections
 }
 
-func (c *Chain) cut(ctx context.Context, fault Word, nodes []string) {
-	c.linked = slices.DeleteFunc(c.linked, touching(nodes...))
-	if fault != Mute {
-		c.deaf = slices.Concat(c.deaf, nodes)
+// end heals the latest fault first, because the heal of an earlier one may start a node.
+func (c *Chain) end(ctx context.Context, faults []*Injection) {
+	for _, f := range slices.Backward(faults) {
+		err := f.Heal(ctx)
+		c.fail(err)
+		if err == nil { // otherwise, Heal tries again
+			c.inForce = sets.Filter(c.inForce, func(other *Injection) bool { return other != f })
+		}
 	}
-	if fault != Deaf {
-		c.mute = slices.Concat(c.mute, nodes)
-	}
-	c.applyCuts(ctx)
-}
-
-func (c *Chain) applyCuts(ctx context.Context) { c.closeOnly(ctx, c.isCut) }
-
-func (c *Chain) isCut(l harness.Link) bool {
-	isAffected := slices.Contains(c.mute, l.From) || slices.Contains(c.deaf, l.To)
-	return isAffected && !slices.Contains(c.linked, l)
-}
-
-// link gives two nodes the time for a few messages, before the next step lets others take part.
-func (c *Chain) link(ctx context.Context, node, peer string) {
-	both := []harness.Link{{From: node, To: peer}, {From: peer, To: node}}
-	if peer == "" || peer == node || !slices.ContainsFunc(both, c.isCut) {
-		c.miss("the step link needs another node from which %s is cut off", node)
-		return
-	}
-
-	c.linked = append(c.linked, both...)
-	c.applyCuts(ctx)
-	c.note(Event{What: Link, Node: node, Peer: peer})
-	sleep.For(ctx, c.arrival())
-}
-
-func (c *Chain) lose(ctx context.Context, nodes []string) {
-	links := touching(nodes...)
-	if !await(ctx, sampling, func() bool { return len(c.gate.waiting(links)) > 0 }) {
-		c.miss("no message waited that could be lost")
-		return
-	}
-	c.fail(c.gate.reset(ctx, links))
-	c.noteEach(Lose, sets.Intersect(nodes, c.faulty()))
-	sleep.For(ctx, tick)
-}
-
-func (c *Chain) cutPower(ctx context.Context, nodes []string) {
-	c.resume(ctx, nodes)
-	nodes = c.running(ctx, nodes)
-	if !c.requireRunning(ctx, nodes) {
-		return
-	}
-
-	ctx, cancel := uninterrupted(ctx)
-	defer cancel()
-	before := c.disks(ctx, nodes)
-	c.killed = append(c.killed, nodes...)
-	cut := harness.PowerCut{Keep: "none", Journal: c.Journal, Seed: c.Random.Uint64()}
-	c.fail(c.Cluster.(harness.Disker).CutPower(ctx, nodes, cut))
-	c.noteStops(ctx, Power, nodes, before)
 }
 
 // heal lets some nodes take part again. Their links to nodes that are cut off stay closed.
 func (c *Chain) heal(ctx context.Context, nodes []string) {
-	for _, node := range sets.Intersect(nodes, c.hung) {
-		c.fail(c.Cluster.(harness.Disker).SetDisk(ctx, node, harness.Disk{}))
-		c.requireRunning(ctx, []string{node})
-	}
-	c.hung = without(c.hung, nodes...)
-
-	c.deaf = without(c.deaf, nodes...)
-	c.mute = without(c.mute, nodes...)
+	c.cuts = slices.DeleteFunc(c.cuts, func(cut cut) bool { return slices.Contains(nodes, cut.node) })
 	c.applyCuts(ctx)
-	c.resume(ctx, nodes)
-	c.start(ctx, nodes)
+
+	isDue := func(f *Injection) bool { return f.Word != Fast && !cutWords.Has(f.Word) }
+	c.end(ctx, sets.Filter(hitting(c.inForce, nodes), isDue))
 }
 
-// faulty returns the nodes that cannot take part. One with a fast clock can.
-func (c *Chain) faulty() []string { return slices.Concat(c.deaf, c.mute, c.killed, c.paused, c.hung) }
+// start starts those of the nodes that a fault has ended.
+func (c *Chain) start(ctx context.Context, nodes []string) {
+	c.end(ctx, hitting(c.inState(Ended), nodes))
+}
 
-// healthy returns the nodes that run, and reach each other.
-func (c *Chain) healthy(ctx context.Context) []string {
-	return c.running(ctx, without(c.Nodes, c.faulty()...))
+// resume reports whether a node was paused.
+func (c *Chain) resume(ctx context.Context, nodes []string) bool {
+	pauses := hitting(c.inState(Paused), nodes)
+	c.end(ctx, pauses)
+	return len(pauses) > 0
+}
+
+func hitting(faults []*Injection, nodes []string) []*Injection {
+	return sets.Filter(faults, func(f *Injection) bool { return len(sets.Intersect(f.Nodes, nodes)) > 0 })
+}
+
+func (c *Chain) inState(states ...State) []*Injection {
+	return sets.Filter(c.inForce, func(f *Injection) bool { return slices.Contains(states, f.State) })
 }

@@ -18,8 +18,9 @@ type gate struct {
 	mu      sync.Mutex // never held during a call of the tap
 	nodes   []string
 	open    func(harness.Link) bool
-	queues  []*queue // the oldest first
-	usesTCP bool     // one node has sent another something over TCP
+	cuts    []*gateCut // they close links, whatever `open` says
+	queues  []*queue   // the oldest first
+	usesTCP bool       // one node has sent another something over TCP
 }
 
 // queue is what waits in one direction of one connection.
@@ -47,6 +48,8 @@ func ofRaft(messages []message) []message {
 
 func anyLink(harness.Link) bool { return true }
 
+func noLink(harness.Link) bool { return false }
+
 // Tapped implements containers.Listener.
 func (g *gate) Tapped(tap containers.Tap, _ error) { g.tap = tap }
 
@@ -65,6 +68,17 @@ func (g *gate) holds(p containers.Piece, datagram bool) bool {
 	}
 
 	g.usesTCP = g.usesTCP || !datagram
+	if !g.enqueue(p, link, datagram) {
+		return false
+	}
+	for _, cut := range g.cuts {
+		cut.count(link)
+	}
+	return true
+}
+
+// enqueue reports whether the piece must wait. The caller holds g.mu.
+func (g *gate) enqueue(p containers.Piece, link harness.Link, datagram bool) bool {
 	for _, q := range g.queues {
 		if q.conn == p.Conn && q.fromClient == p.FromClient {
 			q.data = append(q.data, p.Data...)
@@ -72,11 +86,16 @@ func (g *gate) holds(p containers.Piece, datagram bool) bool {
 		}
 	}
 
-	if g.open(link) {
+	if g.passes(link) {
 		return false
 	}
 	g.queues = append(g.queues, &queue{Link: link, conn: p.Conn, fromClient: p.FromClient, datagram: datagram, data: slices.Clone(p.Data)})
 	return true
+}
+
+// passes reports whether a link is open and not cut. The caller holds g.mu.
+func (g *gate) passes(link harness.Link) bool {
+	return g.open(link) && !slices.ContainsFunc(g.cuts, func(c *gateCut) bool { return c.closes(link) })
 }
 
 // admit lets the gate hold the messages of a new node too.
@@ -91,9 +110,13 @@ func (g *gate) openOnly(ctx context.Context, links func(harness.Link) bool) erro
 	g.mu.Lock()
 	g.open = links
 	g.mu.Unlock()
+	return g.flush(ctx)
+}
 
+// flush delivers what no longer has to wait.
+func (g *gate) flush(ctx context.Context) error {
 	for {
-		waiting := g.waiting(links)
+		waiting := g.waiting(g.passes)
 		if len(waiting) == 0 {
 			return nil
 		}

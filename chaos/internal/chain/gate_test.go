@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
 )
 
@@ -16,8 +15,6 @@ type wire struct {
 	sent, arrived [3]string
 	broken        [3]bool
 }
-
-func noLink(harness.Link) bool { return false }
 
 func closedWire() *wire {
 	w := &wire{gate: &gate{nodes: []string{"n1", "n2"}, open: noLink}}

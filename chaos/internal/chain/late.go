@@ -75,7 +75,7 @@ func (c *Chain) releaseDue(ctx context.Context, wrote bool) bool {
 		// Without pre-vote, the candidate goes on to later terms. An old vote does most harm in a term that is not over.
 		c.connect(ctx, r.Majority)
 		poll(ctx, c.elections(2), func() bool { return c.status(ctx, former.Leader).Term >= r.Term })
-		c.control(ctx, c.Nodes)
+		c.holdAll(ctx)
 		r.To = c.now()
 	}
 

@@ -2,28 +2,17 @@ package chain
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"time"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
-	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
 
 // This file injects a fault in the middle of something that a node seldom does.
 
-var trapFaults = map[Word]containers.TrapFault{
-	Kill: containers.KillAfter, Power: containers.CutPowerAfter, Fail: containers.ReturnError, Hang: containers.Hang,
-}
-
-const (
-	// exitMax is how long a node may need to end after a disk error, as for the fault disk-error.
-	exitMax = 5 * time.Second
-	// receivedUnit is no power of two, so that its multiples fall into different pieces of a snapshot.
-	receivedUnit = 48 << 10
-)
+// receivedUnit is no power of two, so that its multiples fall into different pieces of a snapshot.
+const receivedUnit = 48 << 10
 
 // injectAtMoment reports whether the round can go on.
 func (c *Chain) injectAtMoment(ctx context.Context, s Step, node string) bool {
@@ -35,8 +24,8 @@ func (c *Chain) injectAtMoment(ctx context.Context, s Step, node string) bool {
 		for range routineWrites {
 			c.writeAll(ctx, c.leader, 1)
 		}
-	} else if slices.Contains(c.killed, node) { // the calls of its start must not count
-		c.cut(ctx, Cut, []string{node})
+	} else if slices.Contains(c.killed(), node) { // the calls of its start must not count
+		c.cut(ctx, stepwise, []string{node})
 		c.start(ctx, []string{node})
 		poll(ctx, c.elections(1), func() bool { return c.status(ctx, node).Role != "" })
 	}
@@ -56,40 +45,31 @@ func (c *Chain) injectAtMoment(ctx context.Context, s Step, node string) bool {
 const routineWrites = 6
 
 func (c *Chain) injectAtDisk(ctx context.Context, s Step, node string) {
-	trap, err := c.simulated.Arm(node, containers.Trap{Fault: trapFaults[s.Does], Nth: s.Nth, SkipsRoutine: s.At == Snapshot, Journal: c.Journal})
-	if err != nil {
-		c.fail(err)
+	nodes := []string{node}
+	c.end(ctx, hitting(c.inState(Blocked), nodes)) // a disk has one fault at a time
+	if c.ended(ctx, node) {
+		c.miss("%s did not run for its %s", node, s.At)
 		return
 	}
 
-	came := c.bringAbout(ctx, s.At, node, func() bool {
-		call, _ := trap.Sprung()
-		return call != ""
-	})
-	sleep.For(ctx, reaction)
-	calls := trap.Disarm()
+	came := false
+	bringAbout := func(struck func() bool) {
+		came = c.bringAbout(ctx, s.At, node, struck)
+		sleep.For(ctx, reaction)
+	}
 
-	call, file := trap.Sprung()
-	if call == "" {
-		c.miss("%s made only %s for its %s", node, humanize.Count(calls, "disk call"), s.At)
-		if came {
-			c.note(Event{What: Spared, Node: node, Count: calls})
+	for _, f := range c.order(ctx, Order{Step: s, Nodes: nodes, Meanwhile: bringAbout}) {
+		if f.When != "" {
+			c.note(Event{What: s.Does, Node: node, File: f.File, Count: s.Nth, When: f.When})
+			continue
 		}
-		return
-	}
 
-	when := fmt.Sprintf("at disk call %d of its %s (%s of %s)", s.Nth, s.At, call, file)
-	c.note(Event{What: s.Does, Node: node, File: file, Count: s.Nth, When: when})
-	if s.Does == Hang {
-		c.hung = with(c.hung, node)
-		return
+		c.miss("%s made only %s for its %s", node, humanize.Count(f.Calls, "disk call"), s.At)
+		if came {
+			c.note(Event{What: Spared, Node: node, Count: f.Calls})
+		}
 	}
-
-	calm, cancel := uninterrupted(ctx)
-	defer cancel()
-	if await(calm, exitMax, func() bool { return c.ended(calm, node) }) {
-		c.killed = with(c.killed, node)
-	}
+	c.end(ctx, c.inState(Over))
 }
 
 // bringAbout returns when the node is through the moment, or has met its fault. It reports false if neither has happened.
@@ -123,7 +103,7 @@ func (c *Chain) bringAbout(ctx context.Context, moment Word, node string, sprung
 func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
 	nodes := []string{node}
 	goal := applied(c.lastStatus(ctx, c.leader))
-	c.cut(ctx, Cut, nodes)
+	c.cut(ctx, stepwise, nodes)
 	c.resume(ctx, nodes)
 
 	peers := c.healthy(ctx)
@@ -154,10 +134,5 @@ func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
 		return
 	}
 
-	noted := len(c.round().Steps)
-	c.inject(ctx, s.Does, nodes)
-	if len(c.round().Steps) > noted {
-		c.round().Steps[noted].Count = s.Nth
-		c.round().Steps[noted].When = "after the first " + size + " of what it lacked"
-	}
+	c.disturb(ctx, Order{Step: s, Nodes: nodes, When: "after the first " + size + " of what it lacked"})
 }

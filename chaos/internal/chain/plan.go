@@ -56,24 +56,15 @@ const (
 	Shrink      Word = "shrink"
 )
 
-// Need is a set of things that a plan needs from the backend and the system.
+// Need is a set of things that a plan needs from the backend and the system, beside its faults.
 type Need uint
 
 const (
 	Messages   Need = 1 << iota // the delivery of single messages, which only virtual time has
-	Kills                       // nodes can be killed and started
-	Pauses                      // nodes can be paused
-	PowerCuts                   // disks can lose what is not synced
-	CallStops                   // a node can be stopped at a file system call
 	Commands                    // the system can add and remove members
 	Learners                    // the system has the command learner
 	NewNodes                    // the backend can start an empty node
-	Transfers                   // the system can transfer the leadership
-	Successors                  // its command transfer names the next leader
-	OneWayCuts                  // a link can be cut in one direction
-	FastClocks                  // the timers of a node can fire early
-	DiskErrors                  // a write or an fsync can fail
-	DiskHangs                   // an fsync can block
+	Successors                  // the command transfer names the next leader
 )
 
 // Meaning explains a word.
@@ -105,13 +96,13 @@ var Additions = []Meaning{
 	{Self, 0, "the leader itself is the shared node, and its followers are cut off"},
 	{Narrow, Messages, "one voter hears nothing from the new leader, and joins the other nodes"},
 	{Pile, 0, "clients write to the leader after it is cut off, and wait long for the answers"},
-	{Kill, Kills, "the nodes that are cut off are also killed, and start when a majority needs them"},
-	{Pause, Pauses, "the nodes that are cut off are also paused, and continue when the next leader has served"},
-	{Restart, Kills, "the shared node is killed and restarts"},
-	{Power, Kills | PowerCuts, "the shared node loses power, while clients write if the leader has served"},
-	{Tear, Kills | PowerCuts | CallStops, "the shared node loses power before an fsync, and keeps some sectors of the write"},
-	{Rename, Kills | CallStops, "the shared node is killed after it renames a file during a snapshot; each round takes the next rename"},
-	{Interrupt, Messages | Kills | CallStops, "the shared node is behind the leader's snapshot, and is killed at one of its next fsyncs"},
+	{Kill, 0, "the nodes that are cut off are also killed, and start when a majority needs them"},
+	{Pause, 0, "the nodes that are cut off are also paused, and continue when the next leader has served"},
+	{Restart, 0, "the shared node is killed and restarts"},
+	{Power, 0, "the shared node loses power, while clients write if the leader has served"},
+	{Tear, 0, "the shared node loses power before an fsync, and keeps some sectors of the write"},
+	{Rename, 0, "the shared node is killed after it renames a file during a snapshot; each round takes the next rename"},
+	{Interrupt, Messages, "the shared node is behind the leader's snapshot, and is killed at one of its next fsyncs"},
 	{LateRequest, Messages, "a request to the shared node arrives after newer ones, or else in the next term"},
 	{LateSnapshot, Messages, "the shared node is behind the leader's snapshot, and the first large request to it arrives late"},
 	{LateReply, Messages, "the last replies of the shared node arrive when the next leader has served"},
@@ -260,6 +251,7 @@ func (p Plan) Newcomers(replacesRemoved bool) (nodes int) {
 	if p.Needs(NewNodes) {
 		nodes++
 	}
+	nodes += len(sets.Filter(p.Actions(), func(s Step) bool { return s.Does == Replace }))
 	if !replacesRemoved {
 		return nodes
 	}
@@ -298,4 +290,34 @@ func (p Plan) Smaller() (smaller []Plan) {
 		}
 	}
 	return smaller
+}
+
+// The words of a reign mean one of these nodes.
+const (
+	TheShared Word = "shared"
+	TheRest   Word = "rest" // those outside of the majority
+)
+
+// Actions returns each word of the plan with its node, and the cuts that the chain makes for it.
+func (p Plan) Actions() (all []Step) {
+	for _, item := range p {
+		step, isStep := item.Step()
+		if isStep {
+			all = append(all, step)
+			if step.Does == Depend || step.Does == Lead || step.At == Vote {
+				all = append(all, Step{Does: Cut, Node: TheRest})
+			}
+			continue
+		}
+
+		all = append(all, Step{Does: Bare, Node: TheRest})
+		for _, word := range item[1:] {
+			node := TheShared
+			if word == Kill || word == Pause {
+				node = TheRest
+			}
+			all = append(all, Step{Does: word, Node: node})
+		}
+	}
+	return all
 }

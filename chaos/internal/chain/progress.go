@@ -60,7 +60,8 @@ func (c *Chain) beginSpan(ctx context.Context, group []string) (end func()) {
 	return func() {
 		span.To = c.now()
 		span.Down = without(c.Nodes, c.running(context.WithoutCancel(ctx), c.Nodes)...) // a removed node may have ended meanwhile
-		if c.hasQuorum(without(group, span.Down...)) && !slices.ContainsFunc(c.late, isInGroup) && span.To > span.From {
+		isUndisturbed := !slices.ContainsFunc(c.late, isInGroup) && !c.isImpaired()
+		if c.hasQuorum(without(group, span.Down...)) && isUndisturbed && span.To > span.From {
 			c.record.Spans = append(c.record.Spans, span)
 			c.exhausted = c.exhausted || span.To-span.From >= c.patience()
 		}
@@ -70,7 +71,7 @@ func (c *Chain) beginSpan(ctx context.Context, group []string) (end func()) {
 func (c *Chain) newSpan(ctx context.Context, group []string) Span {
 	span := Span{
 		Voters: c.votersAtWorst(group), Learners: c.members.with(c.Nodes, learner),
-		Cut: c.closed, Fast: c.fast, BadDisks: c.hung,
+		Cut: c.closed(), Fast: c.fast(), BadDisks: c.hung(),
 	}
 	span.From = c.now() + c.backOff()
 	span.Removed = without(c.running(ctx, c.Nodes), slices.Concat(span.Voters, span.Learners)...)

@@ -88,11 +88,6 @@ func (r *Record) Events() (all []Event) {
 	return all
 }
 
-// Has reports whether one of these things has happened to a node. The record may be nil.
-func (r *Record) Has(node string, words ...Word) bool {
-	return slices.ContainsFunc(r.Events(), func(e Event) bool { return e.Node == node && slices.Contains(words, e.What) })
-}
-
 // Reign is one execution of an item.
 type Reign struct {
 	Item     Item     `json:"item"`
@@ -115,8 +110,12 @@ type Event struct {
 	Peer  string        `json:"peer,omitempty"`  // the sender of a late message, the other candidate, or the node to remove
 	File  string        `json:"file,omitempty"`  // at which Node was stopped
 	Count int           `json:"count,omitempty"` // of writes, of disk calls, or of the pieces of a transfer
+	Fault string        `json:"fault,omitempty"` // as in a schedule, if a step has named its type
 	When  string        `json:"when,omitempty"`  // the moment of a fault, such as "at disk call 2 of its vote"
 }
+
+// Removals are the events in which a leader is asked to remove a node.
+var Removals = Item{Remove, RemoveEarly, Shrink, Expel}
 
 var sentences = map[Word]string{
 	Vote:         "{peer}'s reply to a vote request reached {node} late",
@@ -160,11 +159,13 @@ var sentences = map[Word]string{
 	Replace:  "{peer} replaced {node}",
 	Depend:   "{node} was needed for the majority",
 	Lead:     "{node} led a bare majority",
+	Injected: "the fault {fault} began",
 	Spared:   "{node} made no further disk call",
 }
 
 func (e Event) String() string {
-	parts := strings.NewReplacer("{node}", e.Node, "{peer}", e.Peer, "{file}", e.File, "{writes}", humanize.Count(e.Count, "write"))
+	parts := strings.NewReplacer("{node}", e.Node, "{peer}", e.Peer, "{file}", e.File, "{fault}", e.Fault,
+		"{writes}", humanize.Count(e.Count, "write"))
 	return strings.TrimSpace(parts.Replace(sentences[e.What]) + " " + e.When)
 }
 

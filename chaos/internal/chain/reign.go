@@ -55,9 +55,7 @@ func (c *Chain) runReign(ctx context.Context, item Item, majority []string) (nex
 	c.delayReplies(ctx)
 
 	// While no majority can talk, the former leader does not learn that it is deposed.
-	if c.gate != nil {
-		c.control(ctx, c.Nodes)
-	}
+	c.holdAll(ctx)
 	r.To = c.now()
 	c.testFormerLeader(ctx, wrote)
 	c.control(ctx, next)
@@ -102,7 +100,7 @@ func (c *Chain) begin(ctx context.Context) {
 // startRival lets the election timers of the killed nodes run ahead of the shared node's, which a restart or a message will reset.
 // The lead is shorter than an election timeout, so the shared node stays in its term.
 func (c *Chain) startRival(ctx context.Context) {
-	c.start(ctx, c.killed)
+	c.start(ctx, c.killed())
 	sleep.For(ctx, c.elections(1)/4)
 }
 
@@ -325,12 +323,12 @@ func (c *Chain) cutOff(ctx context.Context, leaving []string) {
 	}
 
 	if r.Item.Has(Kill) {
-		c.kill(ctx, Kill, leaving)
+		c.inject(ctx, Kill, leaving)
 	}
 	if r.Item.Has(Pause) {
-		c.pause(ctx, leaving)
+		c.inject(ctx, Pause, leaving)
 	}
 	if r.Item.Has(Restart) {
-		c.kill(ctx, Restart, r.Shared)
+		c.hit(ctx, Order{Step: Step{Does: Restart}, Nodes: r.Shared}) // the next reign starts them
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"raftlab/harness"
-	"raftlab/harness/diskfault"
 	"raftlab/internal/sets"
 )
 
@@ -176,8 +175,7 @@ func (c *Chain) awaitSnapshotRequest(ctx context.Context) {
 	}
 
 	// To replace two files, a store syncs each of them and its folder.
-	call := diskfault.Call{Name: "fsync", After: true, Nth: 1 + c.Random.IntN(3)}
-	c.stopShared(ctx, Interrupt, c.atCall(call, harness.PowerCut{Keep: "all"}), func() {})
+	c.stopShared(ctx, Order{Step: Step{Does: Interrupt}, Call: 1 + c.Random.IntN(3)}, func() {})
 	c.start(ctx, r.Shared)
 }
 

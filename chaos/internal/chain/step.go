@@ -12,10 +12,12 @@ import (
 
 // Step is an item of a plan that does one thing to one node. It is written WORD:NODE, as in cut:b. A fault can wait for a moment, as in
 // kill:b@vote-2, and a command or a link can go to another node than the leader, as in remove:c@a.
+// The word may also be a type of fault, with parameters as in delay:b+delay=80ms.
 type Step struct {
 	Does, Node Word
-	At         Word // a moment or a node; may be empty
-	Nth        int  // of the moment
+	At         Word   // a moment or a node; may be empty
+	Nth        int    // of the moment
+	Params     string // NAME=VALUE, separated by spaces
 }
 
 // Steps have these words, and some of those of a reign.
@@ -54,25 +56,26 @@ const (
 
 // Only records have these words.
 const (
-	Bare    Word = "bare"    // the partition that leaves a reign its bare majority
-	Expel   Word = "expel"   // the step remove
-	Replace Word = "replace" // at the end of a round
-	Spared  Word = "spared"  // a fault has waited in vain for its disk call
+	Bare     Word = "bare"    // the partition that leaves a reign its bare majority
+	Expel    Word = "expel"   // the step remove
+	Replace  Word = "replace" // at the end of a round
+	Injected Word = "fault"   // a step that names a type
+	Spared   Word = "spared"  // a fault has waited in vain for its disk call
 )
 
 // Steps are the words with which a step begins.
 var Steps = []Meaning{
 	{Cut, 0, "the node is cut off"},
-	{Deaf, OneWayCuts, "the node can send, but not receive"},
-	{Mute, OneWayCuts, "the node can receive, but not send"},
+	{Deaf, 0, "the node can send, but not receive"},
+	{Mute, 0, "the node can receive, but not send"},
 	{Link, 0, "the node and the leader, or the node after an @, reach each other despite their cuts, until one of them is cut again"},
-	{Kill, Kills, "the node is killed"},
-	{Power, Kills | PowerCuts, "the node loses power"},
-	{Pause, Pauses, "the node is paused"},
-	{Restart, Kills, "the node is killed, and starts again"},
-	{Fast, Messages | FastClocks, "the clocks of the node run four times as fast, until the end of the round"},
-	{Fail, Messages | Kills | DiskErrors, "a write or an fsync of the node returns EIO; needs a moment at the disk"},
-	{Hang, Messages | DiskHangs, "the fsyncs of the node block; needs a moment at the disk"},
+	{Kill, 0, "the node is killed"},
+	{Power, 0, "the node loses power"},
+	{Pause, 0, "the node is paused"},
+	{Restart, 0, "the node is killed, and starts again"},
+	{Fast, Messages, "the clocks of the node run four times as fast, until the end of the round"},
+	{Fail, Messages, "a write or an fsync of the node returns EIO; needs a moment at the disk"},
+	{Hang, Messages, "the fsyncs of the node block; needs a moment at the disk"},
 	{Throttle, Messages, "each connection buffers only 16 KiB, until the end of the chain; only with all"},
 	{Lose, Messages, "the messages from and to the node that wait at a cut are lost; otherwise they arrive at the heal"},
 	{Heal, 0, "all faults of the node end, except a fast clock"},
@@ -88,7 +91,7 @@ var Steps = []Meaning{
 	{Add, Commands, "the leader is asked to make the node a voter"},
 	{Learner, Commands | Learners, "the leader is asked to make the node a learner"},
 	{Remove, Commands, "the leader is asked to remove the node, which lives on"},
-	{Transfer, Transfers, "the leader is asked to transfer the leadership to the node"},
+	{Transfer, 0, "the leader is asked to transfer the leadership to the node"},
 
 	{Serve, 0, "the healthy nodes must make progress, and clients then read at the node"},
 	{Depend, 0, "the node is healed, and followers are cut off until the majority needs it; this majority must make progress"},
@@ -125,7 +128,7 @@ var Targets = []Meaning{
 	{TheLeader, 0, "the node that leads now, or has led last"},
 	{AFollower, 0, "a healthy voter that does not lead; of several, the one with the last letter"},
 	{TheNewNode, 0, "the node of the step start"},
-	{AllNodes, 0, "all nodes; only with kill, power, restart, fast, throttle, lose, heal, read and serve"},
+	{AllNodes, 0, "all nodes; only with a type of fault, kill, power, restart, fast, throttle, lose, heal, read and serve"},
 	{Followers, 0, "like all, but without the node that has led last"},
 }
 
@@ -137,9 +140,9 @@ const (
 
 // Moments are what a step brings about, to inject its fault in the middle of it.
 var Moments = []Meaning{
-	{Vote, Messages | CallStops, "the node is healed, and the leader is cut off for one election: the Nth disk call of the node"},
-	{Snapshot, Messages | CallStops, "the node is healed, and takes a snapshot: the Nth disk call, from the first that is no routine"},
-	{CatchUp, Messages | CallStops, "the node is healed, and truncates its log, installs a snapshot or appends entries: the Nth disk call"},
+	{Vote, Messages, "the node is healed, and the leader is cut off for one election: the Nth disk call of the node"},
+	{Snapshot, Messages, "the node is healed, and takes a snapshot: the Nth disk call, from the first that is no routine"},
+	{CatchUp, Messages, "the node is healed, and truncates its log, installs a snapshot or appends entries: the Nth disk call"},
 	{Receive, Messages, "the node is healed, has received N times 48 KiB, and has not yet caught up"},
 }
 
@@ -158,8 +161,9 @@ func (i Item) Step() (Step, bool) {
 		return Step{}, false
 	}
 
+	rest, params, _ := strings.Cut(rest, "+")
 	node, at, _ := strings.Cut(rest, "@")
-	step := Step{Does: Word(does), Node: Word(node), At: Word(at)}
+	step := Step{Does: Word(does), Node: Word(node), At: Word(at), Params: strings.ReplaceAll(params, "+", " ")}
 	dash := strings.LastIndex(at, "-")
 	if nth, err := strconv.Atoi(at[dash+1:]); err == nil && dash > 0 && nth > 0 {
 		step.At = Word(at[:dash])
@@ -168,16 +172,24 @@ func (i Item) Step() (Step, bool) {
 	return step, true
 }
 
+// NamesType reports whether the word is none of a plan. Only package fault can then check the step.
+func (s Step) NamesType() bool {
+	isWritten := !Item{"", TheShared, TheRest}.Has(s.Node)
+	return isWritten && !slices.ContainsFunc(Steps, func(m Meaning) bool { return m.Word == s.Does })
+}
+
+// AtDisk reports whether the fault of the step waits for a disk call.
+func (s Step) AtDisk() bool { return s.Nth > 0 && s.At != Receive }
+
 func (s Step) check() error {
-	if err := checkWord(string(s.Does), Steps); err != nil {
-		return err
-	}
 	if err := checkWord(string(s.Node), Targets); err != nil {
 		return fmt.Errorf("%w (a is the first leader, and b to e are its followers)", err)
 	}
 
 	switch {
-	case several.Has(s.Node) && !stepsAtAll.Has(s.Does):
+	case s.Params != "" && !s.NamesType():
+		return fmt.Errorf("%s has no parameters", s.Does)
+	case several.Has(s.Node) && !stepsAtAll.Has(s.Does) && !s.NamesType():
 		return fmt.Errorf("%s is for one node, not for %s", s.Does, s.Node)
 	case s.Does == Start && s.Node != TheNewNode:
 		return errors.New("only an empty node can start: write start:new, or heal a node that was killed")
@@ -203,7 +215,7 @@ func (s Step) checkMoment() error {
 	if s.At == Receive {
 		possible = stepsInData
 	}
-	if !possible.Has(s.Does) {
+	if !possible.Has(s.Does) && !s.NamesType() {
 		return fmt.Errorf("%s cannot wait for the moment %s; use one of %v", s.Does, s.At, possible)
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 
 func TestAWrongStepIsRefusedWithItsCause(t *testing.T) {
 	for plan, want := range map[string]string{
-		"cutt:b":           "cut",
+		"cut:b+from=n1":    "no parameters",
 		"cut:n1":           `"n1" is not possible`,
 		"cut:all":          "for one node",
 		"start:b":          "start:new",

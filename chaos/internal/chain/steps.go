@@ -38,7 +38,7 @@ func (c *Chain) resolve(ctx context.Context, name Word) string {
 
 // currentLeader returns the last leader if no node claims to lead.
 func (c *Chain) currentLeader(ctx context.Context) string {
-	c.leader = cmp.Or(LatestLeader(c.statuses(ctx, without(c.running(ctx, c.Nodes), c.hung...))), c.leader)
+	c.leader = cmp.Or(LatestLeader(c.statuses(ctx, without(c.running(ctx, c.Nodes), c.hung()...))), c.leader)
 	return c.leader
 }
 
@@ -48,7 +48,7 @@ func (c *Chain) runStep(ctx context.Context, s Step) bool {
 		return c.startNewNode(ctx)
 	}
 
-	lacksExecutor := commandSteps.Has(s.Does) && s.At == "" && slices.Contains(c.killed, c.leader)
+	lacksExecutor := commandSteps.Has(s.Does) && s.At == "" && slices.Contains(c.killed(), c.leader)
 	needsLeader := lacksExecutor || Item{Write, Fill, Compact}.Has(s.Does)
 	if needsLeader && !c.requireLeader(ctx) {
 		return false
@@ -97,7 +97,7 @@ func (c *Chain) runStep(ctx context.Context, s Step) bool {
 	case Behind, FarBehind, Longer, Compacted, OlderTerm, NewerTerm, Campaigns:
 		c.checkState(ctx, s.Does, node)
 	default:
-		c.inject(ctx, s.Does, nodes)
+		c.disturb(ctx, Order{Step: s, Nodes: nodes})
 	}
 	return true
 }
@@ -123,7 +123,7 @@ func (c *Chain) writeBacklog(ctx context.Context, node string) {
 // readAt waits only briefly for the answers, because a node that is cut off may have none. But a heal must not overtake a stale one.
 func (c *Chain) readAt(ctx context.Context, nodes []string) {
 	var reads batch
-	for _, node := range without(nodes, c.killed...) {
+	for _, node := range without(nodes, c.killed()...) {
 		if c.clients.desk.Waiting() > 1 {
 			reads = append(reads, c.readLatest(ctx, node, 1)...)
 		}
@@ -153,7 +153,7 @@ func (c *Chain) serveHealthy(ctx context.Context, readers []string) bool {
 		c.awaitCommands(ctx) // so that the next write settles them
 	}
 	if !c.requireProgress(ctx, healthy) {
-		if c.nextItem() != nil {
+		if c.nextItem() != nil || c.isImpaired() {
 			c.miss("the healthy nodes made no progress before the next step")
 		}
 		return false

@@ -4,45 +4,37 @@ import (
 	"context"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 	"unicode"
 
-	"raftlab/harness"
-	"raftlab/harness/diskfault"
 	"raftlab/internal/sleep"
-	"raftlab/internal/virtual/bubble"
 )
 
 const (
 	// fsyncsHeld is the time before a power cut in which no fsync returns. It is shorter than the usual election timeouts.
 	fsyncsHeld = 100 * time.Millisecond
-	// callMax is how long a disk waits for the call at which it stops its node.
+	// callMax is how long a node gets for a request for a snapshot.
 	callMax = 4 * time.Second
 )
 
 // stopAtDisk ends the shared nodes in the middle of their work, if the item says so.
 func (c *Chain) stopAtDisk(ctx context.Context) {
 	r := c.reign()
-	cut := harness.PowerCut{Journal: c.Journal, Seed: c.Random.Uint64()}
+	seed := c.Random.Uint64()
 
 	switch {
 	case r.Item.Has(Power):
-		cut.Keep = "none"
+		cut := Order{Step: Step{Does: Power}, Seed: seed}
 		var work func() // a voter that has heard nothing from its leader loses power at once
 		if !r.Item.Has(Vote, Elected) {
 			cut.Hold = fsyncsHeld
 			work = c.writer(ctx, 2, 12)
 		}
-		cutPower := func(ctx context.Context, nodes []string) error {
-			return c.Cluster.(harness.Disker).CutPower(ctx, nodes, cut)
-		}
-		c.stopShared(ctx, Power, cutPower, work)
+		c.stopShared(ctx, cut, work)
 		c.loseUnsent(ctx)
 
 	case r.Item.Has(Tear):
-		cut.Keep = "some"
-		c.stopShared(ctx, Tear, c.atCall(diskfault.Call{Name: "fsync", Nth: 2}, cut), c.writer(ctx, 4, 40))
+		c.stopShared(ctx, Order{Step: Step{Does: Tear}, Call: 2, Seed: seed}, c.writer(ctx, 4, 40))
 
 	case r.Item.Has(Rename):
 		c.stopInSnapshot(ctx)
@@ -64,11 +56,11 @@ func (c *Chain) loseUnsent(ctx context.Context) {
 func (c *Chain) stopInSnapshot(ctx context.Context) {
 	r := c.reign()
 	before := c.status(ctx, r.Leader).Snapshot
-	stop := c.atCall(diskfault.Call{Name: "rename", After: true, Nth: len(c.renamed) + 1}, harness.PowerCut{Keep: "all"})
+	stop := Order{Step: Step{Does: Rename}, Call: len(c.renamed) + 1}
 	write := c.writer(ctx, writesAtOnce, writesForSnapshot)
 	request := sync.OnceFunc(func() { c.requestSnapshots(ctx, r.Shared) })
 
-	file := c.stopShared(ctx, Rename, stop, func() {
+	file := c.stopShared(ctx, stop, func() {
 		request()
 		write()
 	})
@@ -101,18 +93,9 @@ func (c *Chain) writer(ctx context.Context, atOnce, limit int) func() {
 	}
 }
 
-type stopper func(ctx context.Context, nodes []string) error
-
-func (c *Chain) atCall(call diskfault.Call, cut harness.PowerCut) stopper {
-	call.Within = callMax
-	return func(ctx context.Context, nodes []string) error {
-		return c.Cluster.(harness.CallStopper).StopAtCall(ctx, nodes, call, cut)
-	}
-}
-
 // stopShared connects the majority, and calls `work` again and again until the disks have stopped the shared nodes. It returns the file
 // at which one of them was stopped. Without `work`, the links stay as they are.
-func (c *Chain) stopShared(ctx context.Context, word Word, stop stopper, work func()) (file string) {
+func (c *Chain) stopShared(ctx context.Context, stop Order, work func()) (file string) {
 	r := c.reign()
 	if !c.requireRunning(ctx, r.Shared) {
 		return ""
@@ -121,44 +104,25 @@ func (c *Chain) stopShared(ctx context.Context, word Word, stop stopper, work fu
 		c.miss("the shared node did not run")
 		return ""
 	}
-	before := c.disks(ctx, r.Shared)
-	c.killed = append(c.killed, r.Shared...)
 
-	calm, cancel := uninterrupted(ctx)
-	defer cancel()
-	var result atomic.Pointer[error]
-	var stopping sync.WaitGroup
-	stopping.Go(func() {
-		bubble.Apart(c.Cluster, "chain")
-		err := stop(calm, r.Shared)
-		result.Store(&err)
-	})
-
-	sleep.For(ctx, tick)
-	if work != nil {
-		c.connect(ctx, r.Majority)
-	}
-	repeat(ctx, answerMax, c.writeInterval(), func() bool {
-		stopped := result.Load() != nil
-		if !stopped && work != nil {
-			work()
+	stop.Nodes = r.Shared
+	stop.Meanwhile = func(struck func() bool) {
+		sleep.For(ctx, tick)
+		if work != nil {
+			c.connect(ctx, r.Majority)
 		}
-		return stopped
-	})
-	stopping.Wait()
-	c.fail(*result.Load())
-	return c.noteStops(calm, word, r.Shared, before)
-}
-
-// noteStops waits until the disks have ended the nodes, and returns the file at which one of them was stopped.
-func (c *Chain) noteStops(ctx context.Context, word Word, nodes []string, before map[string]harness.DiskCounters) (file string) {
-	for _, node := range nodes {
-		await(ctx, callMax, func() bool { return c.ended(ctx, node) })
+		repeat(ctx, answerMax, c.writeInterval(), func() bool {
+			stopped := struck()
+			if !stopped && work != nil {
+				work()
+			}
+			return stopped
+		})
 	}
 
-	after := c.disks(ctx, nodes)
-	for _, node := range nodes {
-		file = max(file, c.noteStop(word, node, before[node], after[node]))
+	for _, f := range c.order(ctx, stop) {
+		c.noteStop(f)
+		file = max(file, f.File)
 	}
 	return file
 }
@@ -171,40 +135,20 @@ func (c *Chain) writeInterval() time.Duration {
 	return tick
 }
 
-func (c *Chain) disks(ctx context.Context, nodes []string) map[string]harness.DiskCounters {
-	all := map[string]harness.DiskCounters{}
-	for _, node := range nodes {
-		var err error
-		poll(ctx, answerMax, func() bool { // the agent of a container may still be starting
-			all[node], err = c.Cluster.(harness.Disker).DiskCounters(ctx, node)
-			return err == nil
-		})
-		c.fail(err)
-	}
-	return all
-}
-
-// noteStop records what the disk of a node has counted, and returns the file at which it has stopped the node.
-func (c *Chain) noteStop(word Word, node string, before, after harness.DiskCounters) (file string) {
-	if len(after.Stops) > len(before.Stops) {
-		file = after.Stops[len(after.Stops)-1].File
-	}
+// noteStop notes a plainer word if the node has ended, but not at its moment.
+func (c *Chain) noteStop(f *Injection) {
+	e := Event{What: f.Word, Node: f.Nodes[0], File: f.File}
 
 	switch {
-	case word == Power && after.Cuts == before.Cuts:
-		c.miss("the disk of %s counted no power cut", node)
-		word = Restart
-	case word == Tear && file == "":
-		c.miss("%s called no fsync", node)
-		word = Power
-	case word == Tear && (after.KeptSec == before.KeptSec || after.LostSec == before.LostSec):
-		c.miss("the power cut tore no write of %s", node)
-		word = Power
-	case word != Power && file == "":
-		c.miss("%s did not make the file system call in %v", node, callMax)
-		word = Restart
+	case f.Word == Tear && f.File == "":
+		c.miss("%s called no fsync", e.Node)
+		e.What = Power
+	case f.Word == Tear && !f.Torn:
+		c.miss("the power cut tore no write of %s", e.Node)
+		e.What = Power
+	case f.Word != Power && f.File == "":
+		c.miss("%s did not make the file system call in time", e.Node)
+		e.What = Restart
 	}
-
-	c.note(Event{What: word, Node: node, File: file})
-	return file
+	c.note(e)
 }

@@ -79,6 +79,10 @@ func (g *Generator) fits(v *Value) bool {
 		return slices.ContainsFunc(g.Sizes, func(nodes int) bool { return clusterOf(nodes) == v })
 	case v.dimension == ofSize && !v.absent && !g.Bears(loads[v.Name]):
 		return false
+	case v.Name == leaderChain:
+		return g.Allows(mustParse("write"))
+	case v.spare && g.Allows(mustParse("cut:b")):
+		return false
 	case v.Steps == "":
 		return true
 	}
@@ -87,10 +91,12 @@ func (g *Generator) fits(v *Value) bool {
 	if steps == "cut" {
 		steps += ":X@receive-N"
 	} else if v.dimension == ofBlow {
-		steps += ":X@vote-N"
+		steps += ":X@snapshot-N"
 	}
-	plan := mustParse(strings.NewReplacer("X", "b", "FAULT", "kill", "N", "1").Replace(steps))
-	return g.Allows(plan) && plan.Newcomers(!g.Rejoins) <= g.Spares
+	return slices.ContainsFunc(Dimensions[ofBlow].Values[1:], func(blow *Value) bool {
+		plan, err := chain.Parse(strings.NewReplacer("X", "b", "FAULT", blow.Steps, "N", "1").Replace(steps))
+		return err == nil && g.Allows(plan) && plan.Newcomers(!g.Rejoins) <= g.Spares // not each fault can wait for each moment
+	})
 }
 
 // clusterOf is nil if rounds are not made for so many nodes.

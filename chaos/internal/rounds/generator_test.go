@@ -110,7 +110,7 @@ func TestShardsWithOneSeedCoverAllPairsTogether(t *testing.T) {
 }
 
 func TestNoRoundHasWhatTheClusterDoesNotAllow(t *testing.T) {
-	for _, need := range []chain.Need{chain.Messages, chain.Kills, chain.Commands, chain.PowerCuts | chain.DiskErrors | chain.FastClocks} {
+	for _, need := range []chain.Need{chain.Messages, chain.Commands, chain.NewNodes | chain.Successors} {
 		c := ableCluster()
 		c.Allows = func(p chain.Plan) bool { return !p.Needs(need) }
 		for _, plan := range plansOf(c) {

@@ -18,6 +18,7 @@ type Value struct {
 	Steps string
 
 	weight int  // how often it is drawn, if coverage does not decide; low if it costs much
+	spare  bool // only for a hunt without partitions, in which a round has no other way to its type of fault
 	absent bool // nothing happens, so that no pair has it
 
 	only []string // of each dimension that it names, the round must have one of these values
@@ -122,6 +123,8 @@ var Dimensions = []Dimension{
 		{Name: "leader cannot receive", weight: 1, Steps: "deaf:a", not: slices.Concat(lagging, []string{leader, "it campaigns"}),
 			only: []string{"all heals", "is needed for an election", "all restart", meetsLeader, leaderChain}},
 		{Name: withLeader, weight: 6, Steps: "cut:a,cut:X,link:X@a,pile:a", only: []string{newLearner}, not: lagging},
+		{Name: "disk error", weight: 2, Steps: "disk-error:X", spare: true, not: []string{leader}},
+		{Name: "disk delay", weight: 2, Steps: "disk-hang:X", spare: true, not: []string{leader}},
 	}},
 	{"its last entries", []*Value{
 		{Name: "committed", weight: 10, absent: true},

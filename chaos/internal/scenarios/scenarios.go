@@ -144,38 +144,8 @@ func (s Scenario) AwaitsSnapshot() bool {
 func (s Scenario) Kinds() []fault.Kind { return s.kindsAt(Cluster{}) }
 
 func (s Scenario) kindsAt(c Cluster) (kinds []fault.Kind) {
-	for _, e := range s.Schedule(0, c).Events {
-		kinds = fault.Union(kinds, KindsOf(e.Fault))
-	}
-	return kinds
-}
-
-// KindsOf returns the types of fault of which a chain consists. For any other fault, it is its own type.
-func KindsOf(f fault.Fault) []fault.Kind {
-	if f.Kind != fault.Chain {
-		return []fault.Kind{f.Kind}
-	}
-
-	plan, _ := chain.Parse(f.Word("plan")) // ParseFault has checked it
-	kinds := []fault.Kind{fault.Partition}
-	add := func(kind fault.Kind, need chain.Need) {
-		if plan.Needs(need) {
-			kinds = fault.Union(kinds, []fault.Kind{kind})
-		}
-	}
-	add(fault.Crash, chain.Kills)
-	add(fault.Pause, chain.Pauses)
-	add(fault.PowerCut, chain.PowerCuts|chain.CallStops) // both need the lab's disks
-	add(fault.OneWay, chain.OneWayCuts)
-	add(fault.ClockRate, chain.FastClocks)
-	add(fault.DiskError, chain.DiskErrors)
-	add(fault.DiskHang, chain.DiskHangs)
-	add(fault.Transfer, chain.Transfers)
-	add(fault.Replace, chain.NewNodes)
-	if f.Word("removed") == "replaced" {
-		add(fault.Replace, chain.Commands)
-	} else {
-		add(fault.Leave, chain.Commands)
+	for _, f := range s.Schedule(0, c).Planned() {
+		kinds = fault.Union(kinds, []fault.Kind{f.Kind})
 	}
 	return kinds
 }
@@ -242,12 +212,7 @@ func (c Cluster) CompleteChains(run schedule.Schedule) schedule.Schedule {
 	run.Events = slices.Clone(run.Events)
 	for i := range run.Events {
 		f := &run.Events[i].Fault
-		if f.Kind != fault.Chain || f.Params["removed"] != "" {
-			continue
-		}
-
-		plan, _ := chain.Parse(f.Word("plan")) // the schedule has been checked
-		if plan.Needs(chain.Commands) && c.replacesRemoved() {
+		if f.Plan().Needs(chain.Commands) && f.Params["removed"] == "" && c.replacesRemoved() {
 			f.Params = maps.Clone(f.Params)
 			f.Params["removed"] = "replaced"
 		}
@@ -269,7 +234,7 @@ func (s Scenario) Reached(load schedule.Load, faults []fault.Record) (evidence s
 		return "no fault was injected", false
 	}
 
-	if faults[0].Fault.Kind == fault.Chain { // without its sequels
+	if s.plan != "" { // without its sequels
 		faults = faults[:1]
 	}
 	for _, f := range faults {

@@ -18,6 +18,14 @@ func (c *programs) SetClockRate(node string, rate int) error {
 	return nil
 }
 
+func (c *programs) ReadClock(node string) (time.Time, error) {
+	m, err := c.member(node)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return time.Unix(0, m.clock.nodeTime(time.Now())), nil
+}
+
 func (c *programs) LimitBuffers(bytes int) { c.network.LimitBuffers(bytes) }
 
 func (c *programs) Arm(node string, t containers.Trap) (containers.ArmedTrap, error) {

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // drawing draws the random runs of a cluster, one for each seed, and learns from all runs of the search.
@@ -30,7 +31,7 @@ type drawing struct {
 func newDrawing(s *hunt.State, calm *hunt.Outcome) *drawing {
 	s.Summary.Pairs = newPairs(s.Space)
 	for _, kind := range s.Space.Kinds() {
-		s.Summary.Faults[string(kind)] = summary.Injections{}
+		s.Summary.Expect(fault.Fault{Kind: kind}.Planned()...)
 	}
 
 	return &drawing{State: s, calm: calm.Took, aimed: map[swarm.Pair]int{}}
@@ -139,9 +140,10 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 		s.Summary.Workloads[name]++
 	}
 
-	for _, f := range o.Faults {
+	skipped := sets.Filter(o.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Skipped })
+	for _, f := range append(fault.Injections(o.Faults...), skipped...) {
 		n, drawn := s.Summary.Faults[string(f.Fault.Kind)]
-		if !drawn || f.Number < 1 || f.Number > len(o.Run.Events) {
+		if !drawn && !f.IsPart() || f.Number < 1 || f.Number > len(o.Run.Events) {
 			continue
 		}
 

@@ -47,6 +47,7 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 // noteFaults keeps under which faults a run has shown symptoms of the variant, for the known.yml of the hunt.
 func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
 	for _, symptom := range symptoms {
+		v.ExactNeeds = true
 		v.Needs = v.Needs.With(symptom.Name(), known.Suspected(o.Faults, failure.Failure{symptom}.TimeIn(o.Result)))
 	}
 }

@@ -73,8 +73,8 @@ func newList(s *hunt.State) *list {
 func (l *list) enlist(entry ledger.Entry, scenario scenarios.Scenario) {
 	l.ledger.List(entry)
 	l.rows = append(l.rows, &row{Scenario: scenario})
-	if len(scenario.Plan()) > 0 { // no random run has this type
-		l.Summary.Faults[string(fault.Chain)] = summary.Injections{}
+	if len(scenario.Plan()) > 0 {
+		l.Summary.Expect(l.Space.ScenarioRun(scenario, 0, false).Schedule.Planned()...)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/schedule"
@@ -62,10 +61,4 @@ func (s *searcher) tryOrdinary(ctx context.Context, f *Variant) {
 }
 
 // deliversMessages reports whether an event is a chain that a run with ordinary builds would skip.
-func deliversMessages(e schedule.Event) bool {
-	if e.Fault.Kind != fault.Chain {
-		return false
-	}
-	plan, _ := chain.Parse(e.Fault.Word("plan")) // ParseFault has checked it
-	return plan.Needs(chain.Messages)
-}
+func deliversMessages(e schedule.Event) bool { return e.Fault.Plan().Needs(chain.Messages) }

@@ -51,9 +51,7 @@ func (g *generating) next() swarm.Run {
 
 	run, drawn := g.Space.RoundsRun(g.generator, seed)
 	g.running[seed] = drawn
-	if _, listed := g.Summary.Faults[string(fault.Chain)]; !listed {
-		g.Summary.Faults[string(fault.Chain)] = summary.Injections{}
-	}
+	g.Summary.Expect(run.Schedule.Planned()...)
 	return run
 }
 

@@ -81,9 +81,10 @@ func (s *State) AddRun(o *Outcome) (word string) {
 
 // countKinds adds `run` once to each type of fault that the run has injected.
 func (s *State) countKinds(o *Outcome, run summary.Injections) {
+	injections := fault.Injections(o.Faults...)
 	for kind, n := range s.Summary.Faults {
-		injected := func(f fault.Record) bool { return string(f.Fault.Kind) == kind && f.Evidence.Outcome != fault.Skipped }
-		if slices.ContainsFunc(o.Faults, injected) {
+		injected := func(f fault.Record) bool { return string(f.Fault.Kind) == kind }
+		if slices.ContainsFunc(injections, injected) {
 			s.Summary.Faults[kind] = n.Plus(run)
 		}
 	}

@@ -53,13 +53,7 @@ func KindsOf(run schedule.Schedule) (kinds []string) {
 }
 
 // PromiseOf returns the promise that the faults of a run need.
-func PromiseOf(run schedule.Schedule, nodes int) string {
-	var faults []fault.Fault
-	for _, e := range run.Events {
-		faults = append(faults, e.Fault)
-	}
-	return swarm.PromiseOf(faults, nodes)
-}
+func PromiseOf(run schedule.Schedule, nodes int) string { return swarm.PromiseOf(run.Planned(), nodes) }
 
 // CountAsOrdinary counts the run as a try of a finding with ordinary builds.
 func (o *Outcome) CountAsOrdinary(f *summary.Finding, symptoms failure.Failure) {

@@ -6,9 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 )
@@ -16,38 +14,15 @@ import (
 // Faults is a set of types of faults.
 type Faults []fault.Kind
 
-// Injected returns the types that a run has begun until a time; zero means the whole run. A chain counts as the types of which it consists.
+// Injected returns the types that a run has begun until a time; zero means the whole run.
 func Injected(records []fault.Record, until time.Duration) (kinds Faults) {
-	for _, r := range records {
-		if r.Evidence.Outcome != fault.Skipped && (until == 0 || r.From <= until) {
-			kinds = fault.Union(kinds, kindsOf(r, until))
+	for _, r := range fault.Injections(records...) {
+		if until == 0 || r.From <= until {
+			kinds = fault.Union(kinds, Faults{r.Fault.Kind})
 		}
 	}
 	slices.Sort(kinds)
 	return kinds
-}
-
-// kindsOf leaves out the steps that a round had not begun. A kill at a disk call needs the disks of a power cut, but is none.
-func kindsOf(r fault.Record, until time.Duration) Faults {
-	f := r.Fault
-	if f.Kind != fault.Chain {
-		return Faults{f.Kind}
-	}
-
-	plan, _ := chain.Parse(f.Word("plan")) // ParseFault has checked it
-	if diagnosis.HasSteps(r) {
-		plan = diagnosis.ExecutedSteps(r, until)
-		f.Params = maps.Clone(f.Params)
-		f.Params["plan"] = plan.String()
-	}
-
-	switch {
-	case len(plan) == 0:
-		return nil
-	case plan.Needs(chain.PowerCuts):
-		return scenarios.KindsOf(f)
-	}
-	return Faults(scenarios.KindsOf(f)).without(fault.PowerCut)
 }
 
 // Suspected returns the types that a violation at a time may need. No later run would have the faults of all generated rounds again, so
@@ -92,6 +67,10 @@ func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 	}
 
 	at := failure.Failure{s}.TimeIn(run)
+	if !f.Exact {
+		run.Faults = asInVersion1(run.Faults)
+	}
+
 	recent := Injected(diagnosis.WithoutOtherRounds(run.Faults, at), at)
 	if recent.telling().Within(f.Faults) {
 		return f.Faults.Within(Suspected(run.Faults, at))

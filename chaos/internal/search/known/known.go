@@ -15,11 +15,14 @@ package known
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"raftlab/internal/sets"
 )
 
 // FileName is the name under which a hunt writes its findings.
@@ -39,6 +42,9 @@ type Finding struct {
 	Requests string   `yaml:"requests,omitempty" json:"requests,omitempty"`  // Hit, or empty for any failure of the check
 	Faults   Faults   `yaml:"faults,omitempty,flow" json:"faults,omitempty"` // that the run of a cluster must all have had
 	Entries  []string `yaml:"entries" json:"entries"`                        // patterns: see Lists
+
+	// Exact means that Faults has only what was injected. The version of its file tells.
+	Exact bool `yaml:"-" json:"exact,omitempty"`
 }
 
 // Hit limits a finding to the requests that a fault has hit.
@@ -110,6 +116,11 @@ const head = `# Findings that the team has accepted for now. Name this file with
 // Text returns the content of a file.
 func Text(findings []Finding) ([]byte, error) {
 	text := bytes.NewBufferString(head)
+	withFaults := sets.Filter(findings, func(f Finding) bool { return len(f.Faults) > 0 })
+	if len(withFaults) > 0 && !slices.ContainsFunc(withFaults, func(f Finding) bool { return !f.Exact }) {
+		fmt.Fprintf(text, "version: %d\n", version)
+	}
+
 	encoder := yaml.NewEncoder(text)
 	encoder.SetIndent(2)
 

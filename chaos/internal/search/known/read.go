@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -141,9 +142,14 @@ func textOf(n *yaml.Node, what string) (string, error) {
 const entriesMax = 10_000
 
 func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
-	fields, err := fieldsOf(root, "findings")
+	fields, err := fieldsOf(root, "findings", "version")
 	if err != nil {
 		return nil, err
+	}
+
+	exact := !isNull(fields["version"])
+	if exact && fields["version"].Value != strconv.Itoa(version) {
+		return nil, refuse(fields["version"], "this raftlab reads files with version: %d, or without a version", version)
 	}
 
 	entries := 0
@@ -152,6 +158,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 		if err != nil {
 			return nil, err
 		}
+		f.Exact = exact && len(f.Faults) > 0
 		entries += len(f.Entries)
 		if entries > entriesMax {
 			return nil, refuse(item, "the file has more than %d entries; a star can stand for many", entriesMax)

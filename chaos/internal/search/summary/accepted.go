@@ -164,18 +164,21 @@ const lossReason = "a fault may lose the requests that it hits"
 
 // acceptingInCluster lists no scenarios, because any run with the same faults may show the bug.
 func (f *Finding) acceptingInCluster(listed []known.Finding) (added []known.Finding) {
+	exact := !slices.ContainsFunc(f.AllVariants(), (*Finding).hasInexactNeeds)
 	for _, symptom := range f.confirmedSymptoms() {
 		for _, faults := range f.faultsFor(symptom) {
 			hasIt := func(other known.Finding) bool {
 				return other.Check == symptom && other.Lists(known.Random) && !other.OnlyHit() && other.Faults.Within(faults)
 			}
 			if !slices.ContainsFunc(listed, hasIt) {
-				added = append(added, known.Finding{Check: symptom, Faults: faults, Entries: []string{known.All}})
+				added = append(added, known.Finding{Check: symptom, Faults: faults, Exact: exact && len(faults) > 0, Entries: []string{known.All}})
 			}
 		}
 	}
 	return added
 }
+
+func (f *Finding) hasInexactNeeds() bool { return len(f.Needs) > 0 && !f.ExactNeeds }
 
 // faultsFor returns the smallest sets of faults under which a symptom has appeared. The hunts of earlier releases have not kept them.
 func (f *Finding) faultsFor(symptom string) []known.Faults {

@@ -46,6 +46,8 @@ type Finding struct {
 	RoundFaults []string `json:"round_faults,omitempty"`
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
+	// ExactNeeds is false in the hunts of earlier releases: see known.Finding.Exact.
+	ExactNeeds bool `json:"exact_needs,omitempty"`
 
 	Promise  string     `json:"promise,omitempty"`
 	Model    string     `json:"model,omitempty"`     // the value of --model that accepts the finding

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/rounds"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
@@ -161,6 +162,14 @@ var Excuses = map[Excuse]string{
 	LabsDoubt:  "the system did not recover after the faults, but the lab or a fault may be to blame; the report of the run says why",
 	Unpromised: "the system did not recover after the faults, so no final read could show a lost write; " +
 		"raise --converge-within, or add these faults to --not-promised",
+}
+
+// Expect lists the types of faults that the hunt can inject, so that they are untried until a run has proven them.
+func (s *Summary) Expect(faults ...fault.Fault) {
+	for _, f := range faults {
+		kind := string(f.Kind)
+		s.Faults[kind] = s.Faults[kind].Plus(Injections{})
+	}
 }
 
 // kinds returns the types of faults whose counts meet the condition, sorted.

@@ -12,6 +12,7 @@ import (
 func (f *Finding) Absorb(other *Finding) {
 	f.count(other)
 	for symptom, sets := range other.Needs {
+		f.ExactNeeds = other.ExactNeeds && !f.hasInexactNeeds()
 		f.Needs = f.Needs.With(symptom, sets...)
 	}
 

@@ -7,7 +7,6 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/harness/suggest"
 )
 
@@ -68,37 +67,45 @@ func ParseExceptions(list string) (e Exceptions, err error) {
 	return e, nil
 }
 
-// partsOf returns the types of which faults consist, with their targets. Only a chain has several.
-func partsOf(faults ...fault.Fault) (parts []fault.Fault) {
-	for _, f := range faults {
-		for _, kind := range scenarios.KindsOf(f) {
-			parts = append(parts, fault.Fault{Kind: kind, Target: f.Target})
-		}
-	}
-	return parts
-}
-
 // excludes returns the word because of which the system cannot be blamed for a failure under the fault, or an empty string.
 func (e Exceptions) excludes(f fault.Fault, nodes int) string {
+	parts := f.Planned()
 	for _, p := range promises {
 		needs := func(part fault.Fault) bool { return p.needs(part, nodes) }
-		if slices.Contains(e, p.name) && slices.ContainsFunc(partsOf(f), needs) {
+		if slices.Contains(e, p.name) && slices.ContainsFunc(parts, needs) {
 			return p.name
 		}
 	}
-	for _, kind := range append(scenarios.KindsOf(f), f.Kind) {
-		if slices.Contains(e, string(kind)) {
-			return "to survive " + string(kind)
+	if e.excludesTogether(parts) {
+		return majorityRestarts
+	}
+
+	for _, part := range append(parts, f) {
+		if slices.Contains(e, string(part.Kind)) {
+			return "to survive " + string(part.Kind)
 		}
 	}
 	return ""
+}
+
+// excludesTogether reports whether faults that wait for no recovery may restart different nodes, although the system does not promise that.
+func (e Exceptions) excludesTogether(faults []fault.Fault) bool {
+	restarting := where(faults, restarts)
+	if !slices.Contains(e, majorityRestarts) || len(restarting) < 2 {
+		return false
+	}
+
+	first := restarting[0].Target
+	return slices.ContainsFunc(restarting[1:], func(f fault.Fault) bool {
+		return f.Target != fault.Same && (f.Target != first || first.Names() == nil)
+	})
 }
 
 // PromiseOf returns the promise that only some systems make, and that the faults of a finding rely on, or an empty string.
 func PromiseOf(faults []fault.Fault, nodes int) string {
 	for _, p := range promises {
 		needs := func(part fault.Fault) bool { return p.needs(part, nodes) }
-		if p.name != "restarts" && p.name != majorityRestarts && slices.ContainsFunc(partsOf(faults...), needs) {
+		if p.name != "restarts" && p.name != majorityRestarts && slices.ContainsFunc(faults, needs) {
 			return p.name
 		}
 	}

@@ -24,7 +24,7 @@ const (
 
 // Rounds returns nil if no round fits the subject. See rounds.New for the arguments.
 func (s *Space) Rounds(isOwn func(pair string) bool, earlier []string) *rounds.Generator {
-	clusters := s.clustersFor(scenarios.OfPlans("cut:b"))
+	clusters := s.clustersFor(scenarios.OfPlans("serve:all"))
 	if len(clusters) == 0 {
 		return nil
 	}
@@ -34,12 +34,13 @@ func (s *Space) Rounds(isOwn func(pair string) bool, earlier []string) *rounds.G
 		c.Sizes = append(c.Sizes, len(nodes))
 	}
 
-	allowed := map[chain.Need]bool{}
+	allowed := map[string]bool{}
 	c.Allows = func(plan chain.Plan) bool {
-		if _, known := allowed[plan.AllNeeds()]; !known {
-			allowed[plan.AllNeeds()] = s.unfit(scenarios.OfPlans(plan.String()), clusters[0]) == ""
+		text := plan.String()
+		if _, known := allowed[text]; !known {
+			allowed[text] = s.allowsInRound(scenarios.OfPlans(text), clusters[0])
 		}
-		return allowed[plan.AllNeeds()]
+		return allowed[text]
 	}
 	c.Bears = func(load schedule.Load) bool {
 		fitted := s.withFixedValues(s.bearable(load))
@@ -49,6 +50,12 @@ func (s *Space) Rounds(isOwn func(pair string) bool, earlier []string) *rounds.G
 		return fitted.Clients == load.Clients
 	}
 	return rounds.New(c, isOwn, earlier)
+}
+
+// allowsInRound is for some steps of a round, whose other steps may restart the node b.
+func (s *Space) allowsInRound(steps scenarios.Scenario, nodes []string) bool {
+	faults := append(s.scheduleOf(steps, 0, nodes).Planned(), fault.Fault{Kind: fault.Crash, Target: "b"})
+	return s.unfit(steps, nodes) == "" && !s.NotPromised.excludesTogether(faults)
 }
 
 // RoundsSeed returns the seed for the nth run with rounds in a hunt: see ScenarioSeed.

@@ -42,17 +42,19 @@ func (s *Space) clustersFor(scenario scenarios.Scenario) [][]string {
 
 // unfit returns why a cluster with these nodes cannot have the scenario, or an empty string.
 func (s *Space) unfit(scenario scenarios.Scenario, nodes []string) string {
-	events := s.scheduleOf(scenario, 0, nodes).Events
-
-	// A scenario restarts nodes while others lag or are cut off, so it needs the promises of a fault at all nodes.
+	run := s.scheduleOf(scenario, 0, nodes)
+	events := run.Events
 	for _, e := range events {
-		e.Fault.Target = fault.All
 		if word := s.NotPromised.excludes(e.Fault, len(nodes)); word != "" {
 			return notPromised + word
 		}
 		if !s.selects(e.Fault) {
 			return unnamed
 		}
+	}
+
+	if len(scenario.Plan()) == 0 && s.NotPromised.excludesTogether(run.Planned()) { // the cluster recovers only between two plans
+		return notPromised + majorityRestarts
 	}
 
 	why := scenario.Unfit(s.describe(nodes))
@@ -89,7 +91,8 @@ func (s *Space) scheduleOf(scenario scenarios.Scenario, seed uint64, nodes []str
 
 // selects reports whether Only allows any fault of this type, or of each type of which it consists.
 func (s *Space) selects(f fault.Fault) bool {
-	return !s.speltOut(f.Kind) || !slices.ContainsFunc(scenarios.KindsOf(f), s.speltOut)
+	isLeftOut := func(part fault.Fault) bool { return s.speltOut(part.Kind) }
+	return !s.speltOut(f.Kind) || !slices.ContainsFunc(f.Planned(), isLeftOut)
 }
 
 func (s *Space) describe(nodes []string) scenarios.Cluster {

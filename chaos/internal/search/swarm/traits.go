@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/schedule"
 )
 
@@ -41,8 +40,7 @@ func NewNodes(events ...schedule.Event) (nodes int) {
 		case fault.Remove, fault.Replace:
 			nodes += max(1, len(e.Fault.Target.Names()))
 		case fault.Chain: // it goes on with a smaller cluster if it gets no more
-			plan, _ := chain.Parse(e.Fault.Word("plan"))
-			nodes += min(1, plan.Newcomers(e.Fault.Word("removed") == "replaced"))
+			nodes += min(1, e.Fault.Plan().Newcomers(e.Fault.Word("removed") == "replaced"))
 		}
 	}
 	return nodes

@@ -21,8 +21,8 @@ type trap struct {
 	cut    *powerCut    // nil if the process lives on
 	faults harness.Disk // which the call meets in that case
 
-	stop     diskfault.Stop
-	sprungAt string // the name of the call
+	stop   diskfault.Stop
+	sprung containers.TrappedCall
 }
 
 type fileCall struct{ name, file string }
@@ -57,16 +57,16 @@ func (d *Disk) Arm(wanted containers.Trap) containers.ArmedTrap {
 	return t
 }
 
-func (t *trap) Sprung() (call, file string) {
+func (t *trap) Sprung() containers.TrappedCall {
 	t.disk.mu.Lock()
 	defer t.disk.mu.Unlock()
-	return t.sprungAt, t.stop.File
+	return t.sprung
 }
 
 func (t *trap) Disarm() (calls int) {
 	t.disk.mu.Lock()
 	defer t.disk.mu.Unlock()
-	if t.disk.trap == t && t.sprungAt == "" {
+	if t.disk.trap == t && t.sprung.Name == "" {
 		t.disk.trap = nil
 	}
 	return t.stop.Calls
@@ -149,7 +149,7 @@ func (d *Disk) count(call fileCall) *trap {
 	if t.stop.Calls != t.call.Nth {
 		return nil
 	}
-	t.sprungAt = call.name
+	t.sprung = containers.TrappedCall{Name: call.name, File: call.file, At: time.Now()}
 	t.stop.File = call.file
 	return t
 }

@@ -1,0 +1,57 @@
+package chain
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"raftlab/harness"
+)
+
+// gateCut is a harness.Cut whose messages wait at the gate. A held message is its evidence.
+type gateCut struct {
+	gate *gate
+	held map[harness.Link]uint64 // has a key for each link that is cut; guarded by gate.mu
+}
+
+func (g *gate) cut(_ context.Context, links []harness.Link) (harness.Cut, error) {
+	c := &gateCut{gate: g, held: map[harness.Link]uint64{}}
+	for _, link := range links {
+		c.held[link] = 0
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, q := range g.queues {
+		c.count(q.Link)
+	}
+	g.cuts = append(g.cuts, c)
+	return c, nil
+}
+
+func (c *gateCut) closes(link harness.Link) bool {
+	_, isCut := c.held[link]
+	return isCut
+}
+
+func (c *gateCut) count(link harness.Link) {
+	if c.closes(link) {
+		c.held[link]++
+	}
+}
+
+func (c *gateCut) Dropped(context.Context) (map[harness.Link]uint64, error) {
+	c.gate.mu.Lock()
+	defer c.gate.mu.Unlock()
+	return maps.Clone(c.held), nil
+}
+
+func (c *gateCut) Heal(ctx context.Context) error {
+	g := c.gate
+	g.mu.Lock()
+	c.held = nil
+	g.cuts = slices.DeleteFunc(g.cuts, func(other *gateCut) bool { return other == c })
+	g.mu.Unlock()
+
+	return g.flush(ctx)
+}

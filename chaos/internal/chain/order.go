@@ -1,0 +1,63 @@
+package chain
+
+import (
+	"context"
+	"time"
+
+	"raftlab/harness"
+)
+
+// This file has all that passes between a chain and package fault.
+
+// Order asks for the fault that a word stands for.
+type Order struct {
+	Step  // only Does is set if the word belongs to a reign, or to no item
+	Nodes []string
+
+	Peers []string      // of a cut: the nodes from which it separates Nodes
+	Call  int           // of Tear, Rename and Interrupt: at which call, from 1
+	Hold  time.Duration // of a power cut: see harness.PowerCut
+	Seed  uint64
+	When  string // see Event.When
+	// Meanwhile brings about the moment for which the fault waits. It may be nil.
+	Meanwhile func(struck func() bool)
+
+	Round   int
+	Members []string
+	Leader  string
+	// Gate holds the messages of a cut, so that the chain can deliver them singly. It is nil if the backend must drop them.
+	Gate func(context.Context, []harness.Link) (harness.Cut, error)
+}
+
+// Injection is the answer to an Order.
+type Injection struct {
+	Word   Word
+	Name   string // of the fault, as in a schedule
+	Nodes  []string
+	Peers  []string // as in the Order
+	State  State
+	Cut    []harness.Link
+	MayEnd bool // a correct node may end under the fault
+	// Heal ends the fault, and checks its evidence. It can be repeated after an error.
+	Heal func(context.Context) error
+
+	// What a fault at a disk call has met.
+	File  string // empty if the call did not come
+	Calls int
+	When  string // see Event.When
+	Torn  bool   // the disk has kept only a part of a write
+}
+
+// State is what a fault does to its nodes.
+type State int
+
+const (
+	Working  State = iota
+	Over           // the fault has done all its work, and only needs its heal
+	Ended          // the process has ended
+	Paused         // the process is stopped
+	Blocked        // the process cannot write
+	Isolated       // the process reaches no majority
+	Mistimed       // its timers fire too early or too late
+	Impaired       // the nodes take part, but a correct store need not serve
+)

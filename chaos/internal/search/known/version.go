@@ -1,0 +1,49 @@
+package known
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+)
+
+// version is that of a file whose faults are exact. Up to b8737008, a file had none. The first commit with version 2 is the one that
+// has added this file.
+const version = 2
+
+// asInVersion1 gives each chain the parts that a file without a version names for it: a partition, and all that its plan had asked for,
+// whether it happened or not.
+func asInVersion1(records []fault.Record) []fault.Record {
+	records = slices.Clone(records)
+	for i, r := range records {
+		plan := r.Fault.Plan()
+		switch {
+		case len(plan) == 0, r.Evidence.Outcome == fault.Skipped:
+		case r.Chain == nil || !plan.HasSteps():
+			records[i].Parts = askedFor(r.Fault, plan, r.From)
+		default:
+			records[i].Parts = []fault.Record{}
+			for _, round := range r.Chain.Rounds {
+				for n, at := range round.Began {
+					records[i].Parts = append(records[i].Parts, askedFor(r.Fault, plan[:n+1], at)...)
+				}
+			}
+		}
+	}
+	return records
+}
+
+func askedFor(f fault.Fault, items chain.Plan, at time.Duration) (parts []fault.Record) {
+	f.Params = maps.Collect(maps.All(f.Params))
+	f.Params["plan"] = items.String()
+
+	for _, planned := range append(f.Planned(), fault.Fault{Kind: fault.Partition}) {
+		parts = append(parts, fault.Record{Fault: planned, From: at})
+		if planned.Kind == fault.DiskError || planned.Kind == fault.PowerCut {
+			parts = append(parts, fault.Record{Fault: fault.Fault{Kind: fault.Crash}, From: at})
+		}
+	}
+	return parts
+}
