@@ -14,7 +14,7 @@ import (
 // filledIn completes the templates for a protocol whose reply is a line: VALUE|ERROR. It also gives a refusal a minute.
 var filledIn = map[string]*strings.Replacer{
 	"library/client.go": strings.NewReplacer(
-		`"io"`, `"bufio"; "net"; "strings"`, "25 * time.Millisecond", "time.Minute",
+		`"io"`, `"bufio"; "net"`, "25 * time.Millisecond", "time.Minute",
 		"io.Closer", `net.Conn
 			func ask(c connection) (string, error) {
 				c.Write([]byte("\n"))
@@ -93,6 +93,49 @@ func TestTheTemplatesForALibraryFindTheLeaderAndReportOnlyCertainOutcomes(t *tes
 			}
 			if fmt.Sprint(got["outcome"], " ", got["value"]) != c.want {
 				t.Errorf("%s: %s with the replies %q: got %v, want %s", file, c.function, c.replies, got, c.want)
+			}
+		}
+	}
+}
+
+// optional completes the other functions too. The value of a reply is the role, or what a cas has found.
+var optional = map[string]*strings.Replacer{
+	"library/client.go": strings.NewReplacer(
+		"return nil, errNoFunction", `role, err := ask(c); return map[string]any{"role": role, "term": 7}, err`,
+		"return false, errNoFunction", "found, err := ask(c); return found == op.Expect, err",
+		"return errNoFunction", "return put(ctx, c, op)"),
+	"library/client.py": strings.NewReplacer("# The rest fits most stores.", `
+def status(c, timeout): return {"role": get(c, "", timeout), "term": 7}
+def cas(c, key, expect, value, timeout): return get(c, key, timeout) == expect
+def command(c, name, other, timeout): get(c, other, timeout)
+delete = get`),
+}
+
+func TestTheTemplatesForALibraryHaveAPlaceForEachOptionalFunction(t *testing.T) {
+	testenv.Slow(t)
+	for file, edits := range optional {
+		source, err := Files.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ask := startTemplate(t, path.Base(file), edits.Replace(filledIn[file].Replace(string(source))))
+
+		for session, c := range []struct{ function, reply, want string }{
+			{"status", "Follower|", "ok map[role:follower term:7] false"},
+			{"status", "|not the leader", "failed <nil> false"}, // n2 must not answer for n1
+			{"command", "|", "ok <nil> false"},
+			{"command", "|not the leader", "failed <nil> false"},
+			{"command", "|code = NotFound, StatusCode.NOT_FOUND", "unknown <nil> false"},
+			{"delete", "|no such key", "ok <nil> false"},
+			{"cas", "other|", "ok <nil> false"},
+			{"cas", "|not the leader", "ok <nil> true"},
+			{"enqueue", "|", "failed <nil> false"},
+		} {
+			nodes := object{"n1": lineServer(t, c.reply), "n2": lineServer(t, "old|")}
+			got := ask(object{"id": 1, "session": session, "function": c.function, "key": "k", "value": "v", "expect": "old",
+				"timeout": 60, "endpoint": nodes["n1"], "endpoints": nodes})
+			if fmt.Sprint(got["outcome"], " ", got["value"], " ", got["swapped"] == true) != c.want {
+				t.Errorf("%s: %s with the reply %q: got %v, want %s", file, c.function, c.reply, got, c.want)
 			}
 		}
 	}

@@ -6,11 +6,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"math/rand"
 	"os"
 	"regexp"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,7 +53,44 @@ func put(ctx context.Context, c connection, op operation) error {
 	return errorOf(nil, "fill in the function put of the client")
 }
 
+// The next four functions are optional.
+
+// statusOf lets the lab check Raft's rules. It returns the node's own "role" (leader, follower or candidate) and "term", and what it knows
+// of "commit", "applied", "hash", "last_index", "snapshot" and "vote".
+func statusOf(ctx context.Context, c connection) (map[string]any, error) {
+	// grpc: reply, err := pb.NewKVClient(c).Status(ctx, &pb.StatusRequest{})
+	// grpc: return map[string]any{"role": reply.GetRole(), "term": reply.GetTerm()}, err
+	// net/rpc: var reply kv.StatusReply
+	// net/rpc: err := c.Call("KV.Status", &kv.StatusArgs{}, &reply)
+	// net/rpc: return map[string]any{"role": reply.Role, "term": reply.Term}, err
+	// resp: reply := redis.NewMapStringInterfaceCmd(ctx, "STATUS")
+	// resp: c.Process(ctx, reply)
+	// resp: return reply.Result()
+	return nil, errNoFunction
+}
+
+// command executes the command op.Value, and returns when it is done. List yours in x-raftlab, as in client-commands: add,remove,member.
+// These three, learner and transfer concern the node op.Other. The command member returns an error unless that node is a voter.
+func command(ctx context.Context, c connection, op operation) error {
+	// grpc: if op.Value == "remove" { _, err := pb.NewKVClient(c).Remove(ctx, &pb.RemoveRequest{Id: op.Other}); return err }
+	// net/rpc: if op.Value == "remove" { return c.Call("KV.Remove", &kv.RemoveArgs{ID: op.Other}, &kv.RemoveReply{}) }
+	// resp: if op.Value == "remove" { return c.Do(ctx, "REMOVE", op.Other).Err() }
+	return errNoFunction
+}
+
+// del deletes op.Key. Add delete to the field functions of x-raftlab.
+func del(ctx context.Context, c connection, op operation) error {
+	return errNoFunction
+}
+
+// cas writes op.Value if op.Key holds op.Expect, in one atomic step. Add cas to the field functions of x-raftlab.
+func cas(ctx context.Context, c connection, op operation) (swapped bool, err error) {
+	return false, errNoFunction
+}
+
 // The rest fits most stores.
+
+var errNoFunction = errors.New("unknown function")
 
 // Return these errors if a reply says so with a flag. Errors in the usual words need no translation.
 var (
@@ -79,20 +118,26 @@ func errorOf(err error, text string) error {
 type operation struct {
 	ID, Session          int64
 	Function, Key, Value string
+	Expect, Other        string
 	Endpoint             string
 	Endpoints            map[string]string
 	Timeout              float64 // seconds
 	Unique               int64   // a random number
 }
 
+func (op operation) writes() bool {
+	return op.Function == "put" || op.Function == "delete" || op.Function == "cas"
+}
+
 type answer struct {
-	ID         int64   `json:"id"`
-	Session    int64   `json:"session"`
-	AllClients bool    `json:"all_clients"`
-	Endpoint   string  `json:"endpoint"`
-	Outcome    string  `json:"outcome"`
-	Value      *string `json:"value"`
-	Error      string  `json:"error,omitempty"`
+	ID         int64  `json:"id"`
+	Session    int64  `json:"session"`
+	AllClients bool   `json:"all_clients"`
+	Endpoint   string `json:"endpoint"`
+	Outcome    string `json:"outcome"`
+	Value      any    `json:"value"`
+	Swapped    bool   `json:"swapped"`
+	Error      string `json:"error,omitempty"`
 
 	refused bool // by a follower
 }
@@ -115,14 +160,14 @@ func execute(op operation) answer {
 		endSession(op.Session)
 		return answer{Outcome: "ok"}
 	}
-	if op.Function != "get" && op.Function != "put" {
-		return answer{Outcome: "failed", Error: "unknown function"}
-	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(op.Timeout*float64(time.Second)))
 	defer cancel()
 
 	a := attempt(ctx, op)
+	if op.Function == "status" || op.Function == "command" { // the lab means this very node
+		return a
+	}
 	for _, endpoint := range otherEndpoints(op) {
 		if a.refused {
 			op.Endpoint = endpoint
@@ -133,7 +178,7 @@ func execute(op operation) answer {
 	a.Endpoint = op.Endpoint
 	if a.Outcome != "ok" {
 		leaders.Delete(op.Session)
-	} else if op.Function == "put" {
+	} else if op.writes() {
 		leaders.Store(op.Session, op.Endpoint)
 		lastLeader.Store(op.Endpoint)
 	}
@@ -192,24 +237,62 @@ func call(ctx context.Context, op operation) answer {
 }
 
 func send(ctx context.Context, c connection, op operation) answer {
-	if op.Function == "put" {
-		leader, _ := leaders.Load(op.Session)
-		hasLed := leader == op.Endpoint || lastLeader.Load() == op.Endpoint
-		began := time.Now()
-		err := put(ctx, c, op)
-		return outcomeOf(err, hasLed || time.Since(began) > refusalMax)
+	leader, _ := leaders.Load(op.Session)
+	hasLed := leader == op.Endpoint || lastLeader.Load() == op.Endpoint
+	began := time.Now()
+
+	var swapped bool
+	err := errNoFunction
+	switch op.Function {
+	case "get":
+		return read(ctx, c, op)
+	case "status":
+		return readStatus(ctx, c)
+	case "put":
+		err = put(ctx, c, op)
+	case "delete":
+		err = unlessNoKey(del(ctx, c, op))
+	case "cas":
+		swapped, err = cas(ctx, c, op)
+		err = unlessNoKey(err)
+	case "command":
+		err = command(ctx, c, op)
 	}
 
+	a := outcomeOf(err, hasLed || time.Since(began) > refusalMax)
+	a.Swapped = swapped
+	return a
+}
+
+func readStatus(ctx context.Context, c connection) answer {
+	fields, err := statusOf(ctx, c)
+	if err != nil {
+		return outcomeOf(err, false)
+	}
+	if role, has := fields["role"]; has {
+		fields["role"] = strings.ToLower(fmt.Sprint(role))
+	}
+	return answer{Outcome: "ok", Value: fields}
+}
+
+func read(ctx context.Context, c connection, op operation) answer {
 	value, err := get(ctx, c, op)
 	switch {
 	case err == nil && value == "": // the lab writes no empty value, and the reply may be an error that get has overlooked
 		return answer{Outcome: "failed", Error: "get returned no value and no error; return errNoKey for a key that does not exist"}
 	case err == nil:
-		return answer{Outcome: "ok", Value: &value}
-	case errors.Is(err, errNoKey), noKey.MatchString(err.Error()) && !ofCluster.MatchString(err.Error()):
-		return answer{Outcome: "ok"}
+		return answer{Outcome: "ok", Value: value}
 	}
-	return outcomeOf(err, false)
+	return outcomeOf(unlessNoKey(err), false)
+}
+
+// unlessNoKey returns nil for an error that only says that the key does not exist.
+func unlessNoKey(err error) error {
+	saysNoKey := err != nil && noKey.MatchString(err.Error()) && !ofCluster.MatchString(err.Error())
+	if saysNoKey || errors.Is(err, errNoKey) {
+		return nil
+	}
+	return err
 }
 
 func outcomeOf(err error, mayBeInLog bool) answer {
@@ -220,7 +303,7 @@ func outcomeOf(err error, mayBeInLog bool) answer {
 	text := err.Error()
 	refuses := errors.Is(err, errNotLeader) || notLeader.MatchString(text) && !uncertain.MatchString(text)
 	switch {
-	case notSent.MatchString(text):
+	case notSent.MatchString(text), errors.Is(err, errNoFunction):
 		return answer{Outcome: "failed", Error: text}
 	case refuses && !mayBeInLog:
 		return answer{Outcome: "failed", Error: "read-only: " + text, refused: true}

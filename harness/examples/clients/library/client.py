@@ -27,6 +27,37 @@ def put(connection, key, value, timeout):
     raise NotImplementedError("fill in the function put of the client")
 
 
+# The next four functions are optional.
+
+
+def status(connection, timeout):
+    """Lets the lab check Raft's rules. Returns the node's own "role" (leader, follower or candidate) and "term", and what it knows of
+    "commit", "applied", "hash", "last_index", "snapshot" and "vote"."""
+    # grpc: reply = kv_pb2_grpc.KVStub(connection).Status(kv_pb2.StatusRequest(), timeout=timeout)
+    # grpc: return {"role": reply.role, "term": reply.term}
+    # resp: reply = connection.info("raft")
+    # resp: return {"role": reply["role"], "term": reply["term"]}
+    raise NotImplementedError("unknown function")
+
+
+def command(connection, name, other, timeout):
+    """Returns when the command is done. List yours in x-raftlab, as in client-commands: add,remove,member. These three, learner and
+    transfer concern the other node. The command member raises an error unless that node is a voter."""
+    # grpc: if name == "remove": return kv_pb2_grpc.KVStub(connection).Remove(kv_pb2.RemoveRequest(id=other), timeout=timeout)
+    # resp: if name == "remove": return connection.execute_command("REMOVE", other)
+    raise NotImplementedError("unknown function")
+
+
+def delete(connection, key, timeout):
+    """Deletes the key. Add delete to the field functions of x-raftlab."""
+    raise NotImplementedError("unknown function")
+
+
+def cas(connection, key, expect, value, timeout):
+    """Writes the value if the key holds `expect`, in one atomic step, and returns whether it has. Add cas to the field functions."""
+    raise NotImplementedError("unknown function")
+
+
 # The rest fits most stores.
 
 import json
@@ -37,6 +68,7 @@ import sys
 import threading
 import time
 
+WRITES = ("put", "delete", "cas")
 NO_KEY = r"(?i)no.?(such.?)?key|key.?not.?found|StatusCode.NOT_FOUND"
 NOT_LEADER = r"(?i)(not|no|wrong).?(the.|a.)?leader|^moved|^readonly|: moved "
 UNCERTAIN = r"(?i)timed?.?out|deadline|lost"  # whatever else the error says
@@ -65,7 +97,7 @@ class Session:
             result = self.execute(op)
             if result["outcome"] != "ok":
                 self.leader = None
-            elif op["function"] == "put":
+            elif op["function"] in WRITES:
                 self.leader = op["endpoint"]
                 Session.last_leader = op["endpoint"]
             answer(op, result)
@@ -74,12 +106,11 @@ class Session:
             connection.close()
 
     def execute(self, op):
-        if op["function"] not in ("get", "put"):
-            return {"outcome": "failed", "error": "unknown function"}
-
         # The last leader comes first. The others are shuffled, so that a node that hangs does not stop each search.
         others = [endpoint for endpoint in (op.get("endpoints") or {}).values() if endpoint != op["endpoint"]]
         others.sort(key=lambda endpoint: (endpoint != self.leader, random.random()))
+        if op["function"] in ("status", "command"):  # the lab means this very node
+            others = []
 
         deadline = time.monotonic() + op["timeout"]
         for endpoint in [op["endpoint"]] + others:
@@ -104,26 +135,45 @@ class Session:
         began = time.monotonic()
         try:
             return send(self.connections[endpoint], op, max(deadline - began, 0.001))
+        except NotImplementedError as error:
+            return {"outcome": "failed", "error": str(error)}
         except Exception as error:
             text = f"{type(error).__name__}: {error}"
 
-        may_be_in_log = op["function"] == "put" and (has_led or time.monotonic() - began > REFUSAL_MAX_SECONDS)
+        may_be_in_log = op["function"] != "get" and (has_led or time.monotonic() - began > REFUSAL_MAX_SECONDS)
         if re.search(NOT_LEADER, text):
             if not may_be_in_log and not re.search(UNCERTAIN, text):
                 raise Refused(text)
-        elif op["function"] == "get" and re.search(NO_KEY, text) and not re.search(UNCERTAIN + "|leader", text):
-            return {"outcome": "ok", "value": None}
+        elif op["function"] in ("get", "delete", "cas") and re.search(NO_KEY, text) and not re.search(UNCERTAIN + "|leader", text):
+            return {"outcome": "ok", "value": None, "swapped": False}
 
         self.connections.pop(endpoint).close()
         return {"outcome": "unknown", "error": text}
 
 
 def send(connection, op, timeout):
-    if op["function"] == "put":
+    function = op["function"]
+    result = {"outcome": "ok"}
+    if function == "get":
+        result = read(connection, op["key"], timeout)
+    elif function == "put":
         put(connection, op["key"], op["value"], timeout)
-        return {"outcome": "ok"}
+    elif function == "delete":
+        delete(connection, op["key"], timeout)
+    elif function == "cas":
+        result["swapped"] = bool(cas(connection, op["key"], op.get("expect"), op["value"], timeout))
+    elif function == "status":
+        fields = status(connection, timeout)
+        result["value"] = dict(fields, role=fields["role"].lower())
+    elif function == "command":
+        command(connection, op["value"], op.get("other"), timeout)
+    else:
+        raise NotImplementedError("unknown function")
+    return result
 
-    value = get(connection, op["key"], timeout)
+
+def read(connection, key, timeout):
+    value = get(connection, key, timeout)
     if isinstance(value, bytes):
         value = value.decode(errors="replace")
     if value == "":  # the lab writes no empty value, and the reply may be an error that get has overlooked
