@@ -31,6 +31,9 @@ func (p equalNodes) start(ctx context.Context, system *startingSystem) (err erro
 	defer p.waiting("the nodes to be ready", system.why)()
 	ready, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
+	if err := p.awaitJoined(ready); err != nil {
+		return err
+	}
 	if err := harness.AwaitReady(ready, p.Cluster, system); err != nil {
 		return err
 	}
@@ -167,9 +170,15 @@ func (p *run) awaitClients(ctx context.Context) (err error) {
 	limits := fmt.Sprintf("%v, or %v if no operation succeeds", p.StartTimeout, min(p.StartTimeout, humanize.Duration(p.firstAnswerMax())))
 	defer p.waitingForClients(warmUp, limits)()
 	began := time.Now()
+	var probed time.Time
 	p.awaitCondition(serving, func() bool { // the replies of the store may reveal an error of the adapter
-		err = cmp.Or(p.checkAdapter(), p.unserved(ctx, time.Since(began)))
-		return err != nil || p.servedIn(warmUp)
+		served := p.servedIn(warmUp)
+		if served || time.Since(probed) > time.Second {
+			err = p.awaitJoined(serving)
+			probed = time.Now()
+		}
+		err = cmp.Or(err, p.checkAdapter(), p.unserved(ctx, time.Since(began)))
+		return err != nil || served
 	})
 	return err
 }

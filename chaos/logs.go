@@ -17,14 +17,20 @@ func (p *run) markLogs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 
-	p.record.LoggedBefore = map[string]int{}
 	for _, name := range fault.Except(harness.Logged(p.Cluster), harness.NamesWithDropped(p.Cluster)) {
 		var log bytes.Buffer
 		err := p.Cluster.Log(ctx, name, &log)
 		if err == nil {
-			p.record.LoggedBefore[name] = log.Len()
+			p.markLog(name, log.Len())
 		}
 	}
+}
+
+func (p *run) markLog(name string, length int) {
+	if p.record.LoggedBefore == nil {
+		p.record.LoggedBefore = map[string]int{}
+	}
+	p.record.LoggedBefore[name] = length
 }
 
 // writeLogTimes stores when the lines of the logs were written, if the backend knows it.

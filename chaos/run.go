@@ -62,7 +62,7 @@ type run struct {
 
 // startSystem starts the cluster if the test has none, and waits until the system works.
 func (p *run) startSystem(ctx context.Context) (err error) {
-	system := &startingSystem{System: p.System}
+	system := &startingSystem{System: joiningSystem{p.System, p}}
 	if !isApplication(p.System) {
 		system.witness = &p.traffic
 	}

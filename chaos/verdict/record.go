@@ -67,7 +67,8 @@ type Record struct {
 	// Beside has the services beside a cluster that passed a health check before the faults.
 	Beside *application.Record `json:"beside,omitempty"`
 
-	// LoggedBefore has, for each service that is no node, the length of its log when the load began. No check searches this part.
+	// LoggedBefore has, for each service that is no node, the length of its log when the load began, and for a node, when the lab
+	// started it again so that it could join. No check searches this part.
 	LoggedBefore map[string]int `json:"logged_before,omitempty"`
 
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted

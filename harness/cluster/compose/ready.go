@@ -10,6 +10,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/joining"
 )
 
 // describe says what the start waits for at this moment.
@@ -69,7 +70,7 @@ func (c *Cluster) awaitReady(ctx context.Context, system harness.System, o Optio
 // awaitPorts waits until every node accepts clients. A container that ends with code 0 while the others start is no node, but a job, for
 // example one that initializes the cluster. A pattern such as mongo* may have selected it.
 func (c *Cluster) awaitPorts(ctx context.Context, system harness.System, o Options) error {
-	err := cluster.AwaitReady(ctx, c, system)
+	err := joining.AwaitReady(ctx, c, system)
 	for ended := (cluster.EndedError{}); errors.As(err, &ended) && ended.Exit == 0 && !slices.Contains(o.Nodes, ended.Node); {
 		if !c.started { // the user may have stopped this node
 			return fmt.Errorf("%w; if %s is not a node, list the nodes with --nodes", err, ended.Node)
@@ -79,7 +80,7 @@ func (c *Cluster) awaitPorts(ctx context.Context, system harness.System, o Optio
 		if len(c.Nodes()) == 0 {
 			return err
 		}
-		err = cluster.AwaitReady(ctx, c, system)
+		err = joining.AwaitReady(ctx, c, system)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/joining"
 	"raftlab/internal/sleep"
 )
 
@@ -91,7 +92,7 @@ func (s stage) await(ctx context.Context) error {
 func (c *programs) awaitPorts(ctx context.Context) error {
 	for {
 		var ended cluster.EndedError
-		err := cluster.AwaitReady(ctx, c, c.system)
+		err := joining.AwaitReady(ctx, c, c.system)
 		endedWell := errors.As(err, &ended) && ended.Exit == 0
 		if !endedWell || c.keepers[ended.Node].machine.Container == nil || len(c.Nodes()) == 1 {
 			return err
