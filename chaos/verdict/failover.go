@@ -1,20 +1,15 @@
 package verdict
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/inferred"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
-
-// campaignWords are searched in the first campaignBytes of a log, because the first election may end before the monitor starts.
-var campaignWords = regexp.MustCompile(`(?i)candidate.*\bterm\b|\bterm\b.*candidate|append_?entries|request_?vote`)
-
-const campaignBytes = 8 << 10
 
 // holdsElections reports whether the system declares that it replaces its leader, or its nodes show this. A role and a term alone do
 // not, because any database with a primary reports them. A store with other services may leave its elections to them.
@@ -35,8 +30,15 @@ func (j *judge) holdsElections() bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(j.NodeLogs, func(log NodeLog) bool {
-		return campaignWords.MatchString(log.text[:min(len(log.text), campaignBytes)])
+	return slices.ContainsFunc(j.NodeLogs, func(log NodeLog) bool { return inferred.ShowsElections(log.text) }) || j.hasFailedOver()
+}
+
+// hasFailedOver reports whether the run has shown what `raftlab init` takes as the proof of a failover without a status.
+func (j *judge) hasFailedOver() bool {
+	seen := j.result.Observed
+	return seen.Inferred && slices.ContainsFunc(j.result.Faults, func(f fault.Record) bool {
+		_, err := inferred.FailoverDuring(f, seen.Elections, j.History.Operations)
+		return err == nil
 	})
 }
 

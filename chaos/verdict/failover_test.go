@@ -125,3 +125,21 @@ func TestAMissingTakeoverIsNotedOnlyIfAMajorityHadTheTime(t *testing.T) {
 		}
 	}
 }
+
+func TestEachLineOfACampaignShowsThatTheStoreShouldFailOver(t *testing.T) {
+	for line, want := range map[string]bool{
+		"starting election term=2":              true,
+		"term 2 start vote and grant vote self": true,
+		"[00001:00002] t3 became candidate":     true,
+		"election won":                          true,
+		"replica selection started":             false,
+		"this is release candidate 2":           false,
+		"role: leader, streaming entries to n2": false,
+	} {
+		log := NodeLog{text: strings.Repeat("a verbose start\n", 1000) + line}
+		j := judge{Record: Record{NodeLogs: []NodeLog{log}}}
+		if j.holdsElections() != want {
+			t.Errorf("%q: want %v", line, want)
+		}
+	}
+}

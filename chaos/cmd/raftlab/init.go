@@ -54,7 +54,7 @@ in Go is cheapest there: --language go. A store in Go needs no compose file: giv
 Then init starts a copy of the project, asks its containers for their ports and roles, and corrects its own guesses. It tests the client, and
 runs it for 15 seconds without faults. If the project already runs, init uses it as it is, and writes only keys of its own.
 If the system lacks cas or delete, init adds the field functions. Without Docker, it runs Go source in virtual time instead.
-If the client has no status, but the logs show the leader, init isolates this node once in its copy, and adds the field leader-log.
+If the client has no status, init isolates the inferred leader once in its copy, and adds the fields leader-log and election.
 
 All else stays as it is. After a change, run init again: it then only tests. The last lines say what to run next.`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -65,7 +65,11 @@ All else stays as it is. After a change, run init again: it then only tests. The
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			o.hasLanguage = c.Flags().Changed("language")
-			dir, err := projectOf(args, files)
+			locate := projectOf
+			if len(o.commands) > 0 {
+				locate = newProjectOf
+			}
+			dir, err := locate(args, files)
 			if err != nil {
 				return err
 			}
@@ -94,7 +98,7 @@ All else stays as it is. After a change, run init again: it then only tests. The
 	c.Flags().StringVar(&o.protocol, "protocol", "",
 		"what clients speak: "+strings.Join(protocols, ", ")+" (default: what the Go source shows, or http)")
 	c.Flags().StringArrayVar(&o.commands, "command", nil,
-		"for a store in Go without a compose file: the command `line` of a node, such as './cmd/kv --id 1'; repeat it for each node")
+		"for a store in Go: the command `line` of a node, such as './cmd/kv --id 1'; repeat it for each node")
 	c.Flags().BoolVar(&writeOnly, "write-only", false, "write the files, but start nothing")
 	return c
 }
@@ -243,7 +247,7 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	}
 	section := p.Section(client)
 	if o.usesLibrary() {
-		section += "  functions: get,put\n"
+		section += "  functions: get,put # add delete, cas and status when the client has them\n"
 	}
 	if len(o.commands) > 0 && overlay.Supported() == nil {
 		section += "  backend: virtual # delete this line for containers\n"
@@ -255,7 +259,7 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 	if !p.Known {
 		advice := "write the routes of your HTTP API into the settings at its top; init --protocol writes a client for another protocol"
 		if o.usesLibrary() {
-			advice = "fill in connect, get and put with the library of your store"
+			advice = "fill in connect, get and put with the library of your store; status, command, del and cas are optional"
 		}
 		if filepath.Ext(program) == ".sh" {
 			advice = "it uses the HTTP API of raftd; replace its requests by those of your system"
@@ -371,11 +375,7 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 				return err
 			}
 		}
-		if result.Observed.Inferred && p.Pace.Election == 0 {
-			fmt.Fprintln(stdout, "add     to x-raftlab how long a failover takes, such as election: 1s; "+
-				"without this or a status, an outage during a fault is no finding")
-		}
-		if leader.pattern != "" {
+		if result.Observed.Inferred {
 			if err := leader.propose(ctx, stdout, calm()); err != nil {
 				return err
 			}

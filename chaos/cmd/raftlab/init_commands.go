@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,22 +14,58 @@ import (
 	"raftlab/internal/composefile"
 )
 
+// ownComposeFile is for a folder whose compose file starts something else, such as a dashboard.
+const ownComposeFile = "raftlab.compose.yml"
+
+// newProjectOf is projectOf for --command. It returns a folder without a compose file, or the path of a file that does not exist.
+func newProjectOf(args, files []string) (string, error) {
+	if len(args)+len(files) > 1 {
+		return "", usage("--command writes one compose file, so give one folder, or one new name with -f")
+	}
+	if len(files) == 1 {
+		return newFile(files[0])
+	}
+
+	dir := launch.AsPath(cmp.Or(cmp.Or(args...), "."))
+	if _, err := os.ReadDir(dir); err != nil {
+		return "", usage("--command needs the folder of your source: %w", err)
+	}
+	f, err := launch.OpenFolder(dir)
+	switch {
+	case errors.As(err, new(composefile.NoFileError)):
+		return dir, nil
+	case err == nil:
+		return "", usage("--command: %s has the section x-raftlab already; %s", f.File(), keepAdvice)
+	}
+	return newFile(filepath.Join(dir, ownComposeFile))
+}
+
+const keepAdvice = "change the commands in that file, delete it if init has written it, or give a new name with -f"
+
+func newFile(path string) (string, error) {
+	if _, err := os.Lstat(path); err == nil {
+		return "", usage("--command would replace %s; %s", path, keepAdvice)
+	}
+	if _, err := os.Stat(filepath.Dir(path)); err != nil {
+		return "", usage("-f: %w", err)
+	}
+	return launch.AsPath(path), nil
+}
+
 // writeComposeFile describes the nodes of --command in a new compose file. Without commands, it returns nil.
-func writeComposeFile(stdout io.Writer, dir string, o initOptions) (*commandlines.Cluster, error) {
+func writeComposeFile(stdout io.Writer, project string, o initOptions) (*commandlines.Cluster, error) {
 	if len(o.commands) == 0 {
 		return nil, nil
 	}
 	if o.nodes != "" || len(o.profiles) > 0 {
 		return nil, usage("--command makes a node of each line, so leave out --nodes and --profile")
 	}
-	if _, err := os.Stat(dir); err != nil {
-		return nil, usage("--command needs the folder of your source: %w", err)
+
+	path := project
+	if info, err := os.Stat(project); err == nil && info.IsDir() {
+		path = filepath.Join(project, folder.ComposeFile)
 	}
-	_, err := launch.OpenFolder(dir)
-	if !errors.As(err, new(composefile.NoFileError)) {
-		return nil, usage("--command needs a folder without a compose file, which %s is not; "+
-			"change the commands in that file, or delete it if init has written it", dir)
-	}
+	dir := filepath.Dir(path)
 
 	cluster, err := commandlines.Read(dir, o.commands)
 	if err != nil {
@@ -51,7 +88,6 @@ func writeComposeFile(stdout io.Writer, dir string, o initOptions) (*commandline
 	}
 	fmt.Fprintf(stdout, "wrote   %s\n", dockerfile)
 
-	path := filepath.Join(dir, folder.ComposeFile)
 	if err := os.WriteFile(path, []byte(cluster.ComposeFile()), 0o644); err != nil {
 		return nil, err
 	}

@@ -5,27 +5,32 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/inferred"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
 	"raftlab/harness"
-	"raftlab/linearizability"
+	"raftlab/harness/scratch"
 )
 
 // inference is what init learns about a store without a status.
 type inference struct {
-	pattern string // empty unless the logs show the leader
-	adopted bool   // the nodes are those of the user's running project
+	pattern *regexp.Regexp // nil unless the logs show the leader
+	adopted bool           // the nodes are those of the user's running project
 }
 
 // watch changes a test so that it fills in the inference.
 func (i *inference) watch(t *chaos.Test) error {
 	if finder, infers := t.System.(inferred.Finder); infers {
-		finder.FoundInLogs = func(c harness.Cluster, pattern string) {
+		finder.Found = func(c harness.Cluster, pattern *regexp.Regexp) {
 			adopter, adopts := c.(harness.Adopter)
 			*i = inference{pattern: pattern, adopted: adopts && !adopter.Started()}
 		}
@@ -34,27 +39,20 @@ func (i *inference) watch(t *chaos.Test) error {
 	return nil
 }
 
-// propose isolates the node that leads according to the pattern. If the pattern shows the failover, it becomes the field leader-log.
+// onePartition lasts longer if the store needs more time to serve clients again.
+const onePartition = "at 1s partition leader for 5s\nend 7s\n"
+
+// propose isolates the inferred leader. If another node takes over, the section gets the pattern and the time, so that later runs know both.
 func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.Flags) error {
 	if i.adopted {
-		fmt.Fprintln(stdout, "unsure  init injects no fault into your running project; stop it, and run init again to check leader-log")
+		fmt.Fprintln(stdout, "unsure  init injects no fault into your running project; stop it, and run init again to measure a failover")
 		return nil
 	}
 
-	flags.Scenario = ""
-	flags.Reused = true
-	if err := errors.Join(flags.Set.Set("faults", "partition leader"), flags.Set.Set("for", "10s")); err != nil {
-		return err
-	}
-	p, err := flags.Plan()
+	fmt.Fprintln(stdout, "check   init isolates the leader once, to see whether the lab finds its successor")
+	p, result, err := isolateLeader(ctx, flags)
 	if err != nil {
 		return err
-	}
-
-	fmt.Fprintf(stdout, "check   init isolates the leader, to see whether '%s' shows its successor in the logs\n", i.pattern)
-	result, err := execute(ctx, io.Discard, p)
-	if err != nil || ctx.Err() != nil {
-		return errors.Join(err, context.Cause(ctx))
 	}
 	history, err := harness.ReadHistory(result.Dir)
 	if err != nil {
@@ -64,43 +62,71 @@ func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.
 		fmt.Fprintf(stdout, "note    this run has also shown a violation, which a hunt will explain: see %s\n", result.Dir)
 	}
 
-	successor, err := shownFailover(result.Faults, result.Observed.Elections, history.Operations)
+	failover, err := inferred.FailoverDuring(result.Faults[0], result.Observed.Elections, history.Operations)
+	if errors.Is(err, inferred.ErrNoWrite) || err != nil && i.pattern == nil {
+		fmt.Fprintf(stdout, "unsure  %v; if your store should fail over, say in x-raftlab how long that takes, such as election: 1s\n", err)
+		return nil
+	}
+	if err == nil && i.pattern != nil {
+		err = i.requireLine(result.Dir, failover.Node)
+	}
 	if err != nil {
 		return exit{chaos.ExitUnknown, fmt.Errorf("the pattern '%s' has shown no failover: %w; see %s/nodes/*/log, and write the line "+
 			"of a new leader into the field leader-log, or %s", i.pattern, err, result.Dir, inferred.Off)}
 	}
-	fmt.Fprintf(stdout, "        it does: %s took over in term %d, and writes succeeded again\n", successor.Node, successor.Term)
-	if p.LeaderLog != "" {
-		return nil
-	}
+	fmt.Fprintf(stdout, "        it does: %s took over, and writes succeeded again after %v\n", failover.Node, humanize.Duration(failover.Took))
 
-	field := "leader-log: '" + i.pattern + "'"
-	if err := survey.AddField(p.Folder().File(), field); err != nil {
-		fmt.Fprintf(stdout, "add     %s to x-raftlab; init cannot do this: %v\n", field, err)
-		return nil
+	if i.pattern != nil && p.LeaderLog == "" {
+		addField(stdout, p.Folder().File(), "leader-log: '"+i.pattern.String()+"'")
 	}
-	fmt.Fprintf(stdout, "changed %s\n", field)
+	if p.Pace.Election == 0 {
+		// Election timeouts are random, usually up to twice the shortest (paper, §5.2), and this may have been a short one.
+		election := (2 * failover.Took).Truncate(time.Second) + time.Second
+		addField(stdout, p.Folder().File(), "election: "+election.String())
+	}
 	return nil
 }
 
-// shownFailover returns the first election during the first fault, if the writes of the clients confirm it.
-func shownFailover(faults []fault.Record, elections []harness.Election, ops []linearizability.Operation) (harness.Election, error) {
-	if len(faults) == 0 || faults[0].Leader == "" {
-		return harness.Election{}, errors.New("no leader was isolated")
+// isolateLeader returns a result with one fault, or an error.
+func isolateLeader(ctx context.Context, flags *launch.Flags) (p *launch.Plan, result chaos.Result, err error) {
+	temp, err := scratch.Make()
+	if err != nil {
+		return nil, result, err
 	}
-	f := faults[0]
+	defer temp.Close()
 
-	first := slices.IndexFunc(elections, func(e harness.Election) bool { return f.From < e.At && e.At < f.To && e.Node != f.Leader })
-	if first < 0 {
-		return harness.Election{}, fmt.Errorf("no other node logged such a line while %s was isolated", f.Leader)
+	file := filepath.Join(temp.Path(), "partition.txt")
+	if err := os.WriteFile(file, []byte(onePartition), 0o600); err != nil {
+		return nil, result, err
 	}
-	successor := elections[first]
+	flags.Scenario = ""
+	flags.Reused = true
+	_ = flags.Set.Set("schedule", file) // the flag takes any text
+	p, err = flags.Plan()
+	if err != nil {
+		return nil, result, err
+	}
 
-	confirms := func(op linearizability.Operation) bool {
-		return op.Outcome == linearizability.OK && op.Kind != linearizability.Get && successor.At < op.Call && op.Return < f.To
+	result, err = execute(ctx, io.Discard, p)
+	if err == nil && len(result.Faults) == 0 {
+		err = exit{chaos.ExitUnknown, fmt.Errorf("the run %s ended before the partition: %s", result.Dir, result.Reason)}
 	}
-	if !slices.ContainsFunc(ops, confirms) {
-		return successor, fmt.Errorf("%s logged such a line, but no write succeeded", successor.Node)
+	return p, result, errors.Join(err, context.Cause(ctx))
+}
+
+// requireLine returns an error if only its writes have shown the successor.
+func (i inference) requireLine(dir, successor string) error {
+	log, err := harness.ReadFile(dir, filepath.Join("nodes", successor, "log"))
+	if err == nil && !slices.ContainsFunc(strings.Split(string(log), "\n"), i.pattern.MatchString) {
+		return fmt.Errorf("%s took over without such a line", successor)
 	}
-	return successor, nil
+	return err
+}
+
+func addField(stdout io.Writer, file, field string) {
+	if err := survey.AddField(file, field); err != nil {
+		fmt.Fprintf(stdout, "add     %s to x-raftlab; init cannot do this: %v\n", field, err)
+		return
+	}
+	fmt.Fprintf(stdout, "changed %s\n", field)
 }

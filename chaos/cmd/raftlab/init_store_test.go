@@ -5,11 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
-	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/linearizability"
 )
@@ -112,22 +109,21 @@ func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testi
 	}
 }
 
-func TestAFailoverNeedsAnotherLeaderAndAWriteAfterIt(t *testing.T) {
-	faults := []fault.Record{{Leader: "n1", From: 10, To: 20}}
-	for _, c := range []struct {
-		elected harness.Election
-		written time.Duration
-		shown   bool
-	}{
-		{harness.Election{Node: "n2", At: 12}, 13, true},
-		{harness.Election{Node: "n1", At: 12}, 13, false},
-		{harness.Election{Node: "n2", At: 5}, 13, false},
-		{harness.Election{Node: "n2", At: 12}, 21, false},
-	} {
-		put := linearizability.Operation{Kind: linearizability.Put, Call: c.written, Return: c.written}
-		put.Outcome = linearizability.OK
-		if _, err := shownFailover(faults, []harness.Election{c.elected}, []linearizability.Operation{put}); (err == nil) != c.shown {
-			t.Errorf("%+v: got %v", c, err)
+func TestCommandsGetAFileOfTheirOwnBesideAnotherComposeFile(t *testing.T) {
+	for flags, name := range map[string]string{"": ownComposeFile, " -f nodes.yml": "nodes.yml"} {
+		enterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n", "compose.yaml": twoServices})
+		got := typed("init --command ." + flags)
+		written, _ := os.ReadFile(name)
+		if got.code != chaos.ExitPass || !strings.Contains(string(written), "x-raftlab") || !strings.Contains(got.stdout, "init ./"+name) {
+			t.Errorf("got %+v, and in %s:\n%s", got, name, written)
+		}
+
+		for _, again := range []string{flags, " -f compose.yaml"} {
+			got = typed("init --command ." + again)
+			kept, _ := os.ReadFile("compose.yaml")
+			if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "would replace") || string(kept) != twoServices {
+				t.Errorf("with %q again, got %+v, and in compose.yaml:\n%s", again, got, kept)
+			}
 		}
 	}
 }

@@ -75,6 +75,11 @@ func TestInitProposesAPatternThatHasShownAFailover(t *testing.T) {
 	testenv.Long(t)
 	enterEditedExample(t, undeclaredStatus, noStatus, withField("rate: 20"))
 	wantSaid(t, "init", chaos.ExitPass, "changed leader-log: ")
+	section, _ := os.ReadFile("docker-compose.yml")
+	executed, _ := os.ReadFile("runs/latest/executed.txt")
+	if !strings.Contains(string(section), "\n  election: ") || strings.Count(string(executed), "\nat ") != 1 {
+		t.Errorf("want the field election after one fault, got:\n%s\n%s", section, executed)
+	}
 	wantSaid(t, "run deposed-leader --system .", chaos.ExitPass, "inferred from log lines")
 	wantSaid(t, "run deposed-leader --system . --leader-log crowned", chaos.ExitUsage, "no node has logged such a line")
 }

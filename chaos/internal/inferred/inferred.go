@@ -1,5 +1,5 @@
-// Package inferred gives a status to a store that has no call for it. It takes role and term from the logs of the nodes. If these show no
-// leader, it looks at which node takes writes, and counts the changes as terms.
+// Package inferred gives a status to a store that has no call for it. It takes role and term from the logs of the nodes, which yield to
+// acknowledged writes. If the logs show no leader, it looks at which node takes writes, and counts the changes as terms.
 //
 // Such a status can be wrong, so it only steers the faults. It is marked with harness.Status.Inferred, and no check reads it.
 package inferred
@@ -26,8 +26,22 @@ const nodesMin = 3
 type Finder struct {
 	*program.System
 	LeaderLog *regexp.Regexp // the user's pattern for the line of a new leader; nil tries the usual phrases
-	// FoundInLogs, if set, learns the pattern with which the logs of a cluster show its leader.
-	FoundInLogs func(c harness.Cluster, pattern string)
+	// Found, if set, learns that the leader of a cluster is inferred, and with which pattern. Without one, the writes show the leader.
+	Found func(c harness.Cluster, pattern *regexp.Regexp)
+
+	answers *answers
+}
+
+// NewFinder returns a Finder for one run.
+func NewFinder(client *program.System) Finder { return Finder{System: client, answers: newAnswers()} }
+
+// Dial returns a client whose acknowledged writes correct the logs.
+func (f Finder) Dial(node string, lookup func(context.Context) (string, error)) (harness.Client, error) {
+	client, err := f.System.Dial(node, lookup)
+	if err != nil {
+		return nil, err
+	}
+	return notingClient{Client: client, node: node, answers: f.answers}, nil
 }
 
 // FindLeader implements harness.LeaderFinder. A LeaderLog without an effect is a harness.ErrOption.
@@ -40,34 +54,38 @@ func (f Finder) FindLeader(ctx context.Context, c harness.Cluster) (harness.Syst
 		return reporting, noStatus
 	}
 
+	patterns := leaderPhrases
 	if f.LeaderLog != nil {
-		logged, err := findInLogs(ctx, c, f.LeaderLog)
-		if err != nil {
-			return nil, fmt.Errorf("%w: leader-log '%s': %w", harness.ErrOption, f.LeaderLog, err)
-		}
-		return f.following(c, logged), nil
-	}
-	if len(c.Nodes()) < nodesMin {
+		patterns = []*regexp.Regexp{f.LeaderLog}
+	} else if len(c.Nodes()) < nodesMin {
 		return nil, noStatus
 	}
 
-	logged, err := findInLogs(ctx, c, leaderPhrases...)
-	if err == nil {
-		return f.following(c, logged), nil
-	}
+	var written *writes
 	if slices.Contains(f.Kinds(), linearizability.Put) {
-		if written := findByWrites(ctx, c, f.System); written != nil {
-			return &system{System: f.System, cluster: c, source: written}, nil
-		}
+		written = findByWrites(ctx, c, f.System)
+	}
+
+	logged, err := findInLogs(ctx, c, f.answers, patterns...)
+	switch {
+	case err == nil:
+		logged.writes = written
+		return f.following(c, logged, logged.elected), nil
+	case f.LeaderLog != nil:
+		return nil, fmt.Errorf("%w: leader-log '%s': %w", harness.ErrOption, f.LeaderLog, err)
+	case written != nil:
+		return f.following(c, written, nil), nil
+	case errors.Is(err, errEmptyLogs):
+		return nil, fmt.Errorf("%w; %w", noStatus, err)
 	}
 	return nil, fmt.Errorf("%w; nor do the logs or the writes show one leader, so add a status, or the field leader-log", noStatus)
 }
 
-func (f Finder) following(c harness.Cluster, l *logs) harness.System {
-	if f.FoundInLogs != nil {
-		f.FoundInLogs(c, l.elected.String())
+func (f Finder) following(c harness.Cluster, from source, pattern *regexp.Regexp) harness.System {
+	if f.Found != nil {
+		f.Found(c, pattern)
 	}
-	return &system{System: f.System, cluster: c, source: l}
+	return &system{System: f.System, cluster: c, source: from}
 }
 
 // source tells the role and the term of a node that runs. Its String continues "inferred from".

@@ -93,7 +93,7 @@ func following(t *testing.T, patterns []*regexp.Regexp, lines ...string) (*scrip
 	t.Helper()
 	c := &scripted{}
 	c.log(lines...)
-	found, err := findInLogs(t.Context(), c, patterns...)
+	found, err := findInLogs(t.Context(), c, newAnswers(), patterns...)
 	if err != nil {
 		t.Fatalf("%q: %v", lines, err)
 	}
@@ -107,6 +107,7 @@ func TestTheUsualLinesShowTheLeaderAndItsTerm(t *testing.T) {
 		{`n2 {"msg":"won election","term":7,"lastLogTerm":3}`},
 		{"n2 [Term 7] Candidate -> Leader", "n2 sending entries to follower 3"},
 		{"n2 leader in term 7", "n3 became pre-candidate for term 8", "n2 denied the vote of candidate 3"},
+		{"n2 Node is now a candidate, term 7", "n2 Node is now a leader, term 7", "n3 Election starting, now a pre-candidate, term 7"},
 		{"n2 role=leader term=7", "n1 2 became leader in term 7", "n3 2 became leader in term 7"},
 	} {
 		t.Run(lines[0], func(t *testing.T) {
@@ -149,7 +150,7 @@ func TestAPatternThatShowsNoLeaderOrSeveralIsRefused(t *testing.T) {
 	for pattern, want := range map[string]string{
 		"crowned": "no node has logged", "ready": "only the leader may", "(?P<term>ready)": "no number",
 	} {
-		_, err := findInLogs(t.Context(), c, regexp.MustCompile(pattern))
+		_, err := findInLogs(t.Context(), c, newAnswers(), regexp.MustCompile(pattern))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", pattern, err, want)
 		}

@@ -1,7 +1,6 @@
 package inferred
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,23 +12,23 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/linearizability"
 )
+
+// errEmptyLogs names the usual cause: the C library and Python buffer their output unless it goes to a terminal (setbuf(3)).
+var errEmptyLogs = errors.New("the logs of all nodes are empty; if the program buffers its output, " +
+	"start it with stdbuf -oL, or with PYTHONUNBUFFERED=1")
 
 // logs is the source that follows what the nodes log.
 type logs struct {
+	cluster    harness.Cluster
 	containers containers.Containers
-	elected    *regexp.Regexp
+	answers    *answers
+	writes     *writes // nil unless followers refuse writes
 
-	mu     sync.Mutex
-	nodes  map[string]logged
-	latest reign
-}
-
-// logged is what the present process of a node has said of itself.
-type logged struct {
-	started, read time.Time
-	role          string
-	term          uint64
+	mu sync.Mutex
+	roles
+	read map[string]time.Time // by node, the time of the last line that was taken
 }
 
 type line struct {
@@ -40,34 +39,28 @@ type line struct {
 func (l *logs) String() string { return fmt.Sprintf("log lines that match '%s'", l.elected) }
 
 // findInLogs returns a source with the first pattern by which the logs show one leader. The error is that of the last pattern.
-func findInLogs(ctx context.Context, c harness.Cluster, patterns ...*regexp.Regexp) (_ *logs, err error) {
+func findInLogs(ctx context.Context, c harness.Cluster, answered *answers, patterns ...*regexp.Regexp) (_ *logs, err error) {
 	host, is := c.(containers.Host)
 	if !is {
 		return nil, errors.New("the lab follows logs only in containers and in virtual time")
 	}
 
 	var all []line
-	started := map[string]time.Time{}
 	for _, node := range harness.Names(c) {
-		process, err := c.Probe(ctx, node)
-		if err != nil {
-			return nil, err
-		}
-		started[node] = process.Started
-
 		lines, err := read(ctx, host.Inside(), node, time.Time{})
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, lines...)
 	}
+	if len(all) == 0 {
+		return nil, errEmptyLogs
+	}
 	slices.SortStableFunc(all, func(a, b line) int { return a.At.Compare(b.At) })
 
 	for _, pattern := range patterns {
-		l := &logs{containers: host.Inside(), elected: pattern, nodes: map[string]logged{}}
-		for node, at := range started {
-			l.nodes[node] = logged{started: at}
-		}
+		l := &logs{cluster: c, containers: host.Inside(), answers: answered, read: map[string]time.Time{}}
+		l.roles = roles{elected: pattern, nodes: map[string]logged{}}
 		err = l.begin(all)
 		if err == nil {
 			return l, nil
@@ -102,6 +95,7 @@ func (l *logs) begin(lines []line) error {
 
 	for _, one := range lines {
 		l.take(one)
+		l.read[one.node] = one.At
 	}
 
 	// A leader of the first moments may have stepped down without a word, but hardly most of the nodes.
@@ -113,102 +107,104 @@ func (l *logs) begin(lines []line) error {
 	}
 	slices.Sort(claims)
 	sharesTerm := func(node string) bool { return node != l.latest.node && l.nodes[node].term == l.latest.term }
-	allClaim := len(claims) > 1 && len(claims) == len(l.nodes)
-
-	switch {
-	case allClaim || slices.ContainsFunc(claims, sharesTerm):
+	allClaim := len(claims) > 1 && len(claims) == len(l.cluster.Nodes())
+	if allClaim || slices.ContainsFunc(claims, sharesTerm) {
 		return fmt.Errorf("%s have logged such a line, but only the leader may", strings.Join(claims, " and "))
-	case len(claims) == 0:
-		return fmt.Errorf("%s has logged such a line, but has stepped down since", l.latest.node)
+	}
+
+	winner := l.latest.node
+	written := l.answers.lastWrite(winner)
+	if l.isSurprise(winner, written) && l.isLatestWinner(winner) {
+		l.yield(winner, written)
+	}
+	if len(claims) == 0 && l.status(winner).Role != leader {
+		return fmt.Errorf("%s has logged such a line, but has stepped down since", winner)
 	}
 	return nil
 }
 
 func (l *logs) look(ctx context.Context, node string, process harness.Probe) (harness.Status, error) {
-	l.mu.Lock()
-	after := l.nodes[node].read
-	l.mu.Unlock()
-
-	lines, err := read(ctx, l.containers, node, after)
+	written := l.answers.lastWrite(node) // first, so that the logs have all that came before
+	if written.Before(process.Started) {
+		written = time.Time{}
+	}
+	if err := l.follow(ctx, node, process.Started); err != nil {
+		return harness.Status{}, err
+	}
+	leads, err := l.isRefuted(ctx, node, written)
 	if err != nil {
 		return harness.Status{}, err
 	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.nodes[node] // another goroutine may have taken some of the lines
-	if process.Started.After(before.started) {
-		l.nodes[node] = logged{started: process.Started, read: before.read}
+	if leads && l.isSurprise(node, written) { // further lines may have explained the write by now
+		l.yield(node, written)
 	}
+	status := l.status(node)
+	if status.Role == leader {
+		l.endCampaigns(written)
+	}
+	return status, nil
+}
+
+// isRefuted reports whether a write shows that a node leads, although the logs say otherwise. The write alone does not: the node or the
+// client may have forwarded it.
+func (l *logs) isRefuted(ctx context.Context, node string, written time.Time) (bool, error) {
+	l.mu.Lock()
+	isSurprise := l.isSurprise(node, written)
+	isLatestWinner := l.isLatestWinner(node)
+	l.mu.Unlock()
+
+	switch {
+	case isSurprise && l.writes != nil:
+		result, _ := l.writes.write(ctx, node, refusalMax)
+		return result.Outcome == linearizability.OK, nil
+	case isSurprise && isLatestWinner: // no other node can have led, unless its line is still unread
+		err := l.followAll(ctx)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.isLatestWinner(node), err
+	}
+	return false, nil
+}
+
+func (l *logs) followAll(ctx context.Context) error {
+	for _, node := range harness.Names(l.cluster) {
+		process, err := l.cluster.Probe(ctx, node)
+		if err != nil {
+			return err
+		}
+		if err := l.follow(ctx, node, process.Started); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// follow takes the new lines of a node. What it has said before its present process started no longer holds.
+func (l *logs) follow(ctx context.Context, node string, started time.Time) error {
+	l.mu.Lock()
+	after := l.read[node]
+	l.mu.Unlock()
+
+	lines, err := read(ctx, l.containers, node, after)
+	if err != nil {
+		return err
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.nodes[node].since.Before(started) {
+		delete(l.nodes, node)
+	}
+
+	after = l.read[node] // another goroutine may have taken some of the lines
 	for _, one := range lines {
-		if one.At.After(before.read) {
+		if one.At.After(after) && !one.At.Before(started) {
 			l.take(one)
+			l.read[node] = one.At
 		}
 	}
-
-	// Few stores log each new term of a follower, so a node that has said nothing since the latest election follows its winner.
-	n := l.nodes[node]
-	if n.term < l.latest.term {
-		return harness.Status{Role: follower, Term: l.latest.term}, nil
-	}
-	return harness.Status{Role: cmp.Or(n.role, follower), Term: n.term}, nil
-}
-
-func (l *logs) take(one line) {
-	n := l.nodes[one.node]
-	n.read = one.At
-	text := strings.ToLower(one.Text)
-
-	switch {
-	case l.elected.MatchString(one.Text):
-		n.term = l.termOfLeader(one)
-		n.role = leader
-		if !l.knowsLaterTerm(one.node, n.term) {
-			l.latest = reign{node: one.node, term: n.term}
-		}
-	case !mayTellRole(text) || changesNothing.MatchString(text):
-	case stepsDown.MatchString(text):
-		n.role = follower
-		n.term = max(n.term, highestTerm(text))
-	case campaigns.MatchString(text):
-		n.role = candidate
-		n.term = max(n.term, highestTerm(text))
-	case votes.MatchString(text) && highestTerm(text) > n.term:
-		n.role = follower
-		n.term = highestTerm(text)
-	}
-	l.nodes[one.node] = n
-}
-
-// mayTellRole spares most lines of a verbose store the regular expressions.
-func mayTellRole(text string) bool {
-	words := []string{candidate, follower, "election", "down", "vot", "start"}
-	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
-}
-
-// termOfLeader counts the elections if neither the line of the leader nor that of its campaign has a term.
-func (l *logs) termOfLeader(one line) uint64 {
-	term := highestTerm(strings.ToLower(one.Text))
-	if group := l.elected.SubexpIndex("term"); group > 0 {
-		term = number(l.elected.FindStringSubmatch(one.Text)[group])
-	}
-
-	n := l.nodes[one.node]
-	switch {
-	case term > 0:
-		return term
-	case n.role == leader && l.latest.node == one.node:
-		return n.term
-	}
-	return max(n.term, l.latest.term+1)
-}
-
-// knowsLaterTerm tells a leader that late votes have elected from one whose cluster has forgotten its terms in a restart.
-func (l *logs) knowsLaterTerm(winner string, term uint64) bool {
-	for node, n := range l.nodes {
-		if node != winner && term < l.latest.term && n.term >= l.latest.term {
-			return true
-		}
-	}
-	return false
+	return nil
 }

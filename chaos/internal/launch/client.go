@@ -102,7 +102,7 @@ func (p *Plan) withLeader(s *program.System, hasStatus bool) (_ harness.System, 
 		return s, nil
 	}
 
-	finder := inferred.Finder{System: s}
+	finder := inferred.NewFinder(s)
 	if hasPattern {
 		finder.LeaderLog, err = inferred.Compile(p.LeaderLog)
 	}
