@@ -376,7 +376,9 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 			}
 		}
 		if result.Observed.Inferred {
-			if err := leader.propose(ctx, stdout, calm()); err != nil {
+			flags := calm()
+			flags.Seed = fmt.Sprint(p.Schedule.Seed)
+			if err := leader.propose(ctx, stdout, flags); err != nil {
 				return err
 			}
 		}

@@ -103,3 +103,37 @@ func TestTheVariablesOfTheNodesAddUp(t *testing.T) {
 	enterEditedExample(t, withField("node-env: A=1 B=1"))
 	wantSaid(t, "run no-faults --system . --dry-run --node-env B=2 --node-env C=3", chaos.ExitPass, "A=1 B=2 C=3")
 }
+
+func TestANodeThatMissedWritesIsBehindWithoutAStatus(t *testing.T) {
+	testenv.Long(t)
+	enterEditedExample(t, undeclaredStatus, noStatus)
+	for steps, isBehind := range map[string]bool{"cut:b": true, "kill:b": true, "power:b": true, "cut:b,heal:b": false, "cut:c": false} {
+		schedule := "seed 1\nat 100ms chain all plan=" + steps + ",write:leader,behind:b for 100ms\nend 1s\n"
+		if err := os.WriteFile("schedule.txt", []byte(schedule), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if isBehind {
+			wantSaid(t, "run --system . --schedule schedule.txt", chaos.ExitPass, "inferred from")
+		} else {
+			wantSaid(t, "run --system . --schedule schedule.txt", chaos.ExitUnknown, "the state behind")
+		}
+	}
+}
+
+func TestAClusterStartsAlthoughItsNodesPanicUntilTheyCanJoin(t *testing.T) {
+	testenv.Long(t)
+	const joins = `join := func() {
+		if *self != "n1" && (os.Mkdir(*dataDir+"/first", 0o700) == nil || os.Mkdir(*dataDir+"/second", 0o700) == nil) {
+			panic("cannot join")
+		}
+	}
+	if os.Getenv("JOINS") == "before-it-listens" {
+		join()
+	}
+	time.AfterFunc(150*time.Millisecond, join)
+	n.servePeers()`
+	enterEditedExample(t, [3]string{"server/main.go", "n.servePeers()", joins})
+	for _, when := range []string{"before-it-listens", "later"} {
+		wantSaid(t, "run deposed-leader --system . --node-env JOINS="+when, chaos.ExitPass, "starts it again: panic: cannot join")
+	}
+}

@@ -215,9 +215,30 @@ func (c *Chain) checkState(ctx context.Context, state Word, node string) {
 		}
 	}
 
-	if !isInState(state, status, c.lastStatus(ctx, c.leader)) {
+	leader := c.lastStatus(ctx, c.leader)
+	if state == Behind && progress(leader) == 0 && missedWrites(c.round().Steps, node) {
+		return
+	}
+	if !isInState(state, status, leader) {
 		c.miss("the status of %s did not show the state %s", node, state)
 	}
+}
+
+// missedWrites is for a store that reports no index. It reports whether a node has heard nothing since before an acknowledged write.
+func missedWrites(steps []Event, node string) (missed bool) {
+	isAway := false
+	for _, e := range steps {
+		switch {
+		case e.What == Write && e.Node != node:
+			missed = isAway
+		case e.Node == node && Item{Cut, Deaf, Kill, Power, Pause}.Has(e.What):
+			isAway = true
+		case (e.Node == node || e.Peer == node) && Item{Heal, Restart, Link}.Has(e.What):
+			isAway = false
+			missed = false
+		}
+	}
+	return missed
 }
 
 func isInState(state Word, node, leader harness.Status) bool {
