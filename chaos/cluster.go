@@ -50,8 +50,7 @@ func (p equalNodes) start(ctx context.Context, system *startingSystem) (err erro
 }
 
 func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err error) {
-	p.watched.Recorder = config.Recorder
-	config.Recorder = &p.watched
+	config.Recorder = trackingRecorder{config.Recorder, &p.tracker}
 	config.Timeout = p.OperationTimeout
 	config.Generator = p.clients.Generator
 	config.Leader = p.leaderTarget
@@ -91,7 +90,7 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 	return p.awaitStatus(ctx)
 }
 
-// untilBroken ends no schedule, because only the checkers know whether a cluster has failed.
+// untilBroken ends no schedule, because only the judge knows whether a cluster has failed: see untilDecided.
 func (equalNodes) untilBroken(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
@@ -111,7 +110,7 @@ func (p equalNodes) outlast(ctx context.Context, t *scheduledFault) {
 	limited, release := p.withinLimit(ctx)
 	defer release()
 	p.awaitTakeover(limited, t)
-	p.awaitProgress(limited)
+	p.awaitProgress(limited, harness.Names(p.Cluster)...)
 }
 
 func (p equalNodes) recover(ctx context.Context, t *scheduledFault, healed error) {
@@ -131,7 +130,7 @@ func (p equalNodes) recover(ctx context.Context, t *scheduledFault, healed error
 
 func (p equalNodes) endSchedule(ctx context.Context, began time.Duration, nodes []string) string {
 	p.awaitServed(ctx, lastPhase, p.patience().Client+p.OperationTimeout) // so that the history can show a wait above the bound
-	p.awaitEndOf(ctx, p.clientsStall)                                     // settle waits for followers, without the writes that could repair them
+	p.awaitProgress(ctx)                                                  // settle waits for followers, without the writes that could repair them
 	return Executed(p.Schedule, nodes, p.record.Faults, began, p.recorder.Now())
 }
 
@@ -139,7 +138,9 @@ func (p equalNodes) endSchedule(ctx context.Context, began time.Duration, nodes 
 // node, such as a read of every key.
 func (p equalNodes) settle(ctx context.Context) {
 	if left := p.backOff(); left > 0 {
-		sleep.For(ctx, left)
+		look, end := p.lastLook(ctx)
+		sleep.For(look, left)
+		end()
 	}
 	p.stopLoad()
 

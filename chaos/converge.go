@@ -8,14 +8,17 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/models"
+	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
 
-// This file has the last looks at a healed cluster.
+// This file has the looks at a healed cluster.
 
 func (p *run) converge(ctx context.Context) *verdict.Converged {
 	var seen harness.Observed
@@ -32,39 +35,118 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 		return c
 	}
 
-	c.From = p.recorder.Now()
-	limited, cancel := context.WithTimeout(ctx, c.Bound)
-	defer cancel()
+	ctx, end := p.lastLook(ctx)
+	defer end()
 	agreed := p.waiting(fmt.Sprintf("the nodes to agree, at most %v", c.Bound), p.lastStatuses)
-	go func() {
-		p.awaitCondition(limited, p.diverged)
-		cancel()
-	}()
-	statuses, err := harness.AwaitConverged(limited, p.Cluster, p.System)
+
+	// The applied index of a client program may count only writes, and so stay below the commit index.
+	_, mayTrail := harness.Capability[harness.LeaderReporter](p.System)
+	demand := pending.Demand{Nodes: harness.Names(p.Cluster), SameHash: true, AppliesCommit: !mayTrail}
+
+	var status harness.Status
+	var waits []pending.Wait
+	c.From = p.recorder.Now()
+	askUntil(ctx, c.Bound, func() bool {
+		statuses, failed, _ := harness.InspectAll(ctx, p.Cluster, p.System) // the system has a monitor
+		status = pending.Furthest(statuses)
+		tracker := pending.Tracker{Goal: &status}
+		tracker.SampleAll(p.recorder.Now(), statuses, failed)
+		waits = tracker.Pending(demand)
+		return len(waits) == 0 || p.diverged()
+	})
 	agreed()
 	c.To = p.recorder.Now()
 
-	if err != nil && p.diverged() {
+	switch {
+	case len(waits) == 0:
+	case p.diverged():
 		return &verdict.Converged{Nodes: c.Nodes, Unreported: "the nodes have different states at one applied index, which waiting cannot fix"}
-	}
-	if err != nil {
-		c.Error = humanize.Error(err)
+	case errors.Is(context.Cause(ctx), errDecided):
+		return &verdict.Converged{Nodes: c.Nodes, Unreported: errDecided.Error()}
+	default:
+		c.Error = describeWaits(waits)
 		c.Interrupted = ctx.Err() != nil
-		c.Unreadable = strings.Join(p.unreadable(ctx), " ")
+		if silent := pending.Nodes(waits, pending.Status); len(silent) == len(waits) {
+			c.Unreadable = strings.Join(silent, " ")
+		}
 		return c
 	}
 
-	status := statuses[nodes[0].Name]
 	if c.Hashes {
-		p.awaitHashes(ctx, status.Applied)
+		p.awaitHashes(ctx, status)
 	}
 	hash := ""
 	if status.Hash != "" {
 		hash = " and state hash " + status.Hash
 	}
 	p.say("healed: all %d nodes have applied index %s%s after %v",
-		len(statuses), humanize.Thousands(status.Applied), hash, humanize.Duration(c.To-c.From))
+		len(nodes), humanize.Thousands(status.Applied), hash, humanize.Duration(c.To-c.From))
 	return c
+}
+
+// askUntil calls `done` until it returns true, and a last time at the bound. In virtual time, the requests to the nodes are most of the
+// cost of a long wait, so they become rarer.
+func askUntil(ctx context.Context, bound time.Duration, done func() bool) {
+	began := time.Now()
+	for !done() {
+		waited := time.Since(began)
+		pause := min(max(5*pollInterval, waited/10), time.Second, bound-waited)
+		if pause <= 0 || !sleep.For(ctx, pause) {
+			return
+		}
+	}
+}
+
+func describeWaits(waits []pending.Wait) string {
+	var texts []string
+	for _, w := range waits {
+		texts = append(texts, strings.Join(strings.Fields(w.String()), " "))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// awaitRecovered precedes a fault with if=recovered. A restart repairs a node that has ended or is stuck, and the run would then pass. So
+// the fault is skipped unless each node runs and catches up, and the last looks at the cluster find that node as it is.
+func (p *run) awaitRecovered(ctx context.Context, t *scheduledFault) error {
+	bound := p.bounds().Converge
+	defer p.waiting(fmt.Sprintf("all nodes to recover before fault #%d, at most %v", t.Number, bound), p.lastStatuses)()
+
+	var tracker pending.Tracker
+	var lacks string
+	askUntil(ctx, bound, func() bool {
+		lacks = p.notRunning(ctx)
+		if lacks != "" || p.monitor == nil {
+			return lacks == ""
+		}
+
+		statuses, failed, _ := harness.InspectAll(ctx, p.Cluster, p.System) // the system has a monitor
+		if tracker.Goal == nil {
+			tracker.Goal = new(pending.Furthest(statuses))
+		}
+		tracker.SampleAll(p.recorder.Now(), statuses, failed)
+		lacks = describeWaits(tracker.Pending(pending.Demand{Nodes: harness.Names(p.Cluster)}))
+		return lacks == ""
+	})
+
+	if lacks == "" || ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return fmt.Errorf("not all nodes had recovered within %v: %s", bound, lacks)
+}
+
+// notRunning describes the first node that does not run, if there is one.
+func (p *run) notRunning(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
+	defer cancel()
+
+	nodes := harness.Names(p.Cluster)
+	processes, _ := fault.Probe(ctx, p.Cluster, nodes) // a node without an answer is missing
+	for _, node := range nodes {
+		if processes[node].State != harness.Running {
+			return node + " does not run"
+		}
+	}
+	return ""
 }
 
 // diverged reports whether two nodes have had different states at one applied index.
@@ -77,6 +159,9 @@ func (p *run) diverged() bool {
 const finalReadsFactor = 20
 
 func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
+	ctx, endLook := p.lastLook(ctx)
+	defer endLook()
+
 	f := &verdict.FinalReads{Nodes: harness.Names(p.Cluster), Bound: p.bounds().Converge}
 	f.From = p.recorder.Now()
 	limit := finalReadsFactor * f.Bound
@@ -88,7 +173,7 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	final := &finalOperations{Generator: p.clients.Generator, load: p.load, nodes: f.Nodes, bound: f.Bound, end: end}
 	final.executed = map[string]linearizability.Kind{}
 	final.refusals = map[string][]string{}
-	recorder := refusalRecorder{Recorder: p.recorder, final: final, timeout: p.OperationTimeout}
+	recorder := refusalRecorder{Recorder: trackingRecorder{p.recorder, &p.tracker}, final: final, timeout: p.OperationTimeout}
 	defer p.waiting("the final reads on every node", nil)()
 	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, recorder, final, p.Clients, p.OperationTimeout, f.Bound)
 

@@ -115,6 +115,14 @@ func (p *run) describe() {
 		r.Planned = append(r.Planned, event.String())
 	}
 
+	p.describeRules(r)
+	if p.Cluster != nil {
+		p.describeCluster()
+	}
+}
+
+// describeRules adds what the judge must know to apply its checks. It is safe to call during the run.
+func (p *run) describeRules(r *verdict.Record) {
 	r.Workload = p.Workload
 	r.WorkloadName = p.Workload.Name
 	r.Level = p.Workload.Level
@@ -135,20 +143,19 @@ func (p *run) describe() {
 	r.Tolerated = p.tolerated()
 	r.NoFailover = p.pace.noFailover
 	if p.Cluster != nil {
-		p.describeCluster()
+		r.Nodes = harness.Names(p.Cluster)
+		r.Services = harness.Services(p.Cluster)
+		r.Bounds = p.bounds()
+		r.Recovery = p.pace.declaredRecovery()
 	}
 }
 
 func (p *run) describeCluster() {
 	r := &p.record
 	r.Backend = p.Cluster.Backend()
-	r.Nodes = harness.Names(p.Cluster)
-	r.Services = harness.Services(p.Cluster)
 	for _, node := range p.Cluster.Nodes() {
 		r.Addresses[node.Name] = node.Address
 	}
-	r.Bounds = p.bounds()
-	r.Recovery = p.pace.declaredRecovery()
 
 	if c, ok := p.Cluster.(harness.Lenient); ok {
 		r.Limits = fault.Union(r.Limits, c.Limits())

@@ -68,7 +68,7 @@ func (p *run) watchRoles() func(harness.Sample) {
 	leads := map[string]uint64{} // by node: 1 plus the term in which it leads
 	return func(s harness.Sample) {
 		p.samples.Write(s)
-		p.watched.take(s)
+		p.tracker.Sample(s)
 		if s.Status == nil {
 			return
 		}

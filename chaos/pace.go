@@ -237,7 +237,7 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 		return p.active.phase(t.Number) != phase || p.servedIn(phase) || !majority() || p.active.idle()
 	})
 	served()
-	p.awaitEndOf(ctx, p.clientsStall)
+	p.awaitProgress(ctx)
 
 	late := p.recorder.Now() - plannedEnd
 	isDecided := p.monitor != nil && p.active.phase(t.Number) == phase && !p.servedIn(phase)

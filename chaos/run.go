@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -54,7 +55,8 @@ type run struct {
 	front       *proxy.Clients // proxy that can cut clients off from a node; nil if the schedule has no such fault
 	active      activeFaults
 	pace        *pace
-	watched     progressWatch
+	tracker     pending.Tracker
+	undecided   context.Context // see untilDecided; nil if the run does not end early
 	subject     subject
 	healthy     []string // the services beside a cluster that passed a health check before the faults
 	record      verdict.Record

@@ -70,7 +70,6 @@ func (p *run) runSchedule(ctx context.Context) {
 	began := p.recorder.Now()
 	initial := harness.Names(p.Cluster)
 	p.record.ScheduleFrom = began
-	p.measureFirstElection()
 
 	limited, release := p.withinLimit(ctx)
 	defer release()
@@ -131,7 +130,7 @@ func (p *run) addFaults(all []*scheduledFault, random *rand.Rand) []*scheduledFa
 		t := &scheduledFault{event: event, begun: make(chan struct{}), effective: make(chan struct{}), done: make(chan struct{})}
 		t.Injection = fault.Injection{
 			Record:  fault.Record{Number: len(all) + 1, Fault: event.Fault, Text: event.Fault.String(), Brief: event.For < briefBelow},
-			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load, Patience: p.stallMax, Past: p.active.past,
+			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load, Patience: p.stallMax, IsOverdue: p.isOverdue, Past: p.active.past,
 			// Each fault has its own random numbers, so that its targets do not depend on earlier faults.
 			Random: schedule.Random(random.Uint64(), schedule.TargetStream),
 		}
@@ -189,7 +188,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		return err
 	}
 	if t.event.When.On == schedule.AtTime && !t.prompt() && !p.active.disturbed(t.Number) {
-		p.awaitProgress(ctx)
+		p.awaitProgress(ctx, harness.Names(p.Cluster)...)
 	}
 	if t.Fault.Params["if"] == "recovered" {
 		if err := p.awaitRecovered(ctx, t); err != nil {
@@ -207,7 +206,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		end := p.active.nextEnd()
 		v, err := p.view(ctx, t)
 		v.Previous = previous
-		t.Learners = fault.Except(p.watched.learnersNow(), []string{t.Leader})
+		t.Learners = fault.Except(p.learners(), []string{t.Leader})
 		if err == nil {
 			err = p.active.activate(v, &t.Injection)
 		}

@@ -4,12 +4,17 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/sleep"
+	"raftlab/linearizability"
 )
 
 // A cluster must serve the first operation within firstAnswerMax after its nodes are ready, or within three times the time that the
@@ -32,14 +37,65 @@ func (p *run) unserved(ctx context.Context, waited time.Duration) error {
 		return nil
 	}
 
+	unserved := fmt.Sprintf("the nodes are ready, but they served none of %s before the first fault", humanize.Count(tried.Operations, "operation"))
+	stall := p.firstStall(ctx)
+	if stall != "" {
+		return fmt.Errorf("%s. %s; %s (see whether the nodes know and reach each other; if the system starts slowly, set --recovery)",
+			unserved, stall, p.complaint(ctx))
+	}
+
 	advice := "if raftd demands a token, set --token-file"
 	if _, program := harness.Capability[interface{ Ended() (int, error) }](p.System); program {
 		advice = "if the client program lacks the functions of this workload, name those that it has, " +
 			"as in --functions get,put,delete,cas,status"
 	}
-	return fmt.Errorf("the nodes are ready, but they served none of %s before the first fault; "+
-		"%s (%s; if the system starts slowly, set --recovery)",
-		humanize.Count(tried.Operations, "operation"), p.complaint(ctx), advice)
+	return fmt.Errorf("%s; %s (%s; if the system starts slowly, set --recovery)", unserved, p.complaint(ctx), advice)
+}
+
+// firstStallSeen is how long the monitor watches a cluster that has never served, so that the diagnosis sees whether its terms rise.
+const firstStallSeen = 4 * time.Second
+
+// firstStall explains a cluster that has never served like a stall after a fault. It returns nothing without statuses, or if a leader
+// refuses its clients. Such a stall is no FAIL, because a wrong list of peers has the same effect.
+func (p *run) firstStall(ctx context.Context) string {
+	if finder, ok := harness.Capability[harness.LeaderFinder](p.System); ok && p.monitor == nil {
+		_ = p.findLeader(ctx, finder) // the monitor then stays nil
+	}
+	if p.monitor == nil || p.noMonitor != nil {
+		return ""
+	}
+
+	stall := liveness.Stall{Connected: harness.Names(p.Cluster)}
+	stall.From = p.recorder.Now()
+	sleep.For(ctx, firstStallSeen)
+	stall.To = p.recorder.Now()
+
+	history, _ := harness.ReadHistory(p.Dir.Dir()) // without a file, the diagnosis says less
+	samples, _ := harness.ReadSamples(p.Dir.Dir())
+	seen := p.monitor.Observed()
+	hangs := func(op linearizability.Operation) bool {
+		return op.Call > stall.From && liveness.Hangs(&op, p.OperationTimeout)
+	}
+	switch {
+	case seen.Failed == seen.Samples:
+		return ""
+	case len(seen.Elections) == 0:
+		stall.Symptom = liveness.NoLeader
+	case liveness.Campaigns(seen, stall.Interval) > p.bounds().Terms:
+		stall.Symptom = liveness.EndlessElections
+	case slices.ContainsFunc(history.Operations, hangs):
+		stall.Symptom = liveness.NoCommit
+	default:
+		return ""
+	}
+
+	run := diagnosis.Run{System: p.System.Name(), Operations: history.Operations, Samples: samples}
+	d := diagnosis.Explain(run, diagnosis.Violation{Symptom: diagnosis.Stalled, Stall: &stall})
+	text := fmt.Sprintf("%s (%s)", d.Title, p.lastStatuses())
+	if len(d.Causes) > 0 {
+		text += "; likely cause: " + strings.TrimSuffix(d.Causes[0].String(), ".")
+	}
+	return text
 }
 
 // complaint returns the last error that clients got. If clients got no reason, it returns the end of the log of a node.

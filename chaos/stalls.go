@@ -3,13 +3,15 @@ package chaos
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
+	"raftlab/internal/refusal"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -20,127 +22,104 @@ const (
 	// The run takes a wait of clients or of a follower for a stall after these times. A store that works has no such waits.
 	clientsStallAfter   = time.Second
 	followerStallsAfter = 2 * time.Second
-	// beyondBound is the time that the run adds to a bound, because the record shows a wait only from its first try to its last.
+	// The run adds these times to a wait, because the record shows it only from its first try to its last.
 	beyondBound = 3 * time.Second
+	beyondFlood = 1500 * time.Millisecond
 )
 
-// progressWatch follows the operations and the samples of a run. It is safe for concurrent use.
-type progressWatch struct {
+// trackingRecorder shows each operation to a tracker.
+type trackingRecorder struct {
 	harness.Recorder
-
-	mu            sync.Mutex
-	writes, reads failing
-	lags          liveness.Lags
-	learners      []string // according to their last status
-}
-
-// failing is the time from the first to the last operation that has failed since a success.
-type failing struct {
-	harness.Interval
-	worked bool
-}
-
-func (f *failing) add(op linearizability.Operation) {
-	switch {
-	case op.Outcome == linearizability.OK:
-		*f = failing{worked: true}
-	case op.Starting || !f.worked:
-	case f.From == 0:
-		f.Interval = harness.Interval{From: op.Return, To: op.Return}
-	default:
-		f.To = op.Return
-	}
+	tracker *pending.Tracker
 }
 
 // Return implements harness.Recorder.
-func (w *progressWatch) Return(id int64, result linearizability.Result) (linearizability.Operation, error) {
-	op, err := w.Recorder.Return(id, result)
+func (r trackingRecorder) Return(id int64, result linearizability.Result) (linearizability.Operation, error) {
+	op, err := r.Recorder.Return(id, result)
+	mayBeByDesign := op.Phase == harness.FinalReads && refusal.ByFollower(op.Error)
+	if op.Starting || mayBeByDesign {
+		return op, err
+	}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	try := pending.Try{Call: op.Call, Return: op.Return, OK: op.Outcome == linearizability.OK}
+	r.tracker.Try(pending.Answer, try)
 	if liveness.IsWrite(&op) {
-		w.writes.add(op)
+		r.tracker.Try(pending.Write, try)
 	} else if liveness.IsRead(&op) {
-		w.reads.add(op)
+		r.tracker.Try(pending.Read, try)
 	}
 	return op, err
 }
 
-func (w *progressWatch) take(s harness.Sample) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	w.lags.Take(s)
-	switch {
-	case s.Status == nil:
-	case s.Status.Role == "learner":
-		w.learners = fault.Union(w.learners, []string{s.Node})
-	default:
-		w.learners = fault.Except(w.learners, []string{s.Node})
-	}
+// learners returns the nodes whose last status had this role.
+func (p *run) learners() []string {
+	return sets.Filter(harness.Names(p.Cluster), func(node string) bool {
+		status, _ := p.tracker.Last(node)
+		return status.Role == "learner"
+	})
 }
 
-func (w *progressWatch) learnersNow() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Sorted(slices.Values(w.learners))
+// pending leaves out what has never worked, because the client may be wrong.
+func (p *run) pending(d pending.Demand) []pending.Wait {
+	return sets.Filter(p.tracker.Pending(d), func(w pending.Wait) bool {
+		_, reports := p.tracker.Last(w.Node)
+		return reports || w.Previous > 0
+	})
 }
 
-// awaitProgress waits while the store stalls, and the rule of progress cannot decide yet.
-func (p *run) awaitProgress(ctx context.Context) {
-	p.awaitEndOf(ctx, func() bool { return p.clientsStall() || p.followerStalls() })
-}
-
-func (p *run) awaitEndOf(ctx context.Context, stalls func() bool) {
-	if !stalls() {
+// awaitProgress waits while the clients or one of these nodes stall, and the rule of progress cannot decide yet.
+func (p *run) awaitProgress(ctx context.Context, nodes ...string) {
+	demand := pending.Demand{Services: []pending.Lack{pending.Write, pending.Read}, Nodes: nodes}
+	isOver := func() bool { return !slices.ContainsFunc(p.pending(demand), p.holdsUp) }
+	if isOver() {
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, p.stallMax())
 	defer cancel()
 	defer p.waiting("the store to make progress", p.lastStatuses)()
-	p.awaitCondition(ctx, func() bool { return !stalls() })
+	p.awaitCondition(ctx, isOver)
 }
 
-// stallMax returns how long a stall of any kind must last until the rule of progress can decide.
+// holdsUp reports whether a wait may become a stall: no fault explains it, and it has lasted for some time, but not beyond its bound.
+func (p *run) holdsUp(w pending.Wait) bool {
+	lost := p.active.atWorst()
+	voters := fault.Except(harness.Names(p.Cluster), p.learners())
+
+	least := clientsStallAfter
+	isOwed := !p.active.idle() && lost.Quorum(voters)
+	if w.Node != "" {
+		least = followerStallsAfter
+		isOwed = w.Leader != "" && liveness.Connects(lost, w.Leader, w.Node) && !lost.Loses(w.Leader, voters)
+	}
+
+	w.Interval = p.sinceLastChange(w.Interval)
+	return isOwed && w.To-w.From >= least && !p.isOverdue(w, p.boundOf(w))
+}
+
+// boundOf returns how long a wait must last until the rule of progress can decide.
+func (p *run) boundOf(w pending.Wait) time.Duration {
+	b := p.patience()
+	if w.Node == "" {
+		return b.Client + beyondBound
+	}
+	return max(b.Client, b.Converge) + beyondBound
+}
+
+// stallMax is the longest of these times, and includes that of an election which the lab still has to measure.
 func (p *run) stallMax() time.Duration {
 	b := p.patience()
 	return max(b.Client, b.Converge, p.electionMax()+p.pace.declaredRecovery()) + beyondBound
 }
 
-func (p *run) clientsStall() bool {
-	voters := fault.Except(harness.Names(p.Cluster), p.watched.learnersNow())
-	if p.active.idle() || !p.active.atWorst().Quorum(voters) {
-		return false
-	}
-
-	p.watched.mu.Lock()
-	waits := []harness.Interval{p.watched.writes.Interval, p.watched.reads.Interval}
-	p.watched.mu.Unlock()
-
-	return slices.ContainsFunc(waits, func(wait harness.Interval) bool {
-		return wait.From > 0 && p.undecided(wait, clientsStallAfter, p.patience().Client)
-	})
+// isOverdue reports whether a wait has used up a bound, in time or in messages.
+func (p *run) isOverdue(w pending.Wait, bound time.Duration) bool {
+	return p.recorder.Now()-w.From >= bound || p.floods(w, bound)
 }
 
-func (p *run) followerStalls() bool {
-	lost := p.active.atWorst()
-	nodes := harness.Names(p.Cluster)
-
-	return slices.ContainsFunc(nodes, func(node string) bool {
-		p.watched.mu.Lock()
-		lag, behind := p.watched.lags.Of(node)
-		p.watched.mu.Unlock()
-
-		connected := behind && liveness.Connects(lost, lag.Leader, node) && !lost.Loses(lag.Leader, nodes)
-		return connected && p.undecided(lag.Interval, followerStallsAfter, max(p.patience().Converge, p.patience().Client))
-	})
-}
-
-// undecided reports whether a wait has lasted for some time since the faults last changed, but not yet for longer than its bound.
-func (p *run) undecided(wait harness.Interval, least, bound time.Duration) bool {
-	wait = p.sinceLastChange(wait)
-	return wait.To-wait.From >= least && p.recorder.Now()-wait.From < bound+beyondBound
+func (p *run) floods(w pending.Wait, bound time.Duration) bool {
+	_, exceeds := p.traffic.Work(p.zero).Flood(harness.Interval{From: w.From + beyondFlood, To: w.To}, bound, w.Node)
+	return exceeds
 }
 
 // sinceLastChange returns the part of a wait after the last injection or heal. Its length is negative if there is none.

@@ -70,8 +70,8 @@ func TestAFaultLastsWhileAConnectedFollowerIsStuck(t *testing.T) {
 
 			for range 3 {
 				<-time.After(time.Second)
-				p.watched.take(harness.Sample{At: p.recorder.Now() - time.Second, Node: "n1", Status: &harness.Status{Role: "leader", Applied: 9}})
-				p.watched.take(harness.Sample{At: p.recorder.Now() - time.Second, Node: "n2", Status: &harness.Status{Applied: 5}})
+				p.tracker.Sample(harness.Sample{At: p.recorder.Now() - time.Second, Node: "n1", Status: &harness.Status{Role: "leader", Applied: 9}})
+				p.tracker.Sample(harness.Sample{At: p.recorder.Now() - time.Second, Node: "n2", Status: &harness.Status{Applied: 5}})
 			}
 			p.subject.outlast(t.Context(), &scheduledFault{Injection: fault.Injection{Record: record}})
 			if got := p.recorder.Now().Round(time.Second); got != want {

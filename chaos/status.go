@@ -3,11 +3,11 @@ package chaos
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 )
 
@@ -56,13 +56,7 @@ func (p *run) hasDeadNode(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
 
-	found, _ := fault.Probe(ctx, p.Cluster, harness.Names(p.Cluster)) // a node without a result does not count as dead
-	for _, process := range found {
-		if process.State == harness.Exited {
-			return true
-		}
-	}
-	return false
+	return len(p.exited(ctx).Nodes) > 0
 }
 
 // unusable says what is wrong with the statuses. It returns an empty string if the lab can work with them.
@@ -107,26 +101,14 @@ const hashWait = 3 * time.Second
 
 // awaitHashes waits until the monitor has the hash of each node at an applied index, so that it compares the final states. A node may omit
 // a hash that is costly, as long as its state changes.
-func (p *run) awaitHashes(ctx context.Context, applied uint64) {
+func (p *run) awaitHashes(ctx context.Context, goal harness.Status) {
 	ctx, cancel := context.WithTimeout(ctx, hashWait)
 	defer cancel()
 	p.awaitCondition(ctx, func() bool {
 		last := p.monitor.Observed().Last
 		return !slices.ContainsFunc(harness.Names(p.Cluster), func(node string) bool {
 			s := last[node].Status
-			return s == nil || s.Applied < applied || s.Hash == ""
+			return s == nil || pending.IsBehind(*s, goal) || s.Hash == ""
 		})
 	})
-}
-
-// unreadable returns the nodes that give no status now, if all other nodes have the same state.
-func (p *run) unreadable(ctx context.Context) []string {
-	statuses, _, _ := harness.InspectAll(ctx, p.Cluster, p.System) // a node with an error has no status
-	read := slices.Sorted(maps.Keys(statuses))
-	for _, s := range statuses {
-		if first := statuses[read[0]]; s.Applied != first.Applied || s.Hash != first.Hash {
-			return nil
-		}
-	}
-	return fault.Except(harness.Names(p.Cluster), read)
 }

@@ -67,6 +67,8 @@ type Test struct {
 	// Promised lists where the system keeps serving although plain Raft need not: "partial-partitions", "asymmetric-partitions",
 	// "fast-clocks", "bad-disks", "removed-nodes", or "all". An outage there is otherwise a warning, unless Schedule names the fault.
 	Promised []string
+	// KeepGoing executes the whole schedule of a cluster, and waits for each bound, even if the run has already failed.
+	KeepGoing bool
 
 	Scenario string          // title of the report; default: the name of the system
 	Out      string          // directory in which the run directory is created; default "runs"
@@ -145,8 +147,11 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 	}
 	if err == nil {
 		stopWatch := overload.Watch()
-		p.runSchedule(ctx)
+		p.measureFirstElection()
+		undecided, stopJudging := p.untilDecided(ctx)
+		p.runSchedule(undecided)
 		p.settle(ctx)
+		stopJudging()
 		p.noteOverload(stopWatch())
 	}
 	return p, p.finish(ctx, err)

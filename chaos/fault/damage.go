@@ -3,12 +3,11 @@ package fault
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"syscall"
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
 	"raftlab/internal/sleep"
@@ -264,31 +263,31 @@ func awaitStart(ctx context.Context, i *Injection, node string) (p harness.Probe
 	return p, false, err
 }
 
-// catchUpTime is how long a ready node with damaged files must run if the system reports no commit index.
+// catchUpTime is how long a ready node with damaged files must run if the system reports no index.
 const catchUpTime = 2 * time.Second
 
-// awaitCatchUp waits until a node has the entries that the others have committed by now, or has ended. Some nodes notice only at a message
+// awaitCatchUp waits until a node has the entries that the others have applied by now, or has ended. Some nodes notice only at a message
 // of the leader that entries are missing. The result is false if the time is over first.
 func awaitCatchUp(ctx context.Context, i *Injection, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, flippedTime)
 	defer cancel()
 
-	var goal uint64
+	var goal harness.Status
 	for began := time.Now(); ctx.Err() == nil; sleep.For(ctx, 50*time.Millisecond) {
 		if p, err := i.Cluster.Probe(ctx, node); err != nil || p.State == harness.Exited {
 			return err == nil
 		}
 
 		statuses, _, _ := harness.InspectAll(ctx, i.Cluster, i.System)
-		if goal == 0 {
-			for _, other := range Except(slices.Collect(maps.Keys(statuses)), []string{node}) {
-				goal = max(goal, statuses[other].Commit)
-			}
+		own, answers := statuses[node]
+		delete(statuses, node)
+		if pending.Index(goal, goal) == 0 {
+			goal = pending.Furthest(statuses)
 		}
 
-		own, answers := statuses[node]
-		caughtUp := goal > 0 && own.Commit >= goal
-		noGoal := goal == 0 && (answers || len(statuses) == 0)
+		hasGoal := pending.Index(goal, goal) > 0
+		caughtUp := hasGoal && !pending.IsBehind(own, goal)
+		noGoal := !hasGoal && (answers || len(statuses) == 0)
 		waitedEnough := time.Since(began) > catchUpTime || len(i.Members) < 2
 		if caughtUp || noGoal && waitedEnough {
 			return true

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/internal/containers"
@@ -120,6 +121,8 @@ type Injection struct {
 	// Patience returns how long a stall must last until the rule of progress can decide. A chain keeps a stalled situation for so long.
 	// It is nil if the fault is injected by hand.
 	Patience func() time.Duration
+	// IsOverdue reports whether a wait has used up a bound, in time or in messages. It may be nil.
+	IsOverdue func(pending.Wait, time.Duration) bool
 	// Past returns the faults of the run that have ended, so that a chain need not measure the store again. It may be nil.
 	Past func() []Record
 

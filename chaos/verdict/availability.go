@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/frequent"
 	"raftlab/linearizability"
@@ -25,18 +25,13 @@ func (j *judge) checkAvailability() Check {
 	p.warn()
 
 	c := p.withNeedlessTerms(p.checkStalls())
-	if i := slices.IndexFunc(p.waits, p.failsToConverge); i >= 0 {
-		stuck := p.stallOf(p.waits[i])
-		stuck.Check = checklist.Converged
-		j.result.Stalls = append(j.result.Stalls, stuck)
+	if i := slices.IndexFunc(p.waits, func(w wait) bool { return w.isFinal && p.isProven(w) }); i >= 0 {
+		j.result.Stalls = append(j.result.Stalls, p.stallOf(p.waits[i]))
 	}
 
-	abandoned := p.abandonedWait()
 	switch {
 	case c.Verdict != Pass:
 		return c
-	case abandoned != "":
-		return c.with(Unknown, abandoned)
 	case len(j.TryAll) == 0:
 		return c.with(Unknown, "no client tried all nodes")
 	case j.NoMonitor == "" && !j.leaderKnown():
@@ -50,7 +45,7 @@ func (p *progress) checkStalls() Check {
 	exempt := p.unpromised()
 	stalls := p.stalls(exempt...)
 	if len(stalls) == 0 {
-		return c
+		return p.unlessUnproven(c, exempt)
 	}
 
 	for _, e := range excuses {
@@ -82,35 +77,17 @@ func (p *progress) checkStalls() Check {
 	return c.with(Fail, strings.Join(reasons, "; and "))
 }
 
-// abandonedWait describes a wait on which a chain has given up, and which no check explains. For example, a follower that gives no status
-// has no lag, and a later restart may repair it.
-func (p *progress) abandonedWait() string {
-	hasFailed := slices.ContainsFunc(p.result.Checks, func(c Check) bool { return c.Verdict == Fail })
-	if hasFailed || p.Interrupted || p.NoFailover {
-		return ""
-	}
-
-	const unproven = ", but the record proves no stall; see whether each node gave its status and caught up"
-	patience := max(p.Bounds.Client, p.Bounds.Converge, Bounds{}.Or(0, harness.Pace{}).Converge)
-	unpromised := p.unpromised()
-	hasBegun := func(r chain.Round) bool { return len(r.Met) > 0 }
-
-	for _, f := range p.Faults {
-		if f.Chain == nil || !slices.ContainsFunc(f.Chain.Rounds, hasBegun) { // the store may not fit chains
-			continue
-		}
-		if f.Chain.Broken {
-			return fmt.Sprintf("the cluster did not recover after a round of fault #%d%s", f.Number, unproven)
-		}
-
-		for _, s := range f.Chain.Spans { // a span ends as soon as its nodes make progress
-			waited := longestOutside(s.Interval, unpromised)
-			if waited > patience {
-				return fmt.Sprintf("fault #%d waited %v for the progress of a connected majority%s", f.Number, humanize.Duration(waited), unproven)
-			}
+// unlessUnproven keeps a silent member or a flood from passing only because the history does not confirm the stall.
+func (p *progress) unlessUnproven(c Check, exempt []harness.Interval) Check {
+	for _, w := range p.overdue(exempt) {
+		switch {
+		case w.lag.Lack == pending.Status:
+			return c.with(Unknown, w.String()+"; no client hung there, so see whether its status works, or set --recovery if it starts slowly")
+		case p.floodOf(w) != nil:
+			return c.with(Unknown, p.stallOf(w).Sentence+"; but clients did not try enough to prove a stall")
 		}
 	}
-	return ""
+	return c
 }
 
 // reasonOf adds to a stall the most frequent error that its clients got from connected nodes.

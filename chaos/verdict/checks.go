@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -89,7 +90,13 @@ func checkConverged(c Converged) Check {
 // nodes that work.
 func (j *judge) unlessUnreadable(c Check) Check {
 	nodes := strings.Fields(j.Converged.Unreadable)
-	if c.Verdict == Fail && len(nodes) > 0 && j.Final != nil && len(fault.Except(nodes, j.Final.Complete)) == 0 {
+	if c.Verdict != Fail || len(nodes) == 0 || j.Final == nil {
+		return c
+	}
+
+	p := j.progress()
+	isStall := slices.ContainsFunc(p.waits, func(w wait) bool { return w.isFinal && p.isProven(w) })
+	if !isStall && len(fault.Except(nodes, j.Final.Complete)) == 0 {
 		c.Verdict = Unknown
 		c.Reason = fmt.Sprintf("the lab could not read the status of %s, although the final reads succeeded there: %s",
 			humanize.List(nodes), j.Converged.Error)

@@ -67,6 +67,7 @@ func Judge(ctx context.Context, r Record) Result {
 		}
 		j.dropAfterHalt()
 		j.excuseOverload()
+		j.checkEarlyEnd()
 		s.Verdict = j.worst()
 	}
 

@@ -10,7 +10,9 @@ import (
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
+	"raftlab/linearizability"
 )
 
 // progress applies the rule of progress to a record: while a majority of the voters is up and connected for longer than the bound, it has
@@ -29,9 +31,7 @@ func (j *judge) progress() *progress {
 	p := &progress{judge: j, load: loadOf(j.History.Operations), spans: timeline(j.withExits(), possible)}
 	p.writes = p.load.only(liveness.IsWrite)
 	p.untried = j.idleIn(p.load)
-	if j.Halt != nil {
-		p.uncounted = []harness.Interval{{From: j.Halt.At, To: always.To}}
-	}
+	p.uncounted = j.afterEnd()
 	for _, e := range excuses {
 		if e.verdicts[checklist.Waits] == Pass {
 			p.uncounted = merged(append(p.uncounted, e.during(j)...))
@@ -49,15 +49,51 @@ func (j *judge) progress() *progress {
 	return p
 }
 
-// stalls returns the violations of the rule outside of some times. Of waits that overlap, only the first kind is one.
-func (p *progress) stalls(exempt ...harness.Interval) (stalls []liveness.Stall) {
+// afterEnd returns the time in which the lab no longer gave the cluster a chance.
+func (j *judge) afterEnd() []harness.Interval {
+	switch {
+	case j.Decided != nil:
+		return []harness.Interval{{From: j.Decided.At, To: always.To}}
+	case j.Halt != nil:
+		return []harness.Interval{{From: j.Halt.At, To: always.To}}
+	}
+	return nil
+}
+
+// overdue returns the waits that have used up their bounds outside of some times, in time or in messages.
+func (p *progress) overdue(exempt []harness.Interval) (waits []wait) {
 	exempt = merged(slices.Clone(exempt))
 	for _, whole := range p.waits {
 		for _, w := range whole.parts(exempt) {
-			explains := func(s liveness.Stall) bool { return s.From <= middle(w.Interval) && middle(w.Interval) <= s.To }
-			if w.lasted() > w.bound && p.isProven(w) && !p.failsToConverge(w) && !slices.ContainsFunc(stalls, explains) {
-				stalls = append(stalls, p.stallOf(w))
+			if !w.isFinal && (w.lasted() > w.bound || p.floodOf(w) != nil) {
+				waits = append(waits, w)
 			}
+		}
+	}
+	return waits
+}
+
+// floodOf returns nil unless a wait has used up its bound in messages. A single client or a command may wait while the cluster works hard.
+func (p *progress) floodOf(w wait) *liveness.Flood {
+	if w.lack == liveness.UnservedClient || w.lack == liveness.RefusedCommand {
+		return nil
+	}
+
+	for _, tried := range outside(w.Interval, w.idle) {
+		flood, exceeds := p.Work.Flood(tried, w.bound, w.lag.Node)
+		if exceeds {
+			return &flood
+		}
+	}
+	return nil
+}
+
+// stalls returns the violations of the rule outside of some times. Of waits that overlap, only the first kind is one.
+func (p *progress) stalls(exempt ...harness.Interval) (stalls []liveness.Stall) {
+	for _, w := range p.overdue(exempt) {
+		explains := func(s liveness.Stall) bool { return s.From <= middle(w.Interval) && middle(w.Interval) <= s.To }
+		if p.isProven(w) && !slices.ContainsFunc(stalls, explains) {
+			stalls = append(stalls, p.stallOf(w))
 		}
 	}
 	return stalls
@@ -95,30 +131,32 @@ func (p *progress) isProven(w wait) bool {
 	case liveness.NoLeader: // the clients may not have repeated the function that failed
 		return !p.writes.succeeded(harness.Interval{From: firstHalf.To, To: w.To - noticedWithin})
 	case liveness.NoCommit:
-		return p.triedEachVoter(w)
+		return p.triedEachVoter(w, liveness.IsWrite)
 	case liveness.NoRead: // a leader without a no-op may refuse reads until its first write
-		return p.triedEachVoter(w) && p.writes.succeeded(firstHalf)
+		return p.triedEachVoter(w, liveness.IsRead) && p.writes.succeeded(firstHalf)
+	case liveness.StuckFollower:
+		return w.lag.Lack != pending.Status || p.hung(w.lag.Node, w.Interval)
 	}
 	return true
 }
 
 // triedEachVoter reports whether clients still tried each connected voter in the second half of a wait. Perhaps only one node serves.
-func (p *progress) triedEachVoter(w wait) bool {
+// A flood is so short that all of it counts.
+func (p *progress) triedEachVoter(w wait, wanted func(*operation) bool) bool {
 	half := middle(w.Interval)
+	from := half
+	if w.lasted() <= w.bound {
+		from = w.From
+	}
 
 	var tried []string
-	for _, op := range w.failed {
-		if half <= op.Call && op.Call <= w.To {
+	for _, op := range p.load {
+		failed := wanted(op) && op.Outcome != linearizability.OK && !op.Starting
+		if failed && from <= op.Call && op.Call <= w.To {
 			tried = fault.Union(tried, []string{op.Node})
 		}
 	}
 	return len(tried) > 0 && len(fault.Except(p.spanAt(half).connected(), tried)) == 0
-}
-
-// failsToConverge reports whether a wait is that of a follower for which the check "converged" has waited in vain, and which it reports.
-func (p *progress) failsToConverge(w wait) bool {
-	c := p.Converged
-	return w.lack == liveness.StuckFollower && c != nil && c.Error != "" && w.From < middle(c.Interval) && w.To > c.To-liveness.UnseenMax
 }
 
 // spanAt returns the state of the cluster at a time. Between faults, the members are those that the next one has found.
@@ -138,7 +176,13 @@ func (p *progress) stallOf(w wait) liveness.Stall {
 	during := p.spanAt(middle(w.Interval))
 	s := liveness.Stall{
 		Interval: w.Interval, Check: checklist.Availability, Symptom: w.lack, Sentence: w.String(),
-		Connected: during.connected(), Follower: w.lag.Node, Command: w.refusal.Command, Beside: p.needs(during),
+		Connected: during.connected(), Follower: w.lag.Node, Command: w.refusal.Command, Beside: p.needs(during), Flood: p.floodOf(w),
+	}
+	if w.isFinal {
+		s.Check = checklist.Converged
+	}
+	if s.Flood != nil {
+		s.Sentence += "; " + s.Flood.String()
 	}
 	if w.lack == liveness.StuckFollower || w.lack == liveness.RefusedCommand || !p.leaderKnown() {
 		return s
@@ -154,9 +198,9 @@ func (p *progress) stallOf(w wait) liveness.Stall {
 	}
 
 	for _, other := range p.waits {
-		if other.lack == liveness.StuckFollower && other.From < middle(w.Interval) && other.To > w.To-liveness.UnseenMax {
+		if other.lag.Lack == pending.Entries && other.From < middle(w.Interval) && other.To > w.To-pending.UnseenMax {
 			s.Follower = other.lag.Node
-			s.Sentence += fmt.Sprintf("; %s stayed behind at applied index %d", other.lag.Node, other.lag.Applied)
+			s.Sentence += fmt.Sprintf("; %s stayed behind at applied index %d", other.lag.Node, other.lag.Index)
 		}
 	}
 	return s
@@ -216,7 +260,10 @@ func (w wait) String() string {
 		text = fmt.Sprintf("the command %s did not succeed for %v although %s", w.refusal.Command, lasted, connected)
 	case liveness.StuckFollower:
 		text = fmt.Sprintf("the follower %s was stuck at applied index %d for %v although it could reach the leader %s, which had applied %d",
-			w.lag.Node, w.lag.Applied, lasted, w.lag.Leader, w.lag.Goal)
+			w.lag.Node, w.lag.Index, lasted, w.lag.Leader, w.lag.Goal)
+		if w.lag.Lack == pending.Status {
+			text = fmt.Sprintf("the follower %s gave no status for %v although it could reach the leader %s", w.lag.Node, lasted, w.lag.Leader)
+		}
 	}
 
 	text += fmt.Sprintf("; the bound is %v", humanize.Duration(w.bound))

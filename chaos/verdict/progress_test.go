@@ -345,29 +345,6 @@ func TestAnOutageOfAStoreThatMayHaveNoFailoverFailsOnlyIfItHoldsElections(t *tes
 	}
 }
 
-func TestAWaitOnWhichAChainGaveUpDoesNotPass(t *testing.T) {
-	begun := func(r *Record) { r.Faults[0].Chain.Rounds = []chain.Round{{Met: []bool{true}}} }
-	broken := func(r *Record) { r.Faults[0].Chain.Broken = true }
-	silent := func(r *Record) { r.samples["n2"] = slices.Delete(r.samples["n2"], 10, 50) }
-
-	for name, c := range map[string]struct {
-		run  *cluster
-		want Verdict
-	}{
-		"no recovery after a round":  {healthy(t).chain().with(begun).with(broken), Unknown},
-		"a follower gives no status": {healthy(t).chain(chain.Span{}).with(begun).with(silent), Unknown},
-		"a proven stall":             {healthy(t).chain(chain.Span{}).with(begun).with(broken).freeze("n2"), Fail},
-		"a tolerated stall":          {healthy(t).chain(chain.Span{BadDisks: five[:1]}).with(begun).refuseWrites(), Pass},
-		"waits within the bound":     {healthy(t).chain(chain.Span{}, chain.Span{}).with(begun), Pass},
-		"no round could begin":       {healthy(t).chain(chain.Span{}).with(broken), Pass},
-	} {
-		_, got := c.run.judged()
-		if got.Verdict != c.want {
-			t.Errorf("%s: want %s, got %+v", name, c.want, got)
-		}
-	}
-}
-
 func TestTheTimeWithoutAWriteBeginsWhenOneIsFirstWanted(t *testing.T) {
 	const wanted = 10*time.Second + 511*time.Millisecond // half a second before the next acknowledgement
 	hangs := func(r *Record) {

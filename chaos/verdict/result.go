@@ -82,6 +82,8 @@ type Summary struct {
 	ScheduleFrom time.Duration `json:"schedule_from_ns,omitempty"`
 	// LimitReached is the limit of the schedule if it has ended the faults, and otherwise zero.
 	LimitReached time.Duration `json:"limit_reached_ns,omitempty"`
+	// Decided is nil unless the run has ended early, because it had failed.
+	Decided *Decision `json:"decided,omitempty"`
 	// Halt is nil unless the lab has killed the nodes to end the run.
 	Halt *Halt `json:"halt,omitempty"`
 	// Obstacle is empty unless the lab knows what kept the run from a verdict.

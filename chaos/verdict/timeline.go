@@ -33,6 +33,8 @@ func (s span) quorum() bool {
 	return len(s.members) == 0 || s.lost.Electable(s.leader, s.members)
 }
 
+func (s span) nodes() []string { return slices.Concat(s.members, s.learners) }
+
 // connected returns the voters that could reach a majority.
 func (s span) connected() []string {
 	return slices.DeleteFunc(slices.Clone(s.members), func(node string) bool { return s.lost.Loses(node, s.members) })

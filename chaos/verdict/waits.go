@@ -8,12 +8,13 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
-// This file finds the waits of a run. The rule in progress.go says which of them are violations.
+// This file feeds the record to package pending, which finds the waits of the run. The rule in progress.go says which of them are violations.
 
 type operation = linearizability.Operation
 
@@ -27,10 +28,10 @@ type wait struct {
 	idle   []harness.Interval // no client tried anything; the wait goes on afterwards
 
 	previous time.Duration // of the last success before the wait; zero if there was none
-	failed   []*operation
 	client   int
-	lag      liveness.Lag
+	lag      pending.Wait // of a follower
 	refusal  fault.RefusedCommand
+	isFinal  bool // still pending after the last heal, so the check "converged" reports it
 }
 
 // lasted returns the length of the wait without its idle times.
@@ -70,32 +71,29 @@ func (l load) succeeded(during harness.Interval) bool {
 // unanswered returns the times from a call to the next success, or else to `end`. It leaves out most quick successes, which are the bulk
 // of a history.
 func (l load) unanswered(end time.Duration) (waits []wait) {
-	var w wait
-	var longest time.Duration
-	for _, op := range l {
-		if op.Starting {
-			continue
-		}
-		if len(w.failed) == 0 {
-			w.From = max(w.previous, op.Call)
-		}
-		if op.Outcome != linearizability.OK {
-			w.failed = append(w.failed, op)
-			continue
-		}
-
-		w.To = op.Return
-		took := w.To - cmp.Or(w.previous, w.From)
-		if len(w.failed) > 0 || took > min(longest, OperationMax) {
-			waits = append(waits, w)
-			longest = max(longest, took)
-		}
-		w = wait{previous: op.Return}
+	l = l.only(func(op *operation) bool { return !op.Starting })
+	if len(l) == 0 {
+		return nil
 	}
 
-	if len(w.failed) > 0 {
-		w.To = end
-		waits = append(waits, w)
+	var tracker pending.Tracker
+	var longest time.Duration
+	demand := pending.Demand{Since: l[0].Call, Services: []pending.Lack{pending.Answer}}
+	for _, op := range l {
+		wasPending := len(tracker.Pending(demand)) > 0
+		try := pending.Try{Call: op.Call, Return: endOf(op), OK: op.Outcome == linearizability.OK}
+		w := tracker.Try(pending.Answer, try)
+		w.From = max(w.From, demand.Since)
+
+		took := w.To - cmp.Or(w.Previous, w.From)
+		if try.OK && (wasPending || took > min(longest, OperationMax)) {
+			waits = append(waits, wait{Interval: w.Interval, previous: w.Previous})
+			longest = max(longest, took)
+		}
+	}
+
+	for _, w := range tracker.Pending(demand) {
+		waits = append(waits, wait{Interval: harness.Interval{From: w.From, To: end}, previous: w.Previous})
 	}
 	return waits
 }
@@ -210,62 +208,6 @@ func (p *progress) commandWaits() (waits []wait) {
 		})
 	}
 	return waits
-}
-
-// A leader that doubles its pause after each failed connection may ignore a node for as long as this node was away. gRPC pauses for at
-// most 120 s, with a jitter of a fifth (doc/connection-backoff.md).
-const reconnectMax = 144 * time.Second
-
-// followerWaits returns the lags of members that were connected to a leader with a majority. They count while the clients are idle too.
-func (p *progress) followerWaits() (waits []wait) {
-	if !p.leaderKnown() {
-		return nil
-	}
-
-	var samples []harness.Sample
-	for _, node := range slices.Sorted(maps.Keys(p.samples)) {
-		hasState := func(s harness.Sample) bool { return s.Status != nil && s.Status.Applied > 0 }
-		if slices.ContainsFunc(p.samples[node], hasState) { // a witness has none
-			samples = append(samples, p.samples[node]...)
-		}
-	}
-	slices.SortStableFunc(samples, func(a, b harness.Sample) int { return cmp.Compare(a.At, b.At) })
-
-	var lags liveness.Lags
-	latest := map[string]int{} // by node: its last position in waits
-	for _, s := range samples {
-		lag, behind := lags.Take(s)
-		if behind && !p.spanAt(s.At).replicates(lag.Leader, lag.Node) {
-			lags.Forget(s.Node)
-			continue
-		}
-		if !behind || lag.To-lag.From < noticedWithin {
-			continue
-		}
-
-		i, known := latest[s.Node]
-		if !known || waits[i].From != lag.From {
-			i = len(waits)
-			latest[s.Node] = i
-			bound := max(p.Bounds.Converge, p.Bounds.Client, min(p.absence(lag), reconnectMax))
-			waits = append(waits, wait{lack: liveness.StuckFollower, bound: bound})
-		}
-		waits[i].Interval = lag.Interval
-		waits[i].lag = lag
-	}
-	return waits
-}
-
-// absence returns for how long faults had kept a node from its leader just before a lag.
-func (p *progress) absence(lag liveness.Lag) time.Duration {
-	var apart []harness.Interval
-	for _, s := range p.spans {
-		if s.From < lag.From && !liveness.Connects(s.lost, lag.Leader, lag.Node) {
-			apart = append(apart, s.Interval)
-		}
-	}
-	longAgo := func(i harness.Interval) bool { return i.To < lag.From-liveness.UnseenMax }
-	return total(slices.DeleteFunc(merged(apart), longAgo))
 }
 
 // The monitor notices within noticedWithin that no node leads.

@@ -45,6 +45,9 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 		return usage("--known: %w", err)
 	}
 
+	if len(h.Known) > 0 && !p.Application() { // a known finding must not end a run before a new one shows
+		p.KeepGoing = true
+	}
 	for _, f := range h.Known {
 		if p.Application() && len(f.Faults) > 0 {
 			return usage("--known: %q has the field faults, which is for a cluster; in an application, the entries name the faults", f.Check)

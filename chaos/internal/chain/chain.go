@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sets"
@@ -27,6 +28,8 @@ type Config struct {
 
 	// Patience returns how long a stall must last until the rule of progress can decide. It may be nil.
 	Patience func() time.Duration
+	// IsOverdue reports whether a wait has used up a bound, in time or in messages. If it is nil, only the time counts.
+	IsOverdue func(pending.Wait, time.Duration) bool
 	// ReplacesRemoved lets an empty node take the place of a removed one. Otherwise, the same node returns with its data.
 	ReplacesRemoved bool
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sets"
@@ -40,7 +41,9 @@ type members struct {
 
 func newMembers(nodes []string, seen statuses) members {
 	isLearner := func(node string) bool { return seen[node].Role == "learner" }
-	isWitness := func(node string) bool { return seen[node].Role != "" && applied(seen[node]) == 0 }
+	isWitness := func(node string) bool {
+		return seen[node].Role != "" && pending.Index(seen[node], pending.Furthest(seen)) == 0
+	}
 	return members{
 		size: len(nodes), learners: sets.Filter(nodes, isLearner), witnesses: sets.Filter(nodes, isWitness), changes: map[string]standing{},
 	}

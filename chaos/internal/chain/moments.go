@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
@@ -102,7 +103,7 @@ func (c *Chain) bringAbout(ctx context.Context, moment Word, node string, sprung
 // injectInData passes messages until the node has a part of what it lacks.
 func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
 	nodes := []string{node}
-	goal := applied(c.lastStatus(ctx, c.leader))
+	goal := c.lastStatus(ctx, c.leader)
 	c.cut(ctx, stepwise, nodes)
 	c.resume(ctx, nodes)
 
@@ -118,7 +119,7 @@ func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
 		}
 		if c.pass(ctx, func(l harness.Link) bool { return inward(l) || outward(l) }) {
 			now := c.status(ctx, node)
-			isBehind = applied(now) < goal
+			isBehind = pending.IsBehind(now, goal)
 			if now.Term > term { // the next leader begins its transfer anew
 				term = now.Term
 				received = 0

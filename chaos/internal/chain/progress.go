@@ -2,9 +2,11 @@ package chain
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -32,7 +34,9 @@ func (c *Chain) backOff() time.Duration {
 // the time of a few elections.
 func (c *Chain) requireWrite(ctx context.Context, group []string) bool {
 	defer c.beginSpan(ctx, group)()
-	return c.awaitService(ctx, group, false)
+	served := c.awaitService(ctx, group, pending.Write)
+	c.exhausted = c.exhausted || !served && c.hasQuorum(group)
+	return served
 }
 
 // requireProgress is like requireWrite, but the leader must also answer a read, and each member of the group must catch up. No further
@@ -43,9 +47,10 @@ func (c *Chain) requireProgress(ctx context.Context, group []string) bool {
 
 	followers := sets.Filter(group, c.members.isListed)
 	hasEnded := func() bool { return !c.requireRunning(ctx, group) }
-	advanced := c.awaitService(ctx, group, true) && c.awaitFollowers(ctx, followers, c.patience(), hasEnded)
+	advanced := c.awaitService(ctx, group, pending.Write, pending.Read) && c.awaitFollowers(ctx, followers, c.patience(), hasEnded)
 
 	endSpan()
+	c.exhausted = c.exhausted || !advanced
 	if advanced {
 		c.settle(ctx, ended, group)
 	}
@@ -63,7 +68,6 @@ func (c *Chain) beginSpan(ctx context.Context, group []string) (end func()) {
 		isUndisturbed := !slices.ContainsFunc(c.late, isInGroup) && !c.isImpaired()
 		if c.hasQuorum(without(group, span.Down...)) && isUndisturbed && span.To > span.From {
 			c.record.Spans = append(c.record.Spans, span)
-			c.exhausted = c.exhausted || span.To-span.From >= c.patience()
 		}
 	}
 }
@@ -78,7 +82,32 @@ func (c *Chain) newSpan(ctx context.Context, group []string) Span {
 	return span
 }
 
-func (c *Chain) awaitService(ctx context.Context, group []string, reads bool) bool {
+// boundsMax ends the wait for a follower that keeps advancing, but too slowly to catch up.
+const boundsMax = 3
+
+// awaitDemand reports whether the cluster has met a demand before a wait was overdue. The function `look` feeds the tracker, and reports
+// whether to go on.
+func (c *Chain) awaitDemand(ctx context.Context, t *pending.Tracker, d pending.Demand, bound time.Duration, look func([]pending.Wait) bool) bool {
+	isOverdue := func(w pending.Wait) bool {
+		w.To = c.now()
+		if c.IsOverdue == nil {
+			return w.To-w.From >= bound
+		}
+		return c.IsOverdue(w, bound)
+	}
+
+	d.Since = c.now()
+	waits := t.Pending(d)
+	poll(ctx, boundsMax*bound, func() bool {
+		goesOn := look(waits)
+		waits = t.Pending(d)
+		return len(waits) == 0 || !goesOn || slices.ContainsFunc(waits, isOverdue)
+	})
+	return len(waits) == 0
+}
+
+// awaitService reports whether a leader of the group has served clients.
+func (c *Chain) awaitService(ctx context.Context, group []string, services ...pending.Lack) bool {
 	limit := c.patience()
 	if !c.hasQuorum(group) {
 		limit = min(limit, c.elections(4))
@@ -87,12 +116,13 @@ func (c *Chain) awaitService(ctx context.Context, group []string, reads bool) bo
 	began := time.Now()
 	isFailover := !slices.Contains(group, c.leader)
 	var probes batch
-	return poll(ctx, limit, func() bool {
+	var tracker pending.Tracker
+	return c.awaitDemand(ctx, &tracker, pending.Demand{Services: services}, limit, func([]pending.Wait) bool {
 		leader := LatestLeader(c.statuses(ctx, group))
 		if leader != "" && isFailover && c.record.Election == 0 {
 			c.record.Election = max(time.Since(began), statusMax)
 		}
-		if leader != "" && c.answers(ctx, leader, reads) {
+		if leader != "" && c.try(ctx, &tracker, leader, services) {
 			c.leader = leader
 			return true
 		}
@@ -100,7 +130,7 @@ func (c *Chain) awaitService(ctx context.Context, group []string, reads bool) bo
 		if c.requireRunning(ctx, group) && time.Since(began) > probeAfter && probes.ended() {
 			probes = c.probe(ctx, group)
 		}
-		return false
+		return true
 	})
 }
 
@@ -115,33 +145,47 @@ func (c *Chain) probe(ctx context.Context, group []string) (probes batch) {
 	return probes
 }
 
-// answers reports whether a node acknowledges a write, and then also answers a read if that is wanted.
-func (c *Chain) answers(ctx context.Context, node string, reads bool) bool {
-	if !c.serves(ctx, node) {
-		return false
-	}
-	if !reads {
-		return true
-	}
+// try lets clients use the services of a node in their order, and reports whether all have worked.
+func (c *Chain) try(ctx context.Context, tracker *pending.Tracker, node string, services []pending.Lack) bool {
+	for _, service := range services {
+		try := pending.Try{Call: c.now()}
+		if service == pending.Write {
+			try.OK = c.serves(ctx, node)
+		} else {
+			read := c.readLatest(ctx, node, 1)
+			try.OK = c.awaitAnswers(ctx, read) || !read.sent()
+		}
+		try.Return = c.now()
 
-	read := c.readLatest(ctx, node, 1)
-	return c.awaitAnswers(ctx, read) || !read.sent()
+		tracker.Try(service, try)
+		if !try.OK {
+			return false
+		}
+	}
+	return true
 }
 
-// awaitFollowers reports whether the nodes have applied what the leader has now, as far as they tell.
-func (c *Chain) awaitFollowers(ctx context.Context, nodes []string, limit time.Duration, givesUp func() bool) bool {
-	goal := applied(c.lastStatus(ctx, c.leader))
-	var seen statuses
-	isBehind := func(node string) bool {
-		status, answered := seen[node]
-		return !answered || applied(status) < goal && !slices.Contains(c.members.witnesses, node)
-	}
+// awaitFollowers reports whether the nodes have applied what the leader has now, as far as they tell. Clients read at a node that gives no
+// status, because only they can show that the node hangs, and not just its status.
+func (c *Chain) awaitFollowers(ctx context.Context, nodes []string, bound time.Duration, givesUp func() bool) bool {
+	tracker := pending.Tracker{Goal: new(c.lastStatus(ctx, c.leader))}
+	demand := pending.Demand{Nodes: without(nodes, c.leader), Witnesses: c.members.witnesses}
 
-	behind := without(nodes, c.leader)
-	poll(ctx, limit, func() bool {
-		seen = c.statuses(ctx, behind)
-		behind = sets.Filter(behind, isBehind)
-		return len(behind) == 0 || givesUp()
+	var reads batch
+	return c.awaitDemand(ctx, &tracker, demand, bound, func(waits []pending.Wait) bool {
+		asked := pending.Nodes(waits, pending.Status, pending.Entries)
+		seen := c.statuses(ctx, asked)
+		tracker.SampleAll(c.now(), seen, nil)
+		for _, node := range without(asked, slices.Collect(maps.Keys(seen))...) {
+			tracker.Sample(harness.Sample{At: c.now(), Node: node})
+		}
+
+		long := sets.Filter(waits, func(w pending.Wait) bool { return w.To-w.From > pending.UnseenMax })
+		if reads.ended() {
+			for _, node := range pending.Nodes(long, pending.Status) {
+				reads = append(reads, c.readLatest(ctx, node, 1)...)
+			}
+		}
+		return !givesUp()
 	})
-	return len(behind) == 0
 }

@@ -88,6 +88,11 @@ func (r *Record) Events() (all []Event) {
 	return all
 }
 
+// BrokeOff reports whether a round has begun, and the cluster did not recover. The record may be nil.
+func (r *Record) BrokeOff() bool {
+	return r != nil && r.Broken && slices.ContainsFunc(r.Rounds, func(round Round) bool { return len(round.Met) > 0 })
+}
+
 // Reign is one execution of an item.
 type Reign struct {
 	Item     Item     `json:"item"`

@@ -127,7 +127,7 @@ var all = []Check{
 		FailsIf: "never; the verdict is UNKNOWN if a fault lacks an observation at one of its targets, or if the final reads did not " +
 			"succeed"},
 	{Name: WholeSchedule, Class: Testing,
-		FailsIf: "never; the verdict is UNKNOWN if the run has reached the `limit` of its schedule"},
+		FailsIf: "never; the verdict is UNKNOWN if the run has reached the `limit` of its schedule, or has ended early for a failure that no check confirms"},
 	{Name: Coverage, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if clients got too few answers to find a violation, or if an expected election is " +
 			"missing"},

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 )
 
@@ -73,7 +74,7 @@ func (c *incident) stalledUntil() time.Duration {
 // lastStatus returns a status without a role if the node did not answer at the end of the stall.
 func (c *incident) lastStatus(node string) harness.Status {
 	status, at := c.lastReport(node, c.stalledUntil())
-	if at < c.stalledUntil()-liveness.UnseenMax {
+	if at < c.stalledUntil()-pending.UnseenMax {
 		return harness.Status{}
 	}
 	return status

@@ -61,6 +61,7 @@ type Settings struct {
 	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
 	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test
 
+	KeepGoing        bool          `json:"keep-going,omitempty"`
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 
 	// Only for an application: see application.System.

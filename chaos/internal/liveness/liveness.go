@@ -1,8 +1,7 @@
 // Package liveness has the terms of the rule of progress: while a majority of the voters is up and connected for longer than the bound, it
 // has a leader, acknowledges writes, answers reads, and each connected member advances.
 //
-// Package verdict applies the rule to the record of a run. Package chaos keeps a stalled situation until the rule can decide, and package
-// diagnosis explains a Stall.
+// Package pending says what a cluster still owes. Package verdict applies the rule to these waits, and package diagnosis explains a Stall.
 package liveness
 
 import (
@@ -55,6 +54,7 @@ type Stall struct {
 	Connected []string `json:"connected,omitempty"` // the voters that could reach a majority
 	Follower  string   `json:"follower,omitempty"`  // a connected node that was behind its leader, and applied nothing
 	Command   string   `json:"command,omitempty"`   // such as "add n3"
+	Flood     *Flood   `json:"flood,omitempty"`     // nil unless the wait has used up its bound in messages
 	// Beside has the promises without which the stall would be no violation.
 	Beside []Promise `json:"beside,omitempty"`
 }
@@ -69,4 +69,9 @@ func IsWrite(op *linearizability.Operation) bool { return slices.Contains(plainW
 // IsRead reports whether an operation is a read that a working store has no reason to refuse.
 func IsRead(op *linearizability.Operation) bool {
 	return op.Kind == linearizability.Get || op.Kind == workload.Read
+}
+
+// Hangs reports whether an operation got no answer, not even a refusal. A client program gives up before the timeout.
+func Hangs(op *linearizability.Operation, timeout time.Duration) bool {
+	return op.Outcome != linearizability.OK && !op.Starting && op.Return-op.Call >= timeout/2
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -112,8 +113,10 @@ func (ev evidence) lag(node string, away fault.Record, now time.Duration) []Stat
 	}
 
 	healed := now >= away.HealedAt
-	own := index(ev.last(node, now))
-	wanted := ev.highest(min(now, away.HealedAt))
+	status := ev.last(node, now)
+	goal := ev.furthest(min(now, away.HealedAt))
+	own := pending.Index(status, goal)
+	wanted := pending.Index(goal, goal)
 	reportsIndex := wanted > 0
 	switch {
 	case !reportsIndex && !healed:
@@ -122,12 +125,12 @@ func (ev evidence) lag(node string, away fault.Record, now time.Duration) []Stat
 		return only(CatchingUp, now-away.HealedAt < recent)
 	case !healed:
 		return only(FarBehind, wanted >= own+farEntries)
-	case own >= wanted || now-away.HealedAt > catchUpMax:
+	case !pending.IsBehind(status, goal) || now-away.HealedAt > catchUpMax:
 		return nil
 	}
 
 	for _, s := range ev.samples[node] {
-		progress := s.At > now && s.Status != nil && index(*s.Status) > own
+		progress := s.At > now && s.Status != nil && pending.Index(*s.Status, goal) > own
 		if progress {
 			received := s.Status.Snapshot > own && ev.reportedBefore(s.Status.Snapshot, s.At)
 			return append([]State{CatchingUp}, only(Receiving, received)...)
@@ -149,13 +152,6 @@ func (ev evidence) reportedBefore(snapshot uint64, at time.Duration) bool {
 // catchUpMax is the time after a heal in which a node that lacks entries counts as catching up, and not as stuck.
 const catchUpMax = 15 * time.Second
 
-func index(s harness.Status) uint64 {
-	if s.Applied > 0 {
-		return s.Applied
-	}
-	return s.Commit
-}
-
 // last returns the status that a node had reported last at a time.
 func (ev evidence) last(node string, at time.Duration) (status harness.Status) {
 	for _, s := range ev.samples[node] {
@@ -166,9 +162,10 @@ func (ev evidence) last(node string, at time.Duration) (status harness.Status) {
 	return status
 }
 
-func (ev evidence) highest(at time.Duration) (most uint64) {
+func (ev evidence) furthest(at time.Duration) harness.Status {
+	statuses := map[string]harness.Status{}
 	for node := range ev.samples {
-		most = max(most, index(ev.last(node, at)))
+		statuses[node] = ev.last(node, at)
 	}
-	return most
+	return pending.Furthest(statuses)
 }
