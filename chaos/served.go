@@ -79,10 +79,10 @@ func (p *run) firstStall(ctx context.Context) string {
 	switch {
 	case seen.Failed == seen.Samples:
 		return ""
+	case liveness.Campaigns(seen, stall.Interval) > 1: // the monitor may have begun with the first
+		stall.Symptom = liveness.EndlessElections
 	case len(seen.Elections) == 0:
 		stall.Symptom = liveness.NoLeader
-	case liveness.Campaigns(seen, stall.Interval) > p.bounds().Terms:
-		stall.Symptom = liveness.EndlessElections
 	case slices.ContainsFunc(history.Operations, hangs):
 		stall.Symptom = liveness.NoCommit
 	default:
@@ -91,6 +91,9 @@ func (p *run) firstStall(ctx context.Context) string {
 
 	run := diagnosis.Run{System: p.System.Name(), Operations: history.Operations, Samples: samples}
 	d := diagnosis.Explain(run, diagnosis.Violation{Symptom: diagnosis.Stalled, Stall: &stall})
+	if stall.Symptom == liveness.EndlessElections && len(seen.Elections) == 0 {
+		d.Title += ", and had no leader"
+	}
 	text := fmt.Sprintf("%s (%s)", d.Title, p.lastStatuses())
 	if len(d.Causes) > 0 {
 		text += "; likely cause: " + strings.TrimSuffix(d.Causes[0].String(), ".")

@@ -27,7 +27,7 @@ func crashAfterStall(t *testing.T, stall time.Duration) (at time.Duration, avail
 		}}
 
 		s := parsed(t, "seed 1\nload rate=20\nat 5s crash n1 for 100ms\nend 6s")
-		result, err := Test{System: system, Cluster: c, Schedule: s, Out: t.TempDir()}.Run(t.Context())
+		result, err := Test{System: system, Cluster: c, Schedule: s, Out: t.TempDir(), KeepGoing: true}.Run(t.Context()) // it stores nothing
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -327,7 +327,7 @@ func TestAStoreThatRefusesAllWritesAfterTheLastFaultIsNotAvailable(t *testing.T)
 		if err != nil {
 			t.Fatal(err)
 		}
-		result, err := Test{System: readOnlyStore{c: c}, Cluster: c, Schedule: s, Out: t.TempDir()}.Run(t.Context())
+		result, err := Test{System: readOnlyStore{c: c}, Cluster: c, Schedule: s, Out: t.TempDir(), KeepGoing: true}.Run(t.Context())
 		if !slices.ContainsFunc(result.Checks, func(c Check) bool { return c.Verdict == Fail && strings.Contains(c.Reason, "no write succeeded") }) {
 			t.Errorf("the checks are %+v (%v)", result.Checks, err)
 		}

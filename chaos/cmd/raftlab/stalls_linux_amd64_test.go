@@ -1,0 +1,86 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+	"raftlab/harness/testenv"
+)
+
+// runOfLines executes a schedule in virtual time, with the seed 1.
+func runOfLines(t *testing.T, store, lines string) verdict.Result {
+	t.Helper()
+	out := t.TempDir()
+	file := filepath.Join(out, "schedule.txt")
+	err := os.WriteFile(file, []byte("seed 1\nload clients=10 keys=4 rate=20\n"+lines+"\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var said strings.Builder
+	run([]string{"run", "--system", store, "--backend", "virtual", "--schedule", file, "--out", out}, &said, &said)
+	result, err := verdict.ReadResult(filepath.Join(out, "latest"))
+	if err != nil {
+		t.Fatalf("%v: %s", err, &said)
+	}
+	return result
+}
+
+// brokenByRestart returns a store that executes some statements one second after a restart.
+func brokenByRestart(t *testing.T, statements string) string {
+	return changedStore(t, "\tn.load()\n", "n.load()\nif n.term > 0 { time.AfterFunc(time.Second, func() { "+statements+" }) }\n")
+}
+
+const (
+	shortRestart   = "at 200ms crash follower for 1s\nend 4s"
+	longRestart    = "at 200ms crash follower for 1s\nend 50s"
+	restartInChain = "at 200ms chain all plan=restart:b,wait:b,serve:all for 100ms\nend 1s"
+)
+
+func TestADeadlockedFollowerFailsWhoeverWaitsForIt(t *testing.T) {
+	testenv.Long(t)
+	store := brokenByRestart(t, "n.mu.Lock(); time.Sleep(45 * time.Second); n.mu.Unlock()")
+	for _, lines := range []string{shortRestart, longRestart, restartInChain} {
+		r := runOfLines(t, store, lines)
+		if r.Verdict != chaos.Fail || len(r.Stalls) != 1 || r.Stalls[0].Symptom != liveness.StuckFollower {
+			t.Errorf("seed 1, %q: got %s with %+v: %s", lines, r.Verdict, r.Stalls, r.Reason)
+		}
+	}
+}
+
+func TestARunEndsSoonAfterItsVerdictIsCertain(t *testing.T) {
+	testenv.Long(t)
+	for want, store := range map[string]string{
+		checklist.Panics:                 brokenByRestart(t, `panic("cannot start twice")`),
+		string(harness.OneLeaderPerTerm): brokenByRestart(t, "n.mu.Lock(); n.becomeLeader(); n.mu.Unlock()"),
+		string(harness.EqualStateHash):   changedStore(t, `"hash":`, `"hash": n.id +`),
+	} {
+		for _, lines := range []string{longRestart, restartInChain} {
+			r := runOfLines(t, store, lines)
+			if r.Verdict != chaos.Fail || !strings.Contains(r.Reason, want) || r.Speed.Virtual > 18*time.Second {
+				t.Errorf("seed 1, %q: want %q soon, got %s after %v: %s", lines, want, r.Verdict, r.Speed.Virtual, r.Reason)
+			}
+		}
+	}
+}
+
+func TestAStallBeforeTheFirstFaultIsNotBlamedOnTheClient(t *testing.T) {
+	testenv.Long(t)
+	for want, store := range map[string]string{
+		"had no leader":      changedStore(t, "n.votes[id] = true", "n.votes[n.id] = true"),
+		"committed no write": changedStore(t, "if ownTerm && ", "if false && ownTerm && "),
+	} {
+		r := runOfLines(t, store, shortRestart)
+		if r.Verdict != chaos.Environment || !strings.Contains(r.Reason, want) || !strings.Contains(r.Reason, " in term ") {
+			t.Errorf("seed 1: want %q and the statuses, got %s: %s", want, r.Verdict, r.Reason)
+		}
+	}
+}
