@@ -142,6 +142,7 @@ func (p equalNodes) settle(ctx context.Context) {
 		sleep.For(look, left)
 		end()
 	}
+	p.auditMembers(ctx)
 	p.stopLoad()
 
 	p.record.Converged = p.converge(ctx)

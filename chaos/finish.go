@@ -102,6 +102,7 @@ func (p *run) describe() {
 	r.System = p.System.Name()
 	r.About = p.About
 	r.Limits = p.Limits
+	r.Commands = p.commands.Record()
 	r.Addresses = map[string]string{}
 	r.Digest, _ = verdict.HistoryDigest(p.Dir.Dir()) // the check "records" reports an unreadable history
 

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -43,6 +44,8 @@ type run struct {
 	zero        time.Time // of the clock of the history
 	traffic     traffic.Recorder
 	journal     *fault.Journal
+	commands    *operator.Log
+	reviving    chan struct{} // the lock of reviveRemoved; a wait for a mutex would stop virtual time
 	load        *harness.Load
 	calmLoad    atomic.Pointer[harness.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor
 	clients     harness.Clients
@@ -112,6 +115,8 @@ func (p *run) startLoad(ctx context.Context) (err error) {
 		return err
 	}
 	p.zero = time.Now().Add(-p.recorder.Now())
+	p.commands = operator.NewLog(p.zero)
+	p.reviving = make(chan struct{}, 1)
 	if p.journal, err = fault.CreateJournal(p.Dir.Path(fault.JournalName)); err != nil {
 		return err
 	}

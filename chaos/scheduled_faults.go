@@ -131,6 +131,7 @@ func (p *run) addFaults(all []*scheduledFault, random *rand.Rand) []*scheduledFa
 		t.Injection = fault.Injection{
 			Record:  fault.Record{Number: len(all) + 1, Fault: event.Fault, Text: event.Fault.String(), Brief: event.For < briefBelow},
 			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load, Patience: p.stallMax, IsOverdue: p.isOverdue, Past: p.active.past,
+			Commands: p.commands,
 			// Each fault has its own random numbers, so that its targets do not depend on earlier faults.
 			Random: schedule.Random(random.Uint64(), schedule.TargetStream),
 		}
@@ -300,6 +301,7 @@ func skipped(why error) fault.Evidence {
 // inject injects one fault, heals it, and checks its evidence. If ctx ends, inject heals the fault at once.
 func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	uncancelled := context.WithoutCancel(ctx)
+	p.reviveRemoved(ctx)
 	preparing := p.recorder.Now()
 	prepared := t.Prepare(uncancelled)
 	t.Seen.HeldBefore = stoppedNodes(p.active.since(preparing, t.Number))

@@ -148,10 +148,12 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 	if err == nil {
 		stopWatch := overload.Watch()
 		p.measureFirstElection()
+		stopReviving := p.watchRemoved(ctx)
 		undecided, stopJudging := p.untilDecided(ctx)
 		p.runSchedule(undecided)
 		p.settle(ctx)
 		stopJudging()
+		stopReviving()
 		p.noteOverload(stopWatch())
 	}
 	return p, p.finish(ctx, err)

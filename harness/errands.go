@@ -2,7 +2,6 @@ package harness
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"raftlab/harness/workload"
@@ -61,8 +60,16 @@ func (w *worker) runErrand(ctx context.Context, e *errand) (linearizability.Oper
 	return w.executeWithin(ctx, op, e.Node, timeout)
 }
 
-// mayChangeNothing are the functions whose loss no later read needs to show.
-var mayChangeNothing = []linearizability.Kind{linearizability.Get, linearizability.CAS, linearizability.Delete, workload.Read, workload.Watch}
+// fitsErrand reports whether a client may execute a function for an errand.
+func fitsErrand(e *errand, function linearizability.Kind) bool {
+	switch function {
+	case linearizability.Get, workload.Read, workload.Watch:
+		return !e.Write
+	case linearizability.CAS, linearizability.Delete:
+		return !e.Write || e.MayChangeNothing
+	}
+	return true
+}
 
 // drawsMax limits the search for a write. In the workload registers, one search of 40,000 ends without one.
 const drawsMax = 30
@@ -79,7 +86,7 @@ func (w *worker) operationFor(e *errand) (linearizability.Operation, bool) {
 
 	for range drawsMax {
 		op, ok := generator.Next(w.rand, w.id)
-		if !ok || !e.Write || !slices.Contains(mayChangeNothing, op.Kind) {
+		if !ok || fitsErrand(e, op.Kind) {
 			return op, ok
 		}
 		op.Client = w.id

@@ -92,7 +92,7 @@ func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
 	c.stage = stage{whole: i, zero: time.Now().Add(-i.From)}
 	config := chain.Config{
 		Cluster: i.Cluster, System: i.System, Load: i.Load, Nodes: i.Members, Random: i.Random,
-		Zero: c.stage.zero, Inject: c.stage.inject,
+		Zero: c.stage.zero, Inject: c.stage.inject, Operator: i.operator(),
 		Patience: i.Patience, IsOverdue: i.IsOverdue, ReplacesRemoved: i.Fault.replacesRemoved(i.System),
 	}
 	if i.Past != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 )
 
@@ -41,7 +42,7 @@ func (i *Injection) newAction() Action {
 // ended: a change that has failed may still take effect, so only its completion leaves members that the lab knows.
 type churn struct {
 	steps   []churnStep // those that are not done yet
-	changes []*memberChange
+	changes []*operator.Change
 }
 
 type churnStep func(context.Context) error
@@ -76,7 +77,10 @@ func (c *churn) Apply(ctx context.Context, i *Injection) error {
 	return c.advance(ctx, len(atHeal))
 }
 
-func (c *churn) Heal(ctx context.Context, _ *Injection) error { return c.advance(ctx, 0) }
+func (c *churn) Heal(ctx context.Context, i *Injection) error {
+	i.operator().Audit(ctx, i.Nodes...) // before they are dropped
+	return c.advance(ctx, 0)
+}
 
 // advance executes steps until only `left` of them remain.
 func (c *churn) advance(ctx context.Context, left int) error {
@@ -104,16 +108,16 @@ func (c *churn) join(i *Injection, name *string) []churnStep {
 }
 
 func (c *churn) change(i *Injection, t harness.Task, node *string) churnStep {
-	change := &memberChange{task: t}
+	change := &operator.Change{Task: t}
 	c.changes = append(c.changes, change)
 
 	return func(ctx context.Context) error {
-		change.node = *node
+		change.Node = *node
 		witnesses := Except(harness.Names(i.Cluster), []string{*node})
 		if i.Fault.Kind == Remove {
 			witnesses = Except(witnesses, i.Nodes)
 		}
-		if err := change.complete(ctx, i, witnesses); err != nil {
+		if err := completeChange(ctx, i, change, witnesses); err != nil {
 			return fmt.Errorf("%s %s: %w", t, *node, err)
 		}
 		return nil
@@ -127,15 +131,15 @@ func drop(i *Injection, node *string) churnStep {
 func (c *churn) Verify(i *Injection, f *Findings) {
 	changed := false // a command member that always succeeds shows no change
 	for _, change := range c.changes {
-		changed = changed || change.tried
+		changed = changed || change.Tries > 0
 		switch {
-		case change.witness == "":
-		case change.task == harness.AddTask:
-			f.Say("%s joined with no data according to %s", change.node, change.witness)
+		case change.Witness == "":
+		case change.Task == harness.AddTask:
+			f.Say("%s joined with no data according to %s", change.Node, change.Witness)
 		default:
-			f.Say("%s left according to %s", change.node, change.witness)
+			f.Say("%s left according to %s", change.Node, change.Witness)
 		}
-		change.sayDissent(f)
+		sayDissent(f, change)
 	}
 
 	f.Require(len(c.steps) == 0, "the change of the members is not complete")

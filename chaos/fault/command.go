@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
 	"raftlab/internal/sleep"
@@ -108,23 +109,24 @@ func (c *command) Apply(ctx context.Context, i *Injection) error {
 	running, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	repeating, c.stop = context.WithCancel(running)
 
-	cluster := i.Cluster
+	sender := i.operator()
+	sender.TryMax = commandMax
 	pause := i.Fault.Duration("pause")
 	began := time.Now()
 	zero := began.Add(-i.From)
 	var all sync.WaitGroup
 	for first, node := range i.Nodes {
 		all.Go(func() {
-			bubble.Apart(cluster, "command", node)
+			bubble.Apart(sender.Cluster, "command", node)
 			for n := first; repeating.Err() == nil; n++ {
 				name := c.names[n%len(c.names)]
 				from := time.Now()
-				limited, cancel := context.WithTimeout(running, commandMax)
-				err := system.RunCommand(limited, cluster, node, name)
-				cancel()
+				request := operator.Request{Name: harness.Task(name), At: node, Routine: harness.Task(name) == operator.Snapshot}
+				err := sender.Try(running, request)
 
 				done := Execution{Name: name, Node: node, From: from.Sub(zero), To: time.Since(zero), Error: humanize.Error(err)}
-				c.count(done, err, time.Since(began) > commandPatience)
+				isLate := err != nil && time.Since(began) > commandPatience && time.Since(began) > sender.Owed(request)
+				c.count(done, err, isLate)
 				if err != nil { // a long pause would use up the patience
 					sleep.For(repeating, retryPause)
 				} else {

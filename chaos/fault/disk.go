@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"raftlab/chaos/internal/chain"
@@ -69,7 +70,7 @@ func init() {
 	}, func(f Fault) harness.Disk { return harness.Disk{SyncDelay: f.Duration("delay")} })
 
 	broken(Type{
-		Kind: DiskError, Does: "makes fsync or write return EIO; if the node exits, it is started again after the fault",
+		Kind: DiskError, Does: "makes fsync or write return EIO; if the node exits or stops working, it is restarted after the fault",
 		Impact: Impact{Nodes: Ended}, Draws: []string{"disk-error follower", "disk-error leader", "disk-error follower call=write"},
 		Params: []Param{{Name: "call", Unit: Word, Default: "sync", Words: []string{"sync", "write"}, Means: "the call that fails"}},
 	}, func(f Fault) harness.Disk {
@@ -187,8 +188,7 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) error {
 		return i.Cluster.(harness.Disker).SetDisk(ctx, node, harness.Disk{})
 	})
 	if !i.Fault.background() {
-		b.awaitEnd(ctx, i)
-		err = errors.Join(err, startEnded(ctx, i))
+		err = errors.Join(err, b.awaitEnd(ctx, i), startEnded(ctx, i))
 	}
 	if err != nil {
 		return err
@@ -206,10 +206,11 @@ func endTime(kind Kind) time.Duration {
 	return 2 * time.Second
 }
 
-// awaitEnd waits until the nodes whose disks may have returned an error have ended, but at most endTime.
-func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) {
+// awaitEnd waits until the nodes whose disks may have returned an error have ended, but at most endTime. It kills those that have only
+// stopped working.
+func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) (failed error) {
 	if i.Fault.Kind == DiskHang || i.Fault.Kind == DiskSlow {
-		return
+		return nil
 	}
 	last, _ := readDisks(ctx, i) // a call may have failed since Observe
 	limited, cancel := context.WithTimeout(ctx, endTime(i.Fault.Kind))
@@ -225,7 +226,38 @@ func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) {
 			}
 			sleep.For(limited, 50*time.Millisecond)
 		}
+		failed = errors.Join(failed, killIfStopped(ctx, i, node))
 	}
+	return failed
+}
+
+// killIfStopped is for a store that stops its Raft after an error of the disk, and leaves the restart to an operator. If no status tells
+// that, EIO is reason enough.
+func killIfStopped(ctx context.Context, i *Injection, node string) error {
+	runs := func() bool {
+		process, err := i.Cluster.Probe(ctx, node)
+		return err == nil && process.State == harness.Running
+	}
+	_, kills := i.Cluster.(harness.Killer)
+	_, isApplication := harness.Capability[hasLoad](i.System)
+	isNode := !isApplication && !slices.Contains(i.Services, node)
+	if !kills || !isNode || !runs() {
+		return nil
+	}
+
+	stopped, known := i.operator().HasStopped(ctx, node)
+	if !known {
+		stopped = i.Fault.Kind == DiskError
+	}
+	if !stopped {
+		return nil
+	}
+
+	_, err := end(ctx, i, node, syscall.SIGKILL)
+	if !runs() { // it may have exited just before
+		return nil
+	}
+	return err
 }
 
 func (b *brokenDisk) Verify(i *Injection, f *Findings) {

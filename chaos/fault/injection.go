@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/internal/containers"
@@ -125,6 +126,8 @@ type Injection struct {
 	IsOverdue func(pending.Wait, time.Duration) bool
 	// Past returns the faults of the run that have ended, so that a chain need not measure the store again. It may be nil.
 	Past func() []Record
+	// Commands records the commands of the run. It may be nil.
+	Commands *operator.Log
 
 	order chain.Order          // zero unless the fault is a part of a chain
 	trap  containers.ArmedTrap // nil unless that order waits for a disk call

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
@@ -32,13 +33,13 @@ func init() {
 }
 
 // leave has the two changes of each target.
-type leave struct{ removals, additions map[string]*memberChange }
+type leave struct{ removals, additions map[string]*operator.Change }
 
 func (l *leave) Prepare(_ context.Context, i *Injection) error {
-	l.removals, l.additions = map[string]*memberChange{}, map[string]*memberChange{}
+	l.removals, l.additions = map[string]*operator.Change{}, map[string]*operator.Change{}
 	for _, node := range i.Nodes {
-		l.removals[node] = &memberChange{task: harness.RemoveTask, node: node}
-		l.additions[node] = &memberChange{task: harness.AddTask, node: node}
+		l.removals[node] = &operator.Change{Task: harness.RemoveTask, Node: node}
+		l.additions[node] = &operator.Change{Task: harness.AddTask, Node: node}
 	}
 	return nil
 }
@@ -46,7 +47,7 @@ func (l *leave) Prepare(_ context.Context, i *Injection) error {
 func (l *leave) Apply(ctx context.Context, i *Injection) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	return each(i.Nodes, "remove", func(node string) error { return l.removals[node].complete(ctx, i, Except(i.Members, i.Nodes)) })
+	return each(i.Nodes, "remove", func(node string) error { return completeChange(ctx, i, l.removals[node], Except(i.Members, i.Nodes)) })
 }
 
 // Heal starts the targets before and after their addition, because some systems end a removed node, and some add only a node that runs.
@@ -59,13 +60,13 @@ func (l *leave) Heal(ctx context.Context, i *Injection) error {
 	}
 
 	return each(i.Nodes, "add", func(node string) error {
-		if !l.removals[node].tried {
+		if l.removals[node].Tries == 0 {
 			return nil
 		}
 
 		began := time.Since(zero)
-		err := l.additions[node].complete(ctx, i, Except(i.Members, i.Nodes))
-		commandsWork := l.removals[node].witness != "" && l.additions[node].tried && !errors.Is(err, harness.ErrUnsupported)
+		err := completeChange(ctx, i, l.additions[node], Except(i.Members, i.Nodes))
+		commandsWork := l.removals[node].Witness != "" && l.additions[node].Tries > 0 && !errors.Is(err, harness.ErrUnsupported)
 		if err != nil && commandsWork {
 			tried := harness.Interval{From: began, To: time.Since(zero)}
 			i.Refused = RefusedCommand{Interval: tried, Command: "add " + node, Error: err.Error()}
@@ -74,7 +75,7 @@ func (l *leave) Heal(ctx context.Context, i *Injection) error {
 			return err
 		}
 
-		if l.removals[node].witness == "" { // the removal may still take effect, or the command member may be wrong
+		if l.removals[node].Witness == "" { // the removal may still take effect, or the command member may be wrong
 			return errors.New("the removal was not confirmed, so the lab cannot tell whether the node is a member")
 		}
 		return awaitAdded(ctx, i, node)
@@ -84,30 +85,14 @@ func (l *leave) Heal(ctx context.Context, i *Injection) error {
 func (l *leave) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		removal, addition := l.removals[node], l.additions[node]
-		confirmed := removal != nil && removal.witness != "" && addition.witness != ""
+		confirmed := removal != nil && removal.Witness != "" && addition.Witness != ""
 		f.At(node, confirmed, "%s was not removed and added again", node)
 		if confirmed {
-			f.Say("%s was no member according to %s, and is one again according to %s", node, removal.witness, addition.witness)
-			removal.sayDissent(f)
-			addition.sayDissent(f)
+			f.Say("%s was no member according to %s, and is one again according to %s", node, removal.Witness, addition.Witness)
+			sayDissent(f, removal)
+			sayDissent(f, addition)
 		}
 	}
-}
-
-// isMember asks the node `at`. A failure means "no member" only if the command works at this node before and after it.
-func isMember(ctx context.Context, i *Injection, at, other string) (bool, error) {
-	system, _ := harness.Capability[harness.Administrator](i.System)
-	ask := func(node string) error { return system.Perform(ctx, i.Cluster, harness.MemberTask, at, node) }
-	err := ask(at)
-	if err == nil && ask(other) == nil {
-		return true, nil
-	} else if err == nil {
-		err = ask(at)
-	}
-	if err != nil {
-		return false, fmt.Errorf("the command member failed at %s for this node itself: %w", at, err)
-	}
-	return false, nil
 }
 
 // taskMax limits one try of a task, so that a paused node leaves time to try the others.

@@ -90,6 +90,7 @@ func (a *adding) Apply(ctx context.Context, i *Injection) (err error) {
 }
 
 func (a *adding) Heal(ctx context.Context, i *Injection) (err error) {
+	i.operator().Audit(ctx, Except(harness.Names(i.Cluster), i.Members)...)
 	if err = a.withdraw(ctx, i, 0); err != nil {
 		return err
 	}
@@ -115,7 +116,7 @@ type removing struct{ membershipFault }
 // Apply does not stop the processes of the removed nodes. The run thus tests that a removed node neither answers clients nor
 // disturbs the cluster (Ongaro's thesis, §4.2.3).
 func (r *removing) Apply(ctx context.Context, i *Injection) (err error) {
-	if err = each(i.Nodes, "remove", func(node string) error { return harness.Expel(ctx, i.Cluster, i.System, node) }); err == nil {
+	if err = each(i.Nodes, "remove", func(node string) error { return harness.Expel(ctx, i.Cluster, i.operator().Recorded(), node) }); err == nil {
 		r.during, err = agreed(ctx, i, change{oldIDs: r.ids(i.Nodes)})
 	}
 	return err
@@ -123,15 +124,16 @@ func (r *removing) Apply(ctx context.Context, i *Injection) (err error) {
 
 // A repeated Heal keeps the nodes that the first call added. On Kubernetes, such a node can have the name of a removed target.
 func (r *removing) Heal(ctx context.Context, i *Injection) error {
+	i.operator().Audit(ctx, i.Nodes...)
 	err := each(i.Nodes, "remove", func(node string) error {
 		if slices.ContainsFunc(r.newcomers, func(n harness.Node) bool { return n.Name == node }) {
 			return nil
 		}
-		return harness.Shrink(ctx, i.Cluster, i.System, r.nodes[node])
+		return harness.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node])
 	})
 	for _, node := range r.newcomers {
 		if err == nil {
-			err = harness.Admit(ctx, i.Cluster, i.System, node.Name) // the earlier call may have failed before the node was a voter
+			err = harness.Admit(ctx, i.Cluster, i.operator().Recorded(), node.Name) // the earlier call may have failed before the node was a voter
 		}
 	}
 	for err == nil && len(r.newcomers) < len(i.Nodes) {
@@ -169,7 +171,7 @@ func (r *replacing) Apply(ctx context.Context, i *Injection) (err error) {
 			return err
 		}
 		r.replaced = append(r.replaced, node)
-		if err = harness.Shrink(ctx, i.Cluster, i.System, r.nodes[node]); err != nil {
+		if err = harness.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node]); err != nil {
 			r.unfinished = []string{node}
 			return err
 		}
@@ -180,7 +182,7 @@ func (r *replacing) Apply(ctx context.Context, i *Injection) (err error) {
 
 // Heal completes a removal that has failed. If a new node has not joined, its target stays a member, and Heal removes the new node.
 func (r *replacing) Heal(ctx context.Context, i *Injection) error {
-	err := each(r.unfinished, "remove", func(node string) error { return harness.Shrink(ctx, i.Cluster, i.System, r.nodes[node]) })
+	err := each(r.unfinished, "remove", func(node string) error { return harness.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node]) })
 	if err == nil {
 		r.unfinished = nil
 		err = r.withdraw(ctx, i, len(r.replaced))
@@ -233,7 +235,7 @@ func (w *wiping) Heal(ctx context.Context, i *Injection) error {
 		p, err := i.Cluster.Probe(ctx, node)
 		if err == nil && p.State == harness.Exited {
 			if has(now, w.id(node)) {
-				err = harness.Expel(ctx, i.Cluster, i.System, node)
+				err = harness.Expel(ctx, i.Cluster, i.operator().Recorded(), node)
 			}
 			if err == nil {
 				err = i.Cluster.Start(ctx, node)
@@ -242,7 +244,7 @@ func (w *wiping) Heal(ctx context.Context, i *Injection) error {
 		if err != nil {
 			return err
 		}
-		return harness.Admit(ctx, i.Cluster, i.System, node)
+		return harness.Admit(ctx, i.Cluster, i.operator().Recorded(), node)
 	})
 
 	if err == nil {
@@ -361,7 +363,7 @@ func agreed(ctx context.Context, i *Injection, c change) (newest harness.Configu
 // grow starts a node and adds it to the cluster. grow records the node even if the cluster refuses it, so that Heal can remove
 // the node.
 func (r *membershipFault) grow(ctx context.Context, i *Injection) error {
-	node, err := harness.Grow(ctx, i.Cluster, i.System)
+	node, err := harness.Grow(ctx, i.Cluster, i.operator().Recorded())
 	if node.Name != "" {
 		r.newcomers = append(r.newcomers, node)
 	}
@@ -372,7 +374,7 @@ func (r *membershipFault) grow(ctx context.Context, i *Injection) error {
 func (r *membershipFault) withdraw(ctx context.Context, i *Injection, leave int) error {
 	for len(r.newcomers) > leave {
 		last := len(r.newcomers) - 1
-		if err := harness.Shrink(ctx, i.Cluster, i.System, r.newcomers[last]); err != nil {
+		if err := harness.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.newcomers[last]); err != nil {
 			return err
 		}
 		r.newcomers = r.newcomers[:last]

@@ -104,7 +104,7 @@ func (s *stage) newPart(o chain.Order, f Fault, nodes []string) *part {
 			Number: whole.Number, Fault: f, Text: f.String(), Nodes: nodes, Leader: o.Leader, Brief: true,
 			Place: chain.Place{Round: o.Round, Word: o.Does, When: o.When},
 		},
-		Cluster: whole.Cluster, System: whole.System, Front: whole.Front, Load: whole.Load, Patience: whole.Patience,
+		Cluster: whole.Cluster, System: whole.System, Commands: whole.Commands, Front: whole.Front, Load: whole.Load, Patience: whole.Patience,
 		Random: rand.New(rand.NewPCG(o.Seed, 0)), order: o,
 	}}
 

@@ -1,7 +1,6 @@
 package fault
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,9 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
+	"raftlab/internal/sleep"
 )
 
 // Transfer moves the leadership to another node while clients write, as an operator does before maintenance.
@@ -30,7 +31,7 @@ func init() {
 			}
 			return usesSystem[harness.Transferrer]("way to transfer the leadership, such as a command transfer")(f, s)
 		},
-		Draws: []string{"transfer leader"}, Timeout: transferMax,
+		Draws: []string{"transfer leader"}, Timeout: changeTimeout,
 		Check: func(f Fault) error {
 			if f.Target != Leader {
 				return errors.New("the target must be leader")
@@ -66,22 +67,6 @@ func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 	if i.Leader == "" {
 		return fmt.Errorf("%w: the nodes do not report their leader, so nothing could prove a transfer", harness.ErrUnsupported)
 	}
-	if harness.Performs(i.System, harness.TransferTask) {
-		return t.byCommand(ctx, i)
-	}
-	system, _ := harness.Capability[harness.Transferrer](i.System)
-	err := repeat(ctx, func(ctx context.Context, _ int) error {
-		return eachEndpoint(ctx, i, "transfer the leadership of", func(_, endpoint string) error { return system.Transfer(ctx, endpoint) })
-	})
-	if err == nil {
-		t.to, t.now, err = harness.AwaitLeader(ctx, i.Cluster, i.System)
-	}
-	return err
-}
-
-// byCommand offers the leadership to the other nodes in turn. A command may return before the new leader reports its term.
-func (t *transfer) byCommand(ctx context.Context, i *Injection) error {
-	system, _ := harness.Capability[harness.Administrator](i.System)
 	others := slices.DeleteFunc(Except(i.Members, i.Nodes), func(node string) bool { return i.With.Loses(node, i.Members) })
 	if len(others) == 0 {
 		return errors.New("no other node can lead")
@@ -92,25 +77,13 @@ func (t *transfer) byCommand(ctx context.Context, i *Injection) error {
 		t.lost = away[i.Random.IntN(len(away))]
 	}
 
-	var deposed error
-	err := repeat(ctx, func(ctx context.Context, try int) error {
-		if try > 0 {
-			if deposed = anotherLeads(ctx, i); deposed != nil {
-				return nil
-			}
-		}
-		if t.lost != "" && try < offersToLost {
-			ctx, cancel := context.WithTimeout(ctx, offerMax)
-			defer cancel()
-			t.offered++
-			return system.Perform(ctx, i.Cluster, harness.TransferTask, i.Leader, t.lost)
-		}
-		return system.Perform(ctx, i.Cluster, harness.TransferTask, i.Leader, others[(first+try)%len(others)])
-	})
-	if err = cmp.Or(err, deposed); err != nil {
+	began := time.Now()
+	if err := t.offer(ctx, i, slices.Concat(others[first:], others[:first])); err != nil {
 		return fmt.Errorf("transfer the leadership of %s: %w", i.Leader, err)
 	}
 
+	ctx, cancel := context.WithTimeout(ctx, max(transferMax-time.Since(began), offerMax))
+	defer cancel()
 	_ = poll(ctx, "", func() (bool, error) { // no error, because Verify reports what is missing
 		if to, now, err := harness.AwaitLeader(ctx, i.Cluster, i.System); err == nil {
 			t.to, t.now = to, now
@@ -118,6 +91,32 @@ func (t *transfer) byCommand(ctx context.Context, i *Injection) error {
 		return t.now.Term > i.Term, nil
 	})
 	return nil
+}
+
+// offer offers the leadership to some nodes in turn. An adapter chooses the successor itself.
+func (t *transfer) offer(ctx context.Context, i *Injection, successors []string) error {
+	began := time.Now()
+	for try := 0; ; try++ {
+		sender := i.operator()
+		request := operator.Request{Name: harness.TransferTask, At: i.Leader, Other: successors[try%len(successors)], Routine: true}
+		if t.lost != "" && try < offersToLost {
+			t.offered++
+			sender.TryMax = offerMax
+			request.Other = t.lost
+			request.Routine = false
+		}
+
+		err := sender.Try(ctx, request)
+		triedEnough := ctx.Err() != nil || time.Since(began) > max(transferMax, sender.Owed(request))
+		if err == nil || errors.Is(err, harness.ErrUnsupported) || triedEnough {
+			return err
+		}
+
+		sleep.For(ctx, retryPause)
+		if err := anotherLeads(ctx, i); err != nil {
+			return err
+		}
+	}
 }
 
 // anotherLeads returns an error if another node leads by now, so that no further offer can succeed.

@@ -145,6 +145,7 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.checkAssertionsAndFaults()
 	j.add(checklist.Coverage, func() Check { return j.withInferred().checkCoverage() })
 	j.add(checklist.Availability, func() Check { return j.checkAvailability() })
+	j.addCommands()
 	j.checkEnvironment()
 	j.completeMoments()
 }

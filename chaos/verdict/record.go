@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
@@ -57,6 +58,9 @@ type Record struct {
 	NoRaftLogs    string             `json:"no_raft_logs,omitempty"`  // why some Raft logs are missing; empty if all were read
 	Interruptions []harness.Interval `json:"interruptions,omitempty"` // times in which the lab did not forward the connections of clients
 	Work          liveness.Work      `json:"work,omitzero"`
+
+	// Commands is empty in runs of b8737008 and earlier.
+	Commands operator.Record `json:"commands,omitzero"`
 
 	// These fields are nil if the run ended before the step.
 	Healed    *Healed     `json:"healed,omitempty"`

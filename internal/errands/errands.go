@@ -16,6 +16,8 @@ type Errand[Op any] struct {
 	Node string
 	// Write asks for an operation that changes its object, whatever the object contains.
 	Write bool
+	// MayChangeNothing also allows a write whose effect depends on the object: a delete, or a compare-and-swap.
+	MayChangeNothing bool
 	// ReadOf asks for a read of the object of this write. A workload without such reads executes nothing.
 	ReadOf *Op
 	// Patient lets the client wait for Patience times as long as usual, so that it gets an answer that takes several elections.

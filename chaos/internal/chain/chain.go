@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sets"
@@ -23,6 +24,8 @@ type Config struct {
 	Nodes   []string
 	Random  *rand.Rand
 	Zero    time.Time // of the history
+
+	Operator operator.Operator // sends and records the commands
 
 	Earlier *Record // of the last chain of this run; nil if there was none
 
@@ -106,7 +109,7 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 	c.directClients(ctx)
 
 	obstacle := c.prepare(ctx)
-	for len(c.record.Rounds) < rounds && !c.exhausted {
+	for len(c.record.Rounds) < rounds+c.members.extraRounds && !c.exhausted {
 		c.record.Rounds = append(c.record.Rounds, Round{From: c.now()})
 		if obstacle != "" {
 			c.miss("%s", obstacle)
@@ -130,7 +133,7 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 // prepare finds the voters and their leader, and returns why no round can begin, or nothing.
 func (c *Chain) prepare(ctx context.Context) (obstacle string) {
 	if e := c.Earlier; e != nil {
-		c.record = Record{Election: e.Election, SnapshotEvery: e.SnapshotEvery, NoSnapshots: e.NoSnapshots, Broken: e.Broken}
+		c.record = Record{Election: e.Election, SnapshotEvery: e.SnapshotEvery, NoSnapshots: e.NoSnapshots, Cautious: e.Cautious, Broken: e.Broken}
 	}
 	if c.record.Broken {
 		return "the cluster had not recovered from an earlier chain"
@@ -157,6 +160,9 @@ func (c *Chain) obstacle() string {
 
 func (c *Chain) runRound(ctx context.Context) {
 	c.installs = map[string]uint64{}
+	if c.plan.Needs(Commands) {
+		c.awaitCaution(ctx)
+	}
 	if c.plan.HasSteps() { // otherwise it would change which nodes a seed draws for the reigns
 		c.nameNodes()
 	}
@@ -260,6 +266,7 @@ func (c *Chain) Heal(ctx context.Context) error {
 	if c.members.changed() && !c.members.refused {
 		c.fail(c.tryToRestore(ctx, restoreMax))
 	}
+	c.reviveRemoved(ctx)
 	return c.err
 }
 

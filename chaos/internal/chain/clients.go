@@ -54,6 +54,7 @@ func (c *clients) collect() int {
 		switch {
 		case !e.Ended():
 			pending = append(pending, e)
+		case succeeded(e) && e.Result.Load().Kind == linearizability.CAS && !e.Result.Load().Swapped:
 		case succeeded(e):
 			c.acknowledged = append(c.acknowledged, e.Result.Load())
 		default:
@@ -111,6 +112,16 @@ func (c *Chain) write(ctx context.Context, node string, count int) (writes batch
 
 func (c *Chain) writeAll(ctx context.Context, node string, count int) bool {
 	return c.awaitAnswers(ctx, c.write(ctx, node, count))
+}
+
+// changeAll is like writeAll, but clients also delete, and compare and swap. A put hides what its key had before, so it cannot show a
+// deleted key that returns, or an entry that is applied twice.
+func (c *Chain) changeAll(ctx context.Context, node string, count int) bool {
+	var writes batch
+	for range count - 1 {
+		writes = c.send(ctx, writes, &errand{Node: node, Write: true, MayChangeNothing: true})
+	}
+	return c.awaitAnswers(ctx, append(writes, c.write(ctx, node, 1)...))
 }
 
 // useAll executes any functions of the workload.

@@ -3,12 +3,11 @@ package chain
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"
@@ -34,57 +33,33 @@ func (c *command) ended() bool { return c.result.Load() != nil }
 
 func (c *command) succeeded() bool { return c.ended() && *c.result.Load() == nil }
 
-// perform executes a task at one node, with the user's command or else with the adapter of the system.
-func (c *Chain) perform(ctx context.Context, task harness.Task, at, node string, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if harness.Performs(c.System, task) {
-		system, _ := harness.Capability[harness.Administrator](c.System)
-		return system.Perform(ctx, c.Cluster, task, at, node)
+// operator is for the goroutine of the chain.
+func (c *Chain) operator() operator.Operator {
+	o := c.Operator
+	o.TryMax = commandMax
+	o.Statuses = func(ctx context.Context) map[string]harness.Status { return c.statuses(ctx, c.healthy(ctx)) }
+	o.Depose = c.depose
+	o.Meanwhile = func(ctx context.Context) {
+		c.requireRunning(ctx, c.Nodes)
+		c.probe(ctx, []string{c.currentLeader(ctx)}) // some leaders accept a change only after a commit of their own
 	}
-
-	endpoint, err := c.Cluster.Endpoint(ctx, at)
-	if err != nil {
-		return err
-	}
-	if system, ok := harness.Capability[harness.Transferrer](c.System); ok && task == harness.TransferTask {
-		return system.Transfer(ctx, endpoint)
-	}
-
-	system, hasAdapter := harness.Capability[harness.Membership](c.System)
-	nodes := c.Cluster.Nodes()
-	n := slices.IndexFunc(nodes, func(n harness.Node) bool { return n.Name == node })
-	switch {
-	case !hasAdapter || n < 0:
-	case task == harness.AddTask:
-		return system.Admit(ctx, endpoint, nodes[n])
-	case task == harness.RemoveTask:
-		return system.Expel(ctx, endpoint, nodes[n].Address)
-	case task == harness.MemberTask:
-		configuration, err := system.Configuration(ctx, endpoint)
-		if member, _ := configuration.At(nodes[n].Address); !member.Voter {
-			return cmp.Or(err, errors.New("no voter"))
-		}
-		return nil
-	}
-	return fmt.Errorf("%w: %s has no command %s", harness.ErrUnsupported, c.System.Name(), task)
+	return o
 }
 
-// isVoter asks the leader. A failure means "no" only if the command works for the leader itself before and after it.
-func (c *Chain) isVoter(ctx context.Context, node string) (bool, error) {
-	for range 2 {
-		if c.perform(ctx, harness.MemberTask, c.leader, node, commandMax) == nil {
-			return true, nil
-		}
-		if err := c.perform(ctx, harness.MemberTask, c.leader, c.leader, commandMax); err != nil {
-			return false, err
-		}
+// depose cuts a leader off until the others have elected one.
+func (c *Chain) depose(ctx context.Context, leader string) {
+	others := without(c.healthy(ctx), leader)
+	if c.majority != nil || c.clients.dismissed || !c.hasQuorum(others) {
+		return
 	}
-	return false, nil
+
+	c.inject(ctx, Cut, []string{leader})
+	c.requireWrite(ctx, others)
+	c.inject(context.WithoutCancel(ctx), Heal, []string{leader})
 }
 
-// ask starts a command, and does not wait for it.
-func (c *Chain) ask(ctx context.Context, task harness.Task, at, node string) *command {
+// announce puts the node of a command in doubt.
+func (c *Chain) announce(ctx context.Context, task harness.Task, at, node string) *command {
 	m := &c.members
 	for _, earlier := range m.commands { // among the commands of one kind, only different removals overlap
 		if earlier.task == task && (task != harness.RemoveTask || earlier.node == node && earlier.at == at) {
@@ -101,18 +76,42 @@ func (c *Chain) ask(ctx context.Context, task harness.Task, at, node string) *co
 		m.expelled = with(m.expelled, node)
 		m.mayEnd = with(m.mayEnd, node)
 	}
+	return cmd
+}
+
+// ask starts a command, and does not wait for it.
+func (c *Chain) ask(ctx context.Context, task harness.Task, at, node string) *command {
+	cmd := c.announce(ctx, task, at, node)
+	sender := c.operator()
+	request := operator.Request{Name: task, At: at, Other: node}
 
 	go func() { // awaitCommands waits for the result
 		bubble.Apart(c.Cluster, string(task), node)
 		ctx := context.WithoutCancel(ctx)
 		began := time.Now()
-		err := c.perform(ctx, task, at, node, commandMax)
+		err := sender.Send(ctx, request)
 		if err != nil && time.Since(began) < tick { // the client may have kept a connection from before a power cut
-			err = c.perform(ctx, task, at, node, commandMax)
+			err = sender.Send(ctx, request)
 		}
 		cmd.result.Store(&err)
 	}()
 	return cmd
+}
+
+// insist repeats a command that no fault can block.
+func (c *Chain) insist(ctx context.Context, task harness.Task, at, node string) *command {
+	isRoutine := c.isWhole(ctx) && task != harness.AddTask && c.members.of(node) == voter
+	cmd := c.announce(ctx, task, at, node)
+	err := c.operator().Insist(ctx, operator.Request{Name: task, At: at, Other: node, Routine: isRoutine})
+	cmd.result.Store(&err)
+	return cmd
+}
+
+// isWhole reports whether the cluster is as before the round.
+func (c *Chain) isWhole(ctx context.Context) bool {
+	isHealthy := c.majority == nil && len(c.healthy(ctx)) == len(c.Nodes) && len(c.fast())+len(c.late) == 0 && !c.isImpaired()
+	hasItsVoters := len(c.Nodes) == c.members.size && len(c.voters())+len(c.members.learners) == len(c.Nodes)
+	return isHealthy && hasItsVoters
 }
 
 // awaitCommands returns when no command runs.
@@ -151,34 +150,30 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	case s.Does == Transfer && !harness.Performs(c.System, harness.TransferTask):
 		event.Peer = "a node of its choice"
 	}
+	noted := len(c.round().Steps)
 	c.note(event)
 
 	healthy := c.healthy(ctx)
 	isReachable := slices.Contains(healthy, node) && (s.Does == Add || c.members.of(node) == voter)
 	needsNode := s.Does == Add || s.Does == Transfer
-
-	cmd := c.ask(ctx, harness.Task(s.Does), at, node)
 	mayBlock := !slices.Contains(healthy, at) || !c.hasQuorum(healthy) || needsNode && !isReachable
+
+	var cmd *command
 	if mayBlock {
-		refused := await(ctx, c.arrival(), cmd.ended) && !cmd.succeeded()
-		if refused && s.Does != Transfer { // a transfer that fails is a situation of its own
-			c.miss("%s refused %s %s: %v", at, s.Does, node, *cmd.result.Load())
+		cmd = c.ask(ctx, harness.Task(s.Does), at, node)
+		isAnswered := await(ctx, c.arrival(), cmd.ended)
+		if !isAnswered || s.Does == Transfer { // a transfer that fails is a situation of its own
+			return
 		}
-		return
+	} else {
+		cmd = c.insist(ctx, harness.Task(s.Does), at, node)
+		c.noteAnswer(cmd)
 	}
 
-	// A leader may refuse a node that has just started.
-	began := time.Now()
-	for try := 1; await(ctx, answerMax, cmd.ended) && !cmd.succeeded(); try++ {
-		triedEnough := try >= changeTries && time.Since(began) > commandMax
-		if s.Does != Add || triedEnough {
-			c.miss("%s did not execute %s %s: %v", at, s.Does, node, *cmd.result.Load())
-			break
-		}
-		sleep.For(ctx, statusMax)
-		cmd = c.ask(ctx, cmd.task, c.currentLeader(ctx), node)
+	if err := *cmd.result.Load(); err != nil {
+		c.round().Steps[noted].Failed = err.Error()
+		c.miss("%s did not execute %s %s: %v", at, s.Does, node, err)
 	}
-	c.noteAnswer(cmd)
 }
 
 // noteAnswer leaves out a command about the leader itself, which a correct store may refuse.
@@ -194,43 +189,54 @@ func (c *Chain) noteAnswer(cmd *command) {
 	c.round().Answers = append(c.round().Answers, answer)
 }
 
-const changeTries = 3
-
-// askToRemove is for a reign. It prefers a node that is cut off, and still a member. The result is nil if no node leads.
-func (c *Chain) askToRemove(ctx context.Context) *command {
+// chooseRemoval is for a reign. It prefers a node that is cut off, and still a member. The result is empty if no node leads.
+func (c *Chain) chooseRemoval(ctx context.Context) string {
 	r := c.reign()
 	choices := append(without(without(c.electors, r.Majority...), r.Shared...), r.Shared...)
 	choices = slices.Concat(without(choices, c.members.expelled...), choices)
 	if c.status(ctx, r.Leader).Role != "leader" {
 		c.miss("%s no longer led when it was to remove a node", r.Leader)
-		return nil
+		return ""
 	}
-	return c.ask(ctx, harness.RemoveTask, r.Leader, choices[0])
+	return choices[0]
 }
 
 // remove waits only until the command has reached the leader. A correct one may refuse it.
 func (c *Chain) remove(ctx context.Context, word Word) {
 	isFirst := !c.members.changed()
-	cmd := c.askToRemove(ctx)
-	if cmd == nil {
+	node := c.chooseRemoval(ctx)
+	if node == "" {
 		return
 	}
+	cmd := c.ask(ctx, harness.RemoveTask, c.reign().Leader, node)
 	c.note(Event{What: word, Node: cmd.at, Peer: cmd.node})
 
-	// The leader has no reason to refuse the first change of a round, so the command itself may be wrong.
+	// Only a cautious leader has a reason to refuse the first change of a round.
 	refused := await(ctx, c.arrival(), cmd.ended) && !cmd.succeeded()
 	if refused && word == Remove && isFirst {
 		c.miss("%s refused to remove %s: %v", cmd.at, cmd.node, *cmd.result.Load())
+		if !c.record.Cautious && !c.plan.HasSteps() {
+			c.record.Cautious = true
+			c.members.extraRounds = 1
+		}
+	}
+}
+
+// awaitCaution gives a cautious leader its healthy time in advance, because a change behind a cut cannot be repeated.
+func (c *Chain) awaitCaution(ctx context.Context) {
+	if c.record.Cautious {
+		sleep.For(ctx, operator.CautionMax)
 	}
 }
 
 // shrink waits until the change is committed.
 func (c *Chain) shrink(ctx context.Context) {
-	cmd := c.askToRemove(ctx)
-	if cmd == nil || !await(ctx, answerMax, cmd.ended) {
+	node := c.chooseRemoval(ctx)
+	if node == "" {
 		return
 	}
 
+	cmd := c.insist(ctx, harness.RemoveTask, c.reign().Leader, node)
 	if !cmd.succeeded() {
 		c.miss("%s did not remove %s: %v", cmd.at, cmd.node, *cmd.result.Load())
 		return

@@ -1,7 +1,6 @@
 package chain
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sets"
@@ -37,6 +37,8 @@ type members struct {
 	mayEnd   []string // some stores end a node that is no member, or that applies its removal late
 	expelled []string // a leader was asked to remove them
 	refused  bool     // the store did not let the chain restore the members
+
+	extraRounds int // repeat a round that a cautious leader has refused
 }
 
 func newMembers(nodes []string, seen statuses) members {
@@ -102,12 +104,12 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 		}
 
 		isDemotion := last.task == harness.LearnerTask && !failed
-		votes, err := c.isVoter(ctx, node)
+		votes, err := c.operator().IsVoter(ctx, c.leader, node)
 		switch {
-		case isDemotion && votes:
-			c.miss("%s still voted after the command learner", node)
+		case err != nil:
 			continue
-		case err != nil, !failed && votes != (last.task == harness.AddTask):
+		case !failed && votes != (last.task == harness.AddTask):
+			c.auditChange(ctx, last)
 			continue
 		case votes:
 			m.changes[node] = voter
@@ -119,6 +121,37 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 			m.changes[node] = outside
 		}
 		m.commands = slices.DeleteFunc(m.commands, concerns)
+	}
+}
+
+// auditChange follows an acknowledged change that the leader does not show.
+func (c *Chain) auditChange(ctx context.Context, cmd *command) {
+	c.operator().Audit(ctx, cmd.node)
+	votes, err := c.operator().IsVoter(ctx, c.leader, cmd.node)
+	if err == nil && votes != (cmd.task == harness.AddTask) {
+		c.miss("the command %s %s had no effect", cmd.task, cmd.node)
+	}
+}
+
+// mayHaveEnded reports whether a change of the members excuses an exit of the node, in this round or after an earlier one.
+func (c *Chain) mayHaveEnded(ctx context.Context, node string) bool {
+	return slices.Contains(c.members.mayEnd, node) || c.exitedAsRemoved(ctx, node)
+}
+
+func (c *Chain) exitedAsRemoved(ctx context.Context, node string) bool {
+	if !c.Operator.Log.WasRemoved(node) {
+		return false
+	}
+	process, err := c.Cluster.Probe(ctx, node)
+	return err == nil && c.Operator.Log.ExitedAsRemoved(node, process)
+}
+
+// reviveRemoved starts the nodes that have exited although they are members again.
+func (c *Chain) reviveRemoved(ctx context.Context) {
+	for _, node := range c.Nodes {
+		if c.exitedAsRemoved(ctx, node) {
+			c.revive(ctx, node)
+		}
 	}
 }
 
@@ -214,7 +247,7 @@ func (c *Chain) tryToRestore(ctx context.Context, limit time.Duration) error {
 		if isSurplus || isBanned {
 			task = harness.RemoveTask
 		}
-		if err := c.insist(ctx, task, node, limit); err != nil {
+		if err := c.restore(ctx, task, node, limit); err != nil {
 			return err
 		}
 		delete(m.changes, node)
@@ -247,40 +280,38 @@ func (c *Chain) replace(ctx context.Context, node string) error {
 	return err
 }
 
-// insist repeats add or remove until the leader shows its effect. Other nodes may have a configuration that was overwritten.
-func (c *Chain) insist(ctx context.Context, task harness.Task, node string, limit time.Duration) error {
-	refused := refusal{command: fmt.Sprintf("%s %s", task, node), since: c.now(), err: ctx.Err()}
-	isDone := func() bool {
-		votes, err := c.isVoter(ctx, node)
-		return err == nil && votes == (task == harness.AddTask)
-	}
+// learnerRemovals is how often the chain tries to remove a learner. The command member does not show one.
+const learnerRemovals = 3
 
-	// The command member does not show a learner, so only the answer tells whether one was removed.
-	mustAsk := task == harness.RemoveTask
-	tries := 0
-	done := poll(ctx, limit, func() bool {
-		if task == harness.AddTask {
+// restore repeats add or remove until the leader shows its effect. Other nodes may have a configuration that was overwritten.
+func (c *Chain) restore(ctx context.Context, task harness.Task, node string, limit time.Duration) error {
+	change := operator.Change{Task: task, Node: node}
+	sender := c.operator()
+	sender.TryMax = changeMax
+
+	switch {
+	case task == harness.AddTask:
+		c.revive(ctx, node)
+		sender.Meanwhile = func(ctx context.Context) {
 			c.revive(ctx, node)
+			c.operator().Meanwhile(ctx)
 		}
-		c.requireRunning(ctx, c.Nodes)
-		c.currentLeader(ctx)
-		if !mustAsk && isDone() {
-			return true
-		}
-
-		err := c.perform(ctx, task, c.leader, node, changeMax)
-		tries++
-		mustAsk = mustAsk && err != nil && c.members.of(node) == learner && tries < changeTries
-		refused.err = cmp.Or(err, errors.New("the command had no effect"))
-		if !mustAsk && isDone() {
-			return true
-		}
-		c.probe(ctx, []string{c.leader}) // some leaders accept a change only after a commit of their own
-		return false
-	})
-
-	if !done {
-		return refused
+	case c.members.of(node) == learner:
+		change.TriesMin = learnerRemovals
+	default:
+		change.TriesMin = 1
 	}
-	return nil
+
+	since := c.now()
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := sender.Complete(limited, &change, nil)
+
+	switch {
+	case err == nil:
+		return nil
+	case task == harness.RemoveTask && node == c.currentLeader(ctx): // a correct leader may refuse that
+		return fmt.Errorf("%s did not remove itself, and the lab could not move the leadership: %w", node, err)
+	}
+	return refusal{command: fmt.Sprintf("%s %s", task, node), since: since, err: err}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 )
 
@@ -50,7 +51,7 @@ func (withoutN4) Perform(_ context.Context, _ harness.Cluster, _ harness.Task, _
 }
 
 func TestANodeWhoseAddHasFailedMayStillGetItsVote(t *testing.T) {
-	c := Chain{Config: Config{System: withoutN4{}, Nodes: []string{"n1", "n2", "n3", "n4"}}, leader: "n1"}
+	c := Chain{Config: Config{Operator: operator.Operator{System: withoutN4{}}, Nodes: []string{"n1", "n2", "n3", "n4"}}, leader: "n1"}
 	add := &command{task: harness.AddTask, at: "n1", node: "n4"}
 	add.result.Store(new(errors.New("not ready yet")))
 	c.members = members{changes: map[string]standing{"n4": inDoubt}, commands: []*command{add}}

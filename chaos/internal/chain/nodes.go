@@ -3,7 +3,6 @@ package chain
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -41,7 +40,7 @@ func (c *Chain) healthy(ctx context.Context) []string {
 // running returns those of the nodes that have neither ended nor are paused.
 func (c *Chain) running(ctx context.Context, nodes []string) []string {
 	return sets.Filter(without(nodes, c.nodesIn(Ended, Paused)...), func(node string) bool {
-		return !slices.Contains(c.members.mayEnd, node) || !c.ended(ctx, node)
+		return !c.mayHaveEnded(ctx, node) || !c.ended(ctx, node)
 	})
 }
 
@@ -54,7 +53,7 @@ func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 		case !c.ended(ctx, node):
 		case len(causes) > 0:
 			causes[0].State = Ended
-		case !slices.Contains(c.members.mayEnd, node):
+		case !c.mayHaveEnded(ctx, node):
 			c.fail(fmt.Errorf("%s has ended by itself", node))
 		case c.members.isListed(node):
 			c.revive(ctx, node)

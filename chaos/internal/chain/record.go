@@ -20,6 +20,8 @@ type Record struct {
 	SnapshotEvery uint64 `json:"snapshot_every,omitempty"`
 	// NoSnapshots means that the status showed none after many writes.
 	NoSnapshots bool `json:"no_snapshots,omitempty"`
+	// Cautious means that a leader has refused a change although nothing but its short reign stood against it.
+	Cautious bool `json:"cautious,omitempty"`
 	// Broken means that the cluster did not recover after the heal of a round.
 	Broken bool `json:"broken,omitempty"`
 	// Stall is a time in which a majority ran and was connected, and elected nobody, although the store holds elections.
@@ -117,6 +119,8 @@ type Event struct {
 	Count int           `json:"count,omitempty"` // of writes, of disk calls, or of the pieces of a transfer
 	Fault string        `json:"fault,omitempty"` // as in a schedule, if a step has named its type
 	When  string        `json:"when,omitempty"`  // the moment of a fault, such as "at disk call 2 of its vote"
+	// Failed says why a command is no evidence: it was refused, or had no effect.
+	Failed string `json:"failed,omitempty"`
 }
 
 // Removals are the events in which a leader is asked to remove a node.

@@ -183,6 +183,9 @@ func (c *Chain) serve(ctx context.Context) bool {
 	if r.Item.Has(Shrink) {
 		c.shrink(ctx)
 	}
+	if r.Item.Has(Remove, RemoveTwo) {
+		c.awaitCaution(ctx)
+	}
 
 	switch r.Item[0] {
 	case Serve:

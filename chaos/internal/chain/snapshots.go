@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -14,8 +15,6 @@ const (
 	writesBeyondKept  = 24 // more than the entries that a store under test should keep behind its snapshot
 	writesForSnapshot = 600
 	noSnapshot        = "no snapshot was seen in 600 writes; let the store take one every few hundred entries, and report `snapshot` in its status"
-
-	snapshotCommand = "snapshot"
 
 	// snapshotBytesMin tells a snapshot from the requests before it, which have no entry of a client.
 	snapshotBytesMin = 1024
@@ -28,26 +27,36 @@ func (r Record) LacksSnapshot() bool {
 
 // requestSnapshots does nothing if the system takes none on request. Errors do not matter: the status or the disk shows each snapshot.
 func (c *Chain) requestSnapshots(ctx context.Context, nodes []string) {
-	snapshotter, hasMethod := harness.Capability[harness.Snapshotter](c.System)
-	commander, _ := harness.Capability[harness.Commander](c.System)
+	if !c.snapshotsOnRequest() {
+		return
+	}
 
+	sender := c.operator()
+	sender.TryMax = callMax
 	ctx, cancel := context.WithTimeout(ctx, callMax)
 	defer cancel()
 	for _, node := range nodes {
-		endpoint, err := c.Cluster.Endpoint(ctx, node)
-		switch {
-		case err != nil:
-		case hasMethod:
-			_ = snapshotter.Snapshot(ctx, endpoint)
-		case slices.Contains(harness.Commands(c.System), snapshotCommand):
-			_ = commander.RunCommand(ctx, c.Cluster, node, snapshotCommand)
-		}
+		_ = sender.Send(ctx, operator.Request{Name: operator.Snapshot, At: node})
+	}
+}
+
+// requireSnapshotCommand repeats the command at a node of a whole cluster if it has worked before, and does not now.
+func (c *Chain) requireSnapshotCommand(ctx context.Context, node string) {
+	if !c.snapshotsOnRequest() || !c.isWhole(ctx) {
+		return
+	}
+
+	sender := c.operator()
+	sender.TryMax = changeMax
+	request := operator.Request{Name: operator.Snapshot, At: node, Routine: true}
+	if sender.Try(ctx, request) != nil && sender.Owed(request) > 0 {
+		_ = sender.Insist(ctx, request) // the judge decides
 	}
 }
 
 func (c *Chain) snapshotsOnRequest() bool {
 	_, hasMethod := harness.Capability[harness.Snapshotter](c.System)
-	return hasMethod || slices.Contains(harness.Commands(c.System), snapshotCommand)
+	return hasMethod || slices.Contains(harness.Commands(c.System), string(operator.Snapshot))
 }
 
 // leadUntilSnapshot ends the chain if there is none, because further rounds would be as costly, and as useless.
@@ -82,7 +91,7 @@ func (c *Chain) writeUntilSnapshot(ctx context.Context, node string, group []str
 		if left, known := c.untilSnapshot(ctx, now); known && left > -writesAtOnce {
 			count = min(count, max(1, left))
 		}
-		if givesUp() || c.members.of(node) == outside || !c.writeAll(ctx, c.leader, count) {
+		if givesUp() || c.members.of(node) == outside || !c.changeAll(ctx, c.leader, count) {
 			return false
 		}
 		written += count
@@ -131,6 +140,7 @@ func (c *Chain) fill(ctx context.Context, node string) {
 
 // compact is the step that makes a node take a snapshot.
 func (c *Chain) compact(ctx context.Context, node string) {
+	c.requireSnapshotCommand(ctx, node)
 	switch {
 	case c.writeUntilSnapshot(ctx, node, c.healthy(ctx), never):
 		c.note(Event{What: Compact, Node: node})

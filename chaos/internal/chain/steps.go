@@ -113,7 +113,7 @@ func (c *Chain) requireLeader(ctx context.Context) bool {
 
 func (c *Chain) writeBacklog(ctx context.Context, node string) {
 	count := max(1, c.clients.count-spareClients)
-	if !c.writeAll(ctx, node, count) {
+	if !c.changeAll(ctx, node, count) {
 		c.miss("%s acknowledged no write", node)
 		return
 	}

@@ -11,6 +11,8 @@ import (
 const (
 	LogOrder      = "log order"
 	Copies        = "equal copies"
+	Members       = "members"
+	Commands      = "commands"
 	ServerErrors  = "server errors"
 	Panics        = "no panic in any log"
 	Assertions    = "assertions"
@@ -97,6 +99,10 @@ var all = []Check{
 	{Name: Copies, Class: Safety, Excuse: Converges, Symptom: diagnosis.Diverged,
 		Headline: "Two replicas have different data in the end.",
 		FailsIf:  "the own copies of two nodes, which the function `peek` reads, still differ when the time to agree has passed"},
+	{Name: Members, Class: Safety, Excuse: Wrong,
+		Headline: "An acknowledged change of the members was lost.",
+		FailsIf: "the leader, or a follower that keeps up, contradicts an acknowledged `add`, `remove` or `learner` for 10 s while writes " +
+			"succeed, and no other [command](projects.md#commands) can explain it. Needs a status"},
 	{Name: ServerErrors, Class: Safety, Excuse: Wrong,
 		Headline: "A node answered with an internal error.",
 		FailsIf:  "an answer reports an internal error"},
@@ -123,6 +129,10 @@ var all = []Check{
 		Headline: "A healed node did not answer in time.",
 		FailsIf: "a node does not answer reads in time after all faults are healed; followers may refuse if [only the leader " +
 			"serves](client.md#the-outcome)"},
+	{Name: Commands, Class: Recovery, Excuse: Converges,
+		Headline: "A command stopped working.",
+		FailsIf: "`transfer`, `snapshot`, `remove` or `learner` has worked, and then never again, although the lab repeats it for " +
+			"`--converge-within` without a fault"},
 	{Name: Proven, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if a fault lacks an observation at one of its targets, or if the final reads did not " +
 			"succeed"},

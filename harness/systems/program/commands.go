@@ -213,8 +213,17 @@ func (s *System) command(ctx context.Context, c harness.Cluster, name, node, oth
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("%w: %w", err, context.Cause(ctx))
+	case err == nil && result.Outcome == linearizability.Failed:
+		return refusedCommand(cmp.Or(result.Error, "the outcome was failed"))
 	case err == nil && result.Outcome != linearizability.OK:
 		return errors.New(cmp.Or(result.Error, "the outcome was "+string(result.Outcome)))
 	}
 	return err
 }
+
+// refusedCommand tells the judge of commands that the request is no longer on its way.
+type refusedCommand string
+
+func (r refusedCommand) Error() string { return string(r) }
+
+func (refusedCommand) Refused() {}

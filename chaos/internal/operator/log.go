@@ -1,0 +1,113 @@
+package operator
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// Log collects the Record of a run. It is safe for concurrent use.
+type Log struct {
+	zero time.Time
+
+	mu      sync.Mutex
+	record  Record
+	removed map[string]time.Duration // by node: when its removal was last asked for
+}
+
+// NewLog takes the zero point of the history.
+func NewLog(zero time.Time) *Log { return &Log{zero: zero, removed: map[string]time.Duration{}} }
+
+// Record includes the commands that still run, with an unknown outcome. The log may be nil.
+func (l *Log) Record() Record {
+	if l == nil {
+		return Record{}
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return Record{Commands: slices.Clone(l.record.Commands), Views: slices.Clone(l.record.Views)}
+}
+
+func (l *Log) now() time.Duration { return time.Since(l.zero) }
+
+// refusal is the error of a client program that has answered with the outcome "failed".
+type refusal interface {
+	error
+	Refused()
+}
+
+// call records a command around the function that sends it, and returns its position.
+func (l *Log) call(c Command, send func() error) (position int, err error) {
+	l.mu.Lock()
+	c.From = l.now()
+	c.Outcome = linearizability.Unknown
+	position = len(l.record.Commands)
+	l.record.Commands = append(l.record.Commands, c)
+	if c.Name == harness.RemoveTask {
+		l.removed[c.Other] = c.From
+	}
+	l.mu.Unlock()
+
+	err = send()
+	_, refused := errors.AsType[refusal](err)
+	l.update(position, func(c *Command) {
+		c.Error = humanize.Error(err)
+		switch {
+		case err == nil:
+			c.Outcome = linearizability.OK
+		case refused:
+			c.Outcome = linearizability.Failed
+		}
+	})
+	return position, err
+}
+
+// update changes a command, which then ends now.
+func (l *Log) update(position int, change func(*Command)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	change(&l.record.Commands[position])
+	l.record.Commands[position].To = l.now()
+}
+
+func (l *Log) addView(v View) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.record.Views = append(l.record.Views, v)
+}
+
+// WasRemoved reports whether the store was ever asked to remove a node. The log may be nil.
+func (l *Log) WasRemoved(node string) bool {
+	_, removed := l.removal(node)
+	return removed
+}
+
+func (l *Log) removal(node string) (at time.Duration, removed bool) {
+	if l == nil {
+		return 0, false
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at, removed = l.removed[node]
+	return at, removed
+}
+
+// fatalExitMax is how long the exit code 1 can follow from a removal. Many bugs end a node with this code too.
+const fatalExitMax = 5 * time.Second
+
+// ExitedAsRemoved reports whether a process has ended as a removed node may. It can be a member again by then, because it shuts down
+// slowly, or applies its removal late.
+func (l *Log) ExitedAsRemoved(node string, process harness.Probe) bool {
+	at, removed := l.removal(node)
+	if !removed || process.State != harness.Exited {
+		return false
+	}
+	return process.Exit == 0 || process.Exit == 1 && l.now()-at < fatalExitMax
+}

@@ -1,0 +1,198 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/operator"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// addCommands judges what the commands of the run have answered.
+func (j *judge) addCommands() {
+	if len(j.Commands.Commands) == 0 {
+		return
+	}
+
+	writes := loadOf(j.History.Operations).only(liveness.IsWrite)
+	if len(j.Commands.Views) > 0 {
+		j.violation(checklist.Members, func() Check { return j.checkMembers(writes) })
+	}
+	j.add(checklist.Commands, func() Check { return j.checkCommands(writes) })
+	j.warnOfIdleCommands()
+}
+
+// checkMembers compares each view with the command that decides it.
+func (j *judge) checkMembers(writes load) Check {
+	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Views), "answer") + " of the command member"}
+
+	var rejoined string
+	for _, v := range j.Commands.Views {
+		command, isDecided := j.Commands.Decisive(v.Node, v.Interval)
+		if !isDecided || !v.Contradicts(command) || !j.isCurrent(v, writes) {
+			continue
+		}
+
+		sentence := lossOf(command, v)
+		if v.Votes && j.mayHaveJoined(v, command) {
+			rejoined = sentence + "; this is a bug unless a node joins by itself when it starts"
+			continue
+		}
+
+		moment := Moment{Check: checklist.Members, At: v.To, Explanation: linearizability.Explanation{Sentence: sentence}}
+		j.result.Moments = append(j.result.Moments, moment)
+		return check.with(Fail, sentence)
+	}
+
+	if rejoined != "" {
+		j.result.Warnings = append(j.result.Warnings, rejoined)
+	}
+	return check
+}
+
+// isCurrent reports whether the witness of a view must have known all earlier changes: its leader has committed a later entry.
+func (j *judge) isCurrent(v operator.View, writes load) bool {
+	isDeposed := slices.ContainsFunc(j.Observed.Elections, func(e harness.Election) bool { return e.Term > v.Term && e.At <= v.To })
+	hasCommitted := writes.succeeded(harness.Interval{From: v.From, To: middle(v.Interval)})
+	return v.To-v.From >= operator.StaleMax && hasCommitted && !isDeposed
+}
+
+// joinMax is how long after its start a node may still ask to join.
+const joinMax = 10 * time.Second
+
+// mayHaveJoined reports whether a start of the node can explain its vote. Many stores send a request to join at each start.
+func (j *judge) mayHaveJoined(v operator.View, command operator.Command) bool {
+	if v.Ended {
+		return slices.ContainsFunc(j.samples[v.Node], func(s harness.Sample) bool { return s.Status != nil && command.From < s.At && s.At < v.To })
+	}
+	return v.Started > 0 && v.Started+joinMax > command.From
+}
+
+func lossOf(command operator.Command, v operator.View) string {
+	witness := "the follower " + v.Witness + ", which had caught up,"
+	if v.Leads {
+		witness = "the leader " + v.Witness
+	}
+	standing := "no voter"
+	if v.Votes {
+		standing = "a voter"
+	}
+	return fmt.Sprintf("%s acknowledged the command %s at %v, but %s said from %v to %v that %s was %s",
+		command.At, command.Request, humanize.Duration(command.To), witness, humanize.Duration(v.From), humanize.Duration(v.To), v.Node, standing)
+}
+
+// checkCommands fails if a command has worked, and then never again. One that has never worked may be sent wrongly by the client.
+func (j *judge) checkCommands(writes load) Check {
+	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Commands), "command")}
+	bound := max(j.Bounds.Client, j.Bounds.Converge)
+
+	for _, tries := range lastTries(j.Commands.Commands) {
+		first := tries[0]
+		last := tries[len(tries)-1]
+		if !j.Commands.WorkedBefore(first) {
+			continue
+		}
+
+		isOther := func(f fault.Record) bool { return f.Number != first.Fault && f.Done() }
+		for _, calm := range outside(harness.Interval{From: first.From, To: last.To}, merged(timesOf(j.withExits(), isOther))) {
+			served := writes.succeeded(harness.Interval{From: middle(calm), To: calm.To}) // otherwise the rule of progress reports it
+			if calm.To-calm.From <= bound || !served {
+				continue
+			}
+
+			reason := fmt.Sprintf("the command %s had worked before, but not in %d tries over %v without a fault; the bound is %v; %s",
+				first.Name, len(tries), humanize.Duration(calm.To-calm.From), humanize.Duration(bound), answerOf(last))
+			return j.withoutFault(first.Fault).excused(checklist.Converges, calm, check.with(Fail, reason))
+		}
+	}
+	return check
+}
+
+// withoutFault is for the excuses: a fault does not excuse its own commands.
+func (j *judge) withoutFault(number int) *judge {
+	rest := *j
+	rest.Faults = slices.DeleteFunc(slices.Clone(j.Faults), func(f fault.Record) bool { return f.Number == number && !f.Unhealed })
+	return &rest
+}
+
+func answerOf(c operator.Command) string {
+	return "the last try at " + c.At + ": " + humanize.Printable(cmp.Or(c.Error, operator.ErrNoEffect.Error()))
+}
+
+// retryMax is the longest pause between two tries of one effort.
+const retryMax = 6 * time.Second
+
+// lastTries returns each unbroken series of routine commands in vain after which the command has never worked again.
+func lastTries(commands []operator.Command) (series [][]operator.Command) {
+	for _, c := range commands {
+		isSame := func(tries []operator.Command) bool {
+			return tries[0].Name == c.Name && (c.Name != operator.Snapshot || tries[0].At == c.At)
+		}
+		continues := func(tries []operator.Command) bool {
+			last := tries[len(tries)-1]
+			return isSame(tries) && last.Fault == c.Fault && last.Resembles(c) && c.From-last.To < retryMax && !tookEffectLate(last, c)
+		}
+
+		i := slices.IndexFunc(series, continues)
+		switch {
+		case !c.InVain():
+			series = slices.DeleteFunc(series, isSame)
+		case !c.Routine:
+		case i >= 0:
+			series[i] = append(series[i], c)
+		default:
+			series = append(series, []operator.Command{c})
+		}
+	}
+	return series
+}
+
+// tookEffectLate reports whether a snapshot that the node had not refused has appeared before the next command.
+func tookEffectLate(c, next operator.Command) bool {
+	return c.Name == operator.Snapshot && c.Outcome != linearizability.Failed && next.Before.Snapshot > c.Before.Snapshot
+}
+
+// idleMin is how often a command must lack its effect. A single transfer can lose its election.
+const idleMin = 2
+
+// warnOfIdleCommands warns of a command that the store acknowledges, and mostly does not execute.
+func (j *judge) warnOfIdleCommands() {
+	for _, name := range []harness.Task{harness.TransferTask, operator.Snapshot} {
+		acknowledged := 0
+		idle := 0
+		for _, c := range j.Commands.Commands {
+			if c.Name != name || !c.Routine || !c.Acknowledged() {
+				continue
+			}
+			acknowledged++
+			if c.Effect == operator.None || j.leftOldSnapshot(c) {
+				idle++
+			}
+		}
+
+		if idle >= idleMin && 2*idle > acknowledged {
+			warning := fmt.Sprintf("the command %s had no effect in %d of the %d tries that the store acknowledged", name, idle, acknowledged)
+			j.result.Warnings = append(j.result.Warnings, warning)
+		}
+	}
+}
+
+// leftOldSnapshot reports whether a node that tells its snapshots still had the same a second after the command.
+func (j *judge) leftOldSnapshot(c operator.Command) bool {
+	isDue := c.Name == operator.Snapshot && c.Before != nil && c.Before.Applied > c.Before.Snapshot
+	if !isDue || c.Effect == operator.Seen {
+		return false
+	}
+
+	samples := j.samples[c.At]
+	tells := slices.ContainsFunc(samples, func(s harness.Sample) bool { return s.Status != nil && s.Status.Snapshot > 0 })
+	later := slices.IndexFunc(samples, func(s harness.Sample) bool { return s.Status != nil && s.At > c.To+time.Second })
+	return tells && later >= 0 && samples[later].Status.Snapshot == c.Before.Snapshot
+}

@@ -1,0 +1,117 @@
+package verdict
+
+import (
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/operator"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+func fromSecond(from, to int) harness.Interval {
+	return harness.Interval{From: time.Duration(from) * time.Second, To: time.Duration(to) * time.Second}
+}
+
+func commandAboutN3(name harness.Task, outcome linearizability.Outcome, from, to int) operator.Command {
+	request := operator.Request{Name: name, At: "n1", Other: "n3", Routine: true}
+	return operator.Command{Request: request, Interval: fromSecond(from, to), Fault: 1, Outcome: outcome}
+}
+
+// withCommands returns a run with one write in each second.
+func withCommands(commands ...operator.Command) *judge {
+	j := &judge{}
+	j.Bounds = Bounds{}.Or(3, harness.Pace{})
+	j.Commands.Commands = commands
+	for n := range 100 {
+		during := fromSecond(n, n+1)
+		write := linearizability.Operation{Kind: linearizability.Put, Call: during.From, Return: during.To}
+		write.Outcome = linearizability.OK
+		j.History.Operations = append(j.History.Operations, write)
+	}
+	return j
+}
+
+func alsoSent(name harness.Task, outcome linearizability.Outcome, from, to int) func(*judge) {
+	return func(j *judge) {
+		j.Commands.Commands = append(j.Commands.Commands, commandAboutN3(name, outcome, from, to))
+	}
+}
+
+func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
+	sentEarlier := func(outcome linearizability.Outcome, to int) func(*judge) {
+		return func(j *judge) {
+			j.Commands.Commands = append([]operator.Command{commandAboutN3(harness.AddTask, outcome, 1, to)}, j.Commands.Commands...)
+		}
+	}
+
+	for name, c := range map[string]struct {
+		change func(*judge)
+		want   Verdict
+	}{
+		"it is lost":                   {func(*judge) {}, Fail},
+		"a demotion is lost":           {func(j *judge) { j.Commands.Commands[0].Name = harness.LearnerTask }, Fail},
+		"an earlier add":               {sentEarlier(linearizability.OK, 2), Fail},
+		"an earlier add was refused":   {sentEarlier(linearizability.Failed, 2), Fail},
+		"an add after the view":        {alsoSent(harness.AddTask, linearizability.OK, 50, 51), Fail},
+		"it holds":                     {func(j *judge) { j.Commands.Views[0].Votes = false }, Pass},
+		"its outcome is unknown":       {func(j *judge) { j.Commands.Commands[0].Outcome = linearizability.Unknown }, Pass},
+		"an earlier add has no answer": {sentEarlier(linearizability.Unknown, 2), Pass},
+		"an add overlaps it":           {sentEarlier(linearizability.OK, 21), Pass},
+		"a later add was refused":      {alsoSent(harness.AddTask, linearizability.Failed, 23, 24), Pass},
+		"an add still runs":            {alsoSent(harness.AddTask, linearizability.Unknown, 29, 0), Pass},
+		"the view is brief":            {func(j *judge) { j.Commands.Views[0].Interval = fromSecond(30, 35) }, Pass},
+		"nothing was committed":        {func(j *judge) { j.History.Operations = j.History.Operations[:30] }, Pass},
+		"the leader was deposed":       {func(j *judge) { j.Observed.Elections = []harness.Election{{Term: 3}} }, Pass},
+		"the node may have rejoined":   {func(j *judge) { j.Commands.Views[0].Started = 25 * time.Second }, Pass},
+	} {
+		j := withCommands(commandAboutN3(harness.RemoveTask, linearizability.OK, 20, 22))
+		j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n2", Term: 2, Node: "n3", Votes: true}}
+		c.change(j)
+
+		j.addCommands()
+		if j.worst() != c.want {
+			t.Errorf("%s: got %+v, want %s", name, j.result.Checks, c.want)
+		}
+	}
+}
+
+func TestACommandFailsOnlyIfItHasWorkedAndThenNeverAgain(t *testing.T) {
+	pause := fault.Record{Number: 2, Fault: fault.Fault{Kind: fault.Pause}, From: 20 * time.Second, To: 30 * time.Second}
+	for name, c := range map[string]struct {
+		change func(*judge)
+		want   Verdict
+	}{
+		"it has stopped working":     {func(*judge) {}, Fail},
+		"it never had an effect":     {func(j *judge) { j.Commands.Commands[0].Effect = operator.None }, Pass},
+		"it works again":             {alsoSent(harness.TransferTask, linearizability.OK, 70, 71), Pass},
+		"the lab gave up early":      {func(j *judge) { j.Commands.Commands = j.Commands.Commands[:20] }, Pass},
+		"another fault was in force": {func(j *judge) { j.Faults = []fault.Record{pause} }, Pass},
+		"no write succeeded either":  {func(j *judge) { j.History.Operations = nil }, Pass},
+	} {
+		j := withCommands(commandAboutN3(harness.TransferTask, linearizability.OK, 1, 2))
+		for at := 10; at < 50; at++ {
+			alsoSent(harness.TransferTask, linearizability.Failed, at, at+1)(j)
+		}
+		c.change(j)
+
+		j.addCommands()
+		if j.worst() != c.want {
+			t.Errorf("%s: got %+v, want %s", name, j.result.Checks, c.want)
+		}
+	}
+}
+
+func TestOnlyTransfersThatMostlyLackTheirEffectGetAWarning(t *testing.T) {
+	worked := commandAboutN3(harness.TransferTask, linearizability.OK, 1, 2)
+	idle := worked
+	idle.Effect = operator.None
+
+	for warnings, j := range []*judge{withCommands(idle, worked, idle, worked), withCommands(idle, idle)} {
+		j.addCommands()
+		if len(j.result.Warnings) != warnings {
+			t.Errorf("got the warnings %q, want %d", j.result.Warnings, warnings)
+		}
+	}
+}
