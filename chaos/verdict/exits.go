@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/panics"
+	"raftlab/harness"
 )
 
 // diagnosed returns the record without its logs, as package diagnosis needs it.
@@ -34,7 +35,9 @@ func (j *judge) exits() (all []diagnosis.Exit) {
 	for _, n := range j.Healed.Nodes {
 		verdict, _ := n.Survived()
 		if verdict == Fail {
-			all = append(all, diagnosis.ExitOf(n.Node, logs[n.Node]))
+			exit := diagnosis.ExitOf(n.Node, logs[n.Node])
+			exit.Graceful = n.Process.State == harness.Exited && n.Process.Exit == 0
+			all = append(all, exit)
 		}
 	}
 	return all

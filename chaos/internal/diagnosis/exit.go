@@ -17,6 +17,8 @@ const reportLinesMax = 5000
 type Exit struct {
 	Node string `json:"node"`
 	Line string `json:"line,omitempty"` // its assertion, panic or exception, or else the last message in its log
+	// Graceful means the exit code 0. The last message is then seldom the reason.
+	Graceful bool `json:"graceful,omitempty"`
 }
 
 // fatal matches a line that says less: the level of a logger, or a signal.

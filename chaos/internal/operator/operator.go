@@ -121,6 +121,10 @@ func (o Operator) statuses(ctx context.Context) map[string]harness.Status {
 	if o.Statuses != nil {
 		return o.Statuses(ctx)
 	}
+	if _, inspects := harness.Capability[harness.Inspector](o.System); !inspects {
+		return nil
+	}
+
 	seen, _, _ := harness.InspectAll(ctx, o.Cluster, o.System)
 	return seen
 }

@@ -33,6 +33,8 @@ type Symptom struct {
 	Reason string
 	Title  string         // says what has failed, in the same words in each run; only the checks of an application have one
 	Moment verdict.Moment // zero if the run does not show when it began
+	// Incidental means that Kind tells no bugs apart: it is the last message of a node that has exited with the code 0.
+	Incidental bool
 }
 
 // Name is equal for the same symptom in two runs.
@@ -188,7 +190,13 @@ func exitsOf(c verdict.Check, exits []diagnosis.Exit) Failure {
 			reasons[exit.Kind()] = c.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line
 		}
 	}
-	return kindsOf(c, reasons)
+
+	kinds := kindsOf(c, reasons)
+	hasCrash := slices.ContainsFunc(exits, func(e diagnosis.Exit) bool { return !e.Graceful })
+	for i := range kinds {
+		kinds[i].Incidental = !hasCrash
+	}
+	return kinds
 }
 
 // failsByExit reports whether the reason of a dead node is a symptom of the run.

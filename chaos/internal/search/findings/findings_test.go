@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -97,6 +98,21 @@ func TestEachSymptomIsAFindingUnlessItIsAConsequence(t *testing.T) {
 		if got := names(&set); !slices.Equal(got, c.want) {
 			t.Errorf("%s: the findings are %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestGracefulExitsAreOneFindingWhateverTheyLoggedLast(t *testing.T) {
+	var set Set[*run]
+	for _, line := range []string{"became follower", "took a snapshot"} {
+		var r verdict.Result
+		r.Verdict = verdict.Fail
+		r.Checks = []verdict.Check{{Name: healed, Verdict: verdict.Fail}}
+		r.Exits = []diagnosis.Exit{{Node: "n1", Line: line, Graceful: true}}
+		add(&set, failure.Of(r))
+	}
+
+	if got := names(&set); len(got) != 1 {
+		t.Errorf("the findings are %q, want one", got)
 	}
 }
 

@@ -146,6 +146,8 @@ func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage dam
 		return "", false
 	case len(ofKinds) > 0: // the check goes with its gravest kind
 		return ofKinds[0], true
+	case symptom.Incidental:
+		return symptom.Check.Name, true
 	case slices.Contains(damage.signs, symptom.Name()): // it shows the damage itself
 		return damage.name, true
 	case exists(symptom.Name()): // an earlier run has shown it without the damage
