@@ -189,7 +189,7 @@ func (p *run) exited(ctx context.Context) *verdict.Healed {
 
 	h := &verdict.Healed{}
 	for _, node := range nodes {
-		if found[node].State == harness.Exited {
+		if found[node].State == harness.Exited && !p.commands.ExitedAsRemoved(node, found[node]) {
 			h.Nodes = append(h.Nodes, verdict.Survivor{Node: node, Process: found[node]})
 		}
 	}

@@ -17,6 +17,8 @@ import (
 
 // auditMembers asks whether the last change of each node still holds. The clients must still run.
 func (p *run) auditMembers(ctx context.Context) {
+	ctx, end := p.lastLook(ctx)
+	defer end()
 	operator.Operator{Cluster: p.Cluster, System: p.System, Log: p.commands}.Audit(ctx, harness.Names(p.Cluster)...)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -118,7 +119,7 @@ func (c *Chain) awaitService(ctx context.Context, group []string, services ...pe
 	var probes batch
 	var tracker pending.Tracker
 	return c.awaitDemand(ctx, &tracker, pending.Demand{Services: services}, limit, func([]pending.Wait) bool {
-		leader := LatestLeader(c.statuses(ctx, group))
+		leader := operator.LatestLeader(c.statuses(ctx, group))
 		if leader != "" && isFailover && c.record.Election == 0 {
 			c.record.Election = max(time.Since(began), statusMax)
 		}

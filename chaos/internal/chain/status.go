@@ -3,12 +3,11 @@ package chain
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 )
 
@@ -69,19 +68,9 @@ func (s statuses) term() (term uint64) {
 	return term
 }
 
-// LatestLeader returns the node with the highest term among those that claim to lead.
-func LatestLeader(s map[string]harness.Status) (leader string) {
-	for _, node := range slices.Sorted(maps.Keys(s)) {
-		if s[node].Role == "leader" && s[node].Term > s[leader].Term {
-			leader = node
-		}
-	}
-	return leader
-}
-
 // leader returns the leader of a group, if all its nodes have answered, and none of them knows a later term.
 func (s statuses) leader(group []string) string {
-	leader := LatestLeader(s)
+	leader := operator.LatestLeader(s)
 	if len(s) < len(group) || s[leader].Term < s.term() {
 		return ""
 	}

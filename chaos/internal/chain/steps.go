@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -38,7 +39,7 @@ func (c *Chain) resolve(ctx context.Context, name Word) string {
 
 // currentLeader returns the last leader if no node claims to lead.
 func (c *Chain) currentLeader(ctx context.Context) string {
-	c.leader = cmp.Or(LatestLeader(c.statuses(ctx, without(c.running(ctx, c.Nodes), c.hung()...))), c.leader)
+	c.leader = cmp.Or(operator.LatestLeader(c.statuses(ctx, without(c.running(ctx, c.Nodes), c.hung()...))), c.leader)
 	return c.leader
 }
 
