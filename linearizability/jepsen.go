@@ -92,18 +92,19 @@ func RecordedFile(path string) bool {
 // headerBytesMax is more than the first line of a history has.
 const headerBytesMax = 64 << 10
 
-// Recorded reports whether a Recorder wrote the text: its first line has the type "history".
+// Recorded reports whether a Recorder wrote the text: its first record has the type "history".
 func Recorded(text string) bool {
+	text = strings.ReplaceAll(text[:min(len(text), headerBytesMax)], "\r", "\n")
 	for {
-		line, rest, more := strings.Cut(strings.ReplaceAll(text[:min(len(text), headerBytesMax)], "\r", "\n"), "\n")
-		line = strings.Trim(line, " \t,[]")
-		if more && (line == "" || line[0] == '#' || strings.HasPrefix(line, "//")) {
-			text = rest
-			continue
+		text = strings.TrimLeft(text, " \t\n,[]")
+		if !strings.HasPrefix(text, "#") && !strings.HasPrefix(text, "//") {
+			break
 		}
-		var header struct {
-			Type string `json:"type"`
-		}
-		return json.Unmarshal([]byte(line), &header) == nil && header.Type == "history"
+		_, text, _ = strings.Cut(text, "\n")
 	}
+
+	var header struct {
+		Type string `json:"type"`
+	}
+	return json.NewDecoder(strings.NewReader(text)).Decode(&header) == nil && header.Type == "history"
 }

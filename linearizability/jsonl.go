@@ -54,7 +54,7 @@ type (
 
 // Read reads a history that a Recorder wrote, even if the Recorder was killed. A call without a return has the outcome
 // Unknown. Read ignores an incomplete last line, and describes it in History.Torn. If any other line is invalid, Read
-// returns an error. An editor may have changed the encoding, and may have added empty lines.
+// returns an error. An editor may have changed the encoding, and may have added empty lines. jq may have indented the records.
 func Read(r io.Reader) (History, error) {
 	p := reader{byID: map[int64]int{}, quick: quickLine{names: map[string]string{}}, size: sizeOf(r)}
 	br, err := decoded(bufio.NewReaderSize(r, 64<<10))
@@ -73,7 +73,12 @@ func Read(r io.Reader) (History, error) {
 		if line = bytes.Trim(line, " \t\r,[]"); len(line) == 0 || line[0] == '#' || bytes.HasPrefix(line, []byte("//")) {
 			continue // an editor or a script added it; each record is an object in braces
 		}
-		err = p.take(line)
+		if string(line) == "{" {
+			line, whole, err = p.readIndented(br)
+		}
+		if err == nil {
+			err = p.takeAll(line)
+		}
 		if err != nil && !whole && !json.Valid(line) && p.begun {
 			// Only the last line can be incomplete. An incomplete line has no closing brace, so it is not valid JSON.
 			p.history.Torn = fmt.Sprintf("line %d is cut off after %d bytes and was dropped", p.line, len(line))
@@ -130,6 +135,43 @@ func readLine(br *bufio.Reader) (line []byte, whole bool, err error) {
 			return nil, false, err
 		}
 	}
+}
+
+// readIndented reads the lines of a record after its opening brace, and returns it as one line. whole is false if the file ends first.
+func (p *reader) readIndented(br *bufio.Reader) (record []byte, whole bool, err error) {
+	record = []byte("{")
+	for open := 1; open > 0; {
+		line, _, err := readLine(br)
+		if line == nil {
+			return record, false, err
+		}
+		p.line++
+		p.bytes += int64(len(line)) + 1
+
+		line = bytes.TrimSpace(line)
+		record = append(record, line...)
+		if bytes.HasPrefix(line, []byte("}")) {
+			open--
+		}
+		if bytes.HasSuffix(line, []byte("{")) {
+			open++
+		}
+	}
+	return bytes.TrimRight(record, ",]"), true, nil
+}
+
+// takeAll takes a line. The first one has all records if the history has become an array without spaces.
+func (p *reader) takeAll(line []byte) error {
+	var records []json.RawMessage
+	if p.begun || json.Unmarshal(fmt.Appendf(nil, "[%s]", line), &records) != nil {
+		return p.take(line)
+	}
+	for _, record := range records {
+		if err := p.take(record); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 type reader struct {

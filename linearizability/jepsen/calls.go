@@ -114,9 +114,7 @@ func (t *table) opened(e *row, open []int) (int, error) {
 func (t *table) order() error {
 	all := t.rows
 	if slices.ContainsFunc(all, func(e row) bool { return !e.indexed() }) {
-		for i := range all {
-			all[i].index = i
-		}
+		t.number()
 		if t.untimed() {
 			return t.joined()
 		}
@@ -181,8 +179,7 @@ func (t *table) joined() error {
 // files of clients that write their times in milliseconds, although Jepsen's times are nanoseconds.
 const backMax = time.Second
 
-// timesGrow refuses events that are not in the order of their times, as in the joined files of several clients. Their order
-// would otherwise change the verdict.
+// timesGrow sorts events that are not in the order of their times, as in the joined files of several clients.
 func (t *table) timesGrow() error {
 	all := t.rows
 	first, last := t.span()
@@ -191,11 +188,46 @@ func (t *table) timesGrow() error {
 	for i := range all {
 		e := &all[i]
 		if e.time != 0 && e.time < last-most {
-			return fmt.Errorf("line %d: the time goes back from %d to %d; sort the operations by their time", e.line, last, e.time)
+			return t.mergeProcesses()
 		}
 		last = max(last, e.time)
 	}
 	return nil
+}
+
+// mergeProcesses sorts the events by their times. The events of each process must be in this order already.
+func (t *table) mergeProcesses() error {
+	latest := make([]time.Duration, len(t.names))
+	for i := range t.rows {
+		e := &t.rows[i]
+		switch {
+		case e.process == nemesis:
+		case e.time == 0 && !e.atZero:
+			return fmt.Errorf("line %d: the event has no %s, and the other lines are not in the order of theirs", e.line, t.timeField)
+		case e.time < latest[e.process]:
+			return fmt.Errorf("line %d: the %s goes back from %d to %d within one process; give each client its own :process, and each test its own file",
+				e.line, t.timeField, latest[e.process], e.time)
+		}
+		latest[e.process] = e.time
+	}
+	t.sortByTime(func(_, _ row) int { return 0 })
+	return nil
+}
+
+// sortByTime gives the events the order and the indexes of their times. After the tie-breaker, their present order decides.
+func (t *table) sortByTime(tie func(a, b row) int) {
+	t.number()
+	slices.SortFunc(t.rows, func(a, b row) int {
+		return cmp.Or(cmp.Compare(a.time, b.time), tie(a, b), cmp.Compare(a.index, b.index))
+	})
+	t.number()
+	t.sorted = true
+}
+
+func (t *table) number() {
+	for i := range t.rows {
+		t.rows[i].index = i
+	}
 }
 
 // span returns the earliest and the latest time.

@@ -1,8 +1,8 @@
-// Package jepsen reads recorded histories in the formats of Jepsen, Knossos, Elle, Maelstrom and porcupine: EDN, JSON, and the
+// Package jepsen reads recorded histories in the formats of Jepsen, Knossos, Elle, Maelstrom and porcupine: EDN, JSON, CSV, and the
 // lines of a jepsen.log or a history.txt.
 //
 //	h, err := jepsen.ReadFile("store/latest")  // a file, or the directory of a test
 //	for _, call := range h.Calls { ... }       // each call with its completion, in the order of the calls
 //
-// The package only reads. It does not know what a function such as :read or :txn means.
+// The package only reads. It makes two events of a record with a whole operation, as users of porcupine save it.
 package jepsen

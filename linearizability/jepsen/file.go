@@ -14,7 +14,7 @@ import (
 )
 
 // Formats describes the files that Read accepts. Error messages contain this text.
-const Formats = "a history of Jepsen, Knossos, Elle or porcupine: EDN, JSON, history.txt or jepsen.log"
+const Formats = "a history of Jepsen, Knossos, Elle or porcupine: EDN, JSON, CSV, history.txt or jepsen.log"
 
 // History is a recorded history. It contains each event once, and each call of a client with its completion.
 type History struct {
@@ -92,15 +92,15 @@ func Read(text string) (History, error) {
 
 // Scan is Read for long histories. It leaves Events and Calls empty, which saves three quarters of the memory; use EachCall and EachEvent.
 func Scan(text string) (h History, err error) {
+	text, err = fromCSV(text)
 	switch {
+	case err != nil:
 	case uint64(len(text)) > math.MaxUint32:
-		err = errors.New("the text is larger than 4 GiB")
-	case isJSON(text):
-		h.table, h.Torn, err = readMaps(text, true)
-	case source.IsLog(text):
+		err = errTooLarge
+	case source.IsLog(text) && !isJSON(text):
 		h.table, h.Torn, err = readLog(text)
 	default:
-		h.table, h.Torn, err = readMaps(text, false)
+		h.table, h.Torn, err = readMaps(text, isJSON(text), []part{{to: len(text), firstLine: 1}})
 	}
 	if err == nil && len(h.table.rows) == 0 {
 		err = errors.New("it has no operation; expected " + Formats)
@@ -112,20 +112,32 @@ func Scan(text string) (h History, err error) {
 			err = errors.New("the test has recorded no operation; the end of its log may say why it has ended early")
 		} else if strings.TrimSpace(text) == "" {
 			err = errors.New("it has no operation, because it is empty; the test may have ended before its first one")
+		} else if strings.Count(text, ",") > 2*strings.Count(text, "\n") {
+			err = fmt.Errorf("%w; CSV needs a header: %s", err, acceptedCSV)
 		}
 	}
 	if err == nil {
-		err = h.table.order()
-	}
-	if err == nil {
-		err = h.table.pair()
+		err = h.table.finish()
 	}
 	if err != nil {
 		return History{}, err
 	}
-	h.table.chooseOrder()
-	h.table.keepOnlyValues()
 	return h, nil
+}
+
+var errTooLarge = errors.New("the text is larger than 4 GiB")
+
+// finish makes calls of the events.
+func (t *table) finish() error {
+	if err := t.order(); err != nil {
+		return err
+	}
+	if err := t.pair(); err != nil {
+		return err
+	}
+	t.chooseOrder()
+	t.keepOnlyValues()
+	return nil
 }
 
 // isJSON reports whether the names of the first map are strings. In EDN they are keywords.

@@ -56,12 +56,6 @@ func TestACallFindsItsCompletionWithoutProcesses(t *testing.T) {
 
 func TestABrokenHistoryIsRefusedWithItsLineAndCause(t *testing.T) {
 	const call, done = "{:process 0, :type :invoke, :f :read}\n", "{:process 0, :type :ok, :f :read, :value 1}\n"
-	const joined = `{"process": 0, "type": "invoke", "f": "write", "value": 1, "time": 1797957300000}
-{"process": 0, "type": "ok", "f": "write", "value": 1, "time": 1797957300100}
-{"process": 0, "type": "invoke", "f": "write", "value": 2, "time": 1797957300800}
-{"process": 0, "type": "ok", "f": "write", "value": 2, "time": 1797957300900}
-{"process": 1, "type": "invoke", "f": "read", "time": 1797957300200}
-{"process": 1, "type": "ok", "f": "read", "value": 1, "time": 1797957300300}` // the files of two clients, in milliseconds
 	for text, want := range map[string]string{
 		"":                                 "no operation",
 		"hello":                            "no operation",
@@ -82,11 +76,10 @@ func TestABrokenHistoryIsRefusedWithItsLineAndCause(t *testing.T) {
 		`[{"type": invoke}]`:                                    `"invoke" is not JSON: text needs double quotes`,
 		strings.Repeat("[", 5_000_000):                          "no operation",
 		"{:value " + strings.Repeat("[", 5_000_000):             "nested deeper than 100 levels",
-		"{:type :invoke :f :read} {:type :invoke :f :read} {:type :ok :f :read :value 1}":                        "no :process that tells which one returns",
-		"{:process 0 :type :invoke :f :read :time 9000000000} {:process 1 :type :invoke :f :read :time 1000000}": "the time goes back from 9000000000 to 1000000",
-		"{:process 0 :type :invoke :f :read :index 0} {:process 1 :type :invoke :f :read :index 0}":              "have the same :index 0",
+		"{:type :invoke :f :read} {:type :invoke :f :read} {:type :ok :f :read :value 1}":                    "no :process that tells which one returns",
+		"{:process 0 :type :invoke :f :read :time 9000000000} {:process 0 :type :ok :f :read :time 1000000}": "the time goes back from 9000000000 to 1000000",
+		"{:process 0 :type :invoke :f :read :index 0} {:process 1 :type :invoke :f :read :index 0}":          "have the same :index 0",
 		call + done + done: "line 3: the read of process 0 returns without a call",
-		joined:             "line 5: the time goes back from 1797957300900 to 1797957300200",
 		done + call:        "line 1: the read of process 0 returns without a call; its line with :invoke is missing, or comes later because the file is in reverse order",
 		"[" + call + done + "][" + call + done + "]":                                                                                            "line 3: a second list of operations begins, as in joined files, and no :time or :index shows which came first",
 		strings.Repeat(call+done, 5) + strings.ReplaceAll(strings.Repeat(call+done, 5), "ess 0", "ess 1"):                                       "line 11: the operations of process 1 come after all those of process 0, as in joined files",

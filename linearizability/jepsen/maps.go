@@ -8,10 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
-// mapReader reads the events of EDN and JSON: a series of maps, a vector with maps, or a map that has them in its field "history".
+// mapReader reads the events or the operations of EDN and JSON: a series of maps, a vector with maps, or a map that has them in its field "history".
 type mapReader struct {
 	*table
 	p             parser
@@ -20,31 +19,86 @@ type mapReader struct {
 
 	keyLike  map[string]string // the first value of each field that may name a key
 	otherKey error             // describes the first such field that has a second value
+
+	operations *operationReader
+
+	numbers      notation       // of table.timeField
+	unknown      []unknownField // of the present event, until an event has a time
+	clocks       []clock
+	clientEvents int
 }
 
 // errUnclosed means that the text ends between two events of a list.
 var errUnclosed = errors.New("the last bracket is not closed")
 
 // readMaps describes in `torn` a text that ends too early.
-func readMaps(text string, json bool) (t *table, torn string, err error) {
-	if t, err = newTable(text, "{"); err != nil {
-		return nil, "", err
+func readMaps(text string, json bool, parts []part) (t *table, torn string, err error) {
+	r, torn, err := readParts(text, json, parts, "time")
+	if err == nil && r.untimed() {
+		var field string
+		field, err = r.otherTimeField()
+		if field != "" {
+			r, torn, err = readParts(text, json, parts, field)
+		}
 	}
-	r := mapReader{table: t, p: parser{text: text, json: json}, line: 1, keyLike: map[string]string{}}
-	r.json = json
-	switch err := r.series(); {
-	case err == errUnclosed:
-		torn = fmt.Sprintf("line %d: %v", r.line, err)
-	case errors.Is(err, io.ErrUnexpectedEOF) && len(r.rows) > 0:
-		torn = fmt.Sprintf("line %d is cut off and was dropped", r.line)
-	case err != nil:
-		return nil, "", fmt.Errorf("line %d: %w", r.line, unfinished(err))
+	if err != nil {
+		return nil, "", err
 	}
 	if r.otherKey != nil && !slices.ContainsFunc(r.rows, func(e row) bool { return e.key != 0 }) {
 		return nil, "", r.otherKey
 	}
+	return r.table, torn, r.arrange(parts)
+}
+
+func readParts(text string, json bool, parts []part, timeField string) (r *mapReader, torn string, err error) {
+	t, err := newTable(text, "{")
+	if err != nil {
+		return nil, "", err
+	}
+	t.json = json
+	t.timeField = timeField
+	r = &mapReader{table: t, keyLike: map[string]string{}, operations: newOperationReader(t), numbers: notationOf(timeField, eventTime)}
+
+	for _, p := range parts {
+		r.p = parser{text: text[:p.to], at: p.from, json: json}
+		r.line = p.firstLine
+		r.counted = p.from
+		r.lists = 0
+
+		switch err := r.series(); {
+		case err == errUnclosed:
+			torn = fmt.Sprintf("%s: %v", p.place(r.line), err)
+		case errors.Is(err, io.ErrUnexpectedEOF) && len(r.rows)+len(r.operations.records) > 0:
+			torn = p.place(r.line) + " is cut off and was dropped"
+		case err != nil:
+			return nil, "", fmt.Errorf("%s: %w", p.place(r.line), unfinished(err))
+		}
+	}
+	return r, torn, nil
+}
+
+// arrange makes one series of events of whole operations, and of several files.
+func (r *mapReader) arrange(parts []part) error {
+	hasOperations := len(r.operations.records) > 0
+	if hasOperations {
+		if err := r.operations.convert(); err != nil {
+			return err
+		}
+	}
 	r.scale()
-	return r.table, torn, nil
+	if len(parts) > 1 {
+		if err := r.separateClients(parts); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case hasOperations:
+		return r.interleave()
+	case len(parts) > 1:
+		return r.mergeProcesses()
+	}
+	return nil
 }
 
 // series reads events up to the end of the parser's text. It treats the brackets around them itself, so that the events are no value in memory.
@@ -79,7 +133,9 @@ func (r *mapReader) series() (err error) {
 }
 
 func (r *mapReader) beginList() error {
-	if r.lists++; r.lists > 1 && len(r.rows) > 0 && !r.rows[0].indexed() && r.untimed() {
+	r.lists++
+	mayHaveTimes := slices.ContainsFunc(r.clocks, func(c clock) bool { return c.looksLikeTime() })
+	if r.lists > 1 && len(r.rows) > 0 && !r.rows[0].indexed() && r.untimed() && !mayHaveTimes {
 		return errors.New("a second list of operations begins, as in joined files, " + orderless)
 	}
 	return nil
@@ -114,8 +170,12 @@ func unfinished(err error) error {
 	return err
 }
 
-// mapping reads a map: an event, or a wrapper that has the events in its field "history".
+// mapping reads a map: an event, a whole operation, or a wrapper that has them in a field such as "history".
 func (r *mapReader) mapping() error {
+	if len(r.rows) == 0 && r.atOperation() {
+		return r.operations.survey(&r.p, r.line)
+	}
+
 	e := row{index: noIndex, line: int32(r.line)}
 	history, err := r.fields(&e)
 	switch {
@@ -123,15 +183,53 @@ func (r *mapReader) mapping() error {
 		return err
 	case e.typed():
 		r.add(e, r.p.spellings)
+		if e.process != nemesis {
+			r.noteClocks(&e)
+		}
 		return nil
-	case !history.found:
+	case !history.found && len(r.rows) > 0:
 		return errors.New("the operation has no :type; it must be :invoke, :ok, :fail or :info")
+	case !history.found:
+		return errors.New("the operation has no :type such as :invoke, and no fields call and return; " + acceptedRecord)
 	}
 	outer := r.p
 	r.p = parser{text: outer.text[:history.to], at: history.from, json: outer.json}
 	err = r.series()
 	r.p = outer
 	return err
+}
+
+// atOperation reports whether the next map is a whole operation. After the first one, each map is that or a wrapper.
+func (r *mapReader) atOperation() bool {
+	p := r.p
+	isWrapper := false
+	_ = p.eachField(func(field string) error { // the reader of the map reports an error
+		isWrapper = p.atHistory(field)
+		if isWrapper {
+			return io.EOF
+		}
+		_, err := p.skip()
+		return err
+	})
+	if isWrapper || len(r.operations.records) > 0 {
+		return !isWrapper
+	}
+
+	p = r.p
+	var first record
+	return r.operations.fields.read(&p, topLevel, &first) == nil && first.isOperation()
+}
+
+// atHistory reports whether the next value, which belongs to this field, is the history in a wrapper.
+func (p *parser) atHistory(field string) bool {
+	switch lower(field) {
+	case "history":
+		return true
+	case "operations", "ops", "events", "records":
+		p.space()
+		return strings.HasPrefix(p.text[p.at:], "[")
+	}
+	return false
 }
 
 // place is where the text has the value of a field.
@@ -143,28 +241,39 @@ type place struct {
 // fields reads the fields of a map into e, and skips its field "history". Their names may be keywords or strings, in any letter case.
 func (r *mapReader) fields(e *row) (history place, err error) {
 	p := &r.p
-	p.at++
 	p.spellings = 0
+	r.unknown = r.unknown[:0]
+	err = p.eachField(func(field string) error {
+		field = lower(field)
+		if field != "history" && (history.found || !p.atHistory(field)) {
+			return r.field(e, field)
+		}
+		text, err := p.skip()
+		history = place{found: true, from: p.at - len(text), to: p.at}
+		return err
+	})
+	return history, err
+}
+
+// eachField reads the names in the map at which the parser stands. The function reads their values.
+func (p *parser) eachField(read func(field string) error) error {
+	p.at++
 	for {
 		field, err := p.word()
 		if err == errClosing && p.text[p.at] == '}' {
 			p.at++
-			return history, nil
+			return nil
 		}
-		if field = lower(field); err == nil && field == "history" {
-			var text string
-			text, err = p.skip()
-			history = place{found: true, from: p.at - len(text), to: p.at}
-		} else if err == nil {
-			err = r.field(e, field)
+		if err == nil {
+			err = read(field)
 		}
 		switch {
 		case err == io.EOF:
-			return history, io.ErrUnexpectedEOF
+			return io.ErrUnexpectedEOF
 		case err == errClosing:
-			return history, fmt.Errorf("%c closes the bracket of a map, after the field %s without a value", p.text[p.at], field)
+			return fmt.Errorf("%c closes the bracket of a map, after the field %s without a value", p.text[p.at], field)
 		case err != nil:
-			return history, err
+			return err
 		}
 	}
 }
@@ -207,7 +316,7 @@ func (r *mapReader) field(e *row, field string) (err error) {
 	}
 	seen := p.spellings // only those of keys and values count
 	switch field {
-	case "process", "type", "f", "error", "absent", "final?", "node", "time", "index":
+	case "process", "type", "f", "error", "absent", "final?", "node", r.timeField, "index":
 		if text, err = p.word(); err == nil && text != "" {
 			err = r.set(e, field, text)
 		}
@@ -218,8 +327,16 @@ func (r *mapReader) field(e *row, field string) (err error) {
 		} else if text != first && err == nil && r.otherKey == nil {
 			r.otherKey = fmt.Errorf("line %d: the field %s has several values, and may name a key; if it does, call it key, and otherwise remove it", r.line, field)
 		}
+	case "op", "operation", "function":
+		text, err = p.skip()
+		if err == nil && e.f == 0 {
+			e.f = r.name(lower(wordOf(text, p.json)))
+		}
 	default:
-		_, err = p.skip()
+		text, err = p.skip()
+		if err == nil && r.notation == (notation{}) {
+			r.noteUnknown(field, text)
+		}
 	}
 	p.spellings = seen
 	return err
@@ -232,7 +349,7 @@ func (r *mapReader) set(e *row, field, text string) error {
 	case "type":
 		kind := slices.Index(types[:], Type(lower(strings.TrimSpace(text))))
 		if kind < 0 {
-			return fmt.Errorf("the type is %s, but must be :invoke, :ok, :fail or :info", short(text))
+			return fmt.Errorf("the type is %s, but must be :invoke, :ok, :fail or :info; for a whole operation, %s", short(text), acceptedRecord)
 		}
 		e.kind = uint8(kind)
 	case "f":
@@ -250,37 +367,15 @@ func (r *mapReader) set(e *row, field, text string) error {
 		if e.index = n; err != nil {
 			return fmt.Errorf("the field index is %s, but must be a whole number", short(text))
 		}
-	case "time": // Jepsen writes -1 for an unknown time
-		if n, err := strconv.Atoi(plainNumber(text)); err == nil {
-			e.time, e.atZero = time.Duration(max(n, 0)), n == 0
-			return nil
+	case r.timeField:
+		at, err := r.readTime(field, text, r.numbers)
+		if err == nil && at.whole == math.MaxInt64 {
+			err = fmt.Errorf("the field %s is %s, which is too large", field, short(text))
 		}
-		x, err := strconv.ParseFloat(text, 64)
-		if err != nil || !(x < math.MaxInt64) {
-			return fmt.Errorf("the field time is %s, but must be a number", short(text))
-		}
-		n, fraction := math.Modf(max(x, 0))
-		e.time, e.fraction = time.Duration(n), uint32(min(math.Round(fraction*1e9), 1e9-1))
+		e.time = max(at.whole, 0) // Jepsen writes -1 for an unknown time
+		e.fraction = at.fraction
+		e.atZero = at == instant{}
+		return err
 	}
 	return nil
-}
-
-// scale makes whole numbers of times with a fraction. They are seconds, as from Python's time.time(), unless they are too large for that.
-func (t *table) scale() {
-	var last time.Duration
-	fractions := false
-	for i := range t.rows {
-		last, fractions = max(last, t.rows[i].time), fractions || t.rows[i].fraction != 0
-	}
-	if !fractions {
-		return
-	}
-	unit := time.Second
-	for unit > 1 && last >= math.MaxInt64/unit/2 {
-		unit /= 1000
-	}
-	for i := range t.rows {
-		r := &t.rows[i]
-		r.time = r.time*unit + time.Duration(r.fraction)*unit/time.Second
-	}
 }

@@ -122,6 +122,11 @@ func (t *table) setTimes(times []time.Duration) {
 // chooseOrder sets the times of the calls, and notes a disorder. A recorder that writes a call only when it returns makes lines that are not
 // in the order of the events. Equal times contradict no order, but do not confirm it either.
 func (t *table) chooseOrder() {
+	if t.sorted {
+		t.byTimes()
+		return
+	}
+
 	var call, done *row // those with the latest times so far
 	var tie string
 	for i := range t.rows {
@@ -136,12 +141,12 @@ func (t *table) chooseOrder() {
 		switch {
 		case other == nil:
 		case r.time < other.time:
-			t.disorder = fmt.Sprintf("line %d comes after line %d, but has an earlier time", r.line, other.line)
+			t.disorder = fmt.Sprintf("line %d comes after line %d, but has an earlier %s", r.line, other.line, t.timeField)
 			t.contradicts = true
 			t.byTimes()
 			return
 		case r.time == other.time && r.is(Invoke) && tie == "" && (r.process != other.process || r.process == 0):
-			tie = fmt.Sprintf("line %d comes after line %d, but has the same time", r.line, other.line)
+			tie = fmt.Sprintf("line %d comes after line %d, but has the same %s", r.line, other.line, t.timeField)
 		}
 		if *same == nil || r.time > (*same).time {
 			*same = r

@@ -2,6 +2,7 @@ package jepsen
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,10 @@ type table struct {
 	calls []pairing
 	names []string // the texts that rows refer to; the first one is empty
 	ids   map[string]name
+
+	timeField string // the name of the field with the time of an event
+	notation  notation
+	sorted    bool // by the times, because the order of the lines says nothing
 
 	spellings   spellings // of the values of clients
 	spelledIn   [3]int32  // for each bit of spellings, the first line that has it
@@ -44,6 +49,8 @@ type row struct {
 }
 
 var types = [...]Type{"", Invoke, OK, Fail, Info}
+
+func kindOf(t Type) uint8 { return uint8(slices.Index(types[:], t)) }
 
 // noIndex is the index of a row until table.order, if the file gives none.
 const noIndex = -1

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/internal/models"
 	"raftlab/linearizability"
+	"raftlab/linearizability/jepsen"
 )
 
 // Options are what the history itself does not say. The zero value lets the history decide.
@@ -95,6 +96,22 @@ func File(ctx context.Context, path string, o Options) (Result, error) {
 		return Result{}, err
 	}
 	return r.Judge(ctx, o)
+}
+
+// Files judges the files of several clients as one history; see jepsen.ScanFiles.
+func Files(ctx context.Context, paths []string, o Options) (Result, error) {
+	h, err := jepsen.ScanFiles(paths...)
+	if err != nil {
+		return Result{}, err
+	}
+	files := h.File
+
+	r, err := Recorded{scanned: &h}.Judge(ctx, o)
+	if err != nil {
+		return r, fmt.Errorf("%w (the history is %s)", err, files)
+	}
+	r.Include(Check{Name: "files", Verdict: linearizability.Pass, Reason: "read as one history on one clock: " + files})
+	return r, nil
 }
 
 // History judges a history of single operations. It returns an error if no model fits.

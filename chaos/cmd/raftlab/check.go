@@ -113,10 +113,11 @@ type checkFlags struct {
 func checkCommand(stdout io.Writer) *cobra.Command {
 	var flags checkFlags
 	c := &cobra.Command{
-		Use:   "check HISTORY",
+		Use:   "check HISTORY...",
 		Short: "Check a history that raftlab, Jepsen or another tool has recorded",
 		Long: `Checks a recorded history. HISTORY is a run directory, a store directory of Jepsen, - for standard input, or a file:
 ` + linearizability.Formats + `.
+Several files are the clients of one history, with the times of one clock.
 
 The functions and results in the history show its model, and with it the checks. --model sets another one:
 ` + judge.Models() + `
@@ -124,7 +125,7 @@ For a run directory without --model and --initial, the command repeats all check
 directory has no record.json, the verdict covers only the history, not the faults, the logs and the state of the nodes. It is UNKNOWN if the history is cut
 off, has changed since the run, or contains too little to find a violation.`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 {
+			if len(args) == 0 {
 				return usage("check needs one history: a run directory, such as runs/latest, or %s", linearizability.Formats)
 			}
 			return refuseHunt(args[0])
@@ -192,6 +193,10 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 
 // judged judges a run, or only a history. For a history of raftlab, it also checks that the records are complete, and the log positions.
 func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, error) {
+	if len(args) > 1 {
+		return judgedClients(ctx, args, o)
+	}
+
 	asRecorded := o.Model == "" && o.Initial == nil && o.Assume+o.Ignore == ""
 	if asRecorded && args[0] != standardInput {
 		record, err := verdict.ReadRecord(directory(args))
@@ -235,6 +240,22 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 		result.Include(judge.Check{Name: "records", Verdict: chaos.Nothing, Reason: "there is no run.json to compare the history with"})
 	}
 	result.Include(logOrder(result.Model, run.History))
+	return result, nil
+}
+
+// judgedClients judges the files of several clients.
+func judgedClients(ctx context.Context, files []string, o judge.Options) (judge.Result, error) {
+	for _, file := range files {
+		info, err := os.Stat(file)
+		if err == nil && (info.IsDir() || info.Mode().IsRegular() && linearizability.RecordedFile(file)) {
+			return judge.Result{}, usage("check needs one history, and %s is a whole one; only the files of clients can be joined", file)
+		}
+	}
+
+	result, err := judge.Files(ctx, files, o)
+	if err != nil {
+		return result, usage("check: %w", err)
+	}
 	return result, nil
 }
 

@@ -1,0 +1,143 @@
+package jepsen
+
+import (
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const acceptedCSV = "accepted lines are client,op,key,value,call,return and below it 0,put,x,1,10,20"
+
+// titleLinesMax is the number of lines that may stand above the header.
+const titleLinesMax = 10
+
+// sheet is a text in CSV. Its rows are operations or events.
+type sheet struct {
+	text      string // from the header on
+	above     int    // the lines before the header
+	separator rune
+	header    []string
+	events    bool
+}
+
+// findSheet looks for a header with at least three known columns.
+func findSheet(text string) (s sheet, found bool) {
+	s.text = text
+	for line := range strings.Lines(text) {
+		if s.above > titleLinesMax || strings.Contains(line, "{") || strings.Contains(line, ":invoke") {
+			break
+		}
+		for _, s.separator = range ",;\t|" {
+			s.header, _ = s.reader(line).Read() // a line that is no CSV has no columns
+			known := map[role]bool{}
+			for i, name := range s.header {
+				s.header[i] = strings.Trim(name, " #\u00a0")
+				known[meaningOf(column{name: s.header[i]}).role] = true
+			}
+			delete(known, unknownRole)
+			delete(known, harmlessRole)
+			isEDNComment := line[0] == ';' && s.separator != ';'
+			if len(known) >= 3 && !isEDNComment {
+				s.events = !known[callRole]
+				return s, true
+			}
+		}
+		s.text = s.text[len(line):]
+		s.above++
+	}
+	return s, false
+}
+
+func (s sheet) reader(text string) *csv.Reader {
+	r := csv.NewReader(strings.NewReader(text))
+	r.Comma = s.separator
+	r.FieldsPerRecord = -1
+	r.TrimLeadingSpace = s.separator != '\t'
+	return r
+}
+
+// fromCSV returns a text in CSV as JSON lines with the same line numbers, and any other text as it is.
+func fromCSV(text string) (string, error) {
+	if isJSON(text) {
+		return text, nil
+	}
+	s, found := findSheet(text)
+	if !found {
+		return text, nil
+	}
+
+	var out strings.Builder
+	rows := s.reader(strings.Repeat("\n", s.above) + s.text)
+	for written := 1; ; {
+		cells, err := rows.Read()
+		if errors.Is(err, io.EOF) {
+			return out.String(), nil
+		}
+		if err != nil {
+			return "", fmt.Errorf("%w; %s", err, acceptedCSV)
+		}
+		if s.hasNoData(cells) {
+			continue
+		}
+
+		line, _ := rows.FieldPos(0)
+		out.WriteString(strings.Repeat("\n", line-written))
+		written = line
+		if err := s.writeRow(&out, cells); err != nil {
+			return "", fmt.Errorf("line %d: %w; %s", line, err, acceptedCSV)
+		}
+	}
+}
+
+func areEmpty(cells []string) bool {
+	return !slices.ContainsFunc(cells, func(cell string) bool { return strings.TrimSpace(cell) != "" })
+}
+
+// hasNoData reports whether a row is empty, a comment or the header, which joined files repeat.
+func (s sheet) hasNoData(cells []string) bool {
+	isHeader := slices.EqualFunc(cells, s.header, func(cell, name string) bool { return strings.Trim(cell, " #\u00a0\ufeff") == name })
+	isComment := strings.HasPrefix(cells[0], "#") && areEmpty(cells[1:])
+	return isHeader || isComment || areEmpty(cells)
+}
+
+// rounded matches what a spreadsheet leaves of a long number.
+var rounded = regexp.MustCompile(`^\d([.,]\d{1,5})?E\+[1-9]\d$`)
+
+func (s sheet) writeRow(out *strings.Builder, cells []string) error {
+	if len(cells) < len(s.header) || !areEmpty(cells[len(s.header):]) {
+		return fmt.Errorf("the header has %d columns, but this row has %d", len(s.header), len(cells))
+	}
+
+	out.WriteByte('{')
+	for i, name := range s.header {
+		cell := strings.TrimSpace(cells[i])
+		if rounded.MatchString(cell) {
+			return fmt.Errorf("the column %s has %s, which a spreadsheet has rounded; use the original file", name, cell)
+		}
+		out.WriteString(exporting.text(name) + ":" + s.literal(cell) + ",")
+	}
+	out.WriteByte('}')
+	return nil
+}
+
+// literal returns a cell as JSON.
+func (s sheet) literal(cell string) string {
+	word := lower(cell)
+	switch {
+	case slices.Contains([]string{"", "null", "nil", "<nil>", "none", "nan", "na", "n/a"}, word):
+		if s.events {
+			return "null"
+		}
+		return `""`
+	case word == "true" || word == "false":
+		return word
+	case json.Valid([]byte(cell)):
+		return strings.ReplaceAll(cell, "\n", " ")
+	}
+	return exporting.text(cell)
+}
