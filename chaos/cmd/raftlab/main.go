@@ -71,11 +71,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	root := command(stdout, stderr)
 	root.SetArgs(args)
 
-	err := refuseReplacedFlags(root, args)
-	if err == nil {
-		err = root.Execute()
-	}
-	e := exitFor(err)
+	warnOfReplacedFlags(stderr, root, args)
+	e := exitFor(root.Execute())
 	if e.err != nil {
 		fmt.Fprintf(stderr, "raftlab: %s\n", oneLine(e.err))
 	}

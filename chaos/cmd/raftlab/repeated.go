@@ -1,7 +1,7 @@
 package main
 
 import (
-	"cmp"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -10,11 +10,12 @@ import (
 	"raftlab/chaos/internal/launch"
 )
 
-// refuseReplacedFlags returns an error if a flag has two values, of which pflag would silently drop the first.
-func refuseReplacedFlags(root *cobra.Command, args []string) (replaced error) {
+// warnOfReplacedFlags names each flag with two values, of which pflag silently drops the first. That is no error, because a script may
+// give a default that its caller overrides.
+func warnOfReplacedFlags(stderr io.Writer, root *cobra.Command, args []string) {
 	c, rest, err := root.Find(args)
 	if err != nil {
-		return nil // cobra reports it, like each error of the flags
+		return // cobra reports it, like each error of the flags
 	}
 
 	flags := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
@@ -26,10 +27,9 @@ func refuseReplacedFlags(root *cobra.Command, args []string) (replaced error) {
 	_ = flags.ParseAll(rest, func(f *pflag.Flag, value string) error {
 		earlier, given := values[f.Name]
 		if given && earlier != value && !launch.Repeatable(f) {
-			replaced = cmp.Or(replaced, usage("--%s is given twice, and the first value would have no effect; give it once", f.Name))
+			fmt.Fprintf(stderr, "warning: --%s is given twice; only the last value counts\n", f.Name)
 		}
 		values[f.Name] = value
 		return nil
 	})
-	return replaced
 }

@@ -120,7 +120,10 @@ func (p *Plan) makeSchedule(seed uint64) error {
 		if err := p.drawScenario(seed); err != nil {
 			return err
 		}
-		p.Schedule = p.Schedule.Tolerant()
+		hasOwnLimit := p.Bounds.Leader != 0 || p.Bounds.Client != 0 || p.Bounds.Terms != 0
+		if !hasOwnLimit {
+			p.Schedule = p.Schedule.Tolerant()
+		}
 		return p.fitsAs("scenario " + p.Scenario)
 	}
 	if p.Schedule.Check != "" && !p.Application() {
