@@ -1,6 +1,9 @@
 # The checks for each change of raftlab. To run raftlab in the CI of your own repository, copy harness/examples/ci.yml.
 name: ci
-on: [push, pull_request]
+on:
+  push: {branches: [main]} # another branch is checked once, as a pull request
+  pull_request:
+  workflow_dispatch:
 permissions: {contents: read}
 concurrency:
   group: ci-${{ github.ref }}
@@ -15,3 +18,13 @@ jobs:
         with: {fetch-depth: 0} # the earlier releases are built from the history
       - uses: ./.github/actions/check
         with: {command: .ci/run, artifact: run}
+
+  # All scenarios of `make chaos`, in containers. Porcupine checks each history.
+  chaos:
+    name: chaos and linearizability
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/check
+        with: {command: make chaos BACKEND=docker, artifact: chaos}

@@ -1,21 +1,26 @@
 name: check
-description: Runs a script of .ci as root, and keeps its logs.
+description: Runs a command as root, and keeps its logs.
 inputs:
-  command: {description: The script and its steps., required: true}
+  command: {description: A script of .ci with its steps or a target of make., required: true}
   artifact: {description: The name under which the logs are kept., required: true}
 
 runs:
   using: composite
   steps:
-    - uses: actions/setup-go@v7
-      with: {go-version-file: go.mod, cache: false} # it has one key for all jobs, so the first job to end would decide what is cached
-    - uses: actions/cache@v6
+    - id: go
+      uses: actions/setup-go@v7
+      with:
+        go-version: 1.26.8 # virtual time is tested with it; go.mod names only the oldest version
+        cache: false # it has one key for all jobs, so the first job to end would decide what is cached
+    - id: cache
+      uses: actions/cache/restore@v6
       with:
         path: |
           ~/go/pkg/mod
           ~/.cache/go-build
           ~/.cache/raftlab-ci
-        key: ${{ inputs.artifact }}-${{ hashFiles('go.mod', 'go.sum', '.ci/previous-release', '.ci/compatible', '.ci/steps') }}
+        key: ${{ inputs.artifact }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('go.mod', 'go.sum', '.ci/previous-release', '.ci/compatible', '.ci/steps') }}
+        restore-keys: ${{ inputs.artifact }}-${{ steps.go.outputs.go-version }}-
     - shell: bash
       run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # virtual time runs images in user namespaces
 
@@ -31,6 +36,14 @@ runs:
           [ ! -d "$folder" ] || sudo chown -R "$(id -u):$(id -g)" "$folder"
         done
         [ ! -e bin/ci/results ] || sed 's/^/    /' bin/ci/results >> "$GITHUB_STEP_SUMMARY"
+    - if: ${{ !cancelled() && steps.cache.outputs.cache-hit != 'true' }} # actions/cache itself saves only after a green job
+      uses: actions/cache/save@v6
+      with:
+        path: |
+          ~/go/pkg/mod
+          ~/.cache/go-build
+          ~/.cache/raftlab-ci
+        key: ${{ steps.cache.outputs.cache-primary-key }}
     - if: always() # in runs, report.html explains a verdict; the other files are its evidence
       uses: actions/upload-artifact@v7
       with:

@@ -24,6 +24,16 @@ func stdSource(t *testing.T) string {
 // tested contains a toolchain for each release. The go command downloads it as a module.
 var tested = map[string]string{"go1.26": "go1.26.8", "go1.27": "go1.27.3"}
 
+func TestTheWorkflowsInstallATestedToolchain(t *testing.T) {
+	for _, file := range []string{"../../../.github/actions/check/action.yml", "../../../.github/workflows/full.yml", "../../../harness/examples/ci.yml"} {
+		text, err := os.ReadFile(file)
+		want := "go-version: " + strings.TrimPrefix(tested["go1.26"], "go")
+		if !strings.Contains(string(text), want) {
+			t.Errorf("%s lacks %q (error: %v)", file, want, err)
+		}
+	}
+}
+
 func TestEachPatchFitsAndKeepsTheLineNumbers(t *testing.T) {
 	for release := range releases {
 		t.Run(release, func(t *testing.T) {
