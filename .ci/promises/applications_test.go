@@ -16,7 +16,7 @@ const fail = 1
 // Today's rules for an application may be others. A saved run must keep its verdict.
 func TestTheRunsOfHuntsOfEarlierReleasesOpenAndKeepTheirVerdict(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, ledger, steps, level5} { // one at a time, because a hunt also tries its finding in containers
+	for _, release := range []string{previous, chains, ledger, steps, level5} { // one at a time, because a hunt also tries its finding in containers
 		t.Run(release, func(t *testing.T) {
 			orders := copyOrders(t, release)
 			said := orders.wantFail(release, "hunt", "--system", ".:dead-connection", "--backend", "virtual", "--seed", "1", "--count", "1",
@@ -49,7 +49,7 @@ end 2.1s
 
 func TestARunOfAnEarlierReleaseWithAFaultAtAStepOpensAndFailsAgain(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, ledger, steps} {
+	for _, release := range []string{previous, chains, ledger, steps} {
 		t.Run(release, func(t *testing.T) { repeatLostJob(t, release) })
 	}
 }
@@ -77,7 +77,7 @@ func repeatLostJob(t *testing.T, release string) {
 // A team commits the known.yml and the schedules of a hunt. A new release must not turn its CI red, nor its regression tests green.
 func TestTheFindingsOfEarlierReleasesStayKnownAndFailAgain(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, ledger} {
+	for _, release := range []string{previous, chains, ledger} {
 		t.Run(release, func(t *testing.T) { acceptAndRepeatFindings(t, release) })
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
 	t.Parallel()
-	for release, levels := range map[string][]int{previous: {5}, level5: {5}, level4: {4}, level3: {3}, level2: {1, 2}, oldest: {1, 2}} {
+	for release, levels := range map[string][]int{previous: {5}, chains: {5}, level5: {5}, level4: {4}, level3: {3}, level2: {1, 2}, oldest: {1, 2}} {
 		for _, level := range levels {
 			t.Run(fmt.Sprintf("%s, level %d", release, level), func(t *testing.T) {
 				t.Parallel()
@@ -41,7 +41,7 @@ func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
 
 func TestBackupsOfEarlierReleasesAreRestoredWhole(t *testing.T) {
 	t.Parallel()
-	for release, level := range map[string]int{previous: 5, level5: 5, level4: 4, level3: 3, level2: 2} {
+	for release, level := range map[string]int{previous: 5, chains: 5, level5: 5, level4: 4, level3: 3, level2: 2} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			old, restored := newCluster(t, 1), newCluster(t, 1)

@@ -10,12 +10,16 @@ import (
 )
 
 // A finding of a hunt is a schedule and a run directory. Users keep the schedule as a regression test.
-func TestSchedulesThatAHuntOfThePreviousReleaseDrewAreStillAccepted(t *testing.T) {
+func TestSchedulesThatAHuntOfAnEarlierReleaseDrewAreStillAccepted(t *testing.T) {
 	t.Parallel()
+	sinceChains(t, acceptDrawnSchedules)
+}
+
+func acceptDrawnSchedules(t *testing.T, release string) {
 	const count = 40
 	work := t.TempDir()
-	system := []string{"--dry-run", "--backend", "process", "--binary", path(previous, "raftd-lab")}
-	drawn := output(t, work, path(previous, "raftlab"), append([]string{"hunt", "--seed", "1", "--count", fmt.Sprint(count)}, system...)...)
+	system := []string{"--dry-run", "--backend", "process", "--binary", path(release, "raftd-lab")}
+	drawn := output(t, work, path(release, "raftlab"), append([]string{"hunt", "--seed", "1", "--count", fmt.Sprint(count)}, system...)...)
 	schedules := regexp.MustCompile(`(?ms)^seed \d+$.*?^end .*?$`).FindAllString(drawn, -1)
 	if len(schedules) != count {
 		t.Fatalf("the hunt printed %d schedules, want %d:\n%s", len(schedules), count, drawn)

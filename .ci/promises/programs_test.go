@@ -15,6 +15,7 @@ import (
 const (
 	today    = "today"
 	previous = "previous"
+	chains   = "chains"
 	ledger   = "ledger"
 	steps    = "steps"
 	level5   = "level5"

@@ -7,24 +7,35 @@ import (
 	"testing"
 )
 
-// copyStore copies the example store of the previous release, which is a module.
-func copyStore(t *testing.T) project {
+// copyStore copies the example store of a release, which is a module.
+func copyStore(t *testing.T, release string) project {
 	t.Helper()
 	dir := t.TempDir()
-	err := os.CopyFS(dir, os.DirFS(path(previous, "source", "harness", "examples", "raft")))
+	err := os.CopyFS(dir, os.DirFS(path(release, "source", "harness", "examples", "raft")))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return project{t, dir}
 }
 
-func TestARunOfThePreviousReleaseWithAChainOpensAndKeepsItsVerdict(t *testing.T) {
+// sinceChains runs a test with each release that has the example store.
+func sinceChains(t *testing.T, test func(t *testing.T, release string)) {
+	for _, release := range []string{previous, chains} {
+		t.Run(release, func(t *testing.T) { test(t, release) })
+	}
+}
+
+func TestARunOfAnEarlierReleaseWithAChainOpensAndKeepsItsVerdict(t *testing.T) {
 	t.Parallel()
+	sinceChains(t, openRunWithChain)
+}
+
+func openRunWithChain(t *testing.T, release string) {
 	figure8 := []string{"run", "figure-8", "--system", ".", "--backend", "virtual", "--seed", "1", "--out", "old"}
 
 	t.Run("PASS", func(t *testing.T) {
-		store := copyStore(t)
-		output(t, store.dir, path(previous, "raftlab"), figure8...)
+		store := copyStore(t, release)
+		output(t, store.dir, path(release, "raftlab"), figure8...)
 		for _, command := range []string{"check", "report", "replay"} {
 			output(t, store.dir, path(today, "raftlab"), command, "old/latest")
 		}
@@ -32,20 +43,24 @@ func TestARunOfThePreviousReleaseWithAChainOpensAndKeepsItsVerdict(t *testing.T)
 	})
 
 	t.Run("FAIL", func(t *testing.T) {
-		store := copyStore(t)
-		store.wantFail(previous, append(figure8, "--node-env", "MISTAKE=figure-8")...)
+		store := copyStore(t, release)
+		store.wantFail(release, append(figure8, "--node-env", "MISTAKE=figure-8")...)
 		store.wantFail(today, "check", "old/latest")
 		output(t, store.dir, path(today, "raftlab"), "report", "old/latest")
 		store.wantFail(today, "replay", "old/latest")
 	})
 }
 
-func TestAClusterHuntOfThePreviousReleaseOpensAndItsFindingStaysKnown(t *testing.T) {
+func TestAClusterHuntOfAnEarlierReleaseOpensAndItsFindingStaysKnown(t *testing.T) {
 	t.Parallel()
-	store := copyStore(t)
+	sinceChains(t, openClusterHunt)
+}
+
+func openClusterHunt(t *testing.T, release string) {
+	store := copyStore(t, release)
 	system := []string{"--system", ".", "--backend", "virtual", "--node-env", "MISTAKE=local-read"}
 	hunt := append([]string{"hunt", "--count", "8", "--for", "20m", "--parallel", "1", "--seed", "1"}, system...)
-	store.wantFail(previous, append(hunt, "--until-fail", "--out", "old")...)
+	store.wantFail(release, append(hunt, "--until-fail", "--out", "old")...)
 
 	_, said := store.raftlab(today, "report", "old/latest-hunt")
 	if !strings.Contains(said, "summary.md") {
