@@ -68,7 +68,7 @@ var servers = []struct {
 }{
 	{"http", regexp.MustCompile(`\.(Handle(Func)?|GET|PUT|POST|Get|Put|Post)\("[A-Z ]*/("|[^"]*(kv|key|get|put|set|store))`)},
 	{"resp", regexp.MustCompile(`\bredcon\.`)},
-	{"grpc", regexp.MustCompile(`\bgrpc\.NewServer\(`)},
+	{"grpc", regexp.MustCompile(`\bgrpc\.(NewServer\(|ServiceDesc\{)`)}, // the generated code tells if a framework makes the server
 	{"net/rpc", regexp.MustCompile(`"net/rpc"`)},
 }
 

@@ -87,8 +87,9 @@ func TestInitWritesTheFunctionsOfAStoreWithoutCas(t *testing.T) {
 
 func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testing.T) {
 	for source, want := range map[string]string{
-		`import "net/rpc"`:         "rpc.Dial(",
-		`var s = grpc.NewServer()`: "grpc.NewClient(",
+		`import "net/rpc"`:                                         "rpc.Dial(",
+		`var d = grpc.ServiceDesc{}`:                               "grpc.NewClient(",
+		`var s = grpc.NewServer()`:                                 "grpc.NewClient(",
 		`var s, h = grpc.NewServer(), mux.Handle("PUT /kv/{key}")`: "net/http",
 	} {
 		enterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "api/api.go": "package api\n" + source,
