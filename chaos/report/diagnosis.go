@@ -2,7 +2,6 @@ package report
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/internal/checklist"
@@ -15,6 +14,11 @@ import (
 
 // diagnose explains the violation of a cluster.
 func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
+	rivals, hasRivals := r.moment(string(harness.OneLeaderPerTerm), "")
+	if m.Check == checklist.LogOrder && hasRivals { // each of them hands out the same positions
+		m = rivals
+	}
+
 	v := diagnosis.Violation{Symptom: checklist.Named(m.Check).Symptom, At: m.At, Key: m.Key, Explanation: m.Explanation}
 	v.Exit = r.exitOf(m)
 	v.Stall = r.stallOf(m)
@@ -24,17 +28,14 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 
 	run := diagnosis.Run{System: r.System, Samples: r.Samples, Faults: r.Faults, Logs: r.timedLogs, Exceptions: r.exceptions}
 	run.Traffic = r.traffic
+	run.Virtual = r.Backend == "virtual"
 	if r.Observed.Inferred { // they show a deposed leader as a follower
+		run.Inferred = r.Samples
 		run.Samples = nil
 	}
 	for _, op := range r.History.Operations {
 		op.ServedBy = r.node(op.ServedBy)
 		run.Operations = append(run.Operations, op)
-	}
-	for _, other := range r.symptoms() {
-		if run.FirstLoss == 0 && !diagnosis.Symptom(other.Kind).Independent() {
-			run.FirstLoss = other.At
-		}
 	}
 	return diagnosis.Explain(run, v)
 }
@@ -70,7 +71,7 @@ func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
 func (r Run) exitOf(m verdict.Moment) *diagnosis.Exit {
 	for _, exit := range r.exits {
 		ofKind := m.Check == verdict.HealedCheck && (m.Kind == "" || m.Kind == exit.Kind())
-		ofPanic := m.Check == verdict.PanicsCheck && exit.Line != "" && strings.Contains(m.Sentence, exit.Line)
+		ofPanic := m.Check == verdict.PanicsCheck && exit.HasReason(exit.Node, m.Sentence)
 		if ofKind || ofPanic {
 			return &exit
 		}

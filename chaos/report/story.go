@@ -269,7 +269,7 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 	var words []string
 	for _, f := range faults {
 		where := strings.Join(f.Nodes, " ")
-		if f.Leader != "" && slices.Contains(f.Nodes, f.Leader) {
+		if f.Leader != "" && slices.Contains(f.Nodes, f.Leader) && !r.Observed.Inferred {
 			where += fmt.Sprintf(", the leader of term %d", f.Term)
 		}
 		times := clock(f.From) + " to " + clock(f.To)
@@ -285,7 +285,7 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 func (r Run) rolesAt(at time.Duration) Fact {
 	var words []string
 	for _, node := range r.nodes() {
-		if !r.sampled(node, at) {
+		if !r.sampled(node, at) || r.Observed.Inferred {
 			continue
 		}
 		role := "did not answer"

@@ -22,6 +22,19 @@ func withSeedOne(t *testing.T, args ...string) (int, string) {
 	return code, strings.Join(strings.Fields(said.String()), " ")
 }
 
+// rightCauses has the beginnings of the causes that are true of a classic bug.
+var rightCauses = map[string][]string{
+	"local-read":      {"The leader reads without confirming"},
+	"early-read":      {"A new leader reads before"},
+	"lease-read":      {"The leader's lease", "The leader reads without confirming"},
+	"ack-by-index":    {"A waiting client gets"},
+	"match-from-log":  {"The leader counts entries"},
+	"commit-past-new": {"A follower commits entries"},
+	"figure-8":        {"A leader commits an entry of an earlier term"},
+	"longest-log":     {"A node votes for a candidate"},
+	"vote-not-saved":  {"A node forgets its vote"},
+}
+
 func TestEachClassicBugFailsItsScenario(t *testing.T) {
 	testenv.Long(t)
 	for _, c := range []struct{ bug, scenario, variant string }{
@@ -46,6 +59,14 @@ func TestEachClassicBugFailsItsScenario(t *testing.T) {
 			code, said := withSeedOne(t, "run", c.scenario, "--system", storeWithClassicBugs+c.variant, "--node-env", "MISTAKE="+c.bug)
 			if code != chaos.ExitFail {
 				t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
+			}
+
+			right := 0
+			for _, cause := range rightCauses[c.bug] {
+				right += strings.Count(said, cause)
+			}
+			if strings.Count(said, "Seen: ") != right {
+				t.Errorf("seed 1: a cause is wrong: %s", said)
 			}
 		})
 	}

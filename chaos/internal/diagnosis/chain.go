@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,29 +12,23 @@ import (
 	"raftlab/harness"
 )
 
-// chainClues has the events of a chain of leaders that point to certain bugs.
-var chainClues = map[chain.Word]clue{
-	chain.Pile:   cutOff,
-	chain.Narrow: cutOff,
-	chain.Pause:  paused,
+// This file has what the record of a chain adds to its injections: the leaders, the late messages, and the work of its clients.
 
-	chain.Kill:      restarted,
-	chain.Restart:   restarted,
-	chain.Power:     restarted | lostPower,
-	chain.Tear:      restarted | lostPower | tornWrite,
-	chain.Rename:    restarted | betweenFiles,
-	chain.Interrupt: restarted | betweenFiles,
-
-	chain.Vote:         lateVote,
-	chain.LateRequest:  lateRequest,
-	chain.LateSnapshot: lateRequest | lateSnapshot,
-	chain.LateReply:    lateReply,
-	chain.StaleReply:   lateReply,
-
-	chain.Shrink:      changedMembers,
-	chain.Remove:      changedMembers,
-	chain.RemoveEarly: changedMembers | earlyChange,
+// commandNames has the words under which a chain records its commands.
+var commandNames = map[chain.Word]string{
+	chain.Transfer:    "transfer",
+	chain.Start:       "add",
+	chain.Add:         "add",
+	chain.Learner:     "learner",
+	chain.Expel:       "remove",
+	chain.Remove:      "remove",
+	chain.RemoveEarly: "remove",
+	chain.Shrink:      "remove",
+	chain.Replace:     "replace",
 }
+
+// lateMessages are the only faults without an injection.
+var lateMessages = []chain.Word{chain.Vote, chain.LateRequest, chain.LateSnapshot, chain.LateReply, chain.StaleReply}
 
 // reignsOf returns those of all chains, in order.
 func reignsOf(faults ...fault.Record) (all []chain.Reign) {
@@ -62,7 +55,8 @@ func endOf(r chain.Reign) time.Duration {
 	return r.To
 }
 
-// addReigns adds the leaders that chains have seen. Many of them lead for less than the time between two samples.
+// addReigns adds the leaders that chains have seen. Many of them lead for less than the time between two samples. Without a
+// status, they are only inferred, and no symptom may rest on them.
 func (t *timeline) addReigns() {
 	t.reigns = reignsOf(t.Faults...)
 	t.Samples = maps.Clone(t.Samples)
@@ -79,58 +73,61 @@ func (t *timeline) addReigns() {
 	}
 }
 
-// eventsOfChain has no event for the majority of a new leader, because the line of its election names it.
-func eventsOfChain(f fault.Record) (all []event) {
-	all = eventsOfSteps(f)
-	reigns := reignsOf(f)
-	for i, r := range reigns {
-		if !hasLeader(r) {
-			text := fmt.Sprintf("only %s reach each other", humanize.List(r.Majority))
-			if r.Leader != "" {
-				text = fmt.Sprintf("%s asks for votes in term %d, and is cut off before the replies", r.Leader, r.Term)
-			}
-			all = append(all, event{Interval: harness.Interval{From: max(r.From, r.Elected), To: r.To}, clues: cutOff, text: text})
+// notesOf returns the events of a chain that no injection tells as well.
+func notesOf(f fault.Record) (all []event) {
+	injections := fault.Injections(f)
+	for _, seen := range f.Chain.Events() {
+		command := commandNames[seen.What]
+		isInjection := slices.ContainsFunc(injections, func(i fault.Record) bool { return i.Place.Word == seen.What })
+		isRoutine := seen.What == chain.Read || seen.What == chain.Spared || seen.What == chain.Heal
+		if isRoutine || isInjection && command == "" {
+			continue
 		}
 
-		removals := 0
-		for _, seen := range r.Events {
-			e := event{Interval: harness.Interval{From: seen.At, To: seen.At}, nodes: []string{seen.Node}, text: seen.String()}
-			e.clues = chainClues[seen.What]
+		e := event{Interval: harness.Interval{From: seen.At, To: seen.At}, nodes: []string{seen.Node}, name: command, text: seen.String()}
+		e.clues |= changedMembers.given(command != "" && seen.What != chain.Transfer && seen.What != chain.Start)
+		e.clues |= lateRequest.given(seen.What == chain.LateRequest || seen.What == chain.LateSnapshot)
+		if slices.Contains(lateMessages, seen.What) {
+			e.name = "late message"
+		}
+		all = append(all, e)
+	}
+	return all
+}
 
-			switch seen.What {
-			case chain.Read: // the story has the read if it was wrong
-				continue
-			case chain.Pause:
-				e.To = f.To
-				if i+1 < len(reigns) {
-					e.To = cmp.Or(reigns[i+1].To, f.To) + sampleLag
-				}
-			case chain.Remove:
-				removals++
-				e.clues |= overlappingChanges.given(removals > 1)
+// reignEvents returns one event for each leader and the partition under which it has led.
+func (t *timeline) reignEvents() (all []event) {
+	for _, round := range t.rounds() {
+		for i, r := range round.Reigns {
+			from := max(r.From, r.Elected)
+			if elected := t.leaderOf(r.Term); elected.Node == r.Leader && elected.At > r.From {
+				from = min(from, elected.At)
 			}
-			all = append(all, e)
+
+			during := harness.Interval{From: from, To: max(from, r.To)}
+			all = append(all, event{Interval: during, name: string(fault.Partition), text: t.reignText(r, i == len(round.Reigns)-1)})
 		}
 	}
 	return all
 }
 
-// electionText also says which nodes a chain let the leader reach, and when it cut the leader off.
-func (t *timeline) electionText(e harness.Election) string {
-	text := fmt.Sprintf("%s leads in term %d", e.Node, e.Term)
-	for _, r := range t.reigns {
-		if !hasLeader(r) || r.Leader != e.Node || r.Term != e.Term || !r.Item.CutsOffLeader() || r.To == 0 {
-			continue
-		}
-
-		followers := humanize.List(fault.Except(r.Majority, []string{e.Node}))
-		endsRound := func(round chain.Round) bool {
-			return len(round.Reigns) > 0 && round.Reigns[len(round.Reigns)-1].To == r.To
-		}
-		if slices.ContainsFunc(t.rounds(), endsRound) {
-			return fmt.Sprintf("%s with %s; all are connected after %.3f s", text, followers, r.To.Seconds())
-		}
-		return fmt.Sprintf("%s with %s, and is cut off at %.3f s", text, followers, r.To.Seconds())
+// reignText leaves out an inferred term, which may differ from that in the logs.
+func (t *timeline) reignText(r chain.Reign, endsRound bool) string {
+	term := ""
+	if len(t.reports) > 0 {
+		term = fmt.Sprintf(" in term %d", r.Term)
 	}
-	return text
+	leads := fmt.Sprintf("%s leads%s with %s", r.Leader, term, humanize.List(fault.Except(r.Majority, []string{r.Leader})))
+
+	switch {
+	case r.Leader == "":
+		return fmt.Sprintf("a partition cuts off all but %s, and the lab sees no leader", humanize.List(r.Majority))
+	case !hasLeader(r):
+		return fmt.Sprintf("%s asks for votes%s, and is cut off before the replies", r.Leader, term)
+	case r.To == 0 || !r.Item.CutsOffLeader():
+		return leads + "; a partition cuts off the rest"
+	case endsRound:
+		return fmt.Sprintf("%s; the partition heals at %.3f s", leads, r.To.Seconds())
+	}
+	return fmt.Sprintf("%s, and is cut off at %.3f s", leads, r.To.Seconds())
 }

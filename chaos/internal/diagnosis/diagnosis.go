@@ -6,7 +6,8 @@
 //
 // Separate tells the violations of one history apart, so that a stale read hides no lost write. Explain returns a title, a story, the log
 // lines that matter, and the likely causes. The title and the story say only what the record shows. The causes come from one table,
-// which knows the usual bugs of Raft, and nothing about any store. Each rests on an observation, because a wrong cause is worse than none.
+// which knows the usual bugs of Raft, and nothing about any store. Each rests on an observation of the store, because a wrong cause
+// is worse than none.
 package diagnosis
 
 import (
@@ -35,7 +36,9 @@ type Run struct {
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
 	Exceptions []Exception
 	Traffic    traffic.Record
-	FirstLoss  time.Duration // of the first wrong reply that no stale read explains; zero if there is none
+	Virtual    bool
+	// Inferred has the samples of a store without a status. They tell which nodes ran and which seemed to lead, and prove nothing.
+	Inferred map[string][]harness.Sample
 }
 
 // Symptom is a kind of violation. Those of a history appear in users' known.yml, so their names must not change.
@@ -152,6 +155,7 @@ func Explain(run Run, v Violation) Diagnosis {
 		d.Causes = causes
 		d.Hints = c.hints(len(causes) > 0)
 	}
+	d.Hints = append(d.Hints, c.hintsOnCuts()...)
 	d.Story = c.story()
 	return d
 }

@@ -183,39 +183,73 @@ func TestALongStoryKeepsItsProofsAndSaysWhatItLeavesOut(t *testing.T) {
 	}
 
 	lines := explained(t, run).StoryLines()
-	for _, want := range []string{"acknowledges put k = b", "with a: wrong", "further events"} {
-		if len(lines) != storyLinesMax || !strings.Contains(strings.Join(lines, "\n"), want) {
-			t.Errorf("want %d lines with %q, got %q", storyLinesMax, want, lines)
+	for _, want := range []string{"acknowledges put k = b", "with a: wrong", "further events, among them crash at n3"} {
+		if len(lines) != storyLinesMax+1 || !strings.Contains(strings.Join(lines, "\n"), want) {
+			t.Errorf("want %d lines with %q, got %q", storyLinesMax+1, want, lines)
 		}
 	}
 }
 
-func TestTheLikeliestCauseOfALossFollowsFromWhatTheChainDid(t *testing.T) {
-	reign := func(node string, term uint64, at time.Duration, words ...chain.Word) chain.Reign {
-		r := chain.Reign{Majority: []string{node, "n3"}, Leader: node, Term: term, From: at * ms, Elected: at * ms, To: (at + 800) * ms}
-		for i, word := range words {
-			r.Events = append(r.Events, chain.Event{At: r.To + time.Duration(i)*ms, What: word, Node: "n3"})
-		}
-		return r
+func reign(node string, term uint64, at time.Duration, words ...chain.Word) chain.Reign {
+	r := chain.Reign{Majority: []string{node, "n3"}, Leader: node, Term: term, From: at * ms, Elected: at * ms, To: (at + 800) * ms}
+	for i, word := range words {
+		r.Events = append(r.Events, chain.Event{At: r.To + time.Duration(i)*ms, What: word, Node: "n3"})
+	}
+	return r
+}
+
+func chainOf(reigns ...chain.Reign) fault.Record {
+	f := injected(fault.Chain, "n1", 100, 5000)
+	f.Chain = &chain.Record{Rounds: []chain.Round{{From: f.From, Reigns: reigns}}}
+	return f
+}
+
+func TestWhatTheLabHasInjectedIsNoCauseOfALoss(t *testing.T) {
+	faults := []fault.Record{
+		chainOf(reign("n1", 1, 100, chain.Tear, chain.Restart, chain.Rename, chain.LateSnapshot)),
+		chainOf(reign("n1", 1, 100, chain.Remove, chain.Remove, chain.RemoveEarly)),
+		chainOf(reign("n1", 1, 100, chain.Vote, chain.Restart), reign("n2", 1, 1000)),
+		chainOf(reign("n1", 1, 100), reign("n2", 2, 2000), reign("n1", 3, 3000), reign("n2", 4, 4000)),
+		injected(fault.DiskError, "n3", 600, 900),
+	}
+	for kind := range faultClues {
+		faults = append(faults, injected(kind, "n3", 600, 900))
 	}
 
-	for want, reigns := range map[bug][]chain.Reign{
-		noFsync:            {reign("n1", 1, 100, chain.Power)},
-		tornTail:           {reign("n1", 1, 100, chain.Tear, chain.Restart)},
-		logBeforeSnapshot:  {reign("n1", 1, 100, chain.Rename)},
-		blindTruncation:    {reign("n1", 1, 100, chain.LateRequest)},
-		oldVotes:           {reign("n1", 1, 100, chain.Vote), reign("n2", 1, 1000)},
-		twoChanges:         {reign("n1", 1, 100, chain.Remove, chain.Remove)},
-		changeBeforeCommit: {reign("n1", 1, 100, chain.RemoveEarly)},
-		volatileVote:       {reign("n1", 1, 100, chain.Restart), reign("n2", 1, 1000)},
-		oldTermCommit:      {reign("n1", 1, 100), reign("n2", 2, 2000), reign("n1", 3, 3000), reign("n2", 4, 4000)},
-	} {
+	for _, f := range faults {
 		run := failover(put("n1", "b", 500), final("a"))
-		run.Faults = []fault.Record{{Chain: &chain.Record{Rounds: []chain.Round{{Reigns: reigns}}}}}
+		run.Faults = []fault.Record{f}
 
-		got := explained(t, run).Causes
-		if len(got) == 0 || len(got) > causesMax || got[0].Name != want.name {
-			t.Errorf("got %v, want first %s", got, want.name)
+		d := explained(t, run)
+		if len(d.Causes) > 0 {
+			t.Errorf("got %v for %q", d.Causes, d.StoryLines())
+		}
+	}
+}
+
+func TestAWriteThatOnlyADifferentReplicaReturnsWasNotReadTooEarly(t *testing.T) {
+	run := failover(put("n1", "b", 500), get("n2", "a", 2010), get("n1", "b", 4500))
+	for _, node := range members {
+		run.Samples[node][50].Status.Applied = 7
+		run.Samples[node][50].Status.Hash = node
+	}
+
+	d := explained(t, run)
+	if len(d.Causes) > 0 || strings.Contains(d.Title, "stale") {
+		t.Errorf("got %q with %v", d.Title, d.Causes)
+	}
+}
+
+func TestOnlyTheRestartOfTheVoterShowsAVolatileVote(t *testing.T) {
+	for node, want := range map[string]string{"n3": volatileVote.name, "n1": ""} {
+		run := failover()
+		run.Samples["n3"][25].Status.Vote = &members[1]
+		run.Samples["n3"][26].Status.Vote = &members[0]
+		run.Faults = []fault.Record{injected(fault.Crash, node, 2610, 2650)}
+
+		got := firstCause(Explain(run, Violation{Symptom: TwoVotes, At: 2700 * ms}))
+		if got != want {
+			t.Errorf("after a restart of %s, got %q", node, got)
 		}
 	}
 }

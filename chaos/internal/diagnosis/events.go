@@ -3,10 +3,12 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -19,7 +21,7 @@ type event struct {
 	clues clue
 	text  string
 	heal  string // the text for its end; empty if the end needs no line of its own
-	step  bool   // of a round
+	name  string // of its fault or command; empty for the work of clients
 }
 
 func (e event) overlaps(from, to time.Duration) bool { return e.From <= to && from <= e.To }
@@ -40,42 +42,48 @@ func (c *incident) exposedSyncs() []event {
 	})
 }
 
+// eventsOf leaves the partitions of reigns to reignEvents, and the commands of chains to notesOf.
 func eventsOf(faults []fault.Record) (all []event) {
-	for _, f := range faults {
-		if f.Chain != nil {
-			all = append(all, eventsOfChain(f)...)
-		} else if f.Evidence.Outcome != fault.Skipped && f.Done() {
+	for _, f := range fault.Injections(faults...) {
+		if f.Place.Word != chain.Bare && commandNames[f.Place.Word] == "" {
 			all = append(all, eventOf(f))
 		}
+	}
+	for _, f := range faults {
+		all = append(all, notesOf(f)...)
 	}
 
 	slices.SortStableFunc(all, func(a, b event) int { return cmp.Compare(a.From, b.From) })
 	return all
 }
 
-// faultClues has the types of faults that point to certain bugs.
+// FaultNames returns the types of some injections, in the order of their first ones. A command of a round has its own name.
+func FaultNames(injections []fault.Record) (names []string) {
+	for _, f := range injections {
+		names = fault.Union(names, []string{cmp.Or(commandNames[f.Place.Word], string(f.Fault.Kind))})
+	}
+	return names
+}
+
+// faultClues has the types of faults that change what a status or a reply proves.
 var faultClues = map[fault.Kind]clue{
 	fault.Crash:      restarted,
 	fault.Rolling:    restarted,
 	fault.Upgrade:    restarted,
 	fault.NewAddress: restarted,
+	fault.BitFlip:    restarted,
+	fault.CutTail:    restarted,
+	fault.OldCopy:    restarted,
 	fault.PowerCut:   restarted | lostPower,
 	fault.PowerOff:   restarted | lostPower,
-
-	fault.BitFlip:    restarted | damagedFile,
-	fault.CutTail:    restarted | damagedFile,
-	fault.OldCopy:    restarted | damagedFile,
-	fault.DiskError:  diskFailed,
-	fault.DiskFull:   diskFailed,
-	fault.DiskFilled: diskFailed,
 
 	fault.Partition: cutOff,
 	fault.OneWay:    cutOff,
 	fault.Bridge:    cutOff,
 	fault.Ring:      cutOff,
 	fault.Pause:     paused,
-	fault.Hold:      lateRequest | lateReply,
-	fault.Reorder:   lateRequest | lateReply,
+	fault.Hold:      lateRequest,
+	fault.Reorder:   lateRequest,
 
 	fault.ClockJump: wrongClock,
 	fault.ClockRate: wrongClock,
@@ -88,49 +96,74 @@ var faultClues = map[fault.Kind]clue{
 	fault.Wipe:    changedMembers,
 }
 
+// never is the end of a fault that was not healed.
+const never = time.Duration(math.MaxInt64 / 2)
+
 func eventOf(f fault.Record) event {
-	e := event{Interval: harness.Interval{From: f.From, To: max(f.To, f.HealedAt)}, nodes: f.Nodes, clues: faultClues[f.Fault.Kind]}
-	nodes := humanize.List(f.Nodes)
-	lasted := humanize.Duration(f.To - f.From)
+	e := event{nodes: f.Nodes, clues: faultClues[f.Fault.Kind], name: string(f.Fault.Kind)}
+	e.From = f.From
+	e.To = cmp.Or(f.To, never)
+	e.text, e.heal = sentencesOf(f)
 
-	switch f.Fault.Kind {
-	case fault.Partition:
-		e.text = "a partition cuts off " + nodes
-		e.heal = "the partition of " + nodes + " heals"
-	case fault.Pause:
-		e.text = "the lab pauses " + nodes
-		e.heal = "the lab resumes " + nodes
-	case fault.Crash:
-		e.text = "the lab ends " + nodes
-		e.heal = "the lab restarts " + nodes
-	case fault.PowerCut:
-		e.text = "the lab begins to cut the power of " + nodes
-		e.heal = "the lab restarts " + nodes
-	case fault.DiskError:
-		call := "fsync"
-		if f.Fault.Params["call"] == "write" {
-			call = "write"
-		}
-		e.text = fmt.Sprintf("each %s fails at %s for %v", call, nodes, lasted)
-		e.clues |= syncFailed.given(call == "fsync" && f.Evidence.Outcome == fault.Verified)
-	default:
-		e.text = fmt.Sprintf("fault at %s for %v: %s", nodes, lasted, f.Name())
+	moment := momentOf(f)
+	if moment != "" {
+		e.text += ", " + moment
+		e.From = max(f.From, f.InForce) // until then, it has only waited
 	}
-	if e.heal != "" {
-		e.To = f.To
+	if e.heal == "" {
+		e.To = max(e.To, f.HealedAt)
 	}
 
-	for _, side := range []string{"before", "after"} {
-		call := f.Fault.Params[side]
-		if e.clues.has(restarted) && call != "" && call != "none" && !f.Evidence.Unreached {
-			e.text += fmt.Sprintf(", %s a call of %s", side, call)
-			e.clues |= betweenFiles.given(call == "rename")
-		}
+	if f.Fault.Kind == fault.DiskError {
+		e.clues |= syncFailed.given(f.Fault.Params["call"] != "write" && f.Evidence.Outcome != fault.Unmet)
+		e.clues |= restarted.given(f.Place.When != "")
 	}
-	e.clues |= tornWrite.given(f.Fault.Params["keep"] == "some")
-
+	if f.Fault.Params["keep"] == "some" {
+		e.text += "; the write may be torn"
+	}
 	if f.Evidence.Outcome != fault.Verified {
 		e.text += " (not proven)"
 	}
 	return e
+}
+
+// sentencesOf returns the texts for the start and the heal of an injection.
+func sentencesOf(f fault.Record) (start, heal string) {
+	nodes := humanize.List(f.Nodes)
+	lasted := ""
+	if f.Done() {
+		lasted = fmt.Sprintf(" for %v", humanize.Duration(f.To-f.From))
+	}
+
+	switch f.Fault.Kind {
+	case fault.Partition:
+		return "a partition cuts off " + nodes, "the partition of " + nodes + " heals"
+	case fault.Pause:
+		return "the lab pauses " + nodes, "the lab resumes " + nodes
+	case fault.Crash:
+		return "the lab ends " + nodes, "the lab restarts " + nodes
+	case fault.PowerCut:
+		return "a power cut begins at " + nodes, "the lab restarts " + nodes
+	case fault.DiskError:
+		if f.Place.When != "" {
+			return nodes + " gets a disk error", ""
+		}
+		if f.Fault.Params["call"] == "write" {
+			return "each write fails at " + nodes + lasted, ""
+		}
+		return "each fsync fails at " + nodes + lasted, ""
+	}
+	return fmt.Sprintf("fault at %s%s: %s", nodes, lasted, f.Name()), ""
+}
+
+// momentOf returns the call or the message for which an injection has waited, or nothing.
+func momentOf(f fault.Record) string {
+	for _, side := range []string{"before", "after"} {
+		call := f.Fault.Params[side]
+		stopsAtCall := faultClues[f.Fault.Kind].has(restarted) && call != "" && call != "none"
+		if stopsAtCall && f.Place.When == "" && !f.Evidence.Unreached {
+			return side + " a call of " + call
+		}
+	}
+	return f.Place.When
 }

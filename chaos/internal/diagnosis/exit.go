@@ -105,16 +105,3 @@ func (e Exit) HasReason(node, line string) bool {
 
 // ShortKind returns the first words of a kind, under which earlier releases have written it into known.yml.
 func ShortKind(kind string) string { return shape(kind) }
-
-var (
-	undecodable = regexp.MustCompile(`(?i)EOF|unexpected end|truncated|\btorn\b|short read|decod|unmarshal|checksum|\bcrc`)
-	ofState     = regexp.MustCompile(`(?i)snap|state|meta`)
-	ofLog       = regexp.MustCompile(`(?i)\b(log|wal|journal|record|entry)\b`)
-)
-
-func (e Exit) clues() clue {
-	if !undecodable.MatchString(e.Line) {
-		return 0
-	}
-	return cmp.Or(shortState.given(ofState.MatchString(e.Line)), shortLog.given(ofLog.MatchString(e.Line)))
-}

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"slices"
 
+	"raftlab/chaos/fault"
 	"raftlab/harness"
 )
 
@@ -10,10 +11,6 @@ import (
 func (c *incident) hints(hasCause bool) (hints []string) {
 	lacks := func(has func(harness.Status) bool) bool {
 		return !slices.ContainsFunc(c.reports, func(s harness.Sample) bool { return has(*s.Status) })
-	}
-
-	if len(c.exposedSyncs()) > 0 {
-		hints = append(hints, "The data of a failed fsync stays readable, also after a restart, but a power cut removes it. Write it again.")
 	}
 
 	switch {
@@ -28,7 +25,7 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 		hints = append(hints, "A client may report failed only if the write can never take effect; otherwise the outcome is unknown.")
 	case c.missed != nil && c.refusalExplains(*c.missed):
 		hints = append(hints, "A leader has refused another write of this key. If that took effect, its outcome must be unknown.")
-	case c.missed != nil && len(c.reports) == 0:
+	case c.missed != nil && len(c.reports) == 0 && !c.Symptom.Loses():
 		hints = append(hints, "A status with role and term would tell a stale read from a lost write.")
 	case !slices.Contains(damage, c.Symptom):
 	case lacks(func(s harness.Status) bool { return s.Hash != "" }):
@@ -37,4 +34,15 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 		hints = append(hints, "The fields commit and last_index in the status would show whether a log loses a committed entry.")
 	}
 	return hints
+}
+
+// hintsOnCuts tells how the cut of a chain differs from a partition that drops packets, because this alone can block a server.
+func (c *incident) hintsOnCuts() []string {
+	holdsMessages := func(f fault.Record) bool {
+		return f.IsPart() && faultClues[f.Fault.Kind] == cutOff && f.From <= c.window.To && f.To >= c.window.From
+	}
+	if c.Symptom != Stalled || !c.Virtual || !slices.ContainsFunc(fault.Injections(c.Faults...), holdsMessages) {
+		return nil
+	}
+	return []string{"A node that was cut off could still open connections. They stayed silent, because the lab held their data back."}
 }

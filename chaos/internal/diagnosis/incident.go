@@ -1,11 +1,11 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -14,7 +14,7 @@ import (
 const (
 	lookBack      = 5 * time.Second // the length of a story whose beginning the record does not show
 	endlessMin    = 100             // so many exceptions of one kind belong into the title of a stall
-	titleQuoteMax = 120
+	operationsMax = 3
 	valueMax      = 16
 )
 
@@ -54,14 +54,37 @@ func newIncident(t *timeline, v Violation) *incident {
 		c.describeStall()
 	}
 
-	if len(c.proofs) == 0 && v.At > 0 {
-		c.prove(v.At, "", "%s", v.Sentence)
-		c.beginWithRound(v.At, v.At-lookBack)
+	if len(c.proofs) == 0 {
+		c.describeOther()
 	}
 	if slices.Contains(election, v.Symptom) {
 		c.includeFirstLeader()
 	}
 	return c
+}
+
+// describeOther tells a violation by its operations, or else by its sentence. Without a time, any fault of the run may have led to it.
+func (c *incident) describeOther() {
+	if c.At == 0 {
+		c.window.To = c.lastHeal()
+		return
+	}
+
+	for _, id := range c.Violation.Operations[:min(len(c.Violation.Operations), operationsMax)] {
+		op := c.byID[id]
+		if succeeded(op) && op.Index > 0 {
+			c.proveOperation(op, fmt.Sprintf(", at index %d", op.Index))
+		}
+	}
+	c.prove(c.At, "", "%s", humanize.Shorten(c.Sentence, fault.QuotedMax))
+	c.beginWithRound(c.At, c.At-lookBack)
+}
+
+func (t *timeline) lastHeal() (at time.Duration) {
+	for _, f := range t.Faults {
+		at = max(at, f.From, f.To, f.HealedAt)
+	}
+	return at
 }
 
 // includeFirstLeader begins the story earlier if the majority of its first leader is in doubt: its term had another leader, or it has changed
@@ -270,53 +293,4 @@ func (c *incident) lastAgreement() (agreed time.Duration) {
 		}
 	}
 	return agreed
-}
-
-// LastAnswer returns when a node answered for the last time. It prefers the samples, because a client may have used another node than the
-// lab has named.
-func (r Run) LastAnswer(node string) (at time.Duration) {
-	for _, s := range slices.Backward(r.Samples[node]) {
-		if s.Status != nil {
-			return s.At
-		}
-	}
-
-	for _, op := range r.Operations {
-		if succeeded(op) && cmp.Or(op.ServedBy, op.Node) == node {
-			at = max(at, op.Return)
-		}
-	}
-	return at
-}
-
-// failedRestart returns the restart before which the dead node has answered for the last time.
-func (c *incident) failedRestart() (event, bool) {
-	answered := c.LastAnswer(c.Exit.Node)
-	_, unanswered := c.samplesAround(c.Exit.Node, answered)
-
-	for _, e := range c.events {
-		ranUntilThen := e.overlaps(answered, answered+time.Second) && (len(unanswered) == 0 || unanswered[0].At+sampleLag >= e.From)
-		if e.clues.has(restarted) && slices.Contains(e.nodes, c.Exit.Node) && ranUntilThen {
-			return e, true
-		}
-	}
-	return event{}, false
-}
-
-func (c *incident) describeExit() {
-	node := c.Exit.Node
-	if restart, failed := c.failedRestart(); failed {
-		c.title = node + " does not restart"
-		c.prove(restart.To, node, "%s never answers again, and ends by itself", node)
-		c.beginAt(restart.From)
-	} else {
-		c.title = node + " ended by itself"
-		c.prove(c.LastAnswer(node), node, "%s answers for the last time", node)
-		c.beginWithRound(c.window.To, c.window.To-lookBack)
-	}
-	c.window.To += time.Second // for its last lines
-
-	if c.Exit.Line != "" {
-		c.title += ": " + humanize.Shorten(c.Exit.Line, titleQuoteMax)
-	}
 }

@@ -69,21 +69,40 @@ func (c *incident) sightingsInMessages() map[clue]Line {
 	appends := slices.DeleteFunc(appendsOf(c.Traffic.Messages), func(r appendRequest) bool { return r.Sent > c.window.To })
 
 	lines := map[clue]Line{}
-	c.findUnsentCommit(appends, lines)
+	c.findWrongCommits(appends, lines)
 	c.findOutdatedWinner(appends, lines)
 	c.findUnmatchedCommit(appends, lines)
 	return lines
 }
 
-// findUnsentCommit looks for a leader that raises its commit index above all that any follower has got from it.
-func (c *incident) findUnsentCommit(appends []appendRequest, lines map[clue]Line) {
+// termAt returns the term of the entry at an index, or zero if none of the requests carries it.
+func termAt(requests []appendRequest, index uint64) uint64 {
+	for _, r := range slices.Backward(requests) {
+		last := r.last
+		for _, span := range slices.Backward(r.Entries) {
+			if last-span.Count < index && index <= last {
+				return span.Term
+			}
+			last -= span.Count
+		}
+	}
+	return 0
+}
+
+// findWrongCommits looks for a leader that raises its commit index above all that any follower has got from it, or to an entry of an
+// earlier term.
+func (c *incident) findWrongCommits(appends []appendRequest, lines map[clue]Line) {
 	type reign struct {
 		leader string
 		term   uint64
 	}
 	earlier := map[reign][]appendRequest{}
 
+	var highest uint64
 	for _, r := range appends {
+		isNews := r.commit > highest
+		highest = max(highest, r.commit)
+
 		own := earlier[reign{r.From, r.term}]
 		earlier[reign{r.From, r.term}] = append(own, r)
 		if len(own) == 0 || r.commit <= own[len(own)-1].commit {
@@ -94,6 +113,15 @@ func (c *incident) findUnsentCommit(appends []appendRequest, lines map[clue]Line
 		mayBeAlone := slices.ContainsFunc(c.events, func(e event) bool { return e.clues.has(changedMembers) && e.From <= r.Sent })
 		if !mayBeAlone && !slices.ContainsFunc(own, delivers) {
 			lines[unsentCommit] = Line{r.Sent, fmt.Sprintf("%s has committed index %d, which no follower has got", r.From, r.commit)}
+		}
+
+		// Some leaders send each follower a commit index no higher than its matched entries, so none may have accepted a newer entry.
+		term := termAt(own, r.commit)
+		confirms := func(o appendRequest) bool { return delivers(o) && o.accepted > 0 }
+		confirmsOwn := func(o appendRequest) bool { return confirms(o) && termAt(own, o.last) == r.term }
+		isOld := 0 < term && term < r.term && isNews && r.Sent >= c.window.From
+		if isOld && slices.ContainsFunc(own, confirms) && !slices.ContainsFunc(own, confirmsOwn) {
+			lines[oldCommit] = Line{r.Sent, fmt.Sprintf("%s has committed index %d, an entry of term %d, in term %d", r.From, r.commit, term, r.term)}
 		}
 	}
 }

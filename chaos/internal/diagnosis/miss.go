@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"slices"
 
+	"raftlab/chaos/fault"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -124,8 +125,16 @@ func (t *timeline) readAtNewLeader(m miss) bool {
 	_, cameBack := t.comeback(m)
 	term := t.after(m.wrong).Term
 	elected := t.leaderOf(term).Node != "" && t.before(m.proof).Term < term
+	isEarly := isRead(m.wrong) && elected && !t.contested(m.wrong) && t.precedesWrites(m.wrong)
 
-	return isRead(m.wrong) && elected && !t.contested(m.wrong) && t.precedesWrites(m.wrong) && (cameBack || t.inherited(m))
+	// If replicas differ, another node may return a write that the leader has lost.
+	return isEarly && (t.hadWrite(m) || cameBack && t.divergence() == nil)
+}
+
+// hadWrite reports whether the node that missed a write has shown later that it was in its log.
+func (t *timeline) hadWrite(m miss) bool {
+	back, cameBack := t.comeback(m)
+	return cameBack && t.server(back) == t.server(m.wrong) || t.inherited(m)
 }
 
 // inherited reports whether the leader of the wrong read had the missed write in its log, although clients have replaced the value since.
@@ -174,7 +183,7 @@ func (t *timeline) readAtLeader(m miss) bool {
 // missesOwnWrite reports whether a node missed a write that it had acknowledged, before any fault or change of the leader. Unlike
 // readAtLeader, it needs no roles, and no later read.
 func (t *timeline) missesOwnWrite(m miss) bool {
-	calm := len(t.events) == 0 || t.events[0].From > m.wrong.Return
+	calm := !slices.ContainsFunc(t.Faults, func(f fault.Record) bool { return f.From <= m.wrong.Return })
 	oneTerm := t.before(m.proof).Term == t.after(m.wrong).Term
 
 	return wrote(m.proof) && isRead(m.wrong) && t.server(m.proof) == t.server(m.wrong) && calm && oneTerm

@@ -78,6 +78,10 @@ func TestTheMessagesDecideBetweenTheCausesOfALoss(t *testing.T) {
 	}
 	loss := begun(put("n1", "b", 500), final("a"))
 	void := begun(put("n2", "b", 2500), until(4050, put("n1", "c", 3500)), final("b"))
+	commitsOldEntry := func(sent ...traffic.Span) Run {
+		run := withRequest(loss, 2100, "n2", "n3", "term=2 prevLogIndex=0 leaderCommit=0", sent...)
+		return withRequest(run, 2200, "n2", "n3", "term=2 prevLogIndex=1 leaderCommit=1")
+	}
 
 	for i, c := range []struct {
 		run  Run
@@ -87,6 +91,8 @@ func TestTheMessagesDecideBetweenTheCausesOfALoss(t *testing.T) {
 		{withRequest(loss, 510, "n1", "n3", "term=1 prevLogIndex=1 leaderCommit=1"), bug{}},
 		{withRequest(loss, 1900, "n2", "n3", "term=2 lastLogTerm=0"), longestLog},
 		{withRequest(loss, 1900, "n2", "n3", "term=2 lastLogTerm=1"), bug{}},
+		{commitsOldEntry(traffic.Span{Term: 1, Count: 1}), oldTermCommit},
+		{commitsOldEntry(traffic.Span{Term: 1, Count: 1}, traffic.Span{Term: 2, Count: 1}), bug{}},
 		{withRequest(void, 4040, "n2", "n1", "term=2 prevLogIndex=0 leaderCommit=2"), commitPastMatch},
 		{withRequest(void, 4040, "n2", "n1", "term=2 prevLogIndex=1 leaderCommit=2", traffic.Span{Term: 2, Count: 1}), ackByIndex},
 	} {

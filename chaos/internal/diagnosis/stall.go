@@ -46,13 +46,13 @@ func (c *incident) describeStall() {
 		c.prove(s.From, s.Follower, "from now on: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
 		c.beginWithRound(c.stalledUntil(), s.From-lookBack/2)
 		if line, count := c.mostRepeated(); count >= repeatedMin {
-			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), quote(line.Text))
+			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), gist(line.Text))
 		}
 		c.proveLastStatuses()
 	}
 
 	if e, stuck := c.stuckAt(); stuck {
-		c.title = fmt.Sprintf("The cluster stalled, and %s logged %s", e.Node, humanize.Shorten(e.Line, titleQuoteMax))
+		c.title = fmt.Sprintf("The cluster stalled, and %s logged %s", e.Node, gist(e.Line))
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/internal/traffic"
@@ -20,7 +18,6 @@ type stalledRun struct {
 	liveness.Stall
 	statuses       []harness.Status // of n1, n2 and n3
 	termsPerSecond uint64
-	faults         []fault.Record
 	sent           string                  // by n1 to n2, twice a second
 	logged         string                  // by n2
 	writes         linearizability.Outcome // at n1
@@ -29,7 +26,7 @@ type stalledRun struct {
 func (s stalledRun) explain() Diagnosis {
 	s.Interval = harness.Interval{From: 10 * time.Second, To: 30 * time.Second}
 	s.Connected = []string{"n1", "n2"}
-	run := Run{System: "raft", Faults: s.faults, Samples: map[string][]harness.Sample{}, Logs: map[string][]records.LogLine{}}
+	run := Run{System: "raft", Samples: map[string][]harness.Sample{}, Logs: map[string][]records.LogLine{}}
 
 	for second := range uint64(30) {
 		at := time.Duration(second+1) * time.Second
@@ -69,44 +66,35 @@ func stuckAtStatus(follower harness.Status) stalledRun {
 	}
 }
 
-func TestTheCauseOfAStallFollowsFromTheLastStatuses(t *testing.T) {
+func TestAStallHasACauseOnlyIfTheLastStatusesShowIt(t *testing.T) {
 	noLeader := func(beside ...liveness.Promise) liveness.Stall {
 		return liveness.Stall{Symptom: liveness.NoLeader, Beside: beside}
 	}
 	elections := liveness.Stall{Symptom: liveness.EndlessElections}
 	noCommit := liveness.Stall{Symptom: liveness.NoCommit}
-	removal := []fault.Record{roundAt(time.Second, "remove:b", chain.Expel)}
-	missedChange := []fault.Record{roundAt(time.Second, "cut:b", chain.Cut, chain.Add, chain.Heal)}
-	missedChange[0].Chain.Broken = true
-	followerCut := []fault.Record{roundAt(time.Second, "cut:b", chain.Cut)}
-	followerCut[0].Chain.Rounds[0].Steps[0].Node = "n2"
 
 	for i, c := range []struct {
 		want bug
 		run  stalledRun
 	}{
-		{noElectionTimer, stalledRun{Stall: noLeader(), statuses: withRoles("follower follower leader")}},
 		{noCheckQuorum, stalledRun{Stall: noLeader(liveness.AsymmetricPartitions), statuses: withRoles("follower follower leader")}},
 		{leaderWithoutDisk, stalledRun{Stall: noLeader(liveness.BadDisks), statuses: withRoles("follower follower leader")}},
-		{singleCampaign, stalledRun{Stall: noLeader(), statuses: withRoles("candidate candidate")}},
-		{refusedVotes, stalledRun{Stall: noLeader(), statuses: withRoles("candidate candidate"), logged: "rejecting pre-vote"}},
-		{refusedVotes, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 4}},
 		{hastyCandidate, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 100}},
-		{disruptiveNode, stalledRun{Stall: elections, statuses: withRoles("leader follower"), termsPerSecond: 4}},
-		{needsAllNodes, stalledRun{Stall: noCommit, statuses: withRoles("leader follower candidate"), writes: linearizability.Unknown}},
 		{refusingLeader, stalledRun{Stall: noCommit, statuses: withRoles("leader follower"), writes: linearizability.Failed}},
 		{stuckApply, stuckAtStatus(harness.Status{Applied: 60, Commit: 90})},
-		{stuckSnapshot, stuckAtStatus(harness.Status{Applied: 40})},
-		{stuckReplication, stuckAtStatus(harness.Status{Applied: 60})},
 		{unheardTerm, stuckAtStatus(harness.Status{Applied: 60, Term: 2})},
 		{stuckSnapshot, stalledRun{Stall: noCommit, sent: "InstallSnapshot"}},
-		{outdatedMembers, stalledRun{Stall: noLeader(), statuses: withRoles("candidate follower"), faults: missedChange}},
 
-		{bug{}, stalledRun{Stall: noCommit, statuses: withRoles("leader follower candidate"), writes: linearizability.Unknown, faults: followerCut}},
+		{bug{}, stalledRun{Stall: noLeader(), statuses: withRoles("follower follower leader")}},
+		{bug{}, stalledRun{Stall: noLeader(), statuses: withRoles("candidate candidate")}},
+		{bug{}, stalledRun{Stall: noLeader(), statuses: withRoles("candidate candidate"), logged: "rejecting pre-vote"}},
+		{bug{}, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 4}},
+		{bug{}, stalledRun{Stall: elections, statuses: withRoles("leader follower"), termsPerSecond: 4}},
+		{bug{}, stalledRun{Stall: noCommit, statuses: withRoles("leader follower candidate"), writes: linearizability.Unknown}},
+		{bug{}, stuckAtStatus(harness.Status{Applied: 40})},
+		{bug{}, stuckAtStatus(harness.Status{Applied: 60})},
 		{bug{}, stalledRun{Stall: noLeader()}},
 		{bug{}, stalledRun{Stall: elections, statuses: []harness.Status{{Role: "candidate"}, {Role: "follower", Term: 1}}, termsPerSecond: 4}},
-		{bug{}, stalledRun{Stall: elections, statuses: withRoles("candidate follower"), termsPerSecond: 4, faults: removal}},
-		{bug{}, stalledRun{Stall: noLeader(), statuses: withRoles("follower follower leader"), faults: removal}},
 		{bug{}, stalledRun{Stall: noCommit, statuses: withRoles("leader follower"), writes: linearizability.Unknown}},
 		{bug{}, stuckAtStatus(harness.Status{Applied: 60, LastIndex: 90})},
 	} {

@@ -3,116 +3,178 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
 	"raftlab/internal/sets"
 )
 
-// storyLinesMax is the length of a story, with the line that says what it leaves out.
-const storyLinesMax = 11
-
-// roundLinesMax is the length to which a story grows for the steps of a failed round.
-const roundLinesMax = 30
+const (
+	storyLinesMax    = 10 // without the lines that say what the story leaves out
+	roundLinesMax    = 30 // to which it grows for its faults, and for the steps of a failed round
+	faultsToldMax    = 8  // a shrunk run has no more, and each of them gets its line
+	omissionWidthMax = 90
+)
 
 // weight decides which lines a long story keeps.
 type weight int
 
 const (
-	background weight = iota // such as latency
+	earlier weight = iota // a fault that was healed before the story begins
 	healing
-	turning // an election, or a fault that is a clue
-	ofRound // a step or an election of the failed round, or a failed fsync before a power cut
+	turning  // an election or a fault
+	decisive // a step of the failed round, one of few faults, or a failed fsync before a power cut
 	proving
 )
 
 type weighedLine struct {
 	Line
 	weight weight
+	fault  event // zero unless the line is the start of one
 }
 
-// story returns the proofs of the violation, with the elections and faults between them.
+// story returns the proofs of the violation, with the elections and faults that have led to them. It names each fault before the violation,
+// because damage can show much later: in a line of its own, or else in the last lines.
 func (c *incident) story() (lines []Line) {
-	if len(c.proofs) == 0 {
+	all := c.circumstances()
+	for _, line := range c.proofs {
+		all = append(all, weighedLine{Line: line, weight: proving})
+	}
+	slices.SortStableFunc(all, func(a, b weighedLine) int {
+		return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(c.distance(a.At), c.distance(b.At)))
+	})
+
+	count := func(least weight) int {
+		return len(sets.Filter(all, func(l weighedLine) bool { return l.weight >= least }))
+	}
+	length := min(max(storyLinesMax, count(decisive)), count(healing), roundLinesMax)
+	told := all[:length]
+	slices.SortStableFunc(told, func(a, b weighedLine) int {
+		return cmp.Or(cmp.Compare(a.At, b.At), falseFirst(a.weight == proving, b.weight == proving))
+	})
+
+	for _, line := range told {
+		lines = append(lines, Line{At: line.At, Text: humanize.Printable(line.Text)})
+	}
+	return append(lines, omission(all[length:])...)
+}
+
+// distance returns the time to the nearest proof.
+func (c *incident) distance(at time.Duration) time.Duration {
+	nearest := (c.window.To - at).Abs()
+	for _, proof := range c.proofs {
+		nearest = min(nearest, (proof.At - at).Abs())
+	}
+	return nearest
+}
+
+// omission names the types of the faults that have no line, with their nodes.
+func omission(omitted []weighedLine) (lines []Line) {
+	if len(omitted) == 0 {
 		return nil
 	}
 
-	all := c.circumstances()
-	for _, e := range c.exposedSyncs() {
-		line := Line{e.From, e.text}
-		all = slices.DeleteFunc(all, func(other weighedLine) bool { return other.Line == line })
-		all = append(all, weighedLine{line, ofRound})
-	}
-	for _, line := range c.proofs {
-		all = append(all, weighedLine{line, proving})
-	}
-	slices.SortStableFunc(all, func(a, b weighedLine) int { return cmp.Compare(a.At, b.At) })
-
-	needed := sets.Filter(all, func(line weighedLine) bool { return line.weight >= ofRound })
-	length := min(max(storyLinesMax, len(needed)+1), roundLinesMax)
-	omitted := 0
-	for len(all)+min(omitted, 1) > length {
-		lightest := slices.MinFunc(all, func(a, b weighedLine) int { return cmp.Compare(a.weight, b.weight) })
-		i := slices.Index(all, lightest)
-		all = slices.Delete(all, i, i+1)
-		omitted++
+	nodes := map[string][]string{}
+	for _, line := range omitted {
+		if line.fault.name != "" {
+			nodes[line.fault.name] = fault.Union(nodes[line.fault.name], line.fault.nodes)
+		}
 	}
 
-	for _, line := range all {
-		lines = append(lines, Line{At: line.At, Text: humanize.Printable(line.Text)})
+	text := "without " + humanize.Count(len(omitted), "further event")
+	separator := ", among them "
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		text += separator + name
+		if len(nodes[name]) > 0 {
+			text += " at " + humanize.List(slices.Sorted(slices.Values(nodes[name])))
+		}
+		separator = "; "
 	}
-	if omitted > 0 {
-		lines = append(lines, Line{Text: fmt.Sprintf("(without %s of this time)", humanize.Count(omitted, "further event"))})
+
+	for _, part := range humanize.Wrap(humanize.Printable("("+text+")"), omissionWidthMax) {
+		lines = append(lines, Line{Text: part})
 	}
 	return lines
 }
 
-// circumstances returns the faults and elections of the story. A failed round is told from its start.
+// circumstances returns the faults and elections until the violation. A round with a proof is told from its start.
 func (c *incident) circumstances() []weighedLine {
-	lastProof := slices.MaxFunc(c.proofs, func(a, b Line) int { return cmp.Compare(a.At, b.At) })
-	start, inRound := c.roundStart(lastProof.At)
-	if !inRound {
-		return slices.Concat(c.faultLines(0), c.electionLines())
+	whole := *c
+	var rounds []harness.Interval
+	for _, proof := range c.proofs {
+		round, found := c.roundAt(proof.At)
+		if found {
+			rounds = append(rounds, round)
+			whole.beginAt(round.From)
+		}
 	}
 
-	whole := *c
-	whole.beginAt(start)
-	lines := slices.Concat(whole.faultLines(whole.window.From), whole.electionLines())
+	lines := slices.Concat(whole.faultLines(), whole.electionLines())
 	for i, line := range lines {
-		if line.At >= start || line.At == c.leaderAt(start).At {
-			lines[i].weight = ofRound
+		hasLine := func(round harness.Interval) bool { return round.From <= line.At && line.At < round.To }
+		if slices.ContainsFunc(rounds, hasLine) {
+			lines[i].weight = decisive
 		}
 	}
 	return lines
 }
 
-// faultLines leaves out the steps before a time.
-func (c *incident) faultLines(stepsFrom time.Duration) (lines []weighedLine) {
-	for _, e := range c.events {
-		if !e.overlaps(c.window.From, c.window.To) || e.step && e.From < stepsFrom {
+func (c *incident) faultLines() (lines []weighedLine) {
+	events := sets.Filter(slices.Concat(c.reignEvents(), c.events), func(e event) bool { return e.From <= c.window.To })
+	areFew := len(sets.Filter(events, func(e event) bool { return e.name != "" })) <= faultsToldMax
+	exposed := c.exposedSyncs()
+
+	for _, e := range events {
+		isExposed := slices.ContainsFunc(exposed, func(sync event) bool { return sync.Interval == e.Interval })
+		w := earlier
+		switch {
+		case isExposed || areFew && e.name != "":
+			w = decisive
+		case e.To > c.window.From || e.From >= c.window.From:
+			w = turning
+		case e.name == "":
 			continue
 		}
 
-		w := turning
-		if e.clues == 0 {
-			w = background
+		lines = append(lines, weighedLine{Line{e.From, e.text}, w, e})
+		if w == turning {
+			w = healing
 		}
-		lines = append(lines, weighedLine{Line{e.From, e.text}, w})
-		if e.heal != "" && e.To <= c.window.To {
-			lines = append(lines, weighedLine{Line{e.To, e.heal}, min(w, healing)})
+		if e.heal != "" && e.To <= c.window.To && w != earlier {
+			lines = append(lines, weighedLine{Line: Line{e.To, e.heal}, weight: w})
 		}
 	}
 	return lines
 }
 
-// electionLines begins with the leader at the start of the story.
+// electionLines begins with the leader at the start of the story. It leaves out the leaders that the line of a reign names.
 func (c *incident) electionLines() (lines []weighedLine) {
+	add := func(e harness.Election, text string) {
+		namesIt := func(r chain.Reign) bool { return r.Leader == e.Node && r.Term == e.Term && r.From <= c.window.To }
+		if !slices.ContainsFunc(c.reigns, namesIt) {
+			lines = append(lines, weighedLine{Line: Line{e.At, text}, weight: turning})
+		}
+	}
+
 	for _, e := range c.leaders() {
 		isProof := c.Symptom == TwoLeaders && e.At == c.window.To
 		if e.Term > 0 && !isProof {
-			lines = append(lines, weighedLine{Line{e.At, c.electionText(e)}, turning})
+			add(e, fmt.Sprintf("%s leads in term %d", e.Node, e.Term))
 		}
+	}
+
+	inferred := incident{timeline: newTimeline(Run{Samples: c.Inferred}), window: c.window}
+	for _, e := range inferred.leaders() {
+		add(e, e.Node+" leads (inferred)")
+	}
+
+	if len(lines) > 0 && lines[0].At <= c.window.From {
+		lines[0].weight = decisive
 	}
 	return lines
 }

@@ -1,9 +1,11 @@
 package clusterhunt
 
 import (
+	"maps"
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
@@ -71,6 +73,12 @@ func withCrashes(run schedule.Schedule) schedule.Schedule {
 	for i, e := range run.Events {
 		if e.Fault.Kind == fault.PowerCut {
 			run.Events[i].Fault = fault.Fault{Kind: fault.Crash, Target: e.Fault.Target}
+		}
+
+		plan, err := chain.Parse(e.Fault.Params["plan"])
+		if err == nil {
+			run.Events[i].Fault.Params = maps.Clone(e.Fault.Params)
+			run.Events[i].Fault.Params["plan"] = plan.WithKills().String()
 		}
 	}
 	return run

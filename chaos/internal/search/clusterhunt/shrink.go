@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -51,6 +52,8 @@ type shrinking struct {
 	accepted []*hunt.Outcome // in this stage; each is smaller than the one before
 	tried    []schedule.Candidate
 	passed   []schedule.Schedule // of the runs that could have shown the variant, and have not
+
+	survivesKill bool // a run has passed that had a kill in place of each power cut
 }
 
 func (s *searcher) newShrinking(v *Variant) *shrinking {
@@ -203,7 +206,9 @@ func (s *shrinking) keepPower(ctx context.Context) error {
 		return nil
 	}
 
+	passed := len(s.passed)
 	_, err := s.try(ctx, c)
+	s.survivesKill = len(s.passed) > passed
 	return err
 }
 
@@ -355,13 +360,25 @@ func (s *shrinking) isSame(o *hunt.Outcome) bool {
 
 	// An interrupt cannot undo a wrong answer, but it may be the cause of a long wait.
 	trusted := v.Safety || !o.Interrupted
-	keepsLoss := len(s.lostWrites()) == 0 || len(own.OfKind(linearizability.LostWrite)) > 0 || o.Overwritten()
+	keepsTitle := len(s.titleSymptoms().Without(own.Names())) == 0
 
 	// A service has one check, whether it has ended for good or is only late.
 	if v.failure[0].Check.Is(verdict.Safety) {
 		own = own.Of(verdict.Safety)
 	}
-	return v.showsIn(o) && v.failure.Recurs(own) && trusted && keepsLoss
+	return v.showsIn(o) && v.failure.Recurs(own) && trusted && keepsTitle && s.keepsCause(o, own)
+}
+
+// keepsCause reports whether a run shows the likely cause of the variant, if that has one.
+func (s *shrinking) keepsCause(o *hunt.Outcome, symptoms failure.Failure) bool {
+	causes := s.variant.Traits().Causes
+	if len(causes) == 0 {
+		return true
+	}
+
+	smaller := summary.Finding{Symptom: s.variant.Symptom, Dir: o.Dir}
+	hunt.Narrate(&smaller, symptoms)
+	return slices.Contains(smaller.Traits().Causes, causes[0])
 }
 
 // hasSameViolation reports whether a run was the same as the smallest one up to the violation, whatever has followed.
@@ -369,9 +386,11 @@ func (s *shrinking) hasSameViolation(o *hunt.Outcome) bool {
 	return slices.ContainsFunc(o.Symptoms, s.symptoms[0].Coincides)
 }
 
-// lostWrites returns the symptoms of the first run with which the variant has lost writes.
-func (s *shrinking) lostWrites() failure.Failure {
-	return s.variant.first.Symptoms.Only([]string{s.variant.Symptom}).OfKind(linearizability.LostWrite)
+// titleSymptoms returns the lost writes or the panic after which the variant is named. Another failure of their check is not the same.
+func (s *shrinking) titleSymptoms() failure.Failure {
+	return sets.Filter(s.variant.firstFailure.Only([]string{s.variant.Symptom}), func(symptom failure.Symptom) bool {
+		return symptom.Kind == string(linearizability.LostWrite) || symptom.Check.Name == verdict.PanicsCheck
+	})
 }
 
 // ownSymptoms returns the symptoms of a run that the variant has, in its order, except those that have got a finding of their own. The
@@ -420,6 +439,8 @@ func (s *shrinking) commit() {
 		s.showSmallest()
 	}
 	v.Unproven = s.unproven()
+	hasPowerCut := withCrashes(s.smallest.Schedule).String() != s.smallest.Schedule.String()
+	v.SurvivesKill = s.survivesKill && hasPowerCut
 
 	for _, o := range slices.Backward(s.accepted) {
 		s.examined(o, v)
@@ -436,7 +457,6 @@ func (s *shrinking) showSmallest() {
 
 	s.best.Kept = true
 	s.show(v, s.best, s.symptoms)
-	v.Symptoms = fault.Union(v.Symptoms, s.lostWrites().Names())
 	v.Consequences = fault.Except(v.Consequences, v.Symptoms)
 	v.Checks = fault.Union(v.Checks, fault.Except(checks, earlierSymptoms.Checks()))
 	hunt.Narrate(&v.Finding, v.failure)

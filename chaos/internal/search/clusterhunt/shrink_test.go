@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/linearizability"
 )
 
 // timedBug imitates a system in virtual time. Its faults are a second apart, and a run with at least two shows a wrong answer just after
@@ -254,5 +255,37 @@ func TestARunInWhichOnlyTheClosingRestartHadAnEffectIsNoTry(t *testing.T) {
 		if got := o.Tests(nil); got != want {
 			t.Errorf("with a strike that is %s, the run is a try: %v", strike, got)
 		}
+	}
+}
+
+func TestAKillReplacesThePowerCutsOfAPlanToo(t *testing.T) {
+	planned := func(plan string) schedule.Schedule { return scheduleOf(t, "seed 1", "at 1s chain all plan="+plan+" for 1s") }
+	original := planned("write+tear+stay,write+power,power:b@vote-2")
+
+	got := withCrashes(original).String()
+	if got != planned("write+restart+stay,write+restart,kill:b@vote-2").String() || got == original.String() {
+		t.Errorf("got:\n%s\nfrom:\n%s", got, original)
+	}
+}
+
+func TestShrinkingDoesNotTurnALostWriteIntoAMissedOne(t *testing.T) {
+	missed := linearizability.KeyReport{Verdict: verdict.Fail, Explanation: &linearizability.Explanation{Pattern: linearizability.LostWrite}}
+	var bug timedBug
+	s, _, _ := hunted(t, healthy, bug.configure, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		execute := h.Execute
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, within)
+			if r.Verdict == verdict.Fail {
+				r.Linearizable.Keys = []linearizability.KeyReport{missed}
+			}
+			if len(aimedIn(bug.runs[len(bug.runs)-1])) >= 3 {
+				r.Missed.Lost = []string{"k1"}
+			}
+			return r, err
+		}
+	})
+
+	if len(s.Findings) != 1 || strings.Count(s.Findings[0].Schedule, " crash ") < 3 {
+		t.Errorf("seed 1: want one finding with the three crashes that lose a write:\n%s", s.Page())
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
+	"raftlab/internal/sets"
 )
 
 // Variant is a finding under certain conditions, without variants of its own. A hunt examines variants, and makes the findings of its
@@ -94,15 +95,15 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 func (v *Variant) describeRound(o *hunt.Outcome, at time.Duration) {
 	v.RoundFaults = nil
 	records := diagnosis.WithoutOtherRounds(o.Faults, at)
-	if !slices.Equal(v.Faults, []string{string(fault.Chain)}) || !slices.ContainsFunc(records, diagnosis.HasSteps) {
+	steps := sets.Filter(fault.Injections(records...), func(r fault.Record) bool { return r.IsPart() && (at == 0 || r.From <= at) })
+	if len(v.Faults) > 1 || len(steps) == 0 {
 		return
 	}
 
-	var steps chain.Plan
-	for _, r := range records {
-		steps = append(steps, diagnosis.ExecutedSteps(r, at)...)
+	onlyChangesLeaders := !slices.ContainsFunc(steps, func(r fault.Record) bool { return r.Place.Word != chain.Bare })
+	if !onlyChangesLeaders {
+		v.RoundFaults = diagnosis.FaultNames(steps)
 	}
-	v.RoundFaults = diagnosis.FaultsOfSteps(steps)
 
 	var faults []fault.Fault
 	for _, kind := range known.Injected(records, at) {

@@ -21,7 +21,20 @@ func roundsOfTwoSteps(plans ...string) (records []fault.Record) {
 		r.Fault = fault.Fault{Kind: fault.Chain, Params: map[string]string{"plan": plan}}
 		r.From = time.Duration(i) * time.Second
 		r.To = r.From + time.Second
-		r.Chain = &chain.Record{Rounds: []chain.Round{{Met: []bool{true, true, true}, Began: []time.Duration{r.From, r.From, r.To}}}}
+		r.Chain = &chain.Record{Rounds: []chain.Round{{}}}
+		r.Members = []string{"n1", "n2", "n3"}
+
+		round := &r.Chain.Rounds[0]
+		for n, item := range strings.Split(plan, ",") {
+			round.Met = append(round.Met, true)
+			round.Began = append(round.Began, []time.Duration{r.From, r.From, r.To}[n])
+			word, _, isStep := strings.Cut(item, ":")
+			if isStep {
+				round.Steps = append(round.Steps, chain.Event{At: round.Began[n], What: chain.Word(word), Node: "n2"})
+			} else {
+				round.Reigns = append(round.Reigns, chain.Reign{From: round.Began[n], Majority: r.Members[:2]})
+			}
+		}
 		records = append(records, r)
 	}
 	return records
@@ -35,7 +48,7 @@ func TestTheTitleAndThePromiseComeFromTheFailedRound(t *testing.T) {
 		{"kill:b@vote-1,serve:all", "after steps with crash", ""},
 		{"pause:b,serve:all", "after steps with pause", ""},
 		{"power:b,serve:all", "after steps with power-cut", "durability"},
-		{"cut:b,write", "under a chain of leaders", ""},
+		{"write,serve:all", "under a chain of leaders", ""},
 	} {
 		var o hunt.Outcome
 		o.Nodes = []string{"n1", "n2", "n3"}

@@ -18,7 +18,6 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
-	"raftlab/linearizability"
 )
 
 // Outcome is the result of one run.
@@ -197,15 +196,6 @@ func (o *Outcome) Repeats(first *Outcome) bool {
 		run.Limit = 0
 	}
 	return run.String() == first.Run.String() && o.Replayed == first.Replayed && o.Model == first.Model
-}
-
-// Overwritten reports whether the run misses acknowledged writes that never come back. Its final reads need not prove the loss, because
-// clients may have replaced the values.
-func (o *Outcome) Overwritten() bool {
-	missed := func(k linearizability.KeyReport) bool {
-		return k.Explanation != nil && k.Explanation.Pattern == linearizability.LostWrite
-	}
-	return len(o.Missed.Old) == 0 && slices.ContainsFunc(o.Linearizable.Failing(), missed)
 }
 
 // IsWrong reports whether the run has violated safety.

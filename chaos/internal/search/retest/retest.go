@@ -206,11 +206,12 @@ func (t *Test) Reaches(try, failed verdict.Result) bool {
 // meetsSameSteps reports whether a round of a try came as far as the failed one, and met each condition that this had met. A generated plan
 // may have further conditions, which the store never meets.
 func meetsSameSteps(try, failed fault.Record, until time.Duration) bool {
-	if !diagnosis.HasSteps(failed) || len(failed.Chain.Rounds) != 1 || try.Chain == nil || try.Chain.Broken {
+	if !diagnosis.IsRound(failed) || len(failed.Chain.Rounds) != 1 || try.Chain == nil || try.Chain.Broken {
 		return false
 	}
 
-	steps := len(diagnosis.ExecutedSteps(failed, until))
+	later := sets.Filter(failed.Chain.Rounds[0].Began, func(at time.Duration) bool { return until > 0 && at > until })
+	steps := len(failed.Chain.Rounds[0].Met) - len(later)
 	return slices.ContainsFunc(try.Chain.Rounds, func(round chain.Round) bool {
 		for i, met := range failed.Chain.Rounds[0].Met[:steps] {
 			if i >= len(round.Met) || met && !round.Met[i] {

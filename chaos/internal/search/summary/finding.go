@@ -42,8 +42,10 @@ type Finding struct {
 	Background bool     `json:"background,omitempty"` // its schedule has only latency or idle clients
 	// Unproven has those of Faults and With that shrinking has not shown to be needed. The title leaves them out.
 	Unproven []string `json:"unproven,omitempty"`
-	// RoundFaults has the faults and commands of the failed round, if that has only steps. The finding may not need all of them.
+	// RoundFaults has the faults and commands of the failed round. The finding may not need all of them.
 	RoundFaults []string `json:"round_faults,omitempty"`
+	// SurvivesKill means that a run has passed that had a kill in place of each power cut.
+	SurvivesKill bool `json:"survives_kill,omitempty"`
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
 	// ExactNeeds is false in the hunts of earlier releases: see known.Finding.Exact.

@@ -183,14 +183,20 @@ func (f *Finding) tries() (sentences []string) {
 
 // advice returns the sentences for a user whose system promises less than the hunt has asked.
 func (f *Finding) advice() (sentences []string) {
+	if f.SurvivesKill {
+		sentences = append(sentences, "It fails with a power cut, and not with a kill (1 try).")
+	}
 	if f.Model != "" {
 		sentences = append(sentences, "If the system promises less, set model: "+f.Model+".",
 			"Unless you name a model, the hunt goes on with this one.")
 	}
 
+	mayBeNeedless := len(f.Faults) > 1 && !f.faultsProven() || len(f.RoundFaults) > 1
 	switch {
 	case !f.needsPromise() || !f.Confirmed():
-	case len(f.Faults) > 1 && !f.faultsProven(), len(f.RoundFaults) > 1:
+	case f.Promise == "durability" && !f.SurvivesKill:
+		sentences = append(sentences, "A kill may suffice in place of the power cut; hunt with --not-promised durability to see.")
+	case mayBeNeedless && !f.SurvivesKill:
 		sentences = append(sentences, fmt.Sprintf(
 			"One fault needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise))
 	default:

@@ -1,0 +1,73 @@
+package diagnosis
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/mask"
+)
+
+// A long message keeps both ends, because the reason of a wrapped error and the condition of an assertion come last.
+const (
+	gistHead = 40
+	gistTail = 80
+)
+
+var (
+	// stamp matches a word with which loggers begin their lines.
+	stamp = regexp.MustCompile(`^\W*(` + strings.Join([]string{
+		`[\d\WTZ]*`, // a date, a time, a process id, or a separator
+		`Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec|Mon|Tue|Wed|Thu|Fri|Sat|Sun|UTC|AM|PM`,
+		`[IWEF]\d{4,8}`,   // glog
+		`\d+:[MSCX]`,      // Redis
+		`[\w.-]+\[\d+\]:`, // syslog
+		`(?i:pid|tid)\W*\d*`,
+		`INFO|WARN|WARNING|ERROR|FATAL|CRITICAL`,
+	}, "|") + `)\W*$`)
+
+	// stampField matches the same anywhere in a line.
+	stampField = regexp.MustCompile(`\b(time|ts|timestamp|pid|tid)=("[^"]*"|\S+)|^==\d+==|\(\d+\) (panicked)|` +
+		`\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d[\d.,:+Z-]*\]?`)
+
+	smallNumber = regexp.MustCompile(`^\d{1,3} [a-z]+ `)
+)
+
+// gist returns a line of a log for a title: without the times and process ids, which differ in each run.
+func gist(line string) string {
+	line = messageOfJSON(strings.ToValidUTF8(mask.Plain(line), "\uFFFD"))
+	words := strings.Fields(stampField.ReplaceAllString(line, "$3"))
+	for len(words) > 1 && stamp.MatchString(words[0]) {
+		if smallNumber.MatchString(strings.Join(words, " ")) { // as in "3 entries are missing"
+			break
+		}
+		words = words[1:]
+	}
+
+	text := []rune(humanize.Printable(strings.Join(words, " ")))
+	if len(text) <= gistHead+gistTail {
+		return string(text)
+	}
+	return string(text[:gistHead]) + "…" + string(text[len(text)-gistTail:])
+}
+
+// messageOfJSON returns the message and the error of a structured line, and any other line as it is.
+func messageOfJSON(line string) string {
+	var fields map[string]any
+	if json.Unmarshal([]byte(line), &fields) != nil {
+		return line
+	}
+
+	var parts []string
+	for _, name := range []string{"msg", "message", "@message", "err", "error"} {
+		text, _ := fields[name].(string)
+		if text != "" {
+			parts = append(parts, text)
+		}
+	}
+	if len(parts) == 0 {
+		return line
+	}
+	return strings.Join(parts, ": ")
+}

@@ -1,0 +1,89 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/records"
+	"raftlab/harness"
+)
+
+func requireTold(t *testing.T, d Diagnosis, parts ...string) {
+	t.Helper()
+	told := d.Title + "\n" + strings.Join(append(d.StoryLines(), d.Hints...), "\n")
+	for _, part := range parts {
+		if !strings.Contains(told, part) {
+			t.Errorf("%q is missing in:\n%s", part, told)
+		}
+	}
+}
+
+func withoutStatus(run Run) Run {
+	run.Inferred = run.Samples
+	run.Samples = nil
+	return run
+}
+
+func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
+	run := withoutStatus(failover(put("n2", "b", 2500), get("n1", "a", 2600)))
+	staleRead := newTimeline(run).check(t.Context(), run.Operations)[0]
+	requireTold(t, Explain(run, staleRead), "a partition cuts off n1", "n2 leads (inferred)")
+
+	run.Faults = []fault.Record{chainOf(reign("n1", 1, 100), reign("n2", 2, 2000))}
+	requireTold(t, Explain(run, staleRead), "n1 leads with n3, and is cut off at 0.900 s", "n2 leads with n3")
+
+	run.Virtual = true
+	stall := liveness.Stall{Symptom: liveness.NoCommit, Interval: harness.Interval{From: 3000 * ms, To: 5000 * ms}}
+	requireTold(t, Explain(run, Violation{Symptom: Stalled, Stall: &stall}), "is cut off at", "could still open connections")
+}
+
+func TestAStoryHasAFaultThatWasHealedBeforeTheLostWrite(t *testing.T) {
+	run := failover(put("n2", "b", 4500), final("a"))
+	run.Faults = append(run.Faults, injected(fault.PowerCut, "n3", 300, 400))
+	requireTold(t, explained(t, run), "0.300 s  a power cut begins at n3", "0.400 s  the lab restarts n3")
+}
+
+func TestAViolationWithoutATimeHasAllFaultsInItsStory(t *testing.T) {
+	run := Run{Faults: []fault.Record{chainOf(reign("n1", 1, 100, chain.Power))}}
+	requireTold(t, Explain(run, Violation{Symptom: Stalled}), "a power cut begins at n3")
+}
+
+func TestTheStoryOfADeadFollowerWithoutAStatusHasTheFaultThatEndedIt(t *testing.T) {
+	run := Run{Faults: []fault.Record{injected(fault.PowerCut, "n3", 4000, 4500)}}
+	exit := Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "EOF"}}
+	requireTold(t, Explain(run, exit), "a power cut begins at n3", "the lab restarts n3")
+
+	run.Logs = map[string][]records.LogLine{"n3": {{At: 4510 * ms, Text: "EOF"}}}
+	requireTold(t, Explain(run, exit), "n3 does not restart: EOF", "a power cut begins at n3", "4.510 s  n3 ends by itself")
+}
+
+func TestATitleQuotesALineWithoutItsTimeAndProcessAndWithItsEnd(t *testing.T) {
+	const message = "3 entries are missing: EOF"
+	title := func(line string) string {
+		exit := ExitOf("n1", line)
+		run := Run{Logs: map[string][]records.LogLine{"n1": {{At: ms, Text: line}}}}
+		return Explain(run, Violation{Symptom: Crashed, Exit: &exit}).Title
+	}
+
+	for _, line := range []string{
+		"4711:M 02 Jan 2027 10:00:00.123 # " + message,
+		"[4711] 2027/01/02 10:00:00.123456 " + message,
+		"2027-01-02T10:00:00Z [pid 4711] [ERROR] " + message,
+		"Jan  2 10:00:00 store[4711]: " + message,
+		"F0102 10:00:00.123456    4711 " + message,
+		message + " pid=4711 ts=1798884000.1",
+		`{"ts":1798884000.1,"pid":4711,"msg":"3 entries are missing","error":"EOF"}`,
+	} {
+		if got := title(line); got != "n1 ended by itself: "+message {
+			t.Errorf("got %q from %q", got, line)
+		}
+	}
+
+	got := title(strings.Repeat("cannot open the log: ", 30) + message)
+	if !strings.HasSuffix(got, message) || len(got) > 160 {
+		t.Errorf("got %q", got)
+	}
+}

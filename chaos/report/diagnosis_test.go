@@ -1,0 +1,28 @@
+package report
+
+import (
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+)
+
+func TestAWrongLogOrderBesideTwoLeadersHasTheirTitleAndStory(t *testing.T) {
+	leads := &harness.Status{Role: "leader", Term: 4}
+	var r Run
+	r.Samples = map[string][]harness.Sample{
+		"n1": {{At: time.Second, Node: "n1", Status: leads}},
+		"n2": {{At: 2 * time.Second, Node: "n2", Status: leads}},
+	}
+	r.moments = []verdict.Moment{
+		{Check: string(harness.OneLeaderPerTerm), At: 2 * time.Second},
+		{Check: checklist.LogOrder, At: 3 * time.Second},
+	}
+
+	s := r.StoryOf(checklist.LogOrder, "")
+	if s.Headline != "Two leaders in term 4." || len(s.Diagnosis.Story) != 2 {
+		t.Errorf("got %q with %q", s.Headline, s.Diagnosis.StoryLines())
+	}
+}
