@@ -157,6 +157,7 @@ func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) 
 	p.describeRules(&r)
 	r.Work = p.traffic.Work(p.zero)
 	if !p.isUnderFault() {
+		p.reviveRemoved(ctx)
 		r.Healed = p.exited(ctx)
 		if p.Dir.CollectLogs(ctx, p.Cluster) == nil {
 			r.Logged = harness.NamesWithDropped(p.Cluster)

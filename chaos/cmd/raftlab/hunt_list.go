@@ -46,7 +46,7 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 	}
 
 	if len(h.Known) > 0 && !p.Application() { // a known finding must not end a run before a new one shows
-		p.KeepGoing = true
+		h.request.KeepGoing = true
 	}
 	for _, f := range h.Known {
 		if p.Application() && len(f.Faults) > 0 {

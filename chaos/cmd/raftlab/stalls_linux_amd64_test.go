@@ -7,8 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"raftlab/chaos"
 	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -82,5 +85,19 @@ func TestAStallBeforeTheFirstFaultIsNotBlamedOnTheClient(t *testing.T) {
 		if r.Verdict != chaos.Environment || !strings.Contains(r.Reason, want) || !strings.Contains(r.Reason, " in term ") {
 			t.Errorf("seed 1: want %q and the statuses, got %s: %s", want, r.Verdict, r.Reason)
 		}
+	}
+}
+
+func TestAKnownFindingEndsNoRunOfAHunt(t *testing.T) {
+	h := huntOptions{knownFile: filepath.Join(t.TempDir(), "known.yml")}
+	h.part = -1
+	err := os.WriteFile(h.knownFile, []byte("findings:\n- check: one leader per term\n  reason: accepted\n  entries: [random]\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	err = h.planList(&launch.Plan{}, &pflag.FlagSet{})
+	if err != nil || !h.request.KeepGoing {
+		t.Errorf("got KeepGoing %v and the error %v", h.request.KeepGoing, err)
 	}
 }
