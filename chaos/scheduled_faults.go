@@ -340,7 +340,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	t.takeEffect()
 	p.load.Phase(p.active.phase(t.Number))
 	p.writeJournal(t, fault.Applied, injected)
-	if t.Fault.Kind.Type().Impact.Nodes == fault.Ended && t.Fault.Kind != fault.Chain { // a chain reads before it writes
+	if t.Fault.Kind.Type().Impact.Nodes == fault.Ended && !t.Fault.Directs() { // a chain reads before it writes
 		p.preserveKeys()
 	}
 

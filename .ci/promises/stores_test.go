@@ -74,3 +74,23 @@ func openClusterHunt(t *testing.T, release string) {
 
 	store.wantFail(today, append([]string{"run", "--schedule", "old/latest-hunt/findings"}, system...)...)
 }
+
+// Up to b8737008, known.yml named all faults of a plan, and today's runs are known by those that they have injected.
+func TestAKnownFindingOfThePreviousReleaseWithSeveralFaultsStaysKnown(t *testing.T) {
+	t.Parallel()
+	store := copyStore(t)
+	hunt := []string{"hunt", "--system", ".", "--backend", "virtual", "--node-env", "MISTAKE=vote-not-saved", "--faults", "partition,crash",
+		"--until", "list", "--count", "7", "--for", "20m", "--parallel", "1", "--seed", "1"}
+	store.wantFail(previous, append(hunt, "--out", "old")...)
+
+	const file = "old/latest-hunt/known.yml"
+	text, err := os.ReadFile(filepath.Join(store.dir, file))
+	if err != nil || !strings.Contains(string(text), "faults: [crash, partition]") {
+		t.Fatalf("seed 1: the previous release has written no finding with two faults: %v\n%s", err, text)
+	}
+
+	code, said := store.raftlab(today, append(hunt, "--known", file)...)
+	if code != 0 || !strings.Contains(said, "no new finding") || strings.Contains(said, "no longer occurs") {
+		t.Errorf("seed 1: with the old known.yml, today's hunt has the exit code %d, want 0 and only known findings:\n%s", code, said)
+	}
+}

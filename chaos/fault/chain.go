@@ -19,7 +19,7 @@ const byNewNode = "replaced"
 func init() {
 	Register(Type{
 		Kind: Chain, Does: "lets one short-lived leader follow the other, each with a bare majority that shares one node with the last",
-		Impact: Impact{Nodes: Ended}, Target: All, Uses: usesOfPlan, Timeout: changeTimeout + restartMax,
+		Impact: Impact{Nodes: Ended, Directs: true}, Target: All, Uses: usesOfPlan, Timeout: changeTimeout + restartMax,
 		Params: []Param{
 			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "for each leader, when it is cut off and what else happens; or single steps"},
 			{Name: "rounds", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "how often the plan is executed"},

@@ -213,7 +213,12 @@ func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) (failed error) 
 		return nil
 	}
 	last, _ := readDisks(ctx, i) // a call may have failed since Observe
-	limited, cancel := context.WithTimeout(ctx, endTime(i.Fault.Kind))
+	wait := endTime(i.Fault.Kind)
+	if i.order.AtDisk() { // the node has had this time since its only error
+		wait = 0
+	}
+
+	limited, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for _, node := range i.Nodes {
 		if now, read := last[node]; read && now.Failed+now.Refused == b.before[node].Failed+b.before[node].Refused {

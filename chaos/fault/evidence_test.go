@@ -76,6 +76,7 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		a.passed = map[harness.Link]harness.Passed{a.links[0]: p, a.links[1]: {}}
 		return f, a
 	}
+	panicked := func(o *Observations) { o.After = probes(harness.Probe{State: harness.Exited, Exit: 2}) }
 	some := harness.Passed{Packets: 1000, Bytes: 64 << 10, Released: 1000}
 	for _, c := range []struct {
 		name   string
@@ -109,6 +110,10 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 		{"pause that the heal did not end", &pause{}, with(slept, func(o *Observations) { o.After = probes(stopped) }), Indeterminate, "not running after the heal (state: paused)"},
 		{"pause after which another process runs", &pause{}, with(slept, func(o *Observations) { o.After = probes(reborn) }), Indeterminate, "another process after"},
 		{"pause of a node that was down", &pause{}, with(slept, func(o *Observations) { o.Before = probes(killed) }), Skipped, "n1 was not running before the fault (state: exited)"},
+
+		{"partition that made its node end", bit, with(alive, panicked), Verified, "n1 had ended with exit code 2"},
+		{"pause that made its node end", &pause{}, with(slept, panicked), Verified, "n1 had ended with exit code 2"},
+		{"crash that made the next process end", &crash{}, with(died, panicked), Verified, "n1 had ended with exit code 2"},
 		{"nothing observed", &pause{}, Observations{}, Indeterminate, "could not be probed before"},
 	} {
 		t.Run(c.name, func(t *testing.T) { wantEvidence(t, Fault{Kind: Crash}, c.action, c.seen, c.want, c.says) })

@@ -8,7 +8,7 @@ import (
 	"raftlab/chaos/internal/chain"
 )
 
-// partsFromEvents converts the record of a chain of b8737008 or earlier, which has only a note for each fault.
+// partsFromEvents makes a record of each note of a fault or a command. A chain of b8737008 or earlier has nothing else.
 func (r Record) partsFromEvents() (parts []Record) {
 	if r.Chain == nil {
 		return nil
@@ -54,29 +54,33 @@ func (r Record) notedPart(round int, e chain.Event, nodes []string, end time.Dur
 
 // notedEnd returns when the node of an event took part again, or zero if that was at the end of the round.
 func notedEnd(round chain.Round, e chain.Event) time.Duration {
-	if chain.Removals.Has(e.What) {
+	if chain.Removals.Has(e.What) || e.What == chain.Fast {
 		return 0
 	}
 	if e.What == chain.Restart || e.What == chain.Interrupt || isCommand(e.What) {
 		return e.At
 	}
 
+	var ends []time.Duration
 	for _, reign := range round.Reigns {
 		switch {
 		case reign.From < e.At:
 		case e.What == chain.Pause:
-			return reign.To
+			ends = append(ends, max(reign.From, reign.To))
 		case slices.Contains(reign.Majority, e.Node):
-			return reign.From
+			ends = append(ends, reign.From)
+		}
+	}
+	for _, heal := range round.Steps[slices.Index(round.Steps, e)+1:] {
+		if heal.What == chain.Heal && heal.Node == e.Node && heal.At >= e.At {
+			ends = append(ends, heal.At)
 		}
 	}
 
-	for _, heal := range round.Steps {
-		if heal.What == chain.Heal && heal.Node == e.Node && heal.At >= e.At && e.What != chain.Fast {
-			return heal.At
-		}
+	if len(ends) == 0 {
+		return 0
 	}
-	return 0
+	return slices.Min(ends)
 }
 
 // subjectOf returns the node that a command was about, or else the node of the event.

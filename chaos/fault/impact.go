@@ -28,6 +28,8 @@ type Impact struct {
 	Forgets bool
 	// Timers is true if timers of the target nodes fire too early or too late, so that these nodes may start elections.
 	Timers bool
+	// Directs is true if the fault itself tells the clients what to do, and waits for leaders. Only its parts stop nodes or cut links.
+	Directs bool
 	// SlowNodes reports whether the fault f can make its target nodes too slow for elections, or for the operations of clients. Nil
 	// means no.
 	SlowNodes func(f Fault) bool
@@ -82,8 +84,11 @@ func (i Impact) SparesOthers() bool { return i.Cut != nil || i.Nodes == Paused }
 // HealsAlone reports whether the lab can heal the fault without the help of a node. A failed heal is then a failure of the lab,
 // not of the tested system.
 func (i Impact) HealsAlone() bool {
-	return i.Cut != nil || i.Nodes == Paused || i.BadLinks || i.Clients || i.Limits
+	return i.Cut != nil || i.Nodes == Paused || i.BadLinks || i.Clients || i.Limits || i.Directs
 }
+
+// Directs returns Impact.Directs of the type.
+func (f Fault) Directs() bool { return types[f.Kind].Impact.Directs }
 
 // MayRestart reports whether the fault or its heal may restart the target nodes.
 func (f Fault) MayRestart() bool {

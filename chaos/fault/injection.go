@@ -257,9 +257,6 @@ func (i *Injection) HealsAlone() bool {
 	if churns || i.Fault.Kind == Leave { // the heal is a command of the user, so its failure proves nothing against the system
 		return true
 	}
-	if i.Fault.Kind == Chain { // it heals links, and may run the same command
-		return true
-	}
 	if skewed, ok := i.action.(*skewedClock); ok {
 		_, ok = skewed.Action.(*wallClock)
 		return ok

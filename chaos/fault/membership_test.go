@@ -113,13 +113,13 @@ func TestAMembershipFaultIgnoresChangesByOtherFaults(t *testing.T) {
 	}
 }
 
-func TestEachTargetMustRunAfterTheHealUnlessItWasRemoved(t *testing.T) {
+func TestTheEvidenceTellsOfATargetThatHasEndedUnlessItWasRemoved(t *testing.T) {
 	f := checkTargets([]string{"n1"}, Observations{Before: probes(running), After: probes(killed)})
-	if e := f.evidence(); e.Outcome != Indeterminate {
-		t.Errorf("for a member that was killed, the evidence is %+v; want the outcome indeterminate", e)
+	if e := f.evidence(); !strings.Contains(e.Says, "n1 had ended") {
+		t.Errorf("for a member that was killed, the evidence is %+v", e)
 	}
 	f = checkTargets([]string{"n1"}, Observations{Before: probes(running), After: probes(killed), Gone: []string{"n1"}})
-	if e := f.evidence(); e.Outcome != Verified {
+	if e := f.evidence(); e.Outcome != Verified || e.Says != "" {
 		t.Errorf("for a removed node that was killed, the evidence is %+v; want the outcome installed", e)
 	}
 }

@@ -143,6 +143,8 @@ func (p *partition) verifyAt(i *Injection, f *Findings, node string) {
 			return !found
 		})
 		f.At(node, installed, "the rules at %s were not found", node)
+	case i.order.Gate != nil:
+		f.MetAt(node, dropping > 0, "no message was sent between %s and %s", node, others(node, silent))
 	default:
 		f.MetAt(node, dropping > 0, "the rules between %s and %s dropped nothing", node, others(node, silent))
 	}

@@ -15,9 +15,6 @@ import (
 // simplerChains returns candidates in which one chain has a single round, or a smaller plan.
 func simplerChains(c Candidate) (smaller []Candidate) {
 	for i, e := range c.Schedule.Events {
-		if e.Fault.Kind != fault.Chain {
-			continue
-		}
 		add := func(name, value string) {
 			next := c
 			next.Schedule.Events = slices.Clone(c.Schedule.Events)
@@ -25,11 +22,11 @@ func simplerChains(c Candidate) (smaller []Candidate) {
 			smaller = append(smaller, next)
 		}
 
-		plan, _ := chain.Parse(e.Fault.Word("plan")) // ParseFault has checked it
+		plan := e.Fault.Plan()
 		for _, simpler := range plan.Smaller() {
 			add("plan", simpler.String())
 		}
-		if e.Fault.Value("rounds") > 1 { // last, because each round is another chance for a smaller plan
+		if len(plan) > 0 && e.Fault.Value("rounds") > 1 { // last, because each round is another chance for a smaller plan
 			add("rounds", "1")
 		}
 	}
@@ -40,14 +37,11 @@ func simplerChains(c Candidate) (smaller []Candidate) {
 // executed several times.
 func lastRoundAlone(c Candidate) []Candidate {
 	last := len(c.Schedule.Events) - 1
-	if last < 1 || c.Schedule.Events[last].Fault.Kind != fault.Chain {
+	if last < 1 || !c.Schedule.Events[last].Fault.Plan().HasSteps() {
 		return nil
 	}
 
 	f := c.Schedule.Events[last].Fault
-	if plan, _ := chain.Parse(f.Word("plan")); !plan.HasSteps() {
-		return nil
-	}
 	alone := c.without(func(i int, _ Event) bool { return i < last })
 	alone.Schedule.Events[0].Fault = withParam(f, "rounds", "5")
 	return []Candidate{alone}

@@ -90,7 +90,7 @@ func (v *coverage) examineFaults() {
 		name := fmt.Sprintf("#%d (%s)", f.Number, f.Name())
 		switch {
 		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
-		case f.Fault.Kind == fault.Chain:
+		case f.Fault.Directs():
 			v.chains = append(v.chains, fmt.Sprintf("#%d", f.Number))
 		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
 			v.exempt = append(v.exempt, name)

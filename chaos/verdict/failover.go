@@ -57,7 +57,7 @@ func (j *judge) withoutFailover() (times []harness.Interval) {
 		}
 
 		began := max(f.From, f.InForce)
-		if f.To-began < j.Bounds.Leader || f.Fault.Kind == fault.Chain {
+		if f.To-began < j.Bounds.Leader || f.Fault.Directs() {
 			continue
 		}
 

@@ -74,7 +74,8 @@ func TestAChainExplainsALowerTermOnlyAtANodeThatItHasRemoved(t *testing.T) {
 	f := fault.Record{Fault: fault.Fault{Kind: fault.Chain}, Nodes: []string{"n1", "n2"}}
 	f.Chain = &chain.Record{Rounds: []chain.Round{{Reigns: []chain.Reign{reign}}}}
 	for node, want := range map[string]bool{"n1": false, "n2": true} {
-		if got := explains(f, harness.Finding{Rule: harness.TermMonotonic, Node: node}); got != want {
+		left := withoutExplained([]harness.Finding{{Rule: harness.TermMonotonic, Node: node}}, []fault.Record{f})
+		if got := len(left) == 0; got != want {
 			t.Errorf("%s: got %v, want %v", node, got, want)
 		}
 	}

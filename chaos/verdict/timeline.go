@@ -242,7 +242,7 @@ func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.
 		for _, part := range liveness.Parts(f) {
 			gaps = append(gaps, liveness.Leaderless(part, seen)...)
 		}
-		if f.Fault.Kind == fault.Chain || f.Fault.Kind.Type().Impact.Later || !expectsElection(f, spans) || f.Evidence.Outcome != fault.Verified {
+		if f.Fault.Directs() || f.Fault.Kind.Type().Impact.Later || !expectsElection(f, spans) || f.Evidence.Outcome != fault.Verified {
 			continue
 		}
 

@@ -161,7 +161,7 @@ func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) 
 
 // clientWaits returns the times between two successes of a client that tries all nodes. In a chain, a client does not choose its node.
 func (p *progress) clientWaits() (waits []wait) {
-	chains := timesOf(p.Faults, func(f fault.Record) bool { return f.Fault.Kind == fault.Chain })
+	chains := timesOf(p.Faults, func(f fault.Record) bool { return f.Fault.Directs() })
 
 	for _, client := range p.TryAll {
 		own := p.load.only(func(op *operation) bool { return op.Client == client && !listened(*op) })

@@ -117,6 +117,7 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 		}
 
 		c.runRound(ctx)
+		c.round().To = c.now()
 		if ctx.Err() != nil {
 			c.miss("the chain was stopped")
 			break

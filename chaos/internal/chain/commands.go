@@ -150,7 +150,6 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	case s.Does == Transfer && !harness.Performs(c.System, harness.TransferTask):
 		event.Peer = "a node of its choice"
 	}
-	noted := len(c.round().Steps)
 	c.note(event)
 
 	healthy := c.healthy(ctx)
@@ -171,7 +170,6 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	}
 
 	if err := *cmd.result.Load(); err != nil {
-		c.round().Steps[noted].Failed = err.Error()
 		c.miss("%s did not execute %s %s: %v", at, s.Does, node, err)
 	}
 }

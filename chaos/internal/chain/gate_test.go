@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"raftlab/harness"
 	"raftlab/internal/containers"
 )
 
@@ -161,5 +162,26 @@ func TestGossipPassesButIsNoRoundOfMessages(t *testing.T) {
 	counted := c.pass(t.Context(), anyLink)
 	if counted || w.arrived[1] != "ping" {
 		t.Errorf("the round counts: %v, and %q has arrived", counted, w.arrived[1])
+	}
+}
+
+func TestALinkOpensWithTheHealOfItsLastCut(t *testing.T) {
+	w := closedWire()
+	must(t, w.gate.openOnly(t.Context(), anyLink))
+	link := harness.Link{From: "n1", To: "n2"}
+	first, _ := w.gate.cut(t.Context(), []harness.Link{link})
+	second, _ := w.gate.cut(t.Context(), []harness.Link{link})
+
+	w.send(0, "A")
+	must(t, first.Heal(t.Context()))
+	w.send(0, "B")
+	held, _ := second.Dropped(t.Context())
+	if w.arrived[0] != "" || held[link] != 2 {
+		t.Errorf("under the second cut, %q has arrived, and %d messages were held", w.arrived[0], held[link])
+	}
+
+	must(t, second.Heal(t.Context()))
+	if w.arrived[0] != "AB" {
+		t.Errorf("after both heals, %q has arrived", w.arrived[0])
 	}
 }

@@ -49,6 +49,7 @@ type Span struct {
 // Round is one execution of the plan.
 type Round struct {
 	From   time.Duration `json:"from_ns"`
+	To     time.Duration `json:"to_ns,omitempty"` // when its heal began; b8737008 has not recorded this
 	Reigns []Reign       `json:"reigns"`
 	Missed string        `json:"missed,omitempty"` // why the situation of the plan did not arise; empty if it did
 	// Met says for each item that was executed whether its condition came true.
@@ -119,8 +120,6 @@ type Event struct {
 	Count int           `json:"count,omitempty"` // of writes, of disk calls, or of the pieces of a transfer
 	Fault string        `json:"fault,omitempty"` // as in a schedule, if a step has named its type
 	When  string        `json:"when,omitempty"`  // the moment of a fault, such as "at disk call 2 of its vote"
-	// Failed says why a command is no evidence: it was refused, or had no effect.
-	Failed string `json:"failed,omitempty"`
 }
 
 // Removals are the events in which a leader is asked to remove a node.

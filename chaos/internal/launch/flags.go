@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/promise"
 	"raftlab/harness/workload"
 )
 
@@ -71,7 +71,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 		"number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
 	s.StringVar(&f.NotPromised, "not-promised", "",
 		"what the system does not promise, so that a hunt does not test it: "+
-			strings.Join(swarm.Promises(), ", ")+", or types of faults")
+			strings.Join(promise.Names(), ", ")+", or types of faults")
 	s.StringVar(&f.Faults, "faults", "",
 		"run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
 	s.DurationVar(&f.For, "for", time.Minute, "with --faults: length of the run")
@@ -132,7 +132,7 @@ func (f *Flags) registerNodes(s *pflag.FlagSet) {
 func (f *Flags) registerLimits(s *pflag.FlagSet) {
 	s.StringVar(&f.Promised, "promised", "",
 		"where an outage is a FAIL and no warning, although plain Raft need not serve: "+
-			strings.Join(humanize.Strings(liveness.Promises), ", ")+", or all")
+			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, or types of faults")
 	s.BoolVar(&f.KeepGoing, "keep-going", false, "do not end the run of a cluster early when it has failed; known findings of a hunt imply this")
 	s.DurationVar(&f.Bounds.Leader, "leader-within", 0,
 		"FAIL if a majority of the nodes is connected, but has no leader for longer than this time; "+

@@ -15,6 +15,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"raftlab/chaos/internal/humanize"
@@ -96,12 +97,19 @@ func Resolve(r Request) (*Plan, error) {
 }
 
 func (p *Plan) checkRanges() error {
-	if _, err := swarm.ParseExceptions(p.NotPromised); err != nil {
+	notPromised, err := swarm.ParseExceptions(p.notPromised())
+	if err != nil {
 		return usage("--not-promised: %w", err)
 	}
 	if _, err := liveness.Parse(p.Promised); err != nil {
 		return usage("--promised: %w", err)
 	}
+	for word := range strings.FieldsSeq(strings.ReplaceAll(p.Promised, ",", " ")) {
+		if slices.Contains(notPromised, word) {
+			return usage("%s is promised and not promised; give --not-promised a list without it", word)
+		}
+	}
+
 	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
 		Within("value-size", p.ValueSize, 0, 1<<20), Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))
 }

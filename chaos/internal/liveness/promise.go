@@ -1,25 +1,23 @@
 package liveness
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/promise"
 	"raftlab/harness"
-	"raftlab/harness/suggest"
 )
 
 // Promise names a situation in which the plain Raft of the paper need not serve, although a majority is connected.
 type Promise string
 
 const (
-	PartialPartitions    Promise = "partial-partitions"
-	AsymmetricPartitions Promise = "asymmetric-partitions"
-	FastClocks           Promise = "fast-clocks"
-	BadDisks             Promise = "bad-disks"
-	RemovedNodes         Promise = "removed-nodes"
+	PartialPartitions    Promise = promise.PartialPartitions
+	AsymmetricPartitions Promise = promise.AsymmetricPartitions
+	FastClocks           Promise = promise.FastClocks
+	BadDisks             Promise = promise.BadDisks
+	RemovedNodes         Promise = promise.RemovedNodes
 )
 
 // Promises lists all of them.
@@ -40,18 +38,14 @@ func (p Promise) Situation() string { return promiseTexts[p].situation }
 // Remedy says how a store can keep the promise.
 func (p Promise) Remedy() string { return promiseTexts[p].remedy }
 
-// Parse returns the promises in lists whose words are separated by commas or spaces. The word "all" stands for each.
+// Parse returns the promises in lists whose words are separated by commas or spaces. See promise.ExtrasNamed for the words.
 func Parse(lists ...string) (promises []Promise, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(lists, " "), ",", " ")) {
-		switch {
-		case word == "all":
-			promises = fault.Union(promises, Promises)
-		case slices.Contains(Promises, Promise(word)):
-			promises = fault.Union(promises, []Promise{Promise(word)})
-		default:
-			known := humanize.Strings(Promises)
-			return nil, fmt.Errorf("%q is not known; %s", word, suggest.Hint(word, known, "use "+humanize.List(known)+", or all"))
+		err = promise.Check(word, "all")
+		if err != nil {
+			return nil, err
 		}
+		promises = withNames(promises, promise.ExtrasNamed(word))
 	}
 	return promises, nil
 }
@@ -59,14 +53,7 @@ func Parse(lists ...string) (promises []Promise, err error) {
 // NamedBy returns the promises that a user asks for who names these faults. The steps of a chain name none.
 func NamedBy(faults ...fault.Fault) (promises []Promise) {
 	for _, f := range faults {
-		named := ofNodes(f.Kind)
-		switch {
-		case f.Kind == fault.OneWay:
-			named = []Promise{AsymmetricPartitions}
-		case f.Kind == fault.Bridge, f.Kind == fault.Ring, f.Kind == fault.Partition && f.Params["from"] != "":
-			named = []Promise{PartialPartitions}
-		}
-		promises = fault.Union(promises, named)
+		promises = withNames(promises, promise.ExtrasFor(f))
 	}
 	return promises
 }
@@ -78,7 +65,9 @@ func Needed(faults []fault.Record) (promises []Promise) {
 	for _, f := range faults {
 		lost = lost.And(f.Effect)
 		members = fault.Union(members, f.Members)
-		promises = fault.Union(promises, ofNodes(f.Fault.Kind))
+		if f.Fault.Kind.Type().Impact.Cut == nil { // cuts count together
+			promises = withNames(promises, promise.ExtrasFor(f.Fault))
+		}
 
 		span, _ := SpanOf(f)
 		if len(span.Fast) > 0 {
@@ -94,17 +83,11 @@ func Needed(faults []fault.Record) (promises []Promise) {
 	return append(ofLinks(lost.Cut, fault.Except(members, lost.Down)), promises...)
 }
 
-func ofNodes(kind fault.Kind) []Promise {
-	impact := kind.Type().Impact
-	switch {
-	case impact.Timers:
-		return []Promise{FastClocks}
-	case impact.Nodes == fault.Blocked, kind == fault.DiskFilled, kind == fault.DiskError:
-		return []Promise{BadDisks}
-	case impact.Nodes == fault.Removed:
-		return []Promise{RemovedNodes}
+func withNames(promises []Promise, names []string) []Promise {
+	for _, name := range names {
+		promises = fault.Union(promises, []Promise{Promise(name)})
 	}
-	return nil
+	return promises
 }
 
 // ofLinks returns nothing if the cuts divide the running nodes into groups that hear nothing of each other.

@@ -41,12 +41,15 @@ several workloads. Random runs get the rest; in virtual time with one workload, 
 A hunt with --until list has no rounds.
 
 X is the node of the round. Large values have 8 KiB, so that a snapshot exceeds a socket buffer. A long backlog has 67 writes in place of 13.
+Only a hunt without partitions has the values disk error and disk delay.
 `
 
 const stepsIntroduction = `
 ## Steps
 
 A step is WORD:NODE. If its condition does not come true, the round goes on, but is *not reached*. A stall ends the round.
+WORD may also be a [type of fault](faults.md), as in disk-full:leader or delay:all+delay=80ms; add, remove and transfer are the commands below.
+Each fault needs its evidence. A round is also not reached if all faults of one type met no message or disk call.
 A node is *healthy* if it runs, and has no cut and no hung disk; a link does not heal it.
 The lab demands progress only from nodes that are a majority of each configuration that may be in force.
 `

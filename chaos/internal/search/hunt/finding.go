@@ -31,7 +31,7 @@ func FaultsOf(run schedule.Schedule) (names []string) {
 		if files := e.Fault.Params["file"]; files != "" {
 			name += " in " + files
 		}
-		hitsMajority := (target == fault.All || target == fault.Majority) && e.Fault.Kind != fault.Chain
+		hitsMajority := (target == fault.All || target == fault.Majority) && !e.Fault.Directs()
 		if hitsMajority && e.Fault.Kind.Type().Impact.StopsProcess() {
 			name += findings.OfMajority
 		}

@@ -9,8 +9,7 @@ import (
 	"raftlab/chaos/internal/chain"
 )
 
-// version is that of a file whose faults are exact. Up to b8737008, a file had none. The first commit with version 2 is the one that
-// has added this file.
+// version is that of a file whose faults are exact. Up to b8737008, a file had none. Version 2 begins with 4c2df3b7.
 const version = 2
 
 // asInVersion1 gives each chain the parts that a file without a version names for it: a partition, and all that its plan had asked for,
@@ -27,7 +26,7 @@ func asInVersion1(records []fault.Record) []fault.Record {
 			records[i].Parts = []fault.Record{}
 			for _, round := range r.Chain.Rounds {
 				for n, at := range round.Began {
-					records[i].Parts = append(records[i].Parts, askedFor(r.Fault, plan[:n+1], at)...)
+					records[i].Parts = append(records[i].Parts, askedFor(r.Fault, plan[:min(n+1, len(plan))], at)...)
 				}
 			}
 		}

@@ -34,6 +34,10 @@ func TestAScenarioThatDoesNotFitIsNamedWithTheReason(t *testing.T) {
 		{Subject{Leader: true, NotPromised: Exceptions{"durability"}}, "voter-restart", "power-loss", "promise durability"},
 		{Subject{Leader: true, NotPromised: Exceptions{"restarts"}}, "deposed-leader", "voter-restart", "promise restarts"},
 		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "deposed-leader", "lossy-restarts", majorityRestarts},
+		{Subject{Leader: true, NotPromised: Exceptions{"durability"}}, "compaction-crash", "torn-tail", "promise durability"},
+		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "leader-down", "full-restart", majorityRestarts},
+		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "interrupted-snapshot", "voter-restart", majorityRestarts},
+		{Subject{Leader: true, NotPromised: Exceptions{"bad-disks"}}, "power-loss", "leader-disk-hangs", "promise bad-disks"},
 		{Subject{Leader: true, NotPromised: Exceptions{"partition"}}, "full-restart", "figure-8", "survive partition"},
 		{Subject{Leader: true, NotPromised: Exceptions{"chain"}}, "isolated-node", "figure-8", "survive chain"},
 		{Subject{Leader: true, Only: []string{"partition", "crash one"}}, "deposed-leader", "voter-restart", "--faults"},
@@ -54,6 +58,23 @@ func TestEachScenarioHasTheLoadThatTheUserHasFixed(t *testing.T) {
 		run := s.ScenarioRun(scenario, 1, true).Schedule
 		if err := run.Validate(); err != nil || run.Load.Clients != 3 || run.Load.Rate != 10 || run.Load.ValueSize > 0 {
 			t.Errorf("%s, seed 1: %v:\n%s", scenario.Name, err, run)
+		}
+	}
+}
+
+func TestOneSelectedTypeOfFaultGetsRoundsWithOnlyThisType(t *testing.T) {
+	for _, kind := range []fault.Kind{fault.DiskError, fault.DiskHang, fault.Crash, fault.PowerCut, fault.Pause, fault.OneWay} {
+		s := spaceOfThree(t, Subject{Leader: true, Only: []string{string(kind)}})
+		g := s.Rounds(func(string) bool { return true }, nil)
+		if g == nil {
+			t.Errorf("%s has no rounds", kind)
+			continue
+		}
+
+		run, _ := s.RoundsRun(g, 1)
+		faults := run.Schedule.Planned()
+		if len(faults) == 0 || slices.ContainsFunc(faults, func(f fault.Fault) bool { return f.Kind != kind }) {
+			t.Errorf("seed 1: the rounds for %s have %v", kind, faults)
 		}
 	}
 }

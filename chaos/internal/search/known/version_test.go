@@ -1,0 +1,40 @@
+package known
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/verdict"
+)
+
+func TestOnlyAFileWithoutAVersionTakesEachChainForAPartition(t *testing.T) {
+	var run verdict.Result
+	run.Faults = []fault.Record{{
+		Fault: fault.Fault{Kind: fault.Chain, Params: map[string]string{"plan": "kill:b"}},
+		Chain: &chain.Record{Rounds: []chain.Round{{Met: []bool{true}, Began: []time.Duration{0}}}},
+		Parts: []fault.Record{{Fault: fault.Fault{Kind: fault.Crash}}},
+	}}
+	symptom := failure.Symptom{Check: verdict.Check{Name: "linearizable"}}
+
+	for _, exact := range []bool{false, true} {
+		text, _ := Text([]Finding{{Check: "linearizable", Faults: Faults{fault.Crash, fault.Partition}, Entries: []string{All}, Exact: exact}})
+		read, err := parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if accepts := read[0].Covers(symptom, run); accepts == exact {
+			t.Errorf("this file accepts a run with only a kill: %t\n%s", accepts, text)
+		}
+	}
+}
+
+func TestAFileOfALaterVersionIsRefused(t *testing.T) {
+	_, err := parse([]byte("version: 3\nfindings: []"))
+	if err == nil || !strings.Contains(err.Error(), "version: 2") {
+		t.Errorf("got the error %v", err)
+	}
+}
