@@ -130,7 +130,8 @@ func (p *run) addFaults(all []*scheduledFault, random *rand.Rand) []*scheduledFa
 		t := &scheduledFault{event: event, begun: make(chan struct{}), effective: make(chan struct{}), done: make(chan struct{})}
 		t.Injection = fault.Injection{
 			Record:  fault.Record{Number: len(all) + 1, Fault: event.Fault, Text: event.Fault.String(), Brief: event.For < briefBelow},
-			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load, Patience: p.stallMax, IsOverdue: p.isOverdue, Past: p.active.past,
+			Cluster: p.Cluster, System: p.System, Front: p.front, Load: p.load, Monitor: p.monitor,
+			Patience: p.stallMax, IsOverdue: p.isOverdue, Past: p.active.past,
 			Commands: p.commands,
 			// Each fault has its own random numbers, so that its targets do not depend on earlier faults.
 			Random: schedule.Random(random.Uint64(), schedule.TargetStream),

@@ -93,7 +93,7 @@ func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
 	config := chain.Config{
 		Cluster: i.Cluster, System: i.System, Load: i.Load, Nodes: i.Members, Random: i.Random,
 		Zero: c.stage.zero, Inject: c.stage.inject, Operator: i.operator(),
-		Patience: i.Patience, IsOverdue: i.IsOverdue, ReplacesRemoved: i.Fault.replacesRemoved(i.System),
+		Monitor: i.Monitor, Patience: i.Patience, IsOverdue: i.IsOverdue, ReplacesRemoved: i.Fault.replacesRemoved(i.System),
 	}
 	if i.Past != nil {
 		for _, earlier := range i.Past() {

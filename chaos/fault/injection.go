@@ -115,9 +115,10 @@ type Injection struct {
 	Record
 	Cluster harness.Cluster
 	System  harness.System
-	Front   *proxy.Clients // the proxy between clients and nodes; nil if no fault in the schedule needs it
-	Load    *harness.Load  // the clients; nil if the fault is injected by hand
-	Random  *rand.Rand     // seeded with the seed of the run and the number of the fault
+	Front   *proxy.Clients   // the proxy between clients and nodes; nil if no fault in the schedule needs it
+	Load    *harness.Load    // the clients; nil if the fault is injected by hand
+	Monitor *harness.Monitor // on the clock of the history; may be nil
+	Random  *rand.Rand       // seeded with the seed of the run and the number of the fault
 	Seen    Observations
 	// Patience returns how long a stall must last until the rule of progress can decide. A chain keeps a stalled situation for so long.
 	// It is nil if the fault is injected by hand.

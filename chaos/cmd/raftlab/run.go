@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/overload"
@@ -244,7 +245,7 @@ func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported er
 		if exists(report.FileName) && exists("nodes") {
 			fmt.Fprintf(stdout, "report  %s\n", dir.Path(report.FileName))
 		}
-		if exists(harness.HistoryFile) {
+		if exists(harness.HistoryFile) && !child.InHunt() { // a hunt has its own command, and this one reads the project again
 			fmt.Fprintf(stdout, "repeat  %s\n", p.Command())
 		}
 	}

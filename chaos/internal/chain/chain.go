@@ -33,6 +33,8 @@ type Config struct {
 	Patience func() time.Duration
 	// IsOverdue reports whether a wait has used up a bound, in time or in messages. If it is nil, only the time counts.
 	IsOverdue func(pending.Wait, time.Duration) bool
+	// Monitor may be nil. The chain takes its samples where they are as good as own requests.
+	Monitor *harness.Monitor
 	// ReplacesRemoved lets an empty node take the place of a removed one. Otherwise, the same node returns with its data.
 	ReplacesRemoved bool
 
@@ -140,7 +142,7 @@ func (c *Chain) prepare(ctx context.Context) (obstacle string) {
 		return "the cluster had not recovered from an earlier chain"
 	}
 
-	seen := c.statuses(ctx, c.Nodes)
+	seen := c.statusesSince(ctx, c.now()-2*reaction)
 	c.members = newMembers(c.Nodes, seen)
 	c.leader = seen.leader(c.Nodes)
 
@@ -220,8 +222,7 @@ func (c *Chain) catchUp(ctx context.Context) bool {
 		if !c.requireProgress(ctx, c.Nodes) {
 			return false
 		}
-		sleep.For(ctx, sampling)
-		if c.statuses(ctx, c.Nodes).leader(c.Nodes) == c.leader {
+		if c.nextSamples(ctx).leader(c.Nodes) == c.leader {
 			break
 		}
 	}

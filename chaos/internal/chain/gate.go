@@ -21,6 +21,7 @@ type gate struct {
 	cuts    []*gateCut // they close links, whatever `open` says
 	queues  []*queue   // the oldest first
 	usesTCP bool       // one node has sent another something over TCP
+	passed  int        // number of pieces and messages that it has let through
 }
 
 // queue is what waits in one direction of one connection.
@@ -69,6 +70,7 @@ func (g *gate) holds(p containers.Piece, datagram bool) bool {
 
 	g.usesTCP = g.usesTCP || !datagram
 	if !g.enqueue(p, link, datagram) {
+		g.passed++
 		return false
 	}
 	for _, cut := range g.cuts {
@@ -96,6 +98,12 @@ func (g *gate) enqueue(p containers.Piece, link harness.Link, datagram bool) boo
 // passes reports whether a link is open and not cut. The caller holds g.mu.
 func (g *gate) passes(link harness.Link) bool {
 	return g.open(link) && !slices.ContainsFunc(g.cuts, func(c *gateCut) bool { return c.closes(link) })
+}
+
+func (g *gate) passedSoFar() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.passed
 }
 
 // admit lets the gate hold the messages of a new node too.
@@ -150,6 +158,7 @@ func (g *gate) deliver(ctx context.Context, messages ...message) error {
 		}
 
 		g.mu.Lock()
+		g.passed++
 		m.data = m.data[m.size:]
 		g.queues = slices.DeleteFunc(g.queues, func(q *queue) bool { return len(q.data) == 0 })
 		g.mu.Unlock()

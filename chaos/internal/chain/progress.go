@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/liveness/pending"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -118,8 +117,9 @@ func (c *Chain) awaitService(ctx context.Context, group []string, services ...pe
 	isFailover := !slices.Contains(group, c.leader)
 	var probes batch
 	var tracker pending.Tracker
+	findLeader := c.leaderFinder(group)
 	return c.awaitDemand(ctx, &tracker, pending.Demand{Services: services}, limit, func([]pending.Wait) bool {
-		leader := operator.LatestLeader(c.statuses(ctx, group))
+		leader := findLeader(ctx)
 		if leader != "" && isFailover && c.record.Election == 0 {
 			c.record.Election = max(time.Since(began), statusMax)
 		}

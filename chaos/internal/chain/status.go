@@ -35,13 +35,17 @@ func (c *Chain) statuses(ctx context.Context, nodes []string) statuses {
 
 	all := statuses{}
 	for i, node := range nodes {
-		if status := answers[i]; errs[i] == nil {
-			all[node] = status
-			c.latest[node] = status
-			c.noteInstall(node, status)
+		if errs[i] == nil {
+			all[node] = answers[i]
+			c.noteStatus(node, answers[i])
 		}
 	}
 	return all
+}
+
+func (c *Chain) noteStatus(node string, status harness.Status) {
+	c.latest[node] = status
+	c.noteInstall(node, status)
 }
 
 // status is empty if the node does not answer.

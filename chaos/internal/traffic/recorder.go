@@ -101,13 +101,21 @@ func (r *Recorder) add(e event, data []byte) {
 	if r.conns == nil && len(r.backlog) < backlogMax {
 		err := r.spool.add(r.Dir, data)
 		if err == nil {
-			r.backlog = append(r.backlog, e)
+			r.postpone(e)
 			return
 		}
 	}
 
 	r.decodeBacklog()
 	r.decode(e, data)
+}
+
+// postpone doubles a full backlog, because append would copy a long one much more often.
+func (r *Recorder) postpone(e event) {
+	if len(r.backlog) == cap(r.backlog) {
+		r.backlog = slices.Grow(r.backlog, len(r.backlog)+1)
+	}
+	r.backlog = append(r.backlog, e)
 }
 
 // Close forgets the messages that are not decoded yet.

@@ -55,9 +55,13 @@ func (t *thread) run(request int) stop {
 			t.ended(status)
 			return elsewhere
 
-		case event == unix.PTRACE_EVENT_SECCOMP || event == unix.PTRACE_EVENT_STOP || status.StopSignal() == tracee.AtCall:
+		case event == unix.PTRACE_EVENT_SECCOMP: // isFreeLookup has loaded the registers
+			t.atEntry = true
+			return atCall
+
+		case event == unix.PTRACE_EVENT_STOP || status.StopSignal() == tracee.AtCall:
 			t.Load()
-			t.atEntry = event == unix.PTRACE_EVENT_SECCOMP
+			t.atEntry = false
 			return atCall
 
 		case event == unix.PTRACE_EVENT_EXEC:
