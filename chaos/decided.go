@@ -37,6 +37,8 @@ const (
 	// lastLookMin is the time that the nodes of a decided run get to agree, and then for their final reads. These tell a lost write
 	// from a stale read.
 	lastLookMin = 2 * time.Second
+	// lastLookInFlood replaces it while the nodes flood each other, when a second costs as much as many runs.
+	lastLookInFlood = 50*time.Millisecond + 719
 )
 
 var errDecided = errors.New("the run had already failed")
@@ -205,9 +207,13 @@ func (p *run) lastLook(ctx context.Context) (context.Context, context.CancelFunc
 
 	ctx, end := context.WithCancelCause(ctx)
 	forget := context.AfterFunc(p.undecided, func() {
-		if sleep.For(ctx, max(lastLookMin, 2*p.pace.now().Election)) {
-			end(errDecided)
+		if !sleep.For(ctx, lastLookInFlood) {
+			return
 		}
+		if !p.traffic.Work(p.zero).IsBusy(p.recorder.Now()) {
+			sleep.For(ctx, max(lastLookMin, 2*p.pace.now().Election)-lastLookInFlood)
+		}
+		end(errDecided)
 	})
 	return ctx, func() {
 		forget()

@@ -114,7 +114,7 @@ func (p *run) stallMax() time.Duration {
 
 // isOverdue reports whether a wait has used up a bound, in time or in messages.
 func (p *run) isOverdue(w pending.Wait, bound time.Duration) bool {
-	return p.recorder.Now()-w.From >= bound || p.floods(w, bound)
+	return p.recorder.Now()-w.From >= bound || p.floods(w, min(bound, p.boundOf(w)))
 }
 
 func (p *run) floods(w pending.Wait, bound time.Duration) bool {

@@ -84,6 +84,7 @@ func (p *progress) unlessUnproven(c Check, exempt []harness.Interval) Check {
 		case w.lag.Lack == pending.Status:
 			return c.with(Unknown, w.String()+"; no client hung there, so see whether its status works, or set --recovery if it starts slowly")
 		case p.floodOf(w) != nil:
+			p.result.UnprovenFlood = p.floodOf(w)
 			return c.with(Unknown, p.stallOf(w).Sentence+"; but clients did not try enough to prove a stall")
 		}
 	}

@@ -82,6 +82,8 @@ type Summary struct {
 	ScheduleFrom time.Duration `json:"schedule_from_ns,omitempty"`
 	// LimitReached is the limit of the schedule if it has ended the faults, and otherwise zero.
 	LimitReached time.Duration `json:"limit_reached_ns,omitempty"`
+	// UnprovenFlood is nil unless a wait has used up its bound in messages, and the history does not prove the stall.
+	UnprovenFlood *liveness.Flood `json:"unproven_flood,omitempty"`
 	// Decided is nil unless the run has ended early, because it had failed.
 	Decided *Decision `json:"decided,omitempty"`
 	// Halt is nil unless the lab has killed the nodes to end the run.

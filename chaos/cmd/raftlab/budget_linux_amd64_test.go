@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
 	"raftlab/harness/testenv"
@@ -37,5 +38,16 @@ func TestAStoreWithoutSnapshotsIsAskedForOneOnlyOnce(t *testing.T) {
 	_, said := withSeedOne(t, "hunt", store, "--faults", "partition", "--until", "list", "--parallel", "1")
 	if runs := strings.Count(said, "PARTLY late-snapshot"); runs != 1 {
 		t.Errorf("seed 1: late-snapshot was missed in %d runs, want 1: %s", runs, said)
+	}
+}
+
+func TestAFloodWithoutProgressFailsLongBeforeItsBoundInTime(t *testing.T) {
+	testenv.Long(t)
+	neverBacksUp := exampleWith(t, "leader.go", "p.next = max(1, reply.Next)", "if p.inFlight < 20 { n.send(id) }")
+
+	r, output := scenarioResult(t, neverBacksUp, "deposed-leader")
+	isLivelock := r.Verdict == chaos.Fail && len(r.Stalls) > 0 && r.Stalls[0].Flood != nil
+	if !isLivelock || r.Speed.Virtual > 15*time.Second {
+		t.Errorf("seed 1: want a livelock within 15 virtual seconds, got %+v:\n%s", r.Speed, output)
 	}
 }

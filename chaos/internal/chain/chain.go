@@ -52,6 +52,7 @@ type Chain struct {
 	latest    statuses // the last answer of each node
 	renamed   []string // the files at whose renames earlier rounds have killed a node
 	exhausted bool     // a further round would only repeat an earlier one, or its stall
+	flooded   bool     // the last wait has used up its bound in messages
 
 	// The first error of the lab ends the context of Run, and with it all waits.
 	err  error
@@ -124,7 +125,8 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 			c.miss("the chain was stopped")
 			break
 		}
-		c.record.Broken = !c.catchUp(ctx)
+		hasLivelock := c.exhausted && c.flooded // a second wait would cost more than the first
+		c.record.Broken = hasLivelock || !c.catchUp(ctx)
 		c.requireInstalls()
 		obstacle = c.obstacle()
 	}

@@ -90,10 +90,9 @@ const boundsMax = 3
 func (c *Chain) awaitDemand(ctx context.Context, t *pending.Tracker, d pending.Demand, bound time.Duration, look func([]pending.Wait) bool) bool {
 	isOverdue := func(w pending.Wait) bool {
 		w.To = c.now()
-		if c.IsOverdue == nil {
-			return w.To-w.From >= bound
-		}
-		return c.IsOverdue(w, bound)
+		isLate := w.To-w.From >= bound
+		c.flooded = !isLate && c.IsOverdue != nil && c.IsOverdue(w, bound)
+		return isLate || c.flooded
 	}
 
 	d.Since = c.now()

@@ -76,6 +76,11 @@ func (w Work) Flood(wait harness.Interval, bound time.Duration, node string) (fl
 	return flood, flood.Messages > flood.Bound
 }
 
+// IsBusy reports whether a burst has just ended, so that the next one has likely begun.
+func (w Work) IsBusy(now time.Duration) bool {
+	return len(w.Bursts) > 0 && now-w.Bursts[len(w.Bursts)-1].At <= 2*BurstLength
+}
+
 func (f Flood) String() string {
 	return fmt.Sprintf("a livelock: %s sent %s messages to %s in this time, and %s use up the bound",
 		f.From, humanize.Thousands(f.Messages), f.To, humanize.Thousands(f.Bound))

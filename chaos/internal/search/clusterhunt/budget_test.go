@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/child"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"
@@ -94,6 +95,38 @@ func TestAHuntThatSpendsMostOfItsBudgetWithoutAVerdictIsUnknown(t *testing.T) {
 		s, _, _ := hunted(t, healthy, withList, cheapRuns, burning(expensive, expensive, false))
 		if s.Verdict != want {
 			t.Errorf("seed 1: with the expensive run %d, got %s, want %s: %s", expensive, s.Verdict, want, s.Reason)
+		}
+	}
+}
+
+func TestASingleRunWithALivelockPreventsAPass(t *testing.T) {
+	flood := &liveness.Flood{Messages: 50_000}
+	for _, want := range []verdict.Verdict{verdict.Fail, verdict.Unknown} {
+		s, _, _ := hunted(t, healthy, func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+			subject.Virtual = true
+			h.Parallel = 1
+			h.Runs = 8
+
+			number := 0
+			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := system(healthy).execute(ctx, file, out, within)
+				number++
+				if number != 3 {
+					return r, err
+				}
+
+				r.Verdict = want
+				r.Checks = []verdict.Check{{Name: "availability", Verdict: want}}
+				if want == verdict.Fail {
+					r.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoCommit, Flood: flood}}
+				} else {
+					r.UnprovenFlood = flood
+				}
+				return r, err
+			}
+		})
+		if s.Verdict != want {
+			t.Errorf("seed 1: got %s, want %s: %s", s.Verdict, want, s.Reason)
 		}
 	}
 }

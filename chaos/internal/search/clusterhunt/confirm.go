@@ -13,9 +13,9 @@ import (
 
 // This file decides whether a variant counts against the system.
 //
-// A wrong answer is confirmed at once, because the record of its run proves it. A long wait can come from this machine, so it is repeated
-// alone, and is confirmed if it recurs. It is dismissed if it recurs in none of its tries, and only a repetition that was judged is a try.
-// Replicas that have differed are never dismissed.
+// A wrong answer or a livelock is confirmed at once, because the record of its run proves it. A long wait can come from this machine, so it
+// is repeated alone, and is confirmed if it recurs. It is dismissed if it recurs in none of its tries, and only a repetition that was judged
+// is a try. Replicas that have differed are never dismissed.
 //
 // A long wait has an excuse if the machine was overloaded, or if the system does not promise availability. An excused wait confirms
 // nothing. If it recurs alone, it persists. Without the promise, only a system that has not recovered for the final reads has failed, and a

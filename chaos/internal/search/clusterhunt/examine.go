@@ -120,10 +120,10 @@ func (s *searcher) tryCheaply(ctx context.Context, v *Variant) stage {
 	return v.search.begin(ctx, repeats)
 }
 
-// provesRepeat reports whether a variant needs no repetition before shrinking. The record of a run proves a wrong answer, and in virtual
-// time the first smaller run proves that it repeats.
+// provesRepeat reports whether a variant needs no repetition before shrinking. The record of a run proves a wrong answer or a livelock,
+// and in virtual time the first smaller run proves that it repeats.
 func (s *searcher) provesRepeat(v *Variant) bool {
-	return s.Space.Virtual && v.Safety && !v.OnlyOrdinary
+	return s.Space.Virtual && (v.Safety || v.Livelock) && !v.OnlyOrdinary
 }
 
 func (s *searcher) tryLast(ctx context.Context, v *Variant) {

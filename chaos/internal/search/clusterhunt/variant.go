@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/hunt"
@@ -57,6 +58,9 @@ func (s *searcher) newVariant(o *hunt.Outcome, part findings.Part) *Variant {
 
 	if !v.Safety {
 		v.Excuse = o.Excuse
+		v.Livelock = o.Excuse == "" && slices.ContainsFunc(o.Stalls, func(s liveness.Stall) bool {
+			return s.Flood != nil && slices.Contains(v.Checks, s.Check)
+		})
 	}
 	return v
 }

@@ -100,6 +100,9 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	case len(wrong) > 0:
 		u.Check = "excused: " + wrong[0].Name()
 		u.Reason = wrong[0].Reason
+	case o.UnprovenFlood != nil && !slices.Contains(s.Summary.NotPromised, swarm.Availability):
+		u.Check = summary.Livelock
+		u.Reason = "progress stopped in a run without a verdict, perhaps by " + o.UnprovenFlood.String()
 	case o.Expense != "":
 		u.Check = summary.TooExpensive
 		u.Reason = o.Expense

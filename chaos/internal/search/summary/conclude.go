@@ -65,6 +65,7 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	open := len(s.Findings) > 0 && !s.Findings[0].IsDismissed()
 	defeating := s.kinds(Injections.defeats)
 	expensive := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == TooExpensive })
+	livelock := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == Livelock })
 	mostlyWasted := s.Pace.Unjudged > s.Pace.Judged
 
 	switch {
@@ -80,6 +81,8 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return "a run failed again alone: " + Excuses[cmp.Or(s.Findings[0].Excuse, Overloaded)]
 	case open:
 		return "progress stopped in a run, and the hunt could not repeat this run often enough"
+	case livelock >= 0:
+		return s.Undecided[livelock].Reason
 	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns() || mostlyWasted):
 		return "a run was " + s.Undecided[expensive].Reason
 	case s.Scenarios.mostlyMissed() != "":

@@ -34,6 +34,7 @@ type Finding struct {
 	Persists int    `json:"persists,omitempty"` // those that failed in the same way, alone, but with an excuse
 	Excuse   Excuse `json:"excuse,omitempty"`   // of the first run
 	Exact    bool   `json:"exact,omitempty"`    // a repetition in virtual time was the same up to the violation
+	Livelock bool   `json:"livelock,omitempty"` // the first run had a flood without progress, which no busy machine can cause
 
 	Faults     []string `json:"faults"` // of the smallest schedule, until the violation: see faultsOf
 	Settings   []string `json:"settings,omitempty"`

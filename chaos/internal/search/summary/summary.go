@@ -99,6 +99,9 @@ type Undecided struct {
 // TooExpensive is the Undecided.Check of the runs that the hunt has ended because of their cost.
 const TooExpensive = "too expensive"
 
+// Livelock is the Undecided.Check of the runs with a verdict.Summary.UnprovenFlood.
+const Livelock = "livelock"
+
 // The outcomes of runs, beside the verdicts PASS, FAIL, UNKNOWN and ENVIRONMENT.
 const (
 	Partly   = "PARTLY" // see swarm.Partly; the summary counts only the faults with evidence
