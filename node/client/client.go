@@ -172,7 +172,8 @@ func (c *Client) Get(ctx context.Context, key string) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
-	v := Value{Data: a.body, ContentType: a.header.Get("Content-Type"), Version: versionOf(a.header.Get("Etag"))}
+	storedType, _, _ := strings.Cut(a.header.Get("Content-Type"), ";") // without the charset, as in lists and watches
+	v := Value{Data: a.body, ContentType: storedType, Version: versionOf(a.header.Get("Etag"))}
 	if v.Version == 0 {
 		return Value{}, noVersion(key)
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,14 +44,14 @@ func (a *adminHandler) identity(x *exchange) *failure {
 
 // changeReply is the reply to a membership change. The fields "term" and "success" are for clients of PyRaft; see doc.go.
 type changeReply struct {
+	Message string     `json:"message,omitempty"` // set if there was no member to remove; first, so that a person sees it
 	Status  string     `json:"status"`
 	Success bool       `json:"success"`
 	Term    raft.Term  `json:"term"`
 	ID      string     `json:"id,omitempty"`
 	Address string     `json:"address"`
 	Voters  int        `json:"voters"`
-	Index   raft.Index `json:"index"`             // index of the latest configuration entry
-	Message string     `json:"message,omitempty"` // set if there was no member to remove
+	Index   raft.Index `json:"index"` // index of the latest configuration entry
 }
 
 // addPeer adds the node at the address in the path, and replies when the added node is a voter. A joining node repeats the request
@@ -228,7 +229,7 @@ func (a *adminHandler) expelPeer(ctx context.Context, address string, _ paramete
 	status := a.node.Status()
 	member, ok := memberAt(status.Configuration, address)
 	if !ok {
-		message := "no member has this address: it was already removed, or it never belonged to this cluster; GET /__pyraft/peers lists the members"
+		message := nothingRemoved(status.Configuration)
 		return changeReply{Message: message}, a.awaitCommitted(ctx)
 	}
 	reply := changeReply{ID: hexID(member.ID)}
@@ -245,6 +246,16 @@ func (a *adminHandler) expelPeer(ctx context.Context, address string, _ paramete
 		reply.Index, reply.Term, reply.Voters = applied.Index, applied.Term, next.Voters()
 	}
 	return reply, nil
+}
+
+// nothingRemoved lists the members, because the address at which a client reaches a node is often not that of the member.
+func nothingRemoved(c raft.Configuration) string {
+	var addresses []string
+	for _, m := range c.Members {
+		addresses = append(addresses, m.Address)
+	}
+	slices.Sort(addresses)
+	return "nothing was removed, because no member has this address; the members are " + strings.Join(addresses, ", ")
 }
 
 // awaitCommitted waits until the latest configuration is committed. Until the configuration is committed, a new leader can

@@ -136,7 +136,7 @@ func sendHeader(x *exchange, status int, contentType string, length int) bool {
 }
 
 func (s *shared) text(x *exchange, status int, lines string) {
-	s.sendBody(x, status, "text/plain; charset=utf-8", []byte(lines))
+	s.sendBody(x, status, typeUTF8, []byte(lines))
 }
 
 // setPosition sets the reply headers Raft-Index, Raft-Term and, if the leader is known, Raft-Leader.

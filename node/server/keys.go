@@ -196,7 +196,7 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 		return nil
 	}
 	if x.reply.budget == nil {
-		k.sendBody(x, http.StatusOK, item.ContentType, item.Value)
+		k.sendBody(x, http.StatusOK, servedType(item), item.Value)
 	} else {
 		k.sendValue(x, key, item)
 	}
@@ -205,7 +205,7 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 
 // sendValue sends a large value. Once the key has another value, only the reply keeps the old one in memory, and must pay for it.
 func (k *keyHandler) sendValue(x *exchange, key string, item kv.Item) {
-	k.sendReply(x, item.ContentType, item.Value, func() bool {
+	k.sendReply(x, servedType(item), item.Value, func() bool {
 		now, _, _ := k.store.Get(key)
 		return now.ModIndex == item.ModIndex || x.reply.tryReserve(k.values, len(item.Value))
 	})

@@ -24,6 +24,22 @@ const (
 	typeBinary = "application/octet-stream"
 )
 
+const typeUTF8 = typeText + "; charset=utf-8"
+
+// servedType returns the Content-Type of the reply to a GET. Browsers and Python's requests (get_encoding_from_headers) read text without a
+// charset as Latin-1. ASCII needs no charset, and JSON has none (RFC 8259 §11), so clients that compare these types keep working.
+func servedType(item kv.Item) string {
+	if item.ContentType != typeText {
+		return item.ContentType
+	}
+
+	beyondASCII := bytes.ContainsFunc(item.Value, func(r rune) bool { return r >= utf8.RuneSelf })
+	if beyondASCII && utf8.Valid(item.Value) {
+		return typeUTF8
+	}
+	return typeText
+}
+
 // storedType converts the Content-Type of a request to typeJSON, typeText or typeBinary.
 func storedType(h http.Header) (string, *failure) {
 	if coding := h.Get("Content-Encoding"); coding != "" && coding != "identity" {

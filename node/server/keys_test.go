@@ -26,6 +26,10 @@ func TestAValueIsReadBackAsItWasWritten(t *testing.T) {
 		{"application/json; charset=utf-8", ` "a/b" `, "application/json", `{"status":"ok","value": "a/b" }`},
 		{"application/x-www-form-urlencoded", `a=1&consistency=stale`, "text/plain", `{"status":"ok","value":"a=1\u0026consistency=stale"}`},
 		{"text/plain; charset=latin1", "caf\xe9", "text/plain", `{"status":"ok","value":null}`},
+		{"text/plain; charset=utf-8", "你好 café", "text/plain; charset=utf-8", ""},
+		{"application/x-www-form-urlencoded", "你好", "text/plain; charset=utf-8", ""},
+		{"text/plain", strings.Repeat("a", largeValue) + "é", "text/plain; charset=utf-8", ""},
+		{"application/json", `"你好"`, "application/json", ""},
 		{"text/html", "<script>alert(1)</script>", "application/octet-stream", ""},
 		{"image/svg+xml", "<svg/>", "application/octet-stream", ""},
 		{"", "a/b/c", "application/octet-stream", `{"status":"ok","value":"a/b/c"}`},
@@ -305,5 +309,25 @@ func TestRequestsTimeOutOnTheNodesClock(t *testing.T) {
 	callHandler(m.server, "GET", "/k?timeout=40s", "").want(t, 503)
 	if took := time.Since(began); took > 20*time.Second {
 		t.Errorf("a request with a timeout of 40 s waited %v, although the clock was set forward by 50 s", took)
+	}
+}
+
+func TestATransactionAcceptsTheContentTypeOfAReply(t *testing.T) {
+	m := startOne(t, nil)
+	do(t, m, "POST", txnPath, `{"then":[{"put":"k","value":"你好","content_type":"text/plain; charset=utf-8"}]}`).want(t, 200)
+
+	item, _, _ := m.store.Get("k")
+	if item.ContentType != typeText {
+		t.Errorf("the stored type is %q, want %s", item.ContentType, typeText)
+	}
+}
+
+func TestTheRefusalOfAMethodNamesTheRightOne(t *testing.T) {
+	m := startOne(t, nil)
+	for path, want := range map[string]string{"/k": "use PUT", "/v1/kv/a/b": "use PUT", "/metrics": "it allows GET"} {
+		refusal := do(t, m, "POST", path, "v").wantError(t, 405, "method_not_allowed")
+		if !strings.Contains(refusal.Message, want) {
+			t.Errorf("POST %s gets the message %q, want %q", path, refusal.Message, want)
+		}
 	}
 }

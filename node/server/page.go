@@ -42,6 +42,8 @@ func (p *pageHandler) serveHome(x *exchange) *failure {
 	for i, e := range entries {
 		reply.FirstKeys[i] = e.Key
 	}
+	p.markUnreachable(reply.Peers)
+
 	x.Header().Set("Vary", "Accept")
 	accept := x.r.Header.Get("Accept")
 	switch {
@@ -53,6 +55,21 @@ func (p *pageHandler) serveHome(x *exchange) *failure {
 		p.text(x, http.StatusOK, homeText(reply))
 	}
 	return nil
+}
+
+// markUnreachable works on a follower too: each node keeps a stream to each member, which ends when the member stops answering.
+func (p *pageHandler) markUnreachable(peers []peerReply) {
+	if p.peerStats == nil {
+		return
+	}
+
+	broken := map[string]bool{}
+	for _, stream := range p.peerStats().Peers {
+		broken[hexID(stream.ID)] = !stream.Connected
+	}
+	for i, peer := range peers {
+		peers[i].Unreachable = broken[peer.ID]
+	}
 }
 
 // plainHost matches Host headers that are safe in a shell command. In a Host header, net/http also accepts unsafe characters,
@@ -132,6 +149,9 @@ func (p peerReply) words() string {
 	}
 	if p.Active != nil && !*p.Active {
 		words += ", silent"
+	}
+	if p.Unreachable {
+		words += ", unreachable"
 	}
 	return words
 }

@@ -48,6 +48,9 @@ func TestANodeJoinsAndLeaves(t *testing.T) {
 	if now := leader.node.Status().ConfigurationIndex; !change.Success || now != last || !strings.Contains(change.Message, "no member has this address") {
 		t.Errorf("removing an unknown address got the reply %+v, and the configuration moved from entry %d to %d; want success, a message and no new entry", change, last, now)
 	}
+	if !strings.HasPrefix(change.Message, "nothing was removed") || !strings.Contains(change.Message, leader.address) {
+		t.Errorf("the message is %q, want one that says that nothing was removed, and lists the members", change.Message)
+	}
 	do(t, leader, "DELETE", "/__pyraft/peer/"+members[1].address, "").want(t, 200)
 	do(t, leader, "DELETE", "/__pyraft/peer/"+leader.address, "").wantError(t, 409, "last_voter")
 }

@@ -182,7 +182,13 @@ func (s *Server) noSuchMethod(w http.ResponseWriter, r *http.Request) {
 		s.fail(x, reservedName(r.URL.Path))
 		return
 	}
-	s.fail(x, refuse(http.StatusMethodNotAllowed, "method_not_allowed", "this route does not allow the method %s; the header Allow lists the methods that it allows", r.Method))
+
+	allowed := x.Header().Get("Allow") // set by httprouter
+	advice := "it allows " + allowed
+	if r.Method == http.MethodPost && strings.Contains(allowed, http.MethodPut) { // curl -d sends POST
+		advice = "use PUT, as in curl -X PUT"
+	}
+	s.fail(x, refuse(http.StatusMethodNotAllowed, "method_not_allowed", "this route does not allow the method %s; %s", r.Method, advice))
 }
 
 func reservedName(path string) *failure {

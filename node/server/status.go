@@ -66,6 +66,9 @@ type peerReply struct {
 	Next   raft.Index `json:"next,omitempty"`
 	State  string     `json:"state,omitempty"`
 	Active *bool      `json:"active,omitempty"`
+
+	// Unreachable is true if this node has no stream to the member. Only GET / sets it.
+	Unreachable bool `json:"unreachable,omitempty"`
 }
 
 func peerReplies(status node.Status) []peerReply {

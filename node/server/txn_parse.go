@@ -304,7 +304,11 @@ func putStep(what string, s kv.Step, fields map[string]any) (_ kv.Step, f *failu
 		return s, badTxn("%s: a put must have exactly one of the fields value and base64, and it must not be null", what)
 	}
 	if given, has := fields["content_type"].(string); has {
-		if s.ContentType = given; given != typeJSON && given != typeText && given != typeBinary {
+		if given == typeUTF8 { // a client writes back what it has read
+			given = typeText
+		}
+		s.ContentType = given
+		if given != typeJSON && given != typeText && given != typeBinary {
 			return s, badTxn("%s: the content type must be %s, %s or %s", what, typeJSON, typeText, typeBinary)
 		}
 	}

@@ -135,3 +135,13 @@ func TestWatchPrintsTheStateEachChangeAndThatItIsDown(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestGetShowsTheStoredTypeWithoutACharset(t *testing.T) {
+	m := start(t, "", t.TempDir())
+	mustRun(t, "put", "k", "你好", "--nodes", m.address)
+
+	got := mustRun(t, "get", "k", "--json", "--nodes", m.address)
+	if !strings.Contains(got, `"content_type":"text/plain"`) {
+		t.Errorf("raftd get prints %s, want the type text/plain", got)
+	}
+}

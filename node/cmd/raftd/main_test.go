@@ -247,3 +247,21 @@ func TestRefusedStreamsGetAJSONError(t *testing.T) {
 		}
 	}
 }
+
+func TestThePageOfEachNodeMarksOnlyTheDeadMember(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 3)
+	nodes[2].kill()
+
+	for _, n := range nodes[:2] {
+		await(t, func() string {
+			_, page := n.request("GET", "/", "")
+			_, rest, _ := strings.Cut(page, " at "+nodes[2].address)
+			state, _, _ := strings.Cut(rest, "\n")
+			if !strings.Contains(state, "unreachable") || strings.Count(page, "unreachable") != 1 {
+				return "only " + nodes[2].address + " must be unreachable:\n" + page
+			}
+			return ""
+		})
+	}
+}
