@@ -93,7 +93,8 @@ func restore(fsys vfs.FS, dir string, id *wal.Identity, backup io.Reader, machin
 		return s, err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	if s, err = snapshot.Decode(backup, func(s raft.Snapshot, state io.Reader) error { return load(machine, s, state) }); err != nil {
+	s, err = LoadBackup(backup, machine)
+	if err != nil {
 		for _, name := range created {
 			_ = fsys.Remove(name) // ignore the error: Remove fails if a starting node has created a file in the directory
 		}
@@ -105,6 +106,11 @@ func restore(fsys vfs.FS, dir string, id *wal.Identity, backup io.Reader, machin
 	s.Configuration, s.ConfigurationIndex = soleMember(id.ID, id.Address), s.Index
 	first.Configuration, first.ConfigurationIndex = s.Configuration, first.Index
 	return s, create(fsys, dir, *id, old, origin.Level, first, write)
+}
+
+// LoadBackup checks a whole backup, and replaces the state of the machine with it. It writes no file.
+func LoadBackup(backup io.Reader, machine StateMachine) (raft.Snapshot, error) {
+	return snapshot.Decode(backup, func(s raft.Snapshot, state io.Reader) error { return load(machine, s, state) })
 }
 
 // reserve takes the lock that a running node holds, so that no node can start before the end of Restore. It also creates the file

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"time"
 
 	"raftlab/node/kv"
@@ -41,6 +42,10 @@ func backup(args []string, stdout, stderr io.Writer) error {
 	if to.isStream() {
 		report, remains = stderr, "discard what was written"
 	}
+	if to.receives(report) {
+		report = io.Discard
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), *timeout)
 	defer cancel()
 	reply, err := from.get(ctx, "/__pyraft/snapshot/data")
@@ -50,6 +55,10 @@ func backup(args []string, stdout, stderr io.Writer) error {
 	defer reply.Body.Close()
 	s, size, err := to.save(ctx, *overwrite, reply.Body)
 	switch {
+	case errors.Is(err, errTerminal):
+		return fmt.Errorf("backup: %w", err)
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("backup: %w; %s; in a container, use docker compose exec -T with --out - >FILE", err, remains)
 	case errors.Is(err, storage.ErrExists):
 		return fmt.Errorf("backup: %w; choose another --out, or replace it with --overwrite", err)
 	case errors.Is(err, snapshot.ErrDamaged):
@@ -79,8 +88,8 @@ func (f *founder) flags(flags *flag.FlagSet) {
 	flags.StringVar(&f.advertise, "advertise", "", "`host:port` at which other nodes reach the node")
 }
 
-func (f *founder) check(flags *flag.FlagSet, more ...string) error {
-	if err := required(flags, append(more, "data", "advertise")...); err != nil {
+func (f *founder) check(flags *flag.FlagSet) error {
+	if err := required(flags, "data", "advertise"); err != nil {
 		return err
 	}
 	o := options{host: "127.0.0.1", port: 8000, advertise: f.advertise}
@@ -98,19 +107,32 @@ func (f *founder) next(stdout io.Writer) {
 func restore(args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("raftd restore", flag.ContinueOnError)
 	in := flags.String("in", "", "`file` that raftd backup has saved, perhaps compressed with gzip; - is the standard input")
+	verify := flags.Bool("verify", false, "only check that the backup can be restored, and write nothing; needs no --data and no --advertise")
 	var to founder
 	to.flags(flags)
 	if err := parseCommand(flags, args, stdout, stderr); err != nil {
 		return err
 	}
-	if err := to.check(flags, "in"); err != nil {
+	err := required(flags, "in")
+	if err == nil && !*verify {
+		err = to.check(flags)
+	}
+	if err != nil {
 		return err
 	}
+
 	file, err := openBackup(*in)
-	if err != nil {
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("restore: --in: %w; in a container, use docker compose run -T with --in - <FILE", err)
+	case err != nil:
 		return fmt.Errorf("restore: --in: %w", err)
 	}
 	defer file.Close()
+	if *verify {
+		return verifyBackup(*in, file, stdout)
+	}
+
 	store := kv.New()
 	id := wal.Identity{ID: raft.ID(randomID()), Cluster: raft.ClusterID(randomID()), Address: to.advertise}
 	s, cluster, err := storage.RestoreBackup(vfs.OS{}, to.data, id, file, store)
@@ -123,6 +145,18 @@ func restore(args []string, stdout, stderr io.Writer) error {
 	fmt.Fprintf(stdout, "restored  %d keys, all writes up to entry %d of term %d\n", store.Len(), s.Index, s.Term)
 	fmt.Fprintf(stdout, "cluster   %v, a new cluster\n", cluster)
 	to.next(stdout)
+	return nil
+}
+
+// verifyBackup loads a backup into memory, as a restore does.
+func verifyBackup(name string, file io.Reader, stdout io.Writer) error {
+	store := kv.New()
+	s, err := storage.LoadBackup(file, store)
+	if err != nil {
+		return fmt.Errorf("restore: %s cannot be restored: %w", name, err)
+	}
+
+	fmt.Fprintf(stdout, "verified  %d keys, all writes up to entry %d of term %d; nothing was restored\n", store.Len(), s.Index, s.Term)
 	return nil
 }
 

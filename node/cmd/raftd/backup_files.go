@@ -18,6 +18,11 @@ import (
 	"raftlab/raft"
 )
 
+const withoutTerminal = "add -T to docker compose exec or run, and leave out -t with docker, kubectl or ssh"
+
+// errTerminal refuses a terminal, which changes line ends and mixes messages into the data.
+var errTerminal = errors.New("a terminal would damage the backup, so use a file or a pipe: " + withoutTerminal)
+
 // destination is where raftd backup writes. Only a regular file is ever replaced. A link is followed, and everything else is a stream.
 type destination struct {
 	path    string
@@ -91,14 +96,30 @@ func (d destination) save(ctx context.Context, overwrite bool, from io.Reader) (
 
 func (d destination) stream(from io.Reader) (raft.Snapshot, error) {
 	if d.stdout != nil {
-		return snapshot.Decode(io.TeeReader(from, d.stdout), nil)
+		return copyBackup(d.stdout, from)
 	}
 	to, err := os.OpenFile(d.path, os.O_WRONLY, 0)
 	if err != nil {
 		return raft.Snapshot{}, err
 	}
-	s, err := snapshot.Decode(io.TeeReader(from, to), nil)
+	s, err := copyBackup(to, from)
 	return s, errors.Join(err, to.Close())
+}
+
+func copyBackup(to io.Writer, from io.Reader) (raft.Snapshot, error) {
+	if isTerminal(to) {
+		return raft.Snapshot{}, errTerminal
+	}
+	return snapshot.Decode(io.TeeReader(from, to), nil)
+}
+
+// receives reports whether text that is written to w would end up in the backup, as after 2>&1.
+func (d destination) receives(w io.Writer) bool {
+	info, err := os.Stat(d.path)
+	if file, ok := d.stdout.(*os.File); ok {
+		info, err = file.Stat()
+	}
+	return err == nil && isFileOf(w, info)
 }
 
 type byteCount int64
@@ -111,6 +132,9 @@ func (n *byteCount) Write(b []byte) (int, error) {
 // gzipMagic begins each gzip file (RFC 1952 §2.3.1).
 const gzipMagic = "\x1f\x8b"
 
+// messagePrefix begins each error and warning of raftd.
+const messagePrefix = "raftd: "
+
 // packers has the first bytes of the formats that raftd does not unpack, and a command that does.
 var packers = map[string]string{"\x28\xb5\x2f\xfd": "zstd -dc", "\xfd7zXZ": "xz -dc", "BZh": "bzip2 -dc", "\x04\x22\x4d\x18": "lz4 -dc", "PK\x03\x04": "unzip -p"}
 
@@ -122,6 +146,10 @@ func openBackup(name string) (_ io.ReadCloser, err error) {
 			return nil, err
 		}
 	}
+	if isTerminal(file) {
+		return nil, errors.Join(errTerminal, file.Close())
+	}
+
 	content := bufio.NewReader(file)
 	if _, err := content.Peek(1); err == io.EOF && name == "-" {
 		return nil, errors.New("the standard input is empty; check the command that should write the backup into it")
@@ -140,6 +168,9 @@ func unpacked(from *bufio.Reader) (io.Reader, error) {
 	head, err := from.Peek(8)
 	if err != nil && err != io.EOF {
 		return nil, err
+	}
+	if bytes.HasPrefix(head, []byte(messagePrefix)) { // a terminal has sent the refusal into the file, where the user has not seen it
+		return nil, errors.New("the file begins with a message of raftd instead of a backup; read it, and back up again without a terminal: " + withoutTerminal)
 	}
 	for magic, command := range packers {
 		if bytes.HasPrefix(head, []byte(magic)) {

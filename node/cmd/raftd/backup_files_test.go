@@ -65,3 +65,38 @@ func TestABackupReplacesNoLinkAndNoPipe(t *testing.T) {
 		t.Errorf("the backup into a pipe ended with %v", err)
 	}
 }
+
+func TestVerifyAcceptsOnlyAWholeBackupAndWritesNothing(t *testing.T) {
+	t.Parallel()
+	m := start(t, "", t.TempDir())
+	m.put("k", "one\ntwo")
+	whole, err := exec.Command(program, "backup", "--from", m.address, "--out", "-").CombinedOutput() // as with 2>&1
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, c := range map[string]struct {
+		input []byte
+		code  int
+		says  string
+	}{
+		"whole":     {whole, exitOK, "verified  1 keys"},
+		"cut":       {whole[:len(whole)-1], exitFailure, "cannot be restored"},
+		"changed":   {bytes.ReplaceAll(whole, []byte("two"), []byte("TWO")), exitFailure, "cannot be restored"},
+		"line ends": {bytes.ReplaceAll(whole, []byte("\n"), []byte("\r\n")), exitFailure, "cannot be restored"},
+		"refusal":   {[]byte("raftd: backup: a terminal"), exitFailure, "add -T"},
+	} {
+		verify := exec.Command(program, "restore", "--verify", "--in", "-", "--data", "new")
+		verify.Dir = t.TempDir()
+		verify.Stdin = bytes.NewReader(c.input)
+		out, err := verify.CombinedOutput()
+		if verify.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.says) {
+			t.Errorf("%s: --verify ended with %v and printed %s, want the exit code %d and %q", name, err, out, c.code, c.says)
+		}
+
+		files, err := os.ReadDir(verify.Dir)
+		if err != nil || len(files) > 0 {
+			t.Errorf("%s: --verify left the files %v (error %v)", name, files, err)
+		}
+	}
+}

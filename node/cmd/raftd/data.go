@@ -59,16 +59,6 @@ func word(text string) string {
 	return text
 }
 
-func isTerminal(stream any) bool {
-	file, ok := stream.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := file.Stat()
-	null, _ := os.Stat(os.DevNull) // SameFile accepts nil
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !os.SameFile(info, null)
-}
-
 func getKey(s *session) error {
 	s.printsJSON()
 	return s.request("KEY", 1, 1, func(ctx context.Context) error {
