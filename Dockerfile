@@ -30,6 +30,8 @@ COPY --from=build /out/raftd /out/raftlab-agent /
 COPY --from=build --chown=65532:65532 /out/data /data
 USER 65532:65532
 VOLUME /data
+# Any argument of `docker run` replaces CMD. With this variable, raftd then supplies the missing flags.
+ENV RAFTD_IMAGE_VOLUME=/data
 EXPOSE 8000
 ENTRYPOINT ["/raftd"]
-CMD ["--listen", ":8000", "--advertise", "localhost:8000", "--data", "/data"]
+CMD ["--listen", ":8000", "--advertise", "{hostname}:8000", "--data", "/data"]

@@ -40,6 +40,12 @@ func (j *joiner) findCluster(ctx context.Context, s *startupServer, pods *statef
 	}
 	waiting, cancel := context.WithTimeout(ctx, j.joinTimeout)
 	defer cancel()
+
+	warning := "waiting for a node of a cluster to answer"
+	if j.bootstrap {
+		warning += allMustRun
+	}
+
 	var unclear error // the latest reason why --join does not tell which nodes start together; the others may have given up since
 	for began := time.Now(); ; {
 		complete := pods == nil || pods.addPods(ctx)
@@ -62,7 +68,7 @@ func (j *joiner) findCluster(ctx context.Context, s *startupServer, pods *statef
 			last = pods.explainWait(last)
 		}
 		if time.Since(began) > quietTime {
-			j.logger.Warn("waiting for a node of a cluster to answer", "join", j.join, "timeout", j.joinTimeout, "last", last)
+			j.logger.Warn(warning, "join", j.join, "timeout", j.joinTimeout, "last", last)
 		}
 		if !pause(waiting) {
 			return false, cmp.Or(ctx.Err(), j.noClusterFound(time.Since(began), cmp.Or(unclear, last)))

@@ -397,3 +397,8 @@ func TestSIGTERMEndsANodeThatWaitsForItsClusterWithOneLogLine(t *testing.T) {
 		t.Errorf("after SIGTERM the node logged %q, want one line that says that it stopped", lines)
 	}
 }
+
+func TestANodeOfANewClusterSaysThatAllNodesMustRun(t *testing.T) {
+	n := launch(t, "", t.TempDir(), "--join", freeAddress(t), "--bootstrap")
+	n.awaitRefusal("starting", "only when all nodes in --join run")
+}

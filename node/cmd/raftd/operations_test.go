@@ -20,7 +20,9 @@ var (
 	guidePorts  = regexp.MustCompile(`\b80\d\d\b`)
 	// TestTheDocumentedCertificatesWork runs the commands of this section.
 	certificatesSection = regexp.MustCompile(`(?s)\n## Certificates\n.*?\n## `)
-	metricNames         = regexp.MustCompile(`\braftd?_[a-z_]+\b`)
+	// .ci/compose runs the commands of this section.
+	composeSection = regexp.MustCompile(`(?s)\n## Docker Compose\n.*?\n## `)
+	metricNames    = regexp.MustCompile(`\braftd?_[a-z_]+\b`)
 )
 
 // runPage runs all shell commands of a documentation page and then the commands in `more`. runPage replaces the ports in the
@@ -87,7 +89,8 @@ func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	page := read(t, "../../OPERATIONS.md", 290)
-	dir := runPage(t, certificatesSection.ReplaceAll(page, nil), "for port in 8021 8023; do curl -f http://127.0.0.1:$port/metrics >>metrics; done\n")
+	local := composeSection.ReplaceAll(page, nil)
+	dir := runPage(t, certificatesSection.ReplaceAll(local, nil), "for port in 8021 8023; do curl -f http://127.0.0.1:$port/metrics >>metrics; done\n")
 	metrics, err := os.ReadFile(filepath.Join(dir, "metrics"))
 	if err != nil {
 		t.Fatal(err)

@@ -78,6 +78,7 @@ const usage = `raftd runs one node of a replicated key-value store.
   raftd health [--ready] [--url URL]                        ask a node whether it is alive, or ready
   raftd backup --from URL --out FILE                        save all data of a running cluster
   raftd restore --in FILE --data DIR --advertise HOST:PORT  create a cluster of one node from a backup
+  raftd restore --in FILE --verify                          check a backup, and write nothing
   raftd recover --data DIR --advertise HOST:PORT            create a cluster of one node after the majority is lost
   raftd wal dump|verify DIR                                 print or check the log in a data directory
   raftd version                                             print the version
@@ -88,6 +89,9 @@ const (
 	snapshotEntriesDefault = 100_000
 	snapshotBytesDefault   = 64 << 20
 )
+
+// dataParent contains the default data directories.
+const dataParent = "raftd-data"
 
 const tokenUsage = "the `token` itself; other users of this machine can see the command line, so prefer --token-file or RAFTD_TOKEN"
 
@@ -175,6 +179,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	if name := emptyFlag(flags); name != "" {
 		return o, misused("--%s is empty: add a value, or remove the flag", name)
 	}
+	o.useImageDefaults(flags)
 	return o, o.validate()
 }
 
@@ -231,7 +236,7 @@ func (o *options) validate() error {
 		return misused("--data and --snapshot exclude each other: both set the data directory")
 	}
 	if o.data == "" {
-		o.data = filepath.Join(o.snapshot, "raftd-data", strings.NewReplacer(":", "-", "[", "", "]", "").Replace(o.advertise))
+		o.data = filepath.Join(o.snapshot, dataParent, strings.NewReplacer(":", "-", "[", "", "]", "").Replace(o.advertise))
 	}
 	return nil
 }

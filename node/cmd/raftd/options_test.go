@@ -62,3 +62,29 @@ func TestTheErrorAboutEqualTokensNamesTheirTwoSources(t *testing.T) {
 		}
 	}
 }
+
+func TestTheImageReplacesOnlyDefaultsThatCannotWorkInAContainer(t *testing.T) {
+	t.Setenv(volumeVariable, "/data")
+	t.Chdir("/")
+	host, err := os.Hostname()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for line, want := range map[string]string{
+		"--join n1:8000":                     ":8000 HOST:8000 /data",
+		"--log json":                         ":8000 HOST:8000 /data",
+		"--join n1:8000 --advertise n6:8000": ":8000 n6:8000 /data",
+		"--join n1:8000 --port 9 --data /d":  ":9 HOST:9 /d",
+		"--join n1:8000 --host n6":           "n6:8000 n6:8000 /data",
+		"--join localhost:8000 --port 9":     "127.0.0.1:9 127.0.0.1:9 /data",
+		"--data /d":                          "127.0.0.1:8000 127.0.0.1:8000 /d",
+		"--snapshot /d":                      "127.0.0.1:8000 127.0.0.1:8000 /d/raftd-data/127.0.0.1-8000",
+	} {
+		o, err := parseOptions(strings.Fields(line), io.Discard)
+		got := strings.Join([]string{o.listen, o.advertise, o.data}, " ")
+		if err != nil || got != strings.ReplaceAll(want, "HOST", strings.ToLower(host)) {
+			t.Errorf("%s gives %q and the error %v, want %q", line, got, err, want)
+		}
+	}
+}

@@ -37,6 +37,9 @@ type startupServer struct {
 // one request every 200 ms, a load balancer has two seconds to show its other nodes.
 const answersOfSharedName = 10
 
+// allMustRun continues the message of a waiting node that has --bootstrap.
+const allMustRun = "; a new cluster starts only when all nodes in --join run"
+
 // lent is the listener of the HTTP server in startupServer. Close keeps the port open for the server of the node.
 type lent struct{ *net.TCPListener }
 
@@ -157,11 +160,16 @@ func (s *startupServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	var reply any = s.report
 	waits := s.waits
+	mayFound := s.search.Number != ""
 	s.mu.Unlock()
 	if r.URL.Path != server.IdentityPath {
 		w.Header().Set("Retry-After", "1")
 		w.WriteHeader(http.StatusServiceUnavailable)
-		reply = map[string]any{"error": "starting", "message": "this node is starting and waits for a member of its cluster to answer; try again" + waits, "definite": true}
+		message := "this node is starting and waits for a member of its cluster to answer"
+		if mayFound {
+			message += allMustRun
+		}
+		reply = map[string]any{"error": "starting", "message": message + "; try again" + waits, "definite": true}
 	}
 	json.NewEncoder(w).Encode(reply) // fails only if the client has disconnected
 }
