@@ -14,7 +14,6 @@ x-raftlab:
 
 x-node: &node
   build: .
-  image: raftlab-gallery/ovsdb
   expose: ["6641", "6645"]
   environment:
     FIRST: tcp:10.213.9.11:6644

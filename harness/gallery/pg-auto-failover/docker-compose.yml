@@ -12,7 +12,6 @@ x-raftlab:
 
 x-node: &node
   build: .
-  image: raftlab-gallery/pg-auto-failover
 
 services:
   monitor:

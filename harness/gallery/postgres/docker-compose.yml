@@ -38,7 +38,6 @@ x-raftlab:
 
 x-node: &node
   build: .
-  image: raftlab-gallery/postgres
   environment:
     SETTINGS: ${SETTINGS:-synchronous_standby_names = 'ANY 1 (n2, n3)'}
 
