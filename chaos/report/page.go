@@ -160,6 +160,7 @@ func (r Run) details() []Fact {
 	if name, has := options["system"]; has {
 		options["system"] = humanize.System(name)
 	}
+	add("", r.Origin)
 	add("", options)
 	add("tested ", r.Tested)
 	add("", r.Versions)

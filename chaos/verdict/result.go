@@ -115,6 +115,7 @@ type About struct {
 	Again    string            `json:"again"` // the command that repeats the run
 	Versions map[string]string `json:"versions"`
 	Tested   map[string]string `json:"tested,omitempty"` // program of the nodes: path and hash of the binary, or name and id of the image
+	Origin   map[string]string `json:"origin,omitempty"` // of a compose project: its commit, and the command line of each service
 	Options  map[string]any    `json:"options"`
 }
 

@@ -17,28 +17,43 @@ import (
 	"sync"
 )
 
-var (
+// Set is a set of secrets. The functions of the package use that of the process.
+type Set struct {
 	mu      sync.RWMutex
 	secrets []string // none has a line break
-)
+}
 
-func remember(secret string) {
-	mu.Lock()
-	defer mu.Unlock()
+var process Set
 
-	if !slices.Contains(secrets, secret) {
-		secrets = append(secrets, secret)
+// Text is Set.Text for the secrets of the process.
+func Text(text string) string { return process.Text(text) }
+
+// Add is Set.Add for the secrets of the process.
+func Add(secret string) { process.Add(secret) }
+
+// AddVariable is Set.AddVariable for the secrets of the process.
+func AddVariable(name, value string) { process.AddVariable(name, value) }
+
+// AddPasswordsIn is Set.AddPasswordsIn for the secrets of the process.
+func AddPasswordsIn(text string) { process.AddPasswordsIn(text) }
+
+func (s *Set) remember(secret string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if !slices.Contains(s.secrets, secret) {
+		s.secrets = append(s.secrets, secret)
 	}
 }
 
 // Text returns the text with stars in place of each secret.
-func Text(text string) string {
-	mu.RLock()
-	defer mu.RUnlock()
+func (s *Set) Text(text string) string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
 
 	// Each search reads the original text, because two secrets may overlap.
 	var masked []byte
-	for _, secret := range secrets {
+	for _, secret := range s.secrets {
 		for end := 0; ; {
 			skipped := strings.Index(text[end:], secret)
 			if skipped < 0 {

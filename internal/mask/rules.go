@@ -44,75 +44,75 @@ var (
 )
 
 // AddVariable adds the value of a variable whose name suggests a secret, and the passwords inside the value of any variable.
-func AddVariable(name, value string) {
+func (s *Set) AddVariable(name, value string) {
 	if secretName.MatchString(name) && !aboutSecret.MatchString(name) {
-		Add(value)
+		s.Add(value)
 	}
 	if webhook.MatchString(name) || webhook.MatchString(value) {
-		addWebhook(value)
+		s.addWebhook(value)
 	}
-	AddPasswordsIn(value)
+	s.AddPasswordsIn(value)
 }
 
 // addWebhook adds the tokens of a URL by themselves, because a client may log only the path. A URL without TLS is mostly that of another
 // service of the project, and stays readable otherwise.
-func addWebhook(text string) {
+func (s *Set) addWebhook(text string) {
 	address, err := url.Parse(text)
 	if err != nil || address.Host == "" || address.RequestURI() == "/" {
 		return
 	}
 
 	if address.Scheme == "https" {
-		Add(text)
+		s.Add(text)
 	}
 	for _, part := range partOfPath.FindAllString(address.RequestURI(), -1) {
 		if !wordsOfRoute.MatchString(part) {
-			Add(part)
+			s.Add(part)
 		}
 	}
 }
 
 // AddPasswordsIn adds the passwords in a text such as postgres://app:PASSWORD@db or --password=PASSWORD.
-func AddPasswordsIn(text string) {
+func (s *Set) AddPasswordsIn(text string) {
 	for _, pattern := range passwordsInText {
 		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
-			addPassword(match[1])
+			s.addPassword(match[1])
 		}
 	}
 
 	for _, match := range tokenInURL.FindAllStringSubmatch(text, -1) {
 		if takesToken.MatchString(match[1]) || !userName.MatchString(match[2]) {
-			addPassword(match[2])
+			s.addPassword(match[2])
 		}
 	}
 }
 
-func addPassword(password string) {
+func (s *Set) addPassword(password string) {
 	if strings.HasPrefix(password, "$") { // a shell in the container will replace it
 		return
 	}
-	Add(password)
+	s.Add(password)
 
 	decoded, err := url.PathUnescape(password)
 	if err == nil {
-		Add(decoded)
+		s.Add(decoded)
 	}
 }
 
 // Add adds each line of a secret, also in the forms that it has in a URL and in JSON.
-func Add(secret string) {
+func (s *Set) Add(secret string) {
 	for _, line := range strings.FieldsFunc(secret, func(r rune) bool { return r == '\r' || r == '\n' }) {
 		line = strings.TrimSpace(line)
 		if len(line) < lengthMin || ordinaryWord.MatchString(line) {
 			continue
 		}
 
-		remember(line)
-		remember(url.QueryEscape(line))
-		remember(url.PathEscape(line))
-		remember(url.User(line).String())
-		remember(inJSON(line, true))
-		remember(inJSON(line, false))
+		s.remember(line)
+		s.remember(url.QueryEscape(line))
+		s.remember(url.PathEscape(line))
+		s.remember(url.User(line).String())
+		s.remember(inJSON(line, true))
+		s.remember(inJSON(line, false))
 	}
 }
 

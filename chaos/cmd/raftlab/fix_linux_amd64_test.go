@@ -80,3 +80,34 @@ func TestANodeThatDiesBeforeItsFirstStatusFailsWithItsReason(t *testing.T) {
 		t.Errorf("seed 1: got the exit code %d, want FAIL and the panic: %s", code, said)
 	}
 }
+
+func TestTheTestOfAFixInPlaceFindsABugThatTwoFsyncsHaveMoved(t *testing.T) {
+	testenv.Long(t)
+	const bug = `if mistake("log-before-snapshot") {`
+	const extra = `package main
+		import "os"
+		func isWrong(n *Node) bool { dir, _ := os.Open(n.disk.dir); defer dir.Close(); `
+	t.Chdir(changedStore(t, bug, "if isWrong(n) {"))
+	writeFiles(t, ".", map[string]string{
+		"server/extra.go": extra + "return true }",
+		"round.txt":       "at 100ms chain all plan=cut:c,write:leader,kill:b@snapshot-3,cut:a,lose:all,heal:c,heal:b,serve:all for 100ms\nend 1s\n",
+	})
+	got := typed("run --system . --backend virtual --schedule round.txt --seed 1 --rate 20 --out found")
+	if got.code != chaos.ExitFail {
+		t.Fatalf("seed 1: got %+v, want FAIL", got)
+	}
+
+	for change, want := range map[string]string{
+		"dir.Sync(); dir.Sync(); return true }": "has moved to kill:b@snapshot-N, N=5",
+		"return false }":                        "is gone",
+	} {
+		writeFiles(t, ".", map[string]string{"server/extra.go": extra + change})
+		got := typed("replay found/latest --system .")
+		said := strings.Join(strings.Fields(got.stdout), " ")
+		for _, text := range []string{"it failed 5 of", "tries must pass", "N=4 seed", want} {
+			if !strings.Contains(said, text) {
+				t.Errorf("seed 1, with %q: the output lacks %q:\n%s%s", change, text, got.stdout, got.stderr)
+			}
+		}
+	}
+}

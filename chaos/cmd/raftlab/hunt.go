@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -327,6 +328,15 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	pool := newPool(variables(0)...) // in virtual time, the schedule has the limit
 	defer pool.Close()
 
+	if p.Folder() != nil {
+		h.Pack = packer(ctx, p, h.out)
+	}
+	keepPrograms := sync.OnceFunc(func() {
+		if err := launch.KeepPrograms(built.Path(), h.Dir); err != nil {
+			h.Say("the programs are not kept: " + oneLine(err))
+		}
+	})
+
 	first := true
 	executeAs := func(ctx context.Context, model, file, out string, within time.Duration) (r verdict.Result, err error) {
 		request := h.request
@@ -349,6 +359,9 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 			r, err = inChild(ctx, request, pool.Run)
 		}
 
+		if r.Verdict == chaos.Fail && !p.Application() {
+			keepPrograms()
+		}
 		if first && r.Dir != "" && r.Verdict != chaos.Pass && !r.Interrupted { // the nodes may have the wrong arguments
 			for _, line := range p.CommandLines() {
 				h.Say("node    " + line)

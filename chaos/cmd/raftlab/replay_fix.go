@@ -19,6 +19,8 @@ import (
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/retest"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
 	"raftlab/harness/scratch"
 )
 
@@ -39,6 +41,8 @@ type fixTest struct {
 	remarks    []string          // of the last try
 	known      []known.Finding
 	others     []string // the further symptoms that have appeared
+	moved      string   // the moment at which a sweep has found the present finding
+	inPlace    bool     // the user has changed the folder of the run, so only its kept programs are the original
 	built      string   // the folder in which the tries share their programs
 	lastPassed string   // the directory of a try, which the next one replaces
 }
@@ -88,17 +92,26 @@ func (x *fixTest) judge(ctx context.Context, original *launch.Plan) error {
 	if err != nil {
 		return err
 	}
-	hasOriginal := len(x.changes) > 0 && !original.SameFolder(changed)
+	x.inPlace = len(x.changes) == 0 || original.SameFolder(changed)
 
 	return x.withTests(func(tests []retest.Test) error {
+		isKept, err := launch.RestorePrograms(x.run.dir, filepath.Join(x.built, string(oldVersion)))
+		if err != nil {
+			fmt.Fprintln(x.stdout, "the kept programs are not tried: "+oneLine(err))
+		}
+
 		worst := chaos.Pass
 		for _, test := range tests {
-			err := x.tryChanged(ctx, &test, hasOriginal)
+			x.moved = ""
+			err := x.tryChanged(ctx, &test, isKept || !x.inPlace)
+			if err == nil {
+				err = x.sweep(ctx, &test)
+			}
 			if err != nil {
 				return err
 			}
 
-			v, reason := x.conclusion(&test)
+			v, reason := x.conclusion(&test, ctx.Err() != nil)
 			newConsole(x.stdout).result(v, reason)
 			worst = chaos.Worst(worst, v)
 		}
@@ -116,9 +129,14 @@ func (x *fixTest) change(p *launch.Plan) (*launch.Plan, error) {
 
 // tryChanged begins with the changed system, so that a failure is known early.
 func (x *fixTest) tryChanged(ctx context.Context, test *retest.Test, hasOriginal bool) error {
+	measures := hasOriginal && test.NextBefore() != nil
+	if !measures {
+		x.announce(test)
+	}
+
 	for n := 1; n <= x.count && test.Next() != nil && ctx.Err() == nil; n++ {
 		s := test.Next()
-		result, err := x.try(ctx, s, n-1, newVersion) // with one seed, two situations would begin with the same run
+		result, err := x.try(ctx, s, n-1, newVersion, nil) // with one seed, two situations would begin with the same run
 		if err != nil {
 			return err
 		}
@@ -134,27 +152,91 @@ func (x *fixTest) tryChanged(ctx context.Context, test *retest.Test, hasOriginal
 			return nil
 		}
 
-		if n == 1 && hasOriginal {
-			x.tryOriginal(ctx, test)
+		if n == 1 && measures {
+			if err := x.tryOriginal(ctx, test); err != nil {
+				fmt.Fprintln(x.stdout, "the original system is not tried: "+oneLine(err))
+			}
+			x.announce(test)
 		}
 	}
 	return nil
 }
 
-// tryOriginal measures what the hunt has not.
-func (x *fixTest) tryOriginal(ctx context.Context, test *retest.Test) {
-	for n := 0; n < x.count && test.NextBefore() != nil && ctx.Err() == nil; n++ {
-		err := x.measure(ctx, test, test.NextBefore())
-		if err != nil {
-			fmt.Fprintln(x.stdout, "the original system is not tried: "+oneLine(err))
-			return
+// announce says how many tries the test needs.
+func (x *fixTest) announce(test *retest.Test) {
+	before, _, _ := test.Totals()
+	needed := test.PassesNeeded()
+	text := fmt.Sprintf("it failed %s before, so %d tries must pass", before, needed)
+	switch {
+	case needed == 0:
+		text = "no further try of the original is known to fail, so these tries can show the bug, but cannot prove a fix"
+	case needed > x.count:
+		text += fmt.Sprintf(", which needs --count %d or more", needed)
+	}
+	fmt.Fprintln(x.stdout, "plan    "+text)
+}
+
+// sweep tries the other numbers of each moment, unless the seeds have found the bug or have used up --count.
+func (x *fixTest) sweep(ctx context.Context, test *retest.Test) (err error) {
+	_, now, _ := test.Totals()
+	goesOn := func() bool {
+		return x.moved == "" && err == nil && ctx.Err() == nil && !(x.untilFail && len(x.others) > 0)
+	}
+	if now.Failed > 0 || test.Next() != nil && !test.Convinces() {
+		return nil
+	}
+
+	swept := map[string]bool{}
+	for _, s := range test.Situations {
+		failed := x.runs[s.Run]
+		for _, sweep := range test.Sweeps(failed.schedule, failed.judged) {
+			if swept[sweep.String()] || !goesOn() {
+				continue
+			}
+			swept[sweep.String()] = true
+			fmt.Fprintf(x.stdout, "sweep   %s, because the change may have moved the bug to another number\n", sweep)
+
+			sweep.Each(s.SeedsOfSweep(), func(run schedule.Schedule, nth, seed int) (result chaos.Result, _ bool) {
+				result, err = x.try(ctx, &s, seed, newVersion, &shift{nth, run.Events})
+				if err == nil && x.tell(result, test) {
+					x.moved = fmt.Sprintf("%s, N=%d", sweep, nth)
+				}
+				return result, goesOn()
+			})
 		}
 	}
+	return err
+}
+
+// sweptFile has the last schedule of a sweep, for the command in the report of its run.
+const sweptFile = "swept.txt"
+
+// shift has the events of a schedule with another number.
+type shift struct {
+	nth    int
+	events []schedule.Event
+}
+
+// tryOriginal measures what the hunt has not.
+func (x *fixTest) tryOriginal(ctx context.Context, test *retest.Test) error {
+	if x.inPlace { // the fix may be in the compose file, which the kept programs get too
+		result, err := x.try(ctx, &test.Situations[0], 0, oldVersion, nil)
+		if !slices.ContainsFunc(failure.Of(result), test.IsShownBy) {
+			return cmp.Or(err, errors.New("its kept programs do not fail in the changed project"))
+		}
+	}
+
+	for n := 0; n < x.count && test.NextBefore() != nil && ctx.Err() == nil; n++ {
+		if err := x.measure(ctx, test, test.NextBefore()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (x *fixTest) measure(ctx context.Context, test *retest.Test, s *retest.Situation) error {
 	total, _, _ := test.Totals()
-	result, err := x.try(ctx, s, total.Tries+1, oldVersion)
+	result, err := x.try(ctx, s, total.Tries+1, oldVersion, nil)
 	switch {
 	case err != nil || result.Interrupted:
 		return err
@@ -193,7 +275,7 @@ const (
 )
 
 // try executes a situation with its nth further seed. In real time, the timing differs anyway.
-func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemVersion) (result chaos.Result, _ error) {
+func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemVersion, other *shift) (result chaos.Result, _ error) {
 	p, err := x.runs[s.Run].again(x.out)
 	if err == nil && v == newVersion {
 		p, err = x.change(p)
@@ -202,6 +284,15 @@ func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemV
 		return result, err
 	}
 
+	label := string(v)
+	if other != nil {
+		label = fmt.Sprint("N=", other.nth)
+		p.Schedule.Events = other.events
+		p.ScheduleFile = filepath.Join(x.run.dir, s.Run, sweptFile)
+		if err := harness.ReplaceFile(filepath.Dir(p.ScheduleFile), sweptFile, []byte(p.Schedule.String())); err != nil {
+			return result, err
+		}
+	}
 	if p.Virtual() {
 		p.Schedule = retest.Reseeded(p.Schedule, n)
 		defer os.Setenv(launch.BuiltVariable, os.Getenv(launch.BuiltVariable))
@@ -217,7 +308,7 @@ func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemV
 
 	err = os.RemoveAll(x.lastPassed)
 	x.lastPassed = ""
-	line := fmt.Sprintf("%-8sseed %d: %s  %s", v, p.Schedule.Seed, result.Verdict, result.Reason)
+	line := fmt.Sprintf("%-8sseed %d: %s  %s", label, p.Schedule.Seed, result.Verdict, result.Reason)
 	if result.Verdict == chaos.Pass {
 		x.lastPassed = result.Dir
 		line = humanize.Shorten(line, humanize.LineMax)
@@ -256,7 +347,7 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 	return false
 }
 
-func (x *fixTest) conclusion(test *retest.Test) (chaos.Verdict, string) {
+func (x *fixTest) conclusion(test *retest.Test, interrupted bool) (chaos.Verdict, string) {
 	earlier, present, missed := test.Totals()
 	counts := fmt.Sprintf("failed %s before, %s now", earlier, present)
 	if missed > 0 {
@@ -269,15 +360,17 @@ func (x *fixTest) conclusion(test *retest.Test) (chaos.Verdict, string) {
 	case present.Failed > 0:
 		v = chaos.Fail
 		text = fmt.Sprintf("%q is still there: %s", test.Symptom, counts)
+	case x.moved != "":
+		v = chaos.Fail
+		text = fmt.Sprintf("%q is still there, and has moved to %s", test.Symptom, x.moved)
+	case interrupted:
 	case test.Convinces():
 		v = chaos.Pass
 		text = fmt.Sprintf("%q is gone: %s", test.Symptom, counts)
-	case earlier.Failed == 0 && x.run.settings.Virtual():
-		text += "; no other seed is known to fail, so undo the change, and try more with " + replayOf(x.run.dir) + " --count 50"
 	case earlier.Failed == 0:
-		text += "; no repetition is known to fail, so keep the original system, and give the changed one as a copy"
+		text += "; no further try of the original is known to fail, so hunt again with the changed system"
 	case test.Next() != nil:
-		text += "; this can be luck, so give a larger --count"
+		text += fmt.Sprintf("; this can be luck, so give a larger --count: %d tries must pass", test.PassesNeeded())
 	}
 
 	if len(x.others) > 0 {

@@ -22,6 +22,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/overload"
 	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/report"
 	"raftlab/harness"
 )
@@ -92,6 +93,13 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 			p.Print(stdout)
 		}
 		return nil
+	}
+
+	if hasFile && slices.ContainsFunc(plans, func(p *launch.Plan) bool { return retest.HasNumbers(p.Schedule) }) {
+		fmt.Fprintln(stdout, "note    a schedule tries only the calls that it numbers; raftlab replay tests a fix at the others too")
+	}
+	for _, p := range plans {
+		p.KeepsFailure = p.Folder() != nil || p.Go != "" // the system is the user's
 	}
 
 	ctx, stop := interruptible()
@@ -200,6 +208,9 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !result.Interrupted {
 		fmt.Fprint(stdout, "again   ", paragraph(p.Repeats(ctx, result, changes...))[len(indent):])
 		fmt.Fprintf(stdout, "real    not tried with ordinary builds; %s --ordinary --count 5\n", replayOf(result.Dir))
+	}
+	if p.KeepsFailure && result.Verdict == chaos.Fail && !result.Interrupted {
+		keepFailure(ctx, stdout, p, result)
 	}
 	conclude(stdout, p, test.Dir, err)
 	return result, nil

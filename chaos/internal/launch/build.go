@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -83,6 +84,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 		}
 	}()
 
+	p.built = cmp.Or(os.Getenv(BuiltVariable), s.temp.Path())
 	if err := p.backend.build(ctx, p, s); err != nil {
 		return test, nil, err
 	}
@@ -104,7 +106,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 
 	test = chaos.Test{
 		Scenario: p.Scenario, Schedule: p.LoadedSchedule(), System: system, Backend: probed{s.backend, p.able}, Nodes: p.Nodes,
-		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s.tested), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
+		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
 		OperationTimeout: p.OperationTimeout, Promised: []string{p.Promised}, KeepGoing: p.KeepGoing,
 	}
 	cleanup = func() {
@@ -172,9 +174,9 @@ func (p *Plan) connect(system harness.System, dir *harness.RunDir,
 	}, nil
 }
 
-func (p *Plan) about(tested map[string]string) chaos.About {
+func (p *Plan) about(s *setup) chaos.About {
 	about := chaos.About{
-		Argv: os.Args, Again: p.Command(), Tested: tested,
+		Argv: os.Args, Again: p.Command(), Tested: s.tested, Origin: p.testedSource(s.temp.Path()),
 		Versions: map[string]string{"raftlab": Revision(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
 	}
 

@@ -34,12 +34,14 @@ import (
 // Plan is a checked request, with its defaults filled in, and its schedule.
 type Plan struct {
 	Request
-	Asked       Request // without the defaults
-	Schedule    schedule.Schedule
-	Unsupported []string // fault types that the scenario leaves out, with the reasons
-	Listed      bool     // the run is one of several that `raftlab run` lists in a table
+	Asked        Request // without the defaults
+	Schedule     schedule.Schedule
+	Unsupported  []string // fault types that the scenario leaves out, with the reasons
+	Listed       bool     // the run is one of several that `raftlab run` lists in a table
+	KeepsFailure bool     // a failed run keeps its programs, and gets a folder to send
 
 	origin   string // where the schedule comes from, for errors
+	built    string // the directory with the programs of the last Build
 	backend  backend
 	noDocker error        // why the backend `auto` stands for local processes
 	able     harness.Able // says which faults are possible, and remembers the answers

@@ -2,6 +2,8 @@ package hunt
 
 import (
 	"cmp"
+	"fmt"
+	"path/filepath"
 	"slices"
 
 	"raftlab/chaos/fault"
@@ -107,5 +109,21 @@ func Narrate(f *summary.Finding, symptoms failure.Failure) {
 	f.Facts = nil
 	for _, fact := range story.Facts {
 		f.Facts = append(f.Facts, fact.Label+": "+fact.Text)
+	}
+}
+
+// pack gives each confirmed finding its folder.
+func (s *State) pack(all []*summary.Finding) {
+	for _, f := range all {
+		if s.Pack == nil || f.Dir == "" || !f.Confirmed() {
+			continue
+		}
+
+		dir := filepath.Join(s.Dir, fmt.Sprint("finding-", f.Number))
+		if err := s.Pack(f, dir); err != nil {
+			s.Say(fmt.Sprintf("finding %d has no folder to send: %s", f.Number, humanize.OneLine(err)))
+			continue
+		}
+		f.Send = dir
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-// Hunt describes a search. ExecuteAs, Packages, Replay, and the fields from Runs on are optional.
+// Hunt describes a search. ExecuteAs, Packages, Replay, Pack, and the fields from Runs on are optional.
 type Hunt struct {
 	// Execute executes the schedule in a file, and makes the run directory below `out`. It returns an error if there is no verdict.
 	// After the end of ctx, it returns soon, with the verdict on the operations so far. No fault begins later than `within` after the
@@ -38,6 +38,8 @@ type Hunt struct {
 	Packages func(context.Context) (map[string]string, error)
 	// Replay is like Execute, but repeats the run in a directory with ordinary builds. It is nil unless the hunt is in virtual time.
 	Replay func(ctx context.Context, run, out string) (verdict.Result, error)
+	// Pack writes a finding as a folder that can be sent to others.
+	Pack func(f *summary.Finding, dir string) error
 	// Overloaded reports whether the machine is so busy that it makes clients wait.
 	Overloaded func() bool
 	Say        func(line string)
@@ -123,6 +125,7 @@ func (h Hunt) Conduct(ctx context.Context, search func(context.Context, *State) 
 	}
 
 	result := s.concluded(ctx.Err() != nil)
+	s.pack(result.Findings)
 	return result, errors.Join(err, result.Write(h.Dir))
 }
 

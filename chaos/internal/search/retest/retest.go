@@ -127,6 +127,21 @@ func (t *Test) Convinces() bool {
 	return luck <= luckMax
 }
 
+// PassesNeeded returns how many tries in all must reach their situation and pass. It is 0 if no number is enough, or only a huge one.
+func (t *Test) PassesNeeded() int {
+	const huge = 10_000
+
+	planned := Test{Situations: slices.Clone(t.Situations)}
+	for n := 0; n < huge && planned.Next() != nil; n++ {
+		planned.Next().Now.Add(false)
+	}
+	if !planned.Convinces() {
+		return 0
+	}
+	_, now, _ := planned.Totals()
+	return now.Tries
+}
+
 func (t *Test) situations() (all []*Situation) {
 	for i := range t.Situations {
 		all = append(all, &t.Situations[i])

@@ -89,6 +89,9 @@ func (f *Finding) commandLines() (lines []string) {
 	if f.Dir != "" && f.Confirmed() {
 		lines = append(lines, "try fix "+f.fixCommand(f.Dir))
 	}
+	if f.Send != "" {
+		lines = append(lines, "send    "+f.Send)
+	}
 	return lines
 }
 

@@ -12,11 +12,11 @@ import (
 func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {
 	long := strings.Repeat("word\n", 200)
 	lines := slices.Repeat([]diagnosis.Line{{Text: long}}, 11)
-	f := Finding{Safety: true, Reason: long, Dir: "runs/1", Model: "eventual", Promise: "durability"}
+	f := Finding{Safety: true, Reason: long, Dir: "runs/1", Send: "finding-1", Model: "eventual", Promise: "durability"}
 	f.Diagnosis = diagnosis.Diagnosis{Story: lines, Log: lines, Causes: make([]diagnosis.Cause, 3)}
 
 	text := strings.Join(f.consoleLines(), "\n")
-	for _, label := range []string{"story", "logs", "likely", "note", "report", "repeat", "try fix"} {
+	for _, label := range []string{"story", "logs", "likely", "note", "report", "repeat", "try fix", "send"} {
 		if strings.Count(text, "\n") >= findingLinesMax || !strings.Contains(text, "\n"+label) {
 			t.Fatalf("want at most %d lines, with %q:\n%s", findingLinesMax, label, text)
 		}

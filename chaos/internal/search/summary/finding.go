@@ -59,6 +59,7 @@ type Finding struct {
 	Shrunk   string     `json:"shrunk,omitempty"`
 	Dir      string     `json:"run,omitempty"` // of the run with this schedule
 	Repeat   string     `json:"repeat,omitempty"`
+	Send     string     `json:"send,omitempty"`      // its folder for others: see package parcel
 	Folder   string     `json:"folder,omitempty"`    // of the project, as a value of --system
 	FirstDir string     `json:"first_run,omitempty"` // of the run before shrinking
 	Below    []OtherRun `json:"below,omitempty"`     // a run of each further variant and of each consequence

@@ -117,6 +117,9 @@ func (s *Summary) printApplication(stdout io.Writer, dir string) {
 			paragraph(stdout, "hint", f.hint())
 		}
 		fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
+		if f.Send != "" {
+			fmt.Fprintf(stdout, "send    %s\n", f.Send)
+		}
 		fmt.Fprintf(stdout, "try fix %s\n\n", f.fixCommand(f.Dir))
 	}
 

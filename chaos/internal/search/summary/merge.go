@@ -129,6 +129,10 @@ func (f *Finding) moveRepeat(dir string) {
 		return
 	}
 
+	if f.Send != "" {
+		f.Send = filepath.Join(dir, filepath.Base(f.Send))
+	}
+
 	former := strings.TrimSuffix(run, match[1])
 	for _, file := range []string{filepath.Join(filepath.Dir(match[1]), ScheduleFile), application.BaselineFile} {
 		word := func(hunt string) string { return " " + humanize.Quoted(filepath.Join(hunt, file)) }

@@ -282,8 +282,12 @@ func (s *Summary) triedSection() string {
 
 // commands returns the lines of code below a finding.
 func (f *Finding) commands() []string {
+	var send []string
+	if f.Send != "" {
+		send = []string{"# the folder for a bug report", f.Send}
+	}
 	if f.ofLedger() {
-		return []string{"# see whether a fix helps", f.fixCommand(f.Dir)}
+		return append([]string{"# see whether a fix helps", f.fixCommand(f.Dir)}, send...)
 	}
 
 	code := []string{"# repeat it", f.Repeat}
@@ -308,7 +312,7 @@ func (f *Finding) commands() []string {
 			f.fixCommand(f.FirstDir))
 	}
 
-	return slices.Concat(code, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n"))
+	return slices.Concat(code, send, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n"))
 }
 
 // fixCommand returns the command that tries a fix with the faults of a run.

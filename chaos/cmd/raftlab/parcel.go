@@ -1,0 +1,70 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/parcel"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
+)
+
+// keepFailure adds to a failed run what its fix and its report to others need.
+func keepFailure(ctx context.Context, stdout io.Writer, p *launch.Plan, result chaos.Result) {
+	err := p.KeepPrograms(result.Dir)
+	if err != nil {
+		fmt.Fprintln(stdout, indent+"the programs are not kept: "+oneLine(err))
+	}
+	symptoms := failure.Of(result)
+	if p.Folder() == nil || len(symptoms) == 0 {
+		return
+	}
+
+	finding := summary.Finding{Dir: result.Dir, Reason: result.Reason}
+	hunt.Narrate(&finding, symptoms)
+	dir := filepath.Join(result.Dir, "finding")
+	pack := packer(ctx, p, p.Out)
+	if err := pack(&finding, dir); err != nil {
+		fmt.Fprintln(stdout, indent+"the finding has no folder to send: "+oneLine(err))
+		return
+	}
+	fmt.Fprintln(stdout, "send    "+dir)
+}
+
+// packer reads the files of a folder's project, and returns hunt.Hunt.Pack.
+func packer(ctx context.Context, p *launch.Plan, out string) func(*summary.Finding, string) error {
+	sources, unread := p.Sources(ctx, out)
+	return func(f *summary.Finding, dir string) error {
+		run, err := readFormer(f.Dir)
+		if err != nil || unread != nil {
+			return cmp.Or(unread, err)
+		}
+		again, err := run.again(out)
+		if err != nil {
+			return err
+		}
+
+		flags := again.RunFlags()
+		if !run.schedule.Upgrades() { // raftlab run would refuse it
+			delete(flags, "image-old")
+		}
+		if !again.Virtual() { // its times are those of this machine
+			delete(flags, "baseline")
+		}
+		story := f.Diagnosis.StoryLines()
+		if len(story) == 0 {
+			story = f.Facts
+		}
+
+		return sources.Write(dir, parcel.Finding{
+			Run: f.Dir, Title: cmp.Or(f.Title, f.Symptom), Reason: f.Reason, Story: story,
+			Schedule: run.schedule.String(), Flags: flags, Exact: again.Virtual(),
+		})
+	}
+}

@@ -1,0 +1,120 @@
+package parcel
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func shell(t *testing.T, dir, script string) string {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), "sh", "-ec", script)
+	command.Dir = dir
+	out, err := command.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return string(out)
+}
+
+const project = `
+git init -q .
+echo old > server.c
+echo old > gone.c
+git add . && git -c user.name=t -c user.email=t@example.invalid commit -qm store
+echo new > server.c
+rm gone.c
+mkdir -p test/conf run
+echo unrelated-notes > test/notes.txt
+echo OTHER=unrelated-variable > test/.env
+printf '%s\n' 'import wire' 'API_TOKEN = "made-up-4711"' > test/client.py
+echo pass > test/wire.py
+echo 'requirepass made-up-4711' > 'test/conf/$(touch hit).conf'
+echo '-----BEGIN PRIVATE KEY----- made-up' > test/conf/node.pem
+echo unrelated-outside > ../outside
+ln -s ../../../outside test/conf/link
+echo "services: {n1: {build: ., command: '\${MODE}', environment: [A,DB_PASSWORD], volumes: ['$PWD/test/conf:/conf']}} # see notes.txt" > test/compose.yml
+echo "started in $PWD/test with made-up-4711" > run/client.log
+`
+
+// sent returns the project of a user, and a fresh clone with the folder of a finding.
+func sent(t *testing.T) (store, clone string) {
+	run, err := os.ReadFile("../../report/testdata/run.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	store = resolved(t.TempDir())
+	shell(t, store, project)
+	t.Chdir(store)
+	if err := os.WriteFile("run/run.json", run, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	sources, err := Collect(Project{
+		Dir: "test", Out: "run", Compose: []string{"test/compose.yml"}, Shown: []string{"test/client.py"},
+		Variables: map[string]string{"MODE": "it's $(touch hit)", "OTHER": "unrelated-variable", "DB_PASSWORD": "sesame"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	clone = filepath.Join(t.TempDir(), "a clone")
+	git(store, "clone", "-q", ".", clone)
+	err = sources.Write(filepath.Join(clone, "finding"), Finding{
+		Run: "run", Title: "<img src=x> is lost", Reason: "in " + store, Story: []string{"n1 says\n# [a](b)"},
+		Flags: map[string]string{"system": store + "/test:five", "node-env": "DB_PASS=made-up-0815 A=$(touch hit)"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store, clone
+}
+
+func TestAFolderHasNoSecretNoLocalPathAndNoUnrelatedFile(t *testing.T) {
+	store, clone := sent(t)
+	err := filepath.WalkDir(filepath.Join(clone, "finding"), func(path string, _ fs.DirEntry, err error) error {
+		text, _ := os.ReadFile(path)
+		for _, private := range []string{store, "made-up", "sesame", "unrelated-"} {
+			if strings.Contains(string(text), private) {
+				t.Errorf("%s contains %q", path, private)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTheWordsOfTheSystemStayTextInTheIssue(t *testing.T) {
+	_, clone := sent(t)
+	issue := shell(t, clone, "cat finding/issue.md")
+	if !strings.HasPrefix(issue, "# &lt;img") || strings.Contains(issue, "\n#") || !strings.Contains(issue, "\n    n1 says") {
+		t.Errorf("got\n%s", issue)
+	}
+}
+
+func TestTheScriptMakesACloneLikeTheTestedProject(t *testing.T) {
+	_, clone := sent(t)
+	got := shell(t, clone, `grep ^export finding/repeat.sh; RAFTLAB=echo sh finding/repeat.sh
+		test ! -e gone.c; test ! -e hit; cat server.c test/*.* test/conf/*`)
+	for _, want := range []string{
+		"export DB_PASSWORD=xxxxxx\n",
+		"A=$(touch hit) --system=./test:five\nnew\n", "'./conf:/conf'", `API_TOKEN = "xxxxxxxxxxxx"`, "pass\nrequirepass xxxxxxxxxxxx",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("want %q in\n%s", want, got)
+		}
+	}
+}
+
+func TestTheScriptKeepsTheChangesOfItsReader(t *testing.T) {
+	_, clone := sent(t)
+	got := shell(t, clone, `echo fix | tee server.c > gone.c; RAFTLAB=true sh finding/repeat.sh; cat server.c gone.c`)
+	if !strings.Contains(got, "your ./server.c stays") || !strings.HasSuffix(got, "fix\nfix\n") {
+		t.Errorf("got\n%s", got)
+	}
+}

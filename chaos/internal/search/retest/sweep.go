@@ -1,0 +1,163 @@
+package retest
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+// The number in kill:b@snapshot-2 or in nth=2 counts the calls of the old program. An added fsync moves the bug to another number, where
+// no seed finds it.
+
+const (
+	// shiftMax is how far a sweep moves a number. It ends earlier at the last call of the moment.
+	shiftMax = 16
+	// Each number gets seeds until a bug at it would pass with at most this chance, or until it has had triesMin.
+	sweepLuckMax = 0.05
+)
+
+// moment is a number in a schedule.
+type moment struct {
+	name  string // such as kill:b@snapshot-N
+	event int
+	item  int // of the plan, if the event is a chain
+	nth   int
+}
+
+func momentsOf(event int, f fault.Fault) (moments []moment) {
+	for i, item := range f.Plan() {
+		step, _ := item.Step()
+		if step.Nth > 0 {
+			moments = append(moments, moment{fmt.Sprintf("%s:%s@%s-N", step.Does, step.Node, step.At), event, i, step.Nth})
+		}
+	}
+	for _, when := range []string{"before", "after"} {
+		call := f.Params[when]
+		if slices.Contains([]string{"write", "fsync", "rename"}, call) {
+			moments = append(moments, moment{fmt.Sprintf("%s %s=%s nth=N", f.Kind, when, call), event, 0, int(f.Value("nth"))})
+		}
+	}
+	return moments
+}
+
+func (m moment) shifted(f fault.Fault, by int) fault.Fault {
+	plan := f.Plan()
+	f.Params = maps.Clone(f.Params)
+	if plan == nil {
+		f.Params["nth"] = strconv.Itoa(m.nth + by)
+		return f
+	}
+
+	step, _ := plan[m.item].Step()
+	at := func(nth int) string { return fmt.Sprintf("@%s-%d", step.At, nth) }
+	plan[m.item][0] = chain.Word(strings.Replace(string(plan[m.item][0]), at(m.nth), at(m.nth+by), 1))
+	f.Params["plan"] = plan.String()
+	return f
+}
+
+func (m moment) cameIn(r fault.Record) bool {
+	if r.Chain == nil {
+		return r.Evidence.Outcome == fault.Verified
+	}
+	return slices.ContainsFunc(r.Chain.Rounds, func(round chain.Round) bool { return m.item < len(round.Met) && round.Met[m.item] })
+}
+
+func executes(r fault.Record, f fault.Fault) bool {
+	return r.Fault.Kind == f.Kind && maps.Equal(r.Fault.Params, f.Params)
+}
+
+// Sweep moves some numbers of a schedule together.
+type Sweep struct {
+	run     schedule.Schedule
+	moments []moment
+}
+
+// Sweeps returns one for each number that a failed run had used, and one for all of them. Of many rounds, only the failed one counts.
+func (t *Test) Sweeps(run schedule.Schedule, failed verdict.Result) (sweeps []Sweep) {
+	at := failure.Of(failed).Only([]string{t.Symptom}).TimeIn(failed)
+	records := diagnosis.WithoutOtherRounds(failed.Faults, at)
+
+	var all []moment
+	for i, e := range run.Events {
+		matters := func(r fault.Record) bool { return executes(r, e.Fault) && (at == 0 || r.From <= at) }
+		if slices.ContainsFunc(records, matters) {
+			all = append(all, momentsOf(i, e.Fault)...)
+		}
+	}
+
+	for _, m := range all {
+		sweeps = append(sweeps, Sweep{run, []moment{m}})
+	}
+	if len(all) > 1 {
+		sweeps = append(sweeps, Sweep{run, all})
+	}
+	return sweeps
+}
+
+func (s Sweep) String() string {
+	var names []string
+	for _, m := range s.moments {
+		names = append(names, m.name)
+	}
+	return strings.Join(names, " with ")
+}
+
+// Each calls `try` with the other numbers, each with so many seeds, until it returns false.
+func (s Sweep) Each(seeds int, try func(run schedule.Schedule, nth, seed int) (verdict.Result, bool)) {
+	least := slices.MinFunc(s.moments, func(a, b moment) int { return a.nth - b.nth }).nth
+	for by := max(1-least, -shiftMax); by <= shiftMax; by++ {
+		if by == 0 {
+			continue
+		}
+		run := s.shifted(by)
+
+		came := false
+		for seed := 1; seed <= seeds; seed++ {
+			result, goesOn := try(run, s.moments[0].nth+by, seed)
+			if !goesOn {
+				return
+			}
+			came = came || s.cameIn(run, result)
+		}
+		if by > 0 && !came {
+			return
+		}
+	}
+}
+
+func (s Sweep) shifted(by int) schedule.Schedule {
+	run := s.run
+	run.Events = slices.Clone(run.Events)
+	for _, m := range s.moments {
+		run.Events[m.event].Fault = m.shifted(run.Events[m.event].Fault, by)
+	}
+	return run
+}
+
+func (s Sweep) cameIn(run schedule.Schedule, try verdict.Result) bool {
+	return slices.ContainsFunc(s.moments, func(m moment) bool {
+		return slices.ContainsFunc(try.Faults, func(r fault.Record) bool { return executes(r, run.Events[m.event].Fault) && m.cameIn(r) })
+	})
+}
+
+// SeedsOfSweep returns how often a sweep tries each number.
+func (s *Situation) SeedsOfSweep() (seeds int) {
+	for luck := 1.0; luck > sweepLuckMax && seeds < triesMin; seeds++ {
+		luck *= s.passChance(seeds)
+	}
+	return seeds
+}
+
+// HasNumbers reports whether a change of the program can move a bug out of the schedule's reach.
+func HasNumbers(run schedule.Schedule) bool {
+	return slices.ContainsFunc(run.Events, func(e schedule.Event) bool { return len(momentsOf(0, e.Fault)) > 0 })
+}
