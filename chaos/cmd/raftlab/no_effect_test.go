@@ -19,7 +19,7 @@ func TestASettingThatWouldHaveNoEffectIsRefused(t *testing.T) {
 		dry + "--system . --leader-log (":                       "missing closing )",
 		"init --protocol grpc":                                  "no effect on a client that exists",
 		"init --protocol soap":                                  "is not known",
-		"init --command .":                                      "without a compose file",
+		"init --command .":                                      "has the section x-raftlab already",
 	} {
 		if got := typed(line); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: got %+v, want %q", line, got, want)

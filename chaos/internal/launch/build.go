@@ -106,9 +106,10 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 
 	test = chaos.Test{
 		Scenario: p.Scenario, Schedule: p.LoadedSchedule(), System: system, Backend: probed{s.backend, p.able}, Nodes: p.Nodes,
-		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
+		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s.tested), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
 		OperationTimeout: p.OperationTimeout, Promised: []string{p.Promised}, KeepGoing: p.KeepGoing,
 	}
+	test.About.Origin = p.testedSource(s.temp.Path())
 	cleanup = func() {
 		disconnect()
 		s.close()
@@ -174,9 +175,9 @@ func (p *Plan) connect(system harness.System, dir *harness.RunDir,
 	}, nil
 }
 
-func (p *Plan) about(s *setup) chaos.About {
+func (p *Plan) about(tested map[string]string) chaos.About {
 	about := chaos.About{
-		Argv: os.Args, Again: p.Command(), Tested: s.tested, Origin: p.testedSource(s.temp.Path()),
+		Argv: os.Args, Again: p.Command(), Tested: tested,
 		Versions: map[string]string{"raftlab": Revision(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
 	}
 
