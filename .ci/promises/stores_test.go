@@ -78,7 +78,7 @@ func openClusterHunt(t *testing.T, release string) {
 // Up to b8737008, known.yml named all faults of a plan, and today's runs are known by those that they have injected.
 func TestAKnownFindingOfThePreviousReleaseWithSeveralFaultsStaysKnown(t *testing.T) {
 	t.Parallel()
-	store := copyStore(t)
+	store := copyStore(t, previous)
 	hunt := []string{"hunt", "--system", ".", "--backend", "virtual", "--node-env", "MISTAKE=vote-not-saved", "--faults", "partition,crash",
 		"--until", "list", "--count", "7", "--for", "20m", "--parallel", "1", "--seed", "1"}
 	store.wantFail(previous, append(hunt, "--out", "old")...)
