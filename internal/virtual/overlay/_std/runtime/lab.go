@@ -24,13 +24,19 @@ var lab struct {
 
 	holder guintptr
 	n      int
-	queue  [1 << 20]guintptr
 
 	// Serial numbers.
 	goroutines, timers uint32
 	channels           atomic.Uint64
 	pointers           uint64
 }
+
+// labQueue is no field of lab, because the runtime describes each word of a variable with pointers at its start, and then scans them all.
+var labQueue [1 << 20]guintptr
+
+// A server starts goroutines for each request, and each would copy its stack until it has this size. Go's own choice is the average of the
+// waiting goroutines, which need less: see gcComputeStartingStackSize.
+const labStackSize = 8 << 10
 
 // LabStats describes what the program has done so far.
 type LabStats struct {
@@ -60,6 +66,8 @@ func LabRun(seed uint64, program func(), idle func(next int64)) {
 	lab.order, lab.program = labStream(labMix(seed)), labStream(labMix(^seed))
 	lab.logs = labStream(labMix(uint64(lab.program)))
 	lab.idle = idle
+	debug.adaptivestackstart = 0
+	startingStackSize = labStackSize
 	synctestRun(program)
 }
 

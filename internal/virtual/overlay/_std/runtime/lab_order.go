@@ -1,4 +1,4 @@
-// Only one goroutine of the bubble, the holder, is known to Go's scheduler. The other runnable goroutines wait in lab.queue. The holder
+// Only one goroutine of the bubble, the holder, is known to Go's scheduler. The other runnable goroutines wait in labQueue. The holder
 // changes only when it waits for a channel, a lock or a timer, or ends. The garbage collector may interrupt the holder, but cannot change the
 // order of events.
 
@@ -37,10 +37,10 @@ func labEnqueue(gp *g) bool {
 	if gp.bubble == nil || gp == lab.holder.ptr() {
 		return false
 	}
-	if lab.n == len(lab.queue) {
+	if lab.n == len(labQueue) {
 		throw("too many runnable goroutines for virtual time")
 	}
-	lab.queue[lab.n].set(gp)
+	labQueue[lab.n].set(gp)
 	lab.n++
 	return true
 }
@@ -56,9 +56,9 @@ func labDispatch() {
 	if lab.n > 1 {
 		i = lab.order.below(uint32(lab.n))
 	}
-	gp := lab.queue[i].ptr()
+	gp := labQueue[i].ptr()
 	lab.n--
-	lab.queue[i] = lab.queue[lab.n]
+	labQueue[i] = labQueue[lab.n]
 	if gp != lab.bubble.root {
 		lab.stats.Hash = labMix(lab.stats.Hash^uint64(gp.labID)) + uint64(lab.program^lab.order)
 	}
