@@ -65,6 +65,7 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 		reached = p.front
 	}
 
+	p.awaitFirstLeader(ctx)
 	p.load, err = harness.StartLoad(context.WithoutCancel(ctx), reached, p.clients.System, config)
 	if err != nil {
 		return err
@@ -88,6 +89,17 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 		}
 	}
 	return p.awaitStatus(ctx)
+}
+
+// awaitFirstLeader spares a brief warm-up the operations that the nodes would refuse before their first election.
+func (p *run) awaitFirstLeader(ctx context.Context) {
+	if p.monitor == nil || p.WarmUp > briefWarmUp {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, usualElection)
+	defer cancel()
+	p.awaitCondition(ctx, func() bool { return p.monitor.Led() != "" })
 }
 
 // untilBroken ends no schedule, because only the judge knows whether a cluster has failed: see untilDecided.

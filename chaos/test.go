@@ -228,11 +228,14 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	return lock, nil
 }
 
+// briefWarmUp only shows that the clients work.
+const briefWarmUp = time.Millisecond
+
 // usualWarmUp returns the default of Test.WarmUp. A warm-up also lasts until each client has had an answer, and each function a success.
 func usualWarmUp(events []schedule.Event, load schedule.Load) time.Duration {
 	switch {
 	case len(events) > 0 && events[0].Fault.Directs(): // it waits for a leader, and writes what its steps need
-		return time.Millisecond
+		return briefWarmUp
 	case load.Calm > 0:
 		return 300 * time.Millisecond
 	}

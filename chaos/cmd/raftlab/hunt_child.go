@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/composefile"
+	"raftlab/internal/hugeheap"
 )
 
 // A hunt executes each run in another process. The hunt writes a launch.Request into the directory Request.Out, and reads the run
@@ -112,7 +113,7 @@ func executeIn(ctx context.Context, stdout io.Writer, dir string) error {
 func executeRequest(ctx context.Context, stdout io.Writer, r launch.Request) error {
 	guide := child.Parent[application.Report, application.Order]()
 	if r.Backend == "virtual" { // its start is a large part of such a run
-		child.UseHugePages()
+		hugeheap.Use()
 		composefile.Validated = true
 	}
 	p, err := launch.Resolve(r)

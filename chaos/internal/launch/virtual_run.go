@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
+	"raftlab/internal/hugeheap"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/internal/virtual/machine"
 )
@@ -65,7 +66,7 @@ func (b brokenClient) Unwrap() error { return b.error }
 func (p *Plan) record(ctx context.Context, test chaos.Test) (recorded *chaos.Recorded, err error) {
 	test.Began = time.Now()
 	test.Progress = nil
-	child.UseHugePages()
+	hugeheap.Use()
 	if !p.Application() { // its checks decide during the run, and would blame it for the killed services
 		p.lab.Halted = func() bool { return ctx.Err() != nil && !errors.As(context.Cause(ctx), new(brokenClient)) }
 	}

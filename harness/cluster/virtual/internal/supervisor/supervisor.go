@@ -18,6 +18,7 @@ import (
 	"syscall"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/hugeheap"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
 )
@@ -33,7 +34,7 @@ const oftenVariable = "LOOK_OFTEN"
 
 // environment is that of a supervisor. Signals for preemption would only interrupt its waits. Without HOST_PROC, an init function
 // of testcontainers-go would read the state of all processes of the machine: see HideProcesses in chaos/internal/child.
-var environment = []string{"GODEBUG=asyncpreemptoff=1", "GOGC=400", "HOST_PROC=/dev/null/raftlab"}
+var environment = []string{"GODEBUG=asyncpreemptoff=1", "GOGC=400", "HOST_PROC=/dev/null/raftlab", hugeheap.Variable + "=1"}
 
 // Start starts the supervisor of a service. As with overlay.Start, prepare fills in the Page, and the first turn begins at once. A
 // supervisor that cannot set up the service, or cannot go on, sends wire.Broken and ends.

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"raftlab/chaos/internal/child"
+	"raftlab/chaos/internal/launch"
+	"raftlab/harness/testenv"
+)
+
+func TestARunInAUsedChildIsTheSameAsInAFreshOne(t *testing.T) {
+	testenv.Long(t)
+	flags := launch.NewFlags()
+	flags.System = storeWithClassicBugs
+	flags.Backend = "virtual"
+	flags.Scenario = "no-faults"
+	plan, err := flags.Plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	variables := []string{launch.BuiltVariable + "=" + t.TempDir(), child.FaultsVariable + "=0s"}
+	pool := newPool(variables...)
+	t.Cleanup(pool.Close)
+	traceOf := func(t *testing.T, scenario string, run childRunner) string {
+		request := plan.Asked
+		request.Scenario = scenario
+		request.Seed = "1"
+		request.Out = t.TempDir()
+
+		r, err := inChild(t.Context(), request, run)
+		if err != nil || r.Fingerprint == "" {
+			t.Fatalf("seed 1: %v in %s", err, filepath.Base(r.Dir))
+		}
+		return fmt.Sprint(r.Verdict, " ", r.Fingerprint, " ", r.Digest)
+	}
+	traceOf(t, "no-faults", freshChild(variables...)) // it builds the store
+
+	for _, scenario := range []string{"figure-8", "power-outage", "late-votes"} {
+		t.Run(scenario, func(t *testing.T) {
+			t.Parallel()
+			want := traceOf(t, scenario, freshChild(variables...))
+			for range 2 {
+				if got := traceOf(t, scenario, pool.Run); got != want {
+					t.Errorf("seed 1: got %s, want %s", got, want)
+				}
+			}
+		})
+	}
+}

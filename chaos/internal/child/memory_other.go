@@ -1,6 +1,0 @@
-//go:build !linux
-
-package child
-
-// UseHugePages does nothing.
-func UseHugePages() {}

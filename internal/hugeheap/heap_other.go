@@ -1,0 +1,6 @@
+//go:build !linux
+
+package hugeheap
+
+// Use does nothing.
+func Use() {}
