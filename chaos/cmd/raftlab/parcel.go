@@ -62,9 +62,14 @@ func packer(ctx context.Context, p *launch.Plan, out string) func(*summary.Findi
 			story = f.Facts
 		}
 
-		return sources.Write(dir, parcel.Finding{
+		sent := parcel.Finding{
 			Run: f.Dir, Title: cmp.Or(f.Title, f.Symptom), Reason: f.Reason, Story: story,
 			Schedule: run.schedule.String(), Flags: flags, Exact: again.Virtual(),
-		})
+		}
+		if len(f.Entries) > 0 { // the hunt of an application has guided its run, and has compared it with a control
+			sent.Schedule = f.Regression()
+			sent.Exact = false
+		}
+		return sources.Write(dir, sent)
 	}
 }

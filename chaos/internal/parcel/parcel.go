@@ -138,7 +138,7 @@ func (s *Sources) issue(run report.Run, f Finding) string {
 	if s.commit == "" {
 		where = "the project, which was in no Git repository"
 	}
-	how := "The run was in real time, so the failure may need several tries."
+	how := "A repetition has the same faults, but other timing, so the failure may need several tries."
 	if f.Exact {
 		how = "The run was a deterministic simulation: the same programs and the same raftlab repeat it exactly."
 	}

@@ -258,14 +258,14 @@ func (s *Summary) writeSaved(dir string) (err error) {
 		}
 		taken[name] = true
 
-		text := "# " + humanize.Printable(f.Subject()) + "\n" + f.regression()
+		text := "# " + humanize.Printable(f.Subject()) + "\n" + f.Regression()
 		err = errors.Join(err, os.MkdirAll(dir, 0o755), harness.ReplaceFile(dir, name+".txt", []byte(text)))
 	}
 	return err
 }
 
-// regression returns the schedule of a finding. That of an application names its check and its entries.
-func (f *Finding) regression() string {
+// Regression returns the schedule of a finding. That of an application names its check and its entries.
+func (f *Finding) Regression() string {
 	saved, err := schedule.ParseSchedule(strings.NewReader(f.Schedule))
 	if err != nil || !f.ofLedger() {
 		return f.Schedule
