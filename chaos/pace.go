@@ -188,7 +188,7 @@ func (p *run) measureFirstElection() {
 
 // measureChain measures the elections in the spans of a chain. The chain may end a span just before the monitor sees the leader.
 func (p *run) measureChain(f fault.Record) {
-	if p.monitor == nil || f.Chain == nil {
+	if p.monitor == nil {
 		return
 	}
 

@@ -80,7 +80,7 @@ func (r Run) earlier() []Fact {
 
 // executions returns those of all commands that overlap with a time, in the order of their starts.
 func (r Run) executions(from, to time.Duration) (all []fault.Execution) {
-	for _, f := range r.Faults {
+	for _, f := range fault.Injections(r.Faults...) {
 		all = append(all, f.Executions...)
 	}
 	slices.SortStableFunc(all, func(a, b fault.Execution) int { return cmp.Compare(a.From, b.From) })

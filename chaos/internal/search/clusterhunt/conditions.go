@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
@@ -75,8 +74,8 @@ func withCrashes(run schedule.Schedule) schedule.Schedule {
 			run.Events[i].Fault = fault.Fault{Kind: fault.Crash, Target: e.Fault.Target}
 		}
 
-		plan, err := chain.Parse(e.Fault.Params["plan"])
-		if err == nil {
+		plan := e.Fault.Plan()
+		if len(plan) > 0 {
 			run.Events[i].Fault.Params = maps.Clone(e.Fault.Params)
 			run.Events[i].Fault.Params["plan"] = plan.WithKills().String()
 		}

@@ -282,7 +282,7 @@ func (f Failure) TimeIn(r verdict.Result) time.Duration {
 // Commands returns the names of the commands that a run has begun until a time, the latest first. Zero means the whole run.
 func Commands(faults []fault.Record, until time.Duration) (names []string) {
 	var all []fault.Execution
-	for _, f := range faults {
+	for _, f := range fault.Injections(faults...) {
 		all = append(all, f.Executions...)
 	}
 	slices.SortStableFunc(all, func(a, b fault.Execution) int { return cmp.Compare(b.From, a.From) })
