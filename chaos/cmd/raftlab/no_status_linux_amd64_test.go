@@ -58,17 +58,20 @@ func TestAChainOfLeadersNeedsNoStatus(t *testing.T) {
 
 func TestLogsThatLieCauseNoFailure(t *testing.T) {
 	testenv.Long(t)
-	for name, lie := range map[string][3]string{
-		"all lead one term": {"server/leader.go", `commit %d", n.term,`, `commit %d", 1000,`},
-		"no second leader":  {"server/leader.go", `log.Printf("leader in`, `log.Printf(map[bool]string{true: "leader"}[n.commit == 0] + " in`},
-	} {
-		t.Run(name, func(t *testing.T) {
-			enterEditedExample(t, undeclaredStatus, noStatus, lie)
-			for _, faults := range []string{"deposed-leader", "kill-leader"} {
-				wantSaid(t, "run --system . --rate 10 "+faults, chaos.ExitUnknown, "inferred from log lines")
-			}
-		})
+	enterEditedExample(t, undeclaredStatus, noStatus, [3]string{"server/leader.go", `commit %d", n.term,`, `commit %d", 1000,`})
+	for _, faults := range []string{"deposed-leader", "kill-leader"} {
+		wantSaid(t, "run --system . --rate 10 "+faults, chaos.ExitUnknown, "inferred from log lines")
 	}
+}
+
+func TestWritesShowTheLeadersThatTheLogsOmit(t *testing.T) {
+	testenv.Long(t)
+	onlyFirst := [3]string{"server/leader.go", `log.Printf("leader in`, `log.Printf(map[bool]string{true: "leader"}[n.commit == 0] + " in`}
+	enterEditedExample(t, undeclaredStatus, noStatus, onlyFirst, withField("rate: 20"))
+	for _, faults := range []string{"deposed-leader", "kill-leader"} {
+		wantSaid(t, "run --system . "+faults, chaos.ExitPass, "inferred from log lines")
+	}
+	wantSaid(t, "init", chaos.ExitUnknown, "took over without such a line")
 }
 
 func TestInitProposesAPatternThatHasShownAFailover(t *testing.T) {

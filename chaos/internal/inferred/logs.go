@@ -124,6 +124,13 @@ func (l *logs) begin(lines []line) error {
 }
 
 func (l *logs) look(ctx context.Context, node string, process harness.Probe) (harness.Status, error) {
+	l.mu.Lock()
+	winsSilently := l.winsSilently
+	l.mu.Unlock()
+	if winsSilently { // the logs would miss further elections too
+		return l.writes.look(ctx, node, process)
+	}
+
 	written := l.answers.lastWrite(node) // first, so that the logs have all that came before
 	if written.Before(process.Started) {
 		written = time.Time{}
@@ -138,8 +145,12 @@ func (l *logs) look(ctx context.Context, node string, process harness.Probe) (ha
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if leads && l.isSurprise(node, written) { // further lines may have explained the write by now
+	isCertain := leads && (l.writes != nil || l.isLatestWinner(node))
+	if isCertain && l.isSurprise(node, written) { // further lines may have explained the write by now
 		l.yield(node, written)
+		if l.winsSilently {
+			l.writes.resume(l.latest.reign)
+		}
 	}
 	status := l.status(node)
 	if status.Role == leader {
@@ -159,12 +170,11 @@ func (l *logs) isRefuted(ctx context.Context, node string, written time.Time) (b
 	switch {
 	case isSurprise && l.writes != nil:
 		result, _ := l.writes.write(ctx, node, refusalMax)
-		return result.Outcome == linearizability.OK, nil
+		if result.Outcome == linearizability.OK {
+			return true, l.followAll(ctx)
+		}
 	case isSurprise && isLatestWinner: // no other node can have led, unless its line is still unread
-		err := l.followAll(ctx)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return l.isLatestWinner(node), err
+		return true, l.followAll(ctx)
 	}
 	return false, nil
 }

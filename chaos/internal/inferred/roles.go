@@ -23,8 +23,9 @@ type roles struct {
 	latest  victory
 
 	// What the store has shown of its habits.
-	hasPreVote bool // see preVoteWon
-	logsPeers  bool // a leader has worked on after a line with another role
+	hasPreVote   bool // see preVoteWon
+	winsSilently bool // a node has taken over without the line of a leader
+	logsPeers    bool // a leader has worked on after a line with another role
 }
 
 // logged is what the present process of a node has said of itself.
@@ -170,6 +171,7 @@ func (r *roles) yield(node string, written time.Time) {
 		r.latest = r.victoryOf(node, n.term, written)
 	default:
 		r.latest = r.victoryOf(node, 0, written)
+		r.winsSilently = true
 	}
 	r.nodes[node] = logged{role: leader, since: written, term: r.latest.term, hasWon: true}
 }

@@ -94,6 +94,8 @@ func TestIfFollowersRefuseWritesTheNodeThatTakesThemLeads(t *testing.T) {
 	wantRoles(t, s, "leader 4, follower 4, follower 4")
 	c.reply("read-only", "ok", "read-only")
 	wantRoles(t, s, "follower 5, leader 5, follower 5")
+	c.reply("read-only", "read-only", "ok") // the lab no longer waits for a line or a client
+	wantRoles(t, s, "follower 6, follower 6, leader 6")
 }
 
 func TestAFollowerThatAnnouncesTheLeaderDoesNotLead(t *testing.T) {

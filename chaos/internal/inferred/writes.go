@@ -65,6 +65,17 @@ func findByWrites(ctx context.Context, c harness.Cluster, client asker) *writes 
 	return w
 }
 
+// resume goes on from a reign that another source has seen. Any other node that keeps a write waiting is a deposed leader.
+func (w *writes) resume(latest reign) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.latest = latest
+	for _, node := range harness.Names(w.cluster) {
+		w.takes[node] = true
+	}
+}
+
 func (w *writes) write(ctx context.Context, node string, timeout time.Duration) (_ linearizability.Result, took time.Duration) {
 	endpoint, err := w.cluster.Endpoint(ctx, node)
 	if err != nil {
