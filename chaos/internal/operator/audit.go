@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -46,24 +47,30 @@ func (o Operator) audit(ctx context.Context, node string) {
 		return
 	}
 
-	var open []View
+	term := seen[leader].Term
+	open := []View{{Witness: leader, Leads: true, Term: term, Node: node}}
 	for _, witness := range slices.Sorted(maps.Keys(seen)) {
-		canKeepUp := witness != node && seen[witness].Term == seen[leader].Term && seen[witness].Applied > 0
-		if witness == leader || canKeepUp {
-			open = append(open, View{Witness: witness, Leads: witness == leader, Term: seen[leader].Term, Node: node})
+		follows := witness != leader && seen[witness].Term == term
+		if follows && witness != node && seen[witness].Applied > 0 {
+			open = append(open, View{Witness: witness, Term: term, Node: node})
 		}
 	}
 
-	for open = o.question(ctx, open, command); len(open) > 0; open = o.question(ctx, open, command) {
-		earlier := seen[leader]
-		o.wait(ctx, auditPause)
-		seen = o.statuses(ctx)
-		if ctx.Err() != nil || LatestLeader(seen) != leader || seen[leader].Term != earlier.Term {
+	for {
+		open = o.question(ctx, open, command)
+		if len(open) == 0 {
 			return
 		}
-		open = slices.DeleteFunc(open, func(v View) bool {
-			return !v.Leads && (earlier.Applied == 0 || seen[v.Witness].Applied < earlier.Applied)
-		})
+
+		goal := seen[leader]
+		o.wait(ctx, auditPause)
+		seen = o.statuses(ctx)
+		if ctx.Err() != nil || LatestLeader(seen) != leader || seen[leader].Term != term {
+			return
+		}
+
+		mayBeBehind := func(v View) bool { return !v.Leads && (goal.Applied == 0 || pending.IsBehind(seen[v.Witness], goal)) }
+		open = slices.DeleteFunc(open, mayBeBehind)
 	}
 }
 
