@@ -143,6 +143,10 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 		return
 	}
 
+	if s.Does == Remove {
+		c.awaitMessageAtCut(ctx, node)
+	}
+
 	event := Event{What: s.Does, Node: at, Peer: node}
 	switch {
 	case s.Does == Remove:
@@ -171,6 +175,14 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 
 	if err := *cmd.result.Load(); err != nil {
 		c.miss("%s did not execute %s %s: %v", at, s.Does, node, err)
+	}
+}
+
+// awaitMessageAtCut gives the cut of a node its evidence, because a leader sends nothing to a node that it has removed.
+func (c *Chain) awaitMessageAtCut(ctx context.Context, node string) {
+	isCutOff := slices.ContainsFunc(c.cuts, func(cut cut) bool { return cut.node == node })
+	if c.gate != nil && isCutOff {
+		await(ctx, sampling, func() bool { return len(c.gate.waiting(touching(node))) > 0 })
 	}
 }
 
