@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/inferred"
 	"raftlab/harness"
@@ -105,10 +106,22 @@ func (p *run) progress(m *harness.Monitor) Progress {
 	now := Progress{At: p.recorder.Now(), OK: counts.OK, Total: counts.Operations, Leader: m.Led()}
 	for _, f := range p.active.now() {
 		if f.From > 0 {
-			now.Fault = fmt.Sprintf("fault #%d %s", f.Number, f.Name())
+			now.Fault = fmt.Sprintf("fault #%d %s", f.Number, inWords(f))
 		}
 	}
 	return now
+}
+
+// inWords names a fault on the console. A plan is left to the report, because its evidence tells what has happened.
+func inWords(f fault.Record) string {
+	plan := f.Fault.Plan()
+	switch {
+	case len(plan) == 0:
+		return f.Name()
+	case plan.HasSteps():
+		return "round of " + humanize.Count(len(plan), "step")
+	}
+	return "chain of " + humanize.Count(len(plan), "leader")
 }
 
 // leaderTarget returns the node for clients that query the leader. While a fault affects the leader, these clients continue to

@@ -217,7 +217,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		}
 
 		if !waited {
-			p.say("fault #%d %s waits: %s", t.Number, t.Fault, strings.TrimPrefix(humanize.Error(err), errNotNow.Error()+": "))
+			p.say("fault #%d %s waits: %s", t.Number, inWords(t.Record), strings.TrimPrefix(humanize.Error(err), errNotNow.Error()+": "))
 		}
 		t.obstructed.Store(true)
 		if !closed(ctx, end) {
@@ -291,7 +291,7 @@ func (p *run) skip(t *scheduledFault, why error) {
 	t.To = t.From
 
 	p.writeJournal(t, fault.Observed, nil)
-	p.say("fault #%d %s skipped: %s", t.Number, t.Fault, t.Evidence.Says)
+	p.say("fault #%d %s skipped: %s", t.Number, inWords(t.Record), t.Evidence.Says)
 	p.active.end(t.Record)
 }
 
@@ -321,7 +321,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	if t.Fault.Kind == fault.AtStep {
 		targets = "waiting for the message"
 	}
-	p.say("fault #%d %s: %s%s", t.Number, t.Name(), targets, verdict.LeaderBefore(t.Record))
+	p.say("fault #%d %s: %s%s", t.Number, inWords(t.Record), targets, verdict.LeaderBefore(t.Record))
 
 	calm := p.hurryFor(true)
 	if awaitsFsync(t.Fault) {
@@ -413,11 +413,13 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 
 	t.Seen.Hushed = hushed(t.Record, p.active.since(t.From-burstGap, t.Number))
 	t.Verify()
+	evidence := cmp.Or(t.Evidence.Short, t.Evidence.Says)
 	if t.untriggered != "" {
+		evidence += "; " + t.untriggered
 		t.Evidence.Says += "; " + t.untriggered
 	}
 	p.writeJournal(t, fault.Observed, observed)
-	p.say("healed #%d %s; %s: %s", t.Number, t.Name(), t.Evidence.Outcome.Word(), t.Evidence.Says)
+	p.say("healed #%d %s; %s: %s", t.Number, inWords(t.Record), t.Evidence.Outcome.Word(), evidence)
 }
 
 func (p *run) noteUnhealed(t *scheduledFault, why error) {

@@ -147,7 +147,8 @@ func (c *crash) Verify(i *Injection, f *Findings) {
 			i.verifyExit(f, node, during.Exit)
 		}
 		i.verifyRestart(f, node)
-		f.Say("%s ended with exit code %d, %s", node, during.Exit, succession(before, after))
+		f.Say("%s ended with exit code %d", node, during.Exit)
+		f.identify(", %s", succession(before, after))
 	}
 	if i.Fault.atCall() {
 		c.stop.verify(i, f)

@@ -41,6 +41,8 @@ type Evidence struct {
 	Says    string   `json:"says,omitempty"`    // what was observed, or what is missing
 	Missing []string `json:"missing,omitempty"` // the reasons why the outcome is not Verified
 	Dropped uint64   `json:"dropped,omitempty"` // how many packets this fault dropped, or chunks of bytes if a proxy dropped them
+	// Short is Says without the ids of processes, or empty if there is nothing to leave out.
+	Short string `json:"short,omitempty"`
 	// Waits is true if the changed clock made nodes wait too long or too briefly; a clock that is really wrong would not.
 	Waits bool `json:"waits,omitempty"`
 	// Unreached is true if the fault waited in vain for a file system call, and then ended the nodes anyway.
@@ -100,6 +102,7 @@ type Findings struct {
 	unmet     []string
 	skipped   []string
 	seen      []string
+	ids       map[int]string // of processes, by position in seen
 	dropped   uint64
 	waits     bool
 	unreached bool
@@ -185,6 +188,22 @@ func (f *Findings) Say(format string, args ...any) {
 	f.seen = append(f.seen, fmt.Sprintf(format, args...))
 }
 
+// identify continues the last observation with the ids of processes, which only the report shows.
+func (f *Findings) identify(format string, args ...any) {
+	if f.ids == nil {
+		f.ids = map[int]string{}
+	}
+	f.ids[len(f.seen)-1] = fmt.Sprintf(format, args...)
+}
+
+func (f *Findings) observations() string {
+	all := slices.Clone(f.seen)
+	for n := range all {
+		all[n] += f.ids[n]
+	}
+	return strings.Join(all, ", ")
+}
+
 func (f *Findings) Dropped(n uint64) { f.dropped += n }
 
 // checkTargets requires that the injection and the heal returned no error. It also requires that each target ran before the fault
@@ -221,7 +240,7 @@ func checkTargets(nodes []string, o Observations) *Findings {
 }
 
 func (f *Findings) evidence() Evidence {
-	e := Evidence{Outcome: Verified, Says: strings.Join(f.seen, ", "), Dropped: f.dropped, Waits: f.waits, Unreached: f.unreached}
+	e := Evidence{Outcome: Verified, Says: f.observations(), Dropped: f.dropped, Waits: f.waits, Unreached: f.unreached}
 	switch {
 	case len(f.skipped) > 0:
 		e.Outcome, e.Missing = Skipped, f.skipped
@@ -234,9 +253,11 @@ func (f *Findings) evidence() Evidence {
 
 	if e.Outcome != Verified {
 		e.Says = strings.Join(e.Missing, "; ")
+	} else if len(f.ids) > 0 {
+		e.Short = strings.Join(f.seen, ", ")
 	}
 	if (e.Outcome == Indeterminate || e.Outcome == Unmet) && len(f.seen) > 0 {
-		e.Says += "; observed: " + strings.Join(f.seen, ", ")
+		e.Says += "; observed: " + f.observations()
 	}
 	return e
 }

@@ -97,7 +97,8 @@ func (m *machineFault) Verify(i *Injection, f *Findings) {
 			before, during, after := i.Seen.Before[node], i.Seen.During[node], i.Seen.After[node]
 			f.Require(i.Fault.Kind != DrainMachine || !during.Same(before), "%s still ran on %s during the fault", node, machine)
 			f.At(node, another(before, after), "%s was not restarted", node)
-			f.Say("%s lost its machine %s, %s", node, machine, succession(before, after))
+			f.Say("%s lost its machine %s", node, machine)
+			f.identify(", %s", succession(before, after))
 		}
 	}
 	f.Require(len(m.machines) > 0, "the machines of the targets are not known")

@@ -60,7 +60,8 @@ func (p *pause) Verify(i *Injection, f *Findings) {
 		if p.onlyNetwork {
 			f.Say("the network of %s stood still, and its code continued", node)
 		} else {
-			f.Say("%s was paused and kept pid %d", node, before.PID)
+			f.Say("%s was paused", node)
+			f.identify(" and kept pid %d", before.PID)
 		}
 	}
 }

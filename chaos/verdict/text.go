@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/inferred"
 	"raftlab/harness"
@@ -29,7 +30,9 @@ func failure(checks []Check) (kind string) {
 
 // onlyStalled reports whether the only failure of the run is that a cluster made no progress in time.
 func (r Result) onlyStalled() bool {
-	ofCluster := func(c Check) bool { return c.Verdict == Fail && classOf(c.Name) != Safety }
+	ofCluster := func(c Check) bool {
+		return c.Verdict == Fail && classOf(c.Name) != Safety && c.Name != checklist.Commands
+	}
 	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, ofCluster)
 }
 

@@ -236,9 +236,7 @@ func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.
 	gaps := slices.Clone(seen.Leaderless)
 	spans := timeline(faults, inForce)
 	for _, f := range faults {
-		if f.Chain != nil && f.Chain.Stall != nil {
-			gaps = append(gaps, *f.Chain.Stall)
-		}
+		gaps = append(gaps, f.Chain.Leaderless()...)
 		for _, part := range liveness.Parts(f) {
 			gaps = append(gaps, liveness.Leaderless(part, seen)...)
 		}

@@ -249,3 +249,23 @@ func TestAFailedRunAmongSeveralBeginsWithItsTitleAndStory(t *testing.T) {
 		t.Errorf("with the seed 1:\n%s%s", got.stdout, got.stderr)
 	}
 }
+
+func TestTheConsoleLeavesPlansAndProcessIDsToTheReport(t *testing.T) {
+	testenv.Slow(t)
+	testenv.Linux(t)
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "schedule.txt")
+	err := os.WriteFile(file, []byte("at 1s crash follower for 1s\nat 4s chain all plan=kill:b,write:leader for 100ms\nend 5s\n"), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	out := t.TempDir()
+	got := invoke(t, nil, "run", "--schedule", file, "--backend", "process", "--nodes", "3", "--seed", "1", "--out", out)
+	page, _ := os.ReadFile(filepath.Join(out, "latest", report.FileName))
+	for _, detail := range []string{"plan=", ", pid "} {
+		if strings.Contains(got.stdout, detail) || !strings.Contains(string(page), detail) {
+			t.Errorf("with the seed 1, only the report may have %q:\n%s%s", detail, got.stdout, got.stderr)
+		}
+	}
+}

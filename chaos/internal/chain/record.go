@@ -96,6 +96,25 @@ func (r *Record) BrokeOff() bool {
 	return r != nil && r.Broken && slices.ContainsFunc(r.Rounds, func(round Round) bool { return len(round.Met) > 0 })
 }
 
+// Leaderless returns the times in which a majority ran and had not elected its leader yet. The record may be nil.
+func (r *Record) Leaderless() (gaps []harness.Interval) {
+	if r == nil {
+		return nil
+	}
+	if r.Stall != nil {
+		gaps = append(gaps, *r.Stall)
+	}
+
+	for _, round := range r.Rounds {
+		for n, reign := range round.Reigns {
+			if n > 0 && reign.Term > round.Reigns[n-1].Term && reign.Elected > reign.From {
+				gaps = append(gaps, harness.Interval{From: reign.From, To: reign.Elected})
+			}
+		}
+	}
+	return gaps
+}
+
 // Reign is one execution of an item.
 type Reign struct {
 	Item     Item     `json:"item"`

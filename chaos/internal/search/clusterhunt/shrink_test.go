@@ -259,7 +259,9 @@ func TestARunInWhichOnlyTheClosingRestartHadAnEffectIsNoTry(t *testing.T) {
 }
 
 func TestAKillReplacesThePowerCutsOfAPlanToo(t *testing.T) {
-	planned := func(plan string) schedule.Schedule { return scheduleOf(t, "seed 1", "at 1s chain all plan="+plan+" for 1s") }
+	planned := func(plan string) schedule.Schedule {
+		return scheduleOf(t, "seed 1", "at 1s chain all plan="+plan+" for 1s")
+	}
 	original := planned("write+tear+stay,write+power,power:b@vote-2")
 
 	got := withCrashes(original).String()
