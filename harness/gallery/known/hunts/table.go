@@ -91,22 +91,10 @@ func (h *hunt) cell(b bug) string {
 	return fmt.Sprintf("**%d s**", seconds)
 }
 
-// The table is the last section of a page of the manual.
-const (
-	manualPage = "../../docs/background/trials.md"
-	heading    = "\n### CPU time until the first run that shows the bug\n\n"
-)
-
-func (r results) write(all []bug) error {
+func (r results) write() error {
 	text, err := json.MarshalIndent(r, "", "\t")
 	if err != nil {
 		return err
 	}
-	page, err := os.ReadFile(manualPage)
-	if err != nil {
-		return err
-	}
-	before, _, _ := strings.Cut(string(page), heading)
-	return errors.Join(os.WriteFile("results.json", append(text, '\n'), 0o644),
-		os.WriteFile(manualPage, []byte(before+heading+r.table(all)), 0o644))
+	return os.WriteFile("results.json", append(text, '\n'), 0o644)
 }

@@ -1,4 +1,0 @@
-urls:
-  self: {issuer: "http://hydra:4444"}
-secrets:
-  system: [only-for-this-test]
