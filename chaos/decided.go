@@ -163,6 +163,7 @@ func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) 
 		r.Healed = p.exited(ctx)
 		if p.Dir.CollectLogs(ctx, p.Cluster) == nil {
 			r.Logged = harness.NamesWithDropped(p.Cluster)
+			r.LoggedBefore = p.record.LoggedBefore
 		}
 	}
 

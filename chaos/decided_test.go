@@ -1,12 +1,15 @@
 package chaos
 
 import (
+	"context"
+	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"raftlab/chaos/verdict"
+	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
@@ -33,5 +36,38 @@ func TestARunThatHasLostAWriteWaitsForNoBoundUnlessItKeepsGoing(t *testing.T) {
 				t.Errorf("seed 1, KeepGoing %v: %s after %v: %s", keepGoing, r.Verdict, r.Took, r.Reason)
 			}
 		})
+	}
+}
+
+type panickedAtStart struct{ slowCluster }
+
+const panicAtStart = "panic: cannot join\n\ngoroutine 1 [running]:\nmain.main()\n\t/src/main.go:9 +0x1d\n"
+
+func (panickedAtStart) Log(_ context.Context, _ string, w io.Writer) error {
+	_, err := io.WriteString(w, panicAtStart)
+	return err
+}
+
+func TestAPanicWhileTheClusterFormedDoesNotEndARunEarly(t *testing.T) {
+	dir, err := harness.CreateRunDir(t.TempDir(), "test", 1, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	test := Test{System: store{}, Cluster: panickedAtStart{newSlowCluster(0, 0)}, Dir: dir}
+	p := &run{Test: test, pace: newPace(harness.Pace{}, store{})}
+	p.recorder, err = linearizability.Create(dir.Path(harness.HistoryFile), linearizability.Header{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.recorder.Close()
+
+	if p.failedCheck(t.Context()) == "" {
+		t.Error("a panic during the run failed no check")
+	}
+
+	p.markLog("n1", len(panicAtStart))
+	check := p.failedCheck(t.Context())
+	if check != "" {
+		t.Errorf("a panic before the run failed the check %q", check)
 	}
 }
