@@ -65,7 +65,7 @@ func (s *Sources) Write(dir string, f Finding) error {
 	}
 	for name, source := range s.files {
 		source.text = s.publicSource(filepath.Join(s.root, filepath.Dir(name)), source.text)
-		if strings.Contains(filepath.Base(name), ".env") {
+		if isEnvFile(name) {
 			source.text = withoutShortPasswords(source.text)
 		}
 		files[filepath.Join(sourcesDir, name)] = source

@@ -31,13 +31,17 @@ mkdir -p test/conf run
 echo unrelated-notes > test/notes.txt
 echo OTHER=unrelated-variable > test/.env
 printf '%s\n' 'import wire' 'API_TOKEN = "made-up-4711"' > test/client.py
-echo pass > test/wire.py
+printf '%s\n' 'load(".env.local", "start.sh")' pass > test/wire.py
+echo 'AWS_SECRET_ACCESS_KEY=made-up-1234' > test/.env.local
+printf '%s\n' 'export JOIN_TOKEN=made-up-5678 # of the test' 'TLS_KEY=/conf/node.pem' 'KEY=$(hostname)' > test/start.sh
 echo 'requirepass made-up-4711' > 'test/conf/$(touch hit).conf'
 echo '-----BEGIN PRIVATE KEY----- made-up' > test/conf/node.pem
 echo unrelated-outside > ../outside
 ln -s ../../../outside test/conf/link
 echo "services: {n1: {build: ., command: '\${MODE}', environment: [A,DB_PASSWORD], volumes: ['$PWD/test/conf:/conf']}} # see notes.txt" > test/compose.yml
 echo "started in $PWD/test with made-up-4711" > run/client.log
+printf '%s\n' "$PWD:$PWD" 'main.apply\n\t'"$PWD/main.go:7" >> run/client.log
+printf '\033[2m%s\n' "$PWD/main.rs" >> run/client.log
 `
 
 // sent returns the project of a user, and a fresh clone with the folder of a finding.
@@ -102,7 +106,7 @@ func TestTheScriptMakesACloneLikeTheTestedProject(t *testing.T) {
 	got := shell(t, clone, `grep ^export finding/repeat.sh; RAFTLAB=echo sh finding/repeat.sh
 		test ! -e gone.c; test ! -e hit; cat server.c test/*.* test/conf/*`)
 	for _, want := range []string{
-		"export DB_PASSWORD=xxxxxx\n",
+		"export DB_PASSWORD=xxxxxx\n", "TLS_KEY=/conf/node.pem\nKEY=$(hostname)\n",
 		"A=$(touch hit) --system=./test:five\nnew\n", "'./conf:/conf'", `API_TOKEN = "xxxxxxxxxxxx"`, "pass\nrequirepass xxxxxxxxxxxx",
 	} {
 		if !strings.Contains(got, want) {

@@ -18,16 +18,23 @@ var (
 	secretInCode     = regexp.MustCompile(`(?i)(?:password|passwd|secret|token|api_?key)["']? *(?::=|=|:) *["']([\w+/=!@#^&*.~-]+)["']`)
 	secretInSettings = regexp.MustCompile(`(?im)^[\s#-]*[\w.-]*(?:password|passwd|requirepass|secret|token|api_?key)[ =:]+([\w+/=!@#^.~-]+)\s*$`)
 	credential       = regexp.MustCompile(`(?:://\w*:([\w+!.~-]+)@|Bearer ([\w+/=.~-]{12,}))`)
+	// literalVariable matches NAME=value in a script or a file of variables, unless the value is a path or is computed.
+	literalVariable = regexp.MustCompile(`(?m)^\s*(?:export +)?([A-Z]\w*)=["']?(\w[^\s"'$;]*)["']?(?:[\s;]|$)`)
 
 	settingsFiles = []string{".yml", ".yaml", ".conf", ".cfg", ".ini", ".properties", ".env", ".sh"}
 )
+
+func isEnvFile(name string) bool { return strings.Contains(filepath.Base(name), ".env") }
 
 // learnSecrets adds those that package mask has not got from the compose project: of the files, and of the command line.
 func (s *Sources) learnSecrets(flags map[string]string) {
 	for name, f := range s.files {
 		patterns := []*regexp.Regexp{secretInCode, credential}
-		if slices.Contains(settingsFiles, filepath.Ext(name)) {
+		if slices.Contains(settingsFiles, filepath.Ext(name)) || isEnvFile(name) {
 			patterns = append(patterns, secretInSettings)
+			for _, match := range literalVariable.FindAllStringSubmatch(f.text, -1) {
+				s.secrets.AddVariable(match[1], match[2])
+			}
 		}
 		for _, pattern := range patterns {
 			for _, match := range pattern.FindAllStringSubmatch(f.text, -1) {
@@ -94,13 +101,18 @@ func (s *Sources) publicResult(text string) string {
 	return s.public(text, append(s.places(s.root), place{out, "runs"}, place{cache, "~/.cache"}, place{resolved("."), "."}))
 }
 
+// beforePath also matches the escapes that end in a letter: those of a stack trace in JSON, and the colours of a terminal.
+const beforePath = `(^|[^\w.<-]|\\[nrt]|\[[\d;]*m)`
+
 func (s *Sources) public(text string, places []place) string {
 	slices.SortStableFunc(places, func(a, b place) int { return len(b.path) - len(a.path) })
 	for _, p := range places {
 		for _, form := range []string{p.path, strings.ReplaceAll(html.EscapeString(p.path), "+", "&#43;")} { // as html/template writes it
 			if len(form) > 1 && strings.Contains(text, form) {
-				whole := regexp.MustCompile(`(^|[^\w.<-])` + regexp.QuoteMeta(strings.ToValidUTF8(form, "")) + `($|[^\w-])`)
-				text = whole.ReplaceAllString(text, "${1}"+strings.ReplaceAll(p.public, "$", "$$")+"${2}")
+				whole := regexp.MustCompile(beforePath + regexp.QuoteMeta(strings.ToValidUTF8(form, "")) + `($|[^\w-])`)
+				for range 2 { // two paths may share the character between them
+					text = whole.ReplaceAllString(text, "${1}"+strings.ReplaceAll(p.public, "$", "$$")+"${2}")
+				}
 			}
 		}
 	}
