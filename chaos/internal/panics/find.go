@@ -22,7 +22,8 @@ const stackLinesMax = 200
 var (
 	// expected matches the errors that a partition, a dead peer or a graceful shutdown causes in a correct program.
 	expected = regexp.MustCompile(`(?i)time(d ?)?out|connect|socket|broken ?pipe|(host|network)( is )? ?unreachable|no ?route|unavailable|` +
-		`cancel|deadline|ECONN|EOF|closed|unknownhost|gaierror|lookup address|interrupt|shut(ting )? ?down|RejectedExecution`)
+		`cancel|deadline|ECONN|EOF|closed|unknownhost|gaierror|lookup address|interrupt|shut(ting )? ?down|RejectedExecution|` +
+		`Elapsed\(\(\)\)|UnresolvedAddress|IncompleteRead`)
 	// defect matches the errors that are bugs, whichever names their messages contain.
 	defect = regexp.MustCompile(`(?i)assert|NullPointer|out ?of ?bounds|\b(Attribute|Key|Index|Name|Type)Error`)
 

@@ -44,6 +44,9 @@ func TestWhatACorrectProgramLogsUnderFaultsIsNoReport(t *testing.T) {
 		"Exception in thread \"peer\" java.lang.RuntimeException: n2\n\tat Peer.run(Peer.java:7)\nCaused by: java.net.ConnectException",
 		"Exception in thread \"main\" java.lang.IllegalStateException: the database is not ready",
 		"thread 'peer' panicked at src/peer.rs:7:5:\ncalled `Result::unwrap()` on an `Err` value: Os { code: 32, kind: BrokenPipe }",
+		"thread 'peer' panicked at src/peer.rs:7:5:\ncalled `Result::unwrap()` on an `Err` value: Elapsed(())",
+		"Exception in thread \"peer\" java.nio.channels.UnresolvedAddressException",
+		"Exception in thread Thread-7:\n" + traceback + "http.client.IncompleteRead: IncompleteRead(0 bytes read)",
 		"SUMMARY: AddressSanitizer: 24 byte(s) leaked in 1 allocation(s).",
 	} {
 		if got := Find(log); len(got) > 0 {
