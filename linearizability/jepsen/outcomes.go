@@ -51,7 +51,8 @@ func outcomeIn(result cell) outcome {
 	return outcomeOf(result.word)
 }
 
-var timedOut = regexp.MustCompile(`(?i)timeout|timed out|deadline`)
+// unanswered matches the errors after which a request may still have arrived.
+var unanswered = regexp.MustCompile(`(?i)timeout|timed out|deadline|\bEOF\b|conn(ection)? ?reset|context canceled`)
 
 // statedOutcome returns what the status, the error and a field such as "unknown" say.
 func (r *record) statedOutcome() (outcome, error) {
@@ -69,7 +70,7 @@ func (r *record) statedOutcome() (outcome, error) {
 	cause := r.cells[errorRole]
 	switch said := outcomeOf(cause.word); {
 	case cause.isZero() || cause.word == "<nil>" || cause.word == "nil":
-	case said == unsaid && timedOut.MatchString(cause.word): // some recorders call each error a failure
+	case said == unsaid && unanswered.MatchString(cause.word): // some recorders call each error a failure
 		o = pending
 	case said == unsaid || said == failed:
 		o = max(o, erred)

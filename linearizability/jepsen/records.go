@@ -66,7 +66,7 @@ var roleNames = [roles]*regexp.Regexp{
 	newRole:      wholeName(`new(value|val)?|to`),
 	resultRole:   wholeName(`output|out|result|response|reply|got|observed|(read|return|returned|ret|got|observed)(value|val)`),
 	statusRole:   wholeName(`(http)?(status|code|statuscode)|outcome`),
-	errorRole:    wholeName(`(err|error|exception)(msg|message)?`),
+	errorRole:    wholeName(`(err|error|exception)(msg|message|text|str|string)?|(err|error|fail|failure)?reason`),
 	okRole:       wholeName(`ok|success|succeeded`),
 	pendingRole:  wholeName(`unknown|indeterminate|ambiguous|pending|timedout|timeout|maybe`),
 	foundRole:    wholeName(`found|exists|present`),

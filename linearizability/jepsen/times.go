@@ -160,6 +160,8 @@ type clock struct {
 	inCall     bool // a duration is only in completions
 	undated    bool // some value is no time of this century
 	unreadable bool
+	first      string
+	varies     bool
 	latest     instant
 	backLine   int // the first line in which its value falls
 }
@@ -188,6 +190,8 @@ func (r *mapReader) noteUnknown(field, text string) {
 func (c *clock) note(e *row, text string) {
 	at, _, ok := parseTime(text, plainTime)
 	c.events++
+	c.first = cmp.Or(c.first, text)
+	c.varies = c.varies || text != c.first
 	c.inCall = c.inCall || e.is(Invoke)
 	c.unreadable = c.unreadable || !ok
 	c.undated = c.undated || !isRecent(at)
@@ -238,7 +242,8 @@ func (r *mapReader) otherTimeField() (string, error) {
 	indexed := !slices.ContainsFunc(r.rows, func(e row) bool { return !e.indexed() })
 	var certain []string
 	for _, c := range r.clocks {
-		if c.isNamedAsTime() && c.events == r.clientEvents && !(indexed && c.unreadable) {
+		ordersNothing := indexed || !c.varies // such as the day of the test
+		if c.isNamedAsTime() && c.events == r.clientEvents && !(ordersNothing && c.unreadable) {
 			certain = append(certain, c.field)
 		}
 	}

@@ -82,6 +82,7 @@ func TestAFieldThatMayBeTheTimeIsNotDroppedSilently(t *testing.T) {
 		"nested":       {with(`"meta":{"ts":#}`), Options{}, "REFUSED", "the field meta/ts"},
 		"two":          {with(`"ts":#,"timestamp":#`), Options{}, "REFUSED", "the field ts"},
 		"unreadable":   {with(`"timestamp":"01/02/2026 12:00:#"`), Options{}, "REFUSED", "the field timestamp is"},
+		"one day":      {with(`"date":"2026-01-31"`), Options{}, "PASS", ""},
 		"a duration":   {with(`"timeout_ms":#,"request":#`), Options{}, "PASS", ""},
 		"two tests":    {with(`"ts":#`) + with(`"ts":#`), Options{}, "REFUSED", "the ts goes back"},
 	})
@@ -116,6 +117,9 @@ func TestTheOutcomeOfARecordDecidesWhatALaterReadMayReturn(t *testing.T) {
 		put + `"return":4,"output":{"Err":"EOF"}`:            {"PASS", "PASS"},
 		put + `"return":4,"output":{"Unknown":true}`:         {"PASS", "PASS"},
 		put + `"return":4,"result":"timeout"`:                {"PASS", "PASS"},
+		put + `"return":4,"status":"fail","error":"EOF"`:     {"PASS", "PASS"},
+		put + `"return":4,"reason":"no leader"`:              {"PASS", "PASS"},
+		put + `"return":4,"ErrStr":"no leader"`:              {"PASS", "PASS"},
 		put + `"return":null`:                                {"PASS", "PASS"},
 		put + `"return":0`:                                   {"PASS", "PASS"},
 		put + `"return":9223372036854775807`:                 {"PASS", "PASS"},
