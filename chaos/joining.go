@@ -6,7 +6,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
-	"raftlab/internal/joining"
+	"raftlab/harness/cluster/joining"
 )
 
 // joiningSystem is the system of a run while its cluster forms.

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
-	"raftlab/internal/joining"
+	"raftlab/harness/cluster/joining"
 )
 
 // describe says what the start waits for at this moment.

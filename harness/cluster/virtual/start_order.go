@@ -10,7 +10,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
-	"raftlab/internal/joining"
+	"raftlab/harness/cluster/joining"
 	"raftlab/internal/sleep"
 )
 
