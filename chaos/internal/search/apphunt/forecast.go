@@ -30,7 +30,7 @@ type costs struct {
 // guessed holds before the first run.
 var guessed = costs{start: 20 * time.Second, end: 35 * time.Second}
 
-// The first run has no faults. These numbers are fitted to the hunts in harness/gallery.
+// The first run has no faults. These numbers are fitted to the hunts in harness/gallery at b8737008.
 const (
 	density    = 1.5 // in virtual time, a second with recoveries and trials costs so many of the first run
 	faultCores = 0.2 // in containers, restarts, agents and requests add so much to a copy
