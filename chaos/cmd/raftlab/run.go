@@ -207,13 +207,21 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	}
 	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !result.Interrupted {
 		fmt.Fprint(stdout, "again   ", paragraph(p.Repeats(ctx, result, changes...))[len(indent):])
-		fmt.Fprintf(stdout, "real    not tried with ordinary builds; %s --ordinary --count 5\n", replayOf(result.Dir))
+		fmt.Fprintf(stdout, "real    not tried with ordinary builds; %s\n", howToTryOrdinary(p, result.Dir))
 	}
 	if p.KeepsFailure && result.Verdict == chaos.Fail && !result.Interrupted {
 		keepFailure(ctx, stdout, p, result)
 	}
 	conclude(stdout, p, test.Dir, err)
 	return result, nil
+}
+
+// howToTryOrdinary returns the command, or why raftlab would refuse it.
+func howToTryOrdinary(p *launch.Plan, dir string) string {
+	if _, err := p.Settings.Ordinary(); err != nil {
+		return oneLine(err)
+	}
+	return replayOf(dir) + " --ordinary --count 5"
 }
 
 // printCopy says what the private copy of a project contains.
