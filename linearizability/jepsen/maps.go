@@ -187,6 +187,9 @@ func (r *mapReader) mapping() error {
 			r.noteClocks(&e)
 		}
 		return nil
+	case !history.found && r.hasUnknown("kind") && r.hasUnknown("id") && e.to > e.from:
+		return errors.New("the fields Kind, Value and Id look like a porcupine.Event, which is only half of an operation; " +
+			"save porcupine.Operation, with the positions of the two events as call and return; " + acceptedRecord)
 	case !history.found && len(r.rows) > 0:
 		return errors.New("the operation has no :type; it must be :invoke, :ok, :fail or :info")
 	case !history.found:
@@ -197,6 +200,10 @@ func (r *mapReader) mapping() error {
 	err = r.series()
 	r.p = outer
 	return err
+}
+
+func (r *mapReader) hasUnknown(field string) bool {
+	return slices.ContainsFunc(r.unknown, func(f unknownField) bool { return f.name == field })
 }
 
 // atOperation reports whether the next map is a whole operation. After the first one, each map is that or a wrapper.

@@ -47,7 +47,7 @@ func (r *record) argument(f string) cell {
 	return r.cells[valueRole]
 }
 
-func (h *habits) note(r *record, f string) {
+func (h *habits) note(r *record, f string, json bool) {
 	h.returns = h.returns || r.cells[returnRole].given()
 	h.keys = h.keys || r.cells[keyRole].given()
 	h.appends = h.appends || f == "append"
@@ -73,6 +73,12 @@ func (h *habits) note(r *record, f string) {
 	h.writes = h.writes || isWrite(f)
 	h.writtenValues = h.writtenValues || argument.word != ""
 	h.written[argument.word] = true
+	if f == "cas" && strings.HasPrefix(argument.text, "[") {
+		pair := parser{text: argument.text, at: 1, json: json}
+		_, _ = pair.skip() // the model reports a wrong pair
+		next, _ := pair.skip()
+		h.written[wordOf(next, json)] = true
+	}
 }
 
 // missing returns an error if something that the verdict needs may be in a field that the reader does not know.
@@ -123,7 +129,7 @@ func (o *operationReader) survey(p *parser, line int) error {
 		return fmt.Errorf("%w; %s", err, acceptedRecord)
 	}
 
-	o.note(&r, f)
+	o.note(&r, f, o.json)
 	o.records = append(o.records, position{at, line})
 	return nil
 }

@@ -22,7 +22,7 @@ const (
 
 var outcomes = func() map[string]outcome {
 	all := map[string]outcome{}
-	for o, words := range map[outcome]string{
+	for o, words := range [...]string{
 		succeeded: "ok success succeeded done completed committed value found 200 201 204",
 		erred:     "err error unavailable 500 502 503",
 		failed:    "fail failed failure rejected aborted",
@@ -31,7 +31,7 @@ var outcomes = func() map[string]outcome {
 		pending:   "info unknown timeout timedout errtimeout contextdeadlineexceeded indeterminate ambiguous pending maybe errmaybe 504",
 	} {
 		for word := range strings.FieldsSeq(words) {
-			all[word] = o
+			all[word] = outcome(o)
 		}
 	}
 	return all
@@ -108,7 +108,11 @@ func (h *habits) outcome(r *record, f string) (outcome, error) {
 	case o > succeeded:
 		return o, nil
 	case isRead(f):
-		return h.outcomeOfRead(r, f, o, isDenied), nil
+		end := h.outcomeOfRead(r, f, o, isDenied)
+		if end != succeeded {
+			return end, nil
+		}
+		return end, h.checkResult(r, o == succeeded || ok.isTrue() || r.cells[foundRole].isTrue())
 	case f == "cas":
 		return h.outcomeOfSwap(r, o, isDenied)
 	case !isDenied:
@@ -148,6 +152,40 @@ func (h *habits) outcomeOfRead(r *record, f string, stated outcome, isDenied boo
 		return unsaid
 	}
 	return succeeded
+}
+
+// errorLike matches several words, a name such as ECONNREFUSED or ErrWrongLeader, and the usual words of errors.
+var errorLike = regexp.MustCompile(`\pL:? \pL|^E[A-Z]{4,}$|(?i:^err|error|exception|fail|refused|denied|unavailable|unreachable|leader|quorum|cancel|closed)`)
+
+// checkResult refuses a result of a read that nobody has written, and that may tell how the read has ended.
+func (h *habits) checkResult(r *record, isConfirmed bool) error {
+	result := r.result()
+	if result.word == "" || strings.ContainsAny(result.text[:1], "[({#") || h.hasWritten(result.word) {
+		return nil
+	}
+
+	value := r.cells[valueRole]
+	isBesideValue := !value.isZero() && value.in == topLevel && h.hasWritten(value.word)
+	isFlag := result.isBoolean() && !h.written["true"] && !h.written["false"]
+	mayBeError := outcomeIn(result) != unsaid || unanswered.MatchString(result.word) || errorLike.MatchString(result.word)
+	switch {
+	case isBesideValue || isFlag:
+		return fmt.Errorf("the field %s of a read is %s, which no write has written, and may be its outcome; if it is, call it status, "+
+			"and keep only one field for the value", result.name, short(result.text))
+	case mayBeError && !isConfirmed:
+		return fmt.Errorf("the field %s of a read is %s, which no write has written, and may be an error; add a status", result.name, short(result.text))
+	}
+	return nil
+}
+
+// hasWritten reports whether a value is that of a write or, with appends, begins with one.
+func (h *habits) hasWritten(value string) bool {
+	for end := 1; h.appends && end < len(value); end++ {
+		if h.written[value[:end]] {
+			return true
+		}
+	}
+	return h.written[value]
 }
 
 func (h *habits) outcomeOfSwap(r *record, stated outcome, isDenied bool) (outcome, error) {

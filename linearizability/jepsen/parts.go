@@ -5,13 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
-	"os"
-	"slices"
 	"strings"
 	"time"
-
-	"raftlab/linearizability/internal/source"
 )
 
 // part is one of the files in a text.
@@ -50,42 +45,6 @@ func ScanFiles(paths ...string) (History, error) {
 		return History{}, fmt.Errorf("%w (the history is %s)", err, h.File)
 	}
 	return h, nil
-}
-
-func joinFiles(paths []string) (string, []part, error) {
-	var all strings.Builder
-	var parts []part
-	var seen []os.FileInfo
-	line := 1
-	for _, path := range paths {
-		info, err := os.Stat(path)
-		if err != nil {
-			return "", nil, err
-		}
-		if slices.ContainsFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
-			return "", nil, fmt.Errorf("%s is given twice", path)
-		}
-		seen = append(seen, info)
-
-		text, err := source.File(path)
-		if err == nil {
-			text, err = fromCSV(text)
-		}
-		if err != nil {
-			return "", nil, fmt.Errorf("%s: %w", path, err)
-		}
-		if strings.TrimSpace(text) == "" {
-			return "", nil, fmt.Errorf("%s has no operation; leave it out if its client has sent none", path)
-		}
-
-		parts = append(parts, part{path, all.Len(), all.Len() + len(text), line})
-		all.WriteString(text)
-		line += strings.Count(strings.TrimSuffix(text, "\n"), "\n") + 1
-		if uint64(all.Len()) > math.MaxUint32 {
-			return "", nil, errTooLarge
-		}
-	}
-	return all.String(), parts, nil
 }
 
 // share is what one file adds to a history.

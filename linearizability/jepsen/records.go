@@ -75,7 +75,7 @@ var roleNames = [roles]*regexp.Regexp{
 }
 
 // sectionNames match the plain name of a section, or of a column such as Input.Key.
-var sectionNames = map[section]*regexp.Regexp{
+var sectionNames = [...]*regexp.Regexp{
 	inInput:  regexp.MustCompile(`^(?:input|in|request|req|args|command|cmd|operation|op)(.*)`),
 	inOutput: regexp.MustCompile(`^(?:output|out|result|response|resp|reply)(.*)`),
 }
@@ -101,8 +101,8 @@ func meaningOf(c column) *meaning {
 		m.numbers = notationOf(name, roleNames[m.role])
 	}
 
-	for s, pattern := range sectionNames { // at most one matches
-		parts := pattern.FindStringSubmatch(name)
+	for _, s := range []section{inInput, inOutput} {
+		parts := sectionNames[s].FindStringSubmatch(name)
 		switch {
 		case parts == nil || c.in != topLevel:
 		case parts[1] == "":

@@ -144,9 +144,11 @@ func (t *table) scale() {
 }
 
 var (
-	// eventTime matches the plain names that can only mean the time of an event.
+	// eventTime matches the plain names for the time of an event.
 	eventTime = regexp.MustCompile(`^(event|wall|unix|epoch|mono|real|log)?(timestamp|time|ts|t|at|when|datetime|date|stamp)` + unitPattern + `$`)
-	// someTime matches the names of fields that may mean it.
+	// vagueTime matches those of them that may also mean a thread, a term or a place.
+	vagueTime = wholeName(`(event|log)?(t|at|when|stamp)`)
+	// someTime matches the names of other fields that may mean the time.
 	someTime = regexp.MustCompile(`time|stamp|clock|tick|nano|micro|milli|mono|wall|unix|elapsed|instant|^(now|start|begin|call|invoke)|edat$|` +
 		`(^|[-_ /])(at|ts|ns|us|ms|secs?|seconds)$`)
 	// otherTime matches the names of durations, and of times at which no event happens.
@@ -155,15 +157,19 @@ var (
 
 // clock follows a field that the reader does not know, because it may be the time of the events.
 type clock struct {
-	field      string
+	field         string
+	isNamedAsTime bool
+
 	events     int  // that have the field
 	inCall     bool // a duration is only in completions
 	undated    bool // some value is no time of this century
 	unreadable bool
-	first      string
-	varies     bool
 	latest     instant
 	backLine   int // the first line in which its value falls
+
+	latestNumbers []float64       // in a value that is unreadable
+	ofProcess     map[name]string // the first value of each
+	moves         bool            // within a process, unlike the number of a thread
 }
 
 // unknownField is a field of an event with its text.
@@ -190,15 +196,35 @@ func (r *mapReader) noteUnknown(field, text string) {
 func (c *clock) note(e *row, text string) {
 	at, _, ok := parseTime(text, plainTime)
 	c.events++
-	c.first = cmp.Or(c.first, text)
-	c.varies = c.varies || text != c.first
 	c.inCall = c.inCall || e.is(Invoke)
 	c.unreadable = c.unreadable || !ok
 	c.undated = c.undated || !isRecent(at)
-	if at.before(c.latest) {
+	if !c.moves {
+		c.ofProcess[e.process] = cmp.Or(c.ofProcess[e.process], text)
+		c.moves = c.ofProcess[e.process] != text
+	}
+
+	falls := at.before(c.latest)
+	if !ok && c.isNamedAsTime {
+		numbers := numbersIn(text)
+		falls = slices.Compare(numbers, c.latestNumbers) < 0
+		c.latestNumbers = numbers
+	}
+	if falls {
 		c.backLine = cmp.Or(c.backLine, int(e.line))
 	}
 	c.latest = at
+}
+
+var numberInTime = regexp.MustCompile(`\d+(\.\d+)?`)
+
+// numbersIn returns the parts of a time such as 9:59:01.5. They can confirm the order of the lines, but are too uncertain to change it.
+func numbersIn(text string) (numbers []float64) {
+	for _, digits := range numberInTime.FindAllString(text, -1) {
+		n, _ := strconv.ParseFloat(digits, 64) // the pattern matches only numbers
+		numbers = append(numbers, n)
+	}
+	return numbers
 }
 
 // isRecent reports whether a number is a Unix time between 2001 and 2065, in seconds or a smaller unit.
@@ -209,13 +235,19 @@ func isRecent(at instant) bool {
 	return 1e9 <= at.whole && at.whole < 3e9
 }
 
-func (c *clock) isNamedAsTime() bool { return eventTime.MatchString(plainName(c.field)) }
+// isAmbiguous reports whether the name is vague, and the values do not prove that it means a time.
+func (c *clock) isAmbiguous() bool {
+	return vagueTime.MatchString(plainName(c.field)) && (c.undated || !c.moves)
+}
 
 func (c *clock) looksLikeTime() bool {
+	if c.isAmbiguous() {
+		return c.moves || !c.undated
+	}
 	if c.unreadable || otherTime.MatchString(c.field) {
 		return false
 	}
-	return !c.undated || c.isNamedAsTime() || c.inCall && someTime.MatchString(c.field)
+	return !c.undated || c.isNamedAsTime || c.inCall && someTime.MatchString(c.field)
 }
 
 // clocksMax limits the work for a file whose events all have other fields.
@@ -228,7 +260,7 @@ func (r *mapReader) noteClocks(e *row) {
 		i := slices.IndexFunc(r.clocks, func(c clock) bool { return c.field == f.name })
 		if i < 0 && len(r.clocks) < clocksMax {
 			i = len(r.clocks)
-			r.clocks = append(r.clocks, clock{field: f.name})
+			r.clocks = append(r.clocks, clock{field: f.name, isNamedAsTime: eventTime.MatchString(plainName(f.name)), ofProcess: map[name]string{}})
 		}
 		if i >= 0 {
 			r.clocks[i].note(e, f.text)
@@ -242,8 +274,8 @@ func (r *mapReader) otherTimeField() (string, error) {
 	indexed := !slices.ContainsFunc(r.rows, func(e row) bool { return !e.indexed() })
 	var certain []string
 	for _, c := range r.clocks {
-		ordersNothing := indexed || !c.varies // such as the day of the test
-		if c.isNamedAsTime() && c.events == r.clientEvents && !(ordersNothing && c.unreadable) {
+		ordersNothing := indexed || c.backLine == 0
+		if c.isNamedAsTime && !c.isAmbiguous() && c.events == r.clientEvents && !(ordersNothing && c.unreadable) {
 			certain = append(certain, c.field)
 		}
 	}

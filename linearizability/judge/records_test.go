@@ -88,6 +88,51 @@ func TestAFieldThatMayBeTheTimeIsNotDroppedSilently(t *testing.T) {
 	})
 }
 
+func TestAnAmbiguousNameNeverReordersEvents(t *testing.T) {
+	inOrder := func(read string) string {
+		records := threeOperations(eventsWith(`"t":%[1]d`), read)
+		return records[0] + records[2] + records[1]
+	}
+	joined := func(time string) string { return strings.Join(threeOperations(eventsWith(time), "1"), "") }
+	ask(t, map[string]question{
+		"a thread":        {inOrder("2"), Options{}, "PASS", ""},
+		"a thread, stale": {inOrder("1"), Options{}, "FAIL", ""},
+		"perhaps a time":  {joined(`"t":#`), Options{}, "REFUSED", "the field t looks like a time"},
+		"a date":          {joined(`"t":"2026-01-31T12:00:#Z"`), Options{}, "FAIL", ""},
+	})
+}
+
+func TestAnUnreadableTimeOpensIfItAgreesWithTheLines(t *testing.T) {
+	records := threeOperations(eventsWith(`"ts":"12:00:#"`), "2")
+	ask(t, map[string]question{
+		"in order":   {records[0] + records[2] + records[1], Options{}, "PASS", ""},
+		"short hour": {strings.ReplaceAll(records[0], "12:", "9:") + records[2] + records[1], Options{}, "PASS", ""},
+		"joined":     {strings.Join(records, ""), Options{}, "REFUSED", "the field ts"},
+	})
+}
+
+func TestAnOutcomeIsNotTakenAsTheValueOfARead(t *testing.T) {
+	for _, c := range []struct{ written, read, want, says string }{
+		{`"a"`, `"result":"connection refused"`, "REFUSED", "may be an error; add a status; an accepted line"},
+		{`"a"`, `"result":"ECONNRESET"`, "REFUSED", "the field result"},
+		{`"a"`, `"value":"timeout"`, "REFUSED", "the field value"},
+		{`"a"`, `"value":"a","output":true`, "REFUSED", "the field output"},
+		{`"a"`, `"value":"a","result":200`, "REFUSED", "the field result"},
+		{`"a"`, `"value":"timeout","status":"ok"`, "FAIL", ""},
+		{`"a"`, `"value":"b"`, "FAIL", ""},
+		{`"timeout"`, `"value":"timeout"`, "PASS", ""},
+		{`true`, `"output":true`, "PASS", ""},
+	} {
+		text := fmt.Sprintf(`{"op":"put","value":%s,"call":1,"return":2} {"op":"get",%s,"call":3,"return":4}`, c.written, c.read)
+		ask(t, map[string]question{text: {text, Options{}, c.want, c.says}})
+	}
+}
+
+func TestSavedEventsOfPorcupineAreRefusedByName(t *testing.T) {
+	text, _ := json.Marshal([]porcupine.Event{{Kind: porcupine.CallEvent, Value: map[string]int{"Op": 0}}, {Kind: porcupine.ReturnEvent, Value: 1}})
+	ask(t, map[string]question{"events": {string(text), Options{}, "REFUSED", "porcupine.Event"}})
+}
+
 func TestFilesThatMayNotBeOneHistoryAreRefused(t *testing.T) {
 	at := func(call int64) string { return fmt.Sprintf(flatRecord, 0, "put", "1", "", call, call+1) }
 	whole := strings.Join(threeOperations(flatRecord, "2"), "")
