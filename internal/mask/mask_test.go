@@ -29,6 +29,9 @@ func TestTheValuesOfSecretVariablesBecomeStars(t *testing.T) {
 		{"POSTGRES_PASSWORD", "postgres", "postgres is ready", "postgres is ready"},
 		{"ALLOW_EMPTY_PASSWORD", "1", "1 error", "1 error"},
 		{"DB_PASSWORD_FILE", "/run/secrets/db", "/run/secrets/db", "/run/secrets/db"},
+		{"TLS_KEY", "/certs/n.key", "/certs/n.key", "/certs/n.key"},
+		{"FLAGS", "--tls-key=/run/secrets/tls", "/run/secrets/tls", "/run/secrets/tls"},
+		{"API_KEY", "/made/Up4711", "/made/Up4711", "************"},
 		{"KEYCLOAK_HOST", "login-server", "login-server", "login-server"},
 		{"PWD", "/home/shop", "/home/shop", "/home/shop"},
 	} {

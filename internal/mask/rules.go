@@ -20,6 +20,9 @@ var (
 	secretName = regexp.MustCompile(`(?i)(password|passwd|passphrase|pass|[_.-]pwd?|secret|token|key|credential|salt)s?([^a-z]|$)|(auth|cookie)$`)
 	// aboutSecret matches the names of settings that only describe a secret, such as POSTGRES_PASSWORD_FILE.
 	aboutSecret = regexp.MustCompile(`(?i)[_.-](file|path|dir|name|prefix|type|ttl|timeout)$`)
+	// pathOfSecret matches the place of a secret, such as /certs/n.key. A slash is not enough, because Base64 has slashes too.
+	pathOfSecret = regexp.MustCompile(`^([\w./~-]+\.(key|pem|crt|cer|der|p12|pfx|jks|pub)|\.{0,2}(/[\w.-]+)+\.[a-z]{3,4}|` +
+		`(\.\.?|/(run|etc|var|opt|certs?|keys|secrets|tls|ssl|data|conf|config))(/[\w.-]+)+)$`)
 
 	// passwordsInText match a password in a URL, in an address of Go's driver for MySQL, in a list of settings, and after an option.
 	passwordsInText = []*regexp.Regexp{
@@ -103,7 +106,7 @@ func (s *Set) addPassword(password string) {
 func (s *Set) Add(secret string) {
 	for _, line := range strings.FieldsFunc(secret, func(r rune) bool { return r == '\r' || r == '\n' }) {
 		line = strings.TrimSpace(line)
-		if len(line) < lengthMin || ordinaryWord.MatchString(line) {
+		if len(line) < lengthMin || ordinaryWord.MatchString(line) || pathOfSecret.MatchString(line) {
 			continue
 		}
 

@@ -115,6 +115,15 @@ func TestTheScriptMakesACloneLikeTheTestedProject(t *testing.T) {
 	}
 }
 
+func TestTheScriptSaysWhenItChangesTheFolder(t *testing.T) {
+	_, clone := sent(t)
+	stayed := shell(t, clone, "RAFTLAB=true sh finding/repeat.sh")
+	moved := shell(t, clone, "cd finding; RAFTLAB=true sh repeat.sh")
+	if stayed != "" || !strings.Contains(moved, "changed to the folder "+resolved(clone)+";") {
+		t.Errorf("got %q in the root, and %q in another folder", stayed, moved)
+	}
+}
+
 func TestTheScriptKeepsTheChangesOfItsReader(t *testing.T) {
 	_, clone := sent(t)
 	got := shell(t, clone, `echo fix | tee server.c > gone.c; RAFTLAB=true sh finding/repeat.sh; cat server.c gone.c`)

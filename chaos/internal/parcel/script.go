@@ -18,6 +18,7 @@ const scriptHead = `#!/bin/sh
 set -eu
 trap 'exit 3' EXIT # the exit code 1 means that the failure has appeared
 finding=$(CDPATH= cd -- "$(dirname -- "$0")" && pwd)
+start=$(pwd -P)
 commit=%s
 
 if [ -n "$commit" ]; then
@@ -62,6 +63,7 @@ func (s *Sources) script(f Finding) string {
 		fmt.Fprintf(&b, "mkdir -p %[1]s\ncd %[1]s\n", humanize.Quoted(relative(s.root, dir)))
 	}
 
+	b.WriteString(`[ "$(pwd -P)" = "$start" ] || printf 'changed to the folder %s; the paths below are relative to it\n' "$PWD" >&2` + "\n")
 	b.WriteString(`exec "${RAFTLAB:-raftlab}" run --schedule "$finding/` + scheduleFile + `"`)
 	for _, name := range slices.Sorted(maps.Keys(f.Flags)) {
 		value := humanize.Quoted(s.flagValue(dir, name, f.Flags[name]))
