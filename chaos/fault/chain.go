@@ -133,11 +133,12 @@ func (c *chained) Verify(i *Injection, f *Findings) {
 	} else {
 		f.unmet = append(f.unmet, evidence)
 	}
-	verifyParts(i.Record, f)
+	verifyParts(i.Record, c.stage.cutsAtGate(), f)
 }
 
-// verifyParts requires the evidence of each fault of a chain. A brief one may meet nothing, but not all of one type.
-func verifyParts(whole Record, f *Findings) {
+// verifyParts requires the evidence of each fault of a chain. A brief one may meet nothing, but not all of one type. Beside a proven
+// fault, a cut that had no chance only goes uncounted. That needs the gate, which sees each message: a silent rule may be broken.
+func verifyParts(whole Record, atGate bool, f *Findings) {
 	var proven, reported []Kind
 	for _, part := range whole.Parts {
 		if part.Evidence.Outcome == Verified {
@@ -153,9 +154,18 @@ func verifyParts(whole Record, f *Findings) {
 		case part.Evidence.Outcome == Verified, isCommand(part.Place.Word):
 		case part.Evidence.Outcome != Unmet:
 			f.missing = Union(f.missing, []string{problem})
+		case atGate && len(proven) > 0 && isCutWithoutChance(part):
 		case !slices.Contains(proven, kind) && !slices.Contains(reported, kind):
 			f.unmet = append(f.unmet, problem)
 			reported = append(reported, kind)
 		}
 	}
+}
+
+// heartbeatMax is how long the links of a running node may be silent.
+const heartbeatMax = time.Second
+
+// isCutWithoutChance reports whether the plan has ended a cut before a message was due.
+func isCutWithoutChance(part Record) bool {
+	return part.Fault.Kind.Type().Impact.Cut != nil && part.To-part.From < heartbeatMax
 }

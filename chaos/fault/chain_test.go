@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos/internal/chain"
 )
@@ -70,5 +71,30 @@ func TestTheNotesOfAnEarlierReleaseBecomeInjections(t *testing.T) {
 	want := []string{"one-way n2 direction=out 10-20", "partition n3 30-40", "crash n1 41-90"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestOnlyACutThatThePlanGaveNoTimeNeedsNoMessage(t *testing.T) {
+	crash := Record{Fault: Fault{Kind: Crash}, Evidence: Evidence{Outcome: Verified}}
+	cut := func(lasts time.Duration, o Outcome) Record {
+		return Record{Fault: Fault{Kind: Partition}, To: lasts, Evidence: Evidence{Outcome: o}}
+	}
+
+	for name, c := range map[string]struct {
+		parts  []Record
+		atGate bool
+		want   Outcome
+	}{
+		"it had no time":          {[]Record{crash, cut(1, Unmet)}, true, Verified},
+		"it had time":             {[]Record{crash, cut(heartbeatMax, Unmet)}, true, Unmet},
+		"it is the only fault":    {[]Record{cut(1, Unmet)}, true, Unmet},
+		"its rules may be broken": {[]Record{crash, cut(1, Unmet)}, false, Unmet},
+		"it was not in place":     {[]Record{crash, cut(1, Indeterminate)}, true, Indeterminate},
+	} {
+		var f Findings
+		verifyParts(Record{Parts: c.parts}, c.atGate, &f)
+		if got := f.evidence(); got.Outcome != c.want {
+			t.Errorf("%s: got %+v, want %s", name, got, c.want)
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"
 )
@@ -197,12 +198,15 @@ func (c *command) Heal(ctx context.Context, _ *Injection) error {
 }
 
 // Verify needs one success at each target. A failure proves nothing against the system, because another fault may have caused it.
+// A store may skip a snapshot, which leaves the fault unmet.
 func (c *command) Verify(i *Injection, f *Findings) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	i.Executions = slices.Clone(c.all)
-	succeeded := false
+	sent := i.Commands.Record()
+	skipping := sets.Filter(i.Nodes, func(node string) bool { return sent.SkippedSnapshots(i.Number, node) })
+	succeeded := len(skipping) > 0
 	for _, name := range c.names {
 		e := c.results[name]
 		if e.ok > 0 {
@@ -221,8 +225,17 @@ func (c *command) Verify(i *Injection, f *Findings) {
 	}
 	f.Require(succeeded, "no command succeeded")
 	for _, node := range i.Nodes {
-		done := slices.ContainsFunc(c.names, func(name string) bool { return slices.Contains(c.results[name].at, node) })
-		if succeeded {
+		skips := slices.Contains(skipping, node)
+		done := slices.ContainsFunc(c.names, func(name string) bool {
+			isSkipped := skips && harness.Task(name) == operator.Snapshot
+			return !isSkipped && slices.Contains(c.results[name].at, node)
+		})
+
+		switch {
+		case skips && !done:
+			f.look(node, false)
+			f.unmet = append(f.unmet, "the status of "+node+" showed no new snapshot")
+		case succeeded:
 			f.MetAt(node, done, "no command succeeded at %s", node)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 )
 
@@ -112,4 +113,45 @@ func TestEachExecutionOfACommandIsRecordedOnTheClockOfTheRun(t *testing.T) {
 			t.Errorf("got %s, want %s (error %v)", got, want, err)
 		}
 	})
+}
+
+// snapshotting has the command snapshot, and a status.
+type snapshotting struct {
+	commanded
+	index *uint64
+}
+
+func (snapshotting) Commands() []string { return []string{"snapshot"} }
+
+func (snapshotting) Endpoint(_ context.Context, node string) (string, error) { return node, nil }
+
+func (s snapshotting) Inspect(context.Context, string) (harness.Status, error) {
+	return harness.Status{Role: "leader", Applied: 99, Snapshot: *s.index}, nil
+}
+
+func TestASnapshotThatTheStatusDeniesIsNoEvidence(t *testing.T) {
+	for name, c := range map[string]struct {
+		index, step uint64
+		want        Outcome
+	}{
+		"it is skipped":            {5, 0, Unmet},
+		"it is taken":              {5, 1, Verified},
+		"none is due":              {99, 0, Verified},
+		"the status does not tell": {0, 0, Verified},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			system := snapshotting{index: &c.index}
+			system.run = func(context.Context, string) error {
+				c.index += c.step
+				return nil
+			}
+			record := Record{Fault: Fault{Kind: Command, Target: "n1"}, Nodes: []string{"n1"}}
+			i := &Injection{Record: record, Cluster: system, System: system, Commands: operator.NewLog(time.Now())}
+
+			err := errors.Join(i.Prepare(t.Context()), i.Inject(t.Context()), i.Hold(t.Context(), 2*time.Second), i.Heal(t.Context()))
+			if got := i.Verify(); err != nil || got.Outcome != c.want {
+				t.Errorf("%s: got %+v, want %s (error %v)", name, got, c.want, err)
+			}
+		})
+	}
 }

@@ -117,6 +117,10 @@ func (s *stage) inForce() []*part {
 	return sets.Filter(s.parts, func(p *part) bool { return !p.healed })
 }
 
+func (s *stage) cutsAtGate() bool {
+	return slices.ContainsFunc(s.parts, func(p *part) bool { return p.order.Gate != nil })
+}
+
 // records is never nil, which tells it from the record of an earlier release.
 func (s *stage) records() []Record {
 	records := []Record{}

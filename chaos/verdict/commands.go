@@ -33,7 +33,7 @@ func (j *judge) addCommands() {
 func (j *judge) checkMembers(writes load) Check {
 	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Views), "answer") + " of the command member"}
 
-	var rejoined string
+	var warning string
 	for _, v := range j.Commands.Views {
 		command, isDecided := j.Commands.Decisive(v.Node, v.Interval)
 		if !isDecided || !v.Contradicts(command) || !j.isCurrent(v, writes) {
@@ -41,8 +41,12 @@ func (j *judge) checkMembers(writes load) Check {
 		}
 
 		sentence := lossOf(command, v)
+		if v.Votes && command.Name == harness.LearnerTask {
+			warning = sentence + "; this is a bug unless the store promotes a learner by itself"
+			continue
+		}
 		if v.Votes && j.mayHaveJoined(v, command) {
-			rejoined = sentence + "; this is a bug unless a node joins by itself when it starts"
+			warning = sentence + "; this is a bug unless a node joins by itself when it starts"
 			continue
 		}
 
@@ -51,8 +55,8 @@ func (j *judge) checkMembers(writes load) Check {
 		return check.with(Fail, sentence)
 	}
 
-	if rejoined != "" {
-		j.result.Warnings = append(j.result.Warnings, rejoined)
+	if warning != "" {
+		j.result.Warnings = append(j.result.Warnings, warning)
 	}
 	return check
 }
@@ -140,9 +144,10 @@ func lastTries(commands []operator.Command) (series [][]operator.Command) {
 			return isSame(tries) && last.Fault == c.Fault && last.Resembles(c) && c.From-last.To < retryMax && !tookEffectLate(last, c)
 		}
 
+		mayBeSkipped := c.Name == operator.Snapshot && c.Acknowledged() // a store may wait for enough new entries
 		i := slices.IndexFunc(series, continues)
 		switch {
-		case !c.InVain():
+		case !c.InVain(), mayBeSkipped:
 			series = slices.DeleteFunc(series, isSame)
 		case !c.Routine:
 		case i >= 0:

@@ -51,7 +51,6 @@ func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
 		want   Verdict
 	}{
 		"it is lost":                   {func(*judge) {}, Fail},
-		"a demotion is lost":           {func(j *judge) { j.Commands.Commands[0].Name = harness.LearnerTask }, Fail},
 		"an earlier add":               {sentEarlier(linearizability.OK, 2), Fail},
 		"an earlier add was refused":   {sentEarlier(linearizability.Failed, 2), Fail},
 		"an add after the view":        {alsoSent(harness.AddTask, linearizability.OK, 50, 51), Fail},
@@ -112,6 +111,37 @@ func TestOnlyTransfersThatMostlyLackTheirEffectGetAWarning(t *testing.T) {
 		j.addCommands()
 		if len(j.result.Warnings) != warnings {
 			t.Errorf("got the warnings %q, want %d", j.result.Warnings, warnings)
+		}
+	}
+}
+
+func TestALearnerThatVotesIsOnlyAWarning(t *testing.T) {
+	j := withCommands(commandAboutN3(harness.LearnerTask, linearizability.OK, 20, 22))
+	j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n2", Term: 2, Node: "n3", Votes: true}}
+
+	j.addCommands()
+	if j.worst() != Pass || len(j.result.Warnings) != 1 {
+		t.Errorf("got %+v with the warnings %q, want PASS with one", j.result.Checks, j.result.Warnings)
+	}
+}
+
+func TestSkippedSnapshotsAreAWarningAndRefusedOnesFail(t *testing.T) {
+	snapshot := func(outcome linearizability.Outcome, effect operator.Effect, at int) operator.Command {
+		c := commandAboutN3(operator.Snapshot, outcome, at, at+1)
+		c.Before = &harness.Status{Role: "leader", Applied: 9, Snapshot: 5}
+		c.Effect = effect
+		return c
+	}
+
+	for outcome, want := range map[linearizability.Outcome]Verdict{linearizability.OK: Pass, linearizability.Failed: Fail} {
+		j := withCommands(snapshot(linearizability.OK, operator.Seen, 1))
+		for at := 10; at < 50; at++ {
+			j.Commands.Commands = append(j.Commands.Commands, snapshot(outcome, operator.None, at))
+		}
+
+		j.addCommands()
+		if j.worst() != want || want == Pass && len(j.result.Warnings) != 1 {
+			t.Errorf("%v: got %+v with the warnings %q, want %s", outcome, j.result.Checks, j.result.Warnings, want)
 		}
 	}
 }

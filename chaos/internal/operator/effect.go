@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -66,6 +67,25 @@ func (o Operator) snapshotEffect(ctx context.Context, node string, before harnes
 		now := o.status(ctx, node)
 		return now != nil && now.Snapshot > before.Snapshot
 	})
+}
+
+// SkippedSnapshots reports whether a node has acknowledged the snapshots of a fault, while its status shows that it took none.
+func (r Record) SkippedSnapshots(fault int, node string) bool {
+	tries := sets.Filter(r.Commands, func(c Command) bool {
+		return c.Name == Snapshot && c.Fault == fault && c.At == node && c.Acknowledged() && c.Before != nil && !c.Before.Inferred
+	})
+	if len(tries) == 0 || slices.ContainsFunc(tries, func(c Command) bool { return c.Effect == Seen }) {
+		return false
+	}
+
+	last := tries[len(tries)-1]
+	tells := last.Before.Snapshot > 0 // zero may mean that the status has no such field
+	isUnchanged := last.Before.Snapshot == tries[0].Before.Snapshot
+	wasSkipped := func(c Command) bool {
+		isOverdue := c.Before.Applied > c.Before.Snapshot && last.From-c.To >= snapshotShownMax
+		return c.Effect == None || tells && isUnchanged && isOverdue
+	}
+	return slices.ContainsFunc(tries, wasSkipped)
 }
 
 func awaitEffect(ctx context.Context, limit time.Duration, isShown func() bool) Effect {

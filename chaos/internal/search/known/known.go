@@ -113,7 +113,7 @@ const head = `# Findings that the team has accepted for now. Name this file with
 #   entries  a star stands for any text, as in "* at worker → db*"; in a cluster, they are scenarios, or random
 `
 
-// Text returns the content of a file.
+// Text returns the content of a file. It has no version while one finding is inexact, which a version would narrow.
 func Text(findings []Finding) ([]byte, error) {
 	text := bytes.NewBufferString(head)
 	withFaults := sets.Filter(findings, func(f Finding) bool { return len(f.Faults) > 0 })
