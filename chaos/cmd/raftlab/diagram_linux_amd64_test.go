@@ -10,21 +10,22 @@ import (
 	"raftlab/harness/testenv"
 )
 
+// With this seed, the first round fails. A diagram of several rounds only counts the undelivered messages.
 func TestTheReportOfFigure8ShowsTheElectionsAndTheOverwrittenEntries(t *testing.T) {
 	testenv.Long(t)
 	out := t.TempDir()
 
 	var said strings.Builder
 	code := run([]string{"run", "figure-8", "--system", "../../../harness/examples/raft", "--backend", "virtual",
-		"--node-env", "MISTAKE=figure-8", "--seed", "1", "--out", out}, &said, &said)
+		"--node-env", "MISTAKE=figure-8", "--seed", "2", "--out", out}, &said, &said)
 	page, err := os.ReadFile(filepath.Join(out, "latest", "report.html"))
 	if code != chaos.ExitFail || err != nil {
-		t.Fatalf("seed 1: got the exit code %d and %v, want FAIL:\n%s", code, err, &said)
+		t.Fatalf("seed 2: got the exit code %d and %v, want FAIL:\n%s", code, err, &said)
 	}
 
 	for _, want := range []string{"POST /raft/vote", "is cut off from the majority", `class="is-undelivered"`, "✓</td>", ` replaced">`} {
 		if !strings.Contains(string(page), want) {
-			t.Errorf("seed 1: the report lacks %q", want)
+			t.Errorf("seed 2: the report lacks %q", want)
 		}
 	}
 }
