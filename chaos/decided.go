@@ -102,9 +102,20 @@ func (p *run) isTroubled() bool {
 	if p.isUnderFault() {
 		limit = aftermath
 	}
-	isLong := func(w pending.Wait) bool { return w.To-w.From > limit }
+	isLong := func(w pending.Wait) bool { return w.To-max(w.From, p.reconnectedAt(w.Node)) > limit }
 	recoversSlowly := func(f fault.Record) bool { return f.HealedAt > 0 && now-f.HealedAt > limit }
 	return slices.ContainsFunc(p.allPending(), isLong) || slices.ContainsFunc(p.active.now(), recoversSlowly)
+}
+
+// reconnectedAt returns the last heal of a node's links. Its lag until then is no sign of trouble, and to end the run at that moment would
+// hide what the node does when it returns.
+func (p *run) reconnectedAt(node string) (last time.Duration) {
+	for _, f := range p.active.since(0, 0) {
+		if len(f.Effect.Cut) > 0 && slices.Contains(f.Nodes, node) {
+			last = max(last, f.HealedAt, f.ResentAt)
+		}
+	}
+	return last
 }
 
 // isFlooded reports whether a wait has used up its bound in messages. Each further second then costs more than the judge.

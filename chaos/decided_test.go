@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -69,5 +70,17 @@ func TestAPanicWhileTheClusterFormedDoesNotEndARunEarly(t *testing.T) {
 	check := p.failedCheck(t.Context())
 	if check != "" {
 		t.Errorf("a panic before the run failed the check %q", check)
+	}
+}
+
+func TestOnlyTheNodeThatWasCutOffGetsNewTimeAtTheHeal(t *testing.T) {
+	var p run
+	cut := fault.Effect{Cut: []harness.Link{{From: "n1", To: "n2"}}}
+	p.active.over = []fault.Record{{Number: 1, Nodes: []string{"n1"}, Effect: cut, From: time.Second, To: time.Minute, HealedAt: time.Minute}}
+
+	for node, want := range map[string]time.Duration{"n1": time.Minute, "n2": 0} {
+		if got := p.reconnectedAt(node); got != want {
+			t.Errorf("the wait of %s counts from %v, want %v", node, got, want)
+		}
 	}
 }
