@@ -153,7 +153,8 @@ func (s *searcher) merge() {
 // transfer lets a variant count for another finding, if a filed run with the same violation shows that it belongs there.
 func (s *searcher) transfer(v *Variant, o *hunt.Outcome) {
 	name := s.nameOf(v)
-	heir, placement, transferred := s.found.Transfer(s.groupOf(v), v, v.firstFailure, o.Symptoms)
+	former := s.groupOf(v)
+	heir, placement, transferred := s.found.Transfer(former, v, v.firstFailure, o.Symptoms)
 	if !transferred {
 		return
 	}
@@ -162,8 +163,18 @@ func (s *searcher) transfer(v *Variant, o *hunt.Outcome) {
 		v.Unlisted = v.Runs
 	}
 	heir.takeOver(v)
-	s.publish()
 	s.Tell(fmt.Sprintf("%s now counts for violation %d: a shorter run was the same up to the violation, and has shown that one", name, heir.Number))
+
+	// Otherwise the only finding of a hunt could be its second.
+	if len(former.Variants) == 0 && former.Number < heir.Number {
+		s.Tell(fmt.Sprintf("violation %d has the number %d from now on", heir.Number, former.Number))
+		group := s.groupOf(heir)
+		group.Number = former.Number
+		for _, variant := range group.Variants {
+			variant.Number = group.Number
+		}
+	}
+	s.publish()
 }
 
 // takeOver lets the runs of another variant count for this one.
