@@ -293,7 +293,8 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 				"the disk of %s refused no call; a write into reserved space needs no room", node)
 			f.Say("the disk of %s refused %s", node, humanize.Count(int(during.Refused-before.Refused), "call"))
 		case DiskHang:
-			f.MetAt(node, during.HeldNow > 0, "no fsync of %s was waiting at the end of the fault", node)
+			gaveUp := during.Held > before.Held && i.Seen.During[node].State == harness.Exited // a watchdog may end the node
+			f.MetAt(node, during.HeldNow > 0 || gaveUp, "no fsync of %s was waiting at the end of the fault", node)
 			f.Say("%s waited %v for an fsync", node, humanize.Duration(time.Duration(during.HeldMost)))
 		case DiskSlow:
 			if during.Held < before.Held { // another fault has given the node a new disk

@@ -78,7 +78,11 @@ func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 	}
 
 	began := time.Now()
-	if err := t.offer(ctx, i, slices.Concat(others[first:], others[:first])); err != nil {
+	err := t.offer(ctx, i, slices.Concat(others[first:], others[:first]))
+	if errors.Is(err, operator.ErrNoEffect) { // the evidence says who leads; a later election proves no transfer
+		t.to = i.Leader
+	}
+	if err != nil {
 		return fmt.Errorf("transfer the leadership of %s: %w", i.Leader, err)
 	}
 
