@@ -51,9 +51,9 @@ func TestAStallInAShortFaultOrAChainFailsWithItsSymptom(t *testing.T) {
 	neverCampaigns := exampleWith(t, "node.go", "case time.Now().Before(", `case n.leaderID != "": case time.Now().Before(`)
 
 	for _, c := range []struct{ store, scenario, symptom, says string }{
-		{needsAll, "follower-down", "availability: no-commit", "The leader waits for a node that is away"},
+		{needsAll, "follower-down", "availability: no-commit", "A leader with a majority committed no write"},
 		{needsAll, "deposed-leader", "availability: no-commit", "A leader with a majority committed no write"},
-		{neverCampaigns, "leader-down", "availability: no-leader", "A follower does not begin an election"},
+		{neverCampaigns, "leader-down", "availability: no-leader", "A connected majority had no leader"},
 		{neverCampaigns, "deposed-leader", "availability: no-leader", "A connected majority had no leader"},
 	} {
 		r, output := scenarioResult(t, c.store, c.scenario)

@@ -70,7 +70,7 @@ var table = []row{
 
 	{fault: "power-cut", sees: "lost writes", restarts: true, atService: needsNode},
 	{fault: "disk-full", sees: "a full disk", atService: needsNode},
-	{fault: "disk-error", sees: "an error of its disk", atService: needsNode},
+	{fault: "disk-error", sees: "an error of its disk", restarts: true, atService: needsNode}, // no status tells whether it has stopped
 	{fault: "disk-slow delay=250ms", sees: "a slow fsync", atService: needsNode},
 	{fault: "disk-hang", sees: "a hanging fsync", late: true, atService: needsNode},
 	{fault: "bit-flip file=fixed", sees: "a changed byte", restarts: true, atService: needsNode},
