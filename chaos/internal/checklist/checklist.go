@@ -101,7 +101,7 @@ var all = []Check{
 		FailsIf:  "the own copies of two nodes, which the function `peek` reads, still differ when the time to agree has passed"},
 	{Name: Members, Class: Safety, Excuse: Wrong,
 		Headline: "An acknowledged change of the members was lost.",
-		FailsIf: "the leader, or a follower that keeps up, contradicts an acknowledged `add`, `remove` or `learner` for 10 s while writes " +
+		FailsIf: "the leader, or a follower that keeps up, contradicts an acknowledged `add` or `remove` for 10 s while writes " +
 			"succeed, and no other [command](projects.md#commands) can explain it. Needs a status"},
 	{Name: ServerErrors, Class: Safety, Excuse: Wrong,
 		Headline: "A node answered with an internal error.",
