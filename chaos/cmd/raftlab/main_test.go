@@ -96,6 +96,11 @@ func invoke(t *testing.T, env []string, args ...string) invoked {
 // call is invoke without a process, for a command that needs neither another environment nor the programs beside raftlab.
 func call(t *testing.T, args ...string) invoked {
 	t.Chdir(t.TempDir())
+	return callInClone(args...)
+}
+
+// callInClone stays in the working directory, because a planted bug needs the source.
+func callInClone(args ...string) invoked {
 	var stdout, stderr bytes.Buffer
 	code := run(append([]string{}, args...), &stdout, &stderr) // for nil, cobra would read os.Args
 	return invoked{code: code, stdout: stdout.String(), stderr: stderr.String()}

@@ -242,9 +242,8 @@ func TestOnePageLinksTheReportsWithTheirSeeds(t *testing.T) {
 func TestAFailedRunAmongSeveralBeginsWithItsTitleAndStory(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Linux(t)
-	t.Parallel()
 
-	got := invoke(t, nil, "run", "default", "leader-chain", "--mutant", "local-read", "--backend", "process", "--seed", "1", "--out", t.TempDir())
+	got := callInClone("run", "default", "leader-chain", "--mutant", "local-read", "--backend", "process", "--seed", "1", "--out", t.TempDir())
 	if !regexp.MustCompile(`\ntitle .*\n( .*\n)*story .*\n(.+\n)*FAIL (?s:.*)\nFAIL +[12] of 2 runs failed`).MatchString(got.stdout) {
 		t.Errorf("with the seed 1:\n%s%s", got.stdout, got.stderr)
 	}

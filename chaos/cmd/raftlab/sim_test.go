@@ -95,9 +95,8 @@ func TestMakeChaosPlantsItsMutantInTheClustersAndInTheSimulator(t *testing.T) {
 
 func TestThePowerCutsOfMakeChaosFindAReplyBeforeItsFsync(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
 
-	got := invoke(t, nil, "sim", "--seeds", "200", "--brief", "--html", "none", "--mutant", "reply-before-fsync")
+	got := callInClone("sim", "--seeds", "200", "--brief", "--html", "none", "--mutant", "reply-before-fsync")
 	isTold := strings.HasPrefix(got.stdout, "title ") && strings.Contains(got.stdout, "sim --mutant reply-before-fsync --seed ")
 	if got.code != chaos.ExitFail || !isTold {
 		t.Errorf("exit code %d; want a failure with its title and its command:\n%s%s", got.code, got.stdout, got.stderr)
