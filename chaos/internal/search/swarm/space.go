@@ -78,6 +78,10 @@ type Space struct {
 	Restart time.Duration
 	// Extension is how much longer the lab keeps a cut or a pause in force, because the system elects slowly.
 	Extension time.Duration
+	// Failover is the time that the cluster typically needs to replace its leader, or zero if no run has measured it.
+	Failover time.Duration
+	// Age grows from 0 to 3 as a hunt gets long. Storms then last longer, and a cluster lives through more of them.
+	Age int
 	// Done reports whether a pair needs no further run. Draw prefers the other pairs. It may be nil.
 	Done func(Pair) bool
 
