@@ -119,7 +119,7 @@ func inWords(f fault.Record) string {
 	case len(plan) == 0:
 		return f.Name()
 	case plan.HasSteps():
-		return "round of " + humanize.Count(len(plan), "step")
+		return "round of " + humanize.Count(len(plan), "action")
 	}
 	return "chain of " + humanize.Count(len(plan), "leader")
 }

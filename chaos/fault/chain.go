@@ -21,7 +21,7 @@ func init() {
 		Kind: Chain, Does: "lets one short-lived leader follow the other, each with a bare majority that shares one node with the last",
 		Impact: Impact{Nodes: Ended, Directs: true}, Target: All, Uses: usesOfPlan, Timeout: changeTimeout + restartMax,
 		Params: []Param{
-			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "for each leader, when it is cut off and what else happens; or single steps"},
+			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "its items: what happens under each leader, or actions such as kill:b"},
 			{Name: "rounds", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "how often the plan is executed"},
 			{Name: "removed", Unit: Word, Default: "returns", Words: []string{"returns", byNewNode},
 				Means: "whether a removed node is added again with its data, or an empty node takes its place; raftd always gets an empty one"},

@@ -93,9 +93,9 @@ func namedBy(s chain.Step) (Fault, error) {
 		for _, m := range chain.Steps {
 			words = append(words, string(m.Word))
 		}
-		return Fault{}, fmt.Errorf("%q is no step and no type of fault; %s", kind, suggest.Hint(string(kind), words, "see raftlab list"))
+		return Fault{}, fmt.Errorf("%q is no action and no type of fault; %s", kind, suggest.Hint(string(kind), words, "see raftlab list"))
 	case kind == Chain, kind == Idle:
-		return Fault{}, fmt.Errorf("%s cannot be a step, because the chain directs the clients", kind)
+		return Fault{}, fmt.Errorf("%s cannot be in a plan, because the chain directs the clients", kind)
 	}
 	return ParseFault(fmt.Sprintf("%s %s %s", kind, cmp.Or(targetOfWord[s.Node], Target(s.Node)), s.Params))
 }

@@ -106,7 +106,7 @@ var Scenarios = []Scenario{
 			"delay all delay=30ms jitter=10ms for 6s-7.2s", "overlap 5s crash leader for 3s-3.5s",
 			"partition minority for 4s-5s", "overlap 700ms crash leader for 3s-3.5s"}},
 	{Name: "clock-jump",
-		Shows: "step the leader's clock back by 3 s and forward by 5 s, then step the clocks of a minority and of all nodes",
+		Shows: "set the leader's clock back by 3 s and forward by 5 s, then change the clocks of a minority and of all nodes",
 		Steps: []string{"clock-jump leader by=-3s for 3.5s-4.5s", "clock-jump leader by=5s for 3.5s-4.5s",
 			"clock-jump minority by=-2s for 3.5s-4.5s", "clock-jump all by=10s for 3.5s-4.5s"}},
 	{Name: "clock-skew", Shows: "set all clocks wrong by up to 5 s, then the leader's clock by up to 1 h",

@@ -130,7 +130,7 @@ func (c *Chain) links() (all []harness.Link) {
 func (c *Chain) link(ctx context.Context, node, peer string) {
 	both := []harness.Link{{From: node, To: peer}, {From: peer, To: node}}
 	if len(sets.Intersect(both, c.closed())) == 0 {
-		c.miss("the step link needs another node from which %s is cut off", node)
+		c.miss("the action link needs another node from which %s is cut off", node)
 		return
 	}
 

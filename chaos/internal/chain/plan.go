@@ -79,7 +79,7 @@ var Lengths = []Meaning{
 	{Vote, Messages, "the candidate is cut off before the replies of its voters arrive; they arrive when the next leader has served"},
 	{Elected, 0, "the leader is cut off at once; in virtual time, before its first message"},
 	{Probe, Messages, "the leader is cut off after its first requests and their replies"},
-	{Append, Messages, "the leader gets a write, and is cut off after one to four rounds of messages"},
+	{Append, Messages, "the leader gets a write, and is cut off after one to four exchanges of messages"},
 	{Commit, Messages, "the leader is cut off as soon as it commits or acknowledges something"},
 	{Write, 0, "clients read the latest writes, and the leader is cut off when it acknowledges a new one"},
 	{Serve, 0, "like write, but the leader first serves 12 to 23 operations"},

@@ -127,7 +127,7 @@ var Targets = []Meaning{
 	{"e", 0, "its fourth follower"},
 	{TheLeader, 0, "the node that leads now, or has led last"},
 	{AFollower, 0, "a healthy voter that does not lead; of several, the one with the last letter"},
-	{TheNewNode, 0, "the node of the step start"},
+	{TheNewNode, 0, "the node of start:new"},
 	{AllNodes, 0, "all nodes; only with a type of fault, kill, power, restart, fast, throttle, lose, heal, read and serve"},
 	{Followers, 0, "like all, but without the node that has led last"},
 }

@@ -63,7 +63,7 @@ func (c *Chain) runStep(ctx context.Context, s Step) bool {
 	case s.Node == Followers:
 		nodes = without(c.Nodes, c.leader)
 	case node == "":
-		c.miss("the cluster had no node for the step %s:%s", s.Does, s.Node)
+		c.miss("the cluster had no node for %s:%s", s.Does, s.Node)
 		return true
 	}
 	if s.Nth > 0 {
@@ -155,7 +155,7 @@ func (c *Chain) serveHealthy(ctx context.Context, readers []string) bool {
 	}
 	if !c.requireProgress(ctx, healthy) {
 		if c.nextItem() != nil || c.isImpaired() {
-			c.miss("the healthy nodes made no progress before the next step")
+			c.miss("the healthy nodes made no progress before the next action")
 		}
 		return false
 	}

@@ -3,7 +3,6 @@ package reference
 import (
 	"cmp"
 	_ "embed"
-	"fmt"
 	"strings"
 
 	"raftlab/chaos/fault"
@@ -30,10 +29,10 @@ var details string
 const typesIntroduction = `
 ## Types of faults
 
-    raftlab run --system . --faults 'crash db signal=TERM'
+    raftlab run . --faults 'crash db signal=TERM'
 
 Single runs, [schedules](schedules.md) and the hunts of clusters use only these types. So the schedule of a *kill* has the type *crash*.
-Not each type is possible on each [backend](backends.md).
+Not each type is possible on each [backend](backends.md). The command raftlab list TYPE prints a type with all its parameters.
 `
 
 func faultsPage() string {
@@ -44,19 +43,35 @@ func faultsPage() string {
 	}
 
 	page.WriteString("\n" + details + typesIntroduction)
+	page.WriteString(head("type", "what it does"))
 	for _, f := range fault.Types() {
-		fmt.Fprintf(&page, "\n### %s\n\n`%[1]s` %s.\n", f.Kind, escapes.Replace(f.Does))
-		if len(f.Params) > 0 {
-			page.WriteString(head("parameter", "default", "allowed", "meaning"))
-		}
+		page.WriteString(row(code(string(f.Kind)), escapes.Replace(f.Does)))
+	}
+	return page.String() + "\n### Parameters\n" + parametersTable()
+}
 
+// parametersTable has one row for a parameter that several types share.
+func parametersTable() string {
+	var rows []string // without their first cell
+	typesOf := map[string][]string{}
+	for _, f := range fault.Types() {
 		for _, p := range f.Params {
 			allowed := cmp.Or(strings.Join(p.Words, ", "), string(p.Unit))
 			if p.Max != "" {
 				allowed = p.Min + " to " + p.Max
 			}
-			page.WriteString(row(code(p.Name), code(p.Default), escapes.Replace(allowed), escapes.Replace(p.Means)))
+
+			text := row(code(p.Name+"="+p.Default), escapes.Replace(allowed), escapes.Replace(p.Means))
+			if typesOf[text] == nil {
+				rows = append(rows, text)
+			}
+			typesOf[text] = append(typesOf[text], string(f.Kind))
 		}
 	}
-	return page.String()
+
+	table := head("type", "parameter, with its default", "allowed", "meaning")
+	for _, text := range rows {
+		table += "| " + strings.Join(typesOf[text], ", ") + " " + text
+	}
+	return table
 }

@@ -25,6 +25,11 @@ func TestTheGeneratedFilesAreCurrent(t *testing.T) {
 
 	for name, want := range files {
 		path := filepath.Join(folder, name)
+		old, _ := os.ReadFile(path) // a missing file is reported below
+		if written, _, found := strings.Cut(string(old), notice); found {
+			want = written + want
+		}
+
 		if *update {
 			writeFile(t, path, want)
 		}

@@ -44,10 +44,10 @@ const inSecondRound = 1500 * time.Millisecond
 
 func TestTheTitleAndThePromiseComeFromTheFailedRound(t *testing.T) {
 	for _, c := range []struct{ plan, title, promise string }{
-		{"cut:a,transfer:b,power:b", "after steps with partition, transfer", ""},
-		{"kill:b@vote-1,serve:all", "after steps with crash", ""},
-		{"pause:b,serve:all", "after steps with pause", ""},
-		{"power:b,serve:all", "after steps with power-cut", "durability"},
+		{"cut:a,transfer:b,power:b", "after a round with partition, transfer", ""},
+		{"kill:b@vote-1,serve:all", "after a round with crash", ""},
+		{"pause:b,serve:all", "after a round with pause", ""},
+		{"power:b,serve:all", "after a round with power-cut", "durability"},
 		{"write,serve:all", "under a chain of leaders", ""},
 	} {
 		var o hunt.Outcome

@@ -46,7 +46,7 @@ func (s *Summary) pairsSection() string {
 			fmt.Fprintf(&rows, "| %s | %s |\n", state, counted(strikes))
 		}
 	}
-	return fmt.Sprintf("\nThe records of the runs show %d of %d pairs of a state and a type of faults. "+
+	return fmt.Sprintf("\nThe records of the runs show %d of %d combinations of a state and a type of faults. "+
 		"A fault can begin in several states at once.\n\n| state | proven faults in this state |\n|---|---|\n%s",
 		reached, len(s.Pairs)*len(s.Faults), rows.String())
 }

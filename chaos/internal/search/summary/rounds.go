@@ -16,7 +16,7 @@ func (s *Summary) roundsSection() string {
 
 	text := fmt.Sprintf("\nGenerated rounds: %s.", s.Rounds)
 	if len(s.Rounds.Missing) > 0 {
-		text += fmt.Sprintf(" No round has evidence for these values: %s.", strings.Join(s.Rounds.Missing, "; "))
+		text += fmt.Sprintf(" No round has evidence for these situations: %s.", strings.Join(s.Rounds.Missing, "; "))
 	}
 	return text + "\n"
 }

@@ -64,7 +64,7 @@ func (f *Finding) faultsText() string {
 	case len(f.Entries) == 1:
 		return "after " + f.Entries[0]
 	case len(f.RoundFaults) > 0:
-		return "after steps with " + humanize.List(f.RoundFaults)
+		return "after a round with " + humanize.List(f.RoundFaults)
 	case slices.Equal(f.Faults, []string{string(fault.Chain)}):
 		return "under a chain of leaders"
 	case len(f.Faults) > 0:

@@ -1,0 +1,28 @@
+package reference
+
+import "raftlab/chaos/internal/chain"
+
+// planWords returns the end of schedules.md.
+func planWords() string {
+	return notice + "### The words of a plan\n\nA word with † needs virtual time.\n" +
+		wordTable("a leader's item begins with", chain.Lengths) +
+		wordTable("after a plus sign", chain.Additions) +
+		wordTable("action", chain.Steps) +
+		wordTable("node", chain.Targets) +
+		wordTable("moment", chain.Moments)
+}
+
+func wordTable(title string, words []chain.Meaning) string {
+	table := head(title, "meaning")
+	for _, m := range words {
+		table += row(marked(string(m.Word), m.Needs&chain.Messages != 0), m.Text)
+	}
+	return table
+}
+
+func marked(name string, onlyVirtual bool) string {
+	if onlyVirtual {
+		return code(name) + " †"
+	}
+	return code(name)
+}
