@@ -92,7 +92,7 @@ func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
 	c.stage = stage{whole: i, zero: time.Now().Add(-i.From)}
 	config := chain.Config{
 		Cluster: i.Cluster, System: i.System, Load: i.Load, Nodes: i.Members, Random: i.Random,
-		Zero: c.stage.zero, Inject: c.stage.inject, Operator: i.operator(),
+		Zero: c.stage.zero, Inject: c.stage.inject, IsLocal: c.stage.isLocal, Operator: i.operator(),
 		Monitor: i.Monitor, Patience: i.Patience, IsOverdue: i.IsOverdue, ReplacesRemoved: i.Fault.replacesRemoved(i.System),
 	}
 	if i.Past != nil {
@@ -146,6 +146,7 @@ func verifyParts(whole Record, atGate bool, f *Findings) {
 		}
 	}
 
+	isStorm := whole.Fault.Plan().HasStorm() // it aims at no situation, so one proven fault suffices
 	for _, part := range whole.Parts {
 		kind := part.Fault.Kind
 		problem := part.Name() + ": " + part.Evidence.Says
@@ -154,6 +155,7 @@ func verifyParts(whole Record, atGate bool, f *Findings) {
 		case part.Evidence.Outcome == Verified, isCommand(part.Place.Word):
 		case part.Evidence.Outcome != Unmet:
 			f.missing = Union(f.missing, []string{problem})
+		case isStorm && len(proven) > 0:
 		case atGate && len(proven) > 0 && isCutWithoutChance(part):
 		case !slices.Contains(proven, kind) && !slices.Contains(reported, kind):
 			f.unmet = append(f.unmet, problem)

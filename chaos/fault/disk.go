@@ -214,8 +214,8 @@ func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) (failed error) 
 	}
 	last, _ := readDisks(ctx, i) // a call may have failed since Observe
 	wait := endTime(i.Fault.Kind)
-	if i.order.AtDisk() { // the node has had this time since its only error
-		wait = 0
+	if i.order.AtDisk() { // it was the only error
+		wait -= time.Since(i.trap.Sprung().At)
 	}
 
 	limited, cancel := context.WithTimeout(ctx, wait)
@@ -223,6 +223,9 @@ func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) (failed error) 
 	for _, node := range i.Nodes {
 		if now, read := last[node]; read && now.Failed+now.Refused == b.before[node].Failed+b.before[node].Refused {
 			continue
+		}
+		if p, err := i.Cluster.Probe(ctx, node); err == nil && i.IsPart() && another(i.Seen.Before[node], p) {
+			continue // a later fault has restarted the node
 		}
 		for {
 			p, err := i.Cluster.Probe(ctx, node)

@@ -20,6 +20,8 @@ import (
 type stage struct {
 	whole *Injection // the chain
 	zero  time.Time  // of the history
+
+	mu    sync.Mutex // a storm has several goroutines
 	parts []*part    // in the order of their injection
 }
 
@@ -37,7 +39,7 @@ func (s *stage) inject(ctx context.Context, o chain.Order) (answers []*chain.Inj
 		return []*chain.Injection{answer}, err
 	}
 
-	s.parts = append(s.parts, parts...)
+	s.add(parts...)
 	err = injectAtOnce(ctx, parts, o.Meanwhile)
 	for _, p := range parts {
 		answers = append(answers, p.answer(uncancelled))
@@ -54,14 +56,15 @@ func (s *stage) prepare(ctx context.Context, o chain.Order) (parts []*part, _ er
 
 	size := len(o.Nodes)
 	impact := f.Kind.Type().Impact
-	if impact.Timers || slices.Contains([]State{Ended, Paused, Blocked}, impact.Nodes) {
+	if o.Timed && f.Kind.isLocal() || impact.Timers || slices.Contains([]State{Ended, Paused, Blocked}, impact.Nodes) {
 		size = 1
 	}
 
+	displaces := impact.StopsProcess() || o.Timed && f.Kind.setsDisk()
 	for nodes := range slices.Chunk(o.Nodes, size) {
 		p := s.newPart(o, f, nodes)
 		for _, earlier := range s.inForce() {
-			if impact.StopsProcess() && slices.Contains(earlier.Nodes, nodes[0]) {
+			if displaces && slices.Contains(earlier.Nodes, nodes[0]) {
 				err = errors.Join(err, earlier.yieldTo(ctx, f.Kind))
 			}
 		}
@@ -77,7 +80,7 @@ func (s *stage) faultFor(o chain.Order) (_ Fault, err error) {
 
 	switch {
 	case o.NamesType():
-		f, _, err = f.Aim(View{Members: o.Members, Leader: o.Leader}, s.whole.Random)
+		f, _, err = f.Aim(View{Members: o.Members, Leader: o.Leader}, rand.New(rand.NewPCG(o.Seed, 1)))
 		return f, cmp.Or(err, f.Fits(o.Nodes, o.Members))
 	case len(o.Peers) > 0 && len(o.Peers)+len(o.Nodes) < len(o.Members):
 		return f.with(fromParam.Name, string(Named(o.Peers))), nil
@@ -113,8 +116,16 @@ func (s *stage) newPart(o chain.Order, f Fault, nodes []string) *part {
 	return p
 }
 
+func (s *stage) add(parts ...*part) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.parts = append(s.parts, parts...)
+}
+
 func (s *stage) inForce() []*part {
-	return sets.Filter(s.parts, func(p *part) bool { return !p.healed })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return sets.Filter(s.parts, func(p *part) bool { return !p.healed.Load() })
 }
 
 func (s *stage) cutsAtGate() bool {

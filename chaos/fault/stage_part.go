@@ -3,6 +3,7 @@ package fault
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"raftlab/chaos/internal/chain"
 )
@@ -12,14 +13,14 @@ type part struct {
 	Injection
 	stage    *stage
 	observed bool
-	healed   bool
+	healed   atomic.Bool
 }
 
 func (p *part) inject(ctx context.Context) error {
 	p.From = p.stage.now()
 	err := p.Inject(context.WithoutCancel(ctx))
 	p.InForce = p.stage.now()
-	if err != nil {
+	if err != nil || p.order.Timed && p.Fault.Kind == Command { // a storm does not wait for its success
 		return err
 	}
 	return p.Hold(ctx, 0)
@@ -40,11 +41,14 @@ func (p *part) injectByTrap(ctx context.Context) (*chain.Injection, error) {
 		return spared, nil
 	}
 
-	p.stage.parts = append(p.stage.parts, p)
+	p.stage.add(p)
 	p.From = call.At.Sub(p.stage.zero)
 	p.InForce = p.From
 	p.Brief = false // the fault has met its call, so the disk must have counted it
 	p.Place.When = fmt.Sprintf("at disk call %d of its %s (%s of %s)", p.order.Nth, p.order.At, call.Name, call.File)
+	if p.order.Timed {
+		p.Place.When = fmt.Sprintf("at the %s of %s", call.Name, call.File)
+	}
 
 	answer := p.answer(ctx)
 	answer.File = call.File
@@ -56,6 +60,9 @@ func (p *part) answer(ctx context.Context) *chain.Injection {
 	answer := &chain.Injection{
 		Word: p.order.Does, Name: p.Name(), Nodes: p.Nodes, Peers: p.order.Peers, When: p.Place.When,
 		State: p.state(ctx), Cut: p.Effect.Cut, MayEnd: p.Fault.MayRestart(), Heal: p.heal,
+	}
+	if p.Fault.Kind.isLocal() {
+		answer.Bars = p.bars
 	}
 
 	switch action := p.action.(type) {
@@ -73,6 +80,8 @@ func (p *part) state(ctx context.Context) chain.State {
 
 	switch {
 	case len(p.order.Peers) > 0: // the chain knows its cuts
+		return chain.Working
+	case failsOneCall && p.order.Timed: // the storm notices an exit, and the heal waits for one
 		return chain.Working
 	case impact.Nodes == Restarting, impact.Members != Unchanged, failsOneCall && !p.ends(ctx):
 		return chain.Over
@@ -100,15 +109,14 @@ func (p *part) ends(ctx context.Context) bool {
 	return err == nil
 }
 
-// yieldTo precedes a fault that stops the process, and may take the evidence of p with it.
+// yieldTo precedes a fault that stops the process or sets its disk, and may take the evidence of p with it.
 func (p *part) yieldTo(ctx context.Context, next Kind) error {
-	impact := p.Fault.Kind.Type().Impact
 	livesInProcess := p.order.NamesType() && !p.Fault.BreaksDisk() && next.Excludes(p.Fault.Kind)
 
 	switch {
-	case impact.Cut != nil, impact.BadLinks, impact.Clients:
+	case !p.Fault.Kind.isLocal():
 		return nil
-	case livesInProcess:
+	case livesInProcess, p.Fault.Kind == Pause, p.Fault.Kind == DiskSlow && next.setsDisk():
 		return p.heal(ctx)
 	}
 	return p.observe(ctx)
@@ -123,7 +131,7 @@ func (p *part) observe(ctx context.Context) error {
 }
 
 func (p *part) heal(ctx context.Context) error {
-	if p.healed {
+	if p.healed.Load() {
 		return nil
 	}
 
@@ -133,7 +141,7 @@ func (p *part) heal(ctx context.Context) error {
 	p.To = max(p.stage.now(), p.From+1)
 	err := p.Heal(ctx)
 	p.HealedAt = max(p.stage.now(), p.To)
-	p.healed = err == nil
+	p.healed.Store(err == nil)
 	p.Unhealed = err != nil
 
 	p.Verify()

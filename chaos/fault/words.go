@@ -76,6 +76,9 @@ func (f Fault) faultOf(s chain.Step) (part Fault, disturbs bool) {
 
 	part, disturbs = faultOfWord[s.Does]
 	part.Target = cmp.Or(targetOfWord[s.Node], Target(s.Node))
+	if isOneLink := s.Timed && s.At != "" && s.Nth == 0 && !isCommand(s.Does); isOneLink && disturbs {
+		part = part.with(fromParam.Name, string(s.At))
+	}
 	if part.Kind == Leave && f.Word("removed") == byNewNode {
 		part.Kind = Replace
 	}
@@ -96,6 +99,8 @@ func namedBy(s chain.Step) (Fault, error) {
 		return Fault{}, fmt.Errorf("%q is no action and no type of fault; %s", kind, suggest.Hint(string(kind), words, "see raftlab list"))
 	case kind == Chain, kind == Idle:
 		return Fault{}, fmt.Errorf("%s cannot be in a plan, because the chain directs the clients", kind)
+	case s.Timed && kind.needsCalm():
+		return Fault{}, fmt.Errorf("%s waits for the cluster, so it cannot have a time in a storm", kind)
 	}
 	return ParseFault(fmt.Sprintf("%s %s %s", kind, cmp.Or(targetOfWord[s.Node], Target(s.Node)), s.Params))
 }
@@ -138,11 +143,7 @@ func parsePlan(text string) (chain.Plan, error) {
 }
 
 func synonymOf(s chain.Step, named Fault) (_ chain.Item, found bool) {
-	place := string(s.Node)
-	if s.Nth > 0 {
-		place += fmt.Sprintf("@%s-%d", s.At, s.Nth)
-	}
-
+	s.Params = ""
 	for _, word := range (chain.Item{chain.Cut, chain.Deaf, chain.Mute, chain.Kill, chain.Power, chain.Fail, chain.Hang}) {
 		meant := faultOfWord[word]
 		differs := func(p Param) bool { return meant.Word(p.Name) != named.Word(p.Name) }
@@ -150,7 +151,8 @@ func synonymOf(s chain.Step, named Fault) (_ chain.Item, found bool) {
 			continue
 		}
 
-		plan, err := chain.Parse(string(word) + ":" + place) // the word may not fit this place
+		s.Does = word
+		plan, err := chain.Parse(s.String()) // the word may not fit this place
 		if err == nil {
 			return plan[0], true
 		}

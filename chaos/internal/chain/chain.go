@@ -39,7 +39,10 @@ type Config struct {
 	ReplacesRemoved bool
 
 	// Inject returns the faults that it has begun, also after an error. The end of ctx leaves none of them half done.
+	// A storm injects and heals in several goroutines, but only one local fault of a node at a time.
 	Inject func(ctx context.Context, o Order) ([]*Injection, error)
+	// IsLocal reports whether the fault of a step is at a process, a disk or a clock.
+	IsLocal func(Step) bool
 }
 
 // Chain executes a plan. One goroutine calls Run, and then Heal.
@@ -172,12 +175,8 @@ func (c *Chain) runRound(ctx context.Context) {
 		c.nameNodes()
 	}
 
-	for _, item := range c.plan {
-		c.round().Met = append(c.round().Met, true)
-		c.round().Began = append(c.round().Began, c.now())
-		if !c.runItem(ctx, item) || ctx.Err() != nil {
-			break
-		}
+	for goesOn := true; goesOn && c.nextItem() != nil; {
+		goesOn = c.runNext(ctx) && ctx.Err() == nil
 	}
 
 	if len(c.late) > 0 {
@@ -189,13 +188,30 @@ func (c *Chain) runRound(ctx context.Context) {
 	c.majority = nil
 }
 
-// runItem reports whether the round can go on.
-func (c *Chain) runItem(ctx context.Context, item Item) bool {
+func (c *Chain) beginItem() {
+	c.round().Met = append(c.round().Met, true)
+	c.round().Began = append(c.round().Began, c.now())
+}
+
+// leaveReigns turns the bare majority of a reign into the cuts of steps.
+func (c *Chain) leaveReigns(ctx context.Context) {
+	if c.majority != nil {
+		c.cut(ctx, Cut, without(c.Nodes, c.majority...))
+		c.majority = nil
+	}
+}
+
+// runNext executes a storm or one item, and reports whether the round can go on.
+func (c *Chain) runNext(ctx context.Context) bool {
+	if steps := c.plan[len(c.round().Met):].leadingStorm(); len(steps) > 0 {
+		c.runStorm(ctx, steps)
+		return true
+	}
+
+	item := c.nextItem()
+	c.beginItem()
 	if step, ok := item.Step(); ok {
-		if c.majority != nil {
-			c.cut(ctx, Cut, without(c.Nodes, c.majority...))
-			c.majority = nil
-		}
+		c.leaveReigns(ctx)
 		return c.runStep(ctx, step)
 	}
 
@@ -212,6 +228,7 @@ func (c *Chain) runItem(ctx context.Context, item Item) bool {
 func (c *Chain) catchUp(ctx context.Context) bool {
 	c.reunite(ctx)
 	if c.members.changed() {
+		c.awaitDroppedCommands(ctx)
 		c.awaitCommands(ctx)
 		c.requireProgress(ctx, c.Nodes) // a new commit decides the fate of all older changes
 		if !c.restoreMembers(ctx) {

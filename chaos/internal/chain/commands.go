@@ -26,10 +26,15 @@ const (
 type command struct {
 	task     harness.Task
 	at, node string
+	isRaced  bool                  // a contrary command was still open when it began
 	result   atomic.Pointer[error] // nil while the command runs
 }
 
 func (c *command) ended() bool { return c.result.Load() != nil }
+
+func (c *command) changesMembers() bool {
+	return c.task != harness.TransferTask && c.task != operator.Snapshot
+}
 
 func (c *command) succeeded() bool { return c.ended() && *c.result.Load() == nil }
 
@@ -58,18 +63,25 @@ func (c *Chain) depose(ctx context.Context, leader string) {
 	c.inject(context.WithoutCancel(ctx), Heal, []string{leader})
 }
 
-// announce puts the node of a command in doubt.
-func (c *Chain) announce(ctx context.Context, task harness.Task, at, node string) *command {
-	m := &c.members
-	for _, earlier := range m.commands { // among the commands of one kind, only different removals overlap
+// awaitTurn is for a staged command. Among those of one kind, only different removals overlap.
+func (c *Chain) awaitTurn(ctx context.Context, task harness.Task, at, node string) {
+	for _, earlier := range c.members.commands {
 		if earlier.task == task && (task != harness.RemoveTask || earlier.node == node && earlier.at == at) {
 			await(ctx, answerMax, earlier.ended)
 		}
 	}
+}
 
+// announce puts the node of a command in doubt.
+func (c *Chain) announce(task harness.Task, at, node string) *command {
+	m := &c.members
 	cmd := &command{task: task, at: at, node: node}
+	cmd.isRaced = slices.ContainsFunc(m.commands, func(other *command) bool {
+		return other.changesMembers() && other.node == node && other.task != task && !other.ended()
+	})
+
 	m.commands = append(m.commands, cmd)
-	if task != harness.TransferTask {
+	if cmd.changesMembers() {
 		m.changes[node] = inDoubt
 	}
 	if task == harness.RemoveTask {
@@ -81,12 +93,18 @@ func (c *Chain) announce(ctx context.Context, task harness.Task, at, node string
 
 // ask starts a command, and does not wait for it.
 func (c *Chain) ask(ctx context.Context, task harness.Task, at, node string) *command {
-	cmd := c.announce(ctx, task, at, node)
+	c.awaitTurn(ctx, task, at, node)
+	cmd := c.announce(task, at, node)
+	c.launch(ctx, cmd)
+	return cmd
+}
+
+func (c *Chain) launch(ctx context.Context, cmd *command) {
 	sender := c.operator()
-	request := operator.Request{Name: task, At: at, Other: node}
+	request := operator.Request{Name: cmd.task, At: cmd.at, Other: cmd.node}
 
 	go func() { // awaitCommands waits for the result
-		bubble.Apart(c.Cluster, string(task), node)
+		bubble.Apart(c.Cluster, string(cmd.task), cmd.node)
 		ctx := context.WithoutCancel(ctx)
 		began := time.Now()
 		err := sender.Send(ctx, request)
@@ -95,13 +113,13 @@ func (c *Chain) ask(ctx context.Context, task harness.Task, at, node string) *co
 		}
 		cmd.result.Store(&err)
 	}()
-	return cmd
 }
 
 // insist repeats a command that no fault can block.
 func (c *Chain) insist(ctx context.Context, task harness.Task, at, node string) *command {
 	isRoutine := c.isWhole(ctx) && task != harness.AddTask && c.members.of(node) == voter
-	cmd := c.announce(ctx, task, at, node)
+	c.awaitTurn(ctx, task, at, node)
+	cmd := c.announce(task, at, node)
 	err := c.operator().Insist(ctx, operator.Request{Name: task, At: at, Other: node, Routine: isRoutine})
 	cmd.result.Store(&err)
 	return cmd
@@ -136,9 +154,7 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 		c.miss("no node could get the command %s", s.Does)
 		return
 	}
-	takesLastVote := (s.Does == Remove || s.Does == Learner) && len(without(c.voters(), node)) == 0
-	bringsBack := s.Does != Remove && s.Does != Transfer && c.ReplacesRemoved && slices.Contains(c.members.expelled, node)
-	if takesLastVote || bringsBack {
+	if !c.isSafe(s.Does, node) {
 		c.miss("the command %s was not safe for %s", s.Does, node)
 		return
 	}
@@ -147,14 +163,7 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 		c.awaitMessageAtCut(ctx, node)
 	}
 
-	event := Event{What: s.Does, Node: at, Peer: node}
-	switch {
-	case s.Does == Remove:
-		event.What = Expel
-	case s.Does == Transfer && !harness.Performs(c.System, harness.TransferTask):
-		event.Peer = "a node of its choice"
-	}
-	c.note(event)
+	c.noteCommand(s.Does, at, node)
 
 	healthy := c.healthy(ctx)
 	isReachable := slices.Contains(healthy, node) && (s.Does == Add || c.members.of(node) == voter)
@@ -176,6 +185,24 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 	if err := *cmd.result.Load(); err != nil {
 		c.miss("%s did not execute %s %s: %v", at, s.Does, node, err)
 	}
+}
+
+// isSafe reports whether a competent operator might give a command.
+func (c *Chain) isSafe(word Word, node string) bool {
+	takesLastVote := (word == Remove || word == Learner) && len(without(c.voters(), node)) == 0
+	bringsBack := word != Remove && word != Transfer && c.ReplacesRemoved && slices.Contains(c.members.expelled, node)
+	return !takesLastVote && !bringsBack
+}
+
+func (c *Chain) noteCommand(word Word, at, node string) {
+	event := Event{What: word, Node: at, Peer: node}
+	switch {
+	case word == Remove:
+		event.What = Expel
+	case word == Transfer && !harness.Performs(c.System, harness.TransferTask):
+		event.Peer = "a node of its choice"
+	}
+	c.note(event)
 }
 
 // awaitMessageAtCut gives the cut of a node its evidence, because a leader sends nothing to a node that it has removed.

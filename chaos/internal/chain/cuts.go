@@ -12,10 +12,11 @@ import (
 
 // This file decides which nodes hear each other.
 
-// cut separates a node from all others.
+// cut separates a node from all others, or from one peer.
 type cut struct {
 	word Word // Cut, Deaf, Mute or stepwise
 	node string
+	peer string
 }
 
 // stepwise is no fault: the gate keeps the messages of the node until the chain passes them.
@@ -26,8 +27,8 @@ var cutWords = Item{Bare, Cut, Deaf, Mute}
 func (c *Chain) cut(ctx context.Context, word Word, nodes []string) {
 	c.linked = slices.DeleteFunc(c.linked, touching(nodes...))
 	for _, node := range nodes {
-		if !slices.Contains(c.cuts, cut{word, node}) {
-			c.cuts = append(c.cuts, cut{word, node})
+		if !slices.Contains(c.cuts, cut{word: word, node: node}) {
+			c.cuts = append(c.cuts, cut{word: word, node: node})
 		}
 	}
 	c.applyCuts(ctx)
@@ -45,6 +46,9 @@ func (c *Chain) applyCuts(ctx context.Context) {
 
 		isApart := func(peer string) bool { return !slices.Contains(c.linked, harness.Link{From: cut.node, To: peer}) }
 		peers := sets.Filter(without(c.Nodes, cut.node), isApart)
+		if cut.peer != "" {
+			peers = sets.Intersect(peers, []string{cut.peer})
+		}
 		wanted = append(wanted, Order{Step: Step{Does: cut.word}, Nodes: []string{cut.node}, Peers: peers})
 	}
 
@@ -128,25 +132,42 @@ func (c *Chain) links() (all []harness.Link) {
 
 // link gives two nodes the time for a few messages, before the next step lets others take part.
 func (c *Chain) link(ctx context.Context, node, peer string) {
-	both := []harness.Link{{From: node, To: peer}, {From: peer, To: node}}
-	if len(sets.Intersect(both, c.closed())) == 0 {
+	if !c.openLink(ctx, node, peer) {
 		c.miss("the action link needs another node from which %s is cut off", node)
 		return
+	}
+	sleep.For(ctx, c.arrival())
+}
+
+// openLink reports whether the link was closed.
+func (c *Chain) openLink(ctx context.Context, node, peer string) bool {
+	both := []harness.Link{{From: node, To: peer}, {From: peer, To: node}}
+	if len(sets.Intersect(both, c.closed())) == 0 {
+		return false
 	}
 
 	c.linked = append(c.linked, both...)
 	c.applyCuts(ctx)
 	c.note(Event{What: Link, Node: node, Peer: peer})
-	sleep.For(ctx, c.arrival())
+	return true
 }
 
 func (c *Chain) lose(ctx context.Context, nodes []string) {
-	links := touching(nodes...)
-	if !await(ctx, sampling, func() bool { return len(c.gate.waiting(links)) > 0 }) {
+	if !await(ctx, sampling, func() bool { return c.loseWaiting(ctx, nodes) }) {
 		c.miss("no message waited that could be lost")
 		return
 	}
+	sleep.For(ctx, tick)
+}
+
+// loseWaiting reports whether a message waited.
+func (c *Chain) loseWaiting(ctx context.Context, nodes []string) bool {
+	links := touching(nodes...)
+	if len(c.gate.waiting(links)) == 0 {
+		return false
+	}
+
 	c.fail(c.gate.reset(ctx, links))
 	c.noteEach(Lose, sets.Intersect(nodes, c.faulty()))
-	sleep.For(ctx, tick)
+	return true
 }

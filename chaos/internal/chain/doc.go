@@ -17,6 +17,9 @@
 // An item can also be a single [Step], as in cut:b,compact:leader,need:b. Package rounds generates such plans. Each item has a condition,
 // and each round ends with a heal, after which all nodes must make progress.
 //
+// A storm is a row of steps with times, as in mute:b+at=300ms+for=1s,transfer:b+at=320ms. They wait for nothing, so they overlap.
+// Package swarm draws them. The step calm then shows what they have damaged.
+//
 // The package only decides when and where. It gives an [Order] for each fault to package fault, which injects, heals and proves it.
 //
 // The package judges nothing: the usual checks do. Its [Record] says who led, who was connected, and whether the situation of the plan arose.

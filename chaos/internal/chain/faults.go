@@ -112,16 +112,20 @@ func (c *Chain) noteEach(word Word, nodes []string) {
 	}
 }
 
-// order is the only way in which a chain injects a fault.
+func (c *Chain) complete(o Order) Order {
+	o.Round = len(c.record.Rounds)
+	o.Members = c.Nodes
+	o.Leader = c.leader
+	return o
+}
+
+// order returns when the fault is in force.
 func (c *Chain) order(ctx context.Context, o Order) []*Injection {
 	if len(o.Nodes) == 0 {
 		return nil
 	}
 
-	o.Round = len(c.record.Rounds)
-	o.Members = c.Nodes
-	o.Leader = c.leader
-	injections, err := c.Inject(ctx, o)
+	injections, err := c.Inject(ctx, c.complete(o))
 	c.inForce = append(c.inForce, injections...)
 	c.fail(err)
 	return injections

@@ -89,7 +89,7 @@ func (c *Chain) hasQuorum(group []string) bool {
 func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 	m := &c.members
 	for _, node := range m.with(c.Nodes, inDoubt) {
-		concerns := func(cmd *command) bool { return cmd.node == node && cmd.task != harness.TransferTask }
+		concerns := func(cmd *command) bool { return cmd.node == node && cmd.changesMembers() }
 		commands := sets.Filter(m.commands, concerns)
 		isOver := len(commands) > 0 && len(sets.Intersect(commands, ended)) == len(commands)
 		if !isOver {
@@ -98,7 +98,7 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 
 		last := commands[len(commands)-1]
 		mayUndoLast := func(cmd *command) bool { return !cmd.succeeded() && cmd.task != last.task }
-		failed := !last.succeeded() || slices.ContainsFunc(commands, mayUndoLast)
+		failed := !last.succeeded() || last.isRaced || slices.ContainsFunc(commands, mayUndoLast)
 		if failed && len(group) < len(c.Nodes) {
 			continue
 		}
@@ -167,17 +167,26 @@ func (c *Chain) hasJoined(ctx context.Context, node string) bool {
 
 // startNewNode is the step start. The node is in doubt, because some join by themselves.
 func (c *Chain) startNewNode(ctx context.Context) bool {
+	if !c.startEmpty(ctx) {
+		c.miss("no spare node was left")
+		return false
+	}
+
+	poll(ctx, statusMax, func() bool { return c.status(ctx, c.named[TheNewNode]).Role != "" })
+	return c.err == nil
+}
+
+// startEmpty reports whether a spare node was left.
+func (c *Chain) startEmpty(ctx context.Context) bool {
 	node, err := c.addNode(ctx)
 	if errors.Is(err, containers.ErrNoSpares) {
-		c.miss("no spare node was left")
 		return false
 	}
 
 	c.fail(err)
 	c.named[TheNewNode] = node
 	c.note(Event{What: Start, Node: node})
-	poll(ctx, statusMax, func() bool { return c.status(ctx, node).Role != "" })
-	return err == nil
+	return true
 }
 
 func (c *Chain) addNode(ctx context.Context) (string, error) {

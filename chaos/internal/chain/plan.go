@@ -127,7 +127,7 @@ func (i Item) CutsOffLeader() bool { return !i.Has(Stay, Self) }
 // Plan is one round of a chain. Before and after each round, all nodes are connected and catch up.
 type Plan []Item
 
-const itemsMax = 64
+const itemsMax = 1000
 
 // Parse reads a plan such as write+kill,elected+restart,serve, or cut:b,compact:leader,need:b.
 func Parse(text string) (Plan, error) {
@@ -146,7 +146,7 @@ func Parse(text string) (Plan, error) {
 	if plan[0].Has(Vote, Split, Back, Rival) {
 		return nil, errors.New("the first item of a plan is for the node that leads already, so it cannot have vote, split, back or rival")
 	}
-	return plan, nil
+	return plan, plan.checkOrder()
 }
 
 func parseItem(text string) (item Item, _ error) {
@@ -279,7 +279,7 @@ func (p Plan) Actions() (all []Step) {
 		step, isStep := item.Step()
 		if isStep {
 			all = append(all, step)
-			if step.Does == Depend || step.Does == Lead || step.At == Vote {
+			if (Item{Depend, Lead, Calm}).Has(step.Does) || step.At == Vote {
 				all = append(all, Step{Does: Cut, Node: TheRest})
 			}
 			continue

@@ -113,7 +113,7 @@ func (c *Chain) awaitService(ctx context.Context, group []string, services ...pe
 	}
 
 	began := time.Now()
-	isFailover := !slices.Contains(group, c.leader)
+	isFailover := !slices.Contains(group, c.leader) && !c.plan.HasStorm() // an election after a storm must not raise the bound
 	var probes batch
 	var tracker pending.Tracker
 	findLeader := c.leaderFinder(group)

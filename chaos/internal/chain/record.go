@@ -58,6 +58,8 @@ type Round struct {
 	Began []time.Duration `json:"began_ns,omitempty"`
 	// Steps has the events outside of the reigns.
 	Steps []Event `json:"steps,omitempty"`
+	// Storms has the time of each row of timed steps.
+	Storms []harness.Interval `json:"storms,omitempty"`
 	// Answers has the result of each command that no fault could block.
 	Answers []Answer `json:"answers,omitempty"`
 }
@@ -178,6 +180,7 @@ var sentences = map[Word]string{
 	Start:    "{node} started without data",
 	Write:    "{node} got {writes}",
 	Compact:  "{node} took a snapshot",
+	Snapshot: "{node} was asked for a snapshot",
 	Wait:     "the election timeout of {node} passed",
 	Transfer: "{node} was asked to transfer the leadership to {peer}",
 	Add:      "{node} was asked to add {peer} as a voter",
@@ -193,7 +196,12 @@ var sentences = map[Word]string{
 func (e Event) String() string {
 	parts := strings.NewReplacer("{node}", e.Node, "{peer}", e.Peer, "{file}", e.File, "{fault}", e.Fault,
 		"{writes}", humanize.Count(e.Count, "write"))
-	return strings.TrimSpace(parts.Replace(sentences[e.What]) + " " + e.When)
+
+	sentence := sentences[e.What]
+	if cutWords.Has(e.What) && e.Peer != "" {
+		sentence += ", only on its link with {peer}"
+	}
+	return strings.TrimSpace(parts.Replace(sentence) + " " + e.When)
 }
 
 // Leaders lists the leaders and their terms in order, such as "n1 (term 2) → n3 (3)".

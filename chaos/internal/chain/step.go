@@ -18,6 +18,7 @@ type Step struct {
 	At         Word   // a moment or a node; may be empty
 	Nth        int    // of the moment
 	Params     string // NAME=VALUE, separated by spaces
+	Timing
 }
 
 // Steps have these words, and some of those of a reign.
@@ -33,6 +34,7 @@ const (
 	Lose     Word = "lose"
 	Heal     Word = "heal"
 
+	Load    Word = "load"
 	Fill    Word = "fill"
 	Compact Word = "compact"
 	Wait    Word = "wait"
@@ -44,6 +46,7 @@ const (
 
 	Depend Word = "need"
 	Lead   Word = "lead"
+	Calm   Word = "calm"
 
 	Behind    Word = "behind"
 	FarBehind Word = "far-behind"
@@ -83,6 +86,7 @@ var Steps = []Meaning{
 	{Write, 0, "when the healthy nodes have a leader, all clients but five write to the node"},
 	{Pile, 0, "these clients write to a node that cannot commit, and wait long for the answers"},
 	{Read, 0, "a client reads the latest write at the node"},
+	{Load, 0, "in a storm, clients use the node, and read acknowledged writes at once at other nodes"},
 	{Fill, 0, "clients write until the next snapshot is nearly due; with the command snapshot, it always is"},
 	{Compact, 0, "clients write until the node shows a new snapshot"},
 	{Wait, 0, "the time of an election passes"},
@@ -96,6 +100,7 @@ var Steps = []Meaning{
 	{Serve, 0, "the healthy nodes must make progress, and clients then read at the node"},
 	{Depend, 0, "the node is healed, and followers are cut off until the majority needs it; this majority must make progress"},
 	{Lead, 0, "like need; the node then meets only voters with older logs, so that it must lead them; a second lead has the other voters"},
+	{Calm, 0, "all faults end, but only a bare majority is connected: the node, and first those that were faulty; it must make progress"},
 
 	{Behind, 0, "the round counts only if the node has applied less than the leader"},
 	{FarBehind, 0, "the round counts only if the node has applied less than the leader's snapshot has"},
@@ -128,7 +133,7 @@ var Targets = []Meaning{
 	{TheLeader, 0, "the node that leads now, or has led last"},
 	{AFollower, 0, "a healthy voter that does not lead; of several, the one with the last letter"},
 	{TheNewNode, 0, "the node of start:new"},
-	{AllNodes, 0, "all nodes; only with a type of fault, kill, power, restart, fast, throttle, lose, heal, read and serve"},
+	{AllNodes, 0, "all nodes; only with a type of fault, kill, power, restart, fast, throttle, lose, heal, load, read and serve"},
 	{Followers, 0, "like all, but without the node that has led last"},
 }
 
@@ -136,6 +141,8 @@ var Targets = []Meaning{
 const (
 	CatchUp Word = "catch-up"
 	Receive Word = "receive"
+	Call    Word = "call"
+	Rare    Word = "rare"
 )
 
 // Moments are what a step brings about, to inject its fault in the middle of it.
@@ -144,6 +151,8 @@ var Moments = []Meaning{
 	{Snapshot, Messages, "the node is healed, and takes a snapshot: the Nth disk call, from the first that is no routine"},
 	{CatchUp, Messages, "the node is healed, and truncates its log, installs a snapshot or appends entries: the Nth disk call"},
 	{Receive, Messages, "the node is healed, has received N times 48 KiB, and has not yet caught up"},
+	{Call, Messages, "in a storm: the Nth next call with which the node changes a file"},
+	{Rare, Messages, "like call, but from the first that is no routine"},
 }
 
 var (
@@ -151,7 +160,7 @@ var (
 	commandSteps = Item{Add, Learner, Remove, Transfer}
 	stepsAtDisk  = Item{Kill, Power, Fail, Hang}
 	stepsInData  = Item{Kill, Power, Pause, Cut}
-	stepsAtAll   = Item{Kill, Power, Restart, Fast, Throttle, Lose, Heal, Read, Serve}
+	stepsAtAll   = Item{Kill, Power, Restart, Fast, Throttle, Lose, Heal, Load, Read, Serve}
 )
 
 // Step returns false if the item is a reign.
@@ -163,7 +172,8 @@ func (i Item) Step() (Step, bool) {
 
 	rest, params, _ := strings.Cut(rest, "+")
 	node, at, _ := strings.Cut(rest, "@")
-	step := Step{Does: Word(does), Node: Word(node), At: Word(at), Params: strings.ReplaceAll(params, "+", " ")}
+	step := Step{Does: Word(does), Node: Word(node), At: Word(at)}
+	step.readParams(params)
 	dash := strings.LastIndex(at, "-")
 	if nth, err := strconv.Atoi(at[dash+1:]); err == nil && dash > 0 && nth > 0 {
 		step.At = Word(at[:dash])
@@ -185,7 +195,11 @@ func (s Step) check() error {
 	if err := checkWord(string(s.Node), Targets); err != nil {
 		return fmt.Errorf("%w (a is the first leader, and b to e are its followers)", err)
 	}
+	if err := s.checkTiming(); err != nil {
+		return err
+	}
 
+	mayNamePeer := commandSteps.Has(s.Does) || s.Does == Link || s.Timed && cutWords.Has(s.Does)
 	switch {
 	case s.Params != "" && !s.NamesType():
 		return fmt.Errorf("%s has no parameters", s.Does)
@@ -197,7 +211,7 @@ func (s Step) check() error {
 		return errors.New("all nodes have the same buffers: write throttle:all")
 	case s.At == "" && s.Does != Fail && s.Does != Hang:
 		return nil
-	case (commandSteps.Has(s.Does) || s.Does == Link) && s.Nth == 0 && !several.Has(s.At):
+	case mayNamePeer && s.Nth == 0 && !several.Has(s.At):
 		return checkWord(string(s.At), Targets)
 	}
 	return s.checkMoment()

@@ -26,15 +26,19 @@ func (c *Chain) resolve(ctx context.Context, name Word) string {
 	case TheLeader:
 		return c.currentLeader(ctx)
 	case AFollower:
-		followers := without(sets.Intersect(c.healthy(ctx), c.voters()), c.currentLeader(ctx))
-		for _, letter := range slices.Backward(letters) {
-			if slices.Contains(followers, c.named[letter]) {
-				return c.named[letter]
-			}
-		}
-		return cmp.Or(followers...)
+		return c.followerOf(ctx, c.currentLeader(ctx))
 	}
 	return c.named[name]
+}
+
+func (c *Chain) followerOf(ctx context.Context, leader string) string {
+	followers := without(sets.Intersect(c.healthy(ctx), c.voters()), leader)
+	for _, letter := range slices.Backward(letters) {
+		if slices.Contains(followers, c.named[letter]) {
+			return c.named[letter]
+		}
+	}
+	return cmp.Or(followers...)
 }
 
 // currentLeader returns the last leader if no node claims to lead.
@@ -75,6 +79,8 @@ func (c *Chain) runStep(ctx context.Context, s Step) bool {
 		return c.serveHealthy(ctx, nodes)
 	case Depend:
 		return c.depend(ctx, node)
+	case Calm:
+		return c.calm(ctx, node)
 	case Lead:
 		return c.depend(ctx, node) && c.handOverByLog(ctx, node)
 

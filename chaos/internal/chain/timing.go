@@ -1,0 +1,147 @@
+package chain
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// This file has the grammar of a storm, which is a row of timed steps, as in mute:b+at=300ms+for=1s,transfer:b+at=320ms.
+
+// Timing is zero unless a step belongs to a storm.
+type Timing struct {
+	Timed  bool
+	Begins time.Duration // from the beginning of the storm
+	Lasts  time.Duration // zero leaves a fault to the steps after the storm
+
+	Count int           // of Write and Read: the number of operations
+	Every time.Duration // of Load: the mean time between two operations; zero lets the clients choose
+}
+
+const (
+	stormMax = 10 * time.Minute
+	countMax = 1000
+)
+
+var (
+	timedAtOnce  = Item{Link, Lose, Write, Read, Compact, Start, Add, Learner, Remove, Transfer}
+	timedLasting = Item{Cut, Deaf, Mute, Kill, Power, Pause, Fast, Fail, Hang, Throttle, Load}
+	timedCalls   = Item{Call, Rare}
+)
+
+// readParams leaves in s.Params what is no valid part of the timing.
+func (s *Step) readParams(params string) {
+	var others []string
+	for param := range strings.SplitSeq(params, "+") {
+		name, value, _ := strings.Cut(param, "=")
+		d, err := time.ParseDuration(value)
+		isTime := err == nil && d >= 0 && d <= stormMax
+		count, _ := strconv.Atoi(value)
+
+		switch {
+		case name == "at" && isTime:
+			s.Timed = true
+			s.Begins = d
+		case name == "for" && isTime && d >= time.Millisecond:
+			s.Lasts = d
+		case name == "every" && isTime && d >= time.Millisecond && s.Does == Load:
+			s.Every = d
+		case name == "count" && count > 0 && count <= countMax && Item{Write, Read}.Has(s.Does):
+			s.Count = count
+		default:
+			others = append(others, param)
+		}
+	}
+	s.Params = strings.Join(others, " ")
+}
+
+// String returns the step as in a plan.
+func (s Step) String() string {
+	text := fmt.Sprintf("%s:%s", s.Does, s.Node)
+	add := func(isSet bool, format string, value any) {
+		if isSet {
+			text += fmt.Sprintf(format, value)
+		}
+	}
+
+	add(s.At != "", "@%s", s.At)
+	add(s.Nth > 0, "-%d", s.Nth)
+	add(s.Params != "", "+%s", strings.ReplaceAll(s.Params, " ", "+"))
+	add(s.Count > 0, "+count=%d", s.Count)
+	add(s.Every > 0, "+every=%v", s.Every)
+	add(s.Timed, "+at=%v", s.Begins)
+	add(s.Lasts > 0, "+for=%v", s.Lasts)
+	return text
+}
+
+// Item returns the step as a part of a plan.
+func (s Step) Item() Item { return Item{Word(s.String())} }
+
+// timingValues says what each parameter accepts.
+var timingValues = map[string]string{
+	"at":    "a time from 0s to 10m",
+	"for":   "a time from 1ms to 10m",
+	"every": "the action load, and a time from 1ms to 10m",
+	"count": "the action write or read, and a number from 1 to 1000",
+}
+
+func (s Step) checkTiming() error {
+	for param := range strings.FieldsSeq(s.Params) {
+		name, _, _ := strings.Cut(param, "=")
+		if accepted, isOfTiming := timingValues[name]; isOfTiming {
+			return fmt.Errorf("%s is not possible: %s needs %s", param, name, accepted)
+		}
+	}
+
+	needsTime := s.Timing != Timing{} || s.Does == Load || timedCalls.Has(s.At)
+	switch {
+	case !s.Timed && needsTime:
+		return errors.New("this action belongs to a storm, so it needs a time, such as +at=0s")
+	case !s.Timed:
+		return nil
+	case !s.NamesType() && !timedAtOnce.Has(s.Does) && !timedLasting.Has(s.Does):
+		return fmt.Errorf("%s cannot have a time; a storm has types of faults, and %v", s.Does, slices.Concat(timedLasting, timedAtOnce))
+	case s.Lasts > 0 && timedAtOnce.Has(s.Does):
+		return fmt.Errorf("%s happens at once, so it cannot have for=", s.Does)
+	case s.Lasts == 0 && s.Does == Load:
+		return errors.New("load needs a length, such as +for=2s")
+	case s.Nth > 0 && !timedCalls.Has(s.At):
+		return fmt.Errorf("a storm cannot bring about the moment %s; use one of %v", s.At, timedCalls)
+	}
+	return nil
+}
+
+func (p Plan) checkOrder() error {
+	var previous Step
+	for _, item := range p {
+		step, _ := item.Step()
+		if step.Timed && step.Begins < previous.Begins {
+			return fmt.Errorf("the item %q of the plan is earlier than the one before it; sort the actions of a storm by their times", item[0])
+		}
+		previous = step
+	}
+	return nil
+}
+
+// HasStorm reports whether a step is timed.
+func (p Plan) HasStorm() bool {
+	return slices.ContainsFunc(p, func(item Item) bool {
+		step, _ := item.Step()
+		return step.Timed
+	})
+}
+
+// leadingStorm returns the timed steps with which the plan begins.
+func (p Plan) leadingStorm() (steps []Step) {
+	for _, item := range p {
+		step, _ := item.Step()
+		if !step.Timed {
+			break
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
