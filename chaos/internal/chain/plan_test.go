@@ -14,7 +14,7 @@ func TestAWrongPlanIsRefusedWithItsCause(t *testing.T) {
 		"write+kill+pause":                     "kill and pause exclude each other",
 		"write+self+pile":                      "self and pile exclude each other",
 		"vote,write":                           "the node that leads already",
-		strings.Repeat("write,", 64) + "write": "the limit is 64",
+		strings.Repeat("write,", 1000) + "write": "the limit is 1000",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), cause) {
 			t.Errorf("%s: got the error %v, want %q", text, err, cause)

@@ -1,0 +1,313 @@
+package swarm
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+)
+
+// storm is one storm while it is drawn. Faults, commands and bursts of operations arrive independently, each at a drawn rate.
+type storm struct {
+	*stormDraft
+	unit, length time.Duration
+	// keepsMajority is the share of the outages that end older ones, so that the majority moves and is not lost.
+	keepsMajority float64
+
+	steps   []*chain.Step
+	outages []*chain.Step
+}
+
+// paces are the units of storms, in failovers. In the fastest, faults come and go between two heartbeats.
+var paces = []float64{0.05, 0.2, 0.2, 0.5, 1, 1, 1, 1, 1, 2}
+
+// drawStorm returns timed actions in their order. It has each of the ingredients `due` at least once.
+func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
+	s := &storm{stormDraft: d, keepsMajority: pick(d.r, []float64{0.5, 0.9, 1})}
+	s.unit = time.Duration(pick(d.r, paces) * float64(min(d.failover, unitMax)))
+	s.length = s.units(2, float64(8+4*d.Age))
+
+	s.addLoad()
+	for _, text := range d.chosen[weather] {
+		s.add(text, d.target(), 0, s.length)
+	}
+	for _, i := range due {
+		s.addOf(i.role, pick(d.r, i.spellings), d.target(), s.units(0.1, 1))
+	}
+
+	s.arrive(s.units(0.25, 2), func(at time.Duration) { s.addOrder(s.target(), at) })
+	s.arrive(s.units(0.3, 3), func(at time.Duration) { s.addFault(s.target(), at) })
+	s.moveMajority()
+	for _, o := range s.outages {
+		s.addAftermath(o)
+	}
+
+	slices.SortStableFunc(s.steps, byTime)
+	return s.steps[:min(len(s.steps), stepsMax)]
+}
+
+// These limits keep three storms within those of a plan.
+const (
+	unitMax  = 10 * time.Second
+	stepsMax = 300
+)
+
+func byTime(a, b *chain.Step) int { return cmp.Compare(a.Begins, b.Begins) }
+
+// units returns a time between two multiples of the unit.
+func (s *storm) units(least, most float64) time.Duration { return scaled(s.r, s.unit, least, most) }
+
+// scaled gives each order of magnitude the same chance.
+func scaled(r *rand.Rand, unit time.Duration, least, most float64) time.Duration {
+	factor := least * math.Pow(most/least, r.Float64())
+	return max(time.Millisecond, time.Duration(factor*float64(unit)).Round(time.Millisecond))
+}
+
+// soon is about the time of a few messages.
+func (s *storm) soon() time.Duration { return scaled(s.r, time.Millisecond, 1, 50) }
+
+// arrive calls `add` at the times of a Poisson process.
+func (s *storm) arrive(mean time.Duration, add func(at time.Duration)) {
+	gap := func() time.Duration { return time.Duration(s.r.ExpFloat64() * float64(mean)).Round(time.Millisecond) }
+	for at := gap() / 2; at < s.length; at += gap() {
+		add(at.Round(time.Millisecond))
+	}
+}
+
+// add fills in a spelling, and returns its actions.
+func (s *storm) add(spelling string, node chain.Word, at, lasts time.Duration) (added []*chain.Step) {
+	peer := s.target()
+	for peer == node {
+		peer = s.target()
+	}
+	values := strings.NewReplacer(
+		":X", ":"+string(node), ":Y", ":"+string(peer), "@Y", "@"+string(peer), "-N", "-"+strconv.Itoa(1+s.r.IntN(1+s.r.IntN(10))),
+		"BRIEF", scaled(s.r, s.failover, 0.002, 0.06).String(), "LONG", s.units(0.05, 1.5).String())
+
+	for text := range strings.SplitSeq(values.Replace(spelling), ",") {
+		step, _ := chain.Item{chain.Word(text)}.Step()
+		step.Timed = true
+		step.Begins = at
+		if step.Does != chain.Link {
+			step.Lasts = lasts
+		}
+		if slices.Contains(s.NotPromised, majorityRestarts) && mayRestart(step) {
+			step.Node = s.mortal
+		}
+		added = append(added, &step)
+	}
+
+	s.steps = append(s.steps, added...)
+	return added
+}
+
+func (s *storm) addOf(role stormRole, spelling string, node chain.Word, at time.Duration) {
+	switch role {
+	case weather:
+		s.add(spelling, node, 0, s.length)
+	case order:
+		s.addCommand(spelling, node, at)
+	case outage:
+		s.outages = append(s.outages, where(s.add(spelling, node, at, s.duration(at)), isFault)...)
+	default:
+		s.add(spelling, node, at, s.duration(at))
+	}
+}
+
+func isFault(step *chain.Step) bool { return step.Does != chain.Link }
+
+// duration is zero for a fault that outlasts the storm.
+func (s *storm) duration(at time.Duration) time.Duration {
+	lasts := s.units(0.5, 5)
+	if oneIn(s.r, 4) {
+		lasts = s.units(0.01, 0.5)
+	}
+	if at+lasts > s.length {
+		return 0
+	}
+	return lasts
+}
+
+func (s *storm) addLoad() {
+	if !s.directsClients() {
+		s.add("load:all", "", 0, s.length)
+		return
+	}
+
+	every := s.units(0.04, 0.5)
+	if oneIn(s.r, 7) { // an idle store sends nothing that could repair a node
+		every = s.length
+	}
+	s.add("load:all+every="+every.String(), "", 0, s.length)
+
+	if !oneIn(s.r, 3) {
+		s.arrive(s.units(0.5, 4), func(at time.Duration) { s.addBurst(chain.TheLeader, at) })
+	}
+}
+
+// addBurst sends operations at once, or in so quick a row that each meets others halfway.
+func (s *storm) addBurst(node chain.Word, at time.Duration) {
+	count := 2 + s.r.IntN(14)
+	every := scaled(s.r, time.Millisecond, 1, 20)
+
+	switch {
+	case !s.directsClients():
+	case oneIn(s.r, 3):
+		s.add("load:X+every="+every.String(), node, at, time.Duration(count)*every)
+	case oneIn(s.r, 5):
+		s.add("read:X+count=2", node, at, 0)
+	default:
+		s.add("write:X+count="+strconv.Itoa(count), node, at, 0)
+	}
+}
+
+// addFault often adds work for a cluster that has not yet noticed the fault.
+func (s *storm) addFault(node chain.Word, at time.Duration) {
+	faults := slices.Concat(s.chosen[outage], s.chosen[disturbance])
+	if len(faults) == 0 {
+		return
+	}
+
+	n := s.r.IntN(len(faults))
+	role := disturbance
+	if n < len(s.chosen[outage]) {
+		role = outage
+	}
+	s.addOf(role, faults[n], node, at)
+
+	switch {
+	case strings.Contains(faults[n], "@rare") && !oneIn(s.r, 3):
+		s.add("compact:X", node, at+s.soon(), 0)
+	case oneIn(s.r, 4):
+		s.addOrder(pick(s.r, []chain.Word{node, s.target()}), at+s.soon())
+	case oneIn(s.r, 3):
+		s.addBurst(pick(s.r, []chain.Word{node, chain.TheLeader}), at+s.soon())
+	}
+	if role == disturbance {
+		s.addRestart(node, at+s.units(0.1, 2))
+	}
+}
+
+// addOrder often adds a fault while the command is on its way.
+func (s *storm) addOrder(node chain.Word, at time.Duration) {
+	if len(s.chosen[order]) == 0 {
+		return
+	}
+
+	node = s.addCommand(pick(s.r, s.chosen[order]), node, at)
+	if oneIn(s.r, 4) {
+		s.addFault(pick(s.r, []chain.Word{node, chain.TheLeader}), at+s.soon())
+	}
+}
+
+// addCommand returns the node that it has chosen. Few nodes lose their votes in a round, because no majority with such a node is sure.
+func (s *storm) addCommand(spelling string, node chain.Word, at time.Duration) chain.Word {
+	word, _, _ := strings.Cut(spelling, ":")
+
+	switch chain.Word(word) {
+	case chain.Transfer:
+		if node == chain.TheLeader {
+			node = s.victim
+		}
+	case chain.Start:
+		if !s.hasNew && !s.takeSpare() {
+			return node
+		}
+		s.hasNew = true
+		s.victim = chain.TheNewNode
+		node = chain.TheNewNode
+	case chain.Remove, chain.Learner:
+		return s.addChange(spelling, node, at)
+	}
+
+	s.add(spelling, node, at, 0)
+	return node
+}
+
+// addChange takes a vote from a node, or gives it back.
+func (s *storm) addChange(spelling string, node chain.Word, at time.Duration) chain.Word {
+	rejoins := s.describe(s.nodes).Has(fault.Leave)
+	isFull := len(s.changed) >= len(s.nodes)-2 && !oneIn(s.r, 6)
+
+	switch {
+	case len(s.changed) > 0 && (isFull || oneIn(s.r, 2)):
+		node = pick(s.r, s.changed)
+		if rejoins && !oneIn(s.r, 3) {
+			spelling = "add:X"
+		}
+	case !rejoins && !s.takeSpare():
+		return node
+	case node == chain.TheLeader: // a later action could not name it
+		s.changed = append(s.changed, s.victim)
+	default:
+		s.changed = append(s.changed, node)
+	}
+
+	s.add(spelling, node, at, 0)
+	return node
+}
+
+func (s *storm) takeSpare() bool {
+	s.spares--
+	return s.spares >= 0
+}
+
+// moveMajority ends the oldest outages when a new one begins. It cannot know who leads, so it takes the leader for a further node.
+func (s *storm) moveMajority() {
+	slices.SortStableFunc(s.outages, byTime)
+	for n, next := range s.outages {
+		if s.r.Float64() >= s.keepsMajority {
+			continue
+		}
+
+		inForce := where(s.outages[:n], func(o *chain.Step) bool {
+			isOther := o.Node != next.Node || o.Node == chain.TheLeader && next.Begins-o.Begins > s.failover
+			return isOther && o.Begins < next.Begins && (o.Lasts == 0 || o.Begins+o.Lasts > next.Begins)
+		})
+		tolerated := (len(s.nodes) - 1) / 2
+		for _, o := range inForce[:max(0, len(inForce)+1-tolerated)] {
+			o.Lasts = next.Begins - o.Begins
+		}
+	}
+}
+
+// addAftermath decides whether the messages of a cut arrive late or never, and how soon a node is back, or gone again.
+func (s *storm) addAftermath(o *chain.Step) {
+	end := s.length
+	if o.Lasts > 0 {
+		end = o.Begins + o.Lasts
+	}
+
+	switch o.Does {
+	case chain.Cut, chain.Deaf, chain.Mute:
+		if oneIn(s.r, 3) && s.allowsInStorm("lose:all") {
+			s.add("lose:all", o.Node, end, 0)
+		}
+	case chain.Kill, chain.Power:
+		if o.Nth == 0 && (o.Node == chain.AllNodes || oneIn(s.r, 3)) {
+			o.Lasts = s.soon()
+			return
+		}
+	}
+
+	if o.Lasts > 0 && o.Node != chain.AllNodes {
+		s.addRestart(o.Node, end+s.units(0.005, 0.5))
+	}
+}
+
+// addRestart at times lets a node read its disk soon after a fault, before a snapshot replaces what the fault has left there.
+func (s *storm) addRestart(node chain.Word, at time.Duration) {
+	spelling := pick(s.r, []string{"kill:X", "power:X"})
+	if !s.allowsInStorm(spelling) {
+		spelling = "kill:X"
+	}
+	if s.restartsSoon && oneIn(s.r, 2) && s.allowsInStorm(spelling) {
+		s.add(spelling, node, min(at, s.length), s.soon())
+	}
+}

@@ -1,0 +1,195 @@
+package swarm
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/schedule"
+)
+
+// This file draws a run of storms. Each of its rounds has some of the ingredients, because most faults undo what others need.
+
+// stormDraft is a run of storms while it is drawn.
+type stormDraft struct {
+	*Space
+	cluster
+	r        *rand.Rand
+	allowed  map[string]bool // by spelling
+	failover time.Duration
+	workload string
+	spares   int // the new nodes that are left
+	storms   int
+
+	// The state of one round.
+	chosen  map[stormRole][]string // spellings, each as often as its weight says
+	victim  chain.Word             // gets more than its share, so that harm adds up at one node
+	changed []chain.Word           // the nodes that may have lost their vote
+	mortal  chain.Word             // the only node that restarts, if the store does not promise more
+
+	hasNew, restartsSoon bool
+}
+
+// HasStorms reports whether the nodes elect a leader among themselves, and can have a fault of a storm.
+func (s *Space) HasStorms() bool { return len(s.stormClusters()) > 0 }
+
+// stormClusters returns the smallest first. A fault that Only spells out must keep its target, so it is for no storm.
+func (s *Space) stormClusters() []cluster {
+	fitting := where(s.clusters, func(c cluster) bool {
+		isSelected := func(kind fault.Kind) bool { return inStorms(kind) && !s.speltOut(kind) }
+		return slices.ContainsFunc(c.strikes, isSelected) && s.unfit(scenarios.OfPlans("serve:all"), c.nodes) == ""
+	})
+	slices.SortStableFunc(fitting, func(a, b cluster) int { return len(a.nodes) - len(b.nodes) })
+	return fitting
+}
+
+// drawStorms returns a run that has the aimed types, as far as they fit. It needs HasStorms.
+func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
+	d := &stormDraft{
+		Space: s, r: schedule.Random(seed, runStream), allowed: map[string]bool{},
+		failover: cmp.Or(s.Failover, time.Second), spares: cmp.Or(s.Spares, newNodesMax),
+	}
+	d.cluster = d.chooseCluster(aimed)
+	d.workload = d.chooseWorkload(seed)
+
+	rounds := 2
+	if s.Virtual {
+		rounds = 3 + s.Age*d.r.IntN(3)
+	}
+
+	fitting := d.fittingIngredients()
+	var plans []string
+	for n := range rounds {
+		own := where(aimed, func(kind fault.Kind) bool { return slices.Index(aimed, kind)%rounds == n })
+		plans = append(plans, d.drawRound(fitting, own))
+	}
+
+	run := s.runOf(scenarios.OfPlans(plans...).WithLoad(d.drawLoad()), seed, d.nodes)
+	run.Schedule.Workload = d.workload
+	run.Schedule.Settings = s.drawSettings(seed)
+	run.About = humanize.Count(d.storms, "storm")
+	if slices.Index(s.Workloads, d.workload) > 0 {
+		run.About += "; " + d.workload
+	}
+	return run
+}
+
+// chooseCluster mostly takes the smallest one, which costs least, and in which each fault matters most.
+func (d *stormDraft) chooseCluster(aimed []fault.Kind) cluster {
+	all := d.stormClusters()
+	isLacking := func(kind fault.Kind) bool { return !all[0].has(kind) }
+	if oneIn(d.r, 3) || slices.ContainsFunc(aimed, isLacking) {
+		return pick(d.r, all)
+	}
+	return all[0]
+}
+
+// chooseWorkload gives the usual one two of three runs.
+func (d *stormDraft) chooseWorkload(seed uint64) string {
+	if len(d.Workloads) < 2 || seed%3 != 0 {
+		return cmp.Or(d.Workloads...)
+	}
+	return pick(d.r, d.Workloads[1:])
+}
+
+// directsClients is false if a client has a state, such as a lock or a stream, and so must choose its own operations.
+func (d *stormDraft) directsClients() bool { return d.workload == "" || d.workload == "registers" }
+
+// drawLoad has enough clients for several nodes that do not answer.
+func (d *stormDraft) drawLoad() schedule.Load {
+	if !d.directsClients() {
+		return schedule.Load{Clients: 16, Keys: 16, Rate: 80, Calm: 60}
+	}
+
+	load := schedule.Load{Clients: 36, Keys: pick(d.r, []int{16, 32, 64}), Rate: 100, Calm: 60}
+	if oneIn(d.r, 3) {
+		load.ValueSize = pick(d.r, []int{600, 3 << 10, 8 << 10})
+	}
+	return load
+}
+
+// drawRound returns a plan with a few storms.
+func (d *stormDraft) drawRound(fitting []ingredient, aimed []fault.Kind) string {
+	d.victim = d.anyLetter()
+	d.mortal = d.victim
+	d.restartsSoon = oneIn(d.r, 3)
+	d.changed = nil
+	d.hasNew = false
+	due := d.chooseIngredients(fitting, aimed)
+
+	var items []string
+	for range 1 + d.r.IntN(3) {
+		for _, step := range d.drawStorm(due) {
+			items = append(items, step.String())
+		}
+		items = append(items, d.drawCalm()...)
+		d.storms++
+	}
+	return strings.Join(items, ",")
+}
+
+// chooseIngredients returns a spelling for each aimed type.
+func (d *stormDraft) chooseIngredients(fitting []ingredient, aimed []fault.Kind) (due []ingredient) {
+	d.chosen = map[stormRole][]string{}
+	for _, i := range fitting {
+		if d.r.IntN(100) >= i.percent {
+			continue
+		}
+
+		weight := pick(d.r, []int{3, 6, 12})
+		if i.role == weather {
+			weight = 1
+		}
+		for range weight {
+			d.chosen[i.role] = append(d.chosen[i.role], pick(d.r, i.spellings))
+		}
+	}
+
+	if len(d.chosen[outage])+len(d.chosen[disturbance]) == 0 {
+		aimed = append(aimed, pick(d.r, where(d.strikes, inStorms)))
+	}
+	for _, kind := range aimed {
+		for _, i := range fitting {
+			i.spellings = where(i.spellings, func(text string) bool { return slices.Contains(kindsIn(text), kind) })
+			if len(i.spellings) > 0 {
+				due = append(due, i)
+				break
+			}
+		}
+	}
+	return due
+}
+
+// drawCalm returns what follows a storm: one or two bare majorities, and at times a restart, which shows what is on the disks.
+func (d *stormDraft) drawCalm() (items []string) {
+	calm := func() string {
+		if !d.allowsInStorm("cut:X") {
+			return "heal:all,serve:all"
+		}
+		return "calm:" + string(pick(d.r, []chain.Word{chain.TheLeader, d.anyLetter(), d.anyLetter()}))
+	}
+
+	items = append(items, calm())
+	switch {
+	case oneIn(d.r, 6) && d.allowsInStorm("kill:all"):
+		items = append(items, "restart:all", calm())
+	case oneIn(d.r, 3):
+		items = append(items, calm())
+	}
+	return items
+}
+
+func (d *stormDraft) anyLetter() chain.Word {
+	const letters = "abcde"
+	return chain.Word(letters[d.r.IntN(min(len(d.nodes), len(letters)))])
+}
+
+func (d *stormDraft) target() chain.Word {
+	return pick(d.r, []chain.Word{chain.TheLeader, d.victim, d.anyLetter()})
+}
