@@ -34,30 +34,31 @@ each failure. summary.md then says what it found, what it tried, and what it cou
 Without a project, it tests raftd, the store of the lab.`,
 		flags: []shortFlag{
 			{"for", "length of the hunt"},
+			{"cpu", "virtual time: most CPU `time` of the hunt"},
 			{"until", "end after this `part`: first-pass or list"},
 			{"until-fail", "end when the first finding is confirmed"},
 			{"known", "`file` with the findings that you accept"},
-			{"outside", "`services` that are mocks"},
 			{"faults", "only these `types`, such as crash,pause"},
 			{"not-promised", "leave out these `types` of faults, or promises"},
-			{"promised", "cluster: must also serve under these `faults`"},
 			{"compose", "compose `file`, instead of FOLDER; can be repeated"},
 			{"profile", "enable the profile with this `name`"},
 			{"backend", "virtual, for deterministic runs"},
 			{"seed", "`number` of the first run (default: random)"},
 			{"parallel", "runs at a time (default: depends on the cores)"},
-			{"shard", "only this `part` of the list, such as 2/4"},
-			{"probe", "`paths` for published ports, such as api=/health"},
 			{"out", "`directory` for the results"},
 			{"dry-run", "print what would be tried, and start nothing"},
+			{"node-env", "virtual time: `variables` of each node"},
+			{"outside", "application: `services` that are mocks"},
+			{"probe", "application: `paths` to ask, such as api=/health"},
+			{"promised", "cluster: must also serve under these `faults`"},
 			{"nodes", "cluster: its `services`, such as db*"},
 			{"client", "cluster: its client `program`"},
 		},
 	},
 
 	"raftlab run": {
-		about: `Starts a system, injects the faults of a scenario, prints a verdict, and writes a report. raftlab list prints the scenarios
-and the faults. Without a project, it tests raftd, the store of the lab.`,
+		about: `Starts the compose project in FOLDER, injects the faults of a scenario, prints a verdict, and writes a report.
+raftlab list prints the scenarios and the faults. Without a project, it tests raftd, the store of the lab.`,
 		flags: []shortFlag{
 			{"system", "a project's `folder`, or a name"},
 			{"compose", "compose `file` to test; can be repeated"},

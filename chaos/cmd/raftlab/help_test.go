@@ -34,7 +34,7 @@ func helpOf(t *testing.T, command ...string) string {
 
 func TestEachShortHelpFitsOnOneScreenAndBeginsWithAnApplication(t *testing.T) {
 	t.Parallel()
-	for name, example := range map[string]string{"": "hunt . ", "hunt": "hunt . ", "run": "run --system . --faults"} {
+	for name, example := range map[string]string{"": "hunt . ", "hunt": "hunt . ", "run": "run . --faults"} {
 		help := outputOf(t, strings.Fields(name+" --help")...)
 		if other := outputOf(t, strings.Fields("help "+name)...); other != help {
 			t.Errorf("raftlab help %s differs from --help:\n%s", name, other)
@@ -52,6 +52,26 @@ func TestEachShortHelpFitsOnOneScreenAndBeginsWithAnApplication(t *testing.T) {
 			if !strings.Contains(help, want) {
 				t.Errorf("raftlab %s --help lacks %q:\n%s", name, want, help)
 			}
+		}
+	}
+}
+
+func TestTheShortHelpOfHuntHasTheFlagsThatTheReadmeUses(t *testing.T) {
+	t.Parallel()
+	readme, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	commands := regexp.MustCompile("raftlab hunt [^`\n]*").FindAllString(string(readme), -1)
+	flags := regexp.MustCompile(`--[a-z-]+`).FindAllString(strings.Join(commands, " "), -1)
+	if len(flags) == 0 {
+		t.Fatal("the README has no hunt with a flag")
+	}
+
+	help := outputOf(t, "hunt", "--help")
+	for _, flag := range flags {
+		if !regexp.MustCompile(`(?m)^ +(-., )?` + flag + ` `).MatchString(help) {
+			t.Errorf("raftlab hunt --help lacks %s", flag)
 		}
 	}
 }

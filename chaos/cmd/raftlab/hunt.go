@@ -120,6 +120,7 @@ FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a v
 			return err
 		}
 		sayThatClusterIsUntested(stdout, p)
+		sayWhatIsPromisedAgain(stdout, p)
 		return h.do(stdout, p)
 	}
 

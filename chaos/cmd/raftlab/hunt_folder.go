@@ -13,8 +13,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/mutants"
 	"raftlab/harness/starter"
 	"raftlab/internal/composefile"
@@ -23,26 +25,44 @@ import (
 // systemFlags are the flags that say which system a hunt or a run tests.
 var systemFlags = []string{"system", "compose", "project", "selector"}
 
-// chooseSystem turns the argument of `raftlab hunt` into the flag --system, so that the commands in the summary name the folder too.
+// chooseSystem reads the arguments of `raftlab hunt`.
 func chooseSystem(stdout io.Writer, flags *pflag.FlagSet, args []string) error {
-	named := slices.IndexFunc(systemFlags, flags.Changed)
 	switch {
 	case len(args) > 1:
 		return usage("hunt takes one folder, but got %d: %q", len(args), args)
-	case len(args) == 1 && named >= 0:
-		return usage("the folder %q and --%s both say what to test; give only one of them", args[0], systemFlags[named])
-	case named >= 0:
-		return nil
-	case len(args) == 0:
+	case len(args) == 1:
+		return useFolder(flags, args[0])
+	case !slices.ContainsFunc(systemFlags, flags.Changed):
 		sayThatRaftdIsTested(stdout, "hunt", ".")
-		return nil
+	}
+	return nil
+}
+
+// namesFolder reports whether the first argument of `raftlab run` is meant as a folder. A scenario wins over a folder with its name.
+func namesFolder(arg string) bool {
+	if _, isScenario := scenarios.Named(arg); isScenario {
+		return false
 	}
 
-	err := checkFolder(args[0])
+	dir, _, _ := strings.Cut(arg, ":")
+	info, err := os.Stat(dir)
+	if err != nil {
+		return launch.IsPath(dir)
+	}
+	return info.IsDir()
+}
+
+// useFolder turns an argument into the flag --system, so that the commands in the results name the folder too.
+func useFolder(flags *pflag.FlagSet, arg string) error {
+	if named := slices.IndexFunc(systemFlags, flags.Changed); named >= 0 {
+		return usage("the folder %q and --%s both say what to test; give only one of them", arg, systemFlags[named])
+	}
+
+	err := checkFolder(arg)
 	if err != nil {
 		return err
 	}
-	return flags.Set("system", launch.AsPath(args[0]))
+	return flags.Set("system", launch.AsPath(arg))
 }
 
 // checkFolder returns an error unless the argument is a folder. A variant can follow, as in .:sync.
@@ -51,7 +71,7 @@ func checkFolder(arg string) error {
 	whole, err := os.Stat(arg)
 	hasSeparator := hasVariant || strings.Contains(arg, ",") // --system would split the path there
 	if err == nil && whole.IsDir() && hasSeparator {
-		return usage("the path %q has a colon or a comma; change to this folder, and use raftlab hunt .", arg)
+		return usage("the path %q has a colon or a comma; change to this folder, and give . in its place", arg)
 	}
 
 	info, err := os.Stat(dir)
@@ -60,7 +80,7 @@ func checkFolder(arg string) error {
 	case missing && slices.Contains(launch.SystemNames(), dir):
 		return usage("there is no folder %q; for the system with this name, use --system %s", dir, humanize.Quoted(arg))
 	case missing:
-		return usage("there is no folder %q; hunt takes the folder of a compose project, such as . for this one", dir)
+		return usage("there is no folder %q; give the folder of a compose project, such as . for this one", dir)
 	case err != nil:
 		return usage("cannot open the folder: %w", err)
 	case !info.IsDir():
@@ -85,6 +105,18 @@ func sayThatRaftdIsTested(stdout io.Writer, command, folderWords string) {
 		fmt.Fprintf(stdout, line, command, folderWords)
 	} else if len(none.Others) > 0 {
 		fmt.Fprintf(stdout, line, command, "-f FILE")
+	}
+}
+
+// sayWhatIsPromisedAgain warns a user who expects that --not-promised adds to the field of the project.
+func sayWhatIsPromisedAgain(stdout io.Writer, p *launch.Plan) {
+	if p.Folder() == nil {
+		return
+	}
+
+	dropped := fault.Except(composefile.Names(p.Folder().Values()["not-promised"]), composefile.Names(p.NotPromised))
+	if len(dropped) > 0 {
+		fmt.Fprintf(stdout, "# --not-promised replaces the field of the project, which also has %s\n", strings.Join(dropped, ","))
 	}
 }
 

@@ -186,3 +186,35 @@ func TestAHuntGoesOnIfAnArchiveHasMadeAFolderOfItsLink(t *testing.T) {
 		t.Errorf("the error is %v, the link leads to %q, and the earlier hunts are %q", err, target, h.earlierHunts())
 	}
 }
+
+func TestRunTakesAFolderBeforeItsScenarios(t *testing.T) {
+	t.Chdir("../../../harness/examples")
+	const rest = " deposed-leader --seed 1 --dry-run"
+
+	for _, folder := range []string{"raft", "raft:four", "./raft"} {
+		got := outputOf(t, strings.Fields("run "+folder+rest)...)
+		want := outputOf(t, strings.Fields("run --system ./"+filepath.Clean(folder)+rest)...)
+		if got != want {
+			t.Errorf("run %s prints\n%swant, as with --system,\n%s", folder, got, want)
+		}
+	}
+}
+
+func TestAFolderDoesNotHideTheScenarioWithItsName(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.Mkdir("default", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if got := outputOf(t, "run", "default", "--dry-run"); !strings.Contains(got, "partition leader") {
+		t.Errorf("run default prints\n%s", got)
+	}
+}
+
+func TestAHuntSaysWhatTheFlagNotPromisedDropsFromTheField(t *testing.T) {
+	for list, want := range map[string]bool{"durability": true, "durability,damaged-files": false} {
+		got := outputOf(t, "hunt", "../../../harness/examples/raft", "--not-promised", list, "--dry-run", "--count", "1")
+		if strings.Contains(got, "which also has damaged-files") != want {
+			t.Errorf("--not-promised %s: want a warning: %v; got\n%s", list, want, got)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -11,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/scenarios"
@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/mutants"
 	"raftlab/harness/suggest"
 	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 )
 
 const namesMax = 60 // of a longer list, only the number of names is printed
@@ -30,17 +31,15 @@ type catalog struct {
 	rows [][]string
 }
 
-func catalogs() ([]catalog, error) {
-	timed := [][]string{{"SCENARIO", "WHAT IT DOES"}}
-	listed := [][]string{{"SCENARIO", "SUBJECT", "WHAT IT DOES", "SOURCE"}}
-	for _, s := range scenarios.Runnable() {
-		if s.IsHunted() {
-			listed = append(listed, []string{s.Name, s.Subject, s.Does, s.Source})
-		} else {
-			timed = append(timed, []string{s.Name, s.Does})
-		}
+// subjectOf returns the subject of a scenario, and nothing for the rows of other lists.
+func (c catalog) subjectOf(row []string) string {
+	if c.rows[0][1] != subjectColumn {
+		return ""
 	}
+	return row[1]
+}
 
+func catalogs() ([]catalog, error) {
 	faults := [][]string{{"FAULT", "WHAT IT DOES", "PARAMETERS"}}
 	for _, f := range fault.Types() {
 		faults = append(faults, []string{string(f.Kind), f.Does, parameters(f)})
@@ -69,8 +68,8 @@ func catalogs() ([]catalog, error) {
 	}
 
 	return []catalog{
-		{"scenarios", "raftlab run NAME", timed},
-		{"raft", "the scenarios with which the hunt of a cluster begins: raftlab run NAME", listed},
+		{"raft", "the short scenarios with which the hunt of a cluster begins: raftlab run NAME", huntedScenarios()},
+		{"scenarios", "longer schedules for single runs: raftlab run NAME", timedScenarios()},
 		{"faults", "raftlab run --faults NAME,NAME", faults},
 		{"application", "the faults in the hunt of an application: --faults NAME,NAME of hunt or run", hunted},
 		{"workloads", "raftlab run --workload NAME", workloads},
@@ -85,7 +84,8 @@ func listCommand(stdout io.Writer) *cobra.Command {
 		Use:   "list [NAME...]",
 		Short: "List scenarios, faults, workloads, systems and planted bugs",
 		Long: `Prints the names of all scenarios, faults, workloads, systems and planted bugs. To read the descriptions of some names, give the
-names: raftlab list partition-leader delay. To read the descriptions of a whole list, give its name: raftlab list scenarios.`,
+names: raftlab list partition-leader delay. To read the descriptions of a whole list, give its name: raftlab list scenarios.
+It also explains the words of a finding, such as a symptom or a plan: raftlab list no-commit mute:b,need:b.`,
 		RunE: func(_ *cobra.Command, names []string) error {
 			lists, err := catalogs()
 			if err != nil {
@@ -94,42 +94,59 @@ names: raftlab list partition-leader delay. To read the descriptions of a whole 
 			if !all && len(names) == 0 {
 				return printNames(stdout, lists)
 			}
-			return describe(stdout, lists, names)
+			return describe(stdout, slices.Concat(findingCatalogs(), lists), names)
 		},
 	}
 	c.Flags().BoolVar(&all, "all", false, "describe everything")
 	return c
 }
 
-// printNames prints the names of each list, or their number if there are many.
 func printNames(stdout io.Writer, lists []catalog) error {
 	for _, l := range lists {
-		var names []string
-		for _, row := range l.rows[1:] {
-			names = append(names, row[0])
-		}
-		if len(names) > namesMax {
-			names = []string{fmt.Sprintf("%d names; to print them, use raftlab list %s", len(names), l.name)}
-		}
-		fmt.Fprintf(stdout, "%s (%s)\n%s\n", strings.ToUpper(l.name), l.use, paragraph(strings.Join(names, " ")))
+		fmt.Fprintf(stdout, "%s (%s)\n%s\n", strings.ToUpper(l.name), l.use, l.names())
 	}
 
-	_, err := fmt.Fprintln(stdout, "raftlab list NAME describes a name or a whole list, and raftlab list --all describes everything.")
+	_, err := fmt.Fprint(stdout, "raftlab list NAME describes a name, a subject or a whole list, and --all describes everything.\n"+
+		"The words of a finding are in the lists plan, symptoms, checks and promises.\n")
 	return err
 }
 
-// describe prints the rows of these names and lists, or all rows if `names` is empty.
+// names returns the names by their subjects, or their number if there are many.
+func (c catalog) names() (text string) {
+	bySubject := map[string][]string{}
+	for _, row := range c.rows[1:] {
+		subject := c.subjectOf(row)
+		bySubject[subject] = append(bySubject[subject], row[0])
+	}
+
+	for _, subject := range slices.Sorted(maps.Keys(bySubject)) {
+		names := bySubject[subject]
+		switch {
+		case subject != "":
+			text += hanging(fmt.Sprintf("%s%-13s", indent, subject), strings.Join(names, " "), humanize.LineMax) + "\n"
+		case len(names) > namesMax:
+			text += paragraph(fmt.Sprintf("%d names; to print them, use raftlab list %s", len(names), c.name))
+		default:
+			text += paragraph(strings.Join(names, " "))
+		}
+	}
+	return text
+}
+
+// describe prints the rows of these names, subjects and lists, or all rows if `names` is empty.
 func describe(stdout io.Writer, lists []catalog, names []string) error {
-	var known, found []string
+	names = splitSymptoms(names)
+	isAsked := func(name string) bool { return slices.Contains(names, name) }
+
+	var known []string
 	var tables [][][]string
 	for _, l := range lists {
 		table := l.rows[:1:1]
-		known = append(known, l.name)
 		for _, row := range l.rows[1:] {
-			known = append(known, row[0])
-			if len(names) == 0 || slices.Contains(names, row[0]) || slices.Contains(names, l.name) {
+			selectors := []string{row[0], l.name, cmp.Or(l.subjectOf(row), l.name)}
+			known = fault.Union(known, selectors)
+			if len(names) == 0 || slices.ContainsFunc(selectors, isAsked) {
 				table = append(table, row)
-				found = append(found, row[0], l.name)
 			}
 		}
 		if len(table) > 1 {
@@ -138,15 +155,11 @@ func describe(stdout io.Writer, lists []catalog, names []string) error {
 	}
 
 	for _, name := range names {
-		if !slices.Contains(found, name) {
-			return usage("there is no %q; %s", name, suggest.Hint(name, known, "`raftlab list` prints all names"))
+		details, err := detailsOf(name, known)
+		if err != nil {
+			return err
 		}
-		if kind := fault.Kind(name); slices.Contains(fault.Kinds(), kind) && len(kind.Type().Params) > 0 {
-			tables = append(tables, explained(kind.Type()))
-		}
-		if s, ok := scenarios.Named(name); ok && len(s.Plan()) > 0 {
-			tables = append(tables, explainedPlan(s.Plan()))
-		}
+		tables = append(tables, details...)
 	}
 
 	for i, table := range tables {
@@ -156,6 +169,37 @@ func describe(stdout io.Writer, lists []catalog, names []string) error {
 		fmt.Fprint(stdout, humanize.Table(table))
 	}
 	return nil
+}
+
+// detailsOf returns the parameters of a fault, and the plans of a scenario. A name that is not known must be a plan itself.
+func detailsOf(name string, known []string) (tables [][][]string, _ error) {
+	if kind := fault.Kind(name); slices.Contains(fault.Kinds(), kind) && len(kind.Type().Params) > 0 {
+		tables = append(tables, explained(kind.Type()))
+	}
+
+	scenario, _ := scenarios.Named(name) // other names have no plans
+	plans := scenario.Plans()
+	if !slices.Contains(known, name) {
+		plans = []string{strings.TrimPrefix(name, "plan=")}
+	}
+
+	for _, plan := range plans {
+		table, err := explainedPlan(plan)
+		if err != nil {
+			advice := "`raftlab list` prints all names"
+			if strings.ContainsAny(name, ":,+") {
+				advice = oneLine(err)
+			}
+			return nil, usage("there is no %q; %s", name, suggest.Hint(name, suggestionsFor(name, known), advice))
+		}
+		tables = append(tables, table)
+	}
+	return tables, nil
+}
+
+// suggestionsFor leaves only variants, such as redis:safe, as suggestions for a name with a colon: mute is no help for mute:z.
+func suggestionsFor(name string, known []string) []string {
+	return sets.Filter(known, func(other string) bool { return strings.Contains(other, ":") || !strings.Contains(name, ":") })
 }
 
 func parameters(f fault.Type) string {
@@ -182,23 +226,6 @@ func explained(f fault.Type) [][]string {
 			allowed = p.Min + " to " + p.Max
 		}
 		rows = append(rows, []string{p.Name, cmp.Or(p.Default, "-"), allowed, p.Means})
-	}
-	return rows
-}
-
-// explainedPlan returns a table of what happens under each leader of a chain, or at each step.
-func explainedPlan(plan chain.Plan) [][]string {
-	rows := [][]string{{"ITEM", "PLAN", "MEANING"}}
-	for n, item := range plan {
-		number := fmt.Sprint(n + 1)
-		_, isStep := item.Step()
-		for _, m := range item.Meanings() {
-			if isStep && number != "" {
-				m.Word = item[0]
-			}
-			rows = append(rows, []string{number, string(m.Word), m.Text})
-			number = ""
-		}
 	}
 	return rows
 }

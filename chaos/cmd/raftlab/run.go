@@ -30,18 +30,26 @@ import (
 func runCommand(stdout io.Writer) *cobra.Command {
 	flags := launch.NewFlags()
 	c := &cobra.Command{
-		Use:   "run [SCENARIO...]",
+		Use:   "run [FOLDER] [SCENARIO...]",
 		Short: "Execute one run with the faults that you choose",
 		Long: `Starts a system, injects the faults of a scenario while clients use it, and prints a verdict. The run directory contains a report,
 the history of the operations, and the logs of the nodes. raftlab list prints the scenarios; without one, run uses the scenario default.
 Several scenarios or systems run with the same seed, and the exit code is that of the worst verdict. This command tests pods in Kubernetes:
 
   raftlab run kill-leader --selector app=mydb --client ./client.py`,
-		Example: `  raftlab run --system . --faults 'crash db'      # the application here
-  raftlab run partition-leader --system .         # a cluster, after init
-  raftlab run partition-leader                    # try it on raftd`,
+		Example: `  raftlab run . --faults 'crash db'    # the application here
+  raftlab run . partition-leader       # a cluster, after init
+  raftlab run partition-leader         # try it on raftd`,
 		ValidArgsFunction: scenarioWords,
-		RunE:              func(_ *cobra.Command, args []string) error { return runScenarios(stdout, flags, args) },
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) > 0 && namesFolder(args[0]) {
+				if err := useFolder(c.Flags(), args[0]); err != nil {
+					return err
+				}
+				args = args[1:]
+			}
+			return runScenarios(stdout, flags, args)
+		},
 	}
 
 	c.Flags().AddFlagSet(flags.Set)
@@ -71,8 +79,8 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 			"to repeat several scenarios, use raftlab campaign run")
 	}
 	for _, name := range scenarios {
-		if launch.IsPath(name) { // raftlab hunt takes a folder in this place
-			return usage("run takes scenarios, not the path %q; give a folder with --system, and a schedule with --schedule", name)
+		if launch.IsPath(name) {
+			return usage("the path %q is no scenario; give one folder before the scenarios, or a schedule with --schedule", name)
 		}
 	}
 

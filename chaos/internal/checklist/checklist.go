@@ -61,6 +61,9 @@ type Check struct {
 	FailsIf  string            // its row in the manual
 }
 
+// All returns the table.
+func All() []Check { return all }
+
 // Named returns the row of a check. A check without a row is one of safety.
 func Named(name string) Check {
 	for _, c := range all {

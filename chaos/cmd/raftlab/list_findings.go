@@ -1,0 +1,145 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/promise"
+)
+
+// findingCatalogs has the words that a finding prints, besides its faults. A word of a plan comes first, because it may also name a fault.
+func findingCatalogs() []catalog {
+	return []catalog{
+		{name: "plan", rows: planRows()},
+		{name: "symptoms", rows: symptomRows},
+		{name: "checks", rows: checkRows()},
+		{name: "promises", rows: promiseRows()},
+	}
+}
+
+func planRows() [][]string {
+	rows := [][]string{{"WORD", "IN A PLAN", "MEANING"}}
+	add := func(form string, words []chain.Meaning) {
+		for _, m := range words {
+			rows = append(rows, []string{string(m.Word), fmt.Sprintf(form, m.Word), m.Text})
+		}
+	}
+
+	add("%s:NODE", chain.Steps)
+	add("ACTION:%s", chain.Targets)
+	add("@%s-N", chain.Moments)
+	add("%s", chain.Lengths)
+	add("+%s", chain.Additions)
+	return rows
+}
+
+// explainedPlan returns a table with each word of each item, and then with the nodes.
+func explainedPlan(text string) ([][]string, error) {
+	f := fault.Fault{Kind: fault.Chain, Target: fault.All, Params: map[string]string{"plan": text}}
+	plan, err := chain.Parse(text)
+	if err = cmp.Or(err, f.Validate()); err != nil {
+		return nil, err
+	}
+
+	rows := [][]string{{"ITEM", "WORD", "MEANING"}}
+	var nodes chain.Item
+	for _, item := range plan {
+		meanings := item.Meanings()
+		action, _ := item.Step()
+		nodes = append(nodes, action.Node, action.At)
+		if action.NamesType() {
+			meanings = slices.Insert(meanings, 0, chain.Meaning{Word: action.Does, Text: fault.Kind(action.Does).Type().Does})
+		}
+
+		label := chain.Plan{item}.String()
+		for _, m := range meanings {
+			rows = append(rows, []string{label, string(m.Word), m.Text})
+			label = ""
+		}
+	}
+
+	for _, m := range chain.Targets {
+		if nodes.Has(m.Word) {
+			rows = append(rows, []string{"(node)", string(m.Word), m.Text})
+		}
+	}
+	return rows, nil
+}
+
+// symptomRows says what findings.md and liveness.md say, which a test checks.
+var symptomRows = [][]string{
+	{"SYMPTOM", "OF THE CHECK", "THE RECORD SHOWS"},
+	{"stale-read-at-deposed-leader", "linearizable", "the leader of an old term missed a write of a later term"},
+	{"stale-read-at-new-leader", "linearizable", "before the first write of a term, a read missed a write that its leader had"},
+	{"stale-read-at-leader", "linearizable", "the leader missed a write of its own term, and returned it later"},
+	{"stale-read-at-follower", "linearizable", "a follower missed a write, and returned it later"},
+	{"lost-write-at-deposed-leader", "linearizable", "a leader acknowledged a write as it learned of its successor, and no read ever returned it"},
+	{"lost-write", "linearizable", "a write is missing in all final reads, or at a later leader that has applied its log"},
+	{"phantom-failure", "linearizable", "a refused write took effect"},
+	{"never-written", "linearizable", "a value that no successful write explains"},
+	{"future-read", "linearizable", "a value that no successful write explains"},
+	{"conflicting-writes", "linearizable", "the writes and the final reads alone have no order"},
+	{"missed-write", "linearizable", "too little to tell"},
+	{"no-order-possible", "linearizable", "too little to tell"},
+	{"no-leader", "availability", "no connected node leads, and clients wait"},
+	{"endless-elections", "availability", "a livelock: the terms rise during a stall, or during a fault that leaves the leader its majority"},
+	{"no-commit", "availability", "clients try each connected voter, and no write succeeds"},
+	{"no-read", "availability", "writes succeed, and no read does"},
+	{"unserved-client", "availability", "a client tries all nodes, and none of its operations succeeds"},
+	{"refused-command", "availability", "the lab repeats a command, such as add, and it never succeeds"},
+	{"stuck-follower", "availability", "a member reaches its leader and is behind it, but its applied stands still, with or without further writes; " +
+		"or it gives no status, and its clients hang"},
+}
+
+// splitSymptoms divides the name of a finding, such as "availability: no-commit", whether or not the user has quoted it.
+func splitSymptoms(names []string) (split []string) {
+	for _, name := range names {
+		split = append(split, strings.Split(strings.TrimSuffix(name, ":"), ": ")...)
+	}
+	return split
+}
+
+func checkRows() [][]string {
+	markup := regexp.MustCompile("[`\\[]|\\]\\(.*?\\)")
+
+	rows := [][]string{{"CHECK", "FAILS IF"}, {"linearizable", "no order of the operations explains all replies"}}
+	for _, c := range checklist.All() {
+		rows = append(rows, []string{c.Name, markup.ReplaceAllString(c.FailsIf, "")})
+	}
+	return rows
+}
+
+func promiseRows() [][]string {
+	const nodes = 3
+
+	rows := [][]string{{"PROMISE", "MEANING"}}
+	for _, p := range promise.All {
+		var kinds []string
+		for _, kind := range fault.Kinds() {
+			if p.Covers(fault.Fault{Kind: kind, Target: fault.All}, nodes) {
+				kinds = append(kinds, string(kind))
+			}
+		}
+
+		faults := strings.Join(kinds, ", ")
+		meaning := "the system survives " + faults
+		switch {
+		case p.Extra:
+			meaning = "with --promised, the cluster also serves under " + faults
+		case p.Name == promise.Availability:
+			meaning = "a connected majority serves clients in time"
+		case p.Name == promise.Restarts:
+			meaning = "the system survives each fault that ends a process"
+		case p.Name == promise.MajorityRestarts:
+			meaning = "the system survives restarts of several nodes without a recovery in between"
+		}
+		rows = append(rows, []string{p.Name, meaning})
+	}
+	return rows
+}

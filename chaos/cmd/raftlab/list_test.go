@@ -1,0 +1,62 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// listed returns the output of `raftlab list` in one line, with single spaces.
+func listed(t *testing.T, names ...string) string {
+	t.Helper()
+	return strings.Join(strings.Fields(outputOf(t, append([]string{"list"}, names...)...)), " ")
+}
+
+func TestListGroupsTheScenariosBySubject(t *testing.T) {
+	all := listed(t)
+	for _, want := range []string{"reads deposed-leader new-leader-read paused-leader", "clocks clock-jump clock-skew clock-rate"} {
+		if !strings.Contains(all, want) {
+			t.Errorf("raftlab list lacks %q: %s", want, all)
+		}
+	}
+
+	if got := listed(t, "reads"); !strings.Contains(got, "paused-leader") || strings.Contains(got, "figure-8") {
+		t.Errorf("raftlab list reads prints %s", got)
+	}
+}
+
+func TestListExplainsTheWordsOfAFinding(t *testing.T) {
+	for name, want := range map[string]string{
+		"mute":                    "can receive, but not send .* silent until the client gives up",
+		"plan=kill:b@vote-2":      "is killed .* Nth disk call .* first follower",
+		"write+pile,disk-full:a":  "wait long .* ENOSPC",
+		"voter-restart":           `elected\+kill .* probe\+pile`,
+		"availability: no-commit": "no write succeeds .* breaks the rule of progress: ",
+		"durability":              "survives power-cut",
+	} {
+		if got := listed(t, name); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("raftlab list %s lacks %q: %s", name, want, got)
+		}
+	}
+}
+
+func TestListExplainsEachSymptomAsTheManualDoes(t *testing.T) {
+	for _, path := range []string{"../../../harness/docs/reference/findings.md", "../../../harness/docs/background/liveness.md"} {
+		page, err := os.ReadFile(path)
+		table := regexp.MustCompile(`(?m)^\| symptom.*\n.*\n((?:\|.*\n)+)`).FindSubmatch(page)
+		if table == nil {
+			t.Fatalf("%s has no table of symptoms; error %v", path, err)
+		}
+
+		for row := range strings.Lines(strings.ReplaceAll(string(table[1]), "`", "")) {
+			cells := strings.Split(row, "|")
+			want, _, _ := strings.Cut(strings.TrimSpace(cells[2]), ". ")
+			for name := range strings.SplitSeq(strings.TrimSpace(cells[1]), ", ") {
+				if got := listed(t, name); !strings.Contains(got, want) {
+					t.Errorf("raftlab list %s lacks %q: %s", name, want, got)
+				}
+			}
+		}
+	}
+}
