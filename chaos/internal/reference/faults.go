@@ -1,7 +1,6 @@
 package reference
 
 import (
-	"cmp"
 	_ "embed"
 	"strings"
 
@@ -32,7 +31,7 @@ const typesIntroduction = `
     raftlab run . --faults 'crash db signal=TERM'
 
 Single runs, [schedules](schedules.md) and the hunts of clusters use only these types. So the schedule of a *kill* has the type *crash*.
-Not each type is possible on each [backend](backends.md). The command raftlab list TYPE prints a type with all its parameters.
+Not each type is possible on each [backend](backends.md). ` + "`raftlab list TYPE`" + ` explains each parameter, with its allowed values.
 `
 
 func faultsPage() string {
@@ -43,35 +42,13 @@ func faultsPage() string {
 	}
 
 	page.WriteString("\n" + details + typesIntroduction)
-	page.WriteString(head("type", "what it does"))
+	page.WriteString(head("type", "what it does", "parameters, with their defaults"))
 	for _, f := range fault.Types() {
-		page.WriteString(row(code(string(f.Kind)), escapes.Replace(f.Does)))
-	}
-	return page.String() + "\n### Parameters\n" + parametersTable()
-}
-
-// parametersTable has one row for a parameter that several types share.
-func parametersTable() string {
-	var rows []string // without their first cell
-	typesOf := map[string][]string{}
-	for _, f := range fault.Types() {
+		var params []string
 		for _, p := range f.Params {
-			allowed := cmp.Or(strings.Join(p.Words, ", "), string(p.Unit))
-			if p.Max != "" {
-				allowed = p.Min + " to " + p.Max
-			}
-
-			text := row(code(p.Name+"="+p.Default), escapes.Replace(allowed), escapes.Replace(p.Means))
-			if typesOf[text] == nil {
-				rows = append(rows, text)
-			}
-			typesOf[text] = append(typesOf[text], string(f.Kind))
+			params = append(params, code(p.Name+"="+p.Default))
 		}
+		page.WriteString(row(code(string(f.Kind)), escapes.Replace(f.Does), strings.Join(params, " ")))
 	}
-
-	table := head("type", "parameter, with its default", "allowed", "meaning")
-	for _, text := range rows {
-		table += "| " + strings.Join(typesOf[text], ", ") + " " + text
-	}
-	return table
+	return page.String()
 }

@@ -29,7 +29,7 @@ const flagsIntroduction = "\n## Defaults of flags\n\n" +
 	"Each further field is the default of the flag of `raftlab run` with this name. The command line overrides it,\n" +
 	"in `node-env` for each variable by itself.\n" +
 	"A hunt uses these fields too. There, `for` is the length of the hunt, and `faults` limits what it tries.\n" +
-	"The defaults below are those of a single run of a cluster. `raftlab hunt --help-all` has those of a hunt.\n"
+	"`raftlab run --help-all`, `raftlab hunt --help-all` and the schema explain each field, with its default.\n"
 
 func ownFields() []xraftlab.Field { return append(slices.Clone(xraftlab.Own), xraftlab.Known) }
 
@@ -73,13 +73,14 @@ func fieldsPage() string {
 		fmt.Fprintf(&page, "\n### %s\n\n```yaml\n%s```\n\n%s\n", f.Name, example(f), f.About)
 	}
 
-	page.WriteString(flagsIntroduction)
+	page.WriteString(flagsIntroduction + head("subject", "fields"))
 	for _, section := range launch.NewFlags().Sections {
-		for i, f := range flagFields(section.Flags) {
-			if i == 0 {
-				page.WriteString("\n### " + section.Title + "\n" + head("field", "meaning"))
-			}
-			page.WriteString(row(code(f.Name), escapes.Replace(meaning(f))))
+		var names []string
+		for _, f := range flagFields(section.Flags) {
+			names = append(names, code(f.Name))
+		}
+		if len(names) > 0 {
+			page.WriteString(row(section.Title, strings.Join(names, ", ")))
 		}
 	}
 	return page.String()

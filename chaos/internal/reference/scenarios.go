@@ -25,7 +25,7 @@ const scenariosLimits = `
 Each Raft must serve in the first six scenarios of liveness. The lab keeps their faults in force while the store stalls.
 The evidence of dead-connection is that of its faults: the lab does not see whether the store had an idle connection.
 
-The command raftlab list scenarios describes the rest of the list: longer schedules for single runs, whose faults a hunt draws at random.
+The command raftlab list scenarios describes longer schedules for single runs.
 
 ## If a scenario is not reached
 
