@@ -64,7 +64,7 @@ func (n *node) readImage() {
 	}
 	n.image = image
 	if image.HasRun {
-		n.limit("virtual time built the program without the RUN steps of %s", n.shown(file))
+		n.limit("virtual time built the program without the RUN lines of %s", n.shown(file))
 	}
 	if image.Base != "scratch" {
 		n.limit("in virtual time, the nodes lacked the files of their base image %s", image.Base)

@@ -156,7 +156,7 @@ func TestACopyThatANodeLacksIsALimit(t *testing.T) {
 func TestRunStepsAndABaseImageAreLimitsOnlyIfTheDockerfileHasThem(t *testing.T) {
 	for _, dockerfile := range []string{"FROM scratch", "FROM alpine", "FROM golang\nRUN make\nFROM scratch"} {
 		limits := strings.Join(read(t, "  n1: {build: .}", "Dockerfile: "+dockerfile).Limits, "\n")
-		for inFile, inLimit := range map[string]string{"RUN": "RUN steps", "alpine": "base image"} {
+		for inFile, inLimit := range map[string]string{"RUN": "RUN lines", "alpine": "base image"} {
 			if strings.Contains(limits, inLimit) != strings.Contains(dockerfile, inFile) {
 				t.Errorf("%q has the limits %q", dockerfile, limits)
 			}

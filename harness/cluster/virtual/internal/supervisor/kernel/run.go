@@ -223,7 +223,7 @@ func (d *watchdog) tick() {
 
 	switch {
 	case used > Patience:
-		tracee.Fail("%s has computed for %v without a system call. If it waits in a loop that counts its rounds, no other thread can end "+
+		tracee.Fail("%s has computed for %v without a system call. If it waits in a loop that counts its turns, no other thread can end "+
 			"that wait in virtual time; use containers", t.p.program, Patience)
 	case d.asleep > Patience/2:
 		tracee.Fail("%s waits in the real kernel, in %s; use containers", t.p.program, describeCall(number))
