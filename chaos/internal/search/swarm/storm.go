@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 )
 
@@ -120,6 +119,10 @@ func (s *storm) addOf(role stormRole, spelling string, node chain.Word, at time.
 	}
 }
 
+func (s *storm) orLeader(node chain.Word) chain.Word {
+	return pick(s.r, []chain.Word{node, chain.TheLeader})
+}
+
 func isFault(step *chain.Step) bool { return step.Does != chain.Link }
 
 // duration is zero for a fault that outlasts the storm.
@@ -187,75 +190,11 @@ func (s *storm) addFault(node chain.Word, at time.Duration) {
 	case oneIn(s.r, 4):
 		s.addOrder(pick(s.r, []chain.Word{node, s.target()}), at+s.soon())
 	case oneIn(s.r, 3):
-		s.addBurst(pick(s.r, []chain.Word{node, chain.TheLeader}), at+s.soon())
+		s.addBurst(s.orLeader(node), at+s.soon())
 	}
 	if role == disturbance {
 		s.addRestart(node, at+s.units(0.1, 2))
 	}
-}
-
-// addOrder often adds a fault while the command is on its way.
-func (s *storm) addOrder(node chain.Word, at time.Duration) {
-	if len(s.chosen[order]) == 0 {
-		return
-	}
-
-	node = s.addCommand(pick(s.r, s.chosen[order]), node, at)
-	if oneIn(s.r, 4) {
-		s.addFault(pick(s.r, []chain.Word{node, chain.TheLeader}), at+s.soon())
-	}
-}
-
-// addCommand returns the node that it has chosen. Few nodes lose their votes in a round, because no majority with such a node is sure.
-func (s *storm) addCommand(spelling string, node chain.Word, at time.Duration) chain.Word {
-	word, _, _ := strings.Cut(spelling, ":")
-
-	switch chain.Word(word) {
-	case chain.Transfer:
-		if node == chain.TheLeader {
-			node = s.victim
-		}
-	case chain.Start:
-		if !s.hasNew && !s.takeSpare() {
-			return node
-		}
-		s.hasNew = true
-		s.victim = chain.TheNewNode
-		node = chain.TheNewNode
-	case chain.Remove, chain.Learner:
-		return s.addChange(spelling, node, at)
-	}
-
-	s.add(spelling, node, at, 0)
-	return node
-}
-
-// addChange takes a vote from a node, or gives it back.
-func (s *storm) addChange(spelling string, node chain.Word, at time.Duration) chain.Word {
-	rejoins := s.describe(s.nodes).Has(fault.Leave)
-	isFull := len(s.changed) >= len(s.nodes)-2 && !oneIn(s.r, 6)
-
-	switch {
-	case len(s.changed) > 0 && (isFull || oneIn(s.r, 2)):
-		node = pick(s.r, s.changed)
-		if rejoins && !oneIn(s.r, 3) {
-			spelling = "add:X"
-		}
-	case !rejoins && !s.takeSpare():
-		return node
-	case node == chain.TheLeader: // a later action could not name it
-		s.changed = append(s.changed, s.victim)
-	default:
-		s.changed = append(s.changed, node)
-	}
-
-	s.add(spelling, node, at, 0)
-	return node
-}
-
-func (s *storm) takeSpare() bool {
-	s.spares--
-	return s.spares >= 0
 }
 
 // moveMajority ends the oldest outages when a new one begins. It cannot know who leads, so it takes the leader for a further node.
@@ -296,9 +235,39 @@ func (s *storm) addAftermath(o *chain.Step) {
 		}
 	}
 
-	if o.Lasts > 0 && o.Node != chain.AllNodes {
-		s.addRestart(o.Node, end+s.units(0.005, 0.5))
+	if o.Node == chain.AllNodes {
+		return
 	}
+	if s.compacts && oneIn(s.r, 2) {
+		s.addCompaction(o.Begins, end)
+	}
+	if o.Lasts > 0 {
+		s.addReturn(o.Node, end)
+	}
+}
+
+// addCompaction lets the leader drop entries that an absent node lacks. It comes late, because an election may come first.
+func (s *storm) addCompaction(from, to time.Duration) {
+	part := (max(0, to-from) / 8).Truncate(time.Millisecond)
+	if s.directsClients() {
+		s.add("write:leader+count=14", "", to-3*part, 0)
+	}
+	s.add("compact:leader", "", to-part, 0)
+}
+
+// addReturn often adds something that meets a node while it catches up.
+func (s *storm) addReturn(node chain.Word, at time.Duration) {
+	then := at + scaled(s.r, s.failover, 0.002, 0.3)
+
+	switch s.r.IntN(6) {
+	case 0:
+		s.addFault(s.orLeader(node), then)
+	case 1:
+		s.addOrder(node, then)
+	case 2:
+		s.addBurst(s.orLeader(node), at)
+	}
+	s.addRestart(node, at+s.units(0.005, 0.5))
 }
 
 // addRestart at times lets a node read its disk soon after a fault, before a snapshot replaces what the fault has left there.

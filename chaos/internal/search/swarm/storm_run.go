@@ -24,7 +24,8 @@ type stormDraft struct {
 	allowed  map[string]bool // by spelling
 	failover time.Duration
 	workload string
-	spares   int // the new nodes that are left
+	spares   int  // the new nodes that are left
+	rejoins  bool // a removed node may return with its data
 	storms   int
 
 	// The state of one round.
@@ -33,7 +34,9 @@ type stormDraft struct {
 	changed []chain.Word           // the nodes that may have lost their vote
 	mortal  chain.Word             // the only node that restarts, if the store does not promise more
 
-	hasNew, restartsSoon bool
+	voteless map[chain.Word]bool // by the latest command
+
+	compacts, restartsSoon bool
 }
 
 // HasStorms reports whether the nodes elect a leader among themselves, and can have a fault of a storm.
@@ -56,6 +59,7 @@ func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
 		failover: cmp.Or(s.Failover, time.Second), spares: cmp.Or(s.Spares, newNodesMax),
 	}
 	d.cluster = d.chooseCluster(aimed)
+	d.rejoins = s.describe(d.nodes).Has(fault.Leave)
 	d.workload = d.chooseWorkload(seed)
 
 	rounds := 2
@@ -120,10 +124,11 @@ func (d *stormDraft) drawRound(fitting []ingredient, aimed []fault.Kind) string 
 	d.mortal = d.victim
 	d.restartsSoon = oneIn(d.r, 3)
 	d.changed = nil
-	d.hasNew = false
+	d.voteless = map[chain.Word]bool{}
+	d.compacts = oneIn(d.r, 3)
 	due := d.chooseIngredients(fitting, aimed)
 
-	var items []string
+	items := d.drawMembers()
 	for range 1 + d.r.IntN(3) {
 		for _, step := range d.drawStorm(due) {
 			items = append(items, step.String())
@@ -176,10 +181,11 @@ func (d *stormDraft) drawCalm() (items []string) {
 	}
 
 	items = append(items, calm())
+	mayBeInDoubt := len(d.voteless) > 0 || d.victim == chain.TheNewNode // so that the first majority was not free to change
 	switch {
 	case oneIn(d.r, 6) && d.allowsInStorm("kill:all"):
 		items = append(items, "restart:all", calm())
-	case oneIn(d.r, 3):
+	case oneIn(d.r, 3), mayBeInDoubt && oneIn(d.r, 2):
 		items = append(items, calm())
 	}
 	return items
