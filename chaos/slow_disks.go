@@ -24,10 +24,11 @@ func (p *run) slowAgain(ctx context.Context, healed fault.Record) error {
 		if slow.Fault.Kind != fault.DiskSlow || slow.Number == healed.Number {
 			continue
 		}
+		disk := harness.Disk{SyncDelay: slow.Fault.Duration("delay"), Spread: slow.Fault.Word("spread") == "random"}
 		nodes := fault.Except(healed.Nodes, fault.Except(healed.Nodes, slow.Nodes))
 		failed = errors.Join(failed, harness.Parallel(nodes, func(node string) (err error) {
 			p.awaitCondition(ctx, func() bool { // the disk of a new process may not answer yet
-				err = p.Cluster.(harness.Disker).SetDisk(ctx, node, harness.Disk{SyncDelay: slow.Fault.Duration("delay")})
+				err = p.Cluster.(harness.Disker).SetDisk(ctx, node, disk)
 				return err == nil
 			})
 			return err

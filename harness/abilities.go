@@ -45,7 +45,7 @@ func (t Abilities) CanShape(s Shape) error {
 		needed bool
 	}{
 		{ShapeLinks, true}, {MixPackets, s.Reorder > 0 || s.Duplicate > 0}, {ChangeNames, s.Names != ""},
-		{SelectPorts, s.Port != 0}, {BreakLinks, s.Reset > 0 || s.EndAfter > 0},
+		{SelectPorts, s.Port != 0}, {BreakLinks, s.Reset > 0 || s.EndAfter > 0}, {SpreadFaults, s.Spread},
 	} {
 		if need.needed {
 			if err := t.Can(context.Background(), need.Ability); err != nil {

@@ -40,6 +40,8 @@ const (
 	SimulateDisks Ability = "simulate disks"
 	DelaySyncs    Ability = "delay fsyncs"
 	FillDisks     Ability = "fill disks"
+
+	SpreadFaults Ability = "spread delays and sizes at random" // see Shape.Spread
 )
 
 // Able is a Backend that says before it starts a cluster what this cluster can do. A run that needs more is then refused at once.

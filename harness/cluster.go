@@ -301,6 +301,9 @@ type Shape struct {
 	// EndAfter ends each TCP connection after this many bytes of data in one direction; 0 means no limit. The receiver gets these bytes and
 	// then the end of the stream, and the sender gets the error ECONNRESET. Earlier data of a connection that already exists does not count.
 	EndAfter uint64
+	// Spread makes Delay and EndAfter the means of random values. A connection then ends for the receiver with a reset or with the end of the
+	// stream. It needs the ability SpreadFaults.
+	Spread bool
 	// Port selects the packets from or to this TCP or UDP port. The other packets on the link pass as usual. 0 selects all packets.
 	Port uint16
 

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,8 @@ func init() {
 		if k == ClockSkew {
 			t.Uses, t.New = skewsClock, func() Action { return &skewedClock{} }
 			t.Timeout = clockAgentTimeout
+			t.Params = append(t.Params, Param{Name: "by", Unit: Signed, Default: "0s", Min: "0s", Max: "1h",
+				Means: "the difference in whole seconds, in place of a random one; a negative value sets the clock back"})
 		}
 
 		t.Impact.Timers = k != ClockSkew
@@ -56,7 +59,7 @@ func init() {
 			Means: "size of the jump; a negative value sets the clock back"}, nil)
 	clocks(ClockSkew, "sets the clock wrong by a random amount; timeouts do not change",
 		Param{Name: "up-to", Unit: Duration, Default: "5s", Min: clockStepMin.String(), Max: "1h",
-			Means: "largest difference from the correct time, ahead or behind"}, nil)
+			Means: "largest difference from the correct time, ahead or behind"}, checkSkew)
 	clocks(ClockRate, "makes the clock run fast or slow, which also changes heartbeats and timeouts",
 		Param{Name: "rate", Unit: Ratio, Default: "3", Min: "0.01", Max: "100", Means: "seconds on this clock for each real second"},
 		func(f Fault) error {
@@ -127,7 +130,7 @@ func (*changedClock) draw(i *Injection) harness.ClockChange {
 		if i.Random.IntN(2) == 0 {
 			off = -off
 		}
-		return harness.ClockChange{Offset: off}
+		return harness.ClockChange{Offset: cmp.Or(f.Duration("by"), off)}
 	default:
 		return harness.ClockChange{Rate: f.Value("rate")}
 	}

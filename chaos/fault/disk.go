@@ -63,11 +63,11 @@ func init() {
 	}, func(Fault) harness.Disk { return harness.Disk{SyncHang: true} })
 
 	broken(Type{
-		Kind: DiskSlow, Does: "delays each fsync", Uses: uses(harness.DelaySyncs),
+		Kind: DiskSlow, Does: "delays each fsync", Uses: withSpread(uses(harness.DelaySyncs)),
 		Draws:  []string{"disk-slow minority", "disk-slow leader"},
-		Impact: Impact{SlowNodes: func(f Fault) bool { return f.Duration("delay") >= slow }},
-		Params: []Param{{Name: "delay", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1m", Means: "delay of each fsync"}},
-	}, func(f Fault) harness.Disk { return harness.Disk{SyncDelay: f.Duration("delay")} })
+		Impact: Impact{SlowNodes: func(f Fault) bool { return longestDelay(f.Duration("delay"), f.spreads()) >= slow }},
+		Params: []Param{{Name: "delay", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1m", Means: "delay of each fsync"}, delaySpread},
+	}, func(f Fault) harness.Disk { return harness.Disk{SyncDelay: f.Duration("delay"), Spread: f.spreads()} })
 
 	broken(Type{
 		Kind: DiskError, Does: "makes fsync or write return EIO; if the node exits or stops working, it is restarted after the fault",

@@ -37,9 +37,9 @@ func init() {
 
 	registerLink(Type{Kind: Delay, Does: "delays packets and keeps their order", Params: []Param{
 		wait("delay", "50ms", "0.1ms", "delay of each packet"), wait("jitter", "0s", "0s", "largest random change of each delay"),
-		wait("grow", "0s", "0s", "time in which the delay rises evenly from zero to its full length")}}, harness.ShapeLinks,
+		wait("grow", "0s", "0s", "time in which the delay rises evenly from zero to its full length"), delaySpread}}, harness.ShapeLinks,
 		func(f Fault) harness.Shape {
-			return harness.Shape{Delay: f.Duration("delay"), Jitter: f.Duration("jitter"), Grow: f.Duration("grow")}
+			return harness.Shape{Delay: f.Duration("delay"), Jitter: f.Duration("jitter"), Grow: f.Duration("grow"), Spread: f.spreads()}
 		})
 
 	// For the nodes, held links are as good as cut, so the checks expect the same as during a partition.
@@ -96,7 +96,7 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 	t.Impact.BadLinks = true
 	t.Impact.SlowClients = func(f Fault) bool { return tooBad(shape(f)) || shape(f).Hold && f.HitsClients() }
 
-	t.Uses = func(f Fault, s harness.System) ([]harness.Ability, error) {
+	t.Uses = withSpread(func(f Fault, s harness.System) ([]harness.Ability, error) {
 		switch {
 		case f.HitsClients():
 			return []harness.Ability{harness.DisturbClients}, nil
@@ -104,12 +104,15 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 			return usesLinks(ability, harness.SelectPorts)(f, s)
 		}
 		return usesLinks(ability)(f, s)
-	}
+	})
 
 	t.Check = func(f Fault) error {
 		s := selected(f)
 		if s.Jitter > s.Delay {
 			return fmt.Errorf("jitter=%v must not be longer than delay=%v", s.Jitter, s.Delay)
+		}
+		if s.Spread && (s.Jitter > 0 || s.Grow > 0) {
+			return errors.New("spread=random goes neither with jitter nor with grow")
 		}
 		if s.Hold && s.Port != 0 {
 			return errors.New("port is not possible, because the checks take held links as cut; use delay for one port")
@@ -137,7 +140,7 @@ func (f Fault) HitsClients() bool {
 
 // tooBad reports whether links with this delay, loss and rate are so bad that operations of clients exceed their timeout.
 func tooBad(s harness.Shape) bool {
-	late := s.Delay+s.Jitter >= slow
+	late := longestDelay(s.Delay, s.Spread)+s.Jitter >= slow
 	lossy := s.Loss >= 0.4                        // TCP then often waits for several seconds before a retransmission
 	narrow := s.Rate > 0 && s.Rate < 16<<10       // 100 operations per second need more
 	breaking := s.Reset >= 0.05 || s.EndAfter > 0 // nodes and clients may need most of the time to connect again
@@ -221,6 +224,9 @@ func (l *link) Heal(ctx context.Context, _ *Injection) error {
 // packets, chance has too much influence.
 const expectedMin = 20
 
+// certainMin is the number of random values from which chance explains no wrong share or mean, even among thousands of brief faults.
+const certainMin = 300
+
 func (l *link) Verify(i *Injection, f *Findings) {
 	var without []harness.Link
 	var sum harness.Passed
@@ -245,7 +251,11 @@ func (l *link) Verify(i *Injection, f *Findings) {
 			return
 		}
 		f.Met(of > 0, "no packets were %s", name)
-		f.Require(float64(sum.Packets)*asked < expectedMin || float64(of) > float64(sum.Packets)*asked/2 || name == "reordered",
+		check := f.Require
+		if float64(sum.Packets)*asked < certainMin {
+			check = f.Met
+		}
+		check(float64(sum.Packets)*asked < expectedMin || float64(of) > float64(sum.Packets)*asked/2 || name == "reordered",
 			"only %s of %s packets were %s, not %.0f%%", humanize.Thousands(of), humanize.Thousands(sum.Packets), name, 100*asked)
 		did = append(did, fmt.Sprintf("%s %s", humanize.Thousands(of), name))
 	}
@@ -257,7 +267,10 @@ func (l *link) Verify(i *Injection, f *Findings) {
 		f.Met(sum.Reset > 0, "no connection was reset")
 		did = append(did, fmt.Sprintf("%s reset", humanize.Count(int(sum.Reset), "connection")))
 	}
-	if asked.EndAfter > 0 {
+	if asked.EndAfter > 0 && asked.Spread {
+		f.Met(sum.Ended > 0, "no connection ended")
+		did = append(did, fmt.Sprintf("%s ended at a random byte", humanize.Count(int(sum.Ended), "connection")))
+	} else if asked.EndAfter > 0 {
 		f.Met(sum.Ended > 0, "no connection carried %s in one direction, so none ended", formatBytes(asked.EndAfter))
 		did = append(did, fmt.Sprintf("%s ended after %s", humanize.Count(int(sum.Ended), "connection"), formatBytes(asked.EndAfter)))
 	}
@@ -298,7 +311,7 @@ func (l *link) verifyAt(i *Injection, f *Findings, node string, all harness.Pass
 		{float64(own.Packets)*asked.Duplicate >= expectedMin, own.Duplicated},
 		{float64(own.Packets)*asked.Reorder >= expectedMin, own.Reordered},
 		{float64(own.Packets)*asked.Reset >= 2*expectedMin || asked.Reset == 1, own.Reset}, // half of the packets may have no data
-		{asked.EndAfter > 0, own.Ended},
+		{asked.EndAfter > 0 && (!asked.Spread || own.Bytes >= expectedMin*asked.EndAfter), own.Ended},
 		{asked.Delay > 0 && asked.Reorder == 0 && own.Released > 0, uint64(own.Held)},
 	} {
 		if effect.due {
@@ -330,9 +343,14 @@ func verifyDelay(f *Findings, asked harness.Shape, sum harness.Passed, lasted ti
 		want = min(want, time.Duration(float64(want)*float64(lasted)/float64(asked.Grow+want)))
 		f.Met(sum.Longest >= want/2, "the delay grew to %v, not to about %v", humanize.Duration(sum.Longest), humanize.Duration(want))
 		return []string{fmt.Sprintf("delayed by up to %v", humanize.Duration(sum.Longest))}
+	case asked.Spread: // the mean of few delays can be anything
+		f.Met(sum.Held > 0, "no packet was delayed")
+		f.Require(sum.Released < certainMin || mean >= want/2,
+			"packets were delayed by %v, not by %v", humanize.Duration(mean), humanize.Duration(want))
 	case asked.Reorder == 0:
 		check := f.Require
-		if sum.Released == 0 || asked.Rate > 0 { // the packets that still wait may be the large ones
+		mayBeChance := asked.Jitter > 0 && sum.Released < certainMin
+		if sum.Released == 0 || mayBeChance || asked.Rate > 0 { // the packets that still wait may be the large ones
 			check = f.Met
 		}
 		check(mean >= want*8/10, "packets were delayed by %v, not by %v", humanize.Duration(mean), humanize.Duration(want))

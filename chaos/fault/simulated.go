@@ -17,9 +17,12 @@ var trapFaults = map[Kind]containers.TrapFault{
 
 // armTrap lets the disk of the target apply the fault at one of its next calls.
 func (i *Injection) armTrap() (err error) {
-	i.trap, err = i.Cluster.(containers.Simulated).Arm(i.Nodes[0], containers.Trap{
-		Fault: trapFaults[i.Fault.Kind], Nth: i.order.Nth, SkipsRoutine: i.order.At == chain.Snapshot, Journal: fromCompose(i.Cluster),
-	})
+	trap := containers.Trap{
+		Fault: trapFaults[i.Fault.Kind], Nth: i.order.Nth, Seed: i.Random.Uint64(), Journal: fromCompose(i.Cluster),
+		AnyCall:      i.order.At == "call" || i.order.At == "rare",
+		SkipsRoutine: i.order.At == chain.Snapshot || i.order.At == "rare",
+	}
+	i.trap, err = i.Cluster.(containers.Simulated).Arm(i.Nodes[0], trap)
 	return err
 }
 

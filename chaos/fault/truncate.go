@@ -10,6 +10,9 @@ func init() {
 	registerLink(Type{
 		Kind: Truncate, Does: "ends each TCP connection after a number of bytes in one direction",
 		Params: []Param{{Name: "after", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB",
-			Means: "bytes that the receiver gets before the connection ends"}},
-	}, harness.BreakLinks, func(f Fault) harness.Shape { return harness.Shape{EndAfter: uint64(f.Value("after"))} })
+			Means: "bytes that the receiver gets before the connection ends"},
+			spreadParam("`after` is the mean; any byte can be the last, and half of the connections end with a reset")},
+	}, harness.BreakLinks, func(f Fault) harness.Shape {
+		return harness.Shape{EndAfter: uint64(f.Value("after")), Spread: f.spreads()}
+	})
 }

@@ -1,11 +1,14 @@
 package fault
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/containers"
 )
 
 // clockAgentTimeout is long, because a busy container engine takes seconds to start the agents that change the clocks.
@@ -16,10 +19,29 @@ const clockAgentTimeout = 30 * time.Second
 type skewedClock struct{ Action }
 
 func (s *skewedClock) Prepare(_ context.Context, i *Injection) error {
-	if _, ok := clockOf(i.System); ok {
+	if _, ok := clockOf(i.System); ok && !i.skewsMachine() {
 		s.Action = &changedClock{}
 	} else {
 		s.Action = &wallClock{by: map[string]time.Duration{}, used: map[string]harness.ClockUse{}}
+	}
+	return nil
+}
+
+// skewsMachine reports whether the fault is a ClockSkew that outlasts the process: a part of a chain, where the lab provides the clocks.
+func (i *Injection) skewsMachine() bool {
+	_, isSimulated := i.Cluster.(containers.Simulated)
+	return i.Fault.Kind == ClockSkew && isSimulated && i.order.Does != ""
+}
+
+func checkSkew(f Fault) error {
+	by := f.Duration("by")
+	_, isRandom := f.Params["up-to"]
+
+	switch {
+	case by%time.Second != 0:
+		return fmt.Errorf("by=%v must be whole seconds", by)
+	case by != 0 && isRandom:
+		return errors.New("give either by or up-to")
 	}
 	return nil
 }
@@ -49,10 +71,11 @@ type wallClock struct {
 
 func (w *wallClock) Apply(ctx context.Context, i *Injection) error {
 	for _, node := range i.Nodes {
-		w.by[node] = time.Duration(1+i.Random.Int64N(int64(i.Fault.Duration("up-to")/time.Second))) * time.Second
+		w.by[node] = time.Duration(1+i.Random.Int64N(max(1, int64(i.Fault.Duration("up-to")/time.Second)))) * time.Second
 		if i.Random.IntN(2) == 0 {
 			w.by[node] = -w.by[node]
 		}
+		w.by[node] = cmp.Or(i.Fault.Duration("by"), w.by[node])
 	}
 	return atOnce(i.Nodes, "change the clock of", func(node string) error {
 		return i.Cluster.(harness.ClockChanger).SetClock(ctx, node, w.by[node])
@@ -80,7 +103,7 @@ func (*wallClock) Heal(ctx context.Context, i *Injection) error {
 func (w *wallClock) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		used := w.used[node]
-		f.At(node, used.Reads > 0, "the lab counted no read of the wall clock by %s during the fault; "+
+		f.MetAt(node, used.Reads > 0, "the lab counted no read of the wall clock by %s during the fault; "+
 			"reads that bypass the vDSO are not counted", node)
 		f.Say("the wall clock of %s was off by %v, and %s read it %d times", node, w.by[node], node, used.Reads)
 		if used.Waits {

@@ -18,7 +18,12 @@ type Simulated interface {
 type Trap struct {
 	Fault TrapFault
 	Nth   int // from 1
-	// SkipsRoutine counts from the first call that the program has not been repeating, as it repeats the appends to its log.
+	// AnyCall also counts the calls that create, link, remove, truncate or allocate. The Seed then chooses the error, how much a
+	// failed write writes, and whether a power cut keeps some unsynced sectors.
+	AnyCall bool
+	Seed    uint64
+	// SkipsRoutine counts from the first call that the program has not been repeating, as it repeats the appends to its log. With AnyCall,
+	// it skips the later appends too, because clients may write all the time.
 	SkipsRoutine bool
 	Journal      bool // see harness.PowerCut
 }
@@ -35,7 +40,7 @@ const (
 
 // ArmedTrap is a Trap at a disk.
 type ArmedTrap interface {
-	// Sprung is zero until the call has come.
+	// Sprung is zero until the fault has struck.
 	Sprung() TrappedCall
 	// Disarm returns how many calls the trap has counted.
 	Disarm() (calls int)

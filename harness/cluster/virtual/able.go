@@ -29,7 +29,7 @@ func (b Backend) Abilities() harness.Abilities {
 
 	return harness.Abilities{Backend: "virtual", Offers: map[harness.Ability]harness.Offer{
 		harness.Kill: {}, harness.Restart: {}, harness.Pause: {}, harness.Resize: {}, harness.ChangeClocks: {},
-		harness.CutLinks: {}, harness.DirectLinks: {}, harness.ShapeLinks: {},
+		harness.CutLinks: {}, harness.DirectLinks: {}, harness.ShapeLinks: {}, harness.SpreadFaults: {},
 		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: syncs,
 		harness.BreakLinks: connections, harness.SelectPorts: connections,
 		harness.MixPackets:     never("nodes in virtual time are connected by TCP streams, which never reorder or duplicate data"),

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
 	"raftlab/internal/virtual/wire"
@@ -42,26 +43,30 @@ func (g *guest) execute(m wire.Message) (int64, error) {
 	case m.ID >= wire.FirstSocket:
 		return g.socketCall(m)
 	case g.files != nil:
-		return 0, g.fileCall(m, wall)
+		return g.fileCall(m, wall)
 	}
 	return 0, nil
 }
 
 // fileCall passes a call to the disk. It returns the error of a fault. Files get the time of the wall clock of their node, which
 // the guest shows for them until it restarts.
-func (g *guest) fileCall(m wire.Message, wall int64) error {
+func (g *guest) fileCall(m wire.Message, wall int64) (unwritten int64, err error) {
 	g.syncBefore(m)
-	err := g.files.Call(m, wire.FileTime(wall), g.process.File)
+	err = g.files.Call(m, wire.FileTime(wall), g.process.File)
+	if short, is := err.(disk.ShortWrite); is {
+		return short.Unwritten, nil
+	}
+
 	var number syscall.Errno
 	if err == nil || errors.As(err, &number) || g.ended() {
-		return err
+		return 0, err
 	}
 
 	if errors.Is(err, fs.ErrNotExist) {
 		err = errors.New("it has changed a file that the lab provides, such as a bind mount; only its own files can change")
 	}
 	g.giveUp(err)
-	return err
+	return 0, err
 }
 
 // age returns how long ago the process has sent a message, by its own clock.

@@ -78,7 +78,7 @@ func (g *guest) prepare(page *wire.Page) {
 	page.Skew = int64(g.clock.by)
 	g.clock.mu.Unlock()
 	if g.files != nil {
-		page.Careful, page.Full = g.files.Careful()
+		g.files.Prepare(page)
 	}
 }
 

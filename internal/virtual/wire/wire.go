@@ -9,7 +9,7 @@ package wire
 const OwnBellFD, PageFD, LabBellFD = 3, 4, 5
 
 // Version changes with the meaning of anything in this package.
-const Version = 0x7261_6674_6c61_0005
+const Version = 0x7261_6674_6c61_0006
 
 // Mark is a text in each program that was built with the overlay. The program prints it if the lab has not started it.
 const Mark = "this program was built for the virtual time of raftlab, and does not run without the lab\n"
@@ -26,6 +26,7 @@ type Page struct {
 	From, Now     int64 // of the turn
 	Skew          int64
 	Careful       bool // the lab must see each disk call before the program continues
+	Fallible      bool // any disk call may fail: see Intend
 	Full          bool
 	Answer        int64 // to a question: a result, or a negative error number
 
@@ -74,7 +75,7 @@ const (
 	Close   // ID: socket or file, A: 1 for a reset
 
 	Open     // ID: file, A: 1 if the call has created it, B: then its permissions, data: path
-	Write    // a question if Page.Careful; ID: file, A: offset
+	Write    // a question if Page.Careful; ID: file, A: offset; the answer is how many bytes at its end are not written
 	Zero     // a question if Page.Careful; ID: file, whose bytes from A to B become zero, data: none, or the Span that loses its blocks
 	Truncate // ID: file, A: size
 	Allocate // a question if Page.Careful; ID: file, A: its new size, data: the Span that gets blocks
@@ -87,6 +88,7 @@ const (
 	Link     // the same
 	Chmod    // data: path, or ID: file; A: permissions
 	Touch    // the same; A: time of the last change
+	Intend   // a question if Page.Fallible, before a call that the lab otherwise learns afterwards; A: its Op, ID and data: as in it
 )
 
 // The options of a socket that the lab needs, with the units of socket(7) and tcp(7).
@@ -184,6 +186,9 @@ type Message struct {
 	At   int64 // when it reaches or leaves the program
 	Data []byte
 }
+
+// Intent returns the question that precedes the call m: see Intend.
+func (m Message) Intent() Message { return Message{Op: Intend, ID: m.ID, A: int64(m.Op), Data: m.Data} }
 
 // Box contains messages in the order in which they were sent.
 type Box struct {

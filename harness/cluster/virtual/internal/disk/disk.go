@@ -13,6 +13,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/internal/spread"
 	"raftlab/node/storage/vfs"
 )
 
@@ -28,10 +29,11 @@ type Disk struct {
 	counts  harness.DiskCounters
 	armed   *powerCut
 	kill    *pendingKill
-	trap    *trap
-	recent  []fileCall // the oldest first
-	hit     bool       // by a fault, at any time
-	used    bool       // for a write, at any time
+	traps   []*trap
+	rest    *unwritten // of the last short write
+	recent  recentCalls
+	hit     bool // by a fault, at any time
+	used    bool // for a write, at any time
 
 	undamaged *vfs.Mem  // the files before the last damage
 	flipped   string    // name in the Mem of the file with the last flipped bit
@@ -70,6 +72,7 @@ func (d *Disk) Mount(o Owner) *Mount {
 	defer d.mu.Unlock()
 
 	d.faults = harness.Disk{}
+	d.rest = nil
 	d.mem.Resize(0)
 	d.repairIfMarked()
 	d.owner = &Mount{disk: d, owner: o, mem: d.mem}
@@ -152,6 +155,7 @@ func (d *Disk) Set(faults harness.Disk) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.faults = faults
+	d.rest = nil
 	d.hit = true
 	d.mem.Resize(0)
 	if faults.Full {
@@ -224,9 +228,9 @@ func (d *Disk) writeBack(cut harness.PowerCut) {
 }
 
 // held returns how much longer the disk holds back an fsync that began at the given time: zero if not at all, and a negative time if the
-// end is not known.
-func (d *Disk) held(began time.Time) time.Duration {
-	left := time.Until(began.Add(d.faults.SyncDelay))
+// end is not known. The factor scales the delay for this fsync.
+func (d *Disk) held(began time.Time, factor float64) time.Duration {
+	left := time.Until(began.Add(time.Duration(factor * float64(d.faults.SyncDelay))))
 	if cut := d.armed; cut != nil && cut.slow && d.mem.Unsynced() > 0 {
 		if !time.Now().Before(cut.holds) {
 			return -1
@@ -242,7 +246,11 @@ func (d *Disk) held(began time.Time) time.Duration {
 // hold waits as long as the faults delay an fsync. The caller holds d.mu.
 func (d *Disk) hold(p *Mount) {
 	began := time.Now()
-	if d.held(began) == 0 {
+	factor := 1.0
+	if d.faults.Spread {
+		factor = spread.Factor(d.random)
+	}
+	if d.held(began, factor) == 0 {
 		return
 	}
 
@@ -253,7 +261,7 @@ func (d *Disk) hold(p *Mount) {
 	}
 
 	for d.owner == p {
-		left := d.held(began)
+		left := d.held(began, factor)
 		if left == 0 {
 			break
 		}

@@ -30,7 +30,8 @@ type openFile struct {
 }
 
 // Call does on the disk what the guest has done, or is about to do, in its real directory. It returns the error of a fault as a
-// syscall.Errno. The call happens at the time `now` of wire.FileTime. The function reopen opens the real file of a descriptor of the guest.
+// syscall.Errno or a ShortWrite. The call happens at the time `now` of wire.FileTime. The function reopen opens the real file of a
+// descriptor of the guest.
 func (t *Tree) Call(m wire.Message, now int64, reopen func(fd int) (*os.File, error)) (err error) {
 	f := t.open[m.ID]
 	t.disk.overwrittenBy(m, f)
@@ -40,17 +41,26 @@ func (t *Tree) Call(m wire.Message, now int64, reopen func(fd int) (*os.File, er
 		delete(t.open, m.ID)
 	case wire.Map:
 		err = t.mapFile(m, reopen)
+	case wire.Intend:
+		err = t.refuseIntent(m, f)
 	case wire.Write, wire.Zero, wire.Truncate, wire.Allocate:
 		if f == nil || f.file == nil {
 			return fs.ErrNotExist
 		}
-		if err = t.changeContent(m, f); err == nil {
+		if err = t.refuseContent(m, f); err != nil {
+			return err
+		}
+		if err = t.trapped(callOf(m, f), func() error { return t.changeContent(m, f) }); err == nil {
 			f.attributes.modified = now
 		}
 	default:
-		if err = t.changeName(m); err == nil {
-			t.noteAttributes(m, f, now)
-		}
+		err = t.trapped(callOf(m, f), func() error {
+			err := t.changeName(m)
+			if err == nil {
+				t.noteAttributes(m, f, now)
+			}
+			return err
+		})
 	}
 	return err
 }
@@ -67,7 +77,7 @@ func (t *Tree) changeName(m wire.Message) (err error) {
 	case wire.Remove:
 		err = t.remove(name)
 	case wire.Rename:
-		err = t.disk.trapped("rename", to, func() error { return t.rename(name, to) })
+		err = t.rename(name, to)
 	case wire.Link:
 		err = t.change(func(d *Disk) error { return d.named(t.link(t.entry(name), t.entry(to))) })
 	}
@@ -77,7 +87,7 @@ func (t *Tree) changeName(m wire.Message) (err error) {
 func (t *Tree) changeContent(m wire.Message, f *openFile) error {
 	switch m.Op {
 	case wire.Write:
-		return t.disk.trapped("write", f.name, func() error { return t.write(f, m.Data, m.A) })
+		return t.write(f, m.Data, m.A)
 	case wire.Zero:
 		return t.zero(f, m)
 	case wire.Allocate:
@@ -131,15 +141,19 @@ func (t *Tree) openFile(name string, created bool) (*openFile, error) {
 	return f, err
 }
 
-// Careful reports whether the guest must wait for the lab at each call: because the call may fail, or because the lab reads the real files.
-func (t *Tree) Careful() (careful, full bool) {
+// Prepare tells the guest whether it must wait for the lab at each call: because the call may fail, or because the lab reads the real files.
+func (t *Tree) Prepare(page *wire.Page) {
 	d := t.disk
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	stops := t.volumes && (d.kill != nil || d.trap != nil) // the files outside of the volumes must not be ahead of the kill
-	writesFail := d.faults.Full || d.faults.WriteError != "" || d.trap != nil && d.trap.faults.WriteError != ""
-	return stops || writesFail || len(t.shared) > 0, d.faults.Full
+	stops := t.volumes && (d.kill != nil || len(d.traps) > 0) // the files outside of the volumes must not be ahead of the kill
+	writesFail := d.faults.Full || d.faults.WriteError != "" || d.rest != nil || slices.ContainsFunc(d.traps, (*trap).fails)
+	t.asks = stops || writesFail || len(t.shared) > 0
+
+	page.Careful = t.asks
+	page.Fallible = slices.ContainsFunc(d.traps, func(t *trap) bool { return t.fails() && t.AnyCall })
+	page.Full = d.faults.Full
 }
 
 // readMappings writes to the disk what the guest has changed through memory. The caller holds the mutex of the disk.

@@ -237,7 +237,7 @@ func (f *file) Close() error {
 func (f *file) Sync() error { return f.syncWith(f.File.Sync) }
 
 func (f *file) syncWith(sync func() error) error {
-	return f.m.sync(func(*Disk) error { return sync() }, func(d *Disk) {
-		f.File.(interface{ FailSync(*rand.Rand) }).FailSync(d.random)
-	})
+	return f.m.sync(func(*Disk) error { return sync() }, f.failSync)
 }
+
+func (f *file) failSync(d *Disk) { f.File.(interface{ FailSync(*rand.Rand) }).FailSync(d.random) }

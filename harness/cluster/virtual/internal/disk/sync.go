@@ -44,7 +44,7 @@ func (t *Tree) BeginSync(m wire.Message, before func()) Sync {
 // what is written after its start, and a vfs.Mem can only make the present state durable.
 func (t *Tree) WouldCover(s Sync, m wire.Message) bool {
 	opensExisting := m.Op == wire.Open && m.A == 0
-	if m.Op == wire.Close || m.Op == wire.Map || m.Op == wire.Chmod || m.Op == wire.Touch || opensExisting {
+	if m.Op == wire.Close || m.Op == wire.Map || m.Op == wire.Chmod || m.Op == wire.Touch || m.Op == wire.Intend || opensExisting {
 		return false
 	}
 
@@ -77,16 +77,26 @@ func (t *Tree) EndSync(s Sync) error {
 			d.mem.WriteBack()
 			return nil
 		}, func(*Disk) {})
-	case f.dir != "":
-		return t.disk.trapped("fsync", f.name, func() error { return t.syncDir(f) })
-	case f.file == nil:
+	case f.dir == "" && f.file == nil:
 		return nil
-	case s.to != 0:
-		return t.disk.trapped("fsync", f.name, func() error {
-			return f.file.syncWith(func() error { return f.file.File.(sparse).SyncRange(s.from, s.to) })
-		})
 	}
-	return t.disk.trapped("fsync", f.name, f.file.Sync)
+
+	call := fileCall{"fsync", f.name}
+	if failing := t.disk.count(call, (*trap).fails); failing != nil {
+		return t.failSync(failing, s)
+	}
+	return t.trapped(call, func() error { return t.syncFile(s) })
+}
+
+func (t *Tree) syncFile(s Sync) error {
+	f := s.file
+	switch {
+	case f.dir != "":
+		return t.syncDir(f)
+	case s.to != 0:
+		return f.file.syncWith(func() error { return f.file.File.(sparse).SyncRange(s.from, s.to) })
+	}
+	return f.file.Sync()
 }
 
 // syncDir also syncs the file that stands for the name of the directory, because a journal then saves this name.

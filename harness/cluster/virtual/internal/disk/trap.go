@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -13,47 +14,55 @@ import (
 
 // trap is a fault that waits for a file system call of a program.
 type trap struct {
+	containers.Trap
 	disk    *Disk
-	call    diskfault.Call // without its name
-	names   []string       // of the calls that count
-	routine []fileCall     // these count only after another call
+	random  *rand.Rand
+	names   []string   // of the calls that count; nil for all
+	files   string     // their pattern: see diskfault.Matches
+	routine []fileCall // these count only after another call
 
-	cut    *powerCut    // nil if the process lives on
-	faults harness.Disk // which the call meets in that case
+	cut    *powerCut // nil if the process lives on
+	before bool      // the process ends before the call
 
 	stop   diskfault.Stop
+	caught fileCall // zero until its call has begun; a slow fsync ends later
 	sprung containers.TrappedCall
 }
 
-type fileCall struct{ name, file string }
+func (t *trap) fails() bool { return t.Fault == containers.ReturnError }
 
-// recentCalls is enough to see the calls for one write of a client several times.
-const recentCalls = 16
+// stops reports whether the trap ends the process or lets it hang.
+func (t *trap) stops() bool { return !t.fails() }
 
 // Arm implements containers.Simulated.
 func (d *Disk) Arm(wanted containers.Trap) containers.ArmedTrap {
-	t := &trap{disk: d, call: diskfault.Call{After: true, Nth: wanted.Nth}, names: []string{"write", "fsync", "rename"}}
-	switch wanted.Fault {
+	t := &trap{Trap: wanted, disk: d, random: rand.New(rand.NewPCG(wanted.Seed, 0))}
+	switch {
+	case t.Fault == containers.Hang:
+		t.names = []string{"fsync"}
+	case t.AnyCall:
+	case t.fails():
+		t.names = []string{"write", "fsync"}
+	default:
+		t.names = basicCalls
+	}
+
+	switch t.Fault {
 	case containers.KillAfter:
 		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "all"}, ended: make(chan struct{})}
 	case containers.CutPowerAfter:
-		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "none", Journal: wanted.Journal}, ended: make(chan struct{})}
-	case containers.ReturnError:
-		t.names = []string{"write", "fsync"}
-		t.faults = harness.Disk{WriteError: "EIO", SyncError: "EIO"}
-	case containers.Hang:
-		t.names = []string{"fsync"}
-		t.faults = harness.Disk{SyncHang: true}
+		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "none", Journal: t.Journal}, ended: make(chan struct{})}
+		if t.AnyCall && t.random.IntN(2) == 0 {
+			t.cut.Keep = "some"
+		}
 	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for i, call := range d.recent {
-		if wanted.SkipsRoutine && slices.Contains(d.recent[:i], call) {
-			t.routine = append(t.routine, call)
-		}
+	if t.SkipsRoutine && !t.AnyCall {
+		t.routine = d.recent.justRepeated()
 	}
-	d.trap = t
+	d.traps = append(d.traps, t)
 	return t
 }
 
@@ -66,19 +75,29 @@ func (t *trap) Sprung() containers.TrappedCall {
 func (t *trap) Disarm() (calls int) {
 	t.disk.mu.Lock()
 	defer t.disk.mu.Unlock()
-	if t.disk.trap == t && t.sprung.Name == "" {
-		t.disk.trap = nil
-	}
+	t.disk.remove(t)
 	return t.stop.Calls
+}
+
+// remove reports whether the trap was still armed. The caller holds d.mu.
+func (d *Disk) remove(t *trap) bool {
+	i := slices.Index(d.traps, t)
+	if i >= 0 {
+		d.traps = slices.Delete(d.traps, i, i+1)
+	}
+	return i >= 0
 }
 
 // StopAtCall ends the process at a call of its Tree, or after call.Within.
 func (d *Disk) StopAtCall(ctx context.Context, call diskfault.Call, cut harness.PowerCut) error {
-	t := &trap{disk: d, call: call, names: []string{call.Name}, cut: &powerCut{PowerCut: cut, ended: make(chan struct{})}}
+	t := &trap{
+		Trap: containers.Trap{Nth: call.Nth}, disk: d, names: []string{call.Name}, files: call.File,
+		cut: &powerCut{PowerCut: cut, ended: make(chan struct{})}, before: !call.After,
+	}
 
 	d.mu.Lock()
 	d.writeBack(cut)
-	d.trap = t
+	d.traps = append(d.traps, t)
 	d.hit = true
 	d.mu.Unlock()
 
@@ -87,85 +106,100 @@ func (d *Disk) StopAtCall(ctx context.Context, call diskfault.Call, cut harness.
 	case <-time.After(call.Within):
 	case <-ctx.Done():
 	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.spring(t)
 	return ctx.Err()
 }
 
-// spring ends the process, unless the trap has done so.
-func (d *Disk) spring(t *trap) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.trap != t {
-		return
+// spring applies the fault of a trap, and reports whether it was still armed. The caller holds d.mu.
+func (d *Disk) spring(t *trap) bool {
+	if !d.remove(t) {
+		return false
 	}
+	t.sprung = containers.TrappedCall{Name: t.caught.name, File: t.stop.File, At: time.Now()}
 
-	d.trap = nil
-	d.counts.Stops = append(d.counts.Stops, t.stop)
+	switch t.Fault {
+	case containers.ReturnError:
+		d.counts.Failed++
+	case containers.Hang:
+		d.faults.SyncHang = true
+	default:
+		d.counts.Stops = append(d.counts.Stops, t.stop)
+		d.endProcess(t.cut)
+	}
+	return true
+}
 
-	if t.cut.Keep != "all" {
-		d.armed = t.cut
+func (d *Disk) endProcess(cut *powerCut) {
+	if cut.Keep != "all" {
+		waiting := d.armed // of another fault
+		d.armed = cut
 		d.cut()
+		d.armed = waiting
 		return
 	}
+
 	if d.owner != nil { // a crash, after which the kernel still has the unsynced data, and closes the connections
 		d.owner.killLocked()
 	}
-	close(t.cut.ended)
+	close(cut.ended)
+}
+
+// spring is Disk.spring, unless another fault has ended the process.
+func (m *Mount) spring(t *trap) bool {
+	m.disk.mu.Lock()
+	defer m.disk.mu.Unlock()
+	return m.disk.owner == m && m.disk.spring(t)
 }
 
 // trapped executes a call, unless a trap ends the process before it.
-func (d *Disk) trapped(name, file string, do func() error) error {
-	t := d.count(fileCall{name, strings.TrimPrefix(file, "/")})
+func (m *Mount) trapped(call fileCall, do func() error) error {
+	if call.name == "" {
+		return do()
+	}
+	t := m.disk.count(call, (*trap).stops)
+	m.disk.remember(call)
+
 	switch {
 	case t == nil:
-		return do()
-	case t.cut == nil:
-		return d.withFaults(t.faults, do)
+	case t.before:
+		m.spring(t)
+		return nil
+	case t.Fault == containers.Hang:
+		m.spring(t)
+	default:
+		defer m.spring(t)
 	}
+	return do()
+}
 
-	defer d.spring(t)
-	if t.call.After {
-		return do()
+// count shows a call to the traps of one kind, and returns the first that has waited for it.
+func (d *Disk) count(call fileCall, isOfKind func(*trap) bool) *trap {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	file := strings.TrimPrefix(call.file, "/")
+	for _, t := range d.traps {
+		if slices.Contains(basicCalls, call.name) && !slices.Contains(t.routine, call) {
+			t.routine = nil
+		}
+		if !isOfKind(t) || !t.waitsFor(call) || !diskfault.Matches(t.files, file) {
+			continue
+		}
+
+		t.stop.Calls++
+		if t.stop.Calls == t.Nth {
+			t.caught = call
+			t.stop.File = file
+			return t
+		}
 	}
 	return nil
 }
 
-// count returns the trap if it has waited for this call.
-func (d *Disk) count(call fileCall) *trap {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.recent = append(d.recent[max(0, len(d.recent)+1-recentCalls):], call)
-
-	t := d.trap
-	if t == nil || slices.Contains(t.routine, call) {
-		return nil
-	}
-	t.routine = nil
-	if !slices.Contains(t.names, call.name) || !diskfault.Matches(t.call.File, call.file) {
-		return nil
-	}
-
-	t.stop.Calls++
-	if t.stop.Calls != t.call.Nth {
-		return nil
-	}
-	t.sprung = containers.TrappedCall{Name: call.name, File: call.file, At: time.Now()}
-	t.stop.File = call.file
-	return t
-}
-
-// withFaults ends the trap, and executes its call. An error is only for this call, and a hang stays.
-func (d *Disk) withFaults(faults harness.Disk, do func() error) error {
-	d.mu.Lock()
-	d.trap = nil
-	d.faults = faults
-	d.mu.Unlock()
-
-	err := do()
-
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.faults.WriteError = ""
-	d.faults.SyncError = ""
-	return err
+func (t *trap) waitsFor(call fileCall) bool {
+	isRoutine := t.routine != nil || t.SkipsRoutine && t.AnyCall && t.disk.recent.isFrequent(call)
+	return !isRoutine && (t.names == nil || slices.Contains(t.names, call.name))
 }

@@ -25,6 +25,7 @@ type Tree struct {
 	Times []wire.Message
 
 	volumes bool                   // see Mount.Volumes
+	asks    bool                   // the guest waits for the result of each call, so that a trap can refuse it
 	root    string                 // the real directory
 	fail    func(error)            // ends the run
 	dirs    map[int]map[string]int // the subdirectories of each directory; the root has the number 0

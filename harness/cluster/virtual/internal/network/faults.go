@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/spread"
 )
 
 // Cut stops the packets on some links.
@@ -159,6 +160,9 @@ const (
 func (s *shaping) draw(l *link, random *rand.Rand, bytes int) (d time.Duration, lost bool) {
 	age := time.Since(s.began)
 	d = s.shape.Grown(s.shape.Delay, age)
+	if s.shape.Spread {
+		d = time.Duration(spread.Factor(random) * float64(d))
+	}
 	if s.shape.Rate > 0 {
 		if now := time.Now(); l.free.Before(now) {
 			l.free = now

@@ -43,10 +43,18 @@ func (c *Conn) breaks(bytes []byte) (rest []byte, how error) {
 		}
 		left := s.shape.EndAfter - s.carried[c.number]
 		s.carried[c.number] += uint64(len(bytes))
-		if uint64(len(bytes)) >= left {
-			s.passed[c.out].Ended++
-			return bytes[:left], io.EOF
+		if s.shape.Spread { // each byte has the same chance, whatever came before it
+			left = 1 + uint64(c.random.ExpFloat64()*float64(s.shape.EndAfter))
 		}
+		if uint64(len(bytes)) < left {
+			continue
+		}
+
+		s.passed[c.out].Ended++
+		if s.shape.Spread && c.random.IntN(2) == 0 {
+			return bytes[:left], errReset
+		}
+		return bytes[:left], io.EOF
 	}
 	return nil, nil
 }

@@ -247,11 +247,17 @@ func (f *file) write(c *request) (uintptr, errno) {
 // writeAt returns the offset after the bytes that it has written, and why it has not written more.
 func (f *file) writeAt(b []byte, offset int64) (int64, errno) {
 	for part := range slices.Chunk(b, wire.DataMax) {
-		if err := try(wire.Message{Op: wire.Write, ID: f.fd, A: offset, Data: part}); err != 0 {
+		unwritten, err := try(wire.Message{Op: wire.Write, ID: f.fd, A: offset, Data: part})
+		if err != 0 {
 			return offset, err
 		}
-		f.store(part, offset)
-		offset += int64(len(part))
+
+		written := int64(len(part)) - unwritten
+		f.store(part[:written], offset)
+		offset += written
+		if unwritten > 0 {
+			break
+		}
 	}
 	return offset, 0
 }
@@ -278,11 +284,18 @@ func (f *file) position() int64 {
 func (f *file) size() int64 { return statOf(f.fd).Size }
 
 // try tells the lab about a call that a fault of the disk can refuse.
-func try(m wire.Message) (err errno) {
+func try(m wire.Message) (int64, errno) {
 	if page.Careful {
-		_, err = ask(m)
-	} else {
-		tell(m)
+		return ask(m)
+	}
+	tell(m)
+	return 0, 0
+}
+
+// intend lets a fault refuse a call before the real kernel executes it.
+func intend(m wire.Message) (err errno) {
+	if page.Fallible {
+		_, err = ask(m.Intent())
 	}
 	return err
 }
@@ -293,6 +306,9 @@ func (f *file) truncate(c *request) errno {
 	}
 	if f.kind != stored {
 		return syscall.EINVAL
+	}
+	if err := intend(wire.Message{Op: wire.Truncate, ID: f.fd}); err != 0 {
+		return err
 	}
 	_, err := c.Do()
 	if err == 0 {
@@ -326,7 +342,7 @@ func (f *file) allocate(mode uintptr, offset, length int64) (uintptr, errno) {
 		if mode&keepSize == 0 {
 			grown = max(size, end)
 		}
-		if err := try(wire.Message{Op: wire.Allocate, ID: f.fd, A: grown, Data: wire.Span(offset, end)}); err != 0 {
+		if _, err := try(wire.Message{Op: wire.Allocate, ID: f.fd, A: grown, Data: wire.Span(offset, end)}); err != 0 {
 			return 0, err
 		}
 		if _, err := kernel(syscall.SYS_FTRUNCATE, uintptr(f.fd), uintptr(grown)); err != 0 {
@@ -338,7 +354,7 @@ func (f *file) allocate(mode uintptr, offset, length int64) (uintptr, errno) {
 		return 0, 0
 	}
 
-	if err := try(zero); err != 0 {
+	if _, err := try(zero); err != 0 {
 		return 0, err
 	}
 	if offset < size {

@@ -209,6 +209,10 @@ func change(c *request) (uintptr, errno) {
 	case m.Op == wire.Link && names[0] == "" && c.Arg(4) != 0:
 		return refuse("a link to a file descriptor", syscall.ENOENT)
 	}
+	m.Data = []byte(strings.Join(names, "\x00"))
+	if err := intend(m); err != 0 {
+		return 0, err
+	}
 	if _, err := c.Do(); err != 0 {
 		return 0, err
 	}
@@ -218,7 +222,6 @@ func change(c *request) (uintptr, errno) {
 	if m.Op == wire.Mkdir {
 		m.B = created(names[0])
 	}
-	m.Data = []byte(strings.Join(names, "\x00"))
 	if m.Op == wire.Link {
 		names = names[1:]
 	}
@@ -238,6 +241,11 @@ func open(c *request, name string, f *file) (uintptr, errno) {
 		f.flags = openPath
 	}
 	creates := f.kind == stored && f.flags&syscall.O_CREAT != 0 && statAt(name).Ino == 0
+	if creates {
+		if err := intend(wire.Message{Op: wire.Open, Data: []byte(name)}); err != 0 {
+			return 0, err
+		}
+	}
 	c.Set(2, c.Arg(2)&^simulated)
 	fd, err := c.Do()
 	if err != 0 {

@@ -75,11 +75,7 @@ func (t *thread) open(o openArgs) outcome {
 
 	if f.is(unix.S_IFREG) && o.flags&unix.O_TRUNC != 0 {
 		k.touch(&f.Stat_t)
-		c := k.callOn(&f, protocol.FileCall{Kind: protocol.Truncate})
-		if k.isRecorded(c.Path) {
-			_ = k.recorder.Before(&c) // no fault keeps a file from shrinking
-		}
-		k.changed(c)
+		k.changed(k.callOn(&f, protocol.FileCall{Kind: protocol.Truncate}))
 	}
 	return result
 }

@@ -60,15 +60,42 @@ func (r *recorder) giveUp(why string) {
 // Before asks the disk about a call that it may refuse.
 func (r *recorder) Before(c *protocol.FileCall) syscall.Errno {
 	r.told = r.lab.Page().Careful && (c.Kind == protocol.Write || c.Kind == protocol.Allocate)
-	if !r.told {
+
+	switch {
+	case !r.told:
+		return r.intend(c)
+	case c.Kind == protocol.Allocate:
+		return r.change(c)
+	case !r.selects(c):
 		return 0
 	}
+
 	c.Data = c.Data[:min(len(c.Data), wire.DataMax)]
-	return r.change(c)
+	unwritten, refusal := r.lab.Ask(wire.Message{Op: wire.Write, ID: current, A: c.Offset, Data: c.Data})
+	c.Data = c.Data[:len(c.Data)-int(unwritten)]
+	return refusal
+}
+
+// intents are the calls that a fault may refuse, and that the disk learns only after the kernel has executed them.
+var intents = map[protocol.FileKind]wire.Op{
+	protocol.Create: wire.Open, protocol.Mkdir: wire.Mkdir, protocol.Remove: wire.Remove,
+	protocol.Rename: wire.Rename, protocol.Link: wire.Link, protocol.Truncate: wire.Truncate,
+}
+
+func (r *recorder) intend(c *protocol.FileCall) syscall.Errno {
+	op, mayFail := intents[c.Kind]
+	if !mayFail || !r.lab.Page().Fallible || c.Unlinked {
+		return 0
+	}
+
+	if op == wire.Truncate {
+		r.selects(c)
+	}
+	return r.send(wire.Message{Op: op, ID: current, Data: []byte(c.Path + "\x00" + c.To)}.Intent())
 }
 
 func (r *recorder) After(c *protocol.FileCall) {
-	told := r.told
+	told := r.told && c.Kind != protocol.Truncate // O_TRUNC comes without Before
 	r.told = false
 
 	switch c.Kind {
@@ -182,7 +209,7 @@ func (r *recorder) name(c *protocol.FileCall) {
 	}
 
 	r.open = ""
-	_ = r.send(m) // no fault refuses these
+	_ = r.send(m) // a fault can refuse only the intent
 }
 
 func (r *recorder) Sync(id int, c *protocol.FileCall) (waits bool, err syscall.Errno) {
