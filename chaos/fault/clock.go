@@ -91,8 +91,9 @@ func clockOf(s harness.System) (harness.Clocker, bool) {
 }
 
 type changedClock struct {
-	clocker harness.Clocker
-	changes map[string]harness.ClockChange
+	clocker   harness.Clocker
+	unreached bool // in a storm, the node did not answer, so nothing was changed
+	changes   map[string]harness.ClockChange
 	// By node: before the change, directly after the change, and at the end of the fault.
 	before, changed, during map[string]harness.ClockReading
 	reset, after            map[string]harness.ClockReading // by node: directly after the heal, and clockStepMin later
@@ -106,9 +107,14 @@ func (b *changedClock) Apply(ctx context.Context, i *Injection) (err error) {
 		b.before, err = b.read(ctx, i)
 		return err == nil, nil
 	})
+	b.unreached = err != nil && i.order.Timed
+	if b.unreached {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
+
 	b.changes = map[string]harness.ClockChange{}
 	err = eachEndpoint(ctx, i, "change the clock of", func(node, endpoint string) error {
 		b.changes[node] = b.draw(i)
@@ -137,12 +143,18 @@ func (*changedClock) draw(i *Injection) harness.ClockChange {
 }
 
 func (b *changedClock) Observe(ctx context.Context, i *Injection) (err error) {
-	b.during, err = b.read(ctx, i)
+	if !b.unreached {
+		b.during, err = b.read(ctx, i)
+	}
 	return err
 }
 
 // Heal corrects the clocks, and reads each clock twice to measure its rate.
 func (b *changedClock) Heal(ctx context.Context, i *Injection) error {
+	if b.unreached {
+		return nil
+	}
+
 	err := eachEndpoint(ctx, i, "correct the clock of", func(_, endpoint string) error { return b.clocker.ResetClock(ctx, endpoint) })
 	var first, second error
 	b.reset, first = b.read(ctx, i)
@@ -153,8 +165,10 @@ func (b *changedClock) Heal(ctx context.Context, i *Injection) error {
 
 func (b *changedClock) read(ctx context.Context, i *Injection) (map[string]harness.ClockReading, error) {
 	read := map[string]harness.ClockReading{}
-	return read, eachEndpoint(ctx, i, "read the clock of", func(node, endpoint string) (err error) {
-		read[node], err = b.clocker.ReadClock(ctx, endpoint)
+	return read, eachEndpoint(ctx, i, "read the clock of", func(node, endpoint string) error {
+		reading, err := b.clocker.ReadClock(ctx, endpoint)
+		reading.Reads = reading.Reads.Add(-leadOf(i.Cluster, node))
+		read[node] = reading
 		return err
 	})
 }
@@ -162,6 +176,11 @@ func (b *changedClock) read(ctx context.Context, i *Injection) (map[string]harne
 // Verify compares the clock of each node with the clock of the lab. Verify also compares the number of Raft ticks of the node
 // before and after the change. The ticks show whether the node uses the changed clock.
 func (b *changedClock) Verify(i *Injection, f *Findings) {
+	if b.unreached {
+		f.MetAt(i.Nodes[0], false, "%s did not answer", i.Nodes[0])
+		return
+	}
+
 	f.Require(len(b.changes) > 0, "no clock was changed")
 	for _, node := range i.Nodes {
 		change, changed := b.changes[node]
@@ -199,7 +218,7 @@ func (b *changedClock) verify(f *Findings, node string, change harness.ClockChan
 	if rate, ok := clockRate(reset, after); ok {
 		f.Require(rate > 0.5 && rate < 1.5, "after the heal, the clock of %s ran at %.2f times the real speed", node, rate)
 	}
-	f.Require(after.Ticks > reset.Ticks, "%s had no ticks after the heal", node)
+	f.Met(after.Ticks > reset.Ticks, "%s had no ticks after the heal", node)
 
 	if change.Rate != 0 {
 		verifyRate(f, node, change.Rate, changed, during)
@@ -215,12 +234,12 @@ func (b *changedClock) verify(f *Findings, node string, change harness.ClockChan
 		most := min(change.Jump, clockTicksAtOnce*changed.TickEvery)
 		lasted := changed.At.Sub(before.At)
 		acted := ticked(before, changed)
-		f.Require(acted >= lasted+most/2,
+		f.Met(acted >= lasted+most/2,
 			"%s counted ticks for only %v in %v of real time, although its clock was stepped forward by %v",
 			node, round(acted), round(lasted), change.Jump)
 	case change.Jump < 0:
 		held := min(-change.Jump, lasted)
-		f.Require(acted <= lasted-held/2,
+		f.Met(acted <= lasted-held/2,
 			"%s counted ticks for %v in %v of real time, although its clock was stepped back by %v",
 			node, round(acted), round(lasted), -change.Jump)
 	}
@@ -241,7 +260,7 @@ func verifyRate(f *Findings, node string, want float64, changed, during harness.
 	acted := float64(ticked(changed, during)) / float64(during.At.Sub(changed.At))
 	tickedFaster := want > 1 && acted > 1+(want-1)/4
 	tickedSlower := want < 1 && acted < (1+want)/2
-	f.Require(tickedFaster || tickedSlower, "%s ticked at %.2f times the real speed, not at about %.2f", node, acted, want)
+	f.Met(tickedFaster || tickedSlower, "%s ticked at %.2f times the real speed, not at about %.2f", node, acted, want)
 	f.Say("the clock of %s ran at %.2f times the real speed, and the node ticked at %.2f times", node, rate, acted)
 }
 

@@ -223,6 +223,11 @@ func (c *command) Verify(i *Injection, f *Findings) {
 		// one, the check "healed" reports it.
 		f.missing, f.skipped = nil, nil
 	}
+	if !succeeded && i.order.Timed { // a storm does not wait for a success
+		f.ofCluster(i.Nodes, false)
+		f.Met(false, "no command succeeded")
+		return
+	}
 	f.Require(succeeded, "no command succeeded")
 	for _, node := range i.Nodes {
 		skips := slices.Contains(skipping, node)

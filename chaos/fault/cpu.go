@@ -49,7 +49,7 @@ func (*cpu) Heal(ctx context.Context, i *Injection) error {
 
 func (c *cpu) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
-		f.At(node, c.during[node] > c.before[node], "the kernel never throttled %s, because it stayed below its CPU limit", node)
+		f.MetAt(node, c.during[node] > c.before[node], "the kernel never throttled %s, because it stayed below its CPU limit", node)
 		f.Say("the kernel throttled %s %d times, because it had used up its CPU time", node, c.during[node]-c.before[node])
 	}
 }

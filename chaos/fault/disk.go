@@ -180,8 +180,14 @@ func (b *brokenDisk) Observe(ctx context.Context, i *Injection) (err error) {
 	return err
 }
 
-func (b *brokenDisk) Heal(ctx context.Context, i *Injection) error {
-	err := atOnce(i.Nodes, "disk of", func(node string) error {
+func (b *brokenDisk) Heal(ctx context.Context, i *Injection) (err error) {
+	if i.order.Does == chain.Fail { // it has left no setting, and another fault may keep the disk slow
+		err = errors.Join(b.awaitEnd(ctx, i), startEnded(ctx, i))
+		b.after, _ = readDisks(ctx, i) // Verify says which reading it lacks
+		return err
+	}
+
+	err = atOnce(i.Nodes, "disk of", func(node string) error {
 		if p, err := i.Cluster.Probe(ctx, node); err == nil && p.State == harness.Exited {
 			return nil // startEnded, called below, starts this node with a working disk
 		}

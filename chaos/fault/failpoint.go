@@ -72,7 +72,7 @@ func (*failpoint) Heal(ctx context.Context, i *Injection) error {
 
 func (p *failpoint) Verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
-		f.At(node, p.during[node] > p.before[node], "%s did not reach the failpoint", node)
+		f.MetAt(node, p.during[node] > p.before[node], "%s did not reach the failpoint", node)
 		f.Say("%s reached the failpoint %d times", node, p.during[node]-p.before[node])
 	}
 }

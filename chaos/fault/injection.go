@@ -238,8 +238,9 @@ func (i *Injection) Verify() Evidence {
 		return i.Evidence
 	}
 	f := checkTargets(i.Nodes, i.Seen)
-	f.quiet = i.Seen.Hushed || i.Brief && i.Fault.Kind != PowerCut // the effect of a power cut does not depend on its length
-	f.named = nil                                                  // checkTargets names each target, but does not look at the fault
+	needsTime := i.Fault.Kind != PowerCut || i.order.Timed // outside of a storm, clients write before a power cut
+	f.quiet = i.Seen.Hushed || i.Brief && needsTime
+	f.named = nil // checkTargets names each target, but does not look at the fault
 	i.action.Verify(i, f)
 	observed := f.requireEach(i.Nodes)
 	if i.Leader == "" && i.Fault.Target.NeedsLeader() {

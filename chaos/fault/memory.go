@@ -153,7 +153,7 @@ func (m *memory) Verify(i *Injection, f *Findings) {
 		before, during := m.before[node], m.during[node]
 		killed := !during.Killed.IsZero()
 		reached := killed || during.Scarce > before.Scarce
-		f.At(node, reached, "%s never needed more memory than its limit", node)
+		f.MetAt(node, reached, "%s never needed more memory than its limit", node)
 		if reached {
 			f.Say("%s reached its limit of %s", node, formatBytes(before.Used+uint64(i.Fault.Value("spare"))))
 		}

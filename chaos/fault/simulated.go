@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/chain"
+	"raftlab/harness"
 	"raftlab/internal/containers"
 )
 
@@ -19,11 +20,17 @@ var trapFaults = map[Kind]containers.TrapFault{
 func (i *Injection) armTrap() (err error) {
 	trap := containers.Trap{
 		Fault: trapFaults[i.Fault.Kind], Nth: i.order.Nth, Seed: i.Random.Uint64(), Journal: fromCompose(i.Cluster),
-		AnyCall:      i.order.At == "call" || i.order.At == "rare",
-		SkipsRoutine: i.order.At == chain.Snapshot || i.order.At == "rare",
+		AnyCall:      i.order.At == chain.Call || i.order.At == chain.Rare,
+		SkipsRoutine: i.order.At == chain.Snapshot || i.order.At == chain.Rare,
 	}
 	i.trap, err = i.Cluster.(containers.Simulated).Arm(i.Nodes[0], trap)
 	return err
+}
+
+// outlastsProcess reports whether a step changes a clock that the lab provides, so that the process may stop or restart meanwhile.
+func outlastsProcess(c harness.Cluster, step chain.Step) bool {
+	_, isSimulated := c.(containers.Simulated)
+	return isSimulated && (step.Does == chain.Fast || Kind(step.Does) == ClockSkew)
 }
 
 // simulatedClock is ClockRate for one node whose clocks the lab provides. It outlasts the restarts of the node.
@@ -54,4 +61,18 @@ func (c *simulatedClock) Verify(i *Injection, f *Findings) {
 	f.MetAt(node, lasted > 0, "the fault was too short to measure the speed of the clock of %s", node)
 	f.Require(shown == lasted*time.Duration(i.Fault.Value("rate")), "the clock of %s did not run at the rate of the fault", node)
 	f.Say("the clock of %s advanced by %v in %v", node, round(shown), round(lasted))
+}
+
+// leadOf returns how far a simulatedClock has left the clocks of a node ahead.
+func leadOf(c harness.Cluster, node string) time.Duration {
+	clocks, isSimulated := c.(containers.Simulated)
+	if !isSimulated {
+		return 0
+	}
+
+	shown, err := clocks.ReadClock(node)
+	if err != nil {
+		return 0
+	}
+	return time.Until(shown)
 }

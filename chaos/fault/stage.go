@@ -65,7 +65,7 @@ func (s *stage) prepare(ctx context.Context, o chain.Order) (parts []*part, _ er
 		p := s.newPart(o, f, nodes)
 		for _, earlier := range s.inForce() {
 			if displaces && slices.Contains(earlier.Nodes, nodes[0]) {
-				err = errors.Join(err, earlier.yieldTo(ctx, f.Kind))
+				err = errors.Join(err, earlier.yieldTo(ctx, p))
 			}
 		}
 		err = errors.Join(err, p.Prepare(ctx))

@@ -20,6 +20,9 @@ func (p *part) inject(ctx context.Context) error {
 	p.From = p.stage.now()
 	err := p.Inject(context.WithoutCancel(ctx))
 	p.InForce = p.stage.now()
+	if err != nil && p.hasLostTarget(ctx) {
+		return nil
+	}
 	if err != nil || p.order.Timed && p.Fault.Kind == Command { // a storm does not wait for its success
 		return err
 	}
@@ -110,13 +113,14 @@ func (p *part) ends(ctx context.Context) bool {
 }
 
 // yieldTo precedes a fault that stops the process or sets its disk, and may take the evidence of p with it.
-func (p *part) yieldTo(ctx context.Context, next Kind) error {
-	livesInProcess := p.order.NamesType() && !p.Fault.BreaksDisk() && next.Excludes(p.Fault.Kind)
+func (p *part) yieldTo(ctx context.Context, next *part) error {
+	livesInProcess := p.order.NamesType() && !p.Fault.BreaksDisk() && next.Fault.Kind.Excludes(p.Fault.Kind)
+	replacesDisk := next.Fault.Kind.setsDisk() && next.order.Does != chain.Fail
 
 	switch {
-	case !p.Fault.Kind.isLocal():
+	case !p.Fault.Kind.isLocal(), p.Fault.HitsClients(), outlastsProcess(p.Cluster, p.order.Step):
 		return nil
-	case livesInProcess, p.Fault.Kind == Pause, p.Fault.Kind == DiskSlow && next.setsDisk():
+	case livesInProcess, p.Fault.Kind == Pause, p.Fault.Kind == DiskSlow && replacesDisk:
 		return p.heal(ctx)
 	}
 	return p.observe(ctx)
@@ -139,11 +143,18 @@ func (p *part) heal(ctx context.Context) error {
 	_ = p.observe(ctx) // Verify says which observation it lacks
 
 	p.To = max(p.stage.now(), p.From+1)
+	isMoot := p.hasLostTarget(ctx)
 	err := p.Heal(ctx)
+	if err != nil && !p.Fault.MayRestart() && p.hasLostTarget(ctx) { // the fault has ended with the process
+		isMoot = true
+		err = nil
+	}
 	p.HealedAt = max(p.stage.now(), p.To)
 	p.healed.Store(err == nil)
 	p.Unhealed = err != nil
 
-	p.Verify()
+	if p.Verify().Outcome != Verified && isMoot && err == nil {
+		p.Evidence = (&Findings{unmet: []string{p.Nodes[0] + " has ended by itself"}}).evidence()
+	}
 	return err
 }

@@ -1,9 +1,11 @@
 package fault
 
 import (
+	"context"
 	"slices"
 
 	"raftlab/chaos/internal/chain"
+	"raftlab/harness"
 )
 
 // This file says which faults can overlap in a storm.
@@ -16,7 +18,7 @@ func (s *stage) isLocal(step chain.Step) bool {
 
 func (k Kind) isLocal() bool {
 	impact := k.Type().Impact
-	return impact.Cut == nil && !impact.BadLinks && !impact.Clients && k != Command && k != DNS
+	return impact.Cut == nil && !impact.BadLinks && k != Command && k != DNS
 }
 
 // bars implements chain.Injection.Bars. A machine can die in any state, and a slow disk gives way to any other fault of a disk.
@@ -29,12 +31,34 @@ func (p *part) bars(step chain.Step) bool {
 		return false
 	case p.Fault.Kind == next.Kind:
 		return true
-	case p.order.Does == chain.Fast || step.Does == chain.Fast: // it would spoil the measurement of another change of the clock
+	case p.Fault.Kind == ClientCut || next.Kind == ClientCut:
+		return p.Fault.Kind.asksNode() || next.Kind.asksNode()
+	case outlastsProcess(p.Cluster, p.order.Step) || outlastsProcess(p.Cluster, step): // it would spoil the measurement of another change of the clock
 		return p.Fault.Kind.setsClock() && next.Kind.setsClock()
 	case p.Fault.Kind == DiskSlow:
 		return false
 	}
 	return next.Kind.Excludes(p.Fault.Kind)
+}
+
+// asksNode reports whether the lab may need its connection to a node, to inject or to heal a fault.
+func (k Kind) asksNode() bool { return k.setsClock() || k == Failpoint }
+
+// hasLostTarget reports whether the process has ended by itself, as it may after its removal or an error of its disk. The chain judges
+// that exit. It cannot if p is to end the process too, so p then accepts no exit code of a crash without such an error.
+func (p *part) hasLostTarget(ctx context.Context) bool {
+	if !p.order.Timed || !p.Fault.Kind.isLocal() {
+		return false
+	}
+	node := p.Nodes[0]
+	process, err := p.Cluster.Probe(ctx, node)
+	if err != nil || process.State != harness.Exited || process.Exit == killedExit {
+		return false
+	}
+
+	breaksDisk := func(other *part) bool { return other.Fault.Kind.setsDisk() && slices.Contains(other.Nodes, node) }
+	isOrderly := process.Exit == 0 || process.Exit == 1
+	return !p.Fault.MayRestart() || isOrderly || slices.ContainsFunc(p.stage.inForce(), breaksDisk)
 }
 
 func (k Kind) setsClock() bool { return k == ClockSkew || k.Type().Impact.Timers }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/containers"
 )
 
 // clockAgentTimeout is long, because a busy container engine takes seconds to start the agents that change the clocks.
@@ -19,18 +18,12 @@ const clockAgentTimeout = 30 * time.Second
 type skewedClock struct{ Action }
 
 func (s *skewedClock) Prepare(_ context.Context, i *Injection) error {
-	if _, ok := clockOf(i.System); ok && !i.skewsMachine() {
+	if _, ok := clockOf(i.System); ok && !outlastsProcess(i.Cluster, i.order.Step) {
 		s.Action = &changedClock{}
 	} else {
 		s.Action = &wallClock{by: map[string]time.Duration{}, used: map[string]harness.ClockUse{}}
 	}
 	return nil
-}
-
-// skewsMachine reports whether the fault is a ClockSkew that outlasts the process: a part of a chain, where the lab provides the clocks.
-func (i *Injection) skewsMachine() bool {
-	_, isSimulated := i.Cluster.(containers.Simulated)
-	return i.Fault.Kind == ClockSkew && isSimulated && i.order.Does != ""
 }
 
 func checkSkew(f Fault) error {

@@ -39,6 +39,7 @@ var ingredients = []ingredient{
 	{outage, 20, []string{"disk-hang:{X|X}", "hang:X@rare-N"}},
 	{disturbance, 30, []string{"fail:X@{call|call|rare|rare}-N", "disk-error:X+call={write|sync}", "disk-full:X"}},
 	{disturbance, 15, []string{"fast:X"}},
+	{disturbance, 20, []string{"clock-skew:X+by={-1h|-1m|-2s|2s|1m|1h}"}},
 	{disturbance, 30, []string{"delay:X+delay=LONG+direction={in|out|both}"}},
 	{disturbance, 20, []string{"disk-slow:X+delay=LONG"}},
 	{disturbance, 20, []string{"truncate:X+after={300B|2KiB|20KiB|100KiB}+direction={in|out}"}},
@@ -49,9 +50,9 @@ var ingredients = []ingredient{
 	{order, 35, []string{"learner:X"}},
 	{order, 30, []string{"start:new,{add|add|learner}:new"}},
 
-	{weather, 60, []string{"delay:all+delay=BRIEF+jitter=BRIEF"}},
-	{weather, 45, []string{"disk-slow:{all|all|X}+delay=BRIEF"}},
-	{weather, 35, []string{"reset:all+reset={0.3%|1%|3%}"}},
+	{weather, 60, []string{"delay:all+delay=BRIEF+{jitter=BRIEF|spread=random}"}},
+	{weather, 45, []string{"disk-slow:{all|all|X}+delay={BRIEF|BRIEF+spread=random}"}},
+	{weather, 35, []string{"reset:all+reset={0.3%|1%|3%}", "truncate:all+after={8KiB|64KiB|512KiB}+spread=random"}},
 	{weather, 30, []string{"throttle:all"}},
 }
 

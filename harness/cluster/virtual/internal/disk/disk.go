@@ -155,7 +155,6 @@ func (d *Disk) Set(faults harness.Disk) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.faults = faults
-	d.rest = nil
 	d.hit = true
 	d.mem.Resize(0)
 	if faults.Full {

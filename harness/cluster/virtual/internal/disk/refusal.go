@@ -3,6 +3,7 @@ package disk
 import (
 	"strings"
 	"syscall"
+	"time"
 
 	"raftlab/internal/virtual/wire"
 )
@@ -20,7 +21,11 @@ type unwritten struct {
 	file   *attributes
 	offset int64
 	err    syscall.Errno
+	at     time.Time
 }
+
+// restFailsFor is short, because the fault is that of one call.
+const restFailsFor = 100 * time.Millisecond
 
 // failingTrap returns the trap that has sprung at a call, or nil.
 func (t *Tree) failingTrap(call fileCall) *trap {
@@ -120,7 +125,7 @@ func (t *Tree) failWrite(failing *trap, f *openFile, data []byte, from int64) er
 	}
 
 	return t.use(func(d *Disk) error {
-		d.rest = &unwritten{f.attributes, at, refusal}
+		d.rest = &unwritten{f.attributes, at, refusal, time.Now()}
 		return ShortWrite{Unwritten: to - at}
 	})
 }
@@ -134,7 +139,7 @@ func (t *Tree) refuseRest(m wire.Message, f *openFile) error {
 		}
 
 		d.rest = nil
-		if m.Op != wire.Write || m.A != rest.offset {
+		if m.Op != wire.Write || m.A != rest.offset || time.Since(rest.at) > restFailsFor {
 			return nil
 		}
 		return rest.err
