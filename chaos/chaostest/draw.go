@@ -27,7 +27,7 @@ func draws(test chaos.Test, want chaos.Verdict) bool {
 	return unscheduled && want == chaos.Pass && startsNodes && knownBackend
 }
 
-// draw returns the run that a hunt would draw from the seed of the test.
+// draw returns one of the runs that a hunt would have, by the seed of the test.
 func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 	if test.Backend == nil {
 		test.Backend = process.Backend{}
@@ -35,13 +35,18 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 	able := harness.Remember(test.Backend.(harness.Able))
 	_, virtual := test.Backend.(bubbled)
 	_, local := test.Backend.(process.Backend)
+	builtIn, unknown := workload.Find(cmp.Or(test.Workload.Name, test.Schedule.Workload))
+	hasOwnWorkload := unknown != nil && test.Workload.New != nil
 
 	s := swarm.Subject{
 		Clusters: [][]string{swarm.Names(max(1, cmp.Or(test.Nodes, test.Schedule.Nodes, 5)))},
-		Nameless: !virtual && !local, Virtual: virtual,
+		Nameless: !virtual && !local, Virtual: virtual, NoFailover: test.Pace.NoFailover,
 		SmallValues: true, // an adapter may store values as numbers
 		Possible: func(f fault.Fault) error {
-			if virtual && (f.Kind == fault.DiskSlow || f.Kind == fault.DiskHang) {
+			if f.Kind == fault.Chain && hasOwnWorkload {
+				return errors.New("a chain asks for single reads and writes, which it cannot tell apart in this workload")
+			}
+			if virtual && slices.ContainsFunc(f.Planned(), delaysDisk) {
 				return errors.New("a node that holds a mutex during a slow fsync stops the virtual clock")
 			}
 			return f.PossibleOn(ctx, able, test.System)
@@ -50,8 +55,8 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 
 	s.Commands = harness.Commands(test.System)
 	_, s.Leader = harness.Capability[harness.Inspector](test.System)
-	if w, err := workload.Find(cmp.Or(test.Workload.Name, test.Schedule.Workload)); err == nil {
-		s.Workloads = []string{w.Name}
+	if unknown == nil {
+		s.Workloads = []string{builtIn.Name}
 	}
 	if s.NotPromised, err = swarm.ParseExceptions(strings.Join(test.NotPromised, ",")); err != nil {
 		return run, fmt.Errorf("%w: NotPromised: %w", harness.ErrOption, err)
@@ -65,7 +70,7 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 		return run, err
 	}
 
-	run = space.Draw(test.Schedule.Seed)
+	run = space.Sample(test.Schedule.Seed)
 	run.Schedule = run.Schedule.Tolerant()
 	run.Schedule.Nodes = test.Schedule.Nodes
 	if virtual {
@@ -74,6 +79,8 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 	}
 	return run, nil
 }
+
+func delaysDisk(f fault.Fault) bool { return f.Kind == fault.DiskSlow || f.Kind == fault.DiskHang }
 
 // excused returns why a drawn run passes the test although its verdict is not PASS, or an empty string. All checks of what the system has
 // done under the faults must have passed, and some of the faults must have tested it.
@@ -90,7 +97,7 @@ func excused(result chaos.Result) (why string) {
 	}
 
 	tested := func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified && f.Fault.Kind != fault.Idle }
-	if !swarm.Partly(result) || !slices.ContainsFunc(result.Faults, tested) {
+	if !swarm.Partly(result) || !slices.ContainsFunc(fault.Injections(result.Faults...), tested) {
 		return ""
 	}
 	return why

@@ -60,12 +60,15 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 			names = append(names, scenario.Name)
 		}
 	}
-	head = append(head, "scenarios, before the random runs below: "+cmp.Or(humanize.List(names), "none"))
+	head = append(head, "scenarios: "+cmp.Or(humanize.List(names), "none"))
 	for _, gap := range unfit {
 		head = append(head, "not tried: "+gap.What+": "+gap.Why)
 	}
 	if generator := space.Rounds(h.Shard.HasName, nil); generator != nil {
 		head = append(head, "generated rounds: "+humanize.Count(generator.Coverage().Pairs, "pair")+" of situations fit")
+	}
+	if space.DrawsStorms() {
+		head = append(head, "The storms below are examples. A hunt scales them to the failover that it measures, and aims them at unproven faults.")
 	}
 	return head, h.drawn(space.Draw)
 }

@@ -1,6 +1,7 @@
 // Package clusterhunt is the hunt of a cluster. Several workers take turns at two kinds of work (search.go): they execute new runs,
 // and they examine the runs that have failed. The first new runs are the named scenarios, whose results a ledger keeps (list.go). Then
-// these take turns (turns.go) with random runs (drawing.go). A symptom that the team has accepted is only counted (known.go).
+// these take turns (queue.go) with generated rounds (rounds.go) and random runs (drawing.go).
+// A symptom that the team has accepted is only counted (known.go).
 //
 // No failed run is lost, whether it comes from the search, a repetition, a shrink or a try with ordinary builds, or was interrupted. Each
 // goes through searcher.file, which asks three separate questions:

@@ -10,7 +10,6 @@ import (
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
-	"raftlab/harness"
 	"raftlab/internal/sets"
 )
 
@@ -20,35 +19,68 @@ type drawing struct {
 	*hunt.State
 	calm     time.Duration // duration of the run without faults
 	restarts restartTimes
-	aimed    map[swarm.Pair]int // number of runs that were drawn for each pair
+	aimed    map[aim]int // number of runs
 
-	fresh     int         // number of seeds that it has used or skipped
+	storms    int         // number of runs with storms
+	fresh     int         // number of seeds that timed runs have used or skipped
 	heavy     int         // number of runs with a heavy load that execute now
 	deferred  []swarm.Run // runs with a heavy load for which there was no room
 	recurring int         // number of drawn runs that would probably show a finding again
 }
 
 func newDrawing(s *hunt.State, calm *hunt.Outcome) *drawing {
-	s.Summary.Pairs = newPairs(s.Space)
+	s.Summary.States = summary.States{}
 	for _, kind := range s.Space.Kinds() {
 		s.Summary.Expect(fault.Fault{Kind: kind}.Planned()...)
 	}
 
-	return &drawing{State: s, calm: calm.Took, aimed: map[swarm.Pair]int{}}
+	return &drawing{State: s, calm: calm.Took, aimed: map[aim]int{}}
 }
 
 // shortest is the shortest planned time of a run that is worth starting a cluster.
 const shortest = 3 * time.Second
 
-func (s *drawing) next(left time.Duration) (run swarm.Run, ok bool) {
-	space := *s.Space
-	if !space.Virtual {
-		space.Length = min(space.Length, (left-s.calm)/2)
+// lengthWithin returns the planned time of the faults of a run, if so much time is left.
+func (s *drawing) lengthWithin(left time.Duration) time.Duration {
+	if s.Space.Virtual {
+		return s.Space.Length
 	}
-	if space.Length < shortest && s.Drawn > 0 {
-		return run, false
+	return min(s.Space.Length, (left-s.calm)/2)
+}
+
+func (s *drawing) fits(left time.Duration) bool {
+	return s.lengthWithin(left) >= shortest || s.Drawn == 0
+}
+
+// next returns a run with storms, or a timed one.
+func (s *drawing) next(source swarm.Source, left time.Duration) (run swarm.Run) {
+	space := *s.Space
+	space.Length = s.lengthWithin(left)
+	space.Unproven = s.unproven(source)
+
+	if source == swarm.Storms {
+		run = s.nextStorms(space)
+	} else {
+		run = s.nextTimed(space)
 	}
 
+	for _, kind := range run.Aims {
+		s.aimed[aim{source, kind}]++
+	}
+	return run
+}
+
+// nextStorms skips no seed for a frequent finding, because most storms have the types of its faults.
+func (s *drawing) nextStorms(space swarm.Space) swarm.Run {
+	seed := s.Seed + s.Shard.FirstSeed() + uint64(s.storms)
+	if seed%4 == 0 { // some bugs need a young cluster
+		space.Age = 0
+	}
+	s.storms++
+	return space.Draw(seed)
+}
+
+func (s *drawing) nextTimed(space swarm.Space) (run swarm.Run) {
 	// Several heavy loads would take the cores from each other, and none would be heavy.
 	room := s.heavy < max(1, s.Parallel/3)
 	if room && len(s.deferred) > 0 {
@@ -58,13 +90,11 @@ func (s *drawing) next(left time.Duration) (run swarm.Run, ok bool) {
 			s.deferred = append(s.deferred, run)
 		}
 	}
-
-	return run, true
+	return run
 }
 
 // begin takes note of a run that the search starts.
 func (s *drawing) begin(run swarm.Run) {
-	s.aimed[run.Aim]++
 	if heavy(run.Schedule) {
 		s.heavy++
 	}
@@ -72,15 +102,11 @@ func (s *drawing) begin(run swarm.Run) {
 
 func heavy(run schedule.Schedule) bool { return run.Load.Rate >= 1000 }
 
-// draw returns the run of the next seed that is worth its time.
+// draw returns the timed run of the next seed that is worth its time.
 func (s *drawing) draw(space swarm.Space) swarm.Run {
-	space.Done = s.done
 	for skipped := 0; ; skipped++ {
-		run := space.Draw(s.Seed + s.Shard.FirstSeed() + uint64(s.fresh))
+		run := space.DrawTimed(s.Seed + s.Shard.FirstSeed() + uint64(s.fresh))
 		s.fresh++
-		if skipped < space.Round() && s.roundsReplace(run) {
-			continue
-		}
 
 		recurs := func(f *summary.Finding) bool { return wouldRecurIn(f, run.WithoutClosingRestart(), space.Workloads) }
 		if skipped == space.Round() || !slices.ContainsFunc(s.Summary.Findings, recurs) {
@@ -91,12 +117,6 @@ func (s *drawing) draw(space swarm.Space) swarm.Run {
 			return run
 		}
 	}
-}
-
-// roundsReplace is false for other workloads, which have no rounds, and in real time, where rounds cannot aim at moments.
-func (s *drawing) roundsReplace(run swarm.Run) bool {
-	hasExactRounds := s.Space.Virtual && s.Summary.HasRounds()
-	return hasExactRounds && run.Aim.State.InRounds() && unusual(run.Schedule, s.Space.Workloads) == ""
 }
 
 // One of recurringShare runs that would probably show a finding again is still executed, because another bug may need the same faults.
@@ -127,7 +147,7 @@ func (s *drawing) add(o *hunt.Outcome) {
 	if s.restarts.count > 0 && !s.Space.Virtual {
 		s.Space.Restart = s.restarts.mean()
 	}
-	s.Summary.Pairs.Add(pairsOf(o))
+	s.Space.ShowsSnapshots = s.Space.ShowsSnapshots || showsSnapshot(o)
 	if o.Judged() {
 		s.addDrawn(o)
 	}
@@ -140,6 +160,7 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 		s.Summary.Workloads[name]++
 	}
 
+	var allProven []fault.Record
 	skipped := sets.Filter(o.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Skipped })
 	for _, f := range append(fault.Injections(o.Faults...), skipped...) {
 		n, drawn := s.Summary.Faults[string(f.Fault.Kind)]
@@ -154,11 +175,13 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 			n.Background++
 		case proven:
 			n.Proven++
+			allProven = append(allProven, f)
 		case !background:
 			n.Unproven++
 		}
 		s.Summary.Faults[string(f.Fault.Kind)] = n
 	}
+	s.Summary.States.Add(allProven)
 }
 
 // frequentRuns is the number of runs after which the search has seen a variant often enough.
@@ -175,27 +198,19 @@ func wouldRecurIn(f *summary.Finding, run schedule.Schedule, workloads []string)
 	})
 }
 
-func newPairs(space *swarm.Space) summary.Pairs {
-	pairs := summary.Pairs{}
-	for _, state := range space.States() {
-		pairs[state] = map[string]int{}
-	}
-	return pairs
+// aim is a type of faults that a run from a source was drawn to have.
+type aim struct {
+	source swarm.Source
+	kind   fault.Kind
 }
 
-// pairsOf returns what a run has reached. Without a verdict or without its final reads, a run has tested nothing.
-func pairsOf(o *hunt.Outcome) []swarm.Pair {
-	if o.Dir == "" || !o.Judged() || !o.Recovered() {
-		return nil
-	}
-	samples, _ := harness.ReadSamples(o.Dir) // a sample that cannot be read proves no state
-	return swarm.Reached(o.Run, o.Result, samples)
-}
+// aimsMax is the number of runs after which a source turns to other types. Some leave no evidence in some systems.
+const aimsMax = 3
 
-// aimsMax is the number of runs that aim at a pair before the hunt turns to others. Some pairs leave no evidence in some systems.
-const aimsMax = 2
-
-// done implements swarm.Space.Done.
-func (s *drawing) done(pair swarm.Pair) bool {
-	return s.Summary.Pairs[pair.State][string(pair.Strike)] > 0 || s.aimed[pair] >= aimsMax
+// unproven returns the types of faults at which a source should aim. A proof counts whichever source it comes from.
+func (s *drawing) unproven(source swarm.Source) []fault.Kind {
+	return sets.Filter(s.Space.Kinds(), func(kind fault.Kind) bool {
+		n, isExpected := s.Summary.Faults[string(kind)]
+		return isExpected && n.Proven == 0 && s.aimed[aim{source, kind}] < aimsMax
+	})
 }

@@ -12,23 +12,31 @@ import (
 
 // A hunt begins with what has failed in the one before. The ledger puts such scenarios first. This file does it for the drawn runs.
 
-// earlierFailures returns the runs of the last hunt's findings that no scenario has shown, as far as they fit this hunt.
-func (s *searcher) earlierFailures() (runs []swarm.Run) {
+// lastHunt returns the summary of the last hunt that has searched this system. It is zero if there is none.
+func (s *searcher) lastHunt() summary.Summary {
 	for _, dir := range s.Earlier {
 		last, err := summary.Read(dir)
-		if err != nil || last.System != s.Summary.System || last.Backend != s.Summary.Backend || last.Scenarios == nil {
-			continue
+		isSame := err == nil && last.System == s.Summary.System && last.Backend == s.Summary.Backend
+		if isSame && last.Scenarios != nil && last.Unstarted == "" {
+			return last
 		}
-
-		for _, f := range last.FindingsBesideList() {
-			run, err := schedule.ParseSchedule(strings.NewReader(f.Schedule))
-			if err == nil && len(run.Events) > 0 && s.Space.Admits(run) && !s.list.mayUse(run.Seed) {
-				runs = append(runs, swarm.Run{Schedule: run, About: fmt.Sprintf("finding %d of the last hunt", f.Number)})
-			}
-		}
-		return runs
 	}
-	return nil
+	return summary.Summary{}
+}
+
+// earlierFailures returns the runs of the last hunt's findings that no scenario has shown, as far as they fit this hunt.
+func (s *searcher) earlierFailures(last summary.Summary) (runs []swarm.Run) {
+	if last.Scenarios == nil {
+		return nil
+	}
+
+	for _, f := range last.FindingsBesideList() {
+		run, err := schedule.ParseSchedule(strings.NewReader(f.Schedule))
+		if err == nil && len(run.Events) > 0 && s.Space.Admits(run) && !s.list.mayUse(run.Seed) {
+			runs = append(runs, swarm.Run{Schedule: run, About: fmt.Sprintf("finding %d of the last hunt", f.Number)})
+		}
+	}
+	return runs
 }
 
 // mayUse reports whether a scenario may get this seed, by which the list knows its runs.

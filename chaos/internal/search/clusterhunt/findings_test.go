@@ -179,7 +179,9 @@ func TestAFaultAfterWhichEachRunExcusesAWrongAnswerPreventsAPass(t *testing.T) {
 		}
 		return c
 	}, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = nil }) // so that most runs have no pause
-	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "most runs with pause") || !strings.Contains(lastLines(s), "failed a check") {
+	blamed, _, _ := strings.Cut(s.Reason, " had no verdict")
+	namesPause := strings.HasPrefix(blamed, "most runs with ") && strings.Contains(blamed, "pause")
+	if s.Verdict != verdict.Unknown || !namesPause || !strings.Contains(lastLines(s), "failed a check") {
 		t.Errorf("%s: %s", s.Verdict, s.Reason)
 	}
 }

@@ -46,21 +46,28 @@ func failsUnder(kind fault.Kind, check string) system {
 	}
 }
 
-// hunted runs a hunt of ten minutes in virtual time, in which each run takes as long as its schedule. All runs are random,
+// withoutList has the number 0, to which no scenario and no round belongs.
+var withoutList = summary.Shard{Count: 1}
+
+// hunted runs a hunt of ten minutes in virtual time, in which each run takes as long as its schedule. All runs are timed ones,
 // unless a change such as withList adds the scenarios.
 func hunted(t *testing.T, s system, changes ...func(*hunt.Hunt, *swarm.Subject, context.CancelFunc)) (result summary.Summary, dir string, err error) {
 	dir = t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		subject := swarm.Subject{Clusters: [][]string{swarm.Names(3)}, Leader: true, Only: []string{"crash", "partition", "pause", "power-cut"},
 			Possible: func(fault.Fault) error { return nil }}
-		h := hunt.Hunt{Dir: dir, Seed: 1, Parallel: 2, Deadline: time.Now().Add(10 * time.Minute), Say: func(string) {}, Execute: s.execute,
+		var h hunt.Hunt
+		h = hunt.Hunt{Dir: dir, Seed: 1, Parallel: 2, Deadline: time.Now().Add(10 * time.Minute), Say: func(string) {}, Execute: s.execute,
 			Overloaded: func() bool { return false },
 			Command:    func(file string) string { return "raftlab run --schedule " + file },
 			SpaceAfter: func(verdict.Result) (*swarm.Space, string, error) {
 				space, err := swarm.New(subject)
+				if err == nil {
+					space.NoElections = h.Shard == withoutList
+				}
 				return space, "", err
 			}}
-		h.Shard = summary.Shard{Count: 1} // no scenario and no round belongs to the number 0
+		h.Shard = withoutList
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, change := range changes {
@@ -201,7 +208,10 @@ func TestTwoBugsThatFailTheSameCheckAreVariantsOfOneFinding(t *testing.T) {
 			return failsUnder(fault.Pause, "linearizable")(run)
 		}
 		return failsUnder(fault.Partition, "linearizable")(run)
-	}, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Deadline = time.Now().Add(time.Hour) })
+	}, func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		h.Deadline = time.Now().Add(time.Hour)
+		subject.Virtual = true // in real time, luck decides whether the few tries of shrinking suffice
+	})
 
 	want := []string{"linearizable under partition", "linearizable under pause"}
 	if len(s.Findings) != 1 || !slices.Equal(titles(summary.Summary{Findings: s.Findings[0].AllVariants()}), want) {

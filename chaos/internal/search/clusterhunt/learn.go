@@ -35,6 +35,15 @@ func (s *drawing) learn(o *hunt.Outcome) {
 	}
 }
 
+func showsSnapshot(o *hunt.Outcome) bool {
+	for _, sample := range o.Observed.Last {
+		if sample.Status != nil && sample.Status.Snapshot > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *drawing) giveUp(what, why string) {
 	s.Summary.Gaps = append(s.Summary.Gaps, swarm.Gap{What: what, Why: why})
 }

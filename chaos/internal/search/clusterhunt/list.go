@@ -28,8 +28,7 @@ type list struct {
 	running map[uint64]*ledger.Plan // by the seed of their run
 	rowOf   map[uint64]*row         // by the seed of a run, which the runs that examine it have too
 
-	elects   bool // a chain has seen an election
-	hopeless bool // see skipHopeless
+	elects bool // a chain has seen an election
 }
 
 // row is what the hunt knows about a scenario beside its tally.
@@ -85,29 +84,31 @@ func (l *list) named(name string) *row {
 // isDone reports whether no scenario waits or runs.
 func (l *list) isDone() bool { return len(l.running)+len(l.ledger.Queue(ledger.ThroughList)) == 0 }
 
-// next returns a run of the first scenario that waits, and that is not planned for longer than `longest`.
-func (l *list) next(longest time.Duration) (run swarm.Run, ok bool) {
+// waiting returns the first scenario that waits, and that is not planned for longer than `longest`, or nil.
+func (l *list) waiting(longest time.Duration) *row {
 	for _, waiting := range l.ledger.Queue(ledger.ThroughList) {
-		if run, ok = l.begin(l.named(waiting.Name()), longest); ok {
-			return run, true
+		r := l.named(waiting.Name())
+		if l.runOf(r).Schedule.End <= longest {
+			return r
 		}
 	}
-	return run, false
+	return nil
+}
+
+func (l *list) runOf(r *row) swarm.Run {
+	return l.Space.ScenarioRun(r.Scenario, l.nextSeed(), r.runs > 0)
 }
 
 func (l *list) nextSeed() uint64 { return swarm.ScenarioSeed(l.Seed+l.Shard.FirstSeed(), len(l.rowOf)) }
 
-func (l *list) begin(r *row, longest time.Duration) (run swarm.Run, ok bool) {
-	seed := l.nextSeed()
-	run = l.Space.ScenarioRun(r.Scenario, seed, r.runs > 0)
-	if run.Schedule.End > longest {
-		return run, false
-	}
+func (l *list) begin(r *row) swarm.Run {
+	run := l.runOf(r)
+	seed := run.Schedule.Seed
 
 	r.runs++
 	l.rowOf[seed] = r
 	l.running[seed] = l.ledger.Begin([]ledger.Waiting{{Entry: ledger.Entry{Fault: r.Name}}})
-	return run, true
+	return run
 }
 
 // entryOf returns the name under which a known finding lists a run.
@@ -167,6 +168,7 @@ func (l *list) skipHopeless(tried *row, o *hunt.Outcome) {
 
 	record := o.Faults[0].Chain
 	l.elects = l.elects || record.Election > 0 || tried.reached
+	l.Space.NoElections = l.Space.NoElections && !l.elects
 	lacksLeader := func(round chain.Round) bool {
 		return len(round.Reigns) == 0 || slices.ContainsFunc(round.Reigns, func(reign chain.Reign) bool { return reign.Leader == "" })
 	}
@@ -174,7 +176,7 @@ func (l *list) skipHopeless(tried *row, o *hunt.Outcome) {
 		return
 	}
 
-	l.hopeless = true
+	l.Space.NoElections = true
 	l.skip("the lab saw no election in "+tried.Name, func(r *row) bool { return len(r.Plan()) > 0 })
 }
 
@@ -184,10 +186,8 @@ func (l *list) skipSnapshots(tried *row, o *hunt.Outcome) {
 	if !waited || o.Interrupted || len(l.Space.Alternatives) > 0 { // another setting may take snapshots sooner
 		return
 	}
-	for _, sample := range o.Observed.Last {
-		if sample.Status != nil && sample.Status.Snapshot > 0 {
-			return
-		}
+	if showsSnapshot(o) {
+		return
 	}
 
 	why := "no status had a `snapshot` in " + tried.Name + "; report it, and take one every few hundred entries"

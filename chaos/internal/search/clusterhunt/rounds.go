@@ -1,9 +1,6 @@
 package clusterhunt
 
 import (
-	"maps"
-	"slices"
-
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/rounds"
@@ -18,10 +15,6 @@ type generating struct {
 	generator *rounds.Generator     // nil if no round fits
 	running   map[uint64]rounds.Run // by seed
 	begun     int
-
-	// fruitless counts the runs in a row without a judged round. Runs that overlap count as one, because an outage hits them all.
-	fruitless  int
-	overlapped []uint64 // the seeds of those that were running when it last grew
 }
 
 func newGenerating(s *hunt.State) *generating {
@@ -55,12 +48,9 @@ func (g *generating) next() swarm.Run {
 	return run
 }
 
-// add takes in a run of the search, and reports whether it had generated rounds.
+// add takes in a run that next has returned, and reports whether one of its rounds was judged.
 func (g *generating) add(o *hunt.Outcome) bool {
-	drawn, isOwn := g.running[o.Run.Seed]
-	if !isOwn || o.Label != swarm.RoundsLabel(drawn) { // a finding of the last hunt may have the same seed
-		return false
-	}
+	drawn := g.running[o.Run.Seed]
 	delete(g.running, o.Run.Seed)
 
 	records := make([]*chain.Record, len(drawn.Rounds))
@@ -74,13 +64,5 @@ func (g *generating) add(o *hunt.Outcome) bool {
 	before := g.Summary.Rounds.Rounds
 	g.generator.Add(drawn, records)
 	g.Summary.Rounds = g.generator.Coverage()
-
-	switch {
-	case g.Summary.Rounds.Rounds > before:
-		g.fruitless = 0
-	case !slices.Contains(g.overlapped, o.Run.Seed):
-		g.fruitless++
-		g.overlapped = slices.Collect(maps.Keys(g.running))
-	}
-	return true
+	return g.Summary.Rounds.Rounds > before
 }

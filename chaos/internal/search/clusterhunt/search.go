@@ -19,9 +19,12 @@ type searcher struct {
 	list       *list       // nil during the first run
 	drawing    *drawing    // the same
 	generating *generating // the same
+	storming   *storming   // the same
+
+	queue swarm.Queue
+	turns map[runKey]swarm.Turn // of the runs that execute now
 
 	listDone    bool
-	spent       costs
 	knownModels []string // like Finding.Model, for the known findings that have occurred
 
 	failedBefore []swarm.Run // of the last hunt, which this one has not begun yet
@@ -36,7 +39,7 @@ type searcher struct {
 // Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
 func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) {
 	return h.Conduct(ctx, func(ctx context.Context, shared *hunt.State) error {
-		s := &searcher{State: shared}
+		s := &searcher{State: shared, turns: map[runKey]swarm.Turn{}}
 		if err := s.begin(ctx); err != nil {
 			return err
 		}
@@ -71,14 +74,16 @@ func (s *searcher) begin(ctx context.Context) error {
 	s.list = newList(s.State)
 	s.setAsideKnown(o)
 	s.drawing = newDrawing(s.State, o)
+	last := s.lastHunt()
 	s.generating = newGenerating(s.State)
+	s.storming = newStorming(s.State, last)
 	s.drawing.add(o)
 	s.count(o)
 
 	if len(s.list.rows) > 0 {
 		s.Say("the hunt begins with a list of " + humanize.Count(len(s.list.rows), "scenario") + "; raftlab list NAME explains one")
 	}
-	s.failedBefore = s.earlierFailures()
+	s.failedBefore = s.earlierFailures(last)
 	if len(s.list.ledger.Earlier)+len(s.failedBefore) > 0 {
 		s.Say("it continues after an earlier hunt: first what has failed, then what is untried; a new --out begins afresh")
 	}

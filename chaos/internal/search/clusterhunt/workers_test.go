@@ -11,7 +11,6 @@ import (
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
-	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sleep"
 )
@@ -94,27 +93,5 @@ func TestAHuntWithoutAFindingHasSavedItsRunsAfterAMinute(t *testing.T) {
 	})
 	if err != nil || saved.Runs[string(verdict.Pass)] < 2 || !saved.Interrupted {
 		t.Errorf("seed 1: saved the runs %v: %v", saved.Runs, err)
-	}
-}
-
-func TestRoundsRegainTheirShareAfterSomeHadNoVerdict(t *testing.T) {
-	const fruitless, all = 4, 110
-	generated := 0
-	unlucky := func(run schedule.Schedule) (c verdict.Check) {
-		if !isGenerated(run) {
-			return c
-		}
-		generated++
-		if generated <= fruitless {
-			c = verdict.Check{Name: "final reads", Verdict: verdict.Unknown}
-		}
-		return c
-	}
-
-	hunted(t, unlucky, withList, withRounds(all))
-	afterTrouble := generated
-	hunted(t, unlucky, withList, withRounds(all))
-	if usual := generated - afterTrouble; afterTrouble < usual-1 {
-		t.Errorf("seed 1: %d runs had rounds, and %d in a hunt without trouble", afterTrouble, usual)
 	}
 }

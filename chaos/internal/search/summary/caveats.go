@@ -73,7 +73,7 @@ func (s *Summary) unshown() (lines []string) {
 		lines = append(lines, share)
 	}
 
-	if untried := s.Untried(); len(untried) > 0 && s.Scenarios.Extent() == "" { // otherwise the table says more
+	if untried := s.Untried(); len(untried) > 0 {
 		lines = append(lines, "not proven yet: "+strings.Join(untried, ", "))
 	}
 	if s.InferredLeader {

@@ -15,7 +15,6 @@ import (
 
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/internal/sequence"
 	"raftlab/chaos/report"
 )
@@ -53,7 +52,6 @@ type index struct {
 
 	Outcomes []shownOutcome
 	Counts   []report.Fact
-	States   []report.Fact
 	NotTried []string
 }
 
@@ -169,18 +167,15 @@ func (page *index) addRuns() {
 	if len(page.Workloads) > 0 {
 		add("workloads", counted(page.Workloads))
 	}
+	if page.Storms.Executed > 0 {
+		add("storms", page.Storms.String())
+	}
 	add("speed", page.Pace.String())
 	if page.Examining > 0 {
 		add("further runs", page.examiningText())
 	}
 	if page.Code != nil {
 		add("code", "reached "+page.Code.counts()+"; "+PageFile+" lists the rest")
-	}
-
-	for _, state := range swarm.AllStates() {
-		if strikes, aimed := page.Pairs[state]; aimed {
-			page.States = append(page.States, report.Fact{Label: string(state), Text: counted(strikes)})
-		}
 	}
 }
 

@@ -234,7 +234,7 @@ func (s *Summary) tail() string {
 	b.WriteString(s.scenariosSection())
 	b.WriteString(s.triedSection())
 	b.WriteString(s.roundsSection())
-	b.WriteString(s.pairsSection())
+	b.WriteString(s.Storms.section())
 
 	b.WriteString("\n## What was not tried\n\n")
 	for _, line := range s.notTried() {
@@ -354,7 +354,6 @@ func (s *Summary) notTried() (lines []string) {
 	list("Possible, but not reached, without evidence or not judged", s.Untried(), "; a longer hunt tries more")
 	list("Only as the background of whole runs, and not as an aimed fault",
 		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
-	list("No record shows a fault in these states", s.unstruck(), "; some states show only if status reports indexes and snapshots")
 
 	for _, gap := range s.Gaps {
 		lines = append(lines, gap.What+": "+gap.Why)
@@ -406,6 +405,9 @@ func (s *Summary) printCluster(stdout io.Writer) {
 	s.printScenarios(stdout)
 	if s.HasRounds() {
 		paragraph(stdout, "rounds", s.Rounds.String())
+	}
+	if s.Storms.Executed > 0 {
+		paragraph(stdout, "storms", s.Storms.String())
 	}
 	paragraph(stdout, "runs", counted(s.Runs))
 	paragraph(stdout, "faults", s.faultCounts())

@@ -98,8 +98,8 @@ func (s *Summary) leaveOut() bool {
 	switch {
 	case s.Rounds != nil && len(s.Rounds.Done())+len(s.Rounds.Missing) > 0:
 		s.Rounds = s.Rounds.WithoutNames()
-	case len(s.Pairs) > 0:
-		s.Pairs = nil
+	case len(s.States) > 0:
+		s.States = nil
 	case len(s.Undecided) > 0:
 		s.Undecided = s.Undecided[:len(s.Undecided)-1]
 	case len(s.Gaps)+len(s.NotChecked)+len(s.Limits)+len(s.Unreached) > 0:
@@ -138,8 +138,9 @@ func Join(sum Summary, packed [][]byte, dir string, command func(file string) st
 	sum.Runs = map[string]int{}
 	sum.Faults = map[string]Injections{}
 	sum.Workloads = map[string]int{}
-	sum.Pairs = Pairs{}
+	sum.States = States{}
 	sum.Rounds = nil
+	sum.Storms = Storms{}
 
 	for _, data := range packed {
 		var part Summary
@@ -185,7 +186,8 @@ func (s *Summary) join(part Summary) {
 	s.Signals = max(s.Signals, part.Signals)
 	s.CPU = s.CPU.plus(part.CPU)
 	s.Pace.Join(part.Pace)
-	s.Pairs.join(part.Pairs)
+	s.States.join(part.States)
+	s.Storms = s.Storms.plus(part.Storms)
 	s.Rounds = s.Rounds.Join(part.Rounds)
 
 	s.Unstarted = cmp.Or(s.Unstarted, part.Unstarted)

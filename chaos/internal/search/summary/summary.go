@@ -39,7 +39,8 @@ type Summary struct {
 	// Faults has an entry for each type that fits the system.
 	Faults    map[string]Injections `json:"faults"`
 	Workloads map[string]int        `json:"workloads"` // number of judged runs, for each that fits
-	Pairs     Pairs                 `json:"states,omitempty"`
+	States    States                `json:"states,omitempty"`
+	Storms    Storms                `json:"storms,omitzero"`
 	Rounds    *rounds.Coverage      `json:"rounds,omitempty"` // nil if no generated round fits
 	Pace      Pace                  `json:"pace,omitzero"`
 	Undecided []Undecided           `json:"undecided,omitempty"`

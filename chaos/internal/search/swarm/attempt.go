@@ -62,9 +62,8 @@ func (a *attempt) chooseNodes() {
 		a.order = fault.Union([]string{a.fixedNode}, a.order)
 	}
 
-	needsLeader := a.rule.state == Elected || a.rule.state == InHandover
 	needsNames := a.fixedNode != "" || a.targeting == allOtherNodes || a.rule.state == Receiving
-	a.named = a.canName() && needsNames && !needsLeader
+	a.named = a.canName() && needsNames
 }
 
 func (a *attempt) last() schedule.Event { return a.events[len(a.events)-1] }
@@ -119,7 +118,7 @@ func (a *attempt) addStrikes(templates []fault.Fault, w window) {
 			strike.For = max(strike.For, setup.Duration("delay"), 2*time.Second)
 		}
 
-		awaitsSignal := w.signal == schedule.WhenLeader || w.signal != schedule.AtTime && n == 0
+		awaitsSignal := w.signal != schedule.AtTime && n == 0
 		if awaitsSignal {
 			strike.When.On = w.signal
 			strike.When.After = moment(a.r, soon/4)
@@ -128,10 +127,7 @@ func (a *attempt) addStrikes(templates []fault.Fault, w window) {
 		a.events = append(a.events, a.divided(strike)...)
 
 		at = ends(a.last()) + moment(a.r, soon)
-		if w.signal == schedule.WhenLeader {
-			at += election
-		}
-		if !w.survives(strike) {
+		if !stateSurvives(strike) {
 			return
 		}
 	}

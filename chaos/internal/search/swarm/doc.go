@@ -3,6 +3,11 @@
 //	space, err := swarm.New(subject)
 //	run := space.Draw(seed)
 //
+// A [Queue] divides a hunt among four sources of runs: scenarios, generated rounds, storms and timed runs. The random runs of a store
+// that elects a leader are storms. Timed runs serve all other stores, and have what storms lack, such as damaged files (aims.go).
+//
+// # Timed runs
+//
 // Few bugs of a cluster show under one fault at an arbitrary moment. Most need the cluster to be in some state, such as a node that
 // catches up, and then a fault that meets this state. So a run has one state, brings the cluster into it again and again, and strikes
 // each time at another moment and at other nodes. It uses only a few types of faults, because most faults undo the states that other
@@ -17,13 +22,13 @@
 //   - A weight says how often a state or a type of faults has its turn.
 //   - A scenario is a named run, which is fitted to the subject and not drawn (scenarios.go).
 //
-// # How a run is drawn
+// # How a timed run is drawn
 //
 // New keeps the templates that the backend supports and that the system promises to survive, and the states that these can reach. It
-// names the rest in Space.Gaps. Draw then takes these steps, which depend only on the space and the seed:
+// names the rest in Space.Gaps. DrawTimed then takes these steps, which depend only on the space and the seed:
 //
 //  1. It takes the state whose turn it is, and the type of faults whose turn it is: the aimed strike. Consecutive seeds go through both
-//     by weight (turns.go), and skip the pairs that the hunt has done. It also draws the size of the cluster, and the length of the run.
+//     by weight (turns.go), and types without proof come first. It also draws the size of the cluster, and the length of the run.
 //  2. It chooses a few templates each for the aimed strike, for one type that is dangerous in this state, and for the setup.
 //  3. It chooses a workload that these faults disturb (workloads.go), and settings for the nodes (settings.go). In some runs, a
 //     minority stays away the whole time (absence.go).
@@ -32,9 +37,7 @@
 //  5. It draws the clients, of which some may only read, and the latency of network and disks (load.go).
 //  6. It adds the closing restart of all nodes, so that the final reads show what is on the disks (ending.go).
 //
-// A hunt skips most seeds whose runs would only show a frequent finding again.
-//
-// A schedule is only a plan. Reached reads from the records of a run in which states its faults have really struck.
+// A hunt skips most seeds whose timed runs would only show a frequent finding again.
 //
 // An application has no such states. Its runs come from a List.
 package swarm

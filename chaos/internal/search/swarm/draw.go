@@ -14,13 +14,13 @@ import (
 // Run is a drawn run.
 type Run struct {
 	Schedule schedule.Schedule
-	About    string // its title, such as "catching up (pause): crash, command"
-	Aim      Pair   // its state and its aimed strike; zero unless Draw has drawn it for a cluster
+	About    string       // its title, such as "catching up (pause): crash, command"
+	Aims     []fault.Kind // the types that a random run was drawn to have
 
 	closes bool // the last event is the closing restart
 }
 
-// draft is a run while it is drawn.
+// draft is a timed run while it is drawn.
 type draft struct {
 	*Space
 	cluster
@@ -58,11 +58,10 @@ func (s *Space) newDraft(seed uint64, c cluster, state State) *draft {
 	}
 }
 
-// Draw returns the run of a seed. The comment of the package lists its steps.
-func (s *Space) Draw(seed uint64) Run {
-	first := s.clusters[0]
-	state := inTurn(first.states, seed, stateStream)[0]
-	d := s.newDraft(seed, first, state)
+// DrawTimed returns a run whose faults are lines of the schedule, which need no leader. The comment of the package lists its steps.
+func (s *Space) DrawTimed(seed uint64) Run {
+	state := s.nextState(seed)
+	d := s.newDraft(seed, s.clusters[0], state)
 
 	needsOldData := state == Damaged
 	isLongRun := seed%5 == 0
@@ -76,28 +75,16 @@ func (s *Space) Draw(seed uint64) Run {
 	}
 
 	aim := d.nextAim()
-	d.chooseTemplates(aim.Strike)
-	d.flood = state == Receiving && oneIn(d.r, 4)
+	d.chooseTemplates(aim)
+	d.flood = state == Receiving && (oneIn(d.r, 4) || s.DrawsStorms())
 	d.fixedNode = d.chooseFixedNode()
 	d.plan.Workload = d.chooseWorkload()
 	d.plan.Settings = s.drawSettings(seed)
 	d.chooseVariety()
 
 	run := d.finish()
-	run.Aim = aim
+	run.Aims = []fault.Kind{aim}
 	return run
-}
-
-// nextAim returns the state with the next type of faults that the hunt has not done in it. If all are done, the types take turns again.
-func (d *draft) nextAim() Pair {
-	strikes := inTurn(d.strikes, d.plan.Seed, strikeStream)
-	for _, kind := range strikes {
-		pair := Pair{d.rule.state, kind}
-		if d.Done == nil || !d.Done(pair) {
-			return pair
-		}
-	}
-	return Pair{d.rule.state, strikes[0]}
 }
 
 // chooseTemplates chooses those of the aimed strike, of a dangerous one, and of the setup.
@@ -204,7 +191,7 @@ func (d *draft) finish() Run {
 func (d *draft) title() string {
 	title := string(d.rule.state)
 
-	stateNamesSetup := d.rule.state == InCommand || d.rule.state == InHandover
+	stateNamesSetup := d.rule.state == InCommand
 	if len(d.setup) > 0 && !stateNamesSetup && d.plans(d.setup[0].Kind) {
 		title += fmt.Sprintf(" (%s)", d.setup[0].Kind)
 	}

@@ -14,7 +14,7 @@ func briefSpace(t *testing.T, subject Subject) *Space {
 	t.Helper()
 	subject.Leader = true
 	subject.Virtual = true
-	s := space(t, subject)
+	s := timedSpace(t, subject)
 	s.Brief = true
 	return s
 }
@@ -27,8 +27,8 @@ func TestARunHasItsAimedStrikeAndAllThatItsTitleNames(t *testing.T) {
 			_, named, _ := strings.Cut(run.About, ": ")
 			named, _, _ = strings.Cut(named, ";")
 			strikes := strings.Split(named, ", ")
-			if !slices.Contains(strikes, string(run.Aim.Strike)) && !types[run.Aim.Strike].once {
-				t.Errorf("seed %d aims at %s, but is %q:\n%s", seed, run.Aim.Strike, run.About, run.Schedule)
+			if !slices.Contains(strikes, string(run.Aims[0])) && !types[run.Aims[0]].once {
+				t.Errorf("seed %d aims at %s, but is %q:\n%s", seed, run.Aims[0], run.About, run.Schedule)
 			}
 
 			for _, kind := range strikes {
@@ -86,7 +86,7 @@ func eventsOf(t *testing.T, text string) []schedule.Event {
 
 func TestNoSecondStrikeIsPlannedInAStateAfterAChangeOfTheMembers(t *testing.T) {
 	for text, want := range map[string]bool{"at 1s remove leader for 1s": false, "at 1s pause leader for 1s": true} {
-		if got := (window{}).survives(eventsOf(t, text)[0]); got != want {
+		if got := stateSurvives(eventsOf(t, text)[0]); got != want {
 			t.Errorf("the state holds again after `%s`: %v, want %v", text, got, want)
 		}
 	}

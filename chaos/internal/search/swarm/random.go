@@ -11,6 +11,7 @@ const (
 	strikeStream
 	runStream
 	varietyStream
+	sourceStream
 )
 
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }

@@ -77,10 +77,7 @@ func (s *Space) RoundsRun(g *rounds.Generator, seed uint64) (Run, rounds.Run) {
 	nodes := s.Clusters[slices.IndexFunc(s.Clusters, func(nodes []string) bool { return len(nodes) == drawn.Nodes })]
 
 	run := s.runOf(scenario, seed, nodes)
-	run.About = RoundsLabel(drawn)
+	run.About = humanize.Count(len(drawn.Rounds), "generated round")
 	run.Schedule.Settings = s.drawSettings(seed)
 	return run, drawn
 }
-
-// RoundsLabel returns the title of a run.
-func RoundsLabel(run rounds.Run) string { return humanize.Count(len(run.Rounds), "generated round") }

@@ -82,8 +82,12 @@ type Space struct {
 	Failover time.Duration
 	// Age grows from 0 to 3 as a hunt gets long. Storms then last longer, and a cluster lives through more of them.
 	Age int
-	// Done reports whether a pair needs no further run. Draw prefers the other pairs. It may be nil.
-	Done func(Pair) bool
+	// NoElections means that chains have waited in vain for a new leader, as each round and each storm would.
+	NoElections bool
+	// ShowsSnapshots means that a status has reported a snapshot.
+	ShowsSnapshots bool
+	// Unproven has the types of faults at which random runs aim first.
+	Unproven []fault.Kind
 
 	// List has the runs of an application, and is nil for a cluster. The methods of Space are about the runs of a cluster.
 	List *List
@@ -155,7 +159,7 @@ func (s *Space) Kinds() (kinds []fault.Kind) {
 	return kinds
 }
 
-// Round returns after how many consecutive seeds each state and each type has been in a run.
+// Round returns after how many consecutive seeds each state and each type has been in a timed run.
 func (s *Space) Round() int {
 	c := s.clusters[0]
 	return max(len(c.states), len(c.strikes))

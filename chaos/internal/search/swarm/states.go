@@ -8,7 +8,7 @@ import (
 	"raftlab/chaos/schedule"
 )
 
-// State is a condition of a cluster in which a run strikes. Most states concern one node.
+// State is a condition of a cluster in which a timed run strikes. Most states concern one node.
 type State string
 
 const (
@@ -20,15 +20,8 @@ const (
 	Receiving  State = "receiving a snapshot"
 	Restarted  State = "just restarted"
 	Damaged    State = "just damaged"
-	Elected    State = "just elected"
 	InCommand  State = "in a command"
-	InHandover State = "in a handover"
-	InChange   State = "in a change of members"
 )
-
-// InRounds reports whether generated rounds bring about the state and its strikes exactly, and at less cost. They have no power cut of all
-// other nodes, no flood of writes for a store that keeps a long log, and no clients beside a command.
-func (s State) InRounds() bool { return s == CatchingUp || s == Elected }
 
 // stateRule says how a run reaches a state, and what it does there.
 type stateRule struct {
@@ -95,43 +88,14 @@ var stateRules = []stateRule{
 		dangerous: []fault.Kind{fault.Crash}, targets: []targeting{allOtherNodes},
 	},
 	{
-		state: Elected, weight: 2, nodesMin: 3, reach: (*attempt).elected, isSetup: deposes,
-		dangerous: hardKinds, targets: []targeting{nodeInState},
-	},
-	{
 		state: InCommand, weight: 3, reach: (*attempt).during, sparesNodes: true,
 		isSetup:   func(f fault.Fault) bool { return f.Kind == fault.Command },
 		dangerous: restartKinds, targets: []targeting{nodeInState}, onDisk: true,
-	},
-	{
-		state: InHandover, weight: 1, nodesMin: 3, reach: (*attempt).handover,
-		isSetup:   func(f fault.Fault) bool { return f.Kind == fault.Transfer },
-		dangerous: []fault.Kind{fault.Partition, fault.Pause}, targets: []targeting{nodeInState},
-	},
-	{
-		state: InChange, weight: 2, reach: (*attempt).inChange,
-		isSetup:   func(f fault.Fault) bool { return changesMembers(f.Kind) },
-		dangerous: hardKinds, targets: []targeting{asInTemplate, oneOtherNode},
 	},
 }
 
 func ruleOf(state State) stateRule {
 	return stateRules[slices.IndexFunc(stateRules, func(rule stateRule) bool { return rule.state == state })]
-}
-
-// AllStates returns the states in the order of the manual.
-func AllStates() (states []State) {
-	for _, rule := range stateRules {
-		states = append(states, rule.state)
-	}
-	return states
-}
-
-// States returns the states that runs can aim at.
-func (s *Space) States() []State {
-	return where(AllStates(), func(state State) bool {
-		return slices.ContainsFunc(s.clusters, func(c cluster) bool { return slices.Contains(c.states, state) })
-	})
 }
 
 // window is the time in which a state holds, as far as a plan can know it.
@@ -145,21 +109,17 @@ type window struct {
 	outlasts bool
 }
 
-// survives reports whether the state holds again after a strike. A long strike ends a state, but it causes the next election.
+// stateSurvives reports whether the state holds again after a strike. A long strike ends a state.
 // A change of the members is long whatever its plan says, because a new node must catch up.
-func (w window) survives(strike schedule.Event) bool {
-	if w.signal == schedule.WhenLeader {
-		longEnough := kills(strike.Fault.Kind) || strike.For >= time.Second
-		return deposes(strike.Fault) && longEnough
-	}
+func stateSurvives(strike schedule.Event) bool {
 	keepsMembers := strike.Fault.Kind.Type().Impact.Members == fault.Unchanged
 	return keepsMembers && strike.For < 2*time.Second
 }
 
-// recent is how long a node counts as just restarted or just elected. Within this time after a heal, the lab waits for no recovery.
+// recent is how long a node counts as just restarted. Within this time after a heal, the lab waits for no recovery.
 const recent = 500 * time.Millisecond
 
-// soon is the length of a window that begins with a heal or an election.
+// soon is the length of a window that begins with a heal.
 const soon = recent - 50*time.Millisecond
 
 func (a *attempt) plain() window { return window{from: a.at, strikesMax: 1} }
@@ -241,34 +201,3 @@ func (a *attempt) damaged() window {
 
 // election is the planned time from the loss of a leader to the election of the next one.
 const election = 1500 * time.Millisecond
-
-func (a *attempt) elected() window {
-	a.addSetupFor(between(a.r, 1000, 1500)) // the lab keeps it in force until the election
-	return window{from: a.at + election, lasts: soon / 4, signal: schedule.WhenLeader, strikesMax: 3}
-}
-
-// handover takes milliseconds, unless the leader waits for a successor that is away.
-func (a *attempt) handover() window {
-	if oneIn(a.r, 4) || !a.possible(toLost) {
-		a.addSetup()
-		return window{from: a.at, lasts: 60 * time.Millisecond, strikesMax: 1}
-	}
-
-	offered := a.at + between(a.r, 100, 600)
-	lasts := between(a.r, 300, 3500)
-	away := fault.Fault{Kind: pick(a.r, a.rule.dangerous), Target: fault.Follower}
-	back := offered + lasts + between(a.r, 400, 1400)
-
-	a.addIfPossible(a.at, back-a.at, away)
-	a.addIfPossible(offered, lasts, toLost)
-	return window{from: offered + lasts - 100*time.Millisecond, strikesMax: 1}
-}
-
-// toLost offers the lead to a node that is away.
-var toLost = fault.Fault{Kind: fault.Transfer, Target: fault.Leader, Params: map[string]string{"first": "lost"}}
-
-// inChange is the beginning or the end of a fault that changes the members. Only then does the change run.
-func (a *attempt) inChange() window {
-	change := a.addSetup()
-	return window{from: pick(a.r, []time.Duration{a.at, ends(change) - soon}), lasts: soon, strikesMax: 2}
-}

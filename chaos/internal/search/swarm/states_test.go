@@ -12,7 +12,7 @@ import (
 
 // drawn returns the runs of the first seeds for a system that has everything.
 func drawn(t *testing.T, count uint64) (runs []Run) {
-	s := space(t, Subject{Leader: true, Virtual: true, Commands: []string{"compact", "defragment"}})
+	s := timedSpace(t, Subject{Leader: true, Virtual: true, Commands: []string{"compact", "defragment"}})
 	for seed := range count {
 		run := s.Draw(seed)
 		run.Schedule.Events = faultsIn(run.WithoutClosingRestart())
@@ -39,9 +39,6 @@ var formerPatterns = map[string]func(a, b, c schedule.Event) bool{
 	"weaken": func(a, b, _ schedule.Event) bool {
 		return is(a, "delay leader") && growing(a.Fault) && is(b, "one-way same direction=out") && ends(a) == ends(b)
 	},
-	"chain": func(_, b, c schedule.Event) bool {
-		return b.When.On == schedule.WhenLeader && c.When.On == schedule.WhenLeader
-	},
 	"relay": func(a, b, c schedule.Event) bool {
 		nodes := slices.Concat(a.Fault.Target.Names(), b.Fault.Target.Names(), c.Fault.Target.Names())
 		return len(fault.Union(nil, nodes)) == 3 && is(b, "power-cut") && during(a, b) && ends(c) > max(ends(a), ends(b))+time.Second
@@ -57,9 +54,6 @@ var formerPatterns = map[string]func(a, b, c schedule.Event) bool{
 	},
 	"absence": func(a, b, _ schedule.Event) bool {
 		return a.For >= 12*time.Second && is(b, "disk-slow "+string(a.Fault.Target))
-	},
-	"handover": func(a, b, c schedule.Event) bool {
-		return b.Fault.String() == toLost.String() && during(a, b) && during(b, c) && during(a, c) && c.Fault.Target == fault.Same
 	},
 }
 
@@ -96,14 +90,18 @@ func TestInOneRunOfAHundredANodeMissesFiveThousandOperationsAndIsThenStruck(t *t
 	}
 }
 
-func TestTheDrawGoesThroughAllPairsIfItIsToldWhichAreDone(t *testing.T) {
-	s, done := space(t, Subject{Leader: true, Only: []string{"crash", "pause", "command", "leave", "dns"}}), map[Pair]bool{}
-	s.Done = func(p Pair) bool { return done[p] }
-	for seed := range uint64(len(s.Kinds()) * s.Round()) {
-		done[s.Draw(seed).Aim] = true
-	}
-	if want := len(s.States()) * len(s.Kinds()); len(done) != want || !done[Pair{InChange, fault.Command}] {
-		t.Errorf("the runs have aimed at %d pairs, want %d: %v", len(done), want, done)
+func TestARandomRunHasATypeWithoutProof(t *testing.T) {
+	s := space(t, Subject{Leader: true, Virtual: true})
+	for seed, kind := range s.Kinds() {
+		s.Unproven = []fault.Kind{kind}
+		draw := s.DrawTimed
+		if inStorms(kind) {
+			draw = s.Draw
+		}
+
+		if run := draw(uint64(seed)); !slices.Contains(kindsOf(run.Schedule.Planned()), kind) {
+			t.Errorf("seed %d: the run %q has no %s", seed, run.About, kind)
+		}
 	}
 }
 
@@ -136,10 +134,7 @@ func TestARunWithAFixedNodeDamagesNoOther(t *testing.T) {
 }
 
 func TestABriefSpaceHasShortRunsAndSomeLongOnes(t *testing.T) {
-	long, err := New(Subject{Clusters: [][]string{Names(3)}, Leader: true, Only: []string{"pause"}, Possible: func(fault.Fault) error { return nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	long := timedSpace(t, Subject{Leader: true, Only: []string{"pause"}})
 	brief, shorter := *long, 0
 	brief.Brief = true
 	for seed := range uint64(100) {

@@ -30,6 +30,14 @@ func space(t *testing.T, s Subject) *Space {
 	return space
 }
 
+// timedSpace draws no storms.
+func timedSpace(t *testing.T, subject Subject) *Space {
+	t.Helper()
+	s := space(t, subject)
+	s.NoElections = true
+	return s
+}
+
 // eachRun calls `check` with the runs of four rounds.
 func eachRun(s *Space, check func(seed uint64, run schedule.Schedule)) {
 	for seed := range uint64(4 * s.Round()) {
@@ -44,7 +52,7 @@ func TestEveryDrawnScheduleHasFaultsAndFitsItsCluster(t *testing.T) {
 		{Leader: true, Clusters: [][]string{{"db1", "db2", "db3"}}, Services: []string{"etcd1"}},
 		{Only: []string{"pause n2"}}, {Only: []string{"rolling"}}, {Only: []string{"upgrade", "dns"}},
 	} {
-		s := space(t, subject)
+		s := timedSpace(t, subject)
 		eachRun(s, func(seed uint64, run schedule.Schedule) {
 			parsed, err := schedule.ParseSchedule(strings.NewReader(run.String()))
 			err = errors.Join(err, parsed.Fits(s.Clusters[max(0, slices.IndexFunc(s.Clusters, func(c []string) bool { return len(c) == run.Nodes }))], s.Services...))
@@ -57,7 +65,7 @@ func TestEveryDrawnScheduleHasFaultsAndFitsItsCluster(t *testing.T) {
 
 // A restart resets the clock of a system, so that the fault loses its evidence.
 func TestNoRunRestartsANodeWhileAllClocksAreWrong(t *testing.T) {
-	s := space(t, Subject{Leader: true, Only: []string{"clock-skew all", "clock-jump all", "rolling", "upgrade", "wipe", "replace", "bit-flip", "memory"}})
+	s := timedSpace(t, Subject{Leader: true, Only: []string{"clock-skew all", "clock-jump all", "rolling", "upgrade", "wipe", "replace", "bit-flip", "memory"}})
 	eachRun(s, func(seed uint64, run schedule.Schedule) {
 		for i, a := range run.Events {
 			for _, b := range run.Events[i+1:] {
@@ -71,7 +79,7 @@ func TestNoRunRestartsANodeWhileAllClocksAreWrong(t *testing.T) {
 }
 
 func TestASeedAlwaysDrawsTheSameRun(t *testing.T) {
-	a, b := space(t, Subject{Leader: true}), space(t, Subject{Leader: true})
+	a, b := timedSpace(t, Subject{Leader: true}), timedSpace(t, Subject{Leader: true})
 	for seed := range uint64(a.Round()) {
 		if first, second := a.Draw(seed).Schedule.String(), b.Draw(seed).Schedule.String(); first != second {
 			t.Fatalf("seed %d:\n%s\n%s", seed, first, second)
@@ -80,7 +88,7 @@ func TestASeedAlwaysDrawsTheSameRun(t *testing.T) {
 }
 
 func TestTwoRoundsHaveEveryTypeThatFits(t *testing.T) {
-	s := space(t, Subject{Leader: true, Clusters: [][]string{Names(5)}})
+	s := timedSpace(t, Subject{Leader: true, Clusters: [][]string{Names(5)}})
 	missing := s.Kinds()
 	for seed := range uint64(2 * s.Round()) {
 		for _, e := range s.Draw(seed).Schedule.Events {
@@ -93,7 +101,7 @@ func TestTwoRoundsHaveEveryTypeThatFits(t *testing.T) {
 }
 
 func TestNoRunHasAFaultThatTheSystemDoesNotPromiseToSurvive(t *testing.T) {
-	s := space(t, Subject{Leader: true, NotPromised: Exceptions{"durability", majorityRestarts, "damaged-files", "pause"}})
+	s := timedSpace(t, Subject{Leader: true, NotPromised: Exceptions{"durability", majorityRestarts, "damaged-files", "pause"}})
 	eachRun(s, func(seed uint64, run schedule.Schedule) {
 		for _, e := range run.Events {
 			f := e.Fault
@@ -108,7 +116,7 @@ func TestNoRunHasAFaultThatTheSystemDoesNotPromiseToSurvive(t *testing.T) {
 }
 
 func TestNoRunHasAFaultThatTheBackendRefusesAndTheGapSaysWhy(t *testing.T) {
-	s := space(t, Subject{Leader: true, Possible: func(f fault.Fault) error {
+	s := timedSpace(t, Subject{Leader: true, Possible: func(f fault.Fault) error {
 		if f.BreaksDisk() {
 			return fmt.Errorf("%w: needs /dev/fuse", harness.ErrUnsupported)
 		}
@@ -125,7 +133,7 @@ func TestNoRunHasAFaultThatTheBackendRefusesAndTheGapSaysWhy(t *testing.T) {
 }
 
 func TestWithoutAKnownLeaderNoFaultAimsAtOne(t *testing.T) {
-	eachRun(space(t, Subject{}), func(seed uint64, run schedule.Schedule) {
+	eachRun(timedSpace(t, Subject{}), func(seed uint64, run schedule.Schedule) {
 		if text := run.String(); strings.Contains(text, "leader") || strings.Contains(text, "follower") {
 			t.Fatalf("seed %d:\n%s", seed, text)
 		}
@@ -146,7 +154,7 @@ func TestAMisspeltPromiseIsRefusedWithTheRightWord(t *testing.T) {
 }
 
 func TestFaultsOfClocksAloneCanBeDrawnForAWorkloadWithLeases(t *testing.T) {
-	eachRun(space(t, Subject{Leader: true, Only: []string{"clock-jump"}, Workloads: []string{"lease"}}), func(seed uint64, run schedule.Schedule) {
+	eachRun(timedSpace(t, Subject{Leader: true, Only: []string{"clock-jump"}, Workloads: []string{"lease"}}), func(seed uint64, run schedule.Schedule) {
 		if !strings.Contains(run.String(), "clock-jump") {
 			t.Fatalf("seed %d:\n%s", seed, run)
 		}
@@ -155,7 +163,7 @@ func TestFaultsOfClocksAloneCanBeDrawnForAWorkloadWithLeases(t *testing.T) {
 
 func TestAFaultThatTheUserHasSpeltOutKeepsItsTarget(t *testing.T) {
 	only := []string{"crash follower", "pause follower", "delay follower direction=in", "one-way follower direction=in"}
-	s := space(t, Subject{Leader: true, Only: only})
+	s := timedSpace(t, Subject{Leader: true, Only: only})
 	eachRun(s, func(seed uint64, run schedule.Schedule) {
 		for _, e := range run.Events {
 			if !Background(e) && e.Fault.String() != s.clusters[0].templates[e.Fault.Kind][0].String() {
@@ -166,7 +174,7 @@ func TestAFaultThatTheUserHasSpeltOutKeepsItsTarget(t *testing.T) {
 }
 
 func TestWithoutMajorityRestartsANodeMayRecoverBeforeTheNextOneEnds(t *testing.T) {
-	s := space(t, Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}})
+	s := timedSpace(t, Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}})
 	for text, want := range map[string]bool{
 		"at 2.5s crash n2 for 1s": true, "at 2.3s crash n2 for 1s": false,
 		"at 2.1s pause n3 for 3s\nat 4s crash n2 for 1s": false, "at 3s pause n3 for 3s\nat 4s crash n2 for 1s": true,
@@ -179,7 +187,7 @@ func TestWithoutMajorityRestartsANodeMayRecoverBeforeTheNextOneEnds(t *testing.T
 }
 
 func TestMostRunsWithAHangingDiskHaveLeasesOrLocksIfTheSystemHasThem(t *testing.T) {
-	s, runs := space(t, Subject{Leader: true, Workloads: []string{"registers", "lock", "watch", "lease"}}), map[bool]int{}
+	s, runs := timedSpace(t, Subject{Leader: true, Workloads: []string{"registers", "lock", "watch", "lease"}}), map[bool]int{}
 	for seed := range uint64(8 * s.Round()) {
 		if run := s.Draw(seed); strings.Contains(run.About, "(disk-hang)") {
 			runs[run.Schedule.Workload == "lease" || run.Schedule.Workload == "lock"]++
@@ -191,7 +199,7 @@ func TestMostRunsWithAHangingDiskHaveLeasesOrLocksIfTheSystemHasThem(t *testing.
 }
 
 func TestASystemThatElectsSlowlyGetsTimeAfterItsLastCut(t *testing.T) {
-	s := space(t, Subject{Leader: true, Only: []string{"partition leader"}})
+	s := timedSpace(t, Subject{Leader: true, Only: []string{"partition leader"}})
 	s.Extension = 30 * time.Second
 	for seed := range uint64(20) {
 		run := s.Draw(seed).Schedule
@@ -208,7 +216,7 @@ func TestEachRunHasTheLoadThatTheUserHasFixed(t *testing.T) {
 		{Load: schedule.Load{Clients: 5, Rate: 20}}, {Load: schedule.Load{AtLeader: 30, Keys: 2}}, {Load: schedule.Load{ValueSize: 99}, ExactAtLeader: true},
 	} {
 		s.Leader = true
-		eachRun(space(t, s), func(seed uint64, run schedule.Schedule) {
+		eachRun(timedSpace(t, s), func(seed uint64, run schedule.Schedule) {
 			if got := run.Load; s.Load.Or(got) != got || got.AtLeader > got.Clients || s.ExactAtLeader && got.AtLeader > 0 {
 				t.Errorf("seed %d: %v, although the user has fixed %v", seed, got, s.Load)
 			}

@@ -47,8 +47,6 @@ func (a *attempt) targeted(f, setup fault.Fault, isFirst bool) fault.Fault {
 	switch {
 	case a.targeting == asInTemplate, noNodeInState:
 		return f
-	case a.targeting == nodeInState && a.rule.state == Elected:
-		return a.withTarget(f, fault.Leader, true)
 	case a.targeting == nodeInState:
 		return a.withTarget(f, a.inState(), a.named || single(setup.Target))
 	case a.named && a.targeting == allOtherNodes && hard(f.Kind):

@@ -52,12 +52,6 @@ func keepsAway(f fault.Fault) bool {
 	return hard(f.Kind) && allLinks && single(f.Target)
 }
 
-// deposes reports whether an election must follow the fault.
-func deposes(f fault.Fault) bool {
-	handsOver := f.Kind == fault.Transfer && f.Params["first"] == ""
-	return f.Target == fault.Leader && (keepsAway(f) || handsOver)
-}
-
 // needsLeader reports whether a fault waits for a leader, to select its target or to change the members.
 func needsLeader(f fault.Fault) bool {
 	return f.Target.NeedsLeader() || f.Kind.Type().Impact.Members != fault.Unchanged
