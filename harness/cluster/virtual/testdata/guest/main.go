@@ -26,7 +26,7 @@ func main() {
 		"linux": linux, "direct": direct, "lacking": lacking, "durable": durable, "lookups": lookups, "asserts": asserts, "timeouts": timeouts,
 		"machine": machine, "kept": kept, "late": late, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
 		"unseeded": unseeded, "gossip": gossip, "later": later, "window": window, "reread": reread, "insist": insist, "latency": latency,
-		"unfinished": unfinished, "woken": woken, "replace": replace,
+		"unfinished": unfinished, "woken": woken, "replace": replace, "retries": retries,
 		"elapsed": func() { fmt.Println(time.Since(time.Now())) },
 	}[os.Args[1]]()
 	fmt.Println("done")
@@ -59,6 +59,39 @@ func replace() {
 	show("given")
 	must(0, os.WriteFile("new", []byte("second"), 0o600))
 	must(0, os.Rename("new", "given"))
+}
+
+// retries makes each kind of call that changes files, and repeats one that fails. A failed call must have had no effect.
+func retries() {
+	time.Sleep(90 * time.Second)
+	retry := func(name string, call func() error) {
+		if err := call(); err != nil {
+			say(name, "failed", err)
+			must(0, call())
+		}
+	}
+
+	var f *os.File
+	retry("mkdir", func() error { return os.Mkdir("dir", 0o700) })
+	retry("create", func() (err error) {
+		f, err = os.OpenFile("a", os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		return err
+	})
+
+	rest := make([]byte, 1<<20)
+	retry("write", func() error {
+		n, err := f.Write(rest)
+		rest = rest[n:]
+		return err
+	})
+	say("size", must(f.Stat()).Size(), nil)
+
+	retry("truncate", func() error { return f.Truncate(1) })
+	retry("fallocate", func() error { return syscall.Fallocate(int(f.Fd()), 0, 0, 2) })
+	retry("fsync", f.Sync)
+	retry("link", func() error { return os.Link("a", "b") })
+	retry("rename", func() error { return os.Rename("b", "c") })
+	retry("unlink", func() error { return os.Remove("c") })
 }
 
 // bypass tries what could leave the simulation. Its third argument is the address of a real listener of the test.
