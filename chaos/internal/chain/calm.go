@@ -15,9 +15,11 @@ func (c *Chain) calm(ctx context.Context, node string) bool {
 		return false
 	}
 
+	// A node in doubt may count as a voter and yet give no vote, because it has no log yet, or has applied its removal.
+	doubtful := c.members.with(c.Nodes, inDoubt)
 	group := c.Nodes
 	for _, other := range slices.Concat(c.shuffled(without(c.Nodes, c.faulty()...)), c.shuffled(c.Nodes)) {
-		if rest := without(group, other); other != node && c.hasQuorum(rest) {
+		if rest := without(group, other); other != node && c.hasQuorum(without(rest, doubtful...)) {
 			group = rest
 		}
 	}

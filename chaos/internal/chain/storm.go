@@ -178,36 +178,3 @@ func (s *storm) begin(ctx context.Context, step Step) bool {
 func (s *storm) counterpart(ctx context.Context, step Step) string {
 	return cmp.Or(s.nodesOf(ctx, cmp.Or(step.At, TheLeader))...)
 }
-
-func (s *storm) giveCommand(ctx context.Context, step Step, node string) bool {
-	at := s.counterpart(ctx, step)
-	isVoid := step.Does == Transfer && node == at
-	if at == "" || isVoid || slices.Contains(s.killed(), at) || !s.isSafe(step.Does, node) {
-		return false
-	}
-
-	mayHaveLeft := step.Does != Remove && step.Does != Transfer && len(hitting(s.local(), []string{node})) == 0
-	if mayHaveLeft && !s.isBusy(node) && s.mayHaveEnded(ctx, node) {
-		s.revive(ctx, node)
-	}
-
-	s.noteCommand(step.Does, at, node)
-	s.launch(ctx, s.announce(harness.Task(step.Does), at, node))
-	sleep.For(ctx, apart)
-	return true
-}
-
-// askForSnapshot gives writes to a store that takes its snapshots only by itself.
-func (s *storm) askForSnapshot(ctx context.Context, node string) bool {
-	if !s.snapshotsOnRequest() {
-		return s.burst(ctx, Step{Does: Write, Timing: Timing{Count: writesBeyondKept}}, []string{s.leader})
-	}
-	if slices.Contains(s.killed(), node) {
-		return false
-	}
-
-	s.note(Event{What: Snapshot, Node: node})
-	s.launch(ctx, s.announce(operator.Snapshot, node, ""))
-	sleep.For(ctx, apart)
-	return true
-}

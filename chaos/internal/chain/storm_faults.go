@@ -93,6 +93,9 @@ func (s *storm) beginFault(ctx context.Context, step Step, nodes []string) bool 
 
 		for _, f := range begun {
 			s.noteFault(step, f)
+			if f.State == Ended { // the next process does not lead
+				delete(s.latest, f.Nodes[0])
+			}
 			s.atEndOf(step, func() { s.endFault(ctx, f) })
 		}
 	})

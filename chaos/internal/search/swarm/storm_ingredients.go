@@ -45,7 +45,7 @@ var ingredients = []ingredient{
 	{disturbance, 20, []string{"truncate:X+after={300B|2KiB|20KiB|100KiB}+direction={in|out}"}},
 
 	{order, 60, []string{"compact:{X|leader|leader}"}},
-	{order, 50, []string{"transfer:{X|X|X|follower}"}},
+	{order, 50, []string{"transfer:{X|X|X|X|follower|X@Y}"}},
 	{order, 40, []string{"remove:X"}},
 	{order, 35, []string{"learner:X"}},
 	{order, 30, []string{"start:new,{add|add|learner}:new"}},

@@ -1,0 +1,63 @@
+package chain
+
+import (
+	"context"
+	"slices"
+
+	"raftlab/chaos/internal/operator"
+	"raftlab/harness"
+	"raftlab/internal/sleep"
+)
+
+// This file sends the commands of a storm. None waits for its answer.
+
+// sureVotersMin spares a storm the change from two voters to one. A correct store may stop for good if a fault meets it: see
+// "Implementation notes" in the README of etcd's raft.
+const sureVotersMin = 2
+
+// isSensible is false for a change that could only put its node in doubt.
+func (s *storm) isSensible(step Step, at, node string) bool {
+	_, leads := s.claims()[at]
+
+	switch {
+	case step.Does == Transfer:
+		return node != at
+	case !leads && step.At == "":
+		return false
+	case step.Does == Add:
+		return s.members.of(node) != voter
+	}
+	return len(without(s.voters(), node)) >= sureVotersMin
+}
+
+func (s *storm) giveCommand(ctx context.Context, step Step, node string) bool {
+	at := s.counterpart(ctx, step)
+	if at == "" || slices.Contains(s.killed(), at) || !s.isSensible(step, at, node) || !s.isSafe(step.Does, node) {
+		return false
+	}
+
+	mayHaveLeft := step.Does != Remove && step.Does != Transfer && len(hitting(s.local(), []string{node})) == 0
+	if mayHaveLeft && !s.isBusy(node) && s.mayHaveEnded(ctx, node) {
+		s.revive(ctx, node)
+	}
+
+	s.noteCommand(step.Does, at, node)
+	s.launch(ctx, s.announce(harness.Task(step.Does), at, node))
+	sleep.For(ctx, apart)
+	return true
+}
+
+// askForSnapshot gives writes to a store that takes its snapshots only by itself.
+func (s *storm) askForSnapshot(ctx context.Context, node string) bool {
+	if !s.snapshotsOnRequest() {
+		return s.burst(ctx, Step{Does: Write, Timing: Timing{Count: writesBeyondKept}}, []string{s.leader})
+	}
+	if slices.Contains(s.killed(), node) {
+		return false
+	}
+
+	s.note(Event{What: Snapshot, Node: node})
+	s.launch(ctx, s.announce(operator.Snapshot, node, ""))
+	sleep.For(ctx, apart)
+	return true
+}
