@@ -97,8 +97,13 @@ func (r *Record) Combine(others Effect) {
 	r.HitLeader = r.Leader != "" && r.With.Loses(r.Leader, r.Voters())
 }
 
-// Name returns the fault in the format of a schedule, such as "partition leader".
-func (r Record) Name() string { return cmp.Or(r.Text, r.Fault.String()) }
+// Name returns the fault in the format of a schedule, such as "partition leader". Of a plan with storms, it has only the size.
+func (r Record) Name() string {
+	if plan := r.Fault.Plan(); plan.HasStorm() {
+		return fmt.Sprintf("%s of %s in %s", Chain, humanize.Count(len(plan), "action"), humanize.Count(len(plan.StormStarts()), "storm"))
+	}
+	return cmp.Or(r.Text, r.Fault.String())
+}
 
 // Kind returns the type of the fault, which is the first word of its name.
 func (r Record) Kind() string {

@@ -16,6 +16,7 @@ import (
 const (
 	lookBack         = 5 * time.Second
 	commandsShownMax = 3
+	faultsShownMax   = 6
 )
 
 // StoryOf explains one failed check. If the check tells kinds of violations apart, `kind` may name one, as verdict.Moment does.

@@ -38,7 +38,7 @@ func (t *timeline) lane(node string, y float64) {
 			labelled = s.Term
 		}
 	}
-	for _, f := range t.run.Faults {
+	for _, f := range t.run.withStormsInParts() {
 		if f.Done() && slices.Contains(f.Nodes, node) {
 			t.span("rect", f.From, f.To, "class", "hit", "y", y+barHeight+1, "height", 2.5)
 		}

@@ -79,6 +79,10 @@ func Read(dir string) (Run, error) {
 	r.Files = list(dir)
 	r.logs = readLogs(dir)
 	r.readTimedLogs(dir)
+	if r.Verdict == Fail {
+		record, _ := verdict.ReadRecord(dir) // without it, a story only lacks the answers
+		r.commands = record.Commands.Commands
+	}
 	return r, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/verdict"
@@ -44,6 +45,7 @@ type Run struct {
 	exits      []diagnosis.Exit
 	exceptions []diagnosis.Exception
 	timedLogs  map[string][]records.LogLine // only of a failed run
+	commands   []operator.Command           // only of a failed run
 	traffic    traffic.Record
 }
 
@@ -71,9 +73,21 @@ type File struct {
 
 // faultsDuring returns the faults that were in force at any moment between two times. A fault counts until its heal is complete.
 func (r Run) faultsDuring(from, to time.Duration) []fault.Record {
-	return slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool {
+	return slices.DeleteFunc(r.withStormsInParts(), func(f fault.Record) bool {
 		return !f.Done() || max(f.To, f.HealedAt) < from || f.From > to
 	})
+}
+
+// withStormsInParts returns the faults. A storm as a whole is at all nodes all the time, so its parts take its place.
+func (r Run) withStormsInParts() (all []fault.Record) {
+	for _, f := range r.Faults {
+		if f.Fault.Plan().HasStorm() {
+			all = append(all, fault.Injections(f)...)
+		} else {
+			all = append(all, f)
+		}
+	}
+	return all
 }
 
 // node returns the name of the node with this address, or the address if the node is unknown.

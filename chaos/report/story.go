@@ -257,8 +257,10 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 	faults := r.faultsDuring(from, to)
 	if len(faults) == 0 {
 		text := "No fault was active."
-		for _, f := range r.Faults {
-			if end := max(f.To, f.HealedAt); f.Done() && end < from {
+		var latest time.Duration
+		for _, f := range r.withStormsInParts() {
+			if end := max(f.To, f.HealedAt); f.Done() && latest <= end && end < from {
+				latest = end
 				text = fmt.Sprintf("No fault was active; #%d %s had ended at %s, %s before %s.",
 					f.Number, f.Name(), clock(end), Short(at-end), event)
 			}
@@ -267,7 +269,15 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 	}
 
 	var words []string
-	for _, f := range faults {
+	if len(faults) > faultsShownMax {
+		words = append(words, humanize.Count(len(faults)-faultsShownMax, "earlier fault"))
+	}
+	for _, f := range last(faults, faultsShownMax) {
+		if f.IsPart() { // the table of faults has its evidence
+			words = append(words, fmt.Sprintf("%s from %s to %s, %s", f.Name(), clock(f.From), clock(f.To), f.Evidence.Outcome.Word()))
+			continue
+		}
+
 		where := strings.Join(f.Nodes, " ")
 		if f.Leader != "" && slices.Contains(f.Nodes, f.Leader) && !r.Observed.Inferred {
 			where += fmt.Sprintf(", the leader of term %d", f.Term)

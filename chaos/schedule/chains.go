@@ -47,8 +47,14 @@ func lastRoundAlone(c Candidate) []Candidate {
 	return []Candidate{alone}
 }
 
-// withRoundsUntil returns a chain without the rounds that began after a moment.
+// withRoundsUntil returns a chain without the rounds that began after a moment. A single round with storms ends at that moment.
 func withRoundsUntil(f fault.Fault, executed *chain.Record, at time.Duration) fault.Fault {
+	if plan := f.Plan(); plan.HasStorm() && len(executed.Rounds) == 1 {
+		if part := plan.Until(executed.Rounds[0], at); len(part) > 0 {
+			return withParam(f, "plan", part.String())
+		}
+	}
+
 	later := slices.IndexFunc(executed.Rounds, func(r chain.Round) bool { return r.From > at })
 	if later < 0 {
 		return f

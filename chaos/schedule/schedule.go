@@ -70,6 +70,22 @@ var ErrSchedule = errors.New("schedule")
 
 func (e Event) String() string { return fmt.Sprintf("%s %s for %v", e.When, e.Fault, e.For) }
 
+// brief is like String, but only counts the actions of a storm.
+func (e Event) brief() string {
+	return fmt.Sprintf("%s %s for %v", e.When, fault.Record{Fault: e.Fault}.Name(), e.For)
+}
+
+// lines is like String, but gives each action of a storm a line.
+func (e Event) lines() string {
+	if e.storms() == nil {
+		return e.String()
+	}
+
+	const next = "\n    "
+	plan := e.Fault.Word("plan")
+	return strings.Replace(e.String(), plan, next+strings.ReplaceAll(plan, ",", ","+next), 1)
+}
+
 func (s Schedule) String() string { return s.Commented(nil) }
 
 // Commented is like String, but ends the line of event i with the comment comments[i], if there is one.
@@ -100,9 +116,9 @@ func (s Schedule) Commented(comments []string) string {
 
 	for i, e := range s.Events {
 		if i < len(comments) {
-			fmt.Fprintf(&b, "%s  # %s\n", e, comments[i])
+			fmt.Fprintf(&b, "%s  # %s\n", e.lines(), comments[i])
 		} else {
-			fmt.Fprintln(&b, e)
+			fmt.Fprintln(&b, e.lines())
 		}
 	}
 
@@ -116,7 +132,7 @@ func (s Schedule) Commented(comments []string) string {
 func (s Schedule) Validate() error {
 	for i, e := range s.Events {
 		if err := e.validate(s.Events[:i]); err != nil {
-			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e, err)
+			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e.brief(), err)
 		}
 	}
 	if s.End == 0 && len(s.Events) == 0 {
@@ -178,7 +194,7 @@ func (s Schedule) Fits(members []string, services ...string) error {
 	for i, e := range s.Events {
 		nodes, err := s.fits(e.Fault, members, services, previous)
 		if err != nil {
-			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e, err)
+			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e.brief(), err)
 		}
 		if e.Fault.Kind != fault.Idle {
 			previous = nodes
@@ -192,7 +208,7 @@ func (s Schedule) Avoids(bystanders map[string]harness.Bystander, reachable []st
 	for i, e := range s.Events {
 		err := e.Fault.Avoids(bystanders, reachable)
 		if err != nil {
-			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e, err)
+			return fmt.Errorf("%w: event %d (%s): %w", ErrSchedule, i+1, e.brief(), err)
 		}
 	}
 	return nil
@@ -237,6 +253,7 @@ func (s Schedule) FittedTo(members []string, services ...string) (fitted Schedul
 const lineMax = 64 << 10
 
 // ParseSchedule parses the format of Schedule.String. ParseSchedule ignores empty lines, and in each line everything after #.
+// A plan goes on in the next line after `plan=` or a comma.
 func ParseSchedule(r io.Reader) (Schedule, error) {
 	var s Schedule
 	text, err := plaintext.Read(r)
@@ -245,9 +262,8 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 	}
 
 	seen := make(map[string]int)
-	for i, line := range strings.Split(text, "\n") {
+	for i, line := range joinedLines(text) {
 		number := i + 1
-		line = withoutComment(line)
 		if len(line) > lineMax {
 			return s, fmt.Errorf("%w: line %d has %d bytes without its comment; the limit is %d", ErrSchedule, number, len(line), lineMax)
 		}
@@ -274,6 +290,28 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 		s.Seed = 1 + rand.Uint64N(1e6)
 	}
 	return s, s.Validate()
+}
+
+// joinedLines returns the lines without their comments. The first line of a plan has all of it, and the others are empty.
+func joinedLines(text string) []string {
+	lines := strings.Split(text, "\n")
+	first := 0
+	for i := range lines {
+		lines[i] = strings.TrimSpace(withoutComment(lines[i]))
+		if i > 0 && endsInPlan(lines[first]) {
+			lines[first] += lines[i]
+			lines[i] = ""
+		} else {
+			first = i
+		}
+	}
+	return lines
+}
+
+func endsInPlan(line string) bool {
+	last := line[strings.LastIndexAny(line, " \t")+1:]
+	isOpen := last == "plan=" || strings.HasPrefix(last, "plan=") && strings.HasSuffix(last, ",")
+	return isOpen && len(line) <= lineMax && !strings.EqualFold(strings.Fields(line)[0], "setting")
 }
 
 // withoutComment keeps a # inside a word of a setting, which setting.Parse then refuses. To cut there would give the nodes another value.

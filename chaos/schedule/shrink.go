@@ -20,13 +20,19 @@ type Candidate struct {
 
 func (c Candidate) String() string {
 	text := humanize.Count(len(c.Schedule.Events), "fault")
+	length := fmt.Sprint(", ", c.Schedule.End)
+	if actions := c.Schedule.StormActions(); actions > 0 {
+		text = humanize.Count(actions, "action")
+		length = "" // a storm has times of its own
+	}
+
 	if c.Nodes > 0 {
 		text += ", " + humanize.Count(c.Nodes, "node")
 	}
 	if c.Clients > 0 {
 		text += ", " + humanize.Count(c.Clients, "client")
 	}
-	return fmt.Sprintf("%s, %v", text, c.Schedule.End)
+	return text + length
 }
 
 // Loaded returns the schedule with the clients of the candidate. The same share of them queries only the leader.
@@ -55,12 +61,18 @@ type Shrinker struct {
 	Say  func(line string) // may be nil
 	// Commands are the names that the Shrinker tries in the place of all commands, in this order.
 	Commands []string
-	// Quick limits the search to one pass of about ten candidates, which finds the types of faults that matter.
+	// Quick limits the search to one pass of about ten candidates, which finds the types of faults that matter. With storms, the search
+	// goes on while it makes progress.
 	Quick bool
+	// Cut returns the candidate that has failed last, without what followed its violation: see Schedule.Cut. It may be nil. With it,
+	// storms need fewer runs.
+	Cut func() Candidate
 
+	storms  bool // the original run has some
 	ran     int
-	tried   []Candidate
-	refused [][]Event // of the candidates that a step with a subset of the faults has tried in vain
+	misses  int            // candidates since the last one that has failed
+	tried   map[string]int // for each candidate, with how many seeds
+	refused [][]Event      // of the candidates that a step with a subset of the faults has tried in vain
 }
 
 // ErrNotReproduced means that the original run does not fail often enough.
@@ -73,10 +85,15 @@ type reduction struct {
 	smaller func(Candidate) []Candidate
 	removes bool // it leaves out faults
 	single  bool // the step ends with its first success
+	resumes bool // after a success, the step goes on at the same place of its new list
 }
 
 // steps begins with time, because each later try is then cheaper.
 func (s *Shrinker) steps() []reduction {
+	if s.storms {
+		return s.stormSteps()
+	}
+
 	first := []reduction{{smaller: withoutGaps}, {smaller: lastRoundAlone}, {smaller: latestFaults, removes: true, single: true},
 		{smaller: earlierHalf}, {smaller: withoutTypes, removes: true}}
 	simpler := []reduction{{smaller: simplerChains}, {smaller: s.withOneCommand}, {smaller: withoutSettings}}
@@ -91,9 +108,13 @@ func (s *Shrinker) steps() []reduction {
 // Shrink returns the smallest candidate that still fails. Shrink removes the time between the faults, then types of faults and faults
 // (ddmin, Zeller and Hildebrandt 2002), then commands, settings, nodes and clients, and at last shortens the faults. It repeats these
 // steps until nothing more can be removed, and tries no candidate twice. After an error, Shrink returns the smallest candidate that it
-// has found.
+// has found. Of storms, it removes actions, and its result may have another seed.
 func (s *Shrinker) Shrink(ctx context.Context, c Candidate) (Candidate, error) {
-	s.tried, s.refused = []Candidate{c}, nil
+	s.storms = c.Schedule.StormActions() > 0
+	s.tried = map[string]int{c.key(): 1}
+	s.refused = nil
+	s.misses = 0
+
 	holds, err := s.fails(ctx, c)
 	if err != nil {
 		return c, err
@@ -102,7 +123,7 @@ func (s *Shrinker) Shrink(ctx context.Context, c Candidate) (Candidate, error) {
 		return c, fmt.Errorf("%w: less than %.0f%% of %s failed", ErrNotReproduced, 100*s.Rate, humanize.Count(s.Tries, "try"))
 	}
 	for {
-		before := c
+		before := s.ran
 		for _, step := range s.steps() {
 			c, err = s.descend(ctx, c, step)
 			if errors.Is(err, errRuns) {
@@ -111,7 +132,7 @@ func (s *Shrinker) Shrink(ctx context.Context, c Candidate) (Candidate, error) {
 				return c, err
 			}
 		}
-		if s.Quick || c.Equal(before) {
+		if s.Quick && !s.storms || s.ran == before {
 			return c, nil
 		}
 	}
@@ -119,34 +140,73 @@ func (s *Shrinker) Shrink(ctx context.Context, c Candidate) (Candidate, error) {
 
 // descend replaces c by the first smaller candidate that still fails, again and again, until no smaller candidate fails.
 func (s *Shrinker) descend(ctx context.Context, c Candidate, step reduction) (Candidate, error) {
-	for left := step.smaller(c); len(left) > 0; {
-		next := left[0]
-		left = left[1:]
-		if !next.possible() || slices.ContainsFunc(s.tried, next.Equal) {
+	list := s.smaller(c, step)
+	for place := 0; place < len(list); {
+		next, isNew := s.seeded(list[place])
+		place++
+		if !isNew || next.key() == c.key() || !next.possible() {
 			continue
 		}
 		if s.Quick && step.removes && s.hopeless(next) {
 			continue
 		}
+		if s.Quick && s.storms && s.misses >= stormMissesMax {
+			return c, errRuns
+		}
 
-		s.tried = append(s.tried, next)
+		s.tried[next.key()]++
 		holds, err := s.fails(ctx, next)
 		if err != nil {
 			return c, err
 		}
 
 		s.say("%s: %s", next, map[bool]string{true: "still fails", false: "does not fail"}[holds])
-		switch {
-		case holds && step.single:
-			return next, nil
-		case holds:
-			c = next
-			left = step.smaller(next)
-		case step.removes:
-			s.refused = append(s.refused, next.Schedule.Events)
+		if !holds {
+			s.misses++
+			if step.removes {
+				s.refused = append(s.refused, next.Schedule.Events)
+			}
+			continue
+		}
+
+		c = next
+		s.misses = 0
+		if step.single {
+			break
+		}
+
+		list = s.smaller(c, step)
+		place--
+		if !step.resumes {
+			place = 0
 		}
 	}
 	return c, nil
+}
+
+// smaller returns the candidates of a step.
+func (s *Shrinker) smaller(c Candidate, step reduction) []Candidate {
+	if s.storms && s.Cut != nil {
+		c = s.Cut()
+		c.Schedule.Limit = 0 // it may be the time of the violation, which comes at another time now
+	}
+	return step.smaller(c)
+}
+
+// seeded returns a candidate with the seed for its next try, if it gets one.
+func (s *Shrinker) seeded(c Candidate) (_ Candidate, isNew bool) {
+	const apart = 1_000_003 // the runs of a hunt have consecutive seeds
+
+	tries := s.tried[c.key()]
+	c.Schedule.Seed = (c.Schedule.Seed + uint64(tries)*apart) % (1 << 63)
+	return c, tries == 0 || s.storms && tries < stormSeeds
+}
+
+// key is the same for candidates that differ only in their seeds and limits.
+func (c Candidate) key() string {
+	c.Schedule.Seed = 0
+	c.Schedule.Limit = 0
+	return fmt.Sprintln(c.Nodes, c.Clients, c.Schedule)
 }
 
 // hopeless reports whether a candidate with all these faults has not failed.

@@ -242,6 +242,8 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 	seen := f.failure.Names()
 	gravest := f.failure[0].Name()
 	known := map[string]bool{}
+	var latest schedule.Candidate
+	s.Cut = func() schedule.Candidate { return latest }
 	s.Say = func(line string) { fmt.Fprintf(stdout, "%4d  %s\n", n, line) }
 	s.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
 		if ctx.Err() != nil {
@@ -270,6 +272,9 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 			fmt.Fprintf(stdout, "%4d  another violation: %s   %s\n", n, other[0].Reason, result.Dir)
 		}
 		known[text] = f.failure.Recurs(shown)
+		if known[text] {
+			latest = untilViolation(c, result, shown.Only([]string{gravest}))
+		}
 		return known[text], err
 	}
 
@@ -280,7 +285,7 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 	fmt.Fprintf(stdout, "shrink %s: %s; %s\n", f.dir, gravest, begin)
 	at := f.failure.CutAt(f.judged.Faults)
 	s.Commands = failure.Commands(f.judged.Faults, at)
-	small, err := s.Shrink(ctx, f.cut(ctx, s, begin, at))
+	small, err := s.Shrink(ctx, f.cut(ctx, s, begin))
 	if errors.Is(err, schedule.ErrNotReproduced) {
 		return exit{chaos.ExitUnknown, err}
 	}
@@ -308,17 +313,24 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 	return err
 }
 
-// cut returns a run in virtual time without what follows its violation at this time, if it then still fails.
-func (f former) cut(ctx context.Context, s schedule.Shrinker, whole schedule.Candidate, at time.Duration) schedule.Candidate {
-	if at == 0 || !f.settings.Virtual() {
+// cut returns a run in virtual time without what follows its violation, if it then still fails.
+func (f former) cut(ctx context.Context, s schedule.Shrinker, whole schedule.Candidate) schedule.Candidate {
+	part := untilViolation(whole, f.judged, f.failure)
+	if part.Equal(whole) || !f.settings.Virtual() {
 		return whole
 	}
-	part := whole
-	part.Schedule = whole.Schedule.Cut(f.judged.Faults, f.judged.ScheduleFrom, at)
 	failed, _ := s.Try(ctx, part) // the next try has the same error
 	if !failed {
 		return whole
 	}
 	s.Say(fmt.Sprintf("%s: still fails", part))
 	return part
+}
+
+// untilViolation returns the whole candidate if the symptoms of its run have no time.
+func untilViolation(c schedule.Candidate, run chaos.Result, symptoms failure.Failure) schedule.Candidate {
+	if at := symptoms.EndIn(run); at > 0 {
+		c.Schedule = c.Schedule.Cut(run.Faults, run.ScheduleFrom, at)
+	}
+	return c
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -37,6 +38,7 @@ func (c *Chain) calm(ctx context.Context, node string) bool {
 	if !c.hasQuorum(c.healthy(ctx)) { // a removed node has ended
 		return true
 	}
+	c.note(Event{What: Calm, Node: node, Peer: humanize.List(group)})
 	return c.serveHealthy(ctx, c.Nodes)
 }
 

@@ -1,20 +1,18 @@
 package chain
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // WithKills returns the plan with a kill in place of each power cut.
 func (p Plan) WithKills() (milder Plan) {
 	for _, item := range p {
 		item = slices.Clone(item)
 		for i, word := range item {
-			does, target, isStep := strings.Cut(string(word), ":")
+			step, _ := Item{word}.Step()
 			switch {
-			case isStep && (Word(does) == Power || does == "power-cut"):
-				target, _, _ = strings.Cut(target, "+") // a kill has none of its parameters
-				item[i] = Kill + ":" + Word(target)
+			case step.Does == Power || step.Does == "power-cut":
+				step.Does = Kill
+				step.Params = "" // a kill has none of its parameters
+				item[i] = Word(step.String())
 			case word == Power || word == Tear:
 				item[i] = Restart
 			}

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // Record is what a chain has done and seen. Its times are on the clock of the history.
@@ -136,7 +137,7 @@ type Event struct {
 	At    time.Duration `json:"at_ns"`
 	What  Word          `json:"what"`
 	Node  string        `json:"node"`
-	Peer  string        `json:"peer,omitempty"`  // the sender of a late message, the other candidate, or the node to remove
+	Peer  string        `json:"peer,omitempty"`  // the sender of a late message, the other candidate, the node to remove, or a majority
 	File  string        `json:"file,omitempty"`  // at which Node was stopped
 	Count int           `json:"count,omitempty"` // of writes, of disk calls, or of the pieces of a transfer
 	Fault string        `json:"fault,omitempty"` // as in a schedule, if a step has named its type
@@ -189,6 +190,7 @@ var sentences = map[Word]string{
 	Replace:  "{peer} replaced {node}",
 	Depend:   "{node} was needed for the majority",
 	Lead:     "{node} led a bare majority",
+	Calm:     "the earlier faults ended; {peer} were connected, and had to serve",
 	Injected: "the fault {fault} began",
 	Spared:   "{node} made no further disk call",
 }
@@ -238,6 +240,10 @@ func (r *Record) Evidence() (text string, reached bool) {
 
 // outline names the steps, the leaders, and the last event under them.
 func (r Round) outline() string {
+	if len(r.Storms) > 0 {
+		return r.outlineOfStorms()
+	}
+
 	var parts []string
 	for _, e := range r.Steps {
 		if e.What != Heal {
@@ -260,4 +266,10 @@ func (r Round) outline() string {
 		parts = append(parts, last.String())
 	}
 	return cmp.Or(strings.Join(parts, "; "), "the nodes served")
+}
+
+// outlineOfStorms only counts. The parts of the chain have each fault with its evidence.
+func (r Round) outlineOfStorms() string {
+	happened := sets.Filter(r.Met, func(met bool) bool { return met })
+	return fmt.Sprintf("%d of %s took place", len(happened), humanize.Count(len(r.Met), "action"))
 }

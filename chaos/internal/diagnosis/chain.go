@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 )
 
@@ -24,6 +25,7 @@ var commandNames = map[chain.Word]string{
 	chain.Remove:      "remove",
 	chain.RemoveEarly: "remove",
 	chain.Shrink:      "remove",
+	chain.Snapshot:    "snapshot",
 	chain.Replace:     "replace",
 }
 
@@ -74,21 +76,25 @@ func (t *timeline) addReigns() {
 }
 
 // notesOf returns the events of a chain that no injection tells as well.
-func notesOf(f fault.Record) (all []event) {
+func notesOf(f fault.Record, sent []operator.Command) (all []event) {
 	injections := fault.Injections(f)
+	isStorm := f.Chain != nil && slices.ContainsFunc(f.Chain.Rounds, hasStorm)
 	for _, seen := range f.Chain.Events() {
 		command := commandNames[seen.What]
 		isInjection := slices.ContainsFunc(injections, func(i fault.Record) bool { return i.Place.Word == seen.What })
 		isRoutine := seen.What == chain.Read || seen.What == chain.Spared || seen.What == chain.Heal
-		if isRoutine || isInjection && command == "" {
+		if isRoutine || seen.What == chain.Injected || isInjection && command == "" {
 			continue
 		}
 
 		e := event{Interval: harness.Interval{From: seen.At, To: seen.At}, nodes: []string{seen.Node}, name: command, text: seen.String()}
-		e.clues |= changedMembers.given(command != "" && seen.What != chain.Transfer && seen.What != chain.Start)
+		e.clues |= changedMembers.given(command != "" && !chain.Item{chain.Transfer, chain.Start, chain.Snapshot}.Has(seen.What))
 		e.clues |= lateRequest.given(seen.What == chain.LateRequest || seen.What == chain.LateSnapshot)
 		if slices.Contains(lateMessages, seen.What) {
 			e.name = "late message"
+		}
+		if isStorm {
+			e.text += answerTo(seen, sent)
 		}
 		all = append(all, e)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/internal/sequence"
 	"raftlab/chaos/internal/traffic"
@@ -33,6 +34,7 @@ type Run struct {
 	Operations []operation // ServedBy counts only if it is the name of a node
 	Samples    map[string][]harness.Sample
 	Faults     []fault.Record
+	Commands   []operator.Command
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
 	Exceptions []Exception
 	Traffic    traffic.Record

@@ -43,14 +43,14 @@ func (c *incident) exposedSyncs() []event {
 }
 
 // eventsOf leaves the partitions of reigns to reignEvents, and the commands of chains to notesOf.
-func eventsOf(faults []fault.Record) (all []event) {
-	for _, f := range fault.Injections(faults...) {
+func eventsOf(run Run) (all []event) {
+	for _, f := range joined(fault.Injections(run.Faults...)) {
 		if f.Place.Word != chain.Bare && commandNames[f.Place.Word] == "" {
 			all = append(all, eventOf(f))
 		}
 	}
-	for _, f := range faults {
-		all = append(all, notesOf(f)...)
+	for _, f := range run.Faults {
+		all = append(all, notesOf(f, run.Commands)...)
 	}
 
 	slices.SortStableFunc(all, func(a, b event) int { return cmp.Compare(a.From, b.From) })
@@ -135,9 +135,14 @@ func sentencesOf(f fault.Record) (start, heal string) {
 		lasted = fmt.Sprintf(" for %v", humanize.Duration(f.To-f.From))
 	}
 
+	link := ""
+	if peers := f.Fault.Params["from"]; peers != "" && f.IsPart() {
+		link = " from " + peers
+	}
+
 	switch f.Fault.Kind {
 	case fault.Partition:
-		return "a partition cuts off " + nodes, "the partition of " + nodes + " heals"
+		return "a partition cuts off " + nodes + link, "the partition of " + nodes + " heals"
 	case fault.Pause:
 		return "the lab pauses " + nodes, "the lab resumes " + nodes
 	case fault.Crash:
@@ -152,6 +157,9 @@ func sentencesOf(f fault.Record) (start, heal string) {
 			return "each write fails at " + nodes + lasted, ""
 		}
 		return "each fsync fails at " + nodes + lasted, ""
+	}
+	if f.IsPart() { // its name has the nodes
+		return fmt.Sprintf("fault%s: %s", lasted, f.Name()), ""
 	}
 	return fmt.Sprintf("fault at %s%s: %s", nodes, lasted, f.Name()), ""
 }

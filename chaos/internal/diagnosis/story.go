@@ -45,14 +45,21 @@ func (c *incident) story() (lines []Line) {
 	for _, line := range c.proofs {
 		all = append(all, weighedLine{Line: line, weight: proving})
 	}
+
+	usual := storyLinesMax
+	distance := func(l weighedLine) time.Duration { return c.distance(l.At, l.At) }
+	if c.isCrowded() {
+		usual = stormLinesMax
+		distance = func(l weighedLine) time.Duration { return c.distance(l.At, max(l.At, l.fault.To)) }
+	}
 	slices.SortStableFunc(all, func(a, b weighedLine) int {
-		return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(c.distance(a.At), c.distance(b.At)))
+		return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(distance(a), distance(b)))
 	})
 
 	count := func(least weight) int {
 		return len(sets.Filter(all, func(l weighedLine) bool { return l.weight >= least }))
 	}
-	length := min(max(storyLinesMax, count(decisive)), count(healing), roundLinesMax)
+	length := min(max(usual, count(decisive)), count(healing), roundLinesMax)
 	told := all[:length]
 	slices.SortStableFunc(told, func(a, b weighedLine) int {
 		return cmp.Or(cmp.Compare(a.At, b.At), falseFirst(a.weight == proving, b.weight == proving))
@@ -64,11 +71,11 @@ func (c *incident) story() (lines []Line) {
 	return append(lines, omission(all[length:])...)
 }
 
-// distance returns the time to the nearest proof.
-func (c *incident) distance(at time.Duration) time.Duration {
-	nearest := (c.window.To - at).Abs()
+// distance returns the time between an interval and the nearest proof.
+func (c *incident) distance(from, to time.Duration) time.Duration {
+	nearest := max(0, from-c.window.To, c.window.To-to)
 	for _, proof := range c.proofs {
-		nearest = min(nearest, (proof.At - at).Abs())
+		nearest = min(nearest, max(0, from-proof.At, proof.At-to))
 	}
 	return nearest
 }
@@ -102,7 +109,8 @@ func omission(omitted []weighedLine) (lines []Line) {
 	return lines
 }
 
-// circumstances returns the faults and elections until the violation. A round with a proof is told from its start.
+// circumstances returns the faults and elections until the violation. A round with a proof is told from its start, unless it has
+// too many actions.
 func (c *incident) circumstances() []weighedLine {
 	whole := *c
 	var rounds []harness.Interval
@@ -115,6 +123,10 @@ func (c *incident) circumstances() []weighedLine {
 	}
 
 	lines := slices.Concat(whole.faultLines(), whole.electionLines())
+	if c.isCrowded() {
+		return lines
+	}
+
 	for i, line := range lines {
 		hasLine := func(round harness.Interval) bool { return round.From <= line.At && line.At < round.To }
 		if slices.ContainsFunc(rounds, hasLine) {
@@ -128,8 +140,13 @@ func (c *incident) faultLines() (lines []weighedLine) {
 	events := sets.Filter(slices.Concat(c.reignEvents(), c.events), func(e event) bool { return e.From <= c.window.To })
 	areFew := len(sets.Filter(events, func(e event) bool { return e.name != "" })) <= faultsToldMax
 	exposed := c.exposedSyncs()
+	overlap := slices.ContainsFunc(c.rounds(), hasStorm)
 
 	for _, e := range events {
+		if overlap {
+			e = e.withEnd()
+		}
+
 		isExposed := slices.ContainsFunc(exposed, func(sync event) bool { return sync.Interval == e.Interval })
 		w := earlier
 		switch {
@@ -173,7 +190,7 @@ func (c *incident) electionLines() (lines []weighedLine) {
 		add(e, e.Node+" leads (inferred)")
 	}
 
-	if len(lines) > 0 && lines[0].At <= c.window.From {
+	if len(lines) > 0 && lines[0].At <= c.window.From && !c.isCrowded() {
 		lines[0].weight = decisive
 	}
 	return lines

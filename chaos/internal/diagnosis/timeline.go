@@ -31,7 +31,7 @@ type timeline struct {
 
 func newTimeline(run Run) *timeline {
 	run.Operations = Settled(run.Operations)
-	t := &timeline{Run: run, events: eventsOf(run.Faults), byID: map[int64]operation{}, byKey: map[string][]operation{}}
+	t := &timeline{Run: run, events: eventsOf(run), byID: map[int64]operation{}, byKey: map[string][]operation{}}
 	t.asked = map[string]bool{}
 	for _, op := range run.Operations {
 		t.asked[op.Node] = true

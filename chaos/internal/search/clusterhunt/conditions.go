@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 )
@@ -76,9 +78,35 @@ func withCrashes(run schedule.Schedule) schedule.Schedule {
 
 		plan := e.Fault.Plan()
 		if len(plan) > 0 {
-			run.Events[i].Fault.Params = maps.Clone(e.Fault.Params)
-			run.Events[i].Fault.Params["plan"] = plan.WithKills().String()
+			run.Events[i].Fault = withPlan(e.Fault, plan.WithKills())
 		}
 	}
 	return run
+}
+
+// withoutActionsOf returns the schedule without the actions that have the effect of one of these types.
+func withoutActionsOf(run schedule.Schedule, kinds known.Faults) schedule.Schedule {
+	isNamed := func(part fault.Fault) bool {
+		return slices.ContainsFunc(kinds, func(kind fault.Kind) bool { return known.Faults{kind}.Within(known.Faults{part.Kind}) })
+	}
+
+	run.Events = slices.Clone(run.Events)
+	for i, e := range run.Events {
+		plan := e.Fault.Plan()
+		if !plan.HasStorm() {
+			continue
+		}
+
+		rest := plan.Without(func(n int, _ chain.Step) bool {
+			return slices.ContainsFunc(withPlan(e.Fault, plan[n:n+1]).Planned(), isNamed)
+		})
+		run.Events[i].Fault = withPlan(e.Fault, rest)
+	}
+	return run
+}
+
+func withPlan(f fault.Fault, plan chain.Plan) fault.Fault {
+	f.Params = maps.Collect(maps.All(f.Params))
+	f.Params["plan"] = plan.String()
+	return f
 }

@@ -15,7 +15,8 @@ import (
 //
 // A wrong answer or a livelock is confirmed at once, because the record of its run proves it. A long wait can come from this machine, so it
 // is repeated alone, and is confirmed if it recurs. It is dismissed if it recurs in none of its tries, and only a repetition that was judged
-// is a try. Replicas that have differed are never dismissed.
+// is a try. Replicas that have differed are never dismissed. A busy machine cannot cause a wait in virtual time, so there it counts even if the
+// hunt ends before its first try.
 //
 // A long wait has an excuse if the machine was overloaded, or if the system does not promise availability. An excused wait confirms
 // nothing. If it recurs alone, it persists. Without the promise, only a system that has not recovered for the final reads has failed, and a
@@ -47,6 +48,14 @@ func (s *searcher) repeat(ctx context.Context, v *Variant) {
 		s.examined(o, v)
 		s.creditLesser(o, v)
 		s.Unlock()
+	}
+}
+
+// trustVirtualTime confirms the long waits that the hunt had no time to repeat. All workers have ended.
+func (s *searcher) trustVirtualTime() {
+	for _, v := range s.variants() {
+		isUnexcused := v.Excuse == "" && !v.first.Interrupted
+		v.VirtualWait = s.Space.Virtual && !v.OnlyOrdinary && !v.Confirmed() && v.Tries == 0 && isUnexcused
 	}
 }
 

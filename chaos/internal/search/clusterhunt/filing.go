@@ -68,6 +68,8 @@ func (s *searcher) belongsTo(v *Variant, o *hunt.Outcome, part findings.Part) bo
 		return false
 	case v.Symptom == findings.ReplicasDiffer && v.Confirmed() && part.OnlyWrongAnswers():
 		return true
+	case o != v.first && o.Run.StormActions() > 0 && findings.MayBreakLog(v.failure) && findings.MayBreakLog(part.Symptoms):
+		return true // a storm is tried in dozens of forms, in which one broken log fails one check after the other
 	}
 
 	nothingNew := len(part.Symptoms.Without(v.AllSymptoms())) == 0

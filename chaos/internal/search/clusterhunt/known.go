@@ -1,6 +1,7 @@
 package clusterhunt
 
 import (
+	"context"
 	"slices"
 
 	"raftlab/chaos/fault"
@@ -42,6 +43,35 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 		o.Excuse = ""
 	}
 	s.knownModels = fault.Union(s.knownModels, []string{s.accepting(o, o.Accepted)})
+}
+
+// retryKnown executes storms again without the faults of the known findings that have accepted their symptoms. Storms have these faults
+// by chance, so another bug may be behind the symptom.
+func (s *searcher) retryKnown(ctx context.Context, first *hunt.Outcome) {
+	if len(first.Accepted) == 0 || !isCrowded(first.Run) {
+		return
+	}
+
+	s.Lock()
+	var named known.Faults
+	for _, f := range s.Summary.Scenarios.Known {
+		if slices.ContainsFunc(first.Accepted, func(symptom failure.Symptom) bool { return f.Covers(symptom, first.Result) }) {
+			named = fault.Union(named, f.Faults)
+		}
+	}
+	isAfforded := s.affordsVariant(first.Elapsed, false)
+	s.Unlock()
+
+	run := withoutActionsOf(first.Run, named)
+	isSmaller := 0 < run.StormActions() && run.StormActions() < first.Run.StormActions()
+	if !isSmaller || !isAfforded || run.Validate() != nil {
+		return
+	}
+	o := s.execute(ctx, hunt.Outcome{Run: run, Model: first.Model, Examines: true})
+
+	s.Lock()
+	defer s.Unlock()
+	s.examined(o, nil)
 }
 
 // noteFaults keeps under which faults a run has shown symptoms of the variant, for the known.yml of the hunt.

@@ -34,7 +34,13 @@ func (s *searcher) measure(ctx context.Context, v *Variant) {
 	for i := range test.Situations { // the run that has found the bug would make a rare one look frequent
 		test.Situations[i].Before = retest.Tally{}
 	}
-	s.trySeeds(ctx, v, &test, runs)
+
+	// With other seeds, whole storms cost much and seldom fail.
+	measured := test
+	if isCrowded(v.first.Run) {
+		measured.Situations = test.Situations[:1]
+	}
+	s.trySeeds(ctx, v, &measured, runs)
 	if test.IsRare() {
 		test.Situations = append(test.Situations, s.measureOtherScenario(ctx, v, test.Symptom)...)
 	}

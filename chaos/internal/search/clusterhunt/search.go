@@ -45,6 +45,7 @@ func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) {
 		}
 
 		s.search(ctx)
+		s.trustVirtualTime()
 		s.merge()
 		s.list.update(s.variants())
 		return nil
@@ -132,6 +133,7 @@ func (s *searcher) work(ctx context.Context) bool {
 		s.count(o)
 		s.adaptToMachine(ctx, o, number)
 		s.retryExcused(ctx, o)
+		s.retryKnown(ctx, o)
 	}
 	return ok
 }

@@ -1,7 +1,6 @@
 package clusterhunt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,10 +9,11 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
@@ -32,6 +32,7 @@ const (
 const (
 	faultlessMax = 6 * time.Second // length of the cheap run that shows whether a variant needs no fault at all
 	commandsMax  = 2               // number of commands that are tried by name
+	killSeeds    = 6               // for a shrunk storm with a kill in place of each power cut
 )
 
 var (
@@ -94,6 +95,9 @@ func (s *shrinking) shrink(ctx context.Context) {
 	if err == nil {
 		err = s.reduce(ctx)
 	}
+	if err == nil && s.smallest.Schedule.StormActions() > 0 {
+		err = s.keepPower(ctx)
+	}
 	if len(s.accepted) > 0 && (err == nil || errors.Is(err, errSpent)) {
 		err = errors.Join(err, s.cutAgain(ctx))
 	}
@@ -124,17 +128,10 @@ func (s *shrinking) conclude(ctx context.Context, err error) {
 
 // untilViolation returns the smallest candidate without what follows its violation, and the time of the violation, which may be zero.
 func (s *shrinking) untilViolation() (schedule.Candidate, time.Duration) {
-	at := s.symptoms.CutAt(s.best.Faults)
-	faults := s.best.Faults
-
-	// A stall has no moment, but a round keeps it by itself for as long as it takes.
-	if round, found := diagnosis.FailedRound(faults, s.symptoms.TimeIn(s.best.Result)); found {
-		at = min(cmp.Or(at, round.To), round.To)
-	}
-
+	at := s.symptoms.EndIn(s.best.Result)
 	c := s.smallest
 	if at > 0 {
-		c.Schedule = c.Schedule.Cut(faults, s.best.ScheduleFrom, at)
+		c.Schedule = c.Schedule.Cut(s.best.Faults, s.best.ScheduleFrom, at)
 	}
 	return c, at
 }
@@ -144,8 +141,7 @@ func (s *shrinking) untilViolation() (schedule.Candidate, time.Duration) {
 // before it.
 func (s *shrinking) cut(ctx context.Context) error {
 	c, at := s.untilViolation()
-	removesFault := len(c.Schedule.Events) < len(s.smallest.Schedule.Events)
-	if !removesFault && s.Space.Virtual && !s.affords(s.best.Elapsed) {
+	if !s.removesFault(c) && s.Space.Virtual && !s.affords(s.best.Elapsed) {
 		return nil
 	}
 
@@ -163,11 +159,19 @@ func (s *shrinking) cut(ctx context.Context) error {
 // cutAgain removes the faults that follow the violation in the smallest run.
 func (s *shrinking) cutAgain(ctx context.Context) (err error) {
 	c, _ := s.untilViolation()
-	if len(c.Schedule.Events) < len(s.smallest.Schedule.Events) {
+	if s.removesFault(c) {
 		_, err = s.run(ctx, c)
 	}
 	return err
 }
+
+func (s *shrinking) removesFault(c schedule.Candidate) bool {
+	smallest := s.smallest.Schedule
+	return len(c.Schedule.Events) < len(smallest.Events) || c.Schedule.StormActions() < smallest.StormActions()
+}
+
+// isCrowded reports whether a run has storms that are not shrunk. Almost any change lets such a run pass, so a pass proves nothing.
+func isCrowded(run schedule.Schedule) bool { return run.StormActions() > chain.FewActions }
 
 // dropAllFaults tries a short run that has only the settings. If that shows the variant, it finds out which of them are needed.
 func (s *shrinking) dropAllFaults(ctx context.Context) error {
@@ -202,14 +206,30 @@ func (s *shrinking) keepPower(ctx context.Context) error {
 	s.Lock()
 	_, mayCrash := s.Summary.Faults[string(fault.Crash)]
 	s.Unlock()
-	if !mayCrash || c.Schedule.Validate() != nil {
+	if !mayCrash || isCrowded(c.Schedule) || c.Schedule.Validate() != nil {
 		return nil
+	}
+
+	// A storm often passes by chance, so it gets further seeds, and proves no need.
+	if c.Schedule.StormActions() > 0 {
+		return s.tryWithSeeds(ctx, c)
 	}
 
 	passed := len(s.passed)
 	_, err := s.try(ctx, c)
 	s.survivesKill = len(s.passed) > passed
 	return err
+}
+
+func (s *shrinking) tryWithSeeds(ctx context.Context, c schedule.Candidate) error {
+	run := c.Schedule
+	for n := range killSeeds {
+		c.Schedule = retest.Reseeded(run, n)
+		if shown, err := s.try(ctx, c); shown || err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // reduce tries the candidates of a Shrinker. The last restart goes first, because the Shrinker would try to keep only the latest faults.
@@ -223,6 +243,10 @@ func (s *shrinking) reduce(ctx context.Context) error {
 	_, at := s.untilViolation()
 	commands := failure.Commands(s.best.Faults, at)
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Quick: true, Commands: commands[:min(len(commands), commandsMax)], Try: s.try}
+	shrinker.Cut = func() schedule.Candidate {
+		cut, _ := s.untilViolation()
+		return cut
+	}
 	_, err := shrinker.Shrink(ctx, s.smallest)
 	return err
 }
@@ -270,7 +294,7 @@ func (s *shrinking) needs(ingredient string) bool {
 // unproven returns the value for Finding.Unproven. The faults count only together: a title with some of them would say that these suffice.
 func (s *shrinking) unproven() (names []string) {
 	run := s.best.Until(s.symptoms)
-	mayBeNeedless := func(ingredient string) bool { return !s.needs(ingredient) }
+	mayBeNeedless := func(ingredient string) bool { return isCrowded(run) || !s.needs(ingredient) }
 
 	faultsUnproven := slices.ContainsFunc(hunt.FaultsOf(run), mayBeNeedless)
 	if faultsUnproven {
@@ -293,7 +317,7 @@ func (s *shrinking) try(ctx context.Context, c schedule.Candidate) (bool, error)
 	granted := !s.Space.Virtual && len(s.tried) < realTriesMin
 	usedUp := !s.Space.Virtual && len(s.tried) >= realTriesMax
 	needed := s.best.Elapsed
-	if s.Space.Virtual {
+	if s.Space.Virtual && !isCrowded(s.smallest.Schedule) {
 		needed += measuresMin * s.best.Elapsed
 	}
 

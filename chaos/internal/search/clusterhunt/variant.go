@@ -83,6 +83,7 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.With = slices.Concat(commandsOf(run), settingsOf(run))
 	v.Unproven = slices.Concat(v.Faults, v.With)
 	v.Promise = hunt.PromiseOf(run, len(o.Nodes))
+	v.StormActions = run.StormActions()
 	v.describeRound(o, symptoms.TimeIn(o.Result))
 
 	v.Model = s.accepting(o, symptoms)

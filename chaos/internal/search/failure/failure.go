@@ -279,6 +279,15 @@ func (f Failure) TimeIn(r verdict.Result) time.Duration {
 	return 0
 }
 
+// EndIn is like CutAt, but also has a time for a stall in a round, which keeps it by itself for as long as it takes.
+func (f Failure) EndIn(r verdict.Result) time.Duration {
+	at := f.CutAt(r.Faults)
+	if round, found := diagnosis.FailedRound(r.Faults, f.TimeIn(r)); found {
+		return min(cmp.Or(at, round.To), round.To)
+	}
+	return at
+}
+
 // Commands returns the names of the commands that a run has begun until a time, the latest first. Zero means the whole run.
 func Commands(faults []fault.Record, until time.Duration) (names []string) {
 	var all []fault.Execution

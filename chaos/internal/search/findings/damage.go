@@ -89,3 +89,13 @@ func (p Part) OnlyComparesReplicas() bool { return len(p.Symptoms.Without(replic
 func (p Part) OnlyWrongAnswers() bool {
 	return !slices.ContainsFunc(p.Symptoms, func(s failure.Symptom) bool { return !isWrongAnswer(s) })
 }
+
+// MayBreakLog reports whether the first symptom is a violation of safety that any bug of elections or replication can cause. A stale read
+// and the last words of a node name a bug of their own.
+func MayBreakLog(symptoms failure.Failure) bool {
+	isStaleRead := func(s failure.Symptom) bool { return s.Diagnosed().Independent() && !s.Diagnosed().Loses() }
+	first := symptoms[0]
+	endsNode := isPanic(first) || first.Check.Name == healed
+
+	return first.Check.Is(verdict.Safety) && !endsNode && !slices.ContainsFunc(symptoms, isStaleRead)
+}

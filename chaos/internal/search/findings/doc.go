@@ -24,6 +24,7 @@
 //
 // A variant stands for each run that has at least its conditions, so such a run is only counted. Shrinking takes conditions away, and
 // Set.Merge then removes the variants for which another one stands. The mildest variant is the example, which the user sees first.
+// A storm has nearly all conditions, so it stays a variant of its own until it is shrunk, unless it shows the same likely cause.
 //
 // Whether a variant counts against the system is another question. Package clusterhunt answers it, and this package only reads the Status.
 package findings

@@ -22,7 +22,10 @@ type Traits struct {
 	Inexact bool // it comes from real time, although the hunt is in virtual time, whose runs repeat exactly
 	Shrunk  bool // shrinking has shown that it needs its faults
 	Harsh   bool // it has a fault that only some systems promise to survive
+	Storm   bool // its run has one
+	Crowded bool // its storms are not shrunk, so they have most of their faults by chance
 
+	Round    []string // the faults and commands of its failed round
 	Symptoms []string // of its run
 	Causes   []string // the names of its likely causes, the likeliest first
 }
@@ -66,16 +69,30 @@ func (t Traits) standsFor(other Traits) bool {
 	lessExact := t.Inexact && !other.Inexact
 	harsher := t.Harsh && !other.Harsh
 
-	return t.decides(other) && t.Within(other.Conditions) && !lessExact && !harsher
+	return t.decides(other) && t.Within(other.Conditions) && t.explainsStorm(other) && !lessExact && !harsher
+}
+
+// explainsStorm is true unless one of two variants has a storm, and may have another bug than the other. A crowded storm has the faults
+// of nearly any bug, so these tell nothing until it is shrunk.
+func (t Traits) explainsStorm(other Traits) bool {
+	switch {
+	case len(t.Faults) == 0, !t.Storm && !other.Storm:
+		return true
+	case other.Crowded:
+		return t.hasCauseOf(other)
+	}
+	return !t.Crowded && len(sets.Intersect(t.Round, other.Round)) == len(t.Round)
+}
+
+func (t Traits) hasCauseOf(other Traits) bool {
+	return len(other.Causes) > 0 && slices.Contains(t.Causes, other.Causes[0])
 }
 
 // hasSameDamage reports whether a variant with a lost write stands for one in which only the replicas differ. It is chance whether a client
 // reads the damaged key.
 func (t Traits) hasSameDamage(other Traits) bool {
 	differsToo := len(sets.Intersect(t.Symptoms, replicaChecks)) > 0
-	sameCause := len(other.Causes) > 0 && slices.Contains(t.Causes, other.Causes[0])
-
-	return differsToo && sameCause && t.standsFor(other)
+	return differsToo && t.hasCauseOf(other) && t.standsFor(other)
 }
 
 // decides reports whether the other variant cannot change the verdict any more. Until then, each long wait needs repetitions of its own.
@@ -107,6 +124,7 @@ func compare(a, b Traits) int {
 		cmp.Compare(b.Status, a.Status),
 		prefer(!a.Inexact, !b.Inexact),
 		prefer(!a.Harsh, !b.Harsh),
+		prefer(!a.Crowded, !b.Crowded),
 		prefer(a.Shrunk, b.Shrunk),
 		prefer(a.Shrunk && len(a.Faults) < len(b.Faults), b.Shrunk && len(b.Faults) < len(a.Faults)),
 	)

@@ -34,9 +34,11 @@ type moment struct {
 }
 
 func momentsOf(event int, f fault.Fault) (moments []moment) {
-	for i, item := range f.Plan() {
+	plan := f.Plan()
+	for i, item := range plan {
 		step, _ := item.Step()
-		if step.Nth > 0 {
+		isChance := step.Timed && len(plan) > chain.FewActions // each seed of such a storm hits other calls
+		if step.Nth > 0 && !isChance {
 			moments = append(moments, moment{fmt.Sprintf("%s:%s@%s-N", step.Does, step.Node, step.At), event, i, step.Nth})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/known"
@@ -35,6 +36,8 @@ type Finding struct {
 	Excuse   Excuse `json:"excuse,omitempty"`   // of the first run
 	Exact    bool   `json:"exact,omitempty"`    // a repetition in virtual time was the same up to the violation
 	Livelock bool   `json:"livelock,omitempty"` // the first run had a flood without progress, which no busy machine can cause
+	// VirtualWait means that the hunt has ended before it could repeat a long wait in virtual time.
+	VirtualWait bool `json:"virtual_wait,omitempty"`
 
 	Faults     []string `json:"faults"` // of the smallest schedule, until the violation: see faultsOf
 	Settings   []string `json:"settings,omitempty"`
@@ -45,6 +48,8 @@ type Finding struct {
 	Unproven []string `json:"unproven,omitempty"`
 	// RoundFaults has the faults and commands of the failed round. The finding may not need all of them.
 	RoundFaults []string `json:"round_faults,omitempty"`
+	// StormActions is the size of the storms of the smallest schedule, until the violation.
+	StormActions int `json:"storm_actions,omitempty"`
 	// SurvivesKill means that a run has passed that had a kill in place of each power cut.
 	SurvivesKill bool `json:"survives_kill,omitempty"`
 
@@ -118,8 +123,14 @@ func (f *Finding) Traits() findings.Traits {
 		Inexact:    f.OnlyOrdinary,
 		Shrunk:     f.faultsProven(),
 		Harsh:      f.Promise != "",
+		Storm:      f.StormActions > 0,
+		Crowded:    f.isCrowded(),
+		Round:      f.RoundFaults,
 	}
 }
+
+// isCrowded reports whether its run has storms that are not shrunk.
+func (f *Finding) isCrowded() bool { return f.StormActions > chain.FewActions }
 
 // Conditions returns what its run had when it failed.
 func (f *Finding) Conditions() findings.Conditions {

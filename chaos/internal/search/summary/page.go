@@ -312,6 +312,9 @@ func (f *Finding) commands() []string {
 			f.fixCommand(f.FirstDir))
 	}
 
+	if f.isCrowded() { // the command that repeats it names the file
+		return slices.Concat(code, send)
+	}
 	return slices.Concat(code, send, []string{"# the schedule"}, strings.Split(strings.TrimSpace(f.Schedule), "\n"))
 }
 

@@ -22,7 +22,7 @@ func (f *Finding) Status() findings.Status {
 	switch {
 	case f.Safety:
 		return findings.Proven
-	case f.Repeated > 0 || f.Livelock:
+	case f.Repeated > 0 || f.Livelock || f.VirtualWait:
 		return findings.Repeated
 	case f.Standing == Unconfirmed:
 		return findings.Open

@@ -42,7 +42,7 @@ func (f *Finding) Subject() string {
 	}
 
 	parts := []string{what}
-	if f.faultsProven() || slices.Contains(f.Faults, string(fault.AtStep)) {
+	if f.faultsProven() || f.isCrowded() || slices.Contains(f.Faults, string(fault.AtStep)) {
 		parts = append(parts, f.faultsText())
 	}
 
@@ -63,6 +63,8 @@ func (f *Finding) faultsText() string {
 		return "after faults at steps, of which none has failed alone yet"
 	case len(f.Entries) == 1:
 		return "after " + f.Entries[0]
+	case f.isCrowded():
+		return "after a storm"
 	case len(f.RoundFaults) > 0:
 		return "after a round with " + humanize.List(f.RoundFaults)
 	case slices.Equal(f.Faults, []string{string(fault.Chain)}):
@@ -120,6 +122,8 @@ func (f *Finding) standing() string {
 		return "The record of the run proves the violation."
 	case f.Safety:
 		return "The record of the run proves the violation; it depends on timing."
+	case f.VirtualWait:
+		return "It counts all the same, because a busy machine cannot cause a wait in virtual time."
 	case f.isPersistent():
 		return "It is no finding, but it prevents a PASS: " + Excuses[cmp.Or(f.Excuse, Overloaded)] + "."
 	case f.IsDismissed():
@@ -169,7 +173,9 @@ func (f *Finding) tries() (sentences []string) {
 	if f.Shrunk != "" {
 		sentences = append(sentences, "Shrunk "+f.Shrunk+".")
 	}
-	if len(f.Unproven) > 0 && f.Step == nil {
+	if f.isCrowded() {
+		sentences = append(sentences, fmt.Sprintf("Its storms have %d actions, and shrinking has not shown which it needs.", f.StormActions))
+	} else if len(f.Unproven) > 0 && f.Step == nil {
 		sentences = append(sentences, "Its run has "+humanize.List(f.Unproven)+", but shrinking has not shown what it needs.")
 	}
 	if f.ShrinkingCut {
@@ -191,7 +197,7 @@ func (f *Finding) advice() (sentences []string) {
 			"Unless you name a model, the hunt goes on with this one.")
 	}
 
-	mayBeNeedless := len(f.Faults) > 1 && !f.faultsProven() || len(f.RoundFaults) > 1
+	mayBeNeedless := len(f.Faults) > 1 && !f.faultsProven() || len(f.RoundFaults) > 1 || f.isCrowded()
 	switch {
 	case !f.needsPromise() || !f.Confirmed():
 	case f.Promise == "durability" && !f.SurvivesKill:

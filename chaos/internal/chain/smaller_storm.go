@@ -1,0 +1,148 @@
+package chain
+
+import (
+	"slices"
+	"time"
+)
+
+// This file edits the storms of a plan for shrinking. The remaining actions keep their order.
+
+// FewActions is the size up to which a failed storm tells which faults matter. A larger one has most of them by chance.
+const FewActions = 12
+
+// aftermath is how long the faults and the load of a storm go on after the moment at which it is cut.
+const aftermath = time.Second
+
+// action returns the zero value for a reign.
+func (p Plan) action(n int) Step {
+	step, _ := p[n].Step()
+	return step
+}
+
+// StormStarts returns the position of the first action of each storm.
+func (p Plan) StormStarts() (starts []int) {
+	for n := range p {
+		if p.action(n).Timed && (n == 0 || !p.action(n-1).Timed) {
+			starts = append(starts, n)
+		}
+	}
+	return starts
+}
+
+// Without returns the plan without some items. Two storms with nothing left between them become one, which has the second after the first.
+func (p Plan) Without(drops func(position int, s Step) bool) (rest Plan) {
+	var offset, end time.Duration
+	for n, item := range p {
+		step := p.action(n)
+		dropped := drops(n, step)
+
+		switch {
+		case dropped && step.Timed:
+		case dropped:
+			offset = end
+		case step.Timed:
+			step.Begins += offset
+			end = max(end, step.Begins+step.Lasts)
+			rest = append(rest, step.Item())
+		default:
+			offset, end = 0, 0
+			rest = append(rest, item)
+		}
+	}
+	return rest
+}
+
+// Until returns what a round has executed of the plan until a time. In virtual time, a run of that part is the same until then.
+func (p Plan) Until(r Round, at time.Duration) (executed Plan) {
+	for n := range min(len(p), len(r.Began), len(r.Met)) {
+		step := p.action(n)
+		leavesTrace := step.AtDisk() || Item{Write, Read, Compact}.Has(step.Does) // it draws random numbers, even in vain
+
+		switch {
+		case r.Began[n] > at:
+		case !step.Timed:
+			executed = append(executed, p[n])
+		case r.Met[n] || leavesTrace:
+			step.Lasts = min(step.Lasts, (at-r.Began[n]).Truncate(10*time.Millisecond)+aftermath)
+			executed = append(executed, step.Item())
+		}
+	}
+	return executed
+}
+
+// Squeezed returns the plan with half as much time between the two most distant starts or ends, and no more between any others.
+// It is nil if that would be less than `least`.
+func (p Plan) Squeezed(least time.Duration) Plan {
+	var most time.Duration
+	for _, start := range p.StormStarts() {
+		times := p.timesFrom(start)
+		for i := range times[1:] {
+			most = max(most, ((times[i+1] - times[i]) / 2).Truncate(10*time.Millisecond))
+		}
+	}
+	if most < least {
+		return nil
+	}
+
+	squeezed := slices.Clone(p)
+	for _, start := range p.StormStarts() {
+		times := p.timesFrom(start)
+		earlier := func(t time.Duration) (sum time.Duration) {
+			for i := range slices.Index(times, t) {
+				sum += min(times[i+1]-times[i], most)
+			}
+			return sum
+		}
+
+		for n := start; n < len(p) && p.action(n).Timed; n++ {
+			step := p.action(n)
+			step.Lasts = earlier(step.Begins+step.Lasts) - earlier(step.Begins)
+			step.Begins = earlier(step.Begins)
+			squeezed[n] = step.Item()
+		}
+	}
+	return squeezed
+}
+
+// timesFrom returns zero, and the starts and ends of the actions of one storm, in order.
+func (p Plan) timesFrom(start int) []time.Duration {
+	times := []time.Duration{0}
+	for n := start; n < len(p) && p.action(n).Timed; n++ {
+		step := p.action(n)
+		times = append(times, step.Begins, step.Begins+step.Lasts)
+	}
+	slices.Sort(times)
+	return times
+}
+
+// UnderEachLeader returns the plan, and for each follower that it names a copy in which this node leads at first. In the middle of a round,
+// any of them may have led.
+func (p Plan) UnderEachLeader() []Plan {
+	plans := []Plan{p}
+	for _, follower := range letters[1:] {
+		swapped := func(node Word) Word {
+			switch node {
+			case letters[0]:
+				return follower
+			case follower:
+				return letters[0]
+			}
+			return node
+		}
+
+		other := slices.Clone(p)
+		isNamed := false
+		for n, item := range p {
+			if step, isStep := item.Step(); isStep {
+				isNamed = isNamed || step.Node == follower || step.At == follower
+				step.Node = swapped(step.Node)
+				step.At = swapped(step.At)
+				other[n] = step.Item()
+			}
+		}
+		if isNamed {
+			plans = append(plans, other)
+		}
+	}
+	return plans
+}

@@ -1,0 +1,24 @@
+package chain
+
+import (
+	"testing"
+	"time"
+)
+
+func TestAnEditOfStormsKeepsTheOrderOfTheirActions(t *testing.T) {
+	plan, err := Parse("power:b+at=1s+for=4s,calm:a,cut:a@b+at=0s+for=1s")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for want, got := range map[string]Plan{
+		"power:b+at=1s+for=4s,cut:a@b+at=5s+for=1s":        plan.Without(func(_ int, s Step) bool { return s.Does == Calm }),
+		"power:b+at=1s+for=2s,calm:a,cut:a@b+at=0s+for=1s": plan.Squeezed(time.Second),
+		"power:a+at=1s+for=4s,calm:b,cut:b@a+at=0s+for=1s": plan.UnderEachLeader()[1],
+		"kill:b+at=1s+for=4s,calm:a,cut:a@b+at=0s+for=1s":  plan.WithKills(),
+	} {
+		if got.String() != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package schedule
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/chain"
+)
+
+// This file makes a run with storms smaller. It has hundreds of actions, of which a handful matter. Any deletion changes the timing of all
+// that follows, so a candidate that has the handful often passes all the same. The search therefore makes several passes, and gives a
+// candidate that comes up again another seed.
+
+const (
+	stormSeeds = 3 // for each candidate
+	// A quick search gives up after so many runs in a row that have passed.
+	stormMissesMax = 40
+	// A pass divides the actions into at most so many rows, each of which it leaves out once.
+	rowsMax = 24
+	gapMin  = 200 * time.Millisecond
+)
+
+// stormSteps begins with the candidates that make all later runs cheap.
+func (s *Shrinker) stormSteps() []reduction {
+	steps := []reduction{
+		{smaller: oneStormAlone, single: true},
+		{smaller: withoutFaults},
+		{smaller: withoutWords, resumes: true},
+		{smaller: withoutRows(3), resumes: true},
+		{smaller: withoutRows(8), resumes: true},
+		{smaller: withoutRows(rowsMax), resumes: true},
+		{smaller: shorterStorms},
+		{smaller: withoutSettings},
+	}
+	if !s.Quick {
+		steps = append(steps, reduction{smaller: withoutNodesOrClients})
+	}
+	return steps
+}
+
+// StormActions returns the size of all plans with a storm. It is zero if the schedule has none.
+func (s Schedule) StormActions() (count int) {
+	for _, e := range s.Events {
+		count += len(e.storms())
+	}
+	return count
+}
+
+// storms returns the plan of an event, unless it has no storm.
+func (e Event) storms() chain.Plan {
+	if plan := e.Fault.Plan(); plan.HasStorm() {
+		return plan
+	}
+	return nil
+}
+
+// withPlans returns the candidate with other plans, by the position of their events. An event with an empty plan is left out.
+func (c Candidate) withPlans(plans map[int]chain.Plan) Candidate {
+	c.Schedule.Events = slices.Clone(c.Schedule.Events)
+	for i, plan := range plans {
+		c.Schedule.Events[i].Fault = withParam(c.Schedule.Events[i].Fault, "plan", plan.String())
+	}
+
+	return c.without(func(i int, _ Event) bool {
+		plan, isChanged := plans[i]
+		return isChanged && len(plan) == 0
+	})
+}
+
+// withoutActions counts the positions through all plans with a storm.
+func (c Candidate) withoutActions(drops func(position int, s chain.Step) bool) Candidate {
+	plans := map[int]chain.Plan{}
+	before := 0
+	for i, e := range c.Schedule.Events {
+		if plan := e.storms(); plan != nil {
+			plans[i] = plan.Without(func(n int, s chain.Step) bool { return drops(before+n, s) })
+			before += len(plan)
+		}
+	}
+	return c.withPlans(plans)
+}
+
+// oneStormAlone returns candidates with only the last storm or the last round, once for each seed. Each earlier round follows, because
+// its damage may show only at the end.
+func oneStormAlone(c Candidate) (smaller []Candidate) {
+	isLast := true
+	for i, e := range slices.Backward(c.Schedule.Events) {
+		plan := e.storms()
+		if plan == nil {
+			continue
+		}
+
+		var plans []chain.Plan
+		if start := slices.Max(plan.StormStarts()); isLast && start > 0 {
+			plans = plan[start:].UnderEachLeader()
+		}
+		if len(plan) < c.Schedule.StormActions() {
+			plans = append(plans, plan)
+		}
+		if isLast {
+			plans = slices.Repeat(plans, stormSeeds)
+		}
+		isLast = false
+
+		isOtherRound := func(n int, other Event) bool { return n != i && other.storms() != nil }
+		for _, alone := range plans {
+			smaller = append(smaller, c.withPlans(map[int]chain.Plan{i: alone}).without(isOtherRound))
+		}
+	}
+	return smaller
+}
+
+// withoutWords returns candidates that lack all actions with one word, the most frequent first.
+func withoutWords(c Candidate) (smaller []Candidate) {
+	counts := map[chain.Word]int{}
+	for _, e := range c.Schedule.Events {
+		for _, item := range e.storms() {
+			step, _ := item.Step()
+			counts[step.Does]++
+		}
+	}
+
+	byCount := func(a, b chain.Word) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) }
+	for _, word := range slices.SortedFunc(maps.Keys(counts), byCount) {
+		if counts[word] > 1 {
+			smaller = append(smaller, c.withoutActions(func(_ int, s chain.Step) bool { return s.Does == word }))
+		}
+	}
+	return smaller
+}
+
+// withoutRows returns candidates that each lack one of so many rows of actions. Most failures need the load, so it goes only alone.
+func withoutRows(rows int) func(Candidate) []Candidate {
+	return func(c Candidate) (smaller []Candidate) {
+		all := c.Schedule.StormActions()
+		if rows < rowsMax && all <= chain.FewActions {
+			return nil
+		}
+
+		size := (all + rows - 1) / rows
+		for from := 0; from < all; from += size {
+			smaller = append(smaller, c.withoutActions(func(n int, s chain.Step) bool {
+				return from <= n && n < from+size && (s.Does != chain.Load || size == 1)
+			}))
+		}
+		return smaller
+	}
+}
+
+// shorterStorms returns candidates with less time between few actions. While there are many, the spare time helps a failure to recur.
+func shorterStorms(c Candidate) (smaller []Candidate) {
+	if c.Schedule.StormActions() > chain.FewActions {
+		return nil
+	}
+
+	for i, e := range c.Schedule.Events {
+		if plan := e.storms().Squeezed(gapMin); plan != nil {
+			smaller = append(smaller, c.withPlans(map[int]chain.Plan{i: plan}))
+		}
+	}
+	return smaller
+}
