@@ -147,6 +147,10 @@ func verifyParts(whole Record, atGate bool, f *Findings) {
 	}
 
 	isStorm := whole.Fault.Plan().HasStorm() // it aims at no situation, so one proven fault suffices
+	if isStorm && len(proven) == 0 {
+		f.unmet = append(f.unmet, "no fault of the storm had an effect")
+	}
+
 	for _, part := range whole.Parts {
 		kind := part.Fault.Kind
 		problem := part.Name() + ": " + part.Evidence.Says

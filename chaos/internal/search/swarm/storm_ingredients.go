@@ -56,8 +56,13 @@ var ingredients = []ingredient{
 	{weather, 30, []string{"throttle:all"}},
 }
 
-// otherTypesPercent is the share of the rounds for each type that only has templates.
-const otherTypesPercent = 10
+// percentOf returns the share of the rounds for a type that only has templates.
+func (d *stormDraft) percentOf(kind fault.Kind) int {
+	if kind == fault.Command && d.hasOwnCommands() {
+		return 50
+	}
+	return 7
+}
 
 // inStorms reports whether a storm can have a type of faults. The others are procedures, which wait for the help of the cluster.
 func inStorms(kind fault.Kind) bool {
@@ -86,7 +91,7 @@ func (d *stormDraft) fittingIngredients() (fitting []ingredient) {
 
 	for _, kind := range slices.Sorted(maps.Keys(d.templates)) {
 		if inStorms(kind) && !slices.Contains(spelt, kind) && kind != fault.Leave && kind != fault.Transfer {
-			add(ingredient{disturbance, otherTypesPercent * max(1, types[kind].weight), spellingsOf(d.templates[kind])})
+			add(ingredient{disturbance, d.percentOf(kind), spellingsOf(d.templates[kind])})
 		}
 	}
 	return fitting
@@ -127,13 +132,13 @@ func kindsIn(spellings ...string) (kinds []fault.Kind) {
 func (d *stormDraft) allowsInStorm(spelling string) bool {
 	allowed, known := d.allowed[spelling]
 	if !known {
-		allowed = d.unfit(sampleOf(spelling), d.nodes) == ""
+		allowed = d.allowsInRound(sampleOf(spelling), d.nodes)
 		d.allowed[spelling] = allowed
 	}
 	return allowed
 }
 
 // mayRestart reports whether an action may cost its node its memory.
-func mayRestart(s chain.Step) bool {
-	return slices.ContainsFunc(kindsIn(s.String()), func(kind fault.Kind) bool { return restarts(fault.Fault{Kind: kind}) })
+func (d *stormDraft) mayRestart(s chain.Step) bool {
+	return slices.ContainsFunc(d.scheduleOf(scenarios.OfPlans(s.String()), 0, d.nodes).Planned(), restarts)
 }

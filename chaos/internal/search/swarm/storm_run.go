@@ -45,7 +45,7 @@ func (s *Space) HasStorms() bool { return len(s.stormClusters()) > 0 }
 // stormClusters returns the smallest first. A fault that Only spells out must keep its target, so it is for no storm.
 func (s *Space) stormClusters() []cluster {
 	fitting := where(s.clusters, func(c cluster) bool {
-		isSelected := func(kind fault.Kind) bool { return inStorms(kind) && !s.speltOut(kind) }
+		isSelected := func(kind fault.Kind) bool { return (inStorms(kind) || kind == fault.Chain) && !s.speltOut(kind) }
 		return slices.ContainsFunc(c.strikes, isSelected) && s.unfit(scenarios.OfPlans("serve:all"), c.nodes) == ""
 	})
 	slices.SortStableFunc(fitting, func(a, b cluster) int { return len(a.nodes) - len(b.nodes) })
@@ -156,8 +156,9 @@ func (d *stormDraft) chooseIngredients(fitting []ingredient, aimed []fault.Kind)
 		}
 	}
 
-	if len(d.chosen[outage])+len(d.chosen[disturbance]) == 0 {
-		aimed = append(aimed, pick(d.r, where(d.strikes, inStorms)))
+	faults := where(fitting, func(i ingredient) bool { return len(kindsIn(i.spellings[0])) > 0 })
+	if len(d.chosen[outage])+len(d.chosen[disturbance]) == 0 && len(faults) > 0 {
+		due = append(due, pick(d.r, faults))
 	}
 	for _, kind := range aimed {
 		for _, i := range fitting {

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+const overlappingFaults = "load:all+every=20ms+at=0s+for=3s,delay:all+delay=5ms+spread=random+at=0s+for=3s,disk-slow:all+delay=5ms+at=0s+for=3s," +
+	"mute:b+at=100ms+for=1s,remove:c+at=200ms,add:c+at=201ms,pause:b+at=300ms,power:b+at=400ms+for=100ms,fail:a@call-2+at=500ms+for=1s," +
+	"cut:a@c+at=1s,calm:a,calm:b"
+
+func TestACorrectStorePassesAStormAndItsSeedRepeatsIt(t *testing.T) {
+	testenv.Long(t)
+	var fingerprints [2]string
+	for n := range fingerprints {
+		code, said := runPlan(t, overlappingFaults, "--system", storeWithClassicBugs)
+		fingerprints[n] = regexp.MustCompile(`fingerprint:? +[0-9a-f]+`).FindString(said)
+		if code != chaos.ExitPass || fingerprints[n] == "" || fingerprints[n] != fingerprints[0] {
+			t.Fatalf("seed 1: got the exit code %d and %q, want PASS and one fingerprint: %s", code, fingerprints, said)
+		}
+	}
+}
+
+func TestAStormReadsAnAcknowledgedWriteAtTheDeposedLeader(t *testing.T) {
+	testenv.Long(t)
+	const onlyWrites = "cut:a+at=0s+for=4s,write:leader+at=3s,write:leader+at=3.1s,write:leader+at=3.2s,write:leader+at=3.3s," +
+		"write:leader+at=3.4s,write:leader+at=3.5s,write:leader+at=3.6s,write:leader+at=3.7s"
+
+	code, said := runPlan(t, onlyWrites, "--system", storeWithClassicBugs, "--node-env", "MISTAKE=local-read")
+	if code != chaos.ExitFail {
+		t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
+	}
+}
+
+func TestAStormWhoseFaultsMetNothingDoesNotPass(t *testing.T) {
+	testenv.Long(t)
+	code, said := runPlan(t, "kill:b@call-500+at=0s+for=100ms", "--system", storeWithClassicBugs)
+	if code != chaos.ExitUnknown || !strings.Contains(said, "no fault of the storm") {
+		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the cause: %s", code, said)
+	}
+}

@@ -1,0 +1,57 @@
+package chain
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestATimedActionIsWrittenAsItWasRead(t *testing.T) {
+	for _, text := range []string{
+		"cut:b@c+at=0s+for=1.5s", "fail:leader@rare-2+at=10ms", "write:a+count=12+at=1s", "load:all+every=40ms+at=0s+for=2s",
+		"delay:all+delay=5ms+jitter=2ms+at=3ms+for=1s",
+	} {
+		plan, err := Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if step, _ := plan[0].Step(); !step.Timed || step.String() != text {
+			t.Errorf("%s has become %#v", text, step)
+		}
+	}
+}
+
+func TestAWrongStormIsRefusedWithItsCause(t *testing.T) {
+	for text, cause := range map[string]string{
+		"cut:b+at=soon":            "at needs a time",
+		"cut:b+at=-1s":             "at needs a time",
+		"cut:b+at=0s+for=11m":      "for needs a time",
+		"cut:b+for=1s":             "needs a time, such as +at=0s",
+		"kill:b@call-1":            "needs a time, such as +at=0s",
+		"kill:b@vote-1+at=0s":      "cannot bring about the moment vote",
+		"cut:b+count=2+at=0s":      "count needs the action write or read",
+		"serve:all+at=0s":          "serve cannot have a time",
+		"add:b+at=0s+for=1s":       "add happens at once",
+		"load:all+at=0s":           "load needs a length",
+		"cut:b+at=2s,kill:b+at=1s": "sort the actions",
+	} {
+		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%s: got the error %v, want %q", text, err, cause)
+		}
+	}
+}
+
+func TestAnActionWithoutATimeSeparatesTwoStorms(t *testing.T) {
+	plan, err := Parse("cut:b+at=1s,kill:c+at=2s,calm:a,cut:b+at=0s")
+	if err != nil || len(plan.leadingStorm()) != 2 {
+		t.Errorf("got the first storm %v, and the error %v", plan.leadingStorm(), err)
+	}
+}
+
+func TestAStormLeavesTwoSureVoters(t *testing.T) {
+	s := &storm{Chain: &Chain{Config: Config{Nodes: []string{"n1", "n2", "n3"}}, latest: statuses{"n1": {Role: "leader"}}}}
+	s.members.changes = map[string]standing{"n3": inDoubt}
+
+	if s.isSensible(Step{Does: Remove}, "n1", "n2") || !s.isSensible(Step{Does: Remove}, "n1", "n3") {
+		t.Error("want only the removal of the node that is in doubt already")
+	}
+}
