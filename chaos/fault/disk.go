@@ -187,12 +187,7 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) (err error) {
 		return err
 	}
 
-	err = atOnce(i.Nodes, "disk of", func(node string) error {
-		if p, err := i.Cluster.Probe(ctx, node); err == nil && p.State == harness.Exited {
-			return nil // startEnded, called below, starts this node with a working disk
-		}
-		return i.Cluster.(harness.Disker).SetDisk(ctx, node, harness.Disk{})
-	})
+	err = atOnce(i.Nodes, "disk of", func(node string) error { return repairDisk(ctx, i.Cluster, node) })
 	if !i.Fault.background() {
 		err = errors.Join(err, b.awaitEnd(ctx, i), startEnded(ctx, i))
 	}
@@ -201,6 +196,25 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) (err error) {
 	}
 	b.after, err = settled(ctx, i)
 	return err
+}
+
+// repairDisk tries again if the disk does not answer, because its node may be starting or ending. A new process gets a working disk.
+func repairDisk(ctx context.Context, c harness.Cluster, node string) error {
+	limited, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	defer cancel()
+
+	var last error
+	missed := poll(limited, "the disk does not answer", func() (bool, error) {
+		if p, err := c.Probe(ctx, node); err == nil && p.State == harness.Exited {
+			return true, nil
+		}
+		last = c.(harness.Disker).SetDisk(ctx, node, harness.Disk{})
+		return last == nil, nil
+	})
+	if missed != nil {
+		return last
+	}
+	return nil
 }
 
 // endTime returns how long a node may need to end after an error of its disk. It is right to end, even if the disk works again by then.
