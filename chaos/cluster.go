@@ -154,7 +154,7 @@ func (p equalNodes) settle(ctx context.Context) {
 		sleep.For(look, left)
 		end()
 	}
-	p.auditMembers(ctx)
+	p.audit(ctx, false)
 	p.stopLoad()
 
 	p.record.Converged = p.converge(ctx)

@@ -111,8 +111,21 @@ func (p *run) awaitRecovered(ctx context.Context, t *scheduledFault) error {
 	bound := p.bounds().Converge
 	defer p.waiting(fmt.Sprintf("all nodes to recover before fault #%d, at most %v", t.Number, bound), p.lastStatuses)()
 
+	lacks := p.unrecovered(ctx, bound)
+	if lacks == "" && len(p.active.now()) == 0 {
+		p.audit(ctx, true)
+		lacks = p.unrecovered(ctx, bound) // a node may have ended during the audit
+	}
+
+	if lacks == "" || ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return fmt.Errorf("not all nodes had recovered within %v: %s", bound, lacks)
+}
+
+// unrecovered waits until each node runs and has caught up, or else returns what is lacking at the bound.
+func (p *run) unrecovered(ctx context.Context, bound time.Duration) (lacks string) {
 	var tracker pending.Tracker
-	var lacks string
 	askUntil(ctx, bound, func() bool {
 		lacks = p.notRunning(ctx)
 		if lacks != "" || p.monitor == nil {
@@ -127,11 +140,7 @@ func (p *run) awaitRecovered(ctx context.Context, t *scheduledFault) error {
 		lacks = describeWaits(tracker.Pending(pending.Demand{Nodes: harness.Names(p.Cluster)}))
 		return lacks == ""
 	})
-
-	if lacks == "" || ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return fmt.Errorf("not all nodes had recovered within %v: %s", bound, lacks)
+	return lacks
 }
 
 // notRunning describes the first node that does not run, if there is one.

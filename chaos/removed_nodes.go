@@ -7,20 +7,12 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
 // This file looks after changes of the members when their faults have ended.
-
-// auditMembers asks whether the last change of each node still holds. The clients must still run.
-func (p *run) auditMembers(ctx context.Context) {
-	ctx, end := p.lastLook(ctx)
-	defer end()
-	operator.Operator{Cluster: p.Cluster, System: p.System, Log: p.commands}.Audit(ctx, harness.Names(p.Cluster)...)
-}
 
 // removedEvery has odd nanoseconds, so that nothing else happens at the same moment.
 const removedEvery = 200*time.Millisecond + 719

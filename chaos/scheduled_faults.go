@@ -192,7 +192,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 	if t.event.When.On == schedule.AtTime && !t.prompt() && !p.active.disturbed(t.Number) {
 		p.awaitProgress(ctx, harness.Names(p.Cluster)...)
 	}
-	if t.Fault.Params["if"] == "recovered" {
+	if awaitsRecovery(t.Fault) {
 		if err := p.awaitRecovered(ctx, t); err != nil {
 			return err
 		}

@@ -29,12 +29,16 @@ func (j *judge) addCommands() {
 	j.warnOfIdleCommands()
 }
 
-// checkMembers compares each view with the command that decides it.
+// checkMembers compares each view with that of its leader, and with the command that decides it.
 func (j *judge) checkMembers(writes load) Check {
 	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Views), "answer") + " of the command member"}
 
 	var warning string
 	for _, v := range j.Commands.Views {
+		if v.Against != "" && j.isCurrent(v, writes) {
+			return j.failMembers(check, v, fmt.Sprintf("%s, and the leader %s said the opposite", statementOf(v), v.Against))
+		}
+
 		command, isDecided := j.Commands.Decisive(v.Node, v.Interval)
 		if !isDecided || !v.Contradicts(command) || !j.isCurrent(v, writes) {
 			continue
@@ -50,15 +54,19 @@ func (j *judge) checkMembers(writes load) Check {
 			continue
 		}
 
-		moment := Moment{Check: checklist.Members, At: v.To, Explanation: linearizability.Explanation{Sentence: sentence}}
-		j.result.Moments = append(j.result.Moments, moment)
-		return check.with(Fail, sentence)
+		return j.failMembers(check, v, sentence)
 	}
 
 	if warning != "" {
 		j.result.Warnings = append(j.result.Warnings, warning)
 	}
 	return check
+}
+
+func (j *judge) failMembers(check Check, v operator.View, sentence string) Check {
+	moment := Moment{Check: checklist.Members, At: v.To, Explanation: linearizability.Explanation{Sentence: sentence}}
+	j.result.Moments = append(j.result.Moments, moment)
+	return check.with(Fail, sentence)
 }
 
 // isCurrent reports whether the witness of a view must have known all earlier changes: its leader has committed a later entry.
@@ -80,6 +88,10 @@ func (j *judge) mayHaveJoined(v operator.View, command operator.Command) bool {
 }
 
 func lossOf(command operator.Command, v operator.View) string {
+	return fmt.Sprintf("%s acknowledged the command %s at %v, but %s", command.At, command.Request, humanize.Duration(command.To), statementOf(v))
+}
+
+func statementOf(v operator.View) string {
 	witness := "the follower " + v.Witness + ", which had caught up,"
 	if v.Leads {
 		witness = "the leader " + v.Witness
@@ -88,8 +100,7 @@ func lossOf(command operator.Command, v operator.View) string {
 	if v.Votes {
 		standing = "a voter"
 	}
-	return fmt.Sprintf("%s acknowledged the command %s at %v, but %s said from %v to %v that %s was %s",
-		command.At, command.Request, humanize.Duration(command.To), witness, humanize.Duration(v.From), humanize.Duration(v.To), v.Node, standing)
+	return fmt.Sprintf("%s said from %v to %v that %s was %s", witness, humanize.Duration(v.From), humanize.Duration(v.To), v.Node, standing)
 }
 
 // checkCommands fails if a command has worked, and then never again. One that has never worked may be sent wrongly by the client.
@@ -98,11 +109,13 @@ func (j *judge) checkCommands(writes load) Check {
 	bound := max(j.Bounds.Client, j.Bounds.Converge)
 
 	for _, tries := range lastTries(j.Commands.Commands) {
-		first := tries[0]
-		last := tries[len(tries)-1]
-		if !j.Commands.WorkedBefore(first) {
+		owed := slices.IndexFunc(tries, j.Commands.WorkedBefore) // a peer may have shown only meanwhile that it works
+		if owed < 0 {
 			continue
 		}
+		tries = tries[owed:]
+		first := tries[0]
+		last := tries[len(tries)-1]
 
 		isOther := func(f fault.Record) bool { return f.Number != first.Fault && f.Done() }
 		for _, calm := range outside(harness.Interval{From: first.From, To: last.To}, merged(timesOf(j.withExits(), isOther))) {
@@ -133,11 +146,12 @@ func answerOf(c operator.Command) string {
 // retryMax is the longest pause between two tries of one effort.
 const retryMax = 6 * time.Second
 
-// lastTries returns each unbroken series of routine commands in vain after which the command has never worked again.
+// lastTries returns each unbroken series of routine commands in vain after which the command has never worked again, or an audit gave up.
 func lastTries(commands []operator.Command) (series [][]operator.Command) {
 	for _, c := range commands {
 		isSame := func(tries []operator.Command) bool {
-			return tries[0].Name == c.Name && (c.Name != operator.Snapshot || tries[0].At == c.At)
+			isOpen := !tries[len(tries)-1].Final
+			return isOpen && tries[0].Name == c.Name && (c.Name != operator.Snapshot || tries[0].At == c.At)
 		}
 		continues := func(tries []operator.Command) bool {
 			last := tries[len(tries)-1]
@@ -184,6 +198,8 @@ func (j *judge) warnOfIdleCommands() {
 
 		if idle >= idleMin && 2*idle > acknowledged {
 			warning := fmt.Sprintf("the command %s had no effect in %d of the %d tries that the store acknowledged", name, idle, acknowledged)
+			j.result.Warnings = append(j.result.Warnings, warning)
+		} else if warning := j.ignoredSnapshots(); name == operator.Snapshot && warning != "" {
 			j.result.Warnings = append(j.result.Warnings, warning)
 		}
 	}

@@ -61,6 +61,8 @@ type Record struct {
 
 	// Commands is empty in runs of b8737008 and earlier.
 	Commands operator.Record `json:"commands,omitzero"`
+	// Audits has the times in which the audit chose the nodes and the operations of the clients.
+	Audits []harness.Interval `json:"audits,omitempty"`
 
 	// These fields are nil if the run ended before the step.
 	Healed    *Healed     `json:"healed,omitempty"`

@@ -159,7 +159,7 @@ func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) 
 	return waits
 }
 
-// clientWaits returns the times between two successes of a client that tries all nodes. In a chain, a client does not choose its node.
+// clientWaits returns the times between two successes of a client that tries all nodes. A chain or an audit chooses the node for it.
 func (p *progress) clientWaits() (waits []wait) {
 	chains := timesOf(p.Faults, func(f fault.Record) bool { return f.Fault.Directs() })
 
@@ -167,7 +167,7 @@ func (p *progress) clientWaits() (waits []wait) {
 		own := p.load.only(func(op *operation) bool { return op.Client == client && !listened(*op) })
 		idle := p.idleIn(own)
 
-		exempt := slices.Concat(p.uncounted, chains)
+		exempt := slices.Concat(p.uncounted, chains, p.Audits)
 		for _, op := range own {
 			if op.Starting { // the client waited for its own program
 				exempt = append(exempt, harness.Interval{From: op.Call, To: endOf(op) + 1})

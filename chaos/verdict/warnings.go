@@ -35,6 +35,7 @@ func (p *progress) warn() {
 		}
 	}
 	p.result.Warnings = append(p.result.Warnings, p.failingCommands()...)
+	p.result.Warnings = append(p.result.Warnings, p.abnormalities()...)
 }
 
 // failuresMin is how often a command must fail. A single failure can follow from an election.

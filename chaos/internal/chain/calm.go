@@ -39,7 +39,12 @@ func (c *Chain) calm(ctx context.Context, node string) bool {
 		return true
 	}
 	c.note(Event{What: Calm, Node: node, Peer: humanize.List(group)})
-	return c.serveHealthy(ctx, c.Nodes)
+
+	served := c.serveHealthy(ctx, c.Nodes)
+	if served {
+		c.auditMembers(ctx)
+	}
+	return served
 }
 
 // awaitDroppedCommands lets TCP deliver the commands that nodes have passed on during a storm, so that the next commit settles them.

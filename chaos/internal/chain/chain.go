@@ -131,6 +131,7 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 		hasLivelock := c.exhausted && c.flooded // a second wait would cost more than the first
 		c.record.Broken = hasLivelock || !c.catchUp(ctx)
 		c.requireInstalls()
+		c.record.Broken = c.record.Broken || !c.auditCommands(ctx)
 		obstacle = c.obstacle()
 	}
 
@@ -231,6 +232,7 @@ func (c *Chain) catchUp(ctx context.Context) bool {
 		c.awaitDroppedCommands(ctx)
 		c.awaitCommands(ctx)
 		c.requireProgress(ctx, c.Nodes) // a new commit decides the fate of all older changes
+		c.auditMembers(ctx)
 		if !c.restoreMembers(ctx) {
 			return false
 		}

@@ -54,10 +54,7 @@ func (c *Chain) requireSnapshotCommand(ctx context.Context, node string) {
 	}
 }
 
-func (c *Chain) snapshotsOnRequest() bool {
-	_, hasMethod := harness.Capability[harness.Snapshotter](c.System)
-	return hasMethod || slices.Contains(harness.Commands(c.System), string(operator.Snapshot))
-}
+func (c *Chain) snapshotsOnRequest() bool { return operator.TakesSnapshots(c.System) }
 
 // leadUntilSnapshot ends the chain if there is none, because further rounds would be as costly, and as useless.
 func (c *Chain) leadUntilSnapshot(ctx context.Context) {

@@ -103,9 +103,9 @@ var all = []Check{
 		Headline: "Two replicas have different data in the end.",
 		FailsIf:  "the own copies of two nodes, which the function `peek` reads, still differ when the time to agree has passed"},
 	{Name: Members, Class: Safety, Excuse: Wrong,
-		Headline: "An acknowledged change of the members was lost.",
+		Headline: "A change of the members was lost, or the nodes disagree on it.",
 		FailsIf: "the leader, or a follower that keeps up, contradicts an acknowledged `add` or `remove` for 10 s while writes " +
-			"succeed, and no other [command](projects.md#commands) can explain it. Needs a status"},
+			"succeed, and no other [command](projects.md#commands) can explain it; or such a voter contradicts its leader. Needs a status"},
 	{Name: ServerErrors, Class: Safety, Excuse: Wrong,
 		Headline: "A node answered with an internal error.",
 		FailsIf:  "an answer reports an internal error"},

@@ -2,11 +2,9 @@ package operator
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -49,29 +47,12 @@ func (o Operator) audit(ctx context.Context, node string) {
 
 	term := seen[leader].Term
 	open := []View{{Witness: leader, Leads: true, Term: term, Node: node}}
-	for _, witness := range slices.Sorted(maps.Keys(seen)) {
-		follows := witness != leader && seen[witness].Term == term
-		if follows && witness != node && seen[witness].Applied > 0 {
+	for _, witness := range followersOf(leader, seen) {
+		if witness != node {
 			open = append(open, View{Witness: witness, Term: term, Node: node})
 		}
 	}
-
-	for {
-		open = o.question(ctx, open, command)
-		if len(open) == 0 {
-			return
-		}
-
-		goal := seen[leader]
-		o.wait(ctx, auditPause)
-		seen = o.statuses(ctx)
-		if ctx.Err() != nil || LatestLeader(seen) != leader || seen[leader].Term != term {
-			return
-		}
-
-		mayBeBehind := func(v View) bool { return !v.Leads && (goal.Applied == 0 || pending.IsBehind(seen[v.Witness], goal)) }
-		open = slices.DeleteFunc(open, mayBeBehind)
-	}
+	o.interview(ctx, seen, open, func(views []View) []View { return o.question(ctx, views, command) })
 }
 
 // question asks each witness once, and returns the views that may still be stale. It records the others.
@@ -83,12 +64,7 @@ func (o Operator) question(ctx context.Context, views []View, command Command) (
 			continue
 		}
 
-		if v.To == 0 || v.Votes != votes {
-			v.From = asked
-		}
-		v.To = o.Log.now()
-		v.Votes = votes
-
+		v.extend(votes, harness.Interval{From: asked, To: o.Log.now()})
 		switch {
 		case !v.Contradicts(command):
 			o.Log.addView(v)

@@ -76,6 +76,18 @@ func (l *Log) update(position int, change func(*Command)) {
 	l.record.Commands[position].To = l.now()
 }
 
+// giveUp marks the latest command with this name.
+func (l *Log) giveUp(name harness.Task) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, c := range slices.Backward(l.record.Commands) {
+		if c.Name == name {
+			l.record.Commands[i].Final = true
+			return
+		}
+	}
+}
+
 func (l *Log) addView(v View) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -5,7 +5,8 @@
 //
 // Send tries once, and Try also looks for the effect of a transfer or a snapshot. Insist and Complete repeat a command as a competent
 // operator does: they wait for a cautious store, and move the leadership away from a leader that does not remove itself. Audit asks the
-// nodes whether the acknowledged changes of the members still hold.
+// nodes whether the acknowledged changes of the members still hold, and AuditAgreement whether they agree with their leader.
+// AuditSnapshots and AuditTransfers try whether these commands work again after a heal.
 package operator
 
 import (
@@ -101,6 +102,11 @@ func (o Operator) performByAdapter(ctx context.Context, r Request) error {
 
 // IsVoter asks a witness. A failure means "no" only if the command works for the witness itself before and after it.
 func (o Operator) IsVoter(ctx context.Context, witness, node string) (bool, error) {
+	return o.isVoterLike(ctx, witness, node, witness)
+}
+
+// isVoterLike tests the command with a node that the witness should know as a voter.
+func (o Operator) isVoterLike(ctx context.Context, witness, node, control string) (bool, error) {
 	ask := func(about string) error {
 		return o.perform(ctx, Request{Name: harness.MemberTask, At: witness, Other: about})
 	}
@@ -109,8 +115,8 @@ func (o Operator) IsVoter(ctx context.Context, witness, node string) (bool, erro
 		if ask(node) == nil {
 			return true, nil
 		}
-		if err := ask(witness); err != nil {
-			return false, fmt.Errorf("the command member failed at %s for this node itself: %w", witness, err)
+		if err := ask(control); err != nil {
+			return false, fmt.Errorf("the command member failed at %s for %s itself: %w", witness, control, err)
 		}
 	}
 	return false, nil

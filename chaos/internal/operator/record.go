@@ -34,6 +34,8 @@ type Command struct {
 	// Outcome is Failed only if the client program has said so. After any other error, the command may take effect at any time.
 	Outcome linearizability.Outcome `json:"outcome"`
 	Error   string                  `json:"error,omitempty"`
+	// Final means that an audit has given up after this try. A later success does not count, because a restart may have caused it.
+	Final bool `json:"final,omitempty"`
 
 	// These fields are for transfers and snapshots. Views show the effect of a change of the members.
 	Before *harness.Status `json:"before,omitempty"` // of the node At
@@ -65,6 +67,10 @@ func (c Command) Resembles(other Command) bool {
 // WorkedBefore reports whether a command like this one had succeeded when it was sent.
 func (r Record) WorkedBefore(c Command) bool {
 	return slices.ContainsFunc(r.Commands, func(earlier Command) bool {
+		isTransfer := earlier.Name == harness.TransferTask && earlier.At != earlier.Other
+		if isTransfer && !c.Acknowledged() { // the store has accepted it even beside faults
+			earlier.Routine = true
+		}
 		return earlier.To <= c.From && earlier.Resembles(c) && !earlier.InVain()
 	})
 }
@@ -78,10 +84,21 @@ type View struct {
 	Term    uint64 `json:"term"`
 	Node    string `json:"node"`
 	Votes   bool   `json:"votes"`
+	// Against is the leader, if it has said the opposite each time, and has listed the witness as a voter.
+	Against string `json:"against,omitempty"`
 
 	// These fields describe the process of Node, if the view contradicts a command.
 	Started time.Duration `json:"started_ns,omitempty"` // zero if it is older than the history
 	Ended   bool          `json:"ended,omitempty"`
+}
+
+// extend adds an answer. If it differs from the last one, the view begins anew.
+func (v *View) extend(votes bool, asked harness.Interval) {
+	if v.To == 0 || v.Votes != votes {
+		v.From = asked.From
+	}
+	v.To = asked.To
+	v.Votes = votes
 }
 
 // Contradicts reports whether the view differs from what a change of the members has demanded.

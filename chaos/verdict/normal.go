@@ -1,0 +1,188 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/operator"
+	"raftlab/harness"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
+
+// This file compares each node after a heal with itself before, and with its peers. Raft promises none of this, so a difference is a warning.
+
+// abnormalities returns at most one warning of each kind.
+func (p *progress) abnormalities() (warnings []string) {
+	if !p.Overload.IsZero() {
+		return nil
+	}
+
+	times := p.healedTimes()
+	for _, find := range []func(harness.Interval) string{p.needlessElections, p.unservingNode, p.stoppedCompaction} {
+		for _, healed := range times {
+			if text := find(healed); text != "" {
+				warnings = append(warnings, text)
+				break
+			}
+		}
+	}
+	return warnings
+}
+
+// healedTimes returns the times after the first fault in which no fault was in force, and no command ran.
+func (p *progress) healedTimes() []harness.Interval {
+	if len(p.spans) == 0 {
+		return nil
+	}
+
+	disturbed := slices.Concat(timesOf(p.withExits(), func(fault.Record) bool { return true }), p.uncounted, p.slowed(), p.notHealed())
+	for _, c := range p.Commands.Commands {
+		disturbed = append(disturbed, harness.Interval{From: c.From, To: c.To + noticedWithin})
+	}
+	return outside(harness.Interval{From: p.spans[0].From, To: whole(true)[0].To}, merged(disturbed))
+}
+
+// needlessElections counts leaders, because the rule of progress judges the campaigns that elect none.
+func (p *progress) needlessElections(healed harness.Interval) string {
+	elections := sets.Filter(p.Observed.Elections, func(e harness.Election) bool { return healed.From+settlesWithin < e.At && e.At < healed.To })
+	if len(elections) < liveness.NeedlessTerms {
+		return ""
+	}
+
+	return fmt.Sprintf("%d elections without a fault in the %v after a heal; see whether each heartbeat still resets the election timer",
+		len(elections), humanize.Duration(elections[len(elections)-1].At-healed.From))
+}
+
+// unservingNode finds a function that has stopped working at one node. Clients that try other nodes hide this from the rule of progress.
+func (p *progress) unservingNode(healed harness.Interval) string {
+	if healed.To-healed.From < liveness.AbnormalFor {
+		return ""
+	}
+
+	inVain := map[string]load{} // by node and function: the operations since the last success
+	for _, op := range p.load {
+		isPlain := liveness.IsWrite(op) || liveness.IsRead(op) || op.Kind == linearizability.CAS || op.Kind == linearizability.Delete
+		if !isPlain || op.Starting || op.Call < healed.From || endOf(op) > healed.To {
+			continue
+		}
+
+		key := op.Node + " " + string(op.Kind)
+		inVain[key] = append(inVain[key], op)
+		if op.Outcome == linearizability.OK {
+			delete(inVain, key)
+		}
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(inVain)) {
+		if text := cmp.Or(p.hangingAtOneNode(inVain[key]), p.failingAtOneNode(inVain[key])); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+func (p *progress) hangs(op *operation) bool {
+	return liveness.Hangs(op, cmp.Or(p.OperationTimeout, OperationMax))
+}
+
+// hangingAtOneNode needs a peer that answers besides the leader, because the followers of some stores let each client wait.
+func (p *progress) hangingAtOneNode(tries load) string {
+	first := len(tries)
+	for first > 0 && p.hangs(tries[first-1]) {
+		first--
+	}
+
+	tries = tries[first:]
+	if !p.standOut(tries, func(op *operation) bool { return !p.hangs(op) }) {
+		return ""
+	}
+	return fmt.Sprintf("after a heal, %s gave no answer to %s, unlike before and unlike its peers", tries[0].Node, describeTries(tries))
+}
+
+func (p *progress) failingAtOneNode(tries load) string {
+	if !p.standOut(tries, func(op *operation) bool { return op.Outcome == linearizability.OK }) {
+		return ""
+	}
+	return fmt.Sprintf("after a heal, %s failed %s, unlike before and unlike its peers; the last error: %s",
+		tries[0].Node, describeTries(tries), humanize.Printable(tries[len(tries)-1].Error))
+}
+
+func describeTries(tries load) string {
+	return fmt.Sprintf("%d calls of %s over %v", len(tries), tries[0].Kind, humanize.Duration(tries.end()-tries[0].Call))
+}
+
+// standOut reports whether the tries of one function at one node are many, although the function was normal there before, and is so at two
+// peers. It must be so in both halves of the time, because otherwise the two may be one leader and its successor.
+func (p *progress) standOut(tries load, isNormal func(*operation) bool) bool {
+	if len(tries) < liveness.AbnormalTries || tries.end()-tries[0].Call < liveness.AbnormalFor {
+		return false
+	}
+
+	first := tries[0]
+	during := harness.Interval{From: first.Call, To: tries.end()}
+	normal := p.load.only(func(op *operation) bool { return op.Kind == first.Kind && !op.Starting && isNormal(op) })
+	nodesIn := func(i harness.Interval) []string {
+		return sets.Filter(p.Nodes, func(node string) bool {
+			return slices.ContainsFunc(normal, func(op *operation) bool { return op.Node == node && i.From <= op.Call && op.Call < i.To })
+		})
+	}
+
+	early := nodesIn(harness.Interval{From: during.From, To: middle(during)})
+	late := nodesIn(harness.Interval{From: middle(during), To: during.To})
+	leadersTookTurns := !p.hangs(first) && (!p.leaderKnown() || liveness.Campaigns(p.Observed, during) > 1)
+	wasNormal := slices.Contains(nodesIn(harness.Interval{To: during.From}), first.Node)
+	return wasNormal && len(sets.Intersect(early, late)) >= 2 && !leadersTookTurns
+}
+
+// stoppedCompaction finds a node that applies entries, and keeps them all.
+func (p *progress) stoppedCompaction(healed harness.Interval) string {
+	for _, node := range p.Nodes {
+		own := p.answersIn(node, healed)
+		if len(own) == 0 {
+			continue
+		}
+
+		last := own[len(own)-1]
+		since := own[slices.IndexFunc(own, func(s harness.Sample) bool { return s.Status.Snapshot == last.Status.Snapshot })]
+		for _, peer := range p.Nodes {
+			taken := snapshotsUpTo(last.Status.Applied, p.answersIn(peer, harness.Interval{From: since.At, To: healed.To}))
+			if taken >= liveness.MissedSnapshots {
+				return fmt.Sprintf("after a heal, %s took no snapshot from index %s to %s, while %s took %d; its log may grow until the disk is full",
+					node, humanize.Thousands(since.Status.Applied), humanize.Thousands(last.Status.Applied), peer, taken)
+			}
+		}
+	}
+	return ""
+}
+
+func (j *judge) answersIn(node string, during harness.Interval) []harness.Sample {
+	return sets.Filter(j.samples[node], func(s harness.Sample) bool { return s.Status != nil && during.From <= s.At && s.At <= during.To })
+}
+
+// snapshotsUpTo counts the new snapshots in the answers of a node.
+func snapshotsUpTo(index uint64, answers []harness.Sample) (count int) {
+	for i := 1; i < len(answers); i++ {
+		if snapshot := answers[i].Status.Snapshot; answers[i-1].Status.Snapshot < snapshot && snapshot <= index {
+			count++
+		}
+	}
+	return count
+}
+
+// ignoredSnapshots warns of a node that has acknowledged its last snapshots, and taken none of them.
+func (j *judge) ignoredSnapshots() string {
+	for _, node := range j.Nodes {
+		tries := sets.Filter(j.Commands.Commands, func(c operator.Command) bool { return c.Name == operator.Snapshot && c.At == node && c.Routine })
+		isExplained := func(c operator.Command) bool { return c.Effect != operator.None }
+		if len(tries) >= idleMin && !slices.ContainsFunc(tries[len(tries)-idleMin:], isExplained) {
+			return node + " acknowledged the command snapshot, but took none any more; this is a bug unless it waits for more entries"
+		}
+	}
+	return ""
+}
