@@ -48,13 +48,17 @@ func (s *Space) nextState(seed uint64) State {
 		return Plain
 	}
 
-	states := []State{Plain, Plain, Damaged}
+	states := []State{Plain, Plain, Plain, Plain, Damaged, Damaged}
 	if s.hasOwnCommands() {
-		states = append(states, InCommand, InCommand, InCommand, InCommand)
+		states = append(states, slices.Repeat([]State{InCommand}, 6)...)
 	}
-	if !s.ShowsSnapshots { // the store may keep more entries than a storm writes
-		states = append(states, Receiving, Receiving)
+
+	// The store may keep more entries than a storm writes. But a flood costs as much as ten other runs.
+	isWorthFlood := s.Age > 0 || slices.Contains(s.Workloads, "watch")
+	if !s.ShowsSnapshots && isWorthFlood {
+		states = append(states, Receiving)
 	}
+
 	isReachable := func(state State) bool { return slices.Contains(c.states, state) }
 	return inTurn(where(states, isReachable), seed, stateStream)[0]
 }
@@ -72,10 +76,31 @@ func (d *draft) nextAim() fault.Kind {
 	isDangerous := func(kind fault.Kind) bool { return slices.Contains(d.rule.dangerous, kind) }
 
 	switch {
-	case !d.DrawsStorms():
+	case !d.besideStorms:
 		return slices.Concat(unproven, all)[0]
-	case d.rule.state == Plain:
+	case d.rule.state == Plain && (len(unproven) > 0 || oneIn(d.r, 2)):
 		return slices.Concat(where(unproven, stormsLack), unproven, where(all, stormsLack), all)[0]
 	}
 	return slices.Concat(where(all, isDangerous), all)[0]
+}
+
+// narrowTemplates leaves to storms the faults that they bring about as well.
+func (d *draft) narrowTemplates() {
+	prefer := func(chosen *[]fault.Fault, wanted func(fault.Fault) bool) {
+		var all []fault.Fault
+		for _, kind := range fault.Union(nil, d.strikes) {
+			all = append(all, where(d.templates[kind], wanted)...)
+		}
+		if len(all) > 0 {
+			*chosen = all
+		}
+	}
+
+	switch d.rule.state {
+	case InCommand: // a command makes its work count by a rename, while most fsyncs are those of the log
+		prefer(&d.setup, func(f fault.Fault) bool { return f.Kind == fault.Command && f.Target == fault.One })
+		prefer(&d.dangerous, func(f fault.Fault) bool { return f.Params["before"] == "rename" || f.Params["after"] == "rename" })
+	case Receiving: // the node keeps its clients and its memory, which must then agree with the snapshot
+		prefer(&d.setup, func(f fault.Fault) bool { return f.Kind == fault.Partition && keepsAway(f) })
+	}
 }

@@ -34,13 +34,14 @@ type draft struct {
 	dangerous []fault.Fault // of one type in stateRule.dangerous
 	aimed     []fault.Fault // of the type whose turn it is
 
-	length      time.Duration // planned time of the faults
-	fixedNode   string        // is in the state in all attempts, so that harm adds up at one node; empty if each attempt has its own
-	flood       bool          // see attempt.receiving
-	waitsLong   bool          // before the closing restart
-	stopsWrites bool          // before the strikes
-	hasReaders  bool          // some clients only read or watch
-	absence     fault.Fault   // keeps a minority away during all attempts; zero in most runs
+	besideStorms bool          // see aims.go
+	length       time.Duration // planned time of the faults
+	fixedNode    string        // is in the state in all attempts, so that harm adds up at one node; empty if each attempt has its own
+	flood        bool          // see attempt.receiving
+	waitsLong    bool          // before the closing restart
+	stopsWrites  bool          // before the strikes
+	hasReaders   bool          // some clients only read or watch
+	absence      fault.Fault   // keeps a minority away during all attempts; zero in most runs
 
 	plan   schedule.Schedule
 	struck []fault.Kind // the types of the strikes in the plan
@@ -62,6 +63,7 @@ func (s *Space) newDraft(seed uint64, c cluster, state State) *draft {
 func (s *Space) DrawTimed(seed uint64) Run {
 	state := s.nextState(seed)
 	d := s.newDraft(seed, s.clusters[0], state)
+	d.besideStorms = s.DrawsStorms()
 
 	needsOldData := state == Damaged
 	isLongRun := seed%5 == 0
@@ -76,7 +78,10 @@ func (s *Space) DrawTimed(seed uint64) Run {
 
 	aim := d.nextAim()
 	d.chooseTemplates(aim)
-	d.flood = state == Receiving && (oneIn(d.r, 4) || s.DrawsStorms())
+	if d.besideStorms {
+		d.narrowTemplates()
+	}
+	d.flood = state == Receiving && (oneIn(d.r, 4) || d.besideStorms)
 	d.fixedNode = d.chooseFixedNode()
 	d.plan.Workload = d.chooseWorkload()
 	d.plan.Settings = s.drawSettings(seed)
@@ -133,9 +138,11 @@ func (d *draft) chooseFixedNode() string {
 
 // chooseVariety decides what the run has beside its strikes.
 func (d *draft) chooseVariety() {
-	d.absence = d.chooseAbsence()
-	d.waitsLong = d.drawsLongWait() && !d.hasAbsence() // an absence has its own wait
-	d.stopsWrites = oneIn(d.variety, 3)
+	if !d.besideStorms { // whose calms have the bare majorities and the long waits
+		d.absence = d.chooseAbsence()
+		d.waitsLong = d.drawsLongWait() && !d.hasAbsence() // an absence has its own wait
+	}
+	d.stopsWrites = oneIn(d.variety, 3) && (!d.besideStorms || d.rule.state != InCommand)
 	d.hasReaders = oneIn(d.variety, 3) && !d.flood
 }
 

@@ -35,7 +35,8 @@ func (d *draft) newEvent(f fault.Fault, at time.Duration) schedule.Event {
 	}
 
 	oneCommand := f.Kind == fault.Command && len(d.Commands) > 1 && quarter < 2 // otherwise all of them in turn
-	if oneCommand && !d.speltOut(f.Kind) {
+	awaitsRename := d.besideStorms && d.rule.state == InCommand                 // which most commands lack
+	if oneCommand && !awaitsRename && !d.speltOut(f.Kind) {
 		e.Fault.Params = maps.Clone(f.Params)
 		e.Fault.Params["name"] = pick(d.r, d.Commands)
 	}

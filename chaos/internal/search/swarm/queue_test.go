@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -92,7 +93,7 @@ func TestBesideStormsTimedRunsHaveOnlyTheStatesThatStormsLack(t *testing.T) {
 		{"defragment", true, []State{InCommand, Damaged, Plain}},
 		{"snapshot", false, []State{Damaged, Plain, Receiving}},
 	} {
-		s := space(t, Subject{Leader: true, Commands: []string{c.command}})
+		s := space(t, Subject{Leader: true, Commands: []string{c.command}, Workloads: []string{"watch"}})
 		s.ShowsSnapshots = c.showsSnapshots
 
 		var got []State
@@ -102,6 +103,23 @@ func TestBesideStormsTimedRunsHaveOnlyTheStatesThatStormsLack(t *testing.T) {
 		slices.Sort(got)
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%+v: the seeds 0 to 11 have the states %q", c, got)
+		}
+	}
+}
+
+func TestBesideStormsTimedRunsInterruptCommandsAndLetStreamsMeetASnapshot(t *testing.T) {
+	s := space(t, Subject{Leader: true, Virtual: true, Commands: []string{"compact", "defragment"}, Workloads: []string{"registers", "watch"}})
+	var all string
+	for seed := range uint64(13) {
+		all += s.DrawTimed(seed).Schedule.String()
+	}
+
+	for _, pattern := range []string{
+		`command \w+ pause=.*\n.* crash \w+ \w+=rename`,
+		`workload watch\n.* rate=1500.*\n.* partition n\d for 12s`,
+	} {
+		if !regexp.MustCompile(pattern).MatchString(all) {
+			t.Errorf("no run of the seeds 0 to 12 matches %s", pattern)
 		}
 	}
 }

@@ -179,6 +179,9 @@ func (a *attempt) receiving() window {
 	slow := fault.Fault{Kind: pick(a.r, []fault.Kind{fault.Delay, fault.DiskSlow}), Target: a.inState()}
 	slow.Params = map[string]string{"delay": pick(a.r, []string{"50ms", "300ms"})}
 	slowed := a.addIfPossible(w.from, 2*w.lasts, slow)
+	if a.besideStorms { // no strike may waste the flood
+		return window{from: back + 2*w.lasts + recent, strikesMax: 1}
+	}
 	if slowed && a.Leader && oneIn(a.r, 3) {
 		w.signal = schedule.WhenSnapshot
 	}

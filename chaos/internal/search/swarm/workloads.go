@@ -14,6 +14,9 @@ func (d *draft) chooseWorkload() string {
 	}
 
 	suited := d.suitedWorkloads()
+	if len(suited) > 0 && d.flood { // floods are too few for turns
+		return suited[0]
+	}
 	if len(suited) > 0 && !oneIn(d.r, 4) {
 		return pick(d.r, suited)
 	}
