@@ -121,7 +121,7 @@ var Dimensions = []Dimension{
 		{Name: "cannot receive", weight: 2, Steps: "deaf:X", not: []string{leader}},
 		{Name: "leader cut", weight: 3, Steps: "cut:a", not: slices.Concat(lagging, []string{leader})},
 		{Name: "leader cannot receive", weight: 1, Steps: "deaf:a", not: slices.Concat(lagging, []string{leader, "it campaigns"}),
-			only: []string{"all heals", "is needed for an election", "all restart", meetsLeader, leaderChain}},
+			only: []string{"all heals", "is needed for an election", meetsLeader, leaderChain}},
 		{Name: withLeader, weight: 6, Steps: "cut:a,cut:X,link:X@a,pile:a", only: []string{newLearner}, not: lagging},
 		{Name: "disk error", weight: 2, Steps: "disk-error:X", spare: true, not: []string{leader}},
 		{Name: "disk delay", weight: 2, Steps: "disk-hang:X", spare: true, not: []string{leader}},
@@ -153,7 +153,6 @@ var Dimensions = []Dimension{
 	{"meanwhile", []*Value{
 		{Name: "nothing", weight: 16, absent: true},
 		{Name: "transfer to it", weight: 3, Steps: "transfer:X"},
-		{Name: "transfer to another", weight: 1, Steps: "transfer:follower"},
 		{Name: "it is added", weight: 5, Steps: "add:X,serve:leader", only: nonVoters, not: atLeader, vote: gainsVote},
 		{Name: "it is demoted", weight: 1, Steps: "learner:X", only: voters, vote: losesVote},
 		{Name: "it is removed", weight: 2, Steps: "remove:X", not: nonMembers, vote: isRemoved},
@@ -202,7 +201,6 @@ var Dimensions = []Dimension{
 			only: []string{"disk delay then", "follower", "nothing"}},
 		{Name: "restarts", weight: 2, Steps: "need:X,cut:leader,restart:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
 		{Name: "loses power", weight: 1, Steps: "need:X,cut:leader,power:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
-		{Name: "all restart", weight: 1, Steps: "heal:all,serve:all,restart:all"},
 		{Name: leaderChain, weight: 3, not: shrinks, vote: needsVote},
 	}},
 }
