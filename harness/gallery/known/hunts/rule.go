@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -22,7 +23,7 @@ type bug struct {
 // A rule that ends with "(also before shrinking)" may fit the first run instead of the smallest. The sources are:
 //
 //	finding   the title, the reason and the symptoms of the finding; with !, also the other symptoms of its run
-//	schedule  its smallest schedule
+//	schedule  its smallest schedule, with the faults that a chain has injected in place of its plan
 //	only      the same, but each fault except latency must match
 //	faults    faults.jsonl of that run
 //	log       the logs of its nodes
@@ -78,6 +79,8 @@ type evidence map[string]string
 
 var (
 	faultLine = regexp.MustCompile(`(?m)^(at|when) .*$`)
+	// chainLines matches a chain, whose plan may go on in further lines.
+	chainLines = regexp.MustCompile(`(?m)^(at|when) .* chain (.*[=,]\n)*.*$`)
 	// background matches the faults that a hunt adds to most runs, so that a disk and a network take time.
 	background = regexp.MustCompile(` (delay|disk-slow|idle) `)
 )
@@ -146,7 +149,27 @@ func (f finding) evidence() (evidence, error) {
 	}
 	lines := strings.Split(e["end"], "\n")
 	e["end"] = strings.Join(lines[max(0, len(lines)-endLines):], "\n")
-	return e, nil
+	return e, e.unfoldChains()
+}
+
+// unfoldChains gives each fault inside a chain a line of the schedule, so that one rule fits a storm, a round and a timed run.
+func (e evidence) unfoldChains() error {
+	if !chainLines.MatchString(e["schedule"]) {
+		return nil
+	}
+	e["schedule"] = chainLines.ReplaceAllString(e["schedule"], "")
+
+	for line := range strings.Lines(e["faults"]) {
+		var record struct{ Parts []struct{ Text string } }
+		err := json.Unmarshal([]byte(line), &record)
+		if err != nil {
+			return fmt.Errorf("faults.jsonl: %w", err)
+		}
+		for _, part := range record.Parts {
+			e["schedule"] += "\nat 0s " + part.Text
+		}
+	}
+	return nil
 }
 
 // fits reports whether the run of the finding shows the bug.

@@ -102,3 +102,19 @@ func TestTheOtherSymptomsOfARunOnlyRuleABugOut(t *testing.T) {
 		}
 	}
 }
+
+func TestARuleSeesTheFaultsThatAStormHasInjected(t *testing.T) {
+	rule, err := parseRule("schedule:crash && only:crash && !schedule:pause")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const storm = "at 100ms chain all plan=\n  kill:b+at=0s,\n  pause:b+at=1s for 100ms\nend 1s\n"
+
+	for parts, want := range map[string]bool{`{"text":"crash n2"}`: true, `{"text":"crash n2"},{"text":"partition n1"}`: false, "": false} {
+		f := finding{Schedule: storm, Run: runWith(t, `{"parts":[`+parts+`]}`)}
+		fits, err := f.fits(bug{rule: rule})
+		if err != nil || fits != want {
+			t.Errorf("with the parts %s: got %t and the error %v", parts, fits, err)
+		}
+	}
+}
