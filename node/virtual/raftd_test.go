@@ -131,6 +131,12 @@ func TestTransactionsWatchesExpiryAndLocksSurviveTheLossOfTheLeader(t *testing.T
 	}
 }
 
+func TestRaftdPassesTheRunsThatSeedsDraw(t *testing.T) {
+	for seed := uint64(1); seed <= 4; seed++ {
+		chaostest.Virtual(t, chaos.Test{System: withCaches(), Backend: raftd(t), Nodes: 3, Schedule: schedule.Schedule{Seed: seed}})
+	}
+}
+
 // The leader ends 2.5 s after the error, because it first tries a transfer, and no other node can be elected without its disk.
 func TestALeaderThatEndsLateAfterADiskErrorIsStartedAgain(t *testing.T) {
 	passes(t, raftkv.New(raftkv.Options{}), `

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -85,13 +86,14 @@ func TestANodeMayExitWhenItsDiskHangs(t *testing.T) {
 	}
 }
 
-func TestGeneratedRoundsFindABugForWhichNoScenarioIsWritten(t *testing.T) {
+func TestRoundsOrStormsFindABugForWhichNoScenarioIsWritten(t *testing.T) {
 	testenv.Long(t)
 	const afterSelfRemoval = `if !add && id == n.id { go func() { panic("the leader removes itself") }() }; allowed :=`
 	store := changedStore(t, "allowed :=", afterSelfRemoval)
 
 	code, said := withSeedOne(t, "hunt", "--system", store, "--faults", "partition,leave", "--until-fail", "--count", "60", "--for", "1h", "--parallel", "1")
-	if code != chaos.ExitFail || !strings.Contains(said, "the leader removes itself") || !strings.Contains(said, "generated rounds") {
+	isGenerated := regexp.MustCompile(`FAIL +\d+ (generated round|storm)`).MatchString(said)
+	if code != chaos.ExitFail || !strings.Contains(said, "the leader removes itself") || !isGenerated {
 		t.Errorf("seed 1: got the exit code %d, want FAIL and the panic: %s", code, said)
 	}
 }
