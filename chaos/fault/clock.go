@@ -57,7 +57,7 @@ func init() {
 	clocks(ClockJump, "sets the clock forward or back, so that timeouts expire early or late",
 		Param{Name: "by", Unit: Signed, Default: "-3s", Min: clockStepMin.String(), Max: "1h",
 			Means: "size of the jump; a negative value sets the clock back"}, nil)
-	clocks(ClockSkew, "sets the clock wrong by a random amount; timeouts do not change",
+	clocks(ClockSkew, "sets the clock wrong by a random or given amount; timeouts do not change",
 		Param{Name: "up-to", Unit: Duration, Default: "5s", Min: clockStepMin.String(), Max: "1h",
 			Means: "largest difference from the correct time, ahead or behind"}, checkSkew)
 	clocks(ClockRate, "makes the clock run fast or slow, which also changes heartbeats and timeouts",

@@ -137,6 +137,7 @@ type Injection struct {
 
 	order chain.Order          // zero unless the fault is a part of a chain
 	trap  containers.ArmedTrap // nil unless that order waits for a disk call
+	down  []string             // the nodes that may have been without a process during such a part
 
 	action Action
 	stops  stops

@@ -232,7 +232,7 @@ func (l *link) Verify(i *Injection, f *Findings) {
 	var sum harness.Passed
 	for _, link := range l.links {
 		passed, found := l.passed[link]
-		if !found {
+		if !found && i.keepsRule(link) {
 			without = append(without, link)
 		}
 		sum = sum.Add(passed)

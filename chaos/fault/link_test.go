@@ -45,6 +45,8 @@ func TestALinkFaultThatIsImpossibleIsRefusedBeforeTheStart(t *testing.T) {
 		{"reset db1", virtual.Backend{}, "in virtual time, faults cannot reset connections"},
 		{"truncate db1 from=clients", virtual.Backend{}, "backend virtual cannot disturb the connections of clients"},
 		{"truncate db1 from=clients", process.Backend{}, ""},
+		{"delay db1 spread=random", process.Backend{}, "cannot spread delays"},
+		{"delay db1 spread=random", virtual.Backend{}, ""},
 		{"reset db1", process.Backend{}, ""},
 		{"dns db1", process.Backend{}, "which faults must not change; use containers"},
 		{"dns db1", virtual.Backend{}, "nodes have no name servers"},
@@ -59,7 +61,8 @@ func TestALinkFaultThatIsImpossibleIsRefusedBeforeTheStart(t *testing.T) {
 	for text, want := range map[string]string{
 		"reorder db1 from=clients": "clients connect through a proxy", "delay db1 from=clients port=80": "to one port", "loss db1 port=70000": "must be from 0 to 65535",
 		"delay db1 from=half": "from=half is none of", "dns db1 delay=3s": "delay=3s has no effect without answer=late",
-		"dns db1 answer=wrong address=db2": "neither an IP address nor the word other", "dns db1 name=[": "not a list of names",
+		"delay db1 jitter=1ms spread=random": "goes neither with jitter",
+		"dns db1 answer=wrong address=db2":   "neither an IP address nor the word other", "dns db1 name=[": "not a list of names",
 	} {
 		if _, err := ParseFault(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: ParseFault returned %v, want an error with %q", text, err, want)

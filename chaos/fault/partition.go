@@ -108,7 +108,7 @@ func (p *partition) Verify(i *Injection, f *Findings) {
 		total += packets
 	}
 	for _, link := range p.links {
-		if _, found := p.dropped[link]; !found {
+		if _, found := p.dropped[link]; !found && i.keepsRule(link) {
 			without = append(without, link)
 		}
 	}
@@ -142,7 +142,7 @@ func (p *partition) verifyAt(i *Injection, f *Findings, node string) {
 			_, found := p.dropped[l]
 			return !found
 		})
-		f.At(node, installed, "the rules at %s were not found", node)
+		f.MetAt(node, installed, "the rules at %s were not found", node)
 	case i.order.Gate != nil:
 		f.MetAt(node, dropping > 0, "no message was sent between %s and %s", node, others(node, silent))
 	default:

@@ -153,6 +153,7 @@ func (p *part) heal(ctx context.Context) error {
 	p.healed.Store(err == nil)
 	p.Unhealed = err != nil
 
+	p.down = p.stage.downDuring(ctx, p)
 	if p.Verify().Outcome != Verified && isMoot && err == nil {
 		p.Evidence = (&Findings{unmet: []string{p.Nodes[0] + " has ended by itself"}}).evidence()
 	}

@@ -61,6 +61,33 @@ func (p *part) hasLostTarget(ctx context.Context) bool {
 	return !p.Fault.MayRestart() || isOrderly || slices.ContainsFunc(p.stage.inForce(), breaksDisk)
 }
 
+// downDuring returns the nodes whose processes have ended, or were in the hands of another fault during a fault of links.
+func (s *stage) downDuring(ctx context.Context, p *part) (down []string) {
+	if p.Fault.Kind.isLocal() {
+		return nil
+	}
+	for _, node := range p.Members {
+		if process, err := p.Cluster.Probe(ctx, node); err == nil && process.State == harness.Exited {
+			down = append(down, node)
+		}
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, other := range s.parts {
+		overlaps := !other.healed.Load() || other.HealedAt > p.From
+		if overlaps && other.Fault.MayRestart() {
+			down = Union(down, other.Nodes)
+		}
+	}
+	return down
+}
+
+// keepsRule reports whether the backend must show a rule for a link. A container loses its rules and their counters when it ends.
+func (i *Injection) keepsRule(l harness.Link) bool {
+	return !slices.Contains(i.down, l.From) && !slices.Contains(i.down, l.To)
+}
+
 func (k Kind) setsClock() bool { return k == ClockSkew || k.Type().Impact.Timers }
 
 // setsDisk reports whether a fault replaces the settings of a simulated disk.

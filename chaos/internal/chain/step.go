@@ -152,7 +152,7 @@ var Moments = []Meaning{
 	{CatchUp, Messages, "the node is healed, and truncates its log, installs a snapshot or appends entries: the Nth disk call"},
 	{Receive, Messages, "the node is healed, has received N times 48 KiB, and has not yet caught up"},
 	{Call, Messages, "in a storm: the Nth next call with which the node changes a file"},
-	{Rare, Messages, "like call, but from the first that is no routine"},
+	{Rare, Messages, "like call, but without those that the node keeps repeating, such as the appends to its log"},
 }
 
 var (

@@ -18,7 +18,7 @@ import (
 type storm struct {
 	*Chain
 	random     *rand.Rand
-	began, end time.Duration // on the clock of the history
+	began, end time.Duration // on the clock of the history; postpone moves them
 
 	agenda []appointment // the earliest first
 	jobs   []*job
@@ -28,12 +28,15 @@ type storm struct {
 type appointment struct {
 	at time.Duration
 	do func()
+	// isSteady marks an operation of the load for all nodes, which is never postponed.
+	isSteady bool
 }
 
 // runStorm returns when the last step has ended. The faults without a length stay in force.
 func (c *Chain) runStorm(ctx context.Context, steps []Step) {
 	c.leaveReigns(ctx)
-	s := &storm{Chain: c, random: rand.New(rand.NewPCG(c.Random.Uint64(), 0)), began: c.now()}
+	began := c.now()
+	s := &storm{Chain: c, random: rand.New(rand.NewPCG(c.Random.Uint64(), 0)), began: began}
 	for _, step := range steps {
 		s.end = max(s.end, s.began+step.Begins+step.Lasts)
 		s.at(s.began+step.Begins, func() {
@@ -54,15 +57,17 @@ func (c *Chain) runStorm(ctx context.Context, steps []Step) {
 	if c.clients.dismissed {
 		c.directClients(ctx)
 	}
-	c.round().Storms = append(c.round().Storms, harness.Interval{From: s.began, To: c.now()})
+	c.round().Storms = append(c.round().Storms, harness.Interval{From: began, To: c.now()})
 }
 
-func (s *storm) at(at time.Duration, do func()) {
+func (s *storm) at(at time.Duration, do func()) { s.enter(appointment{at: at, do: do}) }
+
+func (s *storm) enter(a appointment) {
 	place := len(s.agenda)
-	for place > 0 && s.agenda[place-1].at > at {
+	for place > 0 && s.agenda[place-1].at > a.at {
 		place--
 	}
-	s.agenda = slices.Insert(s.agenda, place, appointment{at, do})
+	s.agenda = slices.Insert(s.agenda, place, a)
 }
 
 // atEndOf does nothing for a step without a length.
@@ -84,6 +89,10 @@ func (s *storm) keepAppointments(ctx context.Context) {
 		next := s.agenda[0]
 		s.agenda = s.agenda[1:]
 		next.do()
+		if s.Cluster.Backend() != "virtual" && !next.isSteady {
+			s.waitForLab(ctx, next.at)
+			now = s.now()
+		}
 	}
 }
 

@@ -30,7 +30,7 @@ func (s *storm) beginLoad(ctx context.Context, step Step) {
 
 		next := s.now() + time.Duration(s.random.ExpFloat64()*float64(step.Every))
 		if next < s.endOf(step) {
-			s.at(next, operate)
+			s.enter(appointment{at: next, do: operate, isSteady: step.Node == AllNodes})
 		}
 	}
 	operate()

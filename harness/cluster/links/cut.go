@@ -109,12 +109,22 @@ func (n *Network) apply(ctx context.Context, plan map[string][]harness.Link, run
 			return nil
 		}
 		a, err := n.agentFor(ctx, node, &mu)
-		if err != nil {
-			return err
+		if err == nil {
+			_, err = a.Run(ctx, append([]string{"cut"}, peers...)...)
 		}
-		_, err = a.Run(ctx, append([]string{"cut"}, peers...)...)
-		return err
+		return n.unlessEnded(ctx, node, err)
 	})
+}
+
+// unlessEnded drops the error of an agent whose node has just ended. Return sets its rules at the next start.
+func (n *Network) unlessEnded(ctx context.Context, node string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if namespace, unknown := n.engine.Namespace(ctx, node); unknown == nil && namespace == "" {
+		return nil
+	}
+	return err
 }
 
 // Heal removes the rules that no other cut needs, and checks that they are gone.

@@ -58,7 +58,7 @@ func (n *Network) Shape(ctx context.Context, links []harness.Link, shape harness
 
 	var mu sync.Mutex
 	nodes := slices.DeleteFunc(slices.Collect(maps.Keys(s.plan)), func(node string) bool { return !running[node] })
-	return s, harness.Parallel(nodes, func(node string) error { return s.begin(ctx, node, &mu) })
+	return s, harness.Parallel(nodes, func(node string) error { return n.unlessEnded(ctx, node, s.begin(ctx, node, &mu)) })
 }
 
 // outside reports whether one end of the link is not in the cluster.

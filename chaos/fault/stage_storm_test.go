@@ -1,0 +1,95 @@
+package fault
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/chain"
+	"raftlab/harness"
+)
+
+// inStorm returns a fault of a storm at n1, whose process has run throughout.
+func inStorm(t *testing.T, text string, a Action) *part {
+	return &part{stage: &stage{}, Injection: Injection{
+		Record: Record{Fault: parse(t, text), Nodes: []string{"n1"}, Members: []string{"n1", "n2"}, Brief: true},
+		Seen:   Observations{Before: probes(running), During: probes(running), After: probes(running)},
+		order:  chain.Order{Step: chain.Step{Timing: chain.Timing{Timed: true}}},
+		action: a,
+	}}
+}
+
+func TestAFaultThatMeetsNothingInAStormIsUnmet(t *testing.T) {
+	for text, action := range map[string]Action{
+		"clock-skew n1": &wallClock{},
+		"clock-jump n1": &changedClock{unreached: true},
+		"command n1":    &command{},
+		"cpu n1":        &cpu{},
+		"memory n1":     &memory{},
+	} {
+		if e := inStorm(t, text, action).Verify(); e.Outcome != Unmet {
+			t.Errorf("%s is %s: %s", text, e.Outcome, e.Says)
+		}
+	}
+}
+
+func TestChanceExplainsAShortDelayOnlyOfFewPackets(t *testing.T) {
+	for _, c := range []struct {
+		params  string
+		packets uint64
+		want    Outcome
+	}{
+		{"jitter=50ms", 3, Unmet}, {"jitter=50ms", certainMin, Indeterminate}, {"jitter=0s", 3, Indeterminate},
+		{"spread=random", 3, Verified}, {"spread=random", certainMin, Indeterminate},
+	} {
+		delay := Delay.Type().New().(*link)
+		delay.links = []harness.Link{{From: "n1", To: "n2"}}
+		delay.passed = map[harness.Link]harness.Passed{
+			delay.links[0]: {Packets: c.packets, Released: c.packets, Held: time.Duration(c.packets) * time.Millisecond},
+		}
+
+		if e := inStorm(t, "delay n1 delay=50ms "+c.params, delay).Verify(); e.Outcome != c.want {
+			t.Errorf("%+v: got %s: %s", c, e.Outcome, e.Says)
+		}
+	}
+}
+
+func TestOnlyTheLinkOfANodeThatWasDownMayLackItsRule(t *testing.T) {
+	for down, want := range map[string]Outcome{"n2": Unmet, "n3": Indeterminate} {
+		p := inStorm(t, "partition n1", &partition{links: []harness.Link{{From: "n1", To: "n2"}}})
+		p.down = []string{down}
+
+		if e := p.Verify(); e.Outcome != want {
+			t.Errorf("without %s, the cut is %s: %s", down, e.Outcome, e.Says)
+		}
+	}
+}
+
+type exitedWith struct {
+	harness.Cluster
+	code int
+}
+
+func (c exitedWith) Probe(context.Context, string) (harness.Probe, error) {
+	return harness.Probe{State: harness.Exited, Exit: c.code}, nil
+}
+
+func TestAKillInAStormDoesNotHideThePanicOfItsNode(t *testing.T) {
+	for code, want := range map[int]bool{0: true, 2: false, killedExit: false} {
+		p := inStorm(t, "crash n1", &crash{})
+		p.Cluster = exitedWith{code: code}
+
+		if got := p.hasLostTarget(t.Context()); got != want {
+			t.Errorf("after the exit code %d, the kill is excused: %v", code, got)
+		}
+	}
+}
+
+func TestAStepOfAClockIsEitherRandomOrWholeSeconds(t *testing.T) {
+	for params, want := range map[string]string{"by=1.5s": "whole seconds", "by=1s up-to=5s": "either by or up-to"} {
+		if _, err := ParseFault("clock-skew n1 " + params); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", params, err, want)
+		}
+	}
+}
