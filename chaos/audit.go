@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
+	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
 
@@ -30,6 +31,7 @@ func (p *run) audit(ctx context.Context, restartFollows bool) {
 		return
 	}
 
+	p.noteUsage()
 	if visit := p.beginVisit(); visit != nil {
 		defer visit.end()
 		visit.examine(ctx)
@@ -76,4 +78,21 @@ func (p *run) awaitWrite(ctx context.Context, use func(context.Context)) (served
 		return served
 	})
 	return served
+}
+
+// noteUsage adds to the record what each node holds now, if the backend can tell.
+func (p *run) noteUsage() {
+	cluster, isMetered := p.Cluster.(containers.Metered)
+	if !isMetered {
+		return
+	}
+
+	now := map[string]containers.Usage{}
+	for _, node := range harness.Names(p.Cluster) {
+		now[node] = cluster.Usage(node)
+	}
+
+	p.active.mu.Lock()
+	defer p.active.mu.Unlock()
+	p.record.Usage = append(p.record.Usage, now)
 }

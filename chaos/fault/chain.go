@@ -141,6 +141,7 @@ func (c *chained) Verify(i *Injection, f *Findings) {
 func verifyParts(whole Record, atGate bool, f *Findings) {
 	var proven, reported []Kind
 	for _, part := range whole.Parts {
+		f.waits = f.waits || part.Evidence.Waits
 		if part.Evidence.Outcome == Verified {
 			proven = append(proven, part.Fault.Kind)
 		}

@@ -135,7 +135,9 @@ func (j *judge) checkCommands(writes load) Check {
 // withoutFault is for the excuses: a fault does not excuse its own commands.
 func (j *judge) withoutFault(number int) *judge {
 	rest := *j
-	rest.Faults = slices.DeleteFunc(slices.Clone(j.Faults), func(f fault.Record) bool { return f.Number == number && !f.Unhealed })
+	rest.Faults = slices.DeleteFunc(slices.Clone(j.Faults), func(f fault.Record) bool {
+		return f.Number == number && !f.Unhealed && !f.Evidence.Waits
+	})
 	return &rest
 }
 

@@ -77,6 +77,10 @@ func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
 }
 
 func TestACommandFailsOnlyIfItHasWorkedAndThenNeverAgain(t *testing.T) {
+	worksAfterAudit := func(j *judge) {
+		j.Commands.Commands[len(j.Commands.Commands)-1].Final = true
+		alsoSent(harness.TransferTask, linearizability.OK, 70, 71)(j)
+	}
 	pause := fault.Record{Number: 2, Fault: fault.Fault{Kind: fault.Pause}, From: 20 * time.Second, To: 30 * time.Second}
 	for name, c := range map[string]struct {
 		change func(*judge)
@@ -85,6 +89,7 @@ func TestACommandFailsOnlyIfItHasWorkedAndThenNeverAgain(t *testing.T) {
 		"it has stopped working":     {func(*judge) {}, Fail},
 		"it never had an effect":     {func(j *judge) { j.Commands.Commands[0].Effect = operator.None }, Pass},
 		"it works again":             {alsoSent(harness.TransferTask, linearizability.OK, 70, 71), Pass},
+		"it works after the audit":   {worksAfterAudit, Fail},
 		"the lab gave up early":      {func(j *judge) { j.Commands.Commands = j.Commands.Commands[:20] }, Pass},
 		"another fault was in force": {func(j *judge) { j.Faults = []fault.Record{pause} }, Pass},
 		"no write succeeded either":  {func(j *judge) { j.History.Operations = nil }, Pass},
@@ -142,6 +147,30 @@ func TestSkippedSnapshotsAreAWarningAndRefusedOnesFail(t *testing.T) {
 		j.addCommands()
 		if j.worst() != want || want == Pass && len(j.result.Warnings) != 1 {
 			t.Errorf("%v: got %+v with the warnings %q, want %s", outcome, j.result.Checks, j.result.Warnings, want)
+		}
+	}
+}
+
+func TestAVoterThatLongContradictsItsLeaderFailsWhateverTheCommandsHaveAnswered(t *testing.T) {
+	for until, want := range map[int]Verdict{35: Pass, 41: Fail} {
+		j := withCommands(commandAboutN3(harness.RemoveTask, linearizability.Unknown, 20, 22))
+		j.Commands.Views = []operator.View{{Interval: fromSecond(30, until), Witness: "n2", Term: 2, Node: "n3", Against: "n1"}}
+
+		j.addCommands()
+		if j.worst() != want {
+			t.Errorf("until %d s: got %+v, want %s", until, j.result.Checks, want)
+		}
+	}
+}
+
+func TestAnEarlierAddWithoutAnAnswerMayStillMakeItsNodeALearner(t *testing.T) {
+	for outcome, want := range map[linearizability.Outcome]Verdict{linearizability.Unknown: Pass, linearizability.Failed: Fail} {
+		j := withCommands(commandAboutN3(harness.AddTask, outcome, 1, 4), commandAboutN3(harness.AddTask, linearizability.OK, 20, 22))
+		j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n2", Term: 2, Node: "n3"}}
+
+		j.addCommands()
+		if j.worst() != want {
+			t.Errorf("%v: got %+v, want %s", outcome, j.result.Checks, want)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/containers"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
 )
@@ -63,6 +64,8 @@ type Record struct {
 	Commands operator.Record `json:"commands,omitzero"`
 	// Audits has the times in which the audit chose the nodes and the operations of the clients.
 	Audits []harness.Interval `json:"audits,omitempty"`
+	// Usage has what each node held before the first fault, and then at each audit.
+	Usage []map[string]containers.Usage `json:"usage,omitempty"`
 
 	// These fields are nil if the run ended before the step.
 	Healed    *Healed     `json:"healed,omitempty"`

@@ -34,8 +34,7 @@ func (p *progress) warn() {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}
 	}
-	p.result.Warnings = append(p.result.Warnings, p.failingCommands()...)
-	p.result.Warnings = append(p.result.Warnings, p.abnormalities()...)
+	p.result.Warnings = slices.Concat(p.result.Warnings, p.failingCommands(), p.abnormalities(), p.leaks())
 }
 
 // failuresMin is how often a command must fail. A single failure can follow from an election.
@@ -113,10 +112,10 @@ func (p *progress) electionStorm() string {
 	return ""
 }
 
-// hadFastClock counts the whole time of a chain that has a fast clock in some span.
+// hadFastClock counts the whole time of a chain that has a fast clock in some span or storm.
 func (p *progress) hadFastClock(at time.Duration) bool {
 	return slices.ContainsFunc(p.Faults, func(f fault.Record) bool {
-		return f.From <= at && at <= f.To && slices.Contains(liveness.Needed(liveness.Parts(f)), liveness.FastClocks)
+		return f.From <= at && at <= f.To && slices.Contains(liveness.Needed(append(liveness.Parts(f), f.Parts...)), liveness.FastClocks)
 	})
 }
 

@@ -54,6 +54,8 @@ func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 		case len(causes) > 0:
 			causes[0].State = Ended
 		case !c.mayHaveEnded(ctx, node):
+			_, isChanged := c.members.changes[node]
+			c.members.refused = c.members.refused || isChanged // to add it again, Heal would start it
 			c.fail(fmt.Errorf("%s has ended by itself", node))
 		case c.members.isListed(node):
 			c.revive(ctx, node)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
@@ -32,10 +33,12 @@ func (c *Chain) requestSnapshots(ctx context.Context, nodes []string) {
 	}
 
 	sender := c.operator()
-	sender.TryMax = callMax
-	ctx, cancel := context.WithTimeout(ctx, callMax)
-	defer cancel()
+	end := time.Now().Add(callMax)
 	for _, node := range nodes {
+		sender.TryMax = time.Until(end)
+		if sender.TryMax <= 0 { // a request at the deadline would race with it, and no seed would repeat the run
+			return
+		}
 		_ = sender.Send(ctx, operator.Request{Name: operator.Snapshot, At: node})
 	}
 }

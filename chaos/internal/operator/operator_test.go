@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +22,7 @@ type store struct {
 	cautious  time.Time    // the end of its refusals
 	forgetful string       // this node knows no removal
 	behind    string
+	stuck     string // these nodes refuse snapshots
 }
 
 func (*store) Nodes() []harness.Node                                   { return []harness.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}} }
@@ -39,7 +41,10 @@ func (s *store) Inspect(_ context.Context, node string) (harness.Status, error) 
 	return status, nil
 }
 
-func (s *store) Snapshot(context.Context, string) error {
+func (s *store) Snapshot(_ context.Context, node string) error {
+	if strings.Contains(s.stuck, node) {
+		return errors.New("in progress")
+	}
 	if s.ignores != Snapshot {
 		s.snapshot++
 	}

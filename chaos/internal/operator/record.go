@@ -125,14 +125,14 @@ func (r Record) Decisive(node string, during harness.Interval) (Command, bool) {
 // mayBeUndoneBy does not trust a refusal, because a deposed leader may refuse a change that is in its log. But the next committed change
 // decides the fate of this entry.
 func (c Command) mayBeUndoneBy(other Command) bool {
-	endedBefore := other.To != 0 && other.To <= c.From
+	mayComeLater := other.To == 0 || other.To > c.From || other.Outcome == linearizability.Unknown
 	adds := c.Name == harness.AddTask
 	if adds != (other.Name == harness.AddTask) {
-		return !endedBefore || other.Outcome == linearizability.Unknown
+		return mayComeLater
 	}
 
 	// Some stores add a node in two steps, the first of which makes it a learner.
-	return adds && !other.Acknowledged() && !endedBefore
+	return adds && !other.Acknowledged() && mayComeLater
 }
 
 func changesMembers(name harness.Task) bool { return name == harness.AddTask || takesVote(name) }

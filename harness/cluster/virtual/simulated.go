@@ -35,3 +35,12 @@ func (c *programs) Arm(node string, t containers.Trap) (containers.ArmedTrap, er
 	}
 	return m.disk.Arm(t), nil
 }
+
+// Usage implements containers.Metered.
+func (c *programs) Usage(node string) containers.Usage {
+	_, p, err := c.running(node)
+	if err != nil {
+		return containers.Usage{}
+	}
+	return p.disk.Usage()
+}

@@ -62,6 +62,10 @@ func (t *Tree) Call(m wire.Message, now int64, reopen func(fd int) (*os.File, er
 			return err
 		})
 	}
+
+	if !t.volumes { // otherwise the IDs are no descriptors
+		t.descriptors.Store(int64(len(t.open)))
+	}
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/internal/virtual/wire"
@@ -34,6 +35,8 @@ type Tree struct {
 	mapped  []*openFile            // by the number of the mapping, minus one
 	shared  []*openFile            // the files that the guest can change through memory
 	copies  map[*attributes]string // the first real path of each file
+
+	descriptors atomic.Int64 // the size of `open`, for other goroutines
 }
 
 // sparse is what a file of a vfs.Mem offers besides vfs.File.
