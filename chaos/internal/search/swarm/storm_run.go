@@ -62,7 +62,7 @@ func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
 	d.rejoins = s.describe(d.nodes).Has(fault.Leave)
 	d.workload = d.chooseWorkload(seed)
 
-	rounds := 2
+	rounds := 1 // in containers, it takes about all the time that a run has for faults
 	if s.Virtual {
 		rounds = 3 + s.Age*d.r.IntN(3)
 	}
