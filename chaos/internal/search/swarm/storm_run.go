@@ -64,7 +64,7 @@ func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
 
 	rounds := 1 // in containers, it takes about all the time that a run has for faults
 	if s.Virtual {
-		rounds = 3 + s.Age*d.r.IntN(3)
+		rounds = 4 + s.Age*d.r.IntN(3)
 	}
 
 	fitting := d.fittingIngredients()
@@ -111,7 +111,7 @@ func (d *stormDraft) drawLoad() schedule.Load {
 		return schedule.Load{Clients: 16, Keys: 16, Rate: 80, Calm: 60}
 	}
 
-	load := schedule.Load{Clients: 36, Keys: pick(d.r, []int{16, 32, 64}), Rate: 100, Calm: 60}
+	load := schedule.Load{Clients: 36, Keys: pick(d.r, []int{16, 24, 40}), Rate: 100, Calm: 60}
 	if oneIn(d.r, 3) {
 		load.ValueSize = pick(d.r, []int{600, 3 << 10, 8 << 10})
 	}
