@@ -66,6 +66,7 @@ func (p *part) answer(ctx context.Context) *chain.Injection {
 	}
 	if p.Fault.Kind.isLocal() {
 		answer.Bars = p.bars
+		answer.Outlasts = outlastsProcess(p.Cluster, p.order.Step)
 	}
 
 	switch action := p.action.(type) {

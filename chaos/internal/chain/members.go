@@ -111,6 +111,8 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 		case !failed && votes != (last.task == harness.AddTask):
 			c.auditChange(ctx, last)
 			continue
+		case votes && !c.hasArrived(ctx, node, group):
+			continue
 		case votes:
 			m.changes[node] = voter
 		case last.task == harness.AddTask: // it may be a learner that the store promotes by itself, as raftd does
@@ -122,6 +124,15 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 		}
 		m.commands = slices.DeleteFunc(m.commands, concerns)
 	}
+}
+
+// hasArrived is false for a node that a storm has added, but that has no log yet, or knows only of its removal. It need not vote.
+func (c *Chain) hasArrived(ctx context.Context, node string, group []string) bool {
+	isEmpty := node == c.named[TheNewNode] && progress(c.latest[node]) == 0
+	if !c.plan.HasStorm() || !isEmpty && !slices.Contains(c.members.expelled, node) {
+		return true
+	}
+	return slices.Contains(group, node) && c.awaitFollowers(ctx, []string{node}, c.elections(1), never)
 }
 
 // auditChange follows an acknowledged change that the leader does not show.

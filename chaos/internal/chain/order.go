@@ -38,6 +38,8 @@ type Injection struct {
 	State  State
 	Cut    []harness.Link
 	MayEnd bool // a correct node may end under the fault
+	// Outlasts is true if the fault holds for the next process of its node too.
+	Outlasts bool
 	// Bars reports whether the fault of a step cannot begin at the same node. It is nil unless this fault is local: see Config.IsLocal.
 	Bars func(Step) bool
 	// Heal ends the fault, and checks its evidence. It can be repeated after an error.

@@ -116,6 +116,7 @@ const (
 	TheLeader  Word = "leader"
 	AFollower  Word = "follower"
 	TheNewNode Word = "new"
+	TheFormer  Word = "former"
 	Followers  Word = "followers"
 	AllNodes   Word = "all"
 )
@@ -132,6 +133,7 @@ var Targets = []Meaning{
 	{"e", 0, "its fourth follower"},
 	{TheLeader, 0, "the node that leads now, or has led last"},
 	{AFollower, 0, "a healthy voter that does not lead; of several, the one with the last letter"},
+	{TheFormer, 0, "the node that a storm has last hit as `leader`, with a fault or a change of its vote"},
 	{TheNewNode, 0, "the node of start:new"},
 	{AllNodes, 0, "all nodes; only with a type of fault, kill, power, restart, fast, throttle, lose, heal, load, read and serve"},
 	{Followers, 0, "like all, but without the node that has led last"},

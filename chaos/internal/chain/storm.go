@@ -22,7 +22,8 @@ type storm struct {
 
 	agenda []appointment // the earliest first
 	jobs   []*job
-	open   batch // the operations without an answer
+	armed  map[string]context.CancelFunc // by node: ends the wait of its latest fault for a disk call
+	open   batch                         // the operations without an answer
 }
 
 type appointment struct {
@@ -36,7 +37,7 @@ type appointment struct {
 func (c *Chain) runStorm(ctx context.Context, steps []Step) {
 	c.leaveReigns(ctx)
 	began := c.now()
-	s := &storm{Chain: c, random: rand.New(rand.NewPCG(c.Random.Uint64(), 0)), began: began}
+	s := &storm{Chain: c, random: rand.New(rand.NewPCG(c.Random.Uint64(), 0)), began: began, armed: map[string]context.CancelFunc{}}
 	for _, step := range steps {
 		s.end = max(s.end, s.began+step.Begins+step.Lasts)
 		s.at(s.began+step.Begins, func() {
@@ -156,6 +157,10 @@ func (s *storm) begin(ctx context.Context, step Step) bool {
 	nodes := s.nodesOf(ctx, step.Node)
 	if len(nodes) == 0 {
 		return false
+	}
+
+	if step.Node == TheLeader && !(Item{Load, Write, Read, Compact}).Has(step.Does) {
+		s.named[TheFormer] = s.leader
 	}
 
 	switch step.Does {

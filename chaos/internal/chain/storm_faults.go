@@ -79,7 +79,9 @@ func (s *storm) beginFault(ctx context.Context, step Step, nodes []string) bool 
 	o := s.complete(Order{Step: step, Nodes: nodes, Seed: s.random.Uint64()})
 	if step.AtDisk() {
 		limit := s.endOf(step) - s.now()
-		o.Meanwhile = func(struck func() bool) { await(ctx, limit, struck) }
+		waiting, disarm := context.WithCancel(ctx)
+		s.armed[nodes[0]] = disarm
+		o.Meanwhile = func(struck func() bool) { await(waiting, limit, struck) }
 	}
 
 	item := s.item()
@@ -103,6 +105,9 @@ func (s *storm) beginFault(ctx context.Context, step Step, nodes []string) bool 
 }
 
 func (s *storm) freeFor(ctx context.Context, step Step, nodes []string) []string {
+	if (step.Does == Kill || step.Does == Power) && !step.AtDisk() {
+		s.disarm(nodes)
+	}
 	nodes = s.idle(nodes)
 	s.requireRunning(ctx, nodes)
 
@@ -110,6 +115,18 @@ func (s *storm) freeFor(ctx context.Context, step Step, nodes []string) []string
 		isBarred := slices.ContainsFunc(hitting(s.local(), []string{node}), func(f *Injection) bool { return f.Bars(step) })
 		return !isBarred && !s.ended(ctx, node)
 	})
+}
+
+// disarm gives up the faults that still wait for a disk call of these nodes.
+func (s *storm) disarm(nodes []string) {
+	for _, node := range nodes {
+		if giveUp, isArmed := s.armed[node]; isArmed {
+			giveUp()
+			delete(s.armed, node)
+			time.Sleep(apart)
+		}
+	}
+	s.collectJobs()
 }
 
 func (s *storm) noteFault(step Step, f *Injection) {
@@ -130,8 +147,13 @@ func (s *storm) endFault(ctx context.Context, f *Injection) {
 	case s.isBusy(f.Nodes[0]):
 		s.at(s.now()+tick, func() { s.endFault(ctx, f) })
 	case f.State == Ended:
-		s.startHeal(ctx, f.Nodes, hitting(s.local(), f.Nodes)...)
-	case !slices.Contains(s.killed(), f.Nodes[0]):
+		ofProcess := sets.Filter(hitting(s.local(), f.Nodes), func(other *Injection) bool { return !other.Outlasts })
+		s.startHeal(ctx, f.Nodes, ofProcess...)
+	case f.Word == Fail: // its disk works again, and a heal would keep further faults away while it waits for an exit
+		if next := s.now() + asking; next < s.end {
+			s.at(next, func() { s.endFault(ctx, f) })
+		}
+	case f.Outlasts, !slices.Contains(s.killed(), f.Nodes[0]):
 		s.startHeal(ctx, f.Nodes, f)
 	}
 }

@@ -83,7 +83,7 @@ func (s *storm) offer(ctx context.Context, e *errand) bool {
 	if e.ReadOf != nil {
 		reserved /= 3
 	}
-	if s.clients.desk.Waiting() <= reserved || slices.Contains(s.killed(), e.Node) {
+	if s.clients.desk.Waiting() <= min(reserved, s.clients.count-1) || slices.Contains(s.killed(), e.Node) {
 		return false
 	}
 

@@ -19,6 +19,7 @@ type storm struct {
 	// keepsMajority is the share of the outages that end older ones, so that the majority moves and is not lost.
 	keepsMajority float64
 
+	started time.Duration // when the new node starts, if it does in this storm
 	steps   []*chain.Step
 	outages []*chain.Step
 }
@@ -29,7 +30,11 @@ var paces = []float64{0.05, 0.2, 0.2, 0.5, 1, 1, 1, 1, 1, 2}
 // drawStorm returns timed actions in their order. It has each of the ingredients `due` at least once.
 func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
 	s := &storm{stormDraft: d, keepsMajority: pick(d.r, []float64{0.5, 0.9, 1})}
-	s.unit = time.Duration(pick(d.r, paces) * float64(min(d.failover, unitMax)))
+	pace := pick(d.r, paces)
+	if !d.directsClients() { // they keep their own pace
+		pace = max(pace, 1)
+	}
+	s.unit = time.Duration(pace * float64(min(d.failover, unitMax)))
 	s.length = s.units(2, float64(8+4*d.Age))
 
 	s.addLoad()
@@ -81,6 +86,9 @@ func (s *storm) arrive(mean time.Duration, add func(at time.Duration)) {
 
 // add fills in a spelling, and returns its actions.
 func (s *storm) add(spelling string, node chain.Word, at, lasts time.Duration) (added []*chain.Step) {
+	if node == chain.TheNewNode && at < s.started {
+		node = s.anyLetter()
+	}
 	peer := s.target()
 	for peer == node {
 		peer = s.target()
@@ -121,6 +129,14 @@ func (s *storm) addOf(role stormRole, spelling string, node chain.Word, at time.
 
 func (s *storm) orLeader(node chain.Word) chain.Word {
 	return pick(s.r, []chain.Word{node, chain.TheLeader})
+}
+
+// later returns the word for the same node after an election.
+func later(node chain.Word) chain.Word {
+	if node == chain.TheLeader {
+		return chain.TheFormer
+	}
+	return node
 }
 
 func isFault(step *chain.Step) bool { return step.Does != chain.Link }
@@ -193,7 +209,7 @@ func (s *storm) addFault(node chain.Word, at time.Duration) {
 		s.addBurst(s.orLeader(node), at+s.soon())
 	}
 	if role == disturbance {
-		s.addRestart(node, at+s.units(0.1, 2))
+		s.addRestart(later(node), at+s.units(0.1, 2))
 	}
 }
 
@@ -242,7 +258,7 @@ func (s *storm) addAftermath(o *chain.Step) {
 		s.addCompaction(o.Begins, end)
 	}
 	if o.Lasts > 0 {
-		s.addReturn(o.Node, end)
+		s.addReturn(later(o.Node), end)
 	}
 }
 

@@ -51,7 +51,9 @@ func (s *storm) addNewcomer(spelling string, at time.Duration) chain.Word {
 		s.add("add:new", s.victim, at, 0)
 	case s.takeSpare():
 		s.victim = chain.TheNewNode
-		s.add(spelling, s.victim, at, 0)
+		s.started = at
+		joins := s.add(spelling, s.victim, at, 0)[1]
+		joins.Begins += s.soon()
 	}
 	return s.victim
 }

@@ -132,7 +132,7 @@ func kindsIn(spellings ...string) (kinds []fault.Kind) {
 func (d *stormDraft) allowsInStorm(spelling string) bool {
 	allowed, known := d.allowed[spelling]
 	if !known {
-		allowed = d.allowsInRound(sampleOf(spelling), d.nodes)
+		allowed = d.allowsInRound(sampleOf(spelling), d.nodes) && isJudgedUnder(d.workload, kindsIn(spelling))
 		d.allowed[spelling] = allowed
 	}
 	return allowed

@@ -129,7 +129,10 @@ func (d *stormDraft) drawRound(fitting []ingredient, aimed []fault.Kind) string 
 	due := d.chooseIngredients(fitting, aimed)
 
 	items := d.drawMembers()
-	for range 1 + d.r.IntN(3) {
+	for n := range 1 + d.r.IntN(3) {
+		if n > 0 && !oneIn(d.r, 5) { // otherwise, the storm meets the bare majority
+			items = append(items, "heal:all")
+		}
 		for _, step := range d.drawStorm(due) {
 			items = append(items, step.String())
 		}

@@ -46,10 +46,14 @@ func (d *draft) suitedWorkloads() []string {
 	return nil
 }
 
-// canJudge reports whether the system has a workload, and its checkers can judge this run. A lease is measured with the clocks of the
-// nodes, so they can say little about it if the clocks are wrong.
+// canJudge reports whether the system has a workload, and its checkers can judge this run.
 func (d *draft) canJudge(workload string) bool {
-	wrongClocks := slices.ContainsFunc(d.kinds(), func(kind fault.Kind) bool { return kind.Type().Impact.Timers })
+	return slices.Contains(d.Workloads, workload) && isJudgedUnder(workload, d.kinds())
+}
+
+// isJudgedUnder is false for leases under wrong clocks, because a lease is measured with the clocks of the nodes.
+func isJudgedUnder(workload string, kinds []fault.Kind) bool {
+	wrongClocks := slices.ContainsFunc(kinds, func(kind fault.Kind) bool { return kind.Type().Impact.Timers })
 	needsClocks := workload == "lock" || workload == "lease"
-	return slices.Contains(d.Workloads, workload) && !(wrongClocks && needsClocks)
+	return !wrongClocks || !needsClocks
 }
