@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/panics"
 	"raftlab/chaos/internal/records"
@@ -84,6 +85,16 @@ var stopsFor = map[fault.Kind]*regexp.Regexp{
 	fault.DiskFilled: panicWith("no space left on device"),
 }
 
+// stopForOneCall has both errors that the action fail can return.
+var stopForOneCall = panicWith("(?:input/output error|no space left on device)")
+
+func stopFor(f fault.Record) *regexp.Regexp {
+	if f.Place.Word == chain.Fail {
+		return stopForOneCall
+	}
+	return stopsFor[f.Fault.Kind]
+}
+
 // The method Panic of the logger zap writes the error only into its entry, and then panics with the bare message. Before the process ends,
 // a few more entries can follow: executeJob in etcd's pkg/schedule recovers, logs the panic, and panics again.
 func panicWith(text string) *regexp.Regexp {
@@ -122,7 +133,7 @@ func withoutRefusals(log []byte, node string, faults []fault.Record) []byte {
 	}
 
 	for _, f := range faults { // only now, because this moves the rest of the log
-		if stop := stopsFor[f.Fault.Kind]; stop != nil && slices.Contains(f.Nodes, node) {
+		if stop := stopFor(f); stop != nil && slices.Contains(f.Nodes, node) {
 			log = withoutStops(log, stop)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 )
 
 func TestOnlyAPanicWithWhichANodeRefusesDamagedFilesIsNoBug(t *testing.T) {
@@ -46,6 +47,17 @@ func TestAPanicForAFailingDiskMayBeLoggedAgainBeforeItEndsTheProcess(t *testing.
 		again + printed:                            true,
 		cause + strings.Repeat(other, 5) + printed: true, // the node has gone on
 	} {
+		if got := fault.ReportsBug.Match(withoutRefusals([]byte(log), "n1", faults)); got != bug {
+			t.Errorf("the log %q reports a bug: %v, want %v", log, got, bug)
+		}
+	}
+}
+
+func TestANodeMayPanicWithEitherErrorOfOneFailedCall(t *testing.T) {
+	faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}, Place: chain.Place{Word: chain.Fail}}}
+
+	for cause, bug := range map[string]bool{"input/output error": false, "no space left on device": false, "nil map": true} {
+		log := "panic: mkdir: " + cause + "\n\ngoroutine 7 [running]:\n"
 		if got := fault.ReportsBug.Match(withoutRefusals([]byte(log), "n1", faults)); got != bug {
 			t.Errorf("the log %q reports a bug: %v, want %v", log, got, bug)
 		}
