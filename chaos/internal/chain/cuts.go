@@ -3,7 +3,6 @@ package chain
 import (
 	"context"
 	"slices"
-	"time"
 
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -87,18 +86,12 @@ func (c *Chain) divide(ctx context.Context, wanted []Order, held func(harness.Li
 	}
 
 	c.end(ctx, obsolete)
-	if c.gate == nil && len(obsolete) > 0 {
-		// TCP doubles its timeout with each retransmission (RFC 6298, §5.5), so the next one can take as long as the link has been cut.
-		c.resent = slices.MaxFunc([]time.Time{c.resent, time.Now().Add(time.Since(c.cutSince))}, time.Time.Compare)
-	}
 	c.hold(ctx, held)
 }
 
 func (c *Chain) orderCut(ctx context.Context, o Order) {
 	if c.gate != nil {
 		o.Gate = c.gate.cut
-	} else if len(c.closed()) == 0 {
-		c.cutSince = time.Now()
 	}
 	c.order(ctx, o)
 }

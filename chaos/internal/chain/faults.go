@@ -3,6 +3,7 @@ package chain
 import (
 	"context"
 	"slices"
+	"time"
 
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -125,6 +126,7 @@ func (c *Chain) order(ctx context.Context, o Order) []*Injection {
 		return nil
 	}
 
+	c.noteOpenLinks()
 	injections, err := c.Inject(ctx, c.complete(o))
 	c.inForce = append(c.inForce, injections...)
 	c.fail(err)
@@ -137,8 +139,28 @@ func (c *Chain) end(ctx context.Context, faults []*Injection) {
 		err := f.Heal(ctx)
 		c.fail(err)
 		if err == nil { // otherwise, Heal tries again
-			c.inForce = sets.Filter(c.inForce, func(other *Injection) bool { return other != f })
+			c.retire(f)
 		}
+	}
+}
+
+// noteOpenLinks precedes each injection, because any type of fault may be the first to cut a link.
+func (c *Chain) noteOpenLinks() {
+	if !slices.ContainsFunc(c.inForce, cutsLinks) {
+		c.cutSince = time.Now()
+	}
+}
+
+func cutsLinks(f *Injection) bool { return len(f.Cut) > 0 }
+
+// retire follows the heal of some faults.
+func (c *Chain) retire(faults ...*Injection) {
+	c.inForce = sets.Filter(c.inForce, func(f *Injection) bool { return !slices.Contains(faults, f) })
+
+	// TCP doubles its timeout with each retransmission (RFC 6298, §5.5), so the next one can take as long as the link has been cut.
+	resent := time.Now().Add(time.Since(c.cutSince))
+	if slices.ContainsFunc(faults, cutsLinks) && resent.After(c.resent) {
+		c.resent = resent
 	}
 }
 

@@ -84,6 +84,7 @@ func (s *storm) beginFault(ctx context.Context, step Step, nodes []string) bool 
 		o.Meanwhile = func(struck func() bool) { await(waiting, limit, struck) }
 	}
 
+	s.noteOpenLinks()
 	item := s.item()
 	var begun []*Injection
 	var err error
@@ -170,7 +171,7 @@ func (s *storm) startHeal(ctx context.Context, occupies []string, faults ...*Inj
 	s.startJob(occupies, heal, func() {
 		s.fail(err)
 		if err == nil {
-			s.inForce = sets.Filter(s.inForce, func(f *Injection) bool { return !slices.Contains(faults, f) })
+			s.retire(faults...)
 		}
 	})
 }
