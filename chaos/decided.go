@@ -170,7 +170,7 @@ func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) 
 	p.describeRules(&r)
 	r.Work = p.traffic.Work(p.zero)
 	if !p.isUnderFault() {
-		p.reviveRemoved(ctx)
+		p.reviveExcused(ctx)
 		r.Healed = p.exited(ctx)
 		if p.Dir.CollectLogs(ctx, p.Cluster) == nil {
 			r.Logged = harness.NamesWithDropped(p.Cluster)
@@ -204,7 +204,7 @@ func (p *run) exited(ctx context.Context) *verdict.Healed {
 
 	h := &verdict.Healed{}
 	for _, node := range nodes {
-		if found[node].State == harness.Exited && !p.commands.ExitedAsRemoved(node, found[node]) {
+		if found[node].State == harness.Exited && !p.commands.ExcusesExit(node, found[node]) {
 			h.Nodes = append(h.Nodes, verdict.Survivor{Node: node, Process: found[node]})
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // survivors reads the state of each node after the last heal.
 func (p *run) survivors(ctx context.Context) *verdict.Healed {
-	p.reviveRemoved(ctx)
+	p.reviveExcused(ctx)
 	nodes := harness.Names(p.Cluster)
 	h := &verdict.Healed{Problems: p.active.unhealed}
 

@@ -45,7 +45,7 @@ type run struct {
 	traffic     traffic.Recorder
 	journal     *fault.Journal
 	commands    *operator.Log
-	reviving    chan struct{} // the lock of reviveRemoved; a wait for a mutex would stop virtual time
+	reviving    chan struct{} // the lock of reviveExcused; a wait for a mutex would stop virtual time
 	load        *harness.Load
 	calmLoad    atomic.Pointer[harness.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor
 	clients     harness.Clients

@@ -302,7 +302,7 @@ func skipped(why error) fault.Evidence {
 // inject injects one fault, heals it, and checks its evidence. If ctx ends, inject heals the fault at once.
 func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	uncancelled := context.WithoutCancel(ctx)
-	p.reviveRemoved(ctx)
+	p.reviveExcused(ctx)
 	preparing := p.recorder.Now()
 	prepared := t.Prepare(uncancelled)
 	t.Seen.HeldBefore = stoppedNodes(p.active.since(preparing, t.Number))

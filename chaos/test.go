@@ -148,7 +148,7 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 	if err == nil {
 		stopWatch := overload.Watch()
 		p.measureFirstElection()
-		stopReviving := p.watchRemoved(ctx)
+		stopReviving := p.watchExits(ctx)
 		undecided, stopJudging := p.untilDecided(ctx)
 		p.runSchedule(undecided)
 		p.settle(ctx)

@@ -188,7 +188,8 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) (err error) {
 	}
 
 	err = atOnce(i.Nodes, "disk of", func(node string) error { return repairDisk(ctx, i.Cluster, node) })
-	if !i.Fault.background() {
+	hidesCrash := i.IsPart() && len(i.Nodes) == 1 && b.hasCrashedUnhurt(ctx, i, i.Nodes[0])
+	if !i.Fault.background() && !hidesCrash {
 		err = errors.Join(err, b.awaitEnd(ctx, i), startEnded(ctx, i))
 	}
 	if err != nil {
@@ -196,6 +197,23 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) (err error) {
 	}
 	b.after, err = settled(ctx, i)
 	return err
+}
+
+// watchdogMin is the shortest fsync for which a node may end itself.
+const watchdogMin = time.Second
+
+// hasCrashedUnhurt reports whether a node has ended in disorder, although its disk has neither refused a call nor held one for long.
+func (b *brokenDisk) hasCrashedUnhurt(ctx context.Context, i *Injection, node string) bool {
+	process, err := i.Cluster.Probe(ctx, node)
+	hasCrashed := err == nil && process.State == harness.Exited && process.Exit > 1 && process.Exit != killedExit
+	if !hasCrashed || i.order.AtDisk() || i.Fault.Kind == DiskHang || i.Fault.Kind == DiskFilled {
+		return false
+	}
+
+	now, err := i.Cluster.(harness.Disker).DiskCounters(ctx, node)
+	before := b.before[node]
+	wasHeld := i.Fault.Kind == DiskSlow && time.Duration(now.HeldMost) >= watchdogMin
+	return err == nil && now.Failed+now.Refused == before.Failed+before.Refused && !wasHeld
 }
 
 // repairDisk tries again if the disk does not answer, because its node may be starting or ending. A new process gets a working disk.
@@ -278,6 +296,8 @@ func killIfStopped(ctx context.Context, i *Injection, node string) error {
 		stopped = i.Fault.Kind == DiskError
 	}
 	if !stopped {
+		process, _ := i.Cluster.Probe(ctx, node) // without an answer, the next probe ends the excuse
+		i.Commands.NoteDiskError(node, process)
 		return nil
 	}
 
@@ -296,6 +316,11 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 		f.Require(read && again && last, "at least one reading of the disk counters of %s failed", node)
 		if !read || !again || !last {
 			continue
+		}
+
+		if i.IsPart() { // a later fault may have had it observed early
+			during.Refused = max(during.Refused, after.Refused)
+			during.Failed = max(during.Failed, after.Failed)
 		}
 
 		f.Require(!during.Unseen, "%s writes files with io_uring, and the fault does not affect these writes", node)

@@ -24,12 +24,25 @@ func (i *Injection) commandParts() []Record {
 			p.HealedAt = p.To
 		}
 
-		if !slices.ContainsFunc(tries, func(c operator.Command) bool { return !c.InVain() }) {
+		if !slices.ContainsFunc(tries, i.wasExecuted) {
 			lacks := Findings{seen: []string{p.Evidence.Says}, unmet: []string{"the store was not seen to execute the command"}}
 			p.Evidence = lacks.evidence()
 		}
 	}
 	return parts
+}
+
+// handOverMax is how long after its answer a transfer may show a new leader.
+const handOverMax = 2 * time.Second
+
+// wasExecuted asks the monitor about a transfer for whose effect nobody has waited.
+func (i *Injection) wasExecuted(c operator.Command) bool {
+	if c.InVain() || c.Name != harness.TransferTask || c.Before != nil || i.Monitor == nil {
+		return !c.InVain()
+	}
+
+	follows := func(e harness.Election) bool { return e.Node != c.At && c.From <= e.At && e.At <= c.To+handOverMax }
+	return slices.ContainsFunc(i.Monitor.Observed().Elections, follows)
 }
 
 // triesOf returns the commands that the item of a part has sent. For the start of a node, these are all that let it join.

@@ -49,6 +49,10 @@ func (j *judge) checkMembers(writes load) Check {
 			warning = sentence + "; this is a bug unless the store promotes a learner by itself"
 			continue
 		}
+		if j.mayHaveSeemedDone(command) {
+			warning = sentence + "; this is a bug unless a node acknowledges a change that its own, stale configuration has already"
+			continue
+		}
 		if v.Votes && j.mayHaveJoined(v, command) {
 			warning = sentence + "; this is a bug unless a node joins by itself when it starts"
 			continue
@@ -74,6 +78,24 @@ func (j *judge) isCurrent(v operator.View, writes load) bool {
 	isDeposed := slices.ContainsFunc(j.Observed.Elections, func(e harness.Election) bool { return e.Term > v.Term && e.At <= v.To })
 	hasCommitted := writes.succeeded(harness.Interval{From: v.From, To: middle(v.Interval)})
 	return v.To-v.From >= operator.StaleMax && hasCommitted && !isDeposed
+}
+
+// mayHaveSeemedDone reports whether the receiver of a change may have seen nothing to do: it has missed another change, or has the same
+// in its log, uncommitted.
+func (j *judge) mayHaveSeemedDone(c operator.Command) bool {
+	leader := c.At
+	for _, e := range j.Observed.Elections {
+		if e.At <= c.To+noticedWithin {
+			leader = e.Node
+		}
+	}
+
+	return slices.ContainsFunc(j.Commands.Commands, func(earlier operator.Command) bool {
+		isEarlierChange := earlier.From < c.From && earlier.Other == c.Other && earlier.Name != harness.TransferTask
+		mayBeMissed := earlier.At != c.At && leader != c.At
+		mayBeUncommitted := earlier.Name == c.Name && earlier.Fault == c.Fault && earlier.Outcome == linearizability.Unknown
+		return isEarlierChange && (mayBeMissed || mayBeUncommitted)
+	})
 }
 
 // joinMax is how long after its start a node may still ask to join.

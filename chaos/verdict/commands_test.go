@@ -45,6 +45,11 @@ func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
 			j.Commands.Commands = append([]operator.Command{commandAboutN3(harness.AddTask, outcome, 1, to)}, j.Commands.Commands...)
 		}
 	}
+	missedAnAdd := func(j *judge) {
+		sentEarlier(linearizability.OK, 2)(j)
+		j.Commands.Commands[0].At = "n2"
+		j.Observed.Elections = []harness.Election{{Term: 2, Node: "n2"}}
+	}
 
 	for name, c := range map[string]struct {
 		change func(*judge)
@@ -60,6 +65,7 @@ func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
 		"an add overlaps it":           {sentEarlier(linearizability.OK, 21), Pass},
 		"a later add was refused":      {alsoSent(harness.AddTask, linearizability.Failed, 23, 24), Pass},
 		"an add still runs":            {alsoSent(harness.AddTask, linearizability.Unknown, 29, 0), Pass},
+		"its node had missed an add":   {missedAnAdd, Pass},
 		"the view is brief":            {func(j *judge) { j.Commands.Views[0].Interval = fromSecond(30, 35) }, Pass},
 		"nothing was committed":        {func(j *judge) { j.History.Operations = j.History.Operations[:30] }, Pass},
 		"the leader was deposed":       {func(j *judge) { j.Observed.Elections = []harness.Election{{Term: 3}} }, Pass},

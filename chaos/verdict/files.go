@@ -64,7 +64,8 @@ func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fa
 
 func hadDiskErrors(node string, faults []fault.Record) bool {
 	return slices.ContainsFunc(fault.Injections(faults...), func(f fault.Record) bool {
-		return stopsFor[f.Fault.Kind] != nil && slices.Contains(f.Nodes, node)
+		wasSpared := f.IsPart() && f.Evidence.Outcome == fault.Unmet // its disk has refused no call
+		return stopsFor[f.Fault.Kind] != nil && slices.Contains(f.Nodes, node) && !wasSpared
 	})
 }
 

@@ -289,7 +289,7 @@ func (c *Chain) Heal(ctx context.Context) error {
 	if c.members.changed() && !c.members.refused {
 		c.fail(c.tryToRestore(ctx, restoreMax))
 	}
-	c.reviveRemoved(ctx)
+	c.reviveExcused(ctx)
 	return c.err
 }
 

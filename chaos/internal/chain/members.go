@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"syscall"
 	"time"
 
 	"raftlab/chaos/internal/liveness/pending"
@@ -144,23 +145,31 @@ func (c *Chain) auditChange(ctx context.Context, cmd *command) {
 	}
 }
 
-// mayHaveEnded reports whether a change of the members excuses an exit of the node, in this round or after an earlier one.
+// mayHaveEnded reports whether a change of the members or an earlier disk error excuses an exit of the node.
 func (c *Chain) mayHaveEnded(ctx context.Context, node string) bool {
-	return slices.Contains(c.members.mayEnd, node) || c.exitedAsRemoved(ctx, node)
+	if !slices.Contains(c.members.mayEnd, node) {
+		return c.hasExcusedExit(ctx, node)
+	}
+
+	process, err := c.Cluster.Probe(ctx, node)
+	return err != nil || !slices.Contains(crashSignals, syscall.Signal(process.Exit-128))
 }
 
-func (c *Chain) exitedAsRemoved(ctx context.Context, node string) bool {
-	if !c.Operator.Log.WasRemoved(node) {
+// crashSignals lacks SIGABRT, with which a program may end on purpose. The check of the logs finds a failed assertion.
+var crashSignals = []syscall.Signal{syscall.SIGSEGV, syscall.SIGILL, syscall.SIGFPE}
+
+func (c *Chain) hasExcusedExit(ctx context.Context, node string) bool {
+	if !c.Operator.Log.MayExit(node) {
 		return false
 	}
 	process, err := c.Cluster.Probe(ctx, node)
-	return err == nil && c.Operator.Log.ExitedAsRemoved(node, process)
+	return err == nil && c.Operator.Log.ExcusesExit(node, process)
 }
 
-// reviveRemoved starts the nodes that have exited although they are members again.
-func (c *Chain) reviveRemoved(ctx context.Context) {
+// reviveExcused starts the nodes that have exited although they are members again.
+func (c *Chain) reviveExcused(ctx context.Context) {
 	for _, node := range c.Nodes {
-		if c.exitedAsRemoved(ctx, node) {
+		if c.hasExcusedExit(ctx, node) {
 			c.revive(ctx, node)
 		}
 	}

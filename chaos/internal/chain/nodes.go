@@ -3,6 +3,7 @@ package chain
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -47,17 +48,19 @@ func (c *Chain) running(ctx context.Context, nodes []string) []string {
 // requireRunning ends the chain if a node has ended by itself. A restart would hide this from the checks.
 func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 	for _, node := range without(nodes, c.killed()...) {
-		causes := sets.Filter(hitting(c.inForce, []string{node}), func(f *Injection) bool { return f.MayEnd })
+		if !c.ended(ctx, node) {
+			continue
+		}
+		causes := sets.Filter(hitting(c.inForce, []string{node}), func(f *Injection) bool { return f.ExcusesExit != nil && f.ExcusesExit(ctx, node) })
 
 		switch {
-		case !c.ended(ctx, node):
 		case len(causes) > 0:
 			causes[0].State = Ended
 		case !c.mayHaveEnded(ctx, node):
 			_, isChanged := c.members.changes[node]
 			c.members.refused = c.members.refused || isChanged // to add it again, Heal would start it
 			c.fail(fmt.Errorf("%s has ended by itself", node))
-		case c.members.isListed(node):
+		case c.members.isListed(node), !slices.Contains(c.members.mayEnd, node):
 			c.revive(ctx, node)
 		}
 	}
@@ -73,6 +76,7 @@ func (c *Chain) revive(ctx context.Context, node string) {
 	if !c.ended(ctx, node) {
 		return
 	}
+	c.Operator.Log.NoteStart(node)
 	err := c.Cluster.Start(ctx, node)
 	if err != nil {
 		c.fail(fmt.Errorf("start %s: %w", node, err))

@@ -31,13 +31,14 @@ type Order struct {
 
 // Injection is the answer to an Order.
 type Injection struct {
-	Word   Word
-	Name   string // of the fault, as in a schedule
-	Nodes  []string
-	Peers  []string // as in the Order
-	State  State
-	Cut    []harness.Link
-	MayEnd bool // a correct node may end under the fault
+	Word  Word
+	Name  string // of the fault, as in a schedule
+	Nodes []string
+	Peers []string // as in the Order
+	State State
+	Cut   []harness.Link
+	// ExcusesExit reports whether a correct node may have ended under the fault. It may be nil.
+	ExcusesExit func(ctx context.Context, node string) bool
 	// Outlasts is true if the fault holds for the next process of its node too.
 	Outlasts bool
 	// Bars reports whether the fault of a step cannot begin at the same node. It is nil unless this fault is local: see Config.IsLocal.

@@ -18,10 +18,13 @@ type Log struct {
 	mu      sync.Mutex
 	record  Record
 	removed map[string]time.Duration // by node: when its removal was last asked for
+	hurt    map[string]harness.Probe // by node: the process that has outlived an error of its disk
 }
 
 // NewLog takes the zero point of the history.
-func NewLog(zero time.Time) *Log { return &Log{zero: zero, removed: map[string]time.Duration{}} }
+func NewLog(zero time.Time) *Log {
+	return &Log{zero: zero, removed: map[string]time.Duration{}, hurt: map[string]harness.Probe{}}
+}
 
 // Record includes the commands that still run, with an unknown outcome. The log may be nil.
 func (l *Log) Record() Record {
@@ -92,34 +95,4 @@ func (l *Log) addView(v View) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.record.Views = append(l.record.Views, v)
-}
-
-// WasRemoved reports whether the store was ever asked to remove a node. The log may be nil.
-func (l *Log) WasRemoved(node string) bool {
-	_, removed := l.removal(node)
-	return removed
-}
-
-func (l *Log) removal(node string) (at time.Duration, removed bool) {
-	if l == nil {
-		return 0, false
-	}
-
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	at, removed = l.removed[node]
-	return at, removed
-}
-
-// fatalExitMax is how long the exit code 1 can follow from a removal. Many bugs end a node with this code too.
-const fatalExitMax = 5 * time.Second
-
-// ExitedAsRemoved reports whether a process has ended as a removed node may. It can be a member again by then, because it shuts down
-// slowly, or applies its removal late.
-func (l *Log) ExitedAsRemoved(node string, process harness.Probe) bool {
-	at, removed := l.removal(node)
-	if !removed || process.State != harness.Exited {
-		return false
-	}
-	return process.Exit == 0 || process.Exit == 1 && l.now()-at < fatalExitMax
 }

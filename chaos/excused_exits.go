@@ -12,19 +12,19 @@ import (
 	"raftlab/internal/sleep"
 )
 
-// This file looks after changes of the members when their faults have ended.
+// This file looks after the nodes that exit when their faults have ended.
 
-// removedEvery has odd nanoseconds, so that nothing else happens at the same moment.
-const removedEvery = 200*time.Millisecond + 719
+// exitsEvery has odd nanoseconds, so that nothing else happens at the same moment.
+const exitsEvery = 200*time.Millisecond + 719
 
-// watchRemoved calls reviveRemoved until it is stopped.
-func (p *run) watchRemoved(ctx context.Context) (stop func()) {
+// watchExits calls reviveExcused until it is stopped.
+func (p *run) watchExits(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for ctx.Err() == nil {
-			p.reviveRemoved(ctx)
-			sleep.For(ctx, removedEvery)
+			p.reviveExcused(ctx)
+			sleep.For(ctx, exitsEvery)
 		}
 	})
 
@@ -34,10 +34,10 @@ func (p *run) watchRemoved(ctx context.Context) (stop func()) {
 	}
 }
 
-// reviveRemoved starts each node that has exited because of its removal, after the lab had added it again.
-func (p *run) reviveRemoved(ctx context.Context) {
-	removed := sets.Filter(harness.Names(p.Cluster), p.commands.WasRemoved)
-	if len(removed) == 0 {
+// reviveExcused starts each node that has exited late because of an error of its disk, or of its removal.
+func (p *run) reviveExcused(ctx context.Context) {
+	excusable := sets.Filter(harness.Names(p.Cluster), p.commands.MayExit)
+	if len(excusable) == 0 {
 		return
 	}
 
@@ -46,13 +46,14 @@ func (p *run) reviveRemoved(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 
-	for _, node := range removed {
+	for _, node := range excusable {
 		process, err := p.Cluster.Probe(ctx, node)
-		if err != nil || !p.commands.ExitedAsRemoved(node, process) || p.belongsToFault(node) {
+		if err != nil || !p.commands.ExcusesExit(node, process) || p.belongsToFault(node) {
 			continue
 		}
 
-		p.say("%s has exited after its removal, and is started again", node)
+		p.say("%s has exited after its removal or an error of its disk, and is started again", node)
+		p.commands.NoteStart(node)
 		if p.Cluster.Start(ctx, node) == nil { // otherwise the check "everything healed" reports the node
 			started, _ := fault.Probe(ctx, p.Cluster, []string{node})
 			p.active.recordStarts(started)
