@@ -15,7 +15,7 @@ var (
 	light    = schedule.Load{Clients: 6, Keys: 10, Rate: 60}
 	bulky    = schedule.Load{Clients: 8, Keys: 300, Rate: 80, ValueSize: 16 << 10} // fills several files
 	sectors  = schedule.Load{Clients: 12, Keys: 12, Rate: 150, ValueSize: 3 << 10} // a write has several sectors
-	flood    = schedule.Load{Clients: 18, Keys: 30, Rate: 1500}
+	flood    = schedule.Load{Clients: 30, Keys: 30, Rate: 2100}                    // clients that wait for a stream or the absent node write nothing
 )
 
 // virtualRateMax limits the rate in virtual time, where the operations are most of the cost of a run.
@@ -65,7 +65,7 @@ func (d *draft) drawLoad() schedule.Load {
 	if d.Virtual && d.rule.state != Receiving {
 		load.Rate = min(load.Rate, virtualRateMax)
 	}
-	if d.Virtual && (load.AtLeader == 0 || !d.Leader) {
+	if d.Virtual && !d.flood && (load.AtLeader == 0 || !d.Leader) {
 		load.Clients = min(load.Clients, virtualClientsMax)
 	}
 	load.Calm = d.calmRate(load.Rate)

@@ -116,7 +116,7 @@ func TestBesideStormsTimedRunsInterruptCommandsAndLetStreamsMeetASnapshot(t *tes
 
 	for _, pattern := range []string{
 		`command \w+ pause=.*\n.* crash \w+ \w+=rename`,
-		`workload watch\n.* rate=1500.*\n.* partition n\d for 12s`,
+		`workload watch\n.* rate=2100.*\n.* partition n\d for 12s`,
 	} {
 		if !regexp.MustCompile(pattern).MatchString(all) {
 			t.Errorf("no run of the seeds 0 to 12 matches %s", pattern)
