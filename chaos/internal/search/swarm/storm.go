@@ -31,7 +31,8 @@ var paces = []float64{0.05, 0.2, 0.2, 0.5, 1, 1, 1, 1, 1, 2}
 func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
 	s := &storm{stormDraft: d, keepsMajority: pick(d.r, []float64{0.5, 0.9, 1})}
 	pace := pick(d.r, paces)
-	if !d.directsClients() { // they keep their own pace
+	hasAbsence := oneIn(d.r, 4) && len(d.chosen[outage]) > 0
+	if hasAbsence || !d.directsClients() { // timeouts and free clients keep their own pace
 		pace = max(pace, 1)
 	}
 	s.unit = time.Duration(pace * float64(min(d.failover, unitMax)))
@@ -46,8 +47,16 @@ func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
 	}
 
 	s.arrive(s.units(0.25, 2), func(at time.Duration) { s.addOrder(s.target(), at) })
-	s.arrive(s.units(0.3, 3), func(at time.Duration) { s.addFault(s.target(), at) })
+	betweenFaults := s.units(0.3, 3)
+	if hasAbsence { // a further outage may stop the cluster
+		betweenFaults = s.units(2, 10)
+	}
+	s.arrive(betweenFaults, func(at time.Duration) { s.addFault(s.target(), at) })
+
 	s.moveMajority()
+	if hasAbsence {
+		s.addAbsence()
+	}
 	for _, o := range s.outages {
 		s.addAftermath(o)
 	}
@@ -213,6 +222,19 @@ func (s *storm) addFault(node chain.Word, at time.Duration) {
 	}
 }
 
+// addAbsence keeps one node away for the whole storm, so that queues fill, and requests to it time out and are repeated.
+func (s *storm) addAbsence() {
+	isAtOnce := func(text string) bool { return !strings.Contains(text, "@") && !strings.Contains(text, ":all") }
+	spellings := where(s.chosen[outage], isAtOnce)
+	if len(spellings) == 0 {
+		return
+	}
+
+	node := s.victim
+	s.outages = append(s.outages, s.add(pick(s.r, spellings), node, s.started, 0)...)
+	s.arrive(s.units(0.5, 2), func(at time.Duration) { s.addOrder(node, at) })
+}
+
 // moveMajority ends the oldest outages when a new one begins. It cannot know who leads, so it takes the leader for a further node.
 func (s *storm) moveMajority() {
 	slices.SortStableFunc(s.outages, byTime)
@@ -242,7 +264,7 @@ func (s *storm) addAftermath(o *chain.Step) {
 	switch o.Does {
 	case chain.Cut, chain.Deaf, chain.Mute:
 		if oneIn(s.r, 3) && s.allowsInStorm("lose:all") {
-			s.add("lose:all", o.Node, end, 0)
+			s.add("lose:all", o.Node, pick(s.r, []time.Duration{end, min(end, o.Begins+s.units(0.05, 1))}), 0)
 		}
 	case chain.Kill, chain.Power:
 		if o.Nth == 0 && (o.Node == chain.AllNodes || oneIn(s.r, 3)) {

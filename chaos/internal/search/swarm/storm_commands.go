@@ -41,6 +41,9 @@ func (s *storm) addCommand(spelling string, node chain.Word, at time.Duration) c
 	}
 
 	s.add(spelling, node, at, 0)
+	if again := at + scaled(s.r, s.failover, 0.5, 2); again < s.length && oneIn(s.r, 3) { // as after a timeout
+		s.add(spelling, node, again, 0)
+	}
 	return node
 }
 
