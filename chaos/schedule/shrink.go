@@ -70,7 +70,7 @@ type Shrinker struct {
 
 	storms  bool // the original run has some
 	ran     int
-	misses  int            // candidates since the last one that has failed
+	misses  int            // actions of the candidates since the last one that has failed
 	tried   map[string]int // for each candidate, with how many seeds
 	refused [][]Event      // of the candidates that a step with a subset of the faults has tried in vain
 }
@@ -150,7 +150,7 @@ func (s *Shrinker) descend(ctx context.Context, c Candidate, step reduction) (Ca
 		if s.Quick && step.removes && s.hopeless(next) {
 			continue
 		}
-		if s.Quick && s.storms && s.misses >= stormMissesMax {
+		if s.Quick && s.storms && s.misses > stormMissesMax*c.Schedule.StormActions() {
 			return c, errRuns
 		}
 
@@ -162,7 +162,7 @@ func (s *Shrinker) descend(ctx context.Context, c Candidate, step reduction) (Ca
 
 		s.say("%s: %s", next, map[bool]string{true: "still fails", false: "does not fail"}[holds])
 		if !holds {
-			s.misses++
+			s.misses += next.Schedule.StormActions()
 			if step.removes {
 				s.refused = append(s.refused, next.Schedule.Events)
 			}

@@ -15,8 +15,8 @@ import (
 
 const (
 	stormSeeds = 3 // for each candidate
-	// A quick search gives up after so many runs in a row that have passed.
-	stormMissesMax = 40
+	// A quick search gives up when the runs that have passed in a row had so many times the actions of the smallest failed one.
+	stormMissesMax = 20
 	// A pass divides the actions into at most so many rows, each of which it leaves out once.
 	rowsMax = 24
 	gapMin  = 200 * time.Millisecond
@@ -82,8 +82,8 @@ func (c Candidate) withoutActions(drops func(position int, s chain.Step) bool) C
 	return c.withPlans(plans)
 }
 
-// oneStormAlone returns candidates with only the last storm or the last round, once for each seed. Each earlier round follows, because
-// its damage may show only at the end.
+// oneStormAlone returns candidates with only the end of the last storm, this storm, or the last round, once for each seed. Each earlier
+// round follows, because its damage may show only at the end.
 func oneStormAlone(c Candidate) (smaller []Candidate) {
 	isLast := true
 	for i, e := range slices.Backward(c.Schedule.Events) {
@@ -93,8 +93,11 @@ func oneStormAlone(c Candidate) (smaller []Candidate) {
 		}
 
 		var plans []chain.Plan
+		if ending := plan.Ending(chain.FewActions); isLast && ending != nil {
+			plans = ending.UnderEachLeader()
+		}
 		if start := slices.Max(plan.StormStarts()); isLast && start > 0 {
-			plans = plan[start:].UnderEachLeader()
+			plans = append(plans, plan[start:].UnderEachLeader()...)
 		}
 		if len(plan) < c.Schedule.StormActions() {
 			plans = append(plans, plan)

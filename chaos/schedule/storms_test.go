@@ -84,7 +84,7 @@ func TestAQuickSearchGivesUpAStormThatFailsOnlyAsAWhole(t *testing.T) {
 
 	shrinker := Shrinker{Tries: 1, Rate: 1, Quick: true, Try: fails}
 	got, err := shrinker.Shrink(t.Context(), whole)
-	if err != nil || !got.Equal(whole) || shrinker.ran != 1+stormMissesMax {
+	if err != nil || !got.Equal(whole) || shrinker.ran > 2*stormMissesMax {
 		t.Errorf("got %v, %s, after %d runs", err, got, shrinker.ran)
 	}
 }

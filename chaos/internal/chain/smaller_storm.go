@@ -70,6 +70,31 @@ func (p Plan) Until(r Round, at time.Duration) (executed Plan) {
 	return executed
 }
 
+// Ending returns so many last actions of the last storm, with those that still last when they begin, and with what follows the storm.
+// It is nil unless the storm has twice as many.
+func (p Plan) Ending(count int) (ending Plan) {
+	start := slices.Max(p.StormStarts())
+	storm := p[start:].leadingStorm()
+	first := len(storm) - count
+	if first < count {
+		return nil
+	}
+
+	from := storm[first].Begins
+	for n, step := range storm {
+		end := step.Begins + step.Lasts
+		stays := step.Lasts == 0 && (!timedAtOnce.Has(step.Does) || step.Does == Start)
+		if n < first && end <= from && !stays {
+			continue
+		}
+
+		step.Lasts = min(step.Lasts, max(0, end-from))
+		step.Begins = max(0, step.Begins-from)
+		ending = append(ending, step.Item())
+	}
+	return append(ending, p[start+len(storm):]...)
+}
+
 // Squeezed returns the plan with half as much time between the two most distant starts or ends, and no more between any others.
 // It is nil if that would be less than `least`.
 func (p Plan) Squeezed(least time.Duration) Plan {

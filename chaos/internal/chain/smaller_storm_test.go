@@ -22,3 +22,13 @@ func TestAnEditOfStormsKeepsTheOrderOfTheirActions(t *testing.T) {
 		}
 	}
 }
+
+func TestTheEndingOfAStormKeepsTheFaultsInForce(t *testing.T) {
+	plan, err := Parse("cut:a+at=0s,kill:b+at=0s+for=1s,transfer:b+at=1s,pause:c+at=1s+for=3s,transfer:c+at=2s,calm:a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := plan.Ending(1).String(); got != "cut:a+at=0s,pause:c+at=0s+for=2s,transfer:c+at=0s,calm:a" {
+		t.Errorf("got %s", got)
+	}
+}

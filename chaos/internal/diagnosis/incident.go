@@ -23,10 +23,11 @@ type incident struct {
 	*timeline
 	Violation
 
-	title  string
-	window harness.Interval
-	nodes  []string // that the violation names
-	proofs []Line   // the lines of the story that show the violation
+	title   string
+	refusal string
+	window  harness.Interval
+	nodes   []string // that the violation names
+	proofs  []Line   // the lines of the story that show the violation
 
 	places map[Line]string // the node of a proof
 

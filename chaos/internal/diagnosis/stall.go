@@ -48,11 +48,37 @@ func (c *incident) describeStall() {
 		if line, count := c.mostRepeated(); count >= repeatedMin {
 			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), gist(line.Text))
 		}
+		if s.Symptom == liveness.NoCommit {
+			c.proveRefusal()
+		}
 		c.proveLastStatuses()
 	}
 
 	if e, stuck := c.stuckAt(); stuck {
 		c.title = fmt.Sprintf("The cluster stalled, and %s logged %s", e.Node, gist(e.Line))
+	}
+}
+
+// proveRefusal tells how the leader has answered most writes.
+func (c *incident) proveRefusal() {
+	byError := map[string][]operation{}
+	for _, op := range c.Run.Operations {
+		during := c.Stall.From <= op.Call && op.Call < c.stalledUntil()
+		atLeader := c.isStalled(c.server(op)) && c.before(op).Role == leaderRole
+		words := shape(op.Error)
+		if !during || !atLeader || !liveness.IsWrite(&op) || words == "" {
+			continue
+		}
+
+		byError[words] = append(byError[words], op)
+		if len(byError[words]) > len(byError[c.refusal]) {
+			c.refusal = words
+		}
+	}
+
+	if writes := byError[c.refusal]; len(writes) > 0 {
+		node := c.server(writes[0])
+		c.prove(writes[0].Call, node, "the error of %s at the leader: %s", humanize.Count(len(writes), "write"), gist(writes[0].Error))
 	}
 }
 

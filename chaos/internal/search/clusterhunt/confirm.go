@@ -55,7 +55,8 @@ func (s *searcher) repeat(ctx context.Context, v *Variant) {
 func (s *searcher) trustVirtualTime() {
 	for _, v := range s.variants() {
 		isUnexcused := v.Excuse == "" && !v.first.Interrupted
-		v.VirtualWait = s.Space.Virtual && !v.OnlyOrdinary && !v.Confirmed() && v.Tries == 0 && isUnexcused
+		isUntriedWait := !v.Confirmed() && v.Tries == 0 && !slices.Contains(v.Checks, verdict.CopiesCheck)
+		v.VirtualWait = s.Space.Virtual && !v.OnlyOrdinary && isUntriedWait && isUnexcused
 	}
 }
 

@@ -47,7 +47,10 @@ func (s *searcher) nextToExamine(searchEnded bool) *Variant {
 
 	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !s.awaitsSearch(v, searchEnded) }
 	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(v.shown.Elapsed, searchEnded) }
-	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
+	otherBug := func(v *Variant) bool {
+		return v.stage < lastTries && v.Traits().RefusesUnlike(s.groupOf(v).Example().Traits()) && s.fitsShare(v.shown.Elapsed, s.CPU, s.Deadline)
+	}
+	for _, wanted := range []func(*Variant) bool{unfinishedExample, otherBug, affordedVariant} {
 		if i := slices.IndexFunc(idle, wanted); i >= 0 {
 			return idle[i]
 		}

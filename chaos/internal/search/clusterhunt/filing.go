@@ -81,6 +81,9 @@ func (s *searcher) belongsTo(v *Variant, o *hunt.Outcome, part findings.Part) bo
 func (s *searcher) filePart(o *hunt.Outcome, part findings.Part, examined *Variant) (lines []string) {
 	run := s.newVariant(o, part)
 	reason := humanize.Shorten(run.Reason, summary.LineMax)
+	if run.StormActions > 0 { // its faults do not tell where it belongs
+		hunt.Narrate(&run.Finding, run.failure)
+	}
 
 	v, placement := s.found.Add(part, run)
 	if v == run {

@@ -1,0 +1,87 @@
+package clusterhunt
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+func failsInStorms(check string) system {
+	return func(run schedule.Schedule) verdict.Check {
+		if run.StormActions() == 0 {
+			return verdict.Check{}
+		}
+		return verdict.Check{Name: check, Verdict: verdict.Fail}
+	}
+}
+
+func endingAtFirstViolation(h *hunt.Hunt, _ *swarm.Subject, end context.CancelFunc) {
+	h.Say = func(line string) {
+		if strings.Contains(line, "violation 1") {
+			end()
+		}
+	}
+}
+
+func TestAStallInAStormIsAFindingWithoutTimeToExamineIt(t *testing.T) {
+	s, _, err := hunted(t, failsInStorms("availability"), withList, withRounds(40), endingAtFirstViolation)
+	if err != nil || s.Verdict != verdict.Fail || !strings.HasSuffix(s.Findings[0].Subject(), "after a storm") {
+		t.Errorf("seed 1: %v:\n%s", err, s.Page())
+	}
+}
+
+func TestTheShrinkingOfAStormBeginsNoFindingForEachCheck(t *testing.T) {
+	check := "one leader per term"
+	onlyAtFirst := func(run schedule.Schedule) verdict.Check {
+		c := failsInStorms(check)(run)
+		if c.Name != "" {
+			check = "members"
+		}
+		return c
+	}
+	untilFail := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.UntilFail = true }
+
+	s, _, err := hunted(t, onlyAtFirst, withList, withRounds(40), untilFail)
+	if err != nil || len(s.Findings) != 1 || !slices.Contains(s.Findings[0].Consequences, "members") {
+		t.Errorf("seed 1: %v:\n%s", err, s.Page())
+	}
+}
+
+func TestAKnownFindingHidesNoStormThatFailsWithoutItsFaults(t *testing.T) {
+	isCrash := func(f fault.Fault) bool { return f.Kind == fault.Crash }
+
+	for needsCrash, want := range map[bool]verdict.Verdict{true: verdict.Pass, false: verdict.Fail} {
+		var seed uint64 // of the only storms that fail
+		bug := func(run schedule.Schedule) verdict.Check {
+			hasCrash := slices.ContainsFunc(run.Planned(), isCrash)
+			if seed == 0 && hasCrash && isCrowded(run) {
+				seed = run.Seed
+			}
+			if run.Seed != seed || needsCrash && !hasCrash {
+				return verdict.Check{}
+			}
+			return staleReads(run)
+		}
+		slow := func(run schedule.Schedule) verdict.Check {
+			if run.StormActions() == 0 { // so that the hunt can afford to examine
+				time.Sleep(10 * time.Second)
+			}
+			return bug(run)
+		}
+		accepted := knowing(known.Finding{Check: "linearizable", Faults: known.Faults{fault.Crash}, Entries: []string{known.All}})
+
+		s, _, err := hunted(t, slow, withList, withRounds(20), accepted, endingAtFirstViolation)
+		if err != nil || s.Verdict != want || s.Scenarios.Known[0].Runs != 1 {
+			t.Errorf("seed 1: %v: want %s:\n%s", err, want, s.Page())
+		}
+	}
+}
