@@ -22,13 +22,15 @@ const (
 	gapMin  = 200 * time.Millisecond
 )
 
-// stormSteps begins with the candidates that make all later runs cheap.
+// stormSteps begins with the candidates that make all later runs cheap. Another seed for a large deletion gains more than a small one.
 func (s *Shrinker) stormSteps() []reduction {
 	steps := []reduction{
 		{smaller: oneStormAlone, single: true},
 		{smaller: withoutFaults},
 		{smaller: withoutWords, resumes: true},
+		{smaller: withoutWords, resumes: true},
 		{smaller: withoutRows(3), resumes: true},
+		{smaller: withoutWords, resumes: true},
 		{smaller: withoutRows(8), resumes: true},
 		{smaller: withoutRows(rowsMax), resumes: true},
 		{smaller: shorterStorms},
@@ -115,26 +117,31 @@ func oneStormAlone(c Candidate) (smaller []Candidate) {
 	return smaller
 }
 
+// reveals reports whether an action shows damage. It goes last, because a run without it may still fail, but then only by luck.
+func reveals(s chain.Step) bool { return s.Does == chain.Load || !s.Timed }
+
 // withoutWords returns candidates that lack all actions with one word, the most frequent first.
 func withoutWords(c Candidate) (smaller []Candidate) {
 	counts := map[chain.Word]int{}
 	for _, e := range c.Schedule.Events {
 		for _, item := range e.storms() {
 			step, _ := item.Step()
-			counts[step.Does]++
+			if !reveals(step) {
+				counts[step.Does]++
+			}
 		}
 	}
 
 	byCount := func(a, b chain.Word) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) }
 	for _, word := range slices.SortedFunc(maps.Keys(counts), byCount) {
-		if counts[word] > 1 {
+		if counts[word] > max(1, c.Schedule.StormActions()/rowsMax) {
 			smaller = append(smaller, c.withoutActions(func(_ int, s chain.Step) bool { return s.Does == word }))
 		}
 	}
 	return smaller
 }
 
-// withoutRows returns candidates that each lack one of so many rows of actions. Most failures need the load, so it goes only alone.
+// withoutRows returns candidates that each lack one of so many rows of actions.
 func withoutRows(rows int) func(Candidate) []Candidate {
 	return func(c Candidate) (smaller []Candidate) {
 		all := c.Schedule.StormActions()
@@ -145,7 +152,7 @@ func withoutRows(rows int) func(Candidate) []Candidate {
 		size := (all + rows - 1) / rows
 		for from := 0; from < all; from += size {
 			smaller = append(smaller, c.withoutActions(func(n int, s chain.Step) bool {
-				return from <= n && n < from+size && (s.Does != chain.Load || size == 1)
+				return from <= n && n < from+size && (!reveals(s) || rows == rowsMax)
 			}))
 		}
 		return smaller
