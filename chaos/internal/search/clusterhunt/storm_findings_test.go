@@ -77,7 +77,7 @@ func TestAKnownFindingHidesNoStormThatFailsWithoutItsFaults(t *testing.T) {
 			}
 			return bug(run)
 		}
-		accepted := knowing(known.Finding{Check: "linearizable", Faults: known.Faults{fault.Crash}, Entries: []string{known.All}})
+		accepted := knowing(known.Finding{Check: "linearizable", Faults: known.Faults{fault.Crash}, Exact: true, Entries: []string{known.All}})
 
 		s, _, err := hunted(t, slow, withList, withRounds(20), accepted, endingAtFirstViolation)
 		if err != nil || s.Verdict != want || s.Scenarios.Known[0].Runs != 1 {
