@@ -198,12 +198,23 @@ func (p *run) measureChain(f fault.Record) {
 		for _, gap := range liveness.Leaderless(part, seen) {
 			took := gap.To - gap.From
 			isSlow := usualElection < took && took < limit
+			if isSlow && f.Fault.Plan().HasStorm() {
+				isSlow = isBadLuck(took, p.patience().Leader, liveness.Campaigns(seen, gap))
+			}
+
 			ends := func(e harness.Election) bool { return (e.At - gap.To).Abs() < time.Second }
 			if isSlow && slices.ContainsFunc(seen.Elections, ends) {
 				p.measureElection(gap)
 			}
 		}
 	}
+}
+
+// isBadLuck reports whether an election after a storm needs a higher bound. Any other delay there may be the damage of the storm.
+// But in a bare majority without PreVote, a node with an old log can be the first candidate many times in a row.
+func isBadLuck(took, bound time.Duration, campaigns int) bool {
+	const campaignsMin = 3
+	return took >= bound && campaigns >= campaignsMin
 }
 
 // Extension returns how much longer than scheduled a partition, a pause, or another fault at the leader lasts in a system with this pace.

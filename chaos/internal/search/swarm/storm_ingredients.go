@@ -130,6 +130,10 @@ func kindsIn(spellings ...string) (kinds []fault.Kind) {
 
 // allowsInStorm reports whether a spelling is possible, promised and selected.
 func (d *stormDraft) allowsInStorm(spelling string) bool {
+	if d.OnlyKills && strings.Contains(spelling, "signal=TERM") {
+		return false
+	}
+
 	allowed, known := d.allowed[spelling]
 	if !known {
 		allowed = d.allowsInRound(sampleOf(spelling), d.nodes) && isJudgedUnder(d.workload, kindsIn(spelling))

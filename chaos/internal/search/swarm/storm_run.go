@@ -68,7 +68,7 @@ func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
 	}
 
 	fitting := d.fittingIngredients()
-	var plans []string
+	plans := d.measuringRound()
 	for n := range rounds {
 		own := where(aimed, func(kind fault.Kind) bool { return slices.Index(aimed, kind)%rounds == n })
 		plans = append(plans, d.drawRound(fitting, own))
@@ -82,6 +82,21 @@ func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
 		run.About += "; " + d.workload
 	}
 	return run
+}
+
+// measuringRound gives a store that may elect slowly one plain failover, because the bounds follow no election of a storm.
+func (d *stormDraft) measuringRound() []string {
+	const quick = 2 * time.Second
+	if d.Failover > 0 && d.Failover <= quick {
+		return nil
+	}
+
+	for _, word := range []string{"cut", "kill", "pause"} {
+		if d.allowsInStorm(word + ":X") {
+			return []string{word + ":a,serve:all"}
+		}
+	}
+	return nil
 }
 
 // chooseCluster mostly takes the smallest one, which costs least, and in which each fault matters most.
