@@ -17,7 +17,7 @@ import (
 )
 
 func isStormy(run schedule.Schedule) bool {
-	return len(run.Events) > 0 && run.Events[0].Fault.Plan().HasStorm()
+	return slices.ContainsFunc(run.Events, func(e schedule.Event) bool { return e.Fault.Plan().HasStorm() })
 }
 
 func TestStormsBeginAfterTheFirstScenarios(t *testing.T) {
