@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -83,12 +84,7 @@ func (j *judge) isCurrent(v operator.View, writes load) bool {
 // mayHaveSeemedDone reports whether the receiver of a change may have seen nothing to do: it has missed another change, or has the same
 // in its log, uncommitted.
 func (j *judge) mayHaveSeemedDone(c operator.Command) bool {
-	leader := c.At
-	for _, e := range j.Observed.Elections {
-		if e.At <= c.To+noticedWithin {
-			leader = e.Node
-		}
-	}
+	leader := cmp.Or(j.lastElected(c.To+noticedWithin), c.At)
 
 	return slices.ContainsFunc(j.Commands.Commands, func(earlier operator.Command) bool {
 		isEarlierChange := earlier.From < c.From && earlier.Other == c.Other && earlier.Name != harness.TransferTask
@@ -96,6 +92,16 @@ func (j *judge) mayHaveSeemedDone(c operator.Command) bool {
 		mayBeUncommitted := earlier.Name == c.Name && earlier.Fault == c.Fault && earlier.Outcome == linearizability.Unknown
 		return isEarlierChange && (mayBeMissed || mayBeUncommitted)
 	})
+}
+
+// lastElected is empty if the lab has seen no election until that time.
+func (j *judge) lastElected(until time.Duration) (node string) {
+	for _, e := range j.Observed.Elections {
+		if e.At <= until {
+			node = e.Node
+		}
+	}
+	return node
 }
 
 // joinMax is how long after its start a node may still ask to join.
@@ -148,10 +154,26 @@ func (j *judge) checkCommands(writes load) Check {
 
 			reason := fmt.Sprintf("the command %s had worked before, but not in %d tries over %v without a fault; the bound is %v; %s",
 				first.Name, len(tries), humanize.Duration(calm.To-calm.From), humanize.Duration(bound), answerOf(last))
+			if first.Name == harness.TransferTask && j.mayBePreferred(first, last) {
+				j.result.Warnings = append(j.result.Warnings, reason+"; this is a bug unless the store prefers this node as its leader")
+				break
+			}
 			return j.withoutFault(first.Fault).excused(checklist.Converges, calm, check.with(Fail, reason))
 		}
 	}
 	return check
+}
+
+// mayBePreferred reports whether a store with priorities may have kept its leader on purpose, from the first transfer to the last:
+// this node has taken the lead back, or has never agreed to hand over.
+func (j *judge) mayBePreferred(first, last operator.Command) bool {
+	wasElectedAgain := first.Before != nil && last.Before != nil && last.Before.Term > first.Before.Term
+
+	own := sets.Filter(j.Commands.Commands, func(c operator.Command) bool {
+		hasLed := cmp.Or(j.lastElected(c.From), c.At) == c.At // a follower may pass the command on
+		return c.At == last.At && hasLed
+	})
+	return wasElectedAgain || !operator.Record{Commands: own}.WorkedBefore(last)
 }
 
 // withoutFault is for the excuses: a fault does not excuse its own commands.

@@ -113,6 +113,29 @@ func TestACommandFailsOnlyIfItHasWorkedAndThenNeverAgain(t *testing.T) {
 	}
 }
 
+func TestALeaderThatTheStoreMayPreferGetsOnlyAWarning(t *testing.T) {
+	for name, change := range map[string]func(*judge){
+		"only its peer has handed over": func(j *judge) { j.Commands.Commands[0].At = "n2" },
+		"it has passed a transfer on":   func(j *judge) { j.Observed.Elections = []harness.Election{{Term: 1, Node: "n2"}} },
+		"it takes the lead back": func(j *judge) {
+			for i := range j.Commands.Commands {
+				j.Commands.Commands[i].Before = &harness.Status{Term: uint64(2 * i)}
+			}
+		},
+	} {
+		j := withCommands(commandAboutN3(harness.TransferTask, linearizability.OK, 1, 2))
+		for at := 10; at < 50; at++ {
+			alsoSent(harness.TransferTask, linearizability.Failed, at, at+1)(j)
+		}
+		change(j)
+
+		j.addCommands()
+		if j.worst() != Pass || len(j.result.Warnings) != 1 {
+			t.Errorf("%s: got %+v with the warnings %q, want PASS with one", name, j.result.Checks, j.result.Warnings)
+		}
+	}
+}
+
 func TestOnlyTransfersThatMostlyLackTheirEffectGetAWarning(t *testing.T) {
 	worked := commandAboutN3(harness.TransferTask, linearizability.OK, 1, 2)
 	idle := worked
