@@ -23,8 +23,8 @@ import (
 // A hunt on several machines consists of parts. Each is a shard with seeds of its own, and returns its summary in few bytes.
 
 // Pack returns the summary in at most `most` bytes. The files of a part are lost, so it leaves out their paths. If the rest does not fit,
-// it shortens texts, then leaves out what other parts say too, then diagrams and variants, then the lightest findings, and at last the story.
-// The verdict and the failed checks always stay.
+// it shortens texts, then leaves out what other parts say too, then diagrams and variants, then the lightest findings, the story,
+// and at last the schedule. The verdict and the failed checks always stay.
 func (s Summary) Pack(most int) ([]byte, error) {
 	s = s.withoutFiles()
 	for {
@@ -118,6 +118,8 @@ func (s *Summary) leaveOut() bool {
 	case len(s.Findings) == 1 && len(s.Findings[0].Diagnosis.Story)+len(s.Findings[0].Diagnosis.Log) > 0:
 		s.Findings[0].Diagnosis.Story = nil
 		s.Findings[0].Diagnosis.Log = nil
+	case len(s.Findings) == 1 && s.Findings[0].Schedule != "": // that of storms can exceed the limit by itself
+		s.Findings[0].Schedule = ""
 	default:
 		return false
 	}
@@ -259,6 +261,11 @@ func regroup(all []*Finding) []*Finding {
 // keepSchedules writes the schedules of findings that come from another machine into dir.
 func (s *Summary) keepSchedules(dir string, command func(file string) string) error {
 	keep := func(v *Finding, name string) error {
+		if v.Schedule == "" {
+			v.Repeat = "# the schedule was too long for the result of its part; hunt on one machine"
+			return nil
+		}
+
 		file := filepath.Join(dir, name)
 		v.Repeat = command(file) + v.ModelFlag()
 		return os.WriteFile(file, []byte(v.Schedule), 0o644)

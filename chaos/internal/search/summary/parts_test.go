@@ -10,14 +10,14 @@ import (
 	"raftlab/chaos/internal/sequence"
 )
 
-func TestAPartSendsItsOnlyFindingHoweverLongItsExplanationIs(t *testing.T) {
+func TestAPartSendsItsOnlyFindingHoweverLongItsExplanationAndItsScheduleAre(t *testing.T) {
 	var noise string // which compression cannot shorten enough
 	for i := range byte(200) {
 		noise += fmt.Sprintf("%x", sha256.Sum256([]byte{i}))
 	}
 	lines := []diagnosis.Line{{Text: noise}}
 	explained := diagnosis.Diagnosis{Title: "A write was lost", Story: lines, Log: lines, Diagram: &sequence.Cluster{Nodes: []string{noise}}}
-	part := Summary{Rounds: &rounds.Coverage{Missing: []string{noise}}, Findings: []*Finding{{Diagnosis: explained}}}
+	part := Summary{Rounds: &rounds.Coverage{Missing: []string{noise}}, Findings: []*Finding{{Diagnosis: explained, Schedule: noise}}}
 
 	packed, err := part.Pack(2900)
 	if err != nil {
