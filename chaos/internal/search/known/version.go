@@ -26,12 +26,20 @@ func asInVersion1(records []fault.Record) []fault.Record {
 			records[i].Parts = []fault.Record{}
 			for _, round := range r.Chain.Rounds {
 				for n, at := range round.Began {
-					records[i].Parts = append(records[i].Parts, askedFor(r.Fault, plan[:min(n+1, len(plan))], at)...)
+					records[i].Parts = append(records[i].Parts, askedFor(r.Fault, lastAsked(plan[:min(n+1, len(plan))]), at)...)
 				}
 			}
 		}
 	}
 	return records
+}
+
+// lastAsked returns an action of a storm alone, because hundreds may precede it. Another item may be no plan without those before it.
+func lastAsked(begun chain.Plan) chain.Plan {
+	if last := begun[len(begun)-1:]; last.HasStorm() {
+		return last
+	}
+	return begun
 }
 
 func askedFor(f fault.Fault, items chain.Plan, at time.Duration) (parts []fault.Record) {
