@@ -117,6 +117,7 @@ type finding struct {
 	Also                         []string `json:"also_failed"`
 	Safety                       bool
 	Repeated                     int
+	VirtualWait                  bool          `json:"virtual_wait"`
 	CPU                          time.Duration `json:"cpu_ns"`
 	ExampleCPU                   time.Duration `json:"example_cpu_ns"`
 	Variants                     []finding
@@ -125,7 +126,7 @@ type finding struct {
 // variants returns the confirmed variants of a finding, with its example. Two bugs with one symptom are variants of one finding.
 func (f finding) variants() []finding {
 	f.CPU = cmp.Or(f.ExampleCPU, f.CPU) // the time of another variant may be that of another bug
-	return slices.DeleteFunc(append([]finding{f}, f.Variants...), func(v finding) bool { return !v.Safety && v.Repeated == 0 })
+	return slices.DeleteFunc(append([]finding{f}, f.Variants...), func(v finding) bool { return !v.Safety && v.Repeated == 0 && !v.VirtualWait })
 }
 
 // endLines is the number of lines of a history that the source `end` has.
