@@ -1,7 +1,6 @@
 package main
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -15,13 +14,13 @@ const overlappingFaults = "load:all+every=20ms+at=0s+for=3s,delay:all+delay=5ms+
 
 func TestACorrectStorePassesAStormAndItsSeedRepeatsIt(t *testing.T) {
 	testenv.Long(t)
-	var fingerprints [2]string
-	for n := range fingerprints {
-		code, said := runPlan(t, overlappingFaults, "--system", storeWithClassicBugs)
-		fingerprints[n] = regexp.MustCompile(`fingerprint:? +[0-9a-f]+`).FindString(said)
-		if code != chaos.ExitPass || fingerprints[n] == "" || fingerprints[n] != fingerprints[0] {
-			t.Fatalf("seed 1: got the exit code %d and %q, want PASS and one fingerprint: %s", code, fingerprints, said)
-		}
+	const lines = "at 100ms chain all plan=" + overlappingFaults + " for 100ms\nend 500ms"
+	first := runOfLines(t, storeWithClassicBugs, lines)
+	second := runOfLines(t, storeWithClassicBugs, lines)
+
+	if first.Verdict != chaos.Pass || first.Fingerprint == "" || second.Fingerprint != first.Fingerprint {
+		t.Errorf("seed 1: got %s with %q, and then %q; want PASS and one fingerprint: %s",
+			first.Verdict, first.Fingerprint, second.Fingerprint, first.Reason)
 	}
 }
 
