@@ -72,8 +72,13 @@ func (p *run) untilDecided(ctx context.Context) (undecided context.Context, stop
 func (p *run) awaitDecision(ctx context.Context) *verdict.Decision {
 	var next time.Time
 	pause := time.Second
+	gaveUp := false
 	for sleep.For(ctx, lookEvery) {
 		isDue := time.Now().After(next) && p.isTroubled()
+		if !gaveUp && slices.ContainsFunc(p.active.past(), endsStorms) {
+			gaveUp = true
+			isDue = true
+		}
 		if !isDue && !p.isFlooded() {
 			continue
 		}
@@ -86,6 +91,11 @@ func (p *run) awaitDecision(ctx context.Context) *verdict.Decision {
 		pause = min(2*pause, judgePauseMax)
 	}
 	return nil
+}
+
+// endsStorms reports whether the healed cluster has not recovered from a round of storms. The later rounds are then left out.
+func endsStorms(f fault.Record) bool {
+	return f.Chain != nil && f.Chain.Broken && f.Fault.Plan().HasStorm()
 }
 
 // isTroubled is cheap, and seldom true for a correct store.
@@ -140,7 +150,7 @@ func (p *run) isUnderFault() bool {
 }
 
 // failedCheck returns a check that fails whatever the rest of the run shows, or nothing. A wait that is only too long is not certain,
-// because a later election may raise its bound.
+// as long as the election of a later fault may raise its bound.
 func (p *run) failedCheck(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
@@ -157,7 +167,8 @@ func (p *run) failedCheck(ctx context.Context) string {
 	for _, c := range result.Checks {
 		isWrong := c.Is(verdict.Safety) && (isWhole || slices.Contains(despiteFaults, c.Name))
 		isLivelock := slices.ContainsFunc(result.Stalls, func(s liveness.Stall) bool { return s.Check == c.Name && s.Flood != nil })
-		if c.Verdict == Fail && (isWrong || isLivelock) {
+		isLastingStall := c.Name == checklist.Availability && slices.ContainsFunc(record.Faults, endsStorms)
+		if c.Verdict == Fail && (isWrong || isLivelock || isLastingStall) {
 			return c.Name
 		}
 	}

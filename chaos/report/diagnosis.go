@@ -45,7 +45,7 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 // has succeeded, also explains why the healed nodes do not agree or answer.
 func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
 	for _, s := range r.stalls {
-		if s.Check == m.Check && (m.Kind == "" || m.Kind == string(s.Symptom)) {
+		if s.Check == m.Check && (m.Kind == "" || m.Kind == s.Kind()) {
 			return &s
 		}
 	}

@@ -68,7 +68,7 @@ func (p *progress) checkStalls() Check {
 
 	var reasons []string
 	for _, s := range stalls {
-		if !slices.ContainsFunc(p.result.Stalls, func(other liveness.Stall) bool { return other.Symptom == s.Symptom }) {
+		if !slices.ContainsFunc(p.result.Stalls, func(other liveness.Stall) bool { return other.Kind() == s.Kind() }) {
 			s.Sentence = p.reasonOf(s)
 			p.result.Stalls = append(p.result.Stalls, s)
 			reasons = append(reasons, s.Sentence)

@@ -195,6 +195,8 @@ func (p *progress) stallOf(w wait) liveness.Stall {
 		s.Sentence += fmt.Sprintf("; the nodes began %s in this time", humanize.Count(int(terms), "new term"))
 	case leaderless:
 		s.Symptom = liveness.NoLeader
+	case w.lack == liveness.NoCommit:
+		s.Refused = p.refusedWrites(s)
 	}
 
 	for _, other := range p.waits {
@@ -204,6 +206,23 @@ func (p *progress) stallOf(w wait) liveness.Stall {
 		}
 	}
 	return s
+}
+
+// refusedWrites reports whether the connected nodes have refused nine of ten writes in a stall. The others may have met an election.
+func (p *progress) refusedWrites(s liveness.Stall) bool {
+	tried := 0
+	refused := 0
+	for _, op := range p.writes {
+		if op.Call < s.From || op.Call >= s.To || !slices.Contains(s.Connected, op.Node) {
+			continue
+		}
+
+		tried++
+		if op.Outcome == linearizability.Failed {
+			refused++
+		}
+	}
+	return 10*refused > 9*tried
 }
 
 // reported returns how many terms the connected nodes began during a stall, and whether they mostly had no leader. It ignores the edges

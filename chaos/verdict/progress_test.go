@@ -406,3 +406,24 @@ func TestABoundThatHasRisenByLessThanASecondGetsNoWarning(t *testing.T) {
 		t.Errorf("got %q", r.Warnings)
 	}
 }
+
+func TestALeaderThatRefusesWritesHasAnotherKindOfStallThanOneThatLetsThemHang(t *testing.T) {
+	hangAtLeader := func(r *Record) {
+		for i, op := range r.History.Operations {
+			if op.Node == "n1" && op.Outcome == linearizability.Failed {
+				r.History.Operations[i].Outcome = linearizability.Unknown
+			}
+		}
+	}
+
+	for want, run := range map[string]*cluster{
+		"refused-writes": healthy(t).refuseWrites(),
+		"no-commit":      healthy(t).refuseWrites().with(hangAtLeader),
+		"no-leader":      healthy(t).inject("crash n1").refuseWrites(),
+	} {
+		r, _ := run.judged()
+		if len(r.Stalls) != 1 || r.Stalls[0].Kind() != want {
+			t.Errorf("want only %s, got %+v", want, r.Stalls)
+		}
+	}
+}

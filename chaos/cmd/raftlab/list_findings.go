@@ -90,6 +90,7 @@ var symptomRows = [][]string{
 	{"no-leader", "availability", "no connected node leads, and clients wait"},
 	{"endless-elections", "availability", "a livelock: the terms rise during a stall, or during a fault that leaves the leader its majority"},
 	{"no-commit", "availability", "clients try each connected voter, and no write succeeds"},
+	{"refused-writes", "availability", "a kind of no-commit in which the leader refuses the writes"},
 	{"no-read", "availability", "writes succeed, and no read does"},
 	{"unserved-client", "availability", "a client tries all nodes, and none of its operations succeeds"},
 	{"refused-command", "availability", "the lab repeats a command, such as add, and it never succeeds"},

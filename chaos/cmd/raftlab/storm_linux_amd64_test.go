@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
 	"raftlab/harness/testenv"
@@ -40,5 +41,14 @@ func TestAStormWhoseFaultsMetNothingDoesNotPass(t *testing.T) {
 	code, said := runPlan(t, "kill:b@call-500+at=0s+for=100ms", "--system", storeWithClassicBugs)
 	if code != chaos.ExitUnknown || !strings.Contains(said, "no fault of the storm") {
 		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the cause: %s", code, said)
+	}
+}
+
+func TestAStallThatOutlastsARoundOfStormsEndsTheRun(t *testing.T) {
+	testenv.Long(t)
+	store := brokenByRestart(t, "n.mu.Lock()")
+	r := runOfLines(t, store, "at 200ms chain all plan=kill:b+at=0s+for=100ms,load:all+every=100ms+at=0s+for=2s for 100ms\nend 10m")
+	if r.Verdict != chaos.Fail || len(r.Stalls) != 1 || r.Speed.Virtual > 90*time.Second {
+		t.Errorf("seed 1: want one stall soon, got %s after %v: %s", r.Verdict, r.Speed.Virtual, r.Reason)
 	}
 }

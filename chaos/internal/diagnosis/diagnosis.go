@@ -106,8 +106,6 @@ type Diagnosis struct {
 	Log    []Line           `json:"log,omitempty"`    // the most telling line first
 	Causes []Cause          `json:"causes,omitempty"` // the likeliest first
 	Hints  []string         `json:"hints,omitempty"`
-	// Refusal has the words of the error that most writes got at a leader that committed none. It tells bugs with this symptom apart.
-	Refusal string `json:"refusal,omitempty"`
 
 	Diagram *sequence.Cluster `json:"diagram,omitempty"` // only in virtual time
 }
@@ -149,7 +147,7 @@ func Explain(run Run, v Violation) Diagnosis {
 		c.proofs = append(c.proofs, Line{At: origin.At, Text: text})
 	}
 
-	d := Diagnosis{Title: c.title, Window: c.window, Log: c.logLines(), Diagram: c.diagram(), Refusal: c.refusal}
+	d := Diagnosis{Title: c.title, Window: c.window, Log: c.logLines(), Diagram: c.diagram()}
 	if run.usesRaft() {
 		causes, sightings := origin.likelyCauses()
 		if len(causes) == 0 {

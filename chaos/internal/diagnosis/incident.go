@@ -23,11 +23,10 @@ type incident struct {
 	*timeline
 	Violation
 
-	title   string
-	refusal string
-	window  harness.Interval
-	nodes   []string // that the violation names
-	proofs  []Line   // the lines of the story that show the violation
+	title  string
+	window harness.Interval
+	nodes  []string // that the violation names
+	proofs []Line   // the lines of the story that show the violation
 
 	places map[Line]string // the node of a proof
 

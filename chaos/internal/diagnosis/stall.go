@@ -39,6 +39,9 @@ func (c *incident) describeStall() {
 		if s.Symptom == liveness.NoCommit && len(c.reports) == 0 {
 			c.title = "A connected majority acknowledged no write"
 		}
+		if s.Refused {
+			c.title = "A leader with a majority refused writes"
+		}
 		if name, _, _ := strings.Cut(s.Command, " "); name != "" {
 			c.title = fmt.Sprintf("The command %s never succeeded", name)
 		}
@@ -61,6 +64,7 @@ func (c *incident) describeStall() {
 
 // proveRefusal tells how the leader has answered most writes.
 func (c *incident) proveRefusal() {
+	var commonest string
 	byError := map[string][]operation{}
 	for _, op := range c.Run.Operations {
 		during := c.Stall.From <= op.Call && op.Call < c.stalledUntil()
@@ -71,12 +75,12 @@ func (c *incident) proveRefusal() {
 		}
 
 		byError[words] = append(byError[words], op)
-		if len(byError[words]) > len(byError[c.refusal]) {
-			c.refusal = words
+		if len(byError[words]) > len(byError[commonest]) {
+			commonest = words
 		}
 	}
 
-	if writes := byError[c.refusal]; len(writes) > 0 {
+	if writes := byError[commonest]; len(writes) > 0 {
 		node := c.server(writes[0])
 		c.prove(writes[0].Call, node, "the error of %s at the leader: %s", humanize.Count(len(writes), "write"), gist(writes[0].Error))
 	}

@@ -57,6 +57,19 @@ type Stall struct {
 	Flood     *Flood   `json:"flood,omitempty"`     // nil unless the wait has used up its bound in messages
 	// Beside has the promises without which the stall would be no violation.
 	Beside []Promise `json:"beside,omitempty"`
+	// Refused means that the writes of NoCommit were refused, although the majority had a leader.
+	Refused bool `json:"refused,omitempty"`
+}
+
+// RefusedWrites is a kind of NoCommit. A leader that takes no write has another bug than one that cannot replicate it.
+const RefusedWrites = "refused-writes"
+
+// Kind names the finding of a stall.
+func (s Stall) Kind() string {
+	if s.Refused {
+		return RefusedWrites
+	}
+	return string(s.Symptom)
 }
 
 var plainWrites = []linearizability.Kind{

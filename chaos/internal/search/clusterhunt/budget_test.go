@@ -130,3 +130,31 @@ func TestASingleRunWithALivelockPreventsAPass(t *testing.T) {
 		}
 	}
 }
+
+func TestAnExpensiveFindingLeavesTimeToShrinkALaterStorm(t *testing.T) {
+	for name, c := range map[string]struct {
+		all, own time.Duration // seconds of examining, of which one part has 100
+		actions  int
+		want     bool
+	}{
+		"a cheap finding":                {all: 90, own: 10, want: true},
+		"an expensive finding":           {all: 70, own: 70},
+		"a finding after the first part": {all: 100},
+		"a storm after the first part":   {all: 100, actions: 50, want: true},
+		"a storm after the second part":  {all: 200, actions: 50},
+	} {
+		s := &searcher{State: &hunt.State{}}
+		s.Space = &swarm.Space{}
+		s.Space.Virtual = true
+		s.CPU = examiningParts * 100 * time.Second
+		s.Workers = 1
+		s.Deadline = s.Began.Add(time.Hour)
+		s.Summary.CPU.Examining = c.all * time.Second
+
+		v := &Variant{Finding: summary.Finding{StormActions: c.actions}, cpu: c.own * time.Second}
+		s.found.Findings = []*variantGroup{{Variants: []*Variant{v}}}
+		if got := s.affordsSmaller(v, time.Second); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

@@ -13,6 +13,31 @@ func (s *searcher) affords(run time.Duration) bool {
 	return s.UntilFail || s.fitsShare(run, s.CPU, s.Deadline) // no search follows the finding of UntilFail
 }
 
+// What a variant uses beyond variantCPU in virtual time, it must also leave for later findings. Each run of a livelock can cost as much.
+const variantCPU = 20 * time.Second
+
+// reserve returns the time that a variant must leave.
+func (s *searcher) reserve(v *Variant) time.Duration {
+	if !s.Space.Virtual {
+		return 0
+	}
+	return max(0, v.cpu-variantCPU)
+}
+
+// affordsSmaller is like affords for a run that shrinks a variant. An example with storms may use a second part of the hunt, because it
+// explains nothing until it is shrunk, and earlier findings may have used up the first.
+func (s *searcher) affordsSmaller(v *Variant, run time.Duration) bool {
+	run += s.reserve(v)
+	if s.affords(run) {
+		return true
+	}
+
+	s.Lock()
+	defer s.Unlock()
+	twiceAsLong := s.Deadline.Add(s.Deadline.Sub(s.Began))
+	return v.StormActions > 0 && s.isExample(v) && s.fitsShare(run, 2*s.CPU, twiceAsLong)
+}
+
 // affordsVariant is like affords for a variant that is not the example. It gets only a part of the time that has passed, so that the rest
 // stays for the findings that come later. The caller holds the lock.
 func (s *searcher) affordsVariant(run time.Duration, searchEnded bool) bool {

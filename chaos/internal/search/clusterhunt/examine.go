@@ -47,10 +47,7 @@ func (s *searcher) nextToExamine(searchEnded bool) *Variant {
 
 	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !s.awaitsSearch(v, searchEnded) }
 	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(v.shown.Elapsed, searchEnded) }
-	otherBug := func(v *Variant) bool {
-		return v.stage < lastTries && v.Traits().RefusesUnlike(s.groupOf(v).Example().Traits()) && s.fitsShare(v.shown.Elapsed, s.CPU, s.Deadline)
-	}
-	for _, wanted := range []func(*Variant) bool{unfinishedExample, otherBug, affordedVariant} {
+	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
 		if i := slices.IndexFunc(idle, wanted); i >= 0 {
 			return idle[i]
 		}

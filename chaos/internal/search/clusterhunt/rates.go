@@ -27,7 +27,7 @@ func (s *searcher) measure(ctx context.Context, v *Variant) {
 	test := s.testOf(v)
 	runs := map[string]*hunt.Outcome{v.Dir: v.shown, v.FirstDir: v.first}
 	s.Unlock()
-	if !due || !s.affords(measuresMin*v.shown.Elapsed) {
+	if !due || !s.affords(measuresMin*v.shown.Elapsed+s.reserve(v)) {
 		return
 	}
 
@@ -58,11 +58,12 @@ func (s *searcher) trySeeds(ctx context.Context, v *Variant, test *retest.Test, 
 	for n := 1; test.NextBefore() != nil && ctx.Err() == nil; n++ {
 		situation := test.NextBefore()
 		failed := runs[situation.Run]
-		if n > measuresMin && !s.affords(failed.Elapsed) {
+		if n > measuresMin && !s.affords(failed.Elapsed+s.reserve(v)) {
 			return
 		}
 
 		o := s.execute(ctx, hunt.Outcome{Run: retest.Reseeded(failed.Run, n), Model: failed.Model, Examines: true})
+		v.cpu += o.CPU
 		s.Lock()
 		s.examined(o, v)
 		s.Unlock()
@@ -77,11 +78,12 @@ func (s *searcher) trySeeds(ctx context.Context, v *Variant, test *retest.Test, 
 // comes to the scenario that aims at it.
 func (s *searcher) measureOtherScenario(ctx context.Context, v *Variant, symptom string) []retest.Situation {
 	for _, run := range s.otherScenarios(v) {
-		if ctx.Err() != nil || !s.affords(measuresMin*v.first.Elapsed) {
+		if ctx.Err() != nil || !s.affords(measuresMin*v.first.Elapsed+s.reserve(v)) {
 			break
 		}
 
 		o := s.execute(ctx, hunt.Outcome{Run: run, Model: s.modelFor(run), Examines: true})
+		v.cpu += o.CPU
 		shows := slices.Contains(o.Symptoms.Names(), symptom)
 		s.Lock()
 		o.Kept = shows

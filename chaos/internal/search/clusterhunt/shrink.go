@@ -35,9 +35,6 @@ const (
 	killSeeds    = 6               // for a shrunk storm with a kill in place of each power cut
 )
 
-// What a storm uses beyond stormCPU, it must also leave for later findings.
-const stormCPU = 20 * time.Second
-
 var (
 	errCovered = errors.New("another variant stands for this one")
 	errSpent   = errors.New("the time for shrinking has run out")
@@ -57,8 +54,7 @@ type shrinking struct {
 	tried    []schedule.Candidate
 	passed   []schedule.Schedule // of the runs that could have shown the variant, and have not
 
-	cpu          time.Duration // of its runs
-	survivesKill bool          // a run has passed that had a kill in place of each power cut
+	survivesKill bool // a run has passed that had a kill in place of each power cut
 }
 
 func (s *searcher) newShrinking(v *Variant) *shrinking {
@@ -324,16 +320,13 @@ func (s *shrinking) try(ctx context.Context, c schedule.Candidate) (bool, error)
 	if s.Space.Virtual && !isCrowded(s.smallest.Schedule) {
 		needed += measuresMin * s.best.Elapsed
 	}
-	if s.Space.Virtual && s.smallest.Schedule.StormActions() > 0 {
-		needed += max(0, s.cpu-stormCPU)
-	}
 
 	switch {
 	case c.Equal(s.smallest):
 		return true, nil
 	case fixedClients && c.Clients != s.original.Clients:
 		return false, nil
-	case usedUp || !granted && !s.affords(needed):
+	case usedUp || !granted && !s.affordsSmaller(s.variant, needed):
 		return false, errSpent
 	}
 	return s.run(ctx, c)
@@ -356,7 +349,7 @@ func (s *shrinking) run(ctx context.Context, c schedule.Candidate) (bool, error)
 func (s *shrinking) test(ctx context.Context, c schedule.Candidate) (bool, error) {
 	v := s.variant
 	o := s.execute(ctx, hunt.Outcome{Run: c.Loaded(), Model: v.first.Model, Examines: true})
-	s.cpu += o.CPU
+	v.cpu += o.CPU
 
 	s.Lock()
 	defer s.Unlock()
@@ -401,22 +394,16 @@ func (s *shrinking) isSame(o *hunt.Outcome) bool {
 	return v.showsIn(o) && v.failure.Recurs(own) && trusted && keepsTitle && s.keepsCause(o, own)
 }
 
-// keepsCause reports whether a run shows the likely cause of the variant, if that has one. A storm must also keep the error of a
-// stalled leader, because it could easily turn into another bug.
+// keepsCause reports whether a run shows the likely cause of the variant, if that has one.
 func (s *shrinking) keepsCause(o *hunt.Outcome, symptoms failure.Failure) bool {
-	traits := s.variant.Traits()
-	causes := traits.Causes
-	hasRefusal := traits.Storm && traits.Refusal != ""
-	if len(causes) == 0 && !hasRefusal {
+	causes := s.variant.Traits().Causes
+	if len(causes) == 0 {
 		return true
 	}
 
 	smaller := summary.Finding{Symptom: s.variant.Symptom, Dir: o.Dir}
 	hunt.Narrate(&smaller, symptoms)
-	if hasRefusal && traits.RefusesUnlike(smaller.Traits()) {
-		return false
-	}
-	return len(causes) == 0 || slices.Contains(smaller.Traits().Causes, causes[0])
+	return slices.Contains(smaller.Traits().Causes, causes[0])
 }
 
 // hasSameViolation reports whether a run was the same as the smallest one up to the violation, whatever has followed.

@@ -34,6 +34,8 @@ type Variant struct {
 	atFirstTry bool         // see isFirstTry
 	measured   *retest.Test // nil until its rate was measured
 
+	cpu time.Duration // of the runs that have shrunk and measured it; only for the worker that examines it
+
 	stage  stage
 	merged bool // another variant stands for it
 	search *shrinking

@@ -21,6 +21,7 @@ import (
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -71,8 +72,9 @@ func Accepts(known, name string) bool {
 	isSameExit := isExit && known == ofExits+diagnosis.ShortKind(reason)
 
 	isStall := known == "availability" && strings.HasPrefix(name, known+": ")
+	isNoCommit := known == "availability: "+string(liveness.NoCommit) && name == "availability: "+liveness.RefusedWrites
 
-	return known == name || isStall || isSameExit || isStaleRead || Diagnosed(known).Explains(kind)
+	return known == name || isStall || isNoCommit || isSameExit || isStaleRead || Diagnosed(known).Explains(kind)
 }
 
 // Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.
@@ -209,7 +211,7 @@ func failsByExit(r verdict.Result) bool {
 func stallsOf(whole Symptom, r verdict.Result) (kinds Failure) {
 	for _, s := range r.Stalls {
 		if s.Check == whole.Check.Name {
-			kinds = append(kinds, Symptom{Check: whole.Check, Kind: string(s.Symptom), Reason: s.Check + ": " + s.Sentence})
+			kinds = append(kinds, Symptom{Check: whole.Check, Kind: s.Kind(), Reason: s.Check + ": " + s.Sentence})
 		}
 	}
 	if len(kinds) == 0 {
@@ -267,7 +269,7 @@ func (f Failure) TimeIn(r verdict.Result) time.Duration {
 
 	first := f[0]
 	for _, s := range r.Stalls {
-		if s.Check == first.Check.Name && (first.Kind == "" || first.Kind == string(s.Symptom)) {
+		if s.Check == first.Check.Name && (first.Kind == "" || first.Kind == s.Kind()) {
 			return (s.From + s.To) / 2
 		}
 	}
@@ -313,6 +315,8 @@ func (f Failure) Recurs(other Failure) bool {
 func (s Symptom) recursAs(other Symptom) bool {
 	// The runs of db393ea3 and earlier have no classes, and count an old gap as a repeated event.
 	renamed := s.Check.Class == "" && s.Kind == "repeated-event" && other.Kind == "old-gap"
+	// Those of b8737008 and earlier do not tell refused writes apart.
+	renamed = renamed || s.Kind == string(liveness.NoCommit) && other.Kind == liveness.RefusedWrites
 
 	return s.Check.Name == other.Check.Name && (s.Kind == "" || s.Kind == other.Kind || renamed || s.Diagnosed().Vague())
 }

@@ -85,3 +85,19 @@ func TestTheTimeOfAStallIsItsMiddle(t *testing.T) {
 		t.Errorf("got %v, want 20ns", got)
 	}
 }
+
+func TestRefusedWritesAreASymptomOfTheirOwnThatNoCommitIncludes(t *testing.T) {
+	stalled := func(refused bool) Failure {
+		r := failing("availability")
+		r.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoCommit, Refused: refused}}
+		return Of(r)
+	}
+	general, special := stalled(false), stalled(true)
+
+	if !general.Recurs(special) || !Accepts(general[0].Name(), special[0].Name()) {
+		t.Errorf("%q does not include %q", general.Names(), special.Names())
+	}
+	if special.Recurs(general) || Accepts(special[0].Name(), general[0].Name()) {
+		t.Errorf("%q includes %q", special.Names(), general.Names())
+	}
+}

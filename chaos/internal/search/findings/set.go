@@ -48,12 +48,7 @@ func (f *Finding[V]) Covering(variant V, traits Traits) (covering V, found bool)
 func (f *Finding[V]) hasRoomFor(run Traits) bool {
 	example := f.Example().Traits()
 	mayBeBetter := compare(run, example) < 0
-
-	most := VariantsMax
-	if run.Refusal != "" && !slices.ContainsFunc(f.Variants, func(v V) bool { return v.Traits().Refusal == run.Refusal }) {
-		most *= 2
-	}
-	return len(f.Variants) < most || example.Status < Repeated || mayBeBetter
+	return len(f.Variants) < VariantsMax || example.Status < Repeated || mayBeBetter
 }
 
 // Find returns the finding of a symptom, or nil.

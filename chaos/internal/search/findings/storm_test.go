@@ -15,8 +15,6 @@ func TestAStormCountsForAnotherVariantOnlyIfItsFaultsOrItsCauseTell(t *testing.T
 	crowded := storm("crash", "pause", "transfer")
 	unexplained := crowded
 	unexplained.Causes = nil
-	hanging, refusing := round("crash"), storm("crash")
-	hanging.Refusal, refusing.Refusal = "timeout", "busy"
 
 	for name, c := range map[string]struct {
 		earlier, later Traits
@@ -24,7 +22,6 @@ func TestAStormCountsForAnotherVariantOnlyIfItsFaultsOrItsCauseTell(t *testing.T
 	}{
 		"a shrunk storm with its faults":      {round("crash"), storm("crash", "pause"), true},
 		"a shrunk storm with other faults":    {round("crash"), storm("transfer"), false},
-		"a shrunk storm with another error":   {hanging, refusing, false},
 		"a crowded storm with its cause":      {round("crash"), crowded, true},
 		"a crowded storm without its cause":   {round("crash"), unexplained, false},
 		"a round after a crowded storm":       {crowded, round("crash", "pause", "transfer"), false},

@@ -28,7 +28,6 @@ type Traits struct {
 	Round    []string // the faults and commands of its failed round
 	Symptoms []string // of its run
 	Causes   []string // the names of its likely causes, the likeliest first
-	Refusal  string   // see diagnosis.Diagnosis
 }
 
 // Status says how sure a hunt is that the system is to blame. A larger one is surer.
@@ -79,17 +78,10 @@ func (t Traits) explainsStorm(other Traits) bool {
 	switch {
 	case len(t.Faults) == 0, !t.Storm && !other.Storm:
 		return true
-	case t.RefusesUnlike(other):
-		return false
 	case other.Crowded:
 		return t.hasCauseOf(other)
 	}
 	return !t.Crowded && len(sets.Intersect(t.Round, other.Round)) == len(t.Round)
-}
-
-// RefusesUnlike reports whether two stalled leaders have given different errors.
-func (t Traits) RefusesUnlike(other Traits) bool {
-	return t.Refusal != "" && other.Refusal != "" && t.Refusal != other.Refusal
 }
 
 func (t Traits) hasCauseOf(other Traits) bool {

@@ -126,7 +126,6 @@ func (f *Finding) Traits() findings.Traits {
 		Storm:      f.StormActions > 0,
 		Crowded:    f.isCrowded(),
 		Round:      f.RoundFaults,
-		Refusal:    f.Diagnosis.Refusal,
 	}
 }
 
