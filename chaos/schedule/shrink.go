@@ -64,9 +64,11 @@ type Shrinker struct {
 	// Quick limits the search to one pass of about ten candidates, which finds the types of faults that matter. With storms, the search
 	// goes on while it makes progress.
 	Quick bool
-	// Cut returns the candidate that has failed last, without what followed its violation: see Schedule.Cut. It may be nil. With it,
-	// storms need fewer runs.
-	Cut func() Candidate
+	// Cut returns the candidate that has failed last, without what followed its violation (see Schedule.Cut), and the faults of its run.
+	// It may be nil. With it, storms need fewer runs.
+	Cut func() (Candidate, []fault.Record)
+
+	executed []fault.Record // from Cut
 
 	storms  bool // the original run has some
 	ran     int
@@ -187,7 +189,7 @@ func (s *Shrinker) descend(ctx context.Context, c Candidate, step reduction) (Ca
 // smaller returns the candidates of a step.
 func (s *Shrinker) smaller(c Candidate, step reduction) []Candidate {
 	if s.storms && s.Cut != nil {
-		c = s.Cut()
+		c, s.executed = s.Cut()
 		c.Schedule.Limit = 0 // it may be the time of the violation, which comes at another time now
 	}
 	return step.smaller(c)

@@ -25,11 +25,12 @@ const (
 // stormSteps begins with the candidates that make all later runs cheap. Another seed for a large deletion gains more than a small one.
 func (s *Shrinker) stormSteps() []reduction {
 	steps := []reduction{
-		{smaller: oneStormAlone, single: true},
+		{smaller: s.oneStormAlone, single: true},
 		{smaller: withoutFaults},
 		{smaller: withoutWords, resumes: true},
 		{smaller: withoutWords, resumes: true},
 		{smaller: withoutRows(3), resumes: true},
+		{smaller: s.oneStormAlone, single: true},
 		{smaller: withoutWords, resumes: true},
 		{smaller: withoutRows(8), resumes: true},
 		{smaller: withoutRows(rowsMax), resumes: true},
@@ -84,9 +85,9 @@ func (c Candidate) withoutActions(drops func(position int, s chain.Step) bool) C
 	return c.withPlans(plans)
 }
 
-// oneStormAlone returns candidates with only the end of the last storm, this storm, or the last round, once for each seed. Each earlier
-// round follows, because its damage may show only at the end.
-func oneStormAlone(c Candidate) (smaller []Candidate) {
+// oneStormAlone returns candidates with a part of one round, the latest first. Those of the last round come once for each seed. The earlier
+// rounds follow as a whole, because their damage may show only at the end.
+func (s *Shrinker) oneStormAlone(c Candidate) (smaller []Candidate) {
 	isLast := true
 	for i, e := range slices.Backward(c.Schedule.Events) {
 		plan := e.storms()
@@ -94,27 +95,41 @@ func oneStormAlone(c Candidate) (smaller []Candidate) {
 			continue
 		}
 
-		var plans []chain.Plan
-		if ending := plan.Ending(chain.FewActions); isLast && ending != nil {
-			plans = ending.UnderEachLeader()
-		}
-		if start := slices.Max(plan.StormStarts()); isLast && start > 0 {
-			plans = append(plans, plan[start:].UnderEachLeader()...)
-		}
-		if len(plan) < c.Schedule.StormActions() {
-			plans = append(plans, plan)
-		}
+		plans := []chain.Plan{plan}
 		if isLast {
-			plans = slices.Repeat(plans, stormSeeds)
+			plans = slices.Repeat(append(partsOf(plan, s.openings(i)), plan), stormSeeds)
 		}
 		isLast = false
 
 		isOtherRound := func(n int, other Event) bool { return n != i && other.storms() != nil }
 		for _, alone := range plans {
-			smaller = append(smaller, c.withPlans(map[int]chain.Plan{i: alone}).without(isOtherRound))
+			if len(alone) < c.Schedule.StormActions() {
+				smaller = append(smaller, c.withPlans(map[int]chain.Plan{i: alone}).without(isOtherRound))
+			}
 		}
 	}
 	return smaller
+}
+
+// partsOf returns the end of the last storm, and then each storm, the latest first.
+func partsOf(plan chain.Plan, openings []chain.Opening) (parts []chain.Plan) {
+	storms := plan.Apart(openings)
+	slices.Reverse(storms)
+
+	if ending := storms[0].Ending(chain.FewActions); ending != nil {
+		parts = ending.UnderEachLeader()
+	}
+	return append(parts, storms...)
+}
+
+// openings returns those of an event in the run that has failed last.
+func (s *Shrinker) openings(event int) []chain.Opening {
+	for _, f := range s.executed {
+		if f.Number == event+1 && f.Chain != nil && len(f.Chain.Rounds) > 0 {
+			return f.Chain.Rounds[0].Openings
+		}
+	}
+	return nil
 }
 
 // reveals reports whether an action shows damage. It goes last, because a run without it may still fail, but then only by luck.

@@ -109,3 +109,24 @@ func TestAStormIsSavedWithOneActionInEachLine(t *testing.T) {
 		t.Errorf("got %v, %s from:\n%s", err, got, edited)
 	}
 }
+
+func TestAStormIsTriedAloneUnderTheLeaderAndThePartitionWithWhichItBegan(t *testing.T) {
+	const want = "cut:c+at=0s,transfer:b+at=1s,calm:a"
+	latest := Candidate{Schedule: scheduleOfPlans(t, 1, "kill:a+at=0s,calm:b,transfer:a+at=1s,calm:b,pause:c+at=0s")}
+	round := chain.Round{Openings: []chain.Opening{{Leader: "a"}, {Leader: "b", CutOff: []chain.Word{"c"}}}}
+	executed := []fault.Record{{Number: 1, Chain: &chain.Record{Rounds: []chain.Round{round}}}}
+
+	shrinker := Shrinker{Tries: 1, Rate: 1, Quick: true}
+	shrinker.Cut = func() (Candidate, []fault.Record) { return latest, executed }
+	shrinker.Try = func(_ context.Context, c Candidate) (bool, error) {
+		if c.Schedule.Events[0].Fault.Word("plan") == want {
+			latest = c
+		}
+		return c.Equal(latest), nil
+	}
+
+	got, err := shrinker.Shrink(t.Context(), latest)
+	if err != nil || got.Schedule.Events[0].Fault.Word("plan") != want {
+		t.Errorf("got %v:\n%s", err, got.Schedule)
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/failure"
@@ -243,7 +244,8 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 	gravest := f.failure[0].Name()
 	known := map[string]bool{}
 	var latest schedule.Candidate
-	s.Cut = func() schedule.Candidate { return latest }
+	var executed []fault.Record
+	s.Cut = func() (schedule.Candidate, []fault.Record) { return latest, executed }
 	s.Say = func(line string) { fmt.Fprintf(stdout, "%4d  %s\n", n, line) }
 	s.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
 		if ctx.Err() != nil {
@@ -274,6 +276,7 @@ func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker
 		known[text] = f.failure.Recurs(shown)
 		if known[text] {
 			latest = untilViolation(c, result, shown.Only([]string{gravest}))
+			executed = result.Faults
 		}
 		return known[text], err
 	}

@@ -61,8 +61,16 @@ type Round struct {
 	Steps []Event `json:"steps,omitempty"`
 	// Storms has the time of each row of timed steps.
 	Storms []harness.Interval `json:"storms,omitempty"`
+	// Openings has the situation in which each of them began.
+	Openings []Opening `json:"openings,omitempty"`
 	// Answers has the result of each command that no fault could block.
 	Answers []Answer `json:"answers,omitempty"`
+}
+
+// Opening is what a storm inherits from the actions before it. It calls the nodes by their letters, and lacks those without one.
+type Opening struct {
+	Leader Word   `json:"leader,omitempty"`
+	CutOff []Word `json:"cut_off,omitempty"`
 }
 
 // Place says where in a chain a fault was injected.

@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -140,34 +141,57 @@ func (p Plan) timesFrom(start int) []time.Duration {
 	return times
 }
 
-// UnderEachLeader returns the plan, and for each follower that it names a copy in which this node leads at first. In the middle of a round,
+// Apart returns a plan for each storm, with the actions that follow it. Each begins as its storm did, as far as the openings tell.
+func (p Plan) Apart(openings []Opening) (plans []Plan) {
+	starts := append(p.StormStarts(), len(p))
+	for n, end := range starts[1:] {
+		var opening Opening
+		if n < len(openings) {
+			opening = openings[n]
+		}
+
+		var alone Plan
+		for _, node := range opening.CutOff {
+			alone = append(alone, Step{Does: Cut, Node: node, Timing: Timing{Timed: true}}.Item())
+		}
+		alone = append(alone, p[starts[n]:end]...)
+		plans = append(plans, alone.under(cmp.Or(opening.Leader, letters[0])))
+	}
+	return plans
+}
+
+// UnderEachLeader returns the plan, and for each follower that it names a copy in which this node leads at first. In the middle of a storm,
 // any of them may have led.
 func (p Plan) UnderEachLeader() []Plan {
 	plans := []Plan{p}
 	for _, follower := range letters[1:] {
-		swapped := func(node Word) Word {
-			switch node {
-			case letters[0]:
-				return follower
-			case follower:
-				return letters[0]
-			}
-			return node
-		}
-
-		other := slices.Clone(p)
-		isNamed := false
-		for n, item := range p {
-			if step, isStep := item.Step(); isStep {
-				isNamed = isNamed || step.Node == follower || step.At == follower
-				step.Node = swapped(step.Node)
-				step.At = swapped(step.At)
-				other[n] = step.Item()
-			}
-		}
-		if isNamed {
-			plans = append(plans, other)
+		namesIt := func(s Step) bool { return s.Node == follower || s.At == follower }
+		if slices.ContainsFunc(p.Actions(), namesIt) {
+			plans = append(plans, p.under(follower))
 		}
 	}
 	return plans
+}
+
+// under swaps a letter with that of the first leader.
+func (p Plan) under(leader Word) Plan {
+	swapped := func(node Word) Word {
+		switch node {
+		case letters[0]:
+			return leader
+		case leader:
+			return letters[0]
+		}
+		return node
+	}
+
+	other := slices.Clone(p)
+	for n, item := range p {
+		if step, isStep := item.Step(); isStep {
+			step.Node = swapped(step.Node)
+			step.At = swapped(step.At)
+			other[n] = step.Item()
+		}
+	}
+	return other
 }

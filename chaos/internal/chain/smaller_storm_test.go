@@ -15,6 +15,7 @@ func TestAnEditOfStormsKeepsTheOrderOfTheirActions(t *testing.T) {
 		"power:b+at=1s+for=4s,cut:a@b+at=5s+for=1s":        plan.Without(func(_ int, s Step) bool { return s.Does == Calm }),
 		"power:b+at=1s+for=2s,calm:a,cut:a@b+at=0s+for=1s": plan.Squeezed(time.Second),
 		"power:a+at=1s+for=4s,calm:b,cut:b@a+at=0s+for=1s": plan.UnderEachLeader()[1],
+		"cut:b+at=0s,cut:b@a+at=0s+for=1s":                 plan.Apart([]Opening{{}, {Leader: "b", CutOff: []Word{"a"}}})[1],
 		"kill:b+at=1s+for=4s,calm:a,cut:a@b+at=0s+for=1s":  plan.WithKills(),
 	} {
 		if got.String() != want {

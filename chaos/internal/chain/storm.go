@@ -36,6 +36,8 @@ type appointment struct {
 // runStorm returns when the last step has ended. The faults without a length stay in force.
 func (c *Chain) runStorm(ctx context.Context, steps []Step) {
 	c.leaveReigns(ctx)
+	c.round().Openings = append(c.round().Openings, c.opening())
+
 	began := c.now()
 	s := &storm{Chain: c, random: rand.New(rand.NewPCG(c.Random.Uint64(), 0)), began: began, armed: map[string]context.CancelFunc{}}
 	for _, step := range steps {
@@ -59,6 +61,19 @@ func (c *Chain) runStorm(ctx context.Context, steps []Step) {
 		c.directClients(ctx)
 	}
 	c.round().Storms = append(c.round().Storms, harness.Interval{From: began, To: c.now()})
+}
+
+func (c *Chain) opening() (o Opening) {
+	for _, letter := range letters {
+		node, isNamed := c.named[letter]
+		if isNamed && node == c.leader {
+			o.Leader = letter
+		}
+		if slices.Contains(c.cuts, cut{word: Cut, node: node}) {
+			o.CutOff = append(o.CutOff, letter)
+		}
+	}
+	return o
 }
 
 func (s *storm) at(at time.Duration, do func()) { s.enter(appointment{at: at, do: do}) }

@@ -243,9 +243,9 @@ func (s *shrinking) reduce(ctx context.Context) error {
 	_, at := s.untilViolation()
 	commands := failure.Commands(s.best.Faults, at)
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Quick: true, Commands: commands[:min(len(commands), commandsMax)], Try: s.try}
-	shrinker.Cut = func() schedule.Candidate {
+	shrinker.Cut = func() (schedule.Candidate, []fault.Record) {
 		cut, _ := s.untilViolation()
-		return cut
+		return cut, s.best.Faults
 	}
 	_, err := shrinker.Shrink(ctx, s.smallest)
 	return err
