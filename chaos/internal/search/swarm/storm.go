@@ -18,6 +18,8 @@ type storm struct {
 	unit, length time.Duration
 	// keepsMajority is the share of the outages that end older ones, so that the majority moves and is not lost.
 	keepsMajority float64
+	// changesLeft is small in most storms, because a further change of the members often repairs what the last one has broken.
+	changesLeft int
 
 	started time.Duration // when the new node starts, if it does in this storm
 	steps   []*chain.Step
@@ -29,7 +31,7 @@ var paces = []float64{0.05, 0.2, 0.2, 0.5, 1, 1, 1, 1, 1, 2}
 
 // drawStorm returns timed actions in their order. It has each of the ingredients `due` at least once.
 func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
-	s := &storm{stormDraft: d, keepsMajority: pick(d.r, []float64{0.5, 0.9, 1})}
+	s := &storm{stormDraft: d, keepsMajority: pick(d.r, []float64{0.5, 0.9, 1}), changesLeft: pick(d.r, []int{1, 1, 2, 4, stepsMax})}
 	pace := pick(d.r, paces)
 	hasAbsence := oneIn(d.r, 4) && len(d.chosen[outage]) > 0
 	if hasAbsence || !d.directsClients() { // timeouts and free clients keep their own pace
@@ -47,6 +49,7 @@ func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
 	}
 
 	s.arrive(s.units(0.25, 2), func(at time.Duration) { s.addOrder(s.target(), at) })
+
 	betweenFaults := s.units(0.3, 3)
 	if hasAbsence { // a further outage may stop the cluster
 		betweenFaults = s.units(2, 10)

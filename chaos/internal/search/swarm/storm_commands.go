@@ -29,6 +29,14 @@ func (s *storm) addOrder(node chain.Word, at time.Duration) {
 func (s *storm) addCommand(spelling string, node chain.Word, at time.Duration) chain.Word {
 	word, _, _ := strings.Cut(spelling, ":")
 
+	isChange := chain.Item{chain.Start, chain.Remove, chain.Learner}.Has(chain.Word(word))
+	if isChange && s.changesLeft == 0 {
+		return node
+	}
+	if isChange {
+		s.changesLeft--
+	}
+
 	switch chain.Word(word) {
 	case chain.Start:
 		return s.addNewcomer(spelling, at)
@@ -94,11 +102,11 @@ func (s *storm) takeSpare() bool {
 // drawMembers returns the beginning of a round whose storms meet a learner, a further voter, or one voter less.
 func (d *stormDraft) drawMembers() (items []string) {
 	changes := where(d.chosen[order], func(text string) bool { return sampleOf(text).Plan().Needs(chain.Commands) })
-	if len(changes) == 0 || !oneIn(d.r, 3) {
+	if len(changes) == 0 || oneIn(d.r, 2) {
 		return nil
 	}
 
-	s := &storm{stormDraft: d, unit: d.failover}
+	s := &storm{stormDraft: d, unit: d.failover, changesLeft: 1}
 	s.addCommand(pick(d.r, changes), d.victim, 0)
 	for _, step := range s.steps {
 		items = append(items, step.String())

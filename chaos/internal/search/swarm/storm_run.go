@@ -192,20 +192,20 @@ func (d *stormDraft) chooseIngredients(fitting []ingredient, aimed []fault.Kind)
 
 // drawCalm returns what follows a storm: one or two bare majorities, and at times a restart, which shows what is on the disks.
 func (d *stormDraft) drawCalm() (items []string) {
-	calm := func() string {
+	calm := func(nodes ...chain.Word) string {
 		if !d.allowsInStorm("cut:X") {
 			return "heal:all,serve:all"
 		}
-		return "calm:" + string(pick(d.r, []chain.Word{chain.TheLeader, d.anyLetter(), d.anyLetter()}))
+		return "calm:" + string(pick(d.r, nodes))
 	}
 
-	items = append(items, calm())
+	items = append(items, calm(chain.TheLeader, d.anyLetter(), d.anyLetter()))
 	mayBeInDoubt := len(d.voteless) > 0 || d.victim == chain.TheNewNode // so that the first majority was not free to change
 	switch {
 	case oneIn(d.r, 6) && d.allowsInStorm("kill:all"):
-		items = append(items, "restart:all", calm())
+		items = append(items, "restart:all", calm(d.anyLetter()))
 	case oneIn(d.r, 3), mayBeInDoubt && oneIn(d.r, 2):
-		items = append(items, calm())
+		items = append(items, calm(chain.AFollower, chain.AFollower, d.anyLetter())) // mostly without the leader
 	}
 	return items
 }
