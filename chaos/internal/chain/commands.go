@@ -139,6 +139,12 @@ func (c *Chain) awaitCommands(ctx context.Context) {
 	}
 }
 
+// awaitChangesAt gives some nodes a moment to answer their changes of the members. A fault elsewhere may block one for longer.
+func (c *Chain) awaitChangesAt(ctx context.Context, nodes []string) {
+	isOpen := func(cmd *command) bool { return cmd.changesMembers() && slices.Contains(nodes, cmd.at) && !cmd.ended() }
+	await(ctx, statusMax, func() bool { return !slices.ContainsFunc(c.members.commands, isOpen) })
+}
+
 // arrival is the time in which a command reaches its node.
 func (c *Chain) arrival() time.Duration {
 	if c.gate == nil { // the command may start a program in a container

@@ -7,6 +7,8 @@ import (
 
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
+	"testing/synctest"
+	"time"
 )
 
 func TestProgressIsDemandedOnlyFromAMajorityOfEachPossibleConfiguration(t *testing.T) {
@@ -74,5 +76,20 @@ func TestARoundRecordsARefusalUnlessTheCommandIsAboutItsReceiver(t *testing.T) {
 	want := Answer{Command: Transfer, Error: "not to n2"}
 	if got := c.round().Answers; len(got) != 1 || got[0] != want {
 		t.Errorf("got %+v, want only %+v", got, want)
+	}
+}
+
+func TestTheChainWaitsForALateAnswerOfAHealthyNodeOnly(t *testing.T) {
+	for at, want := range map[string]bool{"n1": true, "n3": false} {
+		synctest.Test(t, func(t *testing.T) {
+			cmd := &command{task: harness.AddTask, at: at, node: "n2"}
+			c := &Chain{members: members{commands: []*command{cmd}}}
+			defer time.AfterFunc(3*asking, func() { cmd.result.Store(new(error)) }).Stop()
+
+			c.awaitChangesAt(t.Context(), []string{"n1"})
+			if cmd.ended() != want {
+				t.Errorf("the command at %s has ended: %v, want %v", at, cmd.ended(), want)
+			}
+		})
 	}
 }

@@ -158,6 +158,8 @@ func (c *Chain) serveHealthy(ctx context.Context, readers []string) bool {
 
 	if len(healthy) == len(c.Nodes) {
 		c.awaitCommands(ctx) // so that the next write settles them
+	} else {
+		c.awaitChangesAt(ctx, healthy)
 	}
 	if !c.requireProgress(ctx, healthy) {
 		if c.nextItem() != nil || c.isImpaired() {

@@ -26,7 +26,7 @@ type Shares map[Source]int
 
 var (
 	duringList = Shares{Scenarios: 60, Storms: 25, Rounds: 15}
-	afterList  = Shares{Storms: 55, Rounds: 45, Timed: 8}
+	afterList  = Shares{Storms: 50, Rounds: 50, Timed: 8}
 	// Only timed runs end a node inside one of the store's own commands.
 	withOwnCommands = Shares{Storms: 30, Rounds: 15, Timed: 55}
 	withoutStorms   = Shares{Rounds: 45, Timed: 55}
