@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
-	"testing/synctest"
-	"time"
 )
 
 func TestProgressIsDemandedOnlyFromAMajorityOfEachPossibleConfiguration(t *testing.T) {

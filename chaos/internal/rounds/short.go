@@ -20,6 +20,8 @@ var (
 	withoutItsVote = setting{"a bare majority serves"}
 	// The node must go on without the leader, and without anything that it has missed.
 	withoutLeader = setting{"is needed for an election", "lost", "behind"}
+	// The same for a node that must be current, because a store may promote no learner that lags (isLearnerReady in etcd).
+	justWithoutLeader = setting{"is needed for an election", "lost"}
 	// The node must lead with what a snapshot has brought. A third of the known bugs of Raft implementations involve one.
 	afterSnapshot = setting{"behind the snapshot", "leads", "lost", largeValues}
 
@@ -53,6 +55,9 @@ func settingsOf(v *Value) []setting {
 	all := []setting{withoutNode, withoutLeader, afterSnapshot}
 	if v.vote == losesVote || v.vote == isRemoved {
 		all[0] = withoutItsVote
+	}
+	if v.vote == gainsVote {
+		all[1] = justWithoutLeader
 	}
 	if v.dimension == ofMeanwhile {
 		all = append(all, uncommitted, insideSnapshot)
