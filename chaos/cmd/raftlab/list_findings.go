@@ -36,7 +36,8 @@ func planRows() [][]string {
 	add("@%s-N", chain.Moments)
 	add("%s", chain.Lengths)
 	add("+%s", chain.Additions)
-	return rows
+	add("+%s=VALUE", chain.Timings)
+	return append(rows, []string{"storm", "ACTION:NODE+at=TIME,…", "a row of actions with times, so that faults and commands overlap; a hunt draws them"})
 }
 
 // explainedPlan returns a table with each word of each item, and then with the nodes.

@@ -155,6 +155,11 @@ func parseItem(text string) (item Item, _ error) {
 		return whole, step.check()
 	}
 
+	isText := func(m Meaning) bool { return m.Word == Word(text) }
+	if slices.ContainsFunc(Steps, isText) && !slices.ContainsFunc(slices.Concat(Lengths, Additions), isText) {
+		return nil, fmt.Errorf("this action needs a node, as in %s:b", text)
+	}
+
 	allowed := Lengths
 	for word := range strings.SplitSeq(text, "+") {
 		if err := checkWord(word, allowed); err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
-	"raftlab/internal/sets"
 )
 
 // Record is what a chain has done and seen. Its times are on the clock of the history.
@@ -278,6 +277,17 @@ func (r Round) outline() string {
 
 // outlineOfStorms only counts. The parts of the chain have each fault with its evidence.
 func (r Round) outlineOfStorms() string {
-	happened := sets.Filter(r.Met, func(met bool) bool { return met })
-	return fmt.Sprintf("%d of %s took place", len(happened), humanize.Count(len(r.Met), "action"))
+	const namedMax = 5
+	var leftOut []string
+	for n, met := range r.Met {
+		if !met {
+			leftOut = append(leftOut, fmt.Sprintf("#%d", n+1))
+		}
+	}
+
+	text := fmt.Sprintf("%d of %s took place", len(r.Met)-len(leftOut), humanize.Count(len(r.Met), "action"))
+	if len(leftOut) > 0 && len(leftOut) <= namedMax {
+		text += "; no fitting node, message or disk call for " + humanize.List(leftOut)
+	}
+	return text
 }

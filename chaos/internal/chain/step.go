@@ -242,7 +242,7 @@ func (s Step) meanings() []Meaning {
 		return func(m Meaning) bool { return m.Word == word }
 	}
 
-	all := slices.Concat(sets.Filter(Steps, is(s.Does)), sets.Filter(Moments, is(s.At)))
+	all := slices.Concat(sets.Filter(Steps, is(s.Does)), sets.Filter(Moments, is(s.At)), s.timings())
 	if s.Does == Transfer && s.Node != AFollower {
 		all[0].Needs |= Successors
 	}

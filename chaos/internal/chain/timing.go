@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"raftlab/internal/sets"
 )
 
 // This file has the grammar of a storm, which is a row of timed steps, as in mute:b+at=300ms+for=1s,transfer:b+at=320ms.
@@ -32,6 +34,19 @@ var (
 	timedCalls   = Item{Call, Rare}
 )
 
+// Timings explains the parameters.
+var Timings = []Meaning{
+	{"at", 0, "the action belongs to a storm, begins so long after its beginning, and waits for nothing"},
+	{"for", 0, "in a storm, the fault or the load ends after this time"},
+	{"count", 0, "in a storm, write and read send only so many operations, or else one"},
+	{"every", 0, "the mean time between two operations of load"},
+}
+
+func (s Step) timings() []Meaning {
+	has := map[Word]bool{"at": s.Timed, "for": s.Lasts > 0, "count": s.Timed && Item{Write, Read}.Has(s.Does), "every": s.Every > 0}
+	return sets.Filter(Timings, func(m Meaning) bool { return has[m.Word] })
+}
+
 // readParams leaves in s.Params what is no valid part of the timing.
 func (s *Step) readParams(params string) {
 	var others []string
@@ -42,7 +57,7 @@ func (s *Step) readParams(params string) {
 		count, _ := strconv.Atoi(value)
 
 		switch {
-		case name == "at" && isTime:
+		case name == "at" && isTime && !s.Timed:
 			s.Timed = true
 			s.Begins = d
 		case name == "for" && isTime && d >= time.Millisecond:
@@ -82,7 +97,7 @@ func (s Step) Item() Item { return Item{Word(s.String())} }
 
 // timingValues says what each parameter accepts.
 var timingValues = map[string]string{
-	"at":    "a time from 0s to 10m",
+	"at":    "a time from 0s to 10m, and only one",
 	"for":   "a time from 1ms to 10m",
 	"every": "the action load, and a time from 1ms to 10m",
 	"count": "the action write or read, and a number from 1 to 1000",
@@ -104,6 +119,10 @@ func (s Step) checkTiming() error {
 		return nil
 	case !s.NamesType() && !timedAtOnce.Has(s.Does) && !timedLasting.Has(s.Does):
 		return fmt.Errorf("%s cannot have a time; a storm has types of faults, and %v", s.Does, slices.Concat(timedLasting, timedAtOnce))
+	case s.Params != "" && !s.NamesType():
+		return fmt.Errorf("%s is not known; in a storm, use at, for, count or every", s.Params)
+	case s.At == s.Node && cutWords.Has(s.Does):
+		return errors.New("a link needs two different nodes")
 	case s.Lasts > 0 && timedAtOnce.Has(s.Does):
 		return fmt.Errorf("%s happens at once, so it cannot have for=", s.Does)
 	case s.Lasts == 0 && s.Does == Load:

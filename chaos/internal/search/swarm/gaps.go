@@ -101,6 +101,9 @@ func (s *Space) noteRefused(leftOut map[string][]string, templates []fault.Fault
 		params := paramsBeyond(f, possible)
 		unpromised := s.NotPromised.excludes(f, len(nodes)) != ""
 		switch {
+		case len(possible) == 0 && f.Kind == fault.ClockRate && s.unfit(sampleOf("fast:X"), nodes) == "":
+			note(" outside of rounds and storms")
+			return
 		case len(possible) == 0:
 			note("")
 			return

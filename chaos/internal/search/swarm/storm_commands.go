@@ -108,6 +108,11 @@ func (d *stormDraft) drawMembers() (items []string) {
 
 	s := &storm{stormDraft: d, unit: d.failover, changesLeft: 1}
 	s.addCommand(pick(d.r, changes), d.victim, 0)
+	if len(s.steps) == 0 { // no spare node is left
+		return nil
+	}
+
+	d.storms++
 	for _, step := range s.steps {
 		items = append(items, step.String())
 	}
