@@ -33,7 +33,7 @@ func (s *searcher) file(o *hunt.Outcome, symptoms failure.Failure, examined *Var
 		for _, part := range s.found.Split(s.ordered(batch)) {
 			if examined != nil && s.belongsTo(examined, o, part) {
 				examined.addConsequences(o, part.Symptoms)
-			} else {
+			} else if !s.isFiledStorm(o, part) {
 				lines = append(lines, s.filePart(o, part, examined)...)
 			}
 		}
@@ -41,6 +41,15 @@ func (s *searcher) file(o *hunt.Outcome, symptoms failure.Failure, examined *Var
 
 	s.publish()
 	return lines
+}
+
+// isFiledStorm reports whether a run only repeats the storms of a variant. Until it is shrunk, such a variant stands for no run, not even
+// for its own.
+func (s *searcher) isFiledStorm(o *hunt.Outcome, part findings.Part) bool {
+	return isCrowded(o.Run) && slices.ContainsFunc(s.variants(), func(v *Variant) bool {
+		nothingNew := len(part.Symptoms.Without(v.AllSymptoms())) == 0
+		return v.Symptom == part.Symptom && nothingNew && v.showsIn(o) && o.Repeats(v.first)
+	})
 }
 
 // ordered puts first the symptom that a smaller run must keep. In virtual time this is the earliest, at which a run can be cut. In real

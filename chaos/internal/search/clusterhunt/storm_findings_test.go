@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/swarm"
@@ -83,5 +85,27 @@ func TestAKnownFindingHidesNoStormThatFailsWithoutItsFaults(t *testing.T) {
 		if err != nil || s.Verdict != want || s.Scenarios.Known[0].Runs != 1 {
 			t.Errorf("seed 1: %v: want %s:\n%s", err, want, s.Page())
 		}
+	}
+}
+
+func TestARepeatedStormIsNoFurtherVariant(t *testing.T) {
+	storm, err := schedule.ParseSchedule(strings.NewReader("end 1s\nat 100ms chain all plan=" + strings.Repeat("write:a+at=0s,", 20) + "calm:a for 100ms"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	stall := failure.Failure{{Check: verdict.Check{Name: "availability"}}}
+	v := &Variant{first: &hunt.Outcome{Run: storm}, failure: stall}
+	v.Symptom = stall[0].Name()
+	v.Symptoms = stall.Names()
+	s := &searcher{}
+	s.found.Findings = []*variantGroup{{Variants: []*Variant{v}}}
+
+	for _, want := range []bool{true, false} {
+		got := s.isFiledStorm(&hunt.Outcome{Run: storm, Symptoms: stall}, findings.Part{Symptom: v.Symptom, Symptoms: stall})
+		if got != want {
+			t.Errorf("seed %d: got %t", storm.Seed, got)
+		}
+		storm.Seed++
 	}
 }

@@ -4,7 +4,7 @@
 //
 //  1. One symptom is one finding, and the runs that show it under other faults, settings or workloads are its variants.
 //  2. A symptom without a finding is a consequence if damaged data or a panic in its run explains it, or if the first run of another
-//     finding had both.
+//     finding had both. A stall that has a finding explains failed final reads.
 //  3. The other symptoms of a run begin one new finding together, but a panic never shares one with another violation of safety.
 //  4. A symptom that names its bug, such as a read at a deposed leader or the assertion of a dead node, is never a consequence.
 //  5. A vague symptom of a history counts for a confirmed finding with a precise one, if there is any.

@@ -275,3 +275,16 @@ func TestDifferentReplicasCountForALossOnlyWithACommonCause(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedFinalReadsCountForAStallOfTheirRunThatHasAFinding(t *testing.T) {
+	const stall = "availability: no-commit"
+	var set Set[*run]
+	set.Add(set.Split(symptoms(stall))[0], under(Repeated, "crash"))
+
+	for want, failed := range map[string]failure.Failure{stall: symptoms(finalReads, stall), finalReads: symptoms(finalReads)} {
+		parts := set.Split(failed)
+		if len(parts) != 1 || parts[0].Symptom != want {
+			t.Errorf("%q: want one part for %q, got %+v", failed.Names(), want, parts)
+		}
+	}
+}

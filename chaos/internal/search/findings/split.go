@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 )
@@ -160,6 +161,11 @@ func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage dam
 		if name, named := s.nameOf(cause, all, damage); named {
 			return name, true
 		}
+	}
+
+	isFiledStall := func(other failure.Symptom) bool { return other.Check.Name == checklist.Availability && exists(other.Name()) }
+	if i := slices.IndexFunc(all, isFiledStall); i >= 0 && symptom.Name() == finalReads {
+		return all[i].Name(), true
 	}
 	return symptom.Name(), true
 }
