@@ -163,7 +163,9 @@ func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage dam
 		}
 	}
 
-	isFiledStall := func(other failure.Symptom) bool { return other.Check.Name == checklist.Availability && exists(other.Name()) }
+	isFiledStall := func(other failure.Symptom) bool {
+		return other.Check.Name == checklist.Availability && exists(other.Name())
+	}
 	if i := slices.IndexFunc(all, isFiledStall); i >= 0 && symptom.Name() == finalReads {
 		return all[i].Name(), true
 	}
