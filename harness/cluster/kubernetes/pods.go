@@ -227,24 +227,32 @@ func (w *watch) once(ctx context.Context) error {
 	go func() { write.CloseWithError(errors.Join(s.Copy(write, &stderr), io.EOF)) }()
 
 	for decoder := json.NewDecoder(events); ; {
-		var event struct {
-			Type   string `json:"type"`
-			Object pod    `json:"object"`
-		}
+		var event watchEvent
 		if err := decoder.Decode(&event); err != nil {
 			return fmt.Errorf("kubernetes: watch pods: %w: %s", err, stderr.String())
 		}
 
-		name := event.Object.Metadata.Name
-		w.update(func() {
-			w.failed = nil
-			if event.Type == "DELETED" {
-				delete(w.pods, name)
-			} else {
-				w.pods[name] = event.Object
-			}
-		})
+		w.apply(event)
 	}
+}
+
+type watchEvent struct {
+	Type   string `json:"type"`
+	Object pod    `json:"object"`
+}
+
+// apply changes the copy of the pods. Only three types of events carry a pod: see WatchEvent in the API reference of Kubernetes.
+func (w *watch) apply(event watchEvent) {
+	name := event.Object.Metadata.Name
+	w.update(func() {
+		w.failed = nil
+		switch event.Type {
+		case "ADDED", "MODIFIED":
+			w.pods[name] = event.Object
+		case "DELETED":
+			delete(w.pods, name)
+		}
+	})
 }
 
 // all returns the pods sorted by name, with n2 before n10.
