@@ -6,6 +6,7 @@ import (
 	"html/template"
 	"time"
 
+	"raftlab/chaos/internal/checklist"
 	"raftlab/harness/workload"
 	"raftlab/linearizability/judge"
 	"raftlab/linearizability/transactions"
@@ -49,25 +50,12 @@ func (r Run) anomaly() *judge.Cause {
 	return result.Cause()
 }
 
-// anomalies are the headlines for anomalies of transactions, by their common names.
-var anomalies = map[string]string{
-	"aborted-read":        "A transaction read a write that was aborted.",
-	"long-fork":           "Two transactions saw two writes in opposite orders.",
-	"lost-update":         "A transaction overwrote a change that it had not seen.",
-	"lost-write":          "A committed write was lost.",
-	"non-repeatable-read": "A transaction read a key twice, with different results.",
-	"read-skew":           "A transaction saw only a part of another one.",
-	"read-your-writes":    "A client did not see its own write.",
-	"stale-read":          "A transaction read an old value.",
-	"write-skew":          "Transactions did not see each other's writes.",
-}
-
 // anomalyHeadline returns an empty string if the cause is no well-known anomaly.
 func anomalyHeadline(cause *judge.Cause) string {
 	if cause == nil {
 		return ""
 	}
-	return anomalies[cause.KnownAs]
+	return checklist.Anomalies[cause.KnownAs]
 }
 
 // embedded returns the addresses of SVG images that the page itself contains.

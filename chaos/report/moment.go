@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/verdict"
 	"raftlab/linearizability"
@@ -66,7 +67,7 @@ func (r Run) moment(check, kind string) (m verdict.Moment, known bool) {
 }
 
 func momentHeadline(m verdict.Moment) string {
-	return cmp.Or(headlines[m.Pattern], checkHeadline(m.Check))
+	return cmp.Or(checklist.Headlines[m.Pattern], checkHeadline(m.Check))
 }
 
 // earlier names the earliest violation if the headline is about another check, because it is often the cause.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -84,7 +85,7 @@ func (r Run) outcome(result judge.Result) string {
 		return "Evidence is missing, so the verdict is unknown."
 	}
 	for _, k := range result.Keys {
-		if e := k.Explanation; result.Verdict == Fail && e != nil && headlines[e.Pattern] != "" {
+		if e := k.Explanation; result.Verdict == Fail && e != nil && checklist.Headlines[e.Pattern] != "" {
 			return r.headline(*e)
 		}
 	}

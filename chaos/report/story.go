@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
@@ -67,7 +68,7 @@ func (r Run) headline(e linearizability.Explanation) string {
 			return lostWrite
 		}
 	}
-	return cmp.Or(headlines[e.Pattern], headlines[linearizability.Unordered])
+	return cmp.Or(checklist.Headlines[e.Pattern], checklist.Headlines[linearizability.Unordered])
 }
 
 // allStopped reports whether one fault stopped all nodes between two times.
@@ -184,7 +185,7 @@ func (r Run) failed(c Check) Story {
 		s.Headline = cmp.Or(anomalyHeadline(r.anomaly()), s.Headline)
 		s.Facts = r.lostObjects()
 		for _, k := range r.violatedObject() {
-			s.Headline = cmp.Or(headlines[k.Explanation.Pattern], s.Headline)
+			s.Headline = cmp.Or(checklist.Headlines[k.Explanation.Pattern], s.Headline)
 			s.Facts = append(s.Facts, r.facts(k.Key, *k.Explanation)...)
 		}
 	}

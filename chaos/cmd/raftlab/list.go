@@ -107,7 +107,7 @@ func printNames(stdout io.Writer, lists []catalog) error {
 	}
 
 	_, err := fmt.Fprint(stdout, "raftlab list NAME describes a name, a subject or a whole list, and --all describes everything.\n"+
-		"The words of a finding are in the lists plan, symptoms, checks and promises.\n")
+		"The words of a finding are in the lists plan, symptoms, patterns, checks and promises.\n")
 	return err
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ func findingCatalogs() []catalog {
 	return []catalog{
 		{name: "plan", rows: planRows()},
 		{name: "symptoms", rows: symptomRows},
+		{name: "patterns", rows: patternRows()},
 		{name: "checks", rows: checkRows()},
 		{name: "promises", rows: promiseRows()},
 	}
@@ -37,7 +39,9 @@ func planRows() [][]string {
 	add("%s", chain.Lengths)
 	add("+%s", chain.Additions)
 	add("+%s=VALUE", chain.Timings)
-	return append(rows, []string{"storm", "ACTION:NODE+at=TIME,…", "a row of actions with times, so that faults and commands overlap; a hunt draws them"})
+	return append(rows,
+		[]string{"round", "ITEM,ITEM,…", "one pass through the plan of a chain; a hunt also generates rounds"},
+		[]string{"storm", "ACTION:NODE+at=TIME,…", "a row of actions with times, so that faults and commands overlap; a hunt draws them"})
 }
 
 // explainedPlan returns a table with each word of each item, and then with the nodes.
@@ -99,18 +103,45 @@ var symptomRows = [][]string{
 		"or it gives no status, and its clients hang"},
 }
 
+// patternRows has what the checkers of histories report, unless symptomRows is more precise.
+func patternRows() [][]string {
+	patterns := checklist.Patterns()
+	for _, row := range symptomRows {
+		delete(patterns, row[0])
+	}
+
+	rows := [][]string{{"PATTERN", "THE HISTORY SHOWS"}}
+	for _, name := range slices.Sorted(maps.Keys(patterns)) {
+		rows = append(rows, []string{name, patterns[name]})
+	}
+	return rows
+}
+
+// orderOfCycle matches an anomaly whose cycle needs the order of a process, or real time.
+var orderOfCycle = regexp.MustCompile(`^(G.+)-(process|realtime)$`)
+
 // splitSymptoms divides the name of a finding, such as "availability: no-commit", whether or not the user has quoted it.
 func splitSymptoms(names []string) (split []string) {
 	for _, name := range names {
-		split = append(split, strings.Split(strings.TrimSuffix(name, ":"), ": ")...)
+		for i, part := range strings.SplitN(strings.TrimSuffix(name, ":"), ": ", 2) {
+			isMessageOfNode := i > 0 && strings.Contains(part, " ")
+			if !isMessageOfNode {
+				split = append(split, orderOfCycle.ReplaceAllString(part, "$1"))
+			}
+		}
 	}
 	return split
 }
 
-func checkRows() [][]string {
-	markup := regexp.MustCompile("[`\\[]|\\]\\(.*?\\)")
+var markup = regexp.MustCompile("[`\\[]|\\]\\(.*?\\)")
 
-	rows := [][]string{{"CHECK", "FAILS IF"}, {"linearizable", "no order of the operations explains all replies"}}
+func checkRows() [][]string {
+	rows := [][]string{{"CHECK", "FAILS IF"}}
+	for _, c := range checklist.Others {
+		for _, name := range c.Names {
+			rows = append(rows, []string{name, markup.ReplaceAllString(c.FailsIf, "")})
+		}
+	}
 	for _, c := range checklist.All() {
 		rows = append(rows, []string{c.Name, markup.ReplaceAllString(c.FailsIf, "")})
 	}

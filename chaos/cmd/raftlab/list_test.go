@@ -34,6 +34,10 @@ func TestListExplainsTheWordsOfAFinding(t *testing.T) {
 		"voter-restart":           `elected\+kill .* probe\+pile`,
 		"availability: no-commit": "no write succeeds .* breaks the rule of progress: ",
 		"durability":              "survives power-cut",
+		"missed-event":            "A watcher missed an event",
+		"G1c-realtime":            "in a cycle",
+
+		"everything healed: assertion failed": "a node ended by itself",
 	} {
 		if got := listed(t, name); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("raftlab list %s lacks %q: %s", name, want, got)
@@ -56,6 +60,26 @@ func TestListExplainsEachSymptomAsTheManualDoes(t *testing.T) {
 				if got := listed(t, name); !strings.Contains(got, want) {
 					t.Errorf("raftlab list %s lacks %q: %s", name, want, got)
 				}
+			}
+		}
+	}
+}
+
+func TestListExplainsEachCheckAsTheManualDoes(t *testing.T) {
+	page, err := os.ReadFile("../../../harness/docs/reference/checks.md")
+	rows := regexp.MustCompile("(?m)^\\| `(.*?)` \\| (.*) \\|$").FindAllStringSubmatch(string(page), -1)
+	if len(rows) == 0 {
+		t.Fatalf("checks.md has no table; error %v", err)
+	}
+
+	explained := map[string]string{}
+	for _, row := range checkRows() {
+		explained[row[0]] = row[1]
+	}
+	for _, row := range rows {
+		for name := range strings.SplitSeq(row[1], "`, `") {
+			if want := markup.ReplaceAllString(row[2], ""); explained[name] != want {
+				t.Errorf("the check %q is explained as %q, want %q", name, explained[name], want)
 			}
 		}
 	}

@@ -1,0 +1,54 @@
+package checklist
+
+// Other is a row of the manual for checks that a workload or an application brings along.
+type Other struct {
+	Names   []string
+	FailsIf string
+}
+
+// Others only explains these checks. No verdict depends on it.
+var Others = []Other{
+	{Names: []string{"linearizable"},
+		FailsIf: "`registers`, `sessions`, `bank` (unless `--level` allows stale reads): no order of the operations explains all replies"},
+	{Names: []string{"lists are linearizable"},
+		FailsIf: "`lists`: a read misses an element, repeats it, moves it, or is stale"},
+	{Names: []string{"sets are linearizable"},
+		FailsIf: "`sets`: a read misses an element, or is stale"},
+	{Names: []string{"first in, first out, each element at most once"},
+		FailsIf: "`queue`: an element is lost, duplicated or reordered"},
+	{Names: []string{"no write is lost or invented", "no element is lost", "no element is lost or invented", "counter"},
+		FailsIf: "the history breaks the [model](workloads.md#weaker-promises) of the run, or the nodes do not agree in the end"},
+	{Names: []string{"one holder at a time"},
+		FailsIf: "`lock`: two clients held the same lock, a holder lost it early, a fencing token did not grow, or the resource accepted an old" +
+			" token"},
+	{Names: []string{"streams have all events in order"},
+		FailsIf: "`watch`: a stream misses, repeats, moves, tears or invents an event, reports progress too early, sends a wrong state, or " +
+			"hangs"},
+	{Names: []string{"the past does not change"},
+		FailsIf: "`versions`: a read does not fit the changes up to its position, shows a failed change, or takes an old position for the " +
+			"present"},
+	{Names: []string{"keys expire on time"},
+		FailsIf: "`lease`: a key is gone early, comes back, or stays much too long"},
+	{Names: []string{"ids are unique"},
+		FailsIf: "`ids`: two operations returned the same id"},
+	{Names: []string{"money is conserved"},
+		FailsIf: "`bank`: a read returned a wrong sum or a negative balance"},
+	{Names: []string{"strictly serializable"},
+		FailsIf: "`transactions`, `registers-txn`, `long-fork`, `write-skew`: no order of the transactions explains what they read. With " +
+			"`--level`, the check has the name of that level, and allows the anomalies that the level allows"},
+	{Names: []string{"data"},
+		FailsIf: "never; an [application](../guides/applications.md) without invariants lists it as not checked. Each invariant, service and " +
+			"load is a check of its own"},
+	{Names: []string{"accepted work is done"},
+		FailsIf: "a request to an application has succeeded, but [its usual writes](../background/hunts.md#lost-and-doubled-work) never follow"},
+	{Names: []string{"work is done once"},
+		FailsIf: "a request to an application has stored its work twice, and this work is not idempotent"},
+	{Names: []string{"the application catches up"},
+		FailsIf: "after a [burst](faults.md#burst-overload-and-retry-storms), the backlog does not fall under a load that the application bears" +
+			" otherwise"},
+	{Names: []string{"a replica of SERVICE stops without a loss"},
+		FailsIf: "in three stops of three, a [replica](faults.md#second-copy-races-and-graceful-shutdown) drops the request that it has taken " +
+			"from another service"},
+	{Names: []string{"writes were repeated"},
+		FailsIf: "never; the verdict is UNKNOWN if no repeated write of the workload `sessions` succeeded"},
+}

@@ -1,0 +1,95 @@
+package checklist
+
+import (
+	"maps"
+
+	"raftlab/linearizability"
+)
+
+// Headlines maps each pattern of a violation to a headline, which says what a client saw.
+var Headlines = map[linearizability.Pattern]string{
+	linearizability.NeverWritten:     "A read returned a value that was never written.",
+	linearizability.PhantomFailure:   "An operation that had failed took effect.",
+	linearizability.FutureRead:       "A read returned a value before it was written.",
+	linearizability.StaleRead:        "A stale read returned an old value.",
+	linearizability.LostWrite:        "A read missed an acknowledged write.",
+	linearizability.ResurrectedWrite: "A read returned a deleted value.",
+	linearizability.DoubleSwap:       "Two compare-and-set operations replaced the same value.",
+	linearizability.WrongRefusal:     "A compare-and-set was refused although the value matched.",
+	linearizability.Unordered:        "No order of the operations explains the replies.",
+
+	"diverged":         "The nodes did not agree in the end.",
+	"missed-event":     "A watcher missed an event.",
+	"repeated-event":   "A stream went back in time.",
+	"old-gap":          "A stream began again at an old position.",
+	"early-progress":   "A notice of progress overtook an event.",
+	"torn-event":       "A watcher saw only a part of a transaction.",
+	"moved-event":      "One change has two positions.",
+	"different-events": "Clients disagree about an event.",
+	"invented-event":   "A watcher saw a change that no client had made.",
+	"reordered-event":  "A later change has an earlier position.",
+	"wrong-state":      "A client received keys that do not fit their position.",
+	"old-position":     "A read of the present returned an old position.",
+	"future-position":  "A client received a position that the feed had not reached.",
+	"ignored-delete":   "A delete left its key in place.",
+	"silent-stream":    "A stream neither went on nor ended.",
+	"early-expiry":     "A lease ended early.",
+	"idle-lock":        "No client got a free lock.",
+	"missed-turn":      "A waiter did not get a free lock.",
+	"late-expiry":      "A key outlived its lease.",
+	"revived-lease":    "A lease came back after its end.",
+	"two-holders":      "Two clients held one lock.",
+	"duplicate-token":  "Two grants have one fencing token.",
+	"falling-token":    "A later grant has a lower fencing token.",
+	"unfenced-write":   "A resource accepted an old fencing token.",
+}
+
+// Anomalies are the headlines for anomalies of transactions, by their common names.
+var Anomalies = map[string]string{
+	"aborted-read":        "A transaction read a write that was aborted.",
+	"long-fork":           "Two transactions saw two writes in opposite orders.",
+	"lost-update":         "A transaction overwrote a change that it had not seen.",
+	"lost-write":          "A committed write was lost.",
+	"non-repeatable-read": "A transaction read a key twice, with different results.",
+	"read-skew":           "A transaction saw only a part of another one.",
+	"read-your-writes":    "A client did not see its own write.",
+	"stale-read":          "A transaction read an old value.",
+	"write-skew":          "Transactions did not see each other's writes.",
+}
+
+// plainPatterns have no headline, because the name of their check says enough.
+var plainPatterns = map[string]string{
+	"delivered-twice":   "A queue delivered one element twice.",
+	"not-empty":         "A queue that had an element seemed empty.",
+	"wrong-order":       "A queue or a list has its elements in a wrong order.",
+	"duplicate-element": "A read returned one element twice.",
+	"duplicate-id":      "Two operations returned one id.",
+	"missing-id":        "An operation succeeded without an id.",
+	"extra-update":      "A counter is higher than its updates explain.",
+	"negative-balance":  "An account has a negative balance.",
+	"nil-balance":       "An account has no balance.",
+	"wrong-accounts":    "A read returned other accounts than the bank has.",
+	"wrong-total":       "The balances have a wrong sum.",
+
+	"G0":                 "Transactions overwrote each other in a cycle.",
+	"G1a":                "A transaction read a write that was aborted.",
+	"G1b":                "A transaction read an intermediate write of another one.",
+	"G1c":                "Transactions read or overwrote each other's writes in a cycle.",
+	"G-single":           "In a cycle of transactions, exactly one missed a write of the next.",
+	"G-nonadjacent":      "In a cycle of transactions, several missed a write of the next, but no two in a row.",
+	"G2-item":            "In a cycle of transactions, two in a row missed a write of the next.",
+	"internal":           "A read contradicts an earlier operation of its own transaction.",
+	"garbage-read":       "A transaction read a value that was never written.",
+	"duplicate-elements": "A transaction read a list that has one element twice.",
+	"incompatible-order": "Two reads of a list disagree on its order.",
+}
+
+// Patterns returns a sentence for each pattern of a violation in a history.
+func Patterns() map[string]string {
+	patterns := maps.Clone(plainPatterns)
+	maps.Copy(patterns, Anomalies)
+	for pattern, headline := range Headlines {
+		patterns[string(pattern)] = headline
+	}
+	return patterns
+}
