@@ -71,7 +71,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 		"number of nodes; with --compose or --project: names of the services that are nodes, such as db1,db2,db3 or db*")
 	s.StringVar(&f.NotPromised, "not-promised", "",
 		"what the system does not promise, so that a hunt does not test it: "+
-			strings.Join(promise.Names(), ", ")+", or types of faults")
+			strings.Join(promise.Names(), ", ")+", types of faults, or none")
 	s.StringVar(&f.Faults, "faults", "",
 		"run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
 	s.DurationVar(&f.For, "for", time.Minute, "with --faults: length of the run")

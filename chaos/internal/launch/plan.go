@@ -108,7 +108,7 @@ func (p *Plan) checkRanges() error {
 	}
 	for word := range strings.FieldsSeq(strings.ReplaceAll(p.Promised, ",", " ")) {
 		if slices.Contains(notPromised, word) {
-			return usage("%s is promised and not promised; give --not-promised a list without it", word)
+			return usage("%s is promised and not promised; give --not-promised a list without it, or the word none", word)
 		}
 	}
 

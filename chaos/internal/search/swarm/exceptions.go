@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/promise"
 )
 
@@ -18,9 +19,9 @@ const majorityRestarts = promise.MajorityRestarts
 
 var restarts = promise.IsRestart
 
-// ParseExceptions parses words that are separated by commas.
+// ParseExceptions parses words that are separated by commas. The list "none" is for replacing a default.
 func ParseExceptions(list string) (e Exceptions, err error) {
-	if list == "" {
+	if list == "" || list == "none" {
 		return nil, nil
 	}
 	for word := range strings.SplitSeq(list, ",") {
@@ -46,6 +47,9 @@ func (e Exceptions) excludes(f fault.Fault, nodes int) string {
 	if e.excludesTogether(parts) {
 		return majorityRestarts
 	}
+	if slices.Contains(e, promise.PartialPartitions) && slices.ContainsFunc(f.Plan().Actions(), mayBridge) {
+		return promise.PartialPartitions
+	}
 
 	for _, part := range append(parts, f) {
 		if slices.Contains(e, string(part.Kind)) {
@@ -54,6 +58,9 @@ func (e Exceptions) excludes(f fault.Fault, nodes int) string {
 	}
 	return ""
 }
+
+// mayBridge reports whether an action heals a single link. It is no fault, but can leave a partial partition.
+func mayBridge(action chain.Step) bool { return action.Does == chain.Link }
 
 // excludesTogether reports whether faults that wait for no recovery may restart different nodes, although the system does not promise that.
 func (e Exceptions) excludesTogether(faults []fault.Fault) bool {
