@@ -73,8 +73,8 @@ func huntCommand(stdout io.Writer) *cobra.Command {
 		Use:   "hunt [FOLDER]",
 		Short: "Search for bugs with many different runs, for a given time",
 		Long: `The hunt of a cluster begins with a list of scenarios, such as Figure 8 of the Raft paper. A scenario passes only with evidence that its
-situation arose. The hunt also generates short rounds that cover pairs of situations, and draws runs from all faults, workloads and
-loads that fit. The hunt repeats and shrinks each run that fails. A flag such as --clients or --workload fixes this value for all runs.
+situation arose. The hunt also generates short rounds that cover pairs of situations, and draws storms, in which faults and commands
+overlap at random. The hunt repeats and shrinks each run that fails. A flag such as --clients or --workload fixes this value for all runs.
 
 The hunt of an application goes through a list of faults, and tries what fails alone in a fresh copy. A PASS needs the first pass: a kill of
 each service and a reset of each connection, unless you exclude them.
