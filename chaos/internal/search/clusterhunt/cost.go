@@ -1,6 +1,10 @@
 package clusterhunt
 
-import "time"
+import (
+	"time"
+
+	"raftlab/chaos/schedule"
+)
 
 // Long shrinking stops when examining has used one part in examiningParts of the time that all workers have. The cheap tries, which no
 // finding is refused, count for that part, but can go beyond it. The budget of the hunt ends all of them.
@@ -36,6 +40,18 @@ func (s *searcher) affordsSmaller(v *Variant, run time.Duration) bool {
 	defer s.Unlock()
 	twiceAsLong := s.Deadline.Add(s.Deadline.Sub(s.Began))
 	return v.StormActions > 0 && s.isExample(v) && s.fitsShare(run, 2*s.CPU, twiceAsLong)
+}
+
+// crowdedRunsMin lets a hunt with a small count still shrink a storm.
+const crowdedRunsMin = 30
+
+// exceedsCount reports whether --count leaves no further try for whole storms. Such a hunt often has a distant deadline, and each try
+// costs as much as a run of the search, and may show a further violation.
+func (s *searcher) exceedsCount(run schedule.Schedule) bool {
+	s.Lock()
+	defer s.Unlock()
+	isCounted := s.Runs > 0 && !s.UntilFail && isCrowded(run)
+	return isCounted && s.crowdedRuns >= max(crowdedRunsMin, s.Runs/examiningParts)
 }
 
 // affordsVariant is like affords for a variant that is not the example. It gets only a part of the time that has passed, so that the rest

@@ -27,7 +27,7 @@ func (s *searcher) measure(ctx context.Context, v *Variant) {
 	test := s.testOf(v)
 	runs := map[string]*hunt.Outcome{v.Dir: v.shown, v.FirstDir: v.first}
 	s.Unlock()
-	if !due || !s.affords(measuresMin*v.shown.Elapsed+s.reserve(v)) {
+	if !due || s.exceedsCount(v.shown.Run) || !s.affords(measuresMin*v.shown.Elapsed+s.reserve(v)) {
 		return
 	}
 

@@ -315,7 +315,7 @@ func (s *shrinking) unproven() (names []string) {
 func (s *shrinking) try(ctx context.Context, c schedule.Candidate) (bool, error) {
 	fixedClients := s.Space.Load.Clients > 0
 	granted := !s.Space.Virtual && len(s.tried) < realTriesMin
-	usedUp := !s.Space.Virtual && len(s.tried) >= realTriesMax
+	usedUp := !s.Space.Virtual && len(s.tried) >= realTriesMax || s.exceedsCount(s.smallest.Schedule)
 	needed := s.best.Elapsed
 	if s.Space.Virtual && !isCrowded(s.smallest.Schedule) {
 		needed += measuresMin * s.best.Elapsed

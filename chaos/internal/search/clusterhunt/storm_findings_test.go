@@ -58,6 +58,25 @@ func TestTheShrinkingOfAStormBeginsNoFindingForEachCheck(t *testing.T) {
 	}
 }
 
+func TestACountLimitsTheTriesForAStormThatDoesNotShrink(t *testing.T) {
+	var failed string
+	onlyThisStorm := func(run schedule.Schedule) verdict.Check {
+		if failed == "" && isCrowded(run) {
+			failed = run.String()
+		}
+		if run.String() != failed {
+			return verdict.Check{}
+		}
+		return staleReads(run)
+	}
+	distantDeadline := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Deadline = time.Now().Add(100 * time.Hour) }
+
+	s, _, err := hunted(t, onlyThisStorm, withList, withRounds(10), distantDeadline)
+	if err != nil || len(s.Findings) != 1 || !s.Findings[0].ShrinkingCut || s.Examining > 2*crowdedRunsMin {
+		t.Errorf("seed 1: %v: %d runs have examined:\n%s", err, s.Examining, s.Page())
+	}
+}
+
 func TestAKnownFindingHidesNoStormThatFailsWithoutItsFaults(t *testing.T) {
 	isCrash := func(f fault.Fault) bool { return f.Kind == fault.Crash }
 
