@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// lookEvery is the time between two looks at the summary of a hunt in progress.
-const lookEvery = 5 * time.Second
+// lookEvery is the time between two looks at the summary of a hunt in progress. A look reads the logs of all findings.
+const lookEvery = 20 * time.Second
 
 // huntIn executes one hunt. If enough has bugs, the hunt ends as soon as it has found them all, and no page misleads.
 func huntIn(system string, seed int, all, enough []bug) (hunt, error) {
@@ -81,15 +81,21 @@ func soFar(dir, system string, seed int, all, enough []bug) (h hunt, suffices bo
 		return h, false
 	}
 
-	h, err = s.shrunk().judge(system, seed, all)
+	h, err = s.settled(system, all).judge(system, seed, all)
 	return h, err == nil && h.foundAll(enough) && s.checkPages(system) == nil
 }
 
-// shrunk returns the variants that have been shrunk. Before that, a run can fit a rule by a fault that it does not need.
-func (s summary) shrunk() (only summary) {
+// settled returns the variants that have been shrunk, or that fit a rule without faults. Any other run can fit a rule by a fault that it
+// does not need.
+func (s summary) settled(system string, all []bug) (only summary) {
+	bySymptom := slices.DeleteFunc(slices.Clone(all), func(b bug) bool {
+		return b.system != system || slices.ContainsFunc(b.rule, condition.readsFaults)
+	})
+
 	for _, f := range s.Findings {
 		for _, v := range f.variants() {
-			if v.Shrunk != "" {
+			fitting, _ := v.fitting(bySymptom) // the hunt may have replaced the run
+			if v.Shrunk != "" || len(fitting) > 0 {
 				v.Variants = nil
 				only.Findings = append(only.Findings, v)
 			}

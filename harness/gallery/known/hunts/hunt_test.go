@@ -35,6 +35,20 @@ func TestAHuntEndsEarlyOnlyWhenAllItsBugsAreShrunk(t *testing.T) {
 	}
 }
 
+func TestABugWhoseRuleNamesNoFaultCountsBeforeShrinking(t *testing.T) {
+	all, err := readBugs("../bugs.tsv")
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := runWith(t, "wal: max entry size limit exceeded")
+	ended := finding{Symptoms: []string{"everything healed"}, Run: run, FirstRun: run, Safety: true}
+
+	_, suffices := soFar(huntWith(t, ended), "known/etcd:3.5.5", 1, all, []bug{{name: "etcd-15090"}})
+	if !suffices {
+		t.Error("the hunt goes on")
+	}
+}
+
 // huntWith returns the directory of a hunt in progress.
 func huntWith(t *testing.T, f finding) string {
 	t.Helper()

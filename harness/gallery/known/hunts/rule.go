@@ -34,6 +34,10 @@ type condition struct {
 	pattern *regexp.Regexp
 }
 
+func (c condition) readsFaults() bool {
+	return c.source == "schedule" || c.source == "only" || c.source == "faults"
+}
+
 func readBugs(path string) (all []bug, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
