@@ -69,7 +69,9 @@ func TestACountLimitsTheTriesForAStormThatDoesNotShrink(t *testing.T) {
 		}
 		return staleReads(run)
 	}
-	distantDeadline := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Deadline = time.Now().Add(100 * time.Hour) }
+	distantDeadline := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Deadline = time.Now().Add(100 * time.Hour)
+	}
 
 	s, _, err := hunted(t, onlyThisStorm, withList, withRounds(10), distantDeadline)
 	if err != nil || len(s.Findings) != 1 || !s.Findings[0].ShrinkingCut || s.Examining > 2*crowdedRunsMin {
