@@ -194,7 +194,12 @@ func (h *huntOptions) plan(run launch.Flags, own *pflag.FlagSet) (*launch.Plan, 
 	if own.Changed("parallel") {
 		err = cmp.Or(err, within("parallel", h.Parallel, 1, launch.CountMax))
 	}
-	return p, p.NameHuntField(cmp.Or(err, h.planList(p, own)))
+	err = cmp.Or(err, h.planList(p, own))
+
+	if h.toleratesFailures(p) {
+		h.request.KeepGoing = true
+	}
+	return p, p.NameHuntField(err)
 }
 
 func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {

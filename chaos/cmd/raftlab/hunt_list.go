@@ -45,15 +45,18 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 		return usage("--known: %w", err)
 	}
 
-	if len(h.Known) > 0 && !p.Application() { // a known finding must not end a run before a new one shows
-		h.request.KeepGoing = true
-	}
 	for _, f := range h.Known {
 		if p.Application() && len(f.Faults) > 0 {
 			return usage("--known: %q has the field faults, which is for a cluster; in an application, the entries name the faults", f.Check)
 		}
 	}
 	return nil
+}
+
+// toleratesFailures reports whether the run of a cluster can fail a check without a finding: by a known one, or by a stall that the store
+// does not exclude. Such a run must not end early, because a new violation or a store that never recovers would not show.
+func (h *huntOptions) toleratesFailures(p *launch.Plan) bool {
+	return !p.Application() && (len(h.Known) > 0 || !p.PromisesAvailability())
 }
 
 // length says when the hunt ends.

@@ -1,13 +1,12 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/checklist"
@@ -88,16 +87,28 @@ func TestAStallBeforeTheFirstFaultIsNotBlamedOnTheClient(t *testing.T) {
 	}
 }
 
-func TestAKnownFindingEndsNoRunOfAHunt(t *testing.T) {
-	h := huntOptions{knownFile: filepath.Join(t.TempDir(), "known.yml")}
-	h.part = -1
-	err := os.WriteFile(h.knownFile, []byte("findings:\n- check: one leader per term\n  reason: accepted\n  entries: [random]\n"), 0o644)
+func TestOnlyAFailureThatWouldBeAFindingEndsARunOfAHunt(t *testing.T) {
+	knownFile := filepath.Join(t.TempDir(), "known.yml")
+	err := os.WriteFile(knownFile, []byte("findings:\n- check: one leader per term\n  reason: accepted\n  entries: [random]\n"), 0o644)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	err = h.planList(&launch.Plan{}, &pflag.FlagSet{})
-	if err != nil || !h.request.KeepGoing {
-		t.Errorf("got KeepGoing %v and the error %v", h.request.KeepGoing, err)
+	for flag, keepsGoing := range map[string]bool{"--known=" + knownFile: true, "--not-promised=availability": true, "--not-promised=clocks": false} {
+		var h huntOptions
+		own := h.register()
+		flags := launch.NewFlags()
+		flags.Set.ParseErrorsAllowlist.UnknownFlags = true
+		own.ParseErrorsAllowlist.UnknownFlags = true
+		args := []string{"--system", storeWithClassicBugs, "--backend", "virtual", flag}
+		err := errors.Join(own.Parse(args), flags.Set.Parse(args))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		_, err = h.plan(*flags, own)
+		if err != nil || h.request.KeepGoing != keepsGoing {
+			t.Errorf("%s: got KeepGoing %v and the error %v", flag, h.request.KeepGoing, err)
+		}
 	}
 }

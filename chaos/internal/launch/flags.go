@@ -133,7 +133,8 @@ func (f *Flags) registerLimits(s *pflag.FlagSet) {
 	s.StringVar(&f.Promised, "promised", "",
 		"where an outage is a FAIL and no warning, although plain Raft need not serve: "+
 			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, or types of faults")
-	s.BoolVar(&f.KeepGoing, "keep-going", false, "do not end the run of a cluster early when it has failed; known findings of a hunt imply this")
+	s.BoolVar(&f.KeepGoing, "keep-going", false,
+		"do not end the run of a cluster early when it has failed; implied in a hunt with known findings, or without the promise availability")
 	s.DurationVar(&f.Bounds.Leader, "leader-within", 0,
 		"FAIL if a majority of the nodes is connected, but has no leader for longer than this time; "+
 			"after a loss of the majority, --recovery is added (default: 10s, or three times a longer election, declared or measured)")

@@ -165,6 +165,12 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	return space, nil
 }
 
+// PromisesAvailability reports whether a long wait is a finding of a hunt.
+func (p *Plan) PromisesAvailability() bool {
+	notPromised, _ := swarm.ParseExceptions(p.notPromised()) // checkRanges reports the error
+	return !slices.Contains(notPromised, swarm.Availability)
+}
+
 // notPromised returns the value of --not-promised, or else what the documentation of a built-in system says.
 func (p *Plan) notPromised() string {
 	if p.NotPromised != "" {
