@@ -212,8 +212,12 @@ func (b *brokenDisk) hasCrashedUnhurt(ctx context.Context, i *Injection, node st
 
 	now, err := i.Cluster.(harness.Disker).DiskCounters(ctx, node)
 	before := b.before[node]
-	wasHeld := i.Fault.Kind == DiskSlow && time.Duration(now.HeldMost) >= watchdogMin
+	wasHeld := i.Fault.canAlarmWatchdog() && time.Duration(now.HeldMost) >= watchdogMin // HeldMost includes earlier faults
 	return err == nil && now.Failed+now.Refused == before.Failed+before.Refused && !wasHeld
+}
+
+func (f Fault) canAlarmWatchdog() bool {
+	return f.Kind == DiskSlow && longestDelay(f.Duration("delay"), f.spreads()) >= watchdogMin
 }
 
 // repairDisk tries again if the disk does not answer, because its node may be starting or ending. A new process gets a working disk.
@@ -343,7 +347,11 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 		case DiskHang:
 			gaveUp := during.Held > before.Held && i.Seen.During[node].State == harness.Exited // a watchdog may end the node
 			f.MetAt(node, during.HeldNow > 0 || gaveUp, "no fsync of %s was waiting at the end of the fault", node)
-			f.Say("%s waited %v for an fsync", node, humanize.Duration(time.Duration(during.HeldMost)))
+			if during.HeldMost == before.HeldMost { // the longest wait was that of an earlier fault
+				f.Say("%s waited for an fsync", node)
+			} else {
+				f.Say("%s waited %v for an fsync", node, humanize.Duration(time.Duration(during.HeldMost)))
+			}
 		case DiskSlow:
 			if during.Held < before.Held { // another fault has given the node a new disk
 				before.Held = 0

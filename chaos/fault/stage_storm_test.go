@@ -86,6 +86,33 @@ func TestAKillInAStormDoesNotHideThePanicOfItsNode(t *testing.T) {
 	}
 }
 
+func TestAnEarlierHangDoesNotLetABriefDelayExcuseACrash(t *testing.T) {
+	segmentationFault := harness.Probe{State: harness.Exited, Exit: 139}
+	afterHang := harness.DiskCounters{HeldMost: int64(3 * time.Second)}
+
+	for delay, want := range map[string]bool{"150ms": false, "2s": true} {
+		p := inStorm(t, "disk-slow n1 delay="+delay, &brokenDisk{before: disks{"n1": afterHang}})
+		p.Cluster = &oneDisk{process: segmentationFault, counters: afterHang}
+
+		if got := p.excusesExit(t.Context(), "n1"); got != want {
+			t.Errorf("with a delay of %s, the crash is excused: %v", delay, got)
+		}
+	}
+}
+
+func TestAHungDiskDoesNotReportTheWaitOfAnEarlierFault(t *testing.T) {
+	before := harness.DiskCounters{Held: 1, HeldMost: int64(3 * time.Second)}
+
+	for longest, want := range map[time.Duration]string{3 * time.Second: "n1 waited for an fsync", 4 * time.Second: "n1 waited 4s for an fsync"} {
+		during := harness.DiskCounters{Held: 2, HeldNow: 1, HeldMost: int64(longest)}
+		hang := &brokenDisk{before: disks{"n1": before}, during: disks{"n1": during}, after: disks{"n1": {}}}
+
+		if e := inStorm(t, "disk-hang n1", hang).Verify(); !strings.Contains(e.Says, want) {
+			t.Errorf("got %q, want %q", e.Says, want)
+		}
+	}
+}
+
 func TestAStepOfAClockIsEitherRandomOrWholeSeconds(t *testing.T) {
 	for params, want := range map[string]string{"by=1.5s": "whole seconds", "by=1s up-to=5s": "either by or up-to"} {
 		if _, err := ParseFault("clock-skew n1 " + params); err == nil || !strings.Contains(err.Error(), want) {
