@@ -142,7 +142,8 @@ func (d *stormDraft) allowsInStorm(spelling string) bool {
 	return allowed
 }
 
-// mayRestart reports whether an action may cost its node its memory.
+// mayRestart reports whether an action may cost its node its memory. A node may exit when its disk is full.
 func (d *stormDraft) mayRestart(s chain.Step) bool {
-	return slices.ContainsFunc(d.scheduleOf(scenarios.OfPlans(s.String()), 0, d.nodes).Planned(), restarts)
+	mayEnd := func(f fault.Fault) bool { return restarts(f) || f.Kind == fault.DiskFull || f.Kind == fault.DiskFilled }
+	return slices.ContainsFunc(d.scheduleOf(scenarios.OfPlans(s.String()), 0, d.nodes).Planned(), mayEnd)
 }
