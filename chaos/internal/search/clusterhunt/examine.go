@@ -141,7 +141,7 @@ func (s *searcher) tryLast(ctx context.Context, v *Variant) {
 // examined files a run that has examined the variant, which may be nil. The caller holds the lock.
 func (s *searcher) examined(o *hunt.Outcome, v *Variant) {
 	s.Summary.Examining++
-	if isCrowded(o.Run) {
+	if v != nil && isCrowded(o.Run) {
 		s.crowdedRuns++
 	}
 	if v != nil && len(failure.Excused(o.Result).Of(verdict.Safety)) > 0 {

@@ -33,7 +33,7 @@ type searcher struct {
 	examining  []*Variant // by a worker, now
 	noOrdinary string     // why ordinary builds have not started
 
-	crowdedRuns int // that have examined a variant, and have not made it smaller
+	crowdedRuns int // that have examined a variant
 
 	workers workers
 }

@@ -79,6 +79,32 @@ func TestACountLimitsTheTriesForAStormThatDoesNotShrink(t *testing.T) {
 	}
 }
 
+func TestTheRetriesOfAKnownFindingLeaveANewStormItsTries(t *testing.T) {
+	isCrash := func(f fault.Fault) bool { return f.Kind == fault.Crash }
+	knownRuns := 0
+	newBugComesLate := func(run schedule.Schedule) verdict.Check {
+		switch {
+		case knownRuns > crowdedRunsMin+5:
+			return failsInStorms("one leader per term")(run)
+		case isCrowded(run) && slices.ContainsFunc(run.Planned(), isCrash):
+			knownRuns++
+			return staleReads(run)
+		case run.StormActions() == 0: // so that the hunt can afford to examine
+			time.Sleep(10 * time.Second)
+		}
+		return verdict.Check{}
+	}
+	accepted := knowing(known.Finding{Check: "linearizable", Faults: known.Faults{fault.Crash}, Exact: true, Entries: []string{known.All}})
+	distantDeadline := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		h.Deadline = time.Now().Add(100 * time.Hour)
+	}
+
+	s, _, err := hunted(t, newBugComesLate, withList, withRounds(140), accepted, distantDeadline)
+	if err != nil || len(s.Findings) != 1 || s.Findings[0].ShrinkingCut {
+		t.Errorf("seed 1: %v: after %d known runs, want one shrunk finding:\n%s", err, knownRuns, s.Page())
+	}
+}
+
 func TestAKnownFindingHidesNoStormThatFailsWithoutItsFaults(t *testing.T) {
 	isCrash := func(f fault.Fault) bool { return f.Kind == fault.Crash }
 
