@@ -27,7 +27,7 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--known known.yml":           "--known: open known.yml",
 		"--shard 1/4 --kubernetes x":  "not possible with --kubernetes",
 		"--outside db":                "are for an application",
-		"--not-promised long-cut":     "is a fault of applications",
+		"--not-promised long-cut":     "raftlab: --not-promised: long-cut is a fault of applications",
 		"--seed x":                    `--seed "x" is not a whole number`,
 		"--faults crsh":               `--faults: fault "crsh" is not known; did you mean crash?`,
 		"--faults reorder":            "no fault is possible: reorder: ",

@@ -137,7 +137,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	}
 
 	space, err := swarm.New(s)
-	if errors.Is(err, swarm.ErrNothing) {
+	if errors.Is(err, swarm.ErrNothing) || errors.Is(err, swarm.ErrNotPromised) {
 		return nil, usage("%w", err)
 	} else if err != nil {
 		return nil, usage("--faults: %w", err)

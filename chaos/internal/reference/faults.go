@@ -16,7 +16,7 @@ const listedIntroduction = `# Faults
     raftlab hunt . --not-promised new-address
 
 A hunt uses these names in its results, in known findings, and in these two flags. The flags also accept the types below.
-` + "`raftlab run --faults`" + ` takes the names too, and the hunt of a cluster takes kill, stop and cut.
+` + "`raftlab run --faults`" + ` takes the names too, and the hunt of a cluster can be limited to kill, stop and cut.
 A *server* is a service to which another service connects.
 `
 

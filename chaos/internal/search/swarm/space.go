@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -98,7 +99,10 @@ type Space struct {
 // usualLength is long enough for about ten faults, which outweigh the time for starting a cluster.
 const usualLength = 18 * time.Second
 
-// New returns the runs that fit the subject. An error wraps ErrNothing, or else says what is wrong in Only.
+// ErrNotPromised begins an error about Subject.NotPromised.
+var ErrNotPromised = errors.New("--not-promised")
+
+// New returns the runs that fit the subject. An error wraps ErrNothing or ErrNotPromised, or else says what is wrong in Only.
 func New(subject Subject) (*Space, error) {
 	s := &Space{Subject: subject, Length: usualLength}
 	if s.Application != nil {
@@ -106,7 +110,7 @@ func New(subject Subject) (*Space, error) {
 	}
 
 	if names := sets.Intersect(s.NotPromised, listedNames()); len(names) > 0 {
-		return nil, fmt.Errorf("%s in --not-promised is a fault of applications; for a cluster, name a type of faults", names[0])
+		return nil, fmt.Errorf("%w: %s is a fault of applications; for a cluster, name a type of faults", ErrNotPromised, names[0])
 	}
 	only, err := forCluster(s.Only)
 	if err != nil {
