@@ -59,6 +59,24 @@ func TestEarlierHuntsLetALongHuntAgeSoonerButNoShortOne(t *testing.T) {
 	}
 }
 
+func TestAfterATooExpensiveRunOfStormsTheNextIsShorter(t *testing.T) {
+	space, err := swarm.New(swarm.Subject{Virtual: true, Leader: true, Clusters: [][]string{{"n1", "n2", "n3"}}, Possible: func(fault.Fault) error { return nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	space.Failover = time.Second
+	s := storming{State: &hunt.State{Space: space}}
+
+	s.add(&hunt.Outcome{})
+	usual := len(space.Draw(1).Schedule.Events)
+	s.add(&hunt.Outcome{Expense: "too expensive"})
+	s.add(&hunt.Outcome{})
+
+	if rounds := len(space.Draw(1).Schedule.Events); usual < 4 || rounds != 1 {
+		t.Errorf("seed 1: a run has %d rounds, and then %d", usual, rounds)
+	}
+}
+
 func TestTheFailoverIsATypicalOne(t *testing.T) {
 	const ms = time.Millisecond
 	reigns := []chain.Reign{{}, {From: 1000 * ms, Elected: 1400 * ms}}

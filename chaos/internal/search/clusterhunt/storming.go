@@ -11,7 +11,7 @@ import (
 	"raftlab/internal/sets"
 )
 
-// storming counts the storms, and sets their scale: swarm.Space.Failover and Age. The caller of each method holds the lock.
+// storming counts the storms, and sets their scale: swarm.Space.Failover, Age and Costly. The caller of each method holds the lock.
 type storming struct {
 	*hunt.State
 	failovers []time.Duration // sorted
@@ -36,6 +36,7 @@ func (s *storming) add(o *hunt.Outcome) bool {
 
 	s.Summary.Storms.Executed += storms
 	s.Space.Age = ageAfter(s.Summary.Storms)
+	s.Space.Costly = s.Space.Costly || o.Expense != ""
 	return storms > 0
 }
 

@@ -83,6 +83,8 @@ type Space struct {
 	Failover time.Duration
 	// Age grows from 0 to 3 as a hunt gets long. Storms then last longer, and a cluster lives through more of them.
 	Age int
+	// Costly means that a run of storms has exceeded its share of the hunt.
+	Costly bool
 	// NoElections means that chains have waited in vain for a new leader, as each round and each storm would.
 	NoElections bool
 	// ShowsSnapshots means that a status has reported a snapshot.

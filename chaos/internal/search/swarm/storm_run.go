@@ -63,7 +63,7 @@ func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
 	d.workload = d.chooseWorkload(seed)
 
 	rounds := 1 // in containers, it takes about all the time that a run has for faults
-	if s.Virtual {
+	if s.Virtual && !s.Costly {
 		rounds = 4 + s.Age*d.r.IntN(3)
 	}
 
