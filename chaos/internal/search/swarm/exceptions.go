@@ -47,8 +47,11 @@ func (e Exceptions) excludes(f fault.Fault, nodes int) string {
 	if e.excludesTogether(parts) {
 		return majorityRestarts
 	}
-	if slices.Contains(e, promise.PartialPartitions) && slices.ContainsFunc(f.Plan().Actions(), mayBridge) {
-		return promise.PartialPartitions
+	for _, action := range f.Plan().Actions() {
+		name, relies := promiseOfWord[action.Does]
+		if relies && slices.Contains(e, name) {
+			return name
+		}
 	}
 
 	for _, part := range append(parts, f) {
@@ -59,8 +62,17 @@ func (e Exceptions) excludes(f fault.Fault, nodes int) string {
 	return ""
 }
 
-// mayBridge reports whether an action heals a single link. It is no fault, but can leave a partial partition.
-func mayBridge(action chain.Step) bool { return action.Does == chain.Link }
+// promiseOfWord has the words of a plan that rely on a promise which their fault does not show. The heal of a single link is no fault,
+// but can leave a partial partition. A removed node lives on, even if the chain later replaces it.
+var promiseOfWord = map[chain.Word]string{
+	chain.Link: promise.PartialPartitions,
+
+	chain.Expel:       promise.RemovedNodes,
+	chain.Remove:      promise.RemovedNodes,
+	chain.RemoveTwo:   promise.RemovedNodes,
+	chain.RemoveEarly: promise.RemovedNodes,
+	chain.Shrink:      promise.RemovedNodes,
+}
 
 // excludesTogether reports whether faults that wait for no recovery may restart different nodes, although the system does not promise that.
 func (e Exceptions) excludesTogether(faults []fault.Fault) bool {

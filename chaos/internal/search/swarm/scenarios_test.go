@@ -38,6 +38,7 @@ func TestAScenarioThatDoesNotFitIsNamedWithTheReason(t *testing.T) {
 		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "leader-down", "full-restart", majorityRestarts},
 		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "interrupted-snapshot", "voter-restart", majorityRestarts},
 		{Subject{Leader: true, NotPromised: Exceptions{"bad-disks"}}, "power-loss", "leader-disk-hangs", "promise bad-disks"},
+		{Subject{Leader: true, NotPromised: Exceptions{"removed-nodes"}}, "figure-8", "overlapping-changes", "promise removed-nodes"},
 		{Subject{Leader: true, NotPromised: Exceptions{"partition"}}, "full-restart", "figure-8", "survive partition"},
 		{Subject{Leader: true, NotPromised: Exceptions{"chain"}}, "isolated-node", "figure-8", "survive chain"},
 		{Subject{Leader: true, Only: []string{"partition", "crash one"}}, "deposed-leader", "voter-restart", "--faults"},
