@@ -102,8 +102,12 @@ func (r Run) Story() Story {
 		s.Facts = append(s.Facts, Fact{Label: "limit", Text: sentenced(limit)})
 	}
 	if r.Interrupted {
+		ending := "healed all faults"
+		if r.Halt != nil {
+			ending = "killed all nodes,"
+		}
 		s.Facts = append(s.Facts, Fact{Label: "interrupted",
-			Text: "The run was stopped early. The lab healed all faults and checked the recorded operations."})
+			Text: "The run was stopped early. The lab " + ending + " and checked the recorded operations."})
 	}
 
 	explained := r.explained()

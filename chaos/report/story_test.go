@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -208,6 +209,7 @@ func TestEachVerdictIsExplained(t *testing.T) {
 			r.Checks[1] = Check{Name: string(harness.OneLeaderPerTerm), Verdict: Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}
 			r.Observed.Findings = []harness.Finding{{At: 5 * second, Rule: harness.OneLeaderPerTerm, Text: "n1 and n2 both lead in term 3"}}
 		}, `Two nodes led in one term. At 5s: n1 and n2 both lead in term 3. | seen at: 5.000 s: n1 and n2 both lead in term 3 | fault: #1 partition leader`},
+		"a halt":       {func(r *Run) { r.Verdict, r.Interrupted, r.Halt = Unknown, true, &verdict.Halt{} }, "The lab killed all nodes"},
 		"an interrupt": {func(r *Run) { r.Verdict, r.Reason, r.Interrupted = Unknown, "interrupted before the end", true }, "| interrupted: The run was stopped early."},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -51,6 +51,9 @@ func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 		if !c.ended(ctx, node) {
 			continue
 		}
+		if c.isHalted() {
+			return false
+		}
 		causes := sets.Filter(hitting(c.inForce, []string{node}), func(f *Injection) bool { return f.ExcusesExit != nil && f.ExcusesExit(ctx, node) })
 
 		switch {
@@ -65,6 +68,12 @@ func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 		}
 	}
 	return ctx.Err() == nil
+}
+
+// isHalted reports whether the lab has killed all nodes, as it does to end a run in virtual time early.
+func (c *Chain) isHalted() bool {
+	exact, ok := c.Cluster.(harness.Exact)
+	return ok && exact.Broken() != nil
 }
 
 // revive starts a node if it has ended, as some do after their removal.

@@ -1,0 +1,34 @@
+package chain
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"raftlab/harness"
+)
+
+// allEnded is a cluster in which no node runs.
+type allEnded struct {
+	harness.Cluster
+	harness.Exact
+	halt error
+}
+
+func (c allEnded) Broken() error { return c.halt }
+
+func (allEnded) Probe(context.Context, string) (harness.Probe, error) {
+	return harness.Probe{State: harness.Exited}, nil
+}
+
+func TestANodeIsBlamedForItsEndUnlessTheLabHasHaltedTheRun(t *testing.T) {
+	for halt, wantBlame := range map[error]bool{nil: true, errors.New("halted"): false} {
+		c := Chain{stop: func() {}}
+		c.Cluster = allEnded{halt: halt}
+
+		c.requireRunning(t.Context(), []string{"n1"})
+		if isBlamed := c.err != nil; isBlamed != wantBlame {
+			t.Errorf("with the halt %v, the error of the chain is %v", halt, c.err)
+		}
+	}
+}
