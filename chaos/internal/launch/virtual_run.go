@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos"
@@ -55,7 +54,11 @@ func (p *Plan) withMachines(err error) error {
 	if err == nil || len(p.lab.Machines) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w · %s", err, strings.Join(slices.Concat(p.CommandLines(), p.lab.Limits), " · "))
+
+	for _, line := range slices.Concat(p.CommandLines(), p.lab.Limits) {
+		err = fmt.Errorf("%w · %s", err, line)
+	}
+	return err
 }
 
 // brokenClient is the cause with which a client program ends its run. A halt would hide it.
