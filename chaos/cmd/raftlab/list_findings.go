@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/promise"
+	"raftlab/linearizability/transactions"
 )
 
 // findingCatalogs has the words that a finding prints, besides its faults. A word of a plan comes first, because it may also name a fault.
@@ -126,11 +127,20 @@ func splitSymptoms(names []string) (split []string) {
 		for i, part := range strings.SplitN(strings.TrimSuffix(name, ":"), ": ", 2) {
 			isMessageOfNode := i > 0 && strings.Contains(part, " ")
 			if !isMessageOfNode {
-				split = append(split, orderOfCycle.ReplaceAllString(part, "$1"))
+				split = append(split, listedAs(part))
 			}
 		}
 	}
 	return split
+}
+
+// listedAs returns the name of the row that explains a word of a finding. With --level, the check has the name of that level.
+func listedAs(word string) string {
+	_, err := transactions.ParseLevel(word)
+	if err == nil {
+		return "strictly serializable"
+	}
+	return orderOfCycle.ReplaceAllString(word, "$1")
 }
 
 var markup = regexp.MustCompile("[`\\[]|\\]\\(.*?\\)")

@@ -35,6 +35,7 @@ func TestListExplainsTheWordsOfAFinding(t *testing.T) {
 		"availability: no-commit": "no write succeeds .* breaks the rule of progress: ",
 		"durability":              "survives power-cut",
 		"missed-event":            "A watcher missed an event",
+		"serializable: G2-item":   "G2-item .* no order of the transactions",
 		"G1c-realtime":            "in a cycle",
 
 		"everything healed: assertion failed": "a node ended by itself",
