@@ -33,7 +33,7 @@ func chooseSystem(stdout io.Writer, flags *pflag.FlagSet, args []string) error {
 	case len(args) == 1:
 		return useFolder(flags, args[0])
 	case !slices.ContainsFunc(systemFlags, flags.Changed):
-		sayThatRaftdIsTested(stdout, "hunt", ".")
+		sayThatRaftdIsTested(stdout, "hunt")
 	}
 	return nil
 }
@@ -89,9 +89,9 @@ func checkFolder(arg string) error {
 	return nil
 }
 
-// sayThatRaftdIsTested warns a user who may expect a test of the compose project in the working directory. `folderWords` selects that
-// project for the command. The line is a comment, because the output of a dry run is a schedule.
-func sayThatRaftdIsTested(stdout io.Writer, command, folderWords string) {
+// sayThatRaftdIsTested warns a user who may expect a test of the compose project in the working directory.
+// The line is a comment, because the output of a dry run is a schedule.
+func sayThatRaftdIsTested(stdout io.Writer, command string) {
 	clone, _ := mutants.ModuleRoot(".") // empty outside of a clone
 	here, _ := filepath.Abs(".")        // without a working directory, there is no compose file either
 	if clone == here {                  // this compose file starts raftd
@@ -102,7 +102,7 @@ func sayThatRaftdIsTested(stdout io.Writer, command, folderWords string) {
 	_, err := composefile.Locate([]string{"."}, nil, nil)
 	var none composefile.NoFileError
 	if !errors.As(err, &none) {
-		fmt.Fprintf(stdout, line, command, folderWords)
+		fmt.Fprintf(stdout, line, command, ".")
 	} else if len(none.Others) > 0 {
 		fmt.Fprintf(stdout, line, command, "-f FILE")
 	}

@@ -125,7 +125,7 @@ func TestBackendAutoRunsAComposeProjectInContainersAndCanBeRepeated(t *testing.T
 }
 
 func TestARunOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
-	const line = "# This run tests raftd, the store of the lab. For the compose project here, use: raftlab run --system .\n"
+	const line = "# This run tests raftd, the store of the lab. For the compose project here, use: raftlab run .\n"
 	enterFiles(t, map[string]string{"compose.yaml": twoServices})
 	for flags, warns := range map[string]bool{
 		"--backend process": true, "--backend process --system raftd": false, "--system .": false, "-f compose.yaml": false,

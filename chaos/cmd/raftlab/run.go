@@ -85,7 +85,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	}
 
 	if !slices.ContainsFunc(systemFlags, f.Set.Changed) {
-		sayThatRaftdIsTested(stdout, "run", "--system .")
+		sayThatRaftdIsTested(stdout, "run")
 	}
 
 	plans, err := planMatrix(*f, scenarios)
