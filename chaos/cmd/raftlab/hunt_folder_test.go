@@ -210,6 +210,17 @@ func TestAFolderDoesNotHideTheScenarioWithItsName(t *testing.T) {
 	}
 }
 
+func TestTheCommandLineCanTakeBackAPromiseOfTheProject(t *testing.T) {
+	enterFiles(t, map[string]string{"compose.yaml": twoServices + "\nx-raftlab: {promised: bad-disks}"})
+
+	for flags, want := range map[string]int{"": chaos.ExitUsage, "--promised none": chaos.ExitPass} {
+		ran := typed("run . no-faults --dry-run --not-promised bad-disks " + flags)
+		if ran.code != want {
+			t.Errorf("with %q, the exit code is %d, not %d: %s", flags, ran.code, want, ran.stderr)
+		}
+	}
+}
+
 func TestAHuntSaysWhatTheFlagNotPromisedDropsFromTheField(t *testing.T) {
 	for list, want := range map[string]bool{"durability": true, "durability,damaged-files": false} {
 		got := outputOf(t, "hunt", "../../../harness/examples/raft", "--not-promised", list, "--dry-run", "--count", "1")

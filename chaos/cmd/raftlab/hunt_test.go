@@ -35,6 +35,8 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--system raftd,etcd":         "give one --system",
 		"--schedule mine.txt":         "unknown flag: --schedule",
 		"--faults pause --clients -1": "--clients -1 must be from 1",
+		"--promised disk-hang --not-promised bad-disks": "bad-disks is promised and not promised",
+		"--promised damaged-files --system etcd":        "damaged-files is promised and not promised",
 		"--faults pause --dry-run --binary ./nope":      "--binary ./nope does not exist",
 		"--faults pause --dry-run --out /dev/null/runs": "/dev/null is not a directory",
 	} {

@@ -20,6 +20,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/promise"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
@@ -82,7 +83,7 @@ func Resolve(r Request) (*Plan, error) {
 	}
 
 	steps := []func() error{
-		p.checkRanges, p.findWorkload, p.findSystem, p.checkApplication, p.readToken,
+		p.checkRanges, p.findWorkload, p.findSystem, p.checkPromises, p.checkApplication, p.readToken,
 		p.findMutant, p.resolveBackend, p.checkCommands, p.checkClients,
 	}
 	for _, step := range steps {
@@ -99,6 +100,12 @@ func Resolve(r Request) (*Plan, error) {
 }
 
 func (p *Plan) checkRanges() error {
+	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
+		Within("value-size", p.ValueSize, 0, 1<<20), Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))
+}
+
+// checkPromises needs the system, which may have a default for --not-promised.
+func (p *Plan) checkPromises() error {
 	notPromised, err := swarm.ParseExceptions(p.notPromised())
 	if err != nil {
 		return usage("--not-promised: %w", err)
@@ -106,14 +113,18 @@ func (p *Plan) checkRanges() error {
 	if _, err := liveness.Parse(p.Promised); err != nil {
 		return usage("--promised: %w", err)
 	}
+
 	for word := range strings.FieldsSeq(strings.ReplaceAll(p.Promised, ",", " ")) {
-		if slices.Contains(notPromised, word) {
-			return usage("%s is promised and not promised; give --not-promised a list without it, or the word none", word)
+		if word == "all" { // means all others
+			continue
+		}
+		for _, name := range append(promise.ExtrasNamed(word), word) {
+			if slices.Contains(notPromised, name) {
+				return usage("%s is promised and not promised; give --promised or --not-promised a list without it, or the word none", name)
+			}
 		}
 	}
-
-	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
-		Within("value-size", p.ValueSize, 0, 1<<20), Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))
+	return nil
 }
 
 func (p *Plan) findWorkload() (err error) {

@@ -41,7 +41,7 @@ func (p Promise) Remedy() string { return promiseTexts[p].remedy }
 // Parse returns the promises in lists whose words are separated by commas or spaces. See promise.ExtrasNamed for the words.
 func Parse(lists ...string) (promises []Promise, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(lists, " "), ",", " ")) {
-		err = promise.Check(word, "all")
+		err = promise.Check(word, "all", "none")
 		if err != nil {
 			return nil, err
 		}
