@@ -42,8 +42,16 @@ type linkedRun struct {
 	Report      string // a relative URL; empty if the run has no report
 }
 
+// tested names the system. A page outlasts the command that has planted a bug, so it must not blame the system itself.
+func (o outcome) tested() string {
+	if o.Mutant() == "" {
+		return o.system
+	}
+	return o.system + " with the planted bug " + o.Mutant()
+}
+
 func (o outcome) linked() linkedRun {
-	run := linkedRun{Name: o.scenario + " on " + o.system, Verdict: o.Verdict, Seed: o.Seed}
+	run := linkedRun{Name: o.scenario + " on " + o.tested(), Verdict: o.Verdict, Seed: o.Seed}
 	run.Title = cmp.Or(storyOf(o.Dir, failure.Of(o.Result)).Headline, o.Reason)
 
 	_, missing := os.Stat(filepath.Join(o.Dir, report.FileName))

@@ -131,7 +131,7 @@ func shownBy(all []outcome) string {
 	}
 	checked := sets.Filter(keys, func(k linearizability.KeyReport) bool { return k.Porcupine == linearizability.Pass })
 
-	text := fmt.Sprintf("%s stayed linearizable in %s", all[0].system, humanize.Count(len(all), "scenario"))
+	text := fmt.Sprintf("%s stayed linearizable in %s", all[0].tested(), humanize.Count(len(all), "scenario"))
 	if len(keys) > 0 {
 		text += fmt.Sprintf("; porcupine checked %s of %s", humanize.Thousands(len(checked)), humanize.Count(len(keys), "key"))
 	}

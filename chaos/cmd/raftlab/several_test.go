@@ -239,6 +239,23 @@ func TestOnePageLinksTheReportsWithTheirSeeds(t *testing.T) {
 	}
 }
 
+func TestThePagesOfSeveralRunsNameAPlantedBug(t *testing.T) {
+	out := t.TempDir()
+	o := outcome{scenario: "default", system: "raftd"}
+	o.Verdict = chaos.Fail
+	o.Options = map[string]any{"mutant": "local-read"}
+
+	if err := printMatrix(io.Discard, out, []outcome{o}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{matrixHTML, matrixMarkdown} {
+		page, _ := os.ReadFile(filepath.Join(out, name))
+		if !strings.Contains(string(page), "default on raftd with the planted bug local-read") {
+			t.Errorf("%s blames raftd itself:\n%s", name, page)
+		}
+	}
+}
+
 func TestAFailedRunAmongSeveralBeginsWithItsTitleAndStory(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Linux(t)
