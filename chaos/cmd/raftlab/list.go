@@ -171,6 +171,9 @@ func describe(stdout io.Writer, lists []catalog, names []string) error {
 	return nil
 }
 
+// glossaryPage explains the words of the console that are no names, such as "proven".
+const glossaryPage = "harness/docs/reference/glossary.md"
+
 // detailsOf returns the parameters of a fault, and the plans of a scenario. A name that is not known must be a plan itself.
 func detailsOf(name string, known []string) (tables [][][]string, _ error) {
 	if kind := fault.Kind(name); slices.Contains(fault.Kinds(), kind) && len(kind.Type().Params) > 0 {
@@ -190,7 +193,8 @@ func detailsOf(name string, known []string) (tables [][][]string, _ error) {
 			if strings.ContainsAny(name, ":,+") {
 				advice = oneLine(err)
 			}
-			return nil, usage("there is no %q; %s", name, suggest.Hint(name, suggestionsFor(name, known), advice))
+			hint := suggest.Hint(name, suggestionsFor(name, known), advice)
+			return nil, usage("there is no %q; %s (other words: %s)", name, hint, glossaryPage)
 		}
 		tables = append(tables, table)
 	}

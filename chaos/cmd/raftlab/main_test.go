@@ -269,6 +269,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"fault heal", noDocker, chaos.ExitEnvironment, "no Docker engine answered"},
 		{"list mute:z", nil, chaos.ExitUsage, `"z" is not possible at this place`},
 		{"list mutte:b", nil, chaos.ExitUsage, "did you mean mute?"},
+		{"list proven", nil, chaos.ExitUsage, "reference/glossary.md"},
 		{"list partition-leadr", nil, chaos.ExitUsage, `there is no "partition-leadr"; did you mean partition-leader?`},
 		{"doctor --jsno", nil, chaos.ExitUsage, "unknown flag: --jsno; raftlab doctor --help-all lists the flags"},
 		{"clean everything", nil, chaos.ExitUsage, `clean takes no arguments, but got "everything"`},
