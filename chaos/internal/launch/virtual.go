@@ -74,7 +74,7 @@ func (s Settings) Ordinary() (Settings, error) {
 	case err != nil:
 		return s, err
 	case s.NodeArgs+s.NodeEnv != "":
-		return s, usage("the run has --node-args or --node-env, which only the nodes in virtual time can get")
+		return s, usage("the run has the setting node-args or node-env, which only the nodes in virtual time can get")
 	case s.IgnoreFsync:
 		return s, usage("the run has --ignore-fsync, which only the disks in virtual time can do")
 	case a.folder != nil:
