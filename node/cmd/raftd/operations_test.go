@@ -66,29 +66,26 @@ func runPage(t *testing.T, page []byte, more string) string {
 	return shell.Dir
 }
 
-// read returns a documentation page. If the page has more than `lines` lines, the test fails.
-func read(t *testing.T, name string, lines int) []byte {
+// read returns a page of the manual.
+func read(t *testing.T, name string) []byte {
 	t.Helper()
 	page, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
-	}
-	if n := bytes.Count(page, []byte("\n")); n > lines {
-		t.Errorf("%s has %d lines, want at most %d", name, n, lines)
 	}
 	return page
 }
 
 func TestTheCommandsOfTheREADMEWork(t *testing.T) {
 	t.Parallel()
-	runPage(t, read(t, "../../README.md", 150), `test "$(curl -f localhost:8000/greeting)" = hello`)
+	runPage(t, read(t, "../../README.md"), `test "$(curl -f localhost:8000/greeting)" = hello`)
 }
 
 // The test also checks that every metric in OPERATIONS.md exists.
 func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	page := read(t, "../../OPERATIONS.md", 290)
+	page := read(t, "../../OPERATIONS.md")
 	local := composeSection.ReplaceAll(page, nil)
 	dir := runPage(t, certificatesSection.ReplaceAll(local, nil), "for port in 8021 8023; do curl -f http://127.0.0.1:$port/metrics >>metrics; done\n")
 	metrics, err := os.ReadFile(filepath.Join(dir, "metrics"))
@@ -106,7 +103,7 @@ func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
 // Without --join, a node with an empty directory starts a new cluster. The directory can be empty because its volume is not mounted, or
 // because raftd restore was interrupted.
 func TestNoCommandOfTheOperatorsGuideStartsANodeWithoutJoin(t *testing.T) {
-	for line := range strings.Lines(string(read(t, "../../OPERATIONS.md", 290))) {
+	for line := range strings.Lines(string(read(t, "../../OPERATIONS.md"))) {
 		if strings.HasPrefix(strings.TrimSpace(line), "raftd --port") && !strings.Contains(line, "--join") {
 			t.Errorf("this command of OPERATIONS.md lacks --join: %s", line)
 		}
