@@ -15,8 +15,9 @@ FOR_ALL := chmod -R a+rX
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
 
 # The programs and the tests share compiled packages only if their build flags are equal.
+# Their links strip the debug data (DWARF), so the compiler need not write it.
 export CGO_ENABLED = 0
-export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) -trimpath
+export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help recent-go build writable-prefix carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos upgrade up down clean etcd bench soak
 
