@@ -77,7 +77,7 @@ func repeatLostJob(t *testing.T, release string) {
 // A team commits the known.yml and the schedules of a hunt. A new release must not turn its CI red, nor its regression tests green.
 func TestTheFindingsOfEarlierReleasesStayKnownAndFailAgain(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, chains, ledger} {
+	for _, release := range []string{previous, rounds, chains, ledger} {
 		t.Run(release, func(t *testing.T) { acceptAndRepeatFindings(t, release) })
 	}
 }

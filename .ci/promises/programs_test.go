@@ -15,6 +15,7 @@ import (
 const (
 	today    = "today"
 	previous = "previous"
+	rounds   = "rounds"
 	chains   = "chains"
 	ledger   = "ledger"
 	steps    = "steps"

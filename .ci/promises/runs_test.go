@@ -15,7 +15,7 @@ import (
 // of the old run must find the same fields in the files of the new one.
 func TestRunDirectoriesOfEarlierReleasesOpenAndHaveTheSameFields(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, chains, ledger, steps, level5, level4, level3, level2, oldest} {
+	for _, release := range []string{previous, rounds, chains, ledger, steps, level5, level4, level3, level2, oldest} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			work := t.TempDir()

@@ -20,7 +20,7 @@ func copyStore(t *testing.T, release string) project {
 
 // sinceChains runs a test with each release that has the example store.
 func sinceChains(t *testing.T, test func(t *testing.T, release string)) {
-	for _, release := range []string{previous, chains} {
+	for _, release := range []string{previous, rounds, chains} {
 		t.Run(release, func(t *testing.T) { test(t, release) })
 	}
 }
@@ -76,17 +76,17 @@ func openClusterHunt(t *testing.T, release string) {
 }
 
 // Up to b8737008, known.yml named all faults of a plan, and today's runs are known by those that they have injected.
-func TestAKnownFindingOfThePreviousReleaseWithSeveralFaultsStaysKnown(t *testing.T) {
+func TestAKnownFindingOfVersion1WithSeveralFaultsStaysKnown(t *testing.T) {
 	t.Parallel()
-	store := copyStore(t, previous)
+	store := copyStore(t, rounds)
 	hunt := []string{"hunt", "--system", ".", "--backend", "virtual", "--node-env", "MISTAKE=vote-not-saved", "--faults", "partition,crash",
 		"--until", "list", "--count", "7", "--for", "20m", "--parallel", "1", "--seed", "1"}
-	store.wantFail(previous, append(hunt, "--out", "old")...)
+	store.wantFail(rounds, append(hunt, "--out", "old")...)
 
 	const file = "old/latest-hunt/known.yml"
 	text, err := os.ReadFile(filepath.Join(store.dir, file))
 	if err != nil || !strings.Contains(string(text), "faults: [crash, partition]") {
-		t.Fatalf("seed 1: the previous release has written no finding with two faults: %v\n%s", err, text)
+		t.Fatalf("seed 1: b8737008 has written no finding with two faults: %v\n%s", err, text)
 	}
 
 	code, said := store.raftlab(today, append(hunt, "--known", file)...)
