@@ -93,10 +93,17 @@ func (l *logs) begin(lines []line) error {
 		}
 	}
 
+	l.learnRoutine(lines, len(l.cluster.Nodes()))
 	for _, one := range lines {
 		l.take(one)
 		l.read[one.node] = one.At
 	}
+
+	won := slices.IndexFunc(lines, func(one line) bool { return one.node == l.latest.node && l.isVictory(one) })
+	if won < 0 {
+		return errors.New("all nodes have logged such a line, but only the leader may")
+	}
+	l.genuine = wordingOf(lines[won])
 
 	// A leader of the first moments may have stepped down without a word, but hardly most of the nodes.
 	var claims []string

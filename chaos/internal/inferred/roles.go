@@ -22,6 +22,9 @@ type roles struct {
 	nodes   map[string]logged
 	latest  victory
 
+	routine []wording // of lines that match, but that all nodes log
+	genuine wording   // of the line of the leader before the first fault
+
 	// What the store has shown of its habits.
 	hasPreVote   bool // see preVoteWon
 	winsSilently bool // a node has taken over without the line of a leader
@@ -55,7 +58,7 @@ func (r *roles) status(node string) harness.Status {
 }
 
 func (r *roles) take(one line) {
-	if r.elected.MatchString(one.Text) {
+	if r.isVictory(one) {
 		r.takeVictory(one)
 		return
 	}
@@ -97,12 +100,7 @@ func (r *roles) take(one line) {
 }
 
 func (r *roles) takeVictory(one line) {
-	named := highestTerm(strings.ToLower(one.Text))
-	if group := r.elected.SubexpIndex("term"); group > 0 {
-		named = number(r.elected.FindStringSubmatch(one.Text)[group])
-	}
-
-	won := r.victoryOf(one.node, named, one.At)
+	won := r.victoryOf(one.node, r.termIn(one), one.At)
 	isTaken := won.term == r.latest.term && r.nodes[r.latest.node].hasWon && !won.at.Before(r.latest.at)
 	repeatsNews := isTaken && r.nodes[one.node].role != candidate
 	if !repeatsNews && !r.knowsLaterTerm(won) {

@@ -125,3 +125,18 @@ func TestEmptyLogsAreNamedWithTheirRemedy(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestALineThatAllNodesLogAtTheirStartIsNoElection(t *testing.T) {
+	const setting = " sync on becoming leader"
+	c, s := following(t, leaderPhrases, "n1"+setting, "n2"+setting, "n1 became leader", "n3"+setting)
+	c.log("n2" + setting)
+	wantRoles(t, s, "leader 1, follower 1, follower 1")
+}
+
+func TestAnUnfamiliarLineWithoutATermOrACampaignIsNoElection(t *testing.T) {
+	c, s := following(t, leaderPhrases, "n1 alice became leader")
+	c.log("n2 recovering, and cannot become leader yet")
+	wantRoles(t, s, "leader 1, follower 1, follower 1")
+	c.log("n3 carol became leader")
+	wantRoles(t, s, "follower 2, follower 2, leader 2")
+}
