@@ -1,6 +1,9 @@
 package workload
 
-import "raftlab/linearizability"
+import (
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
 
 // preservedReads is the number of successful reads after which a new key takes the place of a preserved one.
 const preservedReads = 10
@@ -22,11 +25,23 @@ func (g *generator) Preserve() {
 	}
 }
 
-// observePreserved retires a preserved key after its last read. The caller holds g.mu.
+// observePreserved retires a preserved key after its last read. A failed read retires it too, if most keys are preserved: a leader without
+// a no-op entry refuses reads until it gets a write. The caller holds g.mu.
 func (g *generator) observePreserved(k *key, op linearizability.Operation) {
-	if k.readsLeft > 0 && op.Kind == g.last.Kind && op.Outcome == linearizability.OK {
-		if k.readsLeft--; k.readsLeft == 0 {
-			g.retire(k)
-		}
+	if k.readsLeft == 0 || op.Kind != g.last.Kind {
+		return
 	}
+
+	succeeded := op.Outcome == linearizability.OK
+	if succeeded {
+		k.readsLeft--
+	}
+	if k.readsLeft == 0 || !succeeded && g.withholdsWrites() {
+		g.retire(k)
+	}
+}
+
+func (g *generator) withholdsWrites() bool {
+	preserved := sets.Filter(g.active, func(k *key) bool { return k.readsLeft > 0 })
+	return 2*len(preserved) > len(g.active)
 }
