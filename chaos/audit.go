@@ -8,7 +8,6 @@ import (
 	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
-	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
 
@@ -31,12 +30,13 @@ func (p *run) audit(ctx context.Context, restartFollows bool) {
 		return
 	}
 
-	p.noteUsage()
+	usage := p.usage()
 	if visit := p.beginVisit(); visit != nil {
 		defer visit.end()
 		visit.examine(ctx)
 		sender.Meanwhile = func(ctx context.Context) { visit.probe(ctx) }
 	}
+	p.noteUsage(p.afterPurge(ctx, usage))
 
 	isSnapshot := func(c operator.Command) bool { return c.Name == operator.Snapshot }
 	breaksDisk := func(f fault.Record) bool { return f.Fault.Kind != fault.PowerCut && f.Fault.BreaksDisk() }
@@ -78,21 +78,4 @@ func (p *run) awaitWrite(ctx context.Context, use func(context.Context)) (served
 		return served
 	})
 	return served
-}
-
-// noteUsage adds to the record what each node holds now, if the backend can tell.
-func (p *run) noteUsage() {
-	cluster, isMetered := p.Cluster.(containers.Metered)
-	if !isMetered {
-		return
-	}
-
-	now := map[string]containers.Usage{}
-	for _, node := range harness.Names(p.Cluster) {
-		now[node] = cluster.Usage(node)
-	}
-
-	p.active.mu.Lock()
-	defer p.active.mu.Unlock()
-	p.record.Usage = append(p.record.Usage, now)
 }

@@ -77,7 +77,7 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 		return err
 	}
 
-	p.noteUsage()
+	p.noteUsage(p.usage())
 	if err := p.noteHealthy(ctx); err != nil {
 		return err
 	}
