@@ -98,11 +98,16 @@ func (v *visit) probe(ctx context.Context) (differs bool) {
 
 func isOK(op *linearizability.Operation) bool { return op.Outcome == linearizability.OK }
 
-// differ accepts refusals if only one node serves.
+// differ accepts refusals if only one node serves, and several have never done so together.
 func (v *visit) differ(ops []*linearizability.Operation) bool {
 	served := len(sets.Filter(ops, isOK))
 	hangs := func(op *linearizability.Operation) bool { return liveness.Hangs(op, v.OperationTimeout) }
-	return slices.ContainsFunc(ops, hangs) || 1 < served && served < len(ops)-len(v.learners())
+
+	followersServe := served > 1
+	if served == 1 {
+		followersServe, _ = v.load.Serving(ops[0].Kind)
+	}
+	return slices.ContainsFunc(ops, hangs) || followersServe && served < len(ops)-len(v.learners())
 }
 
 // execute sends an errand to each of the nodes, and returns the operations.

@@ -1,9 +1,7 @@
 package verdict
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"raftlab/chaos/fault"
@@ -12,7 +10,6 @@ import (
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
-	"raftlab/linearizability"
 )
 
 // This file compares each node after a heal with itself before, and with its peers. Raft promises none of this, so a difference is a warning.
@@ -24,7 +21,7 @@ func (p *progress) abnormalities() (warnings []string) {
 	}
 
 	times := p.healedTimes()
-	for _, find := range []func(harness.Interval) string{p.needlessElections, p.unservingNode, p.stoppedCompaction} {
+	for _, find := range []func(harness.Interval) string{p.needlessElections, p.stoppedCompaction} {
 		for _, healed := range times {
 			if text := find(healed); text != "" {
 				warnings = append(warnings, text)
@@ -32,7 +29,7 @@ func (p *progress) abnormalities() (warnings []string) {
 			}
 		}
 	}
-	return warnings
+	return append(warnings, p.unservingNode()...)
 }
 
 // healedTimes returns the times after the first fault in which no fault was in force, and no command ran.
@@ -57,87 +54,6 @@ func (p *progress) needlessElections(healed harness.Interval) string {
 
 	return fmt.Sprintf("%d elections without a fault in the %v after a heal; see whether each heartbeat still resets the election timer",
 		len(elections), humanize.Duration(elections[len(elections)-1].At-healed.From))
-}
-
-// unservingNode finds a function that has stopped working at one node. Clients that try other nodes hide this from the rule of progress.
-func (p *progress) unservingNode(healed harness.Interval) string {
-	if healed.To-healed.From < liveness.AbnormalFor {
-		return ""
-	}
-
-	inVain := map[string]load{} // by node and function: the operations since the last success
-	for _, op := range p.load {
-		isPlain := liveness.IsWrite(op) || liveness.IsRead(op) || op.Kind == linearizability.CAS || op.Kind == linearizability.Delete
-		if !isPlain || op.Starting || op.Call < healed.From || endOf(op) > healed.To {
-			continue
-		}
-
-		key := op.Node + " " + string(op.Kind)
-		inVain[key] = append(inVain[key], op)
-		if op.Outcome == linearizability.OK {
-			delete(inVain, key)
-		}
-	}
-
-	for _, key := range slices.Sorted(maps.Keys(inVain)) {
-		if text := cmp.Or(p.hangingAtOneNode(inVain[key]), p.failingAtOneNode(inVain[key])); text != "" {
-			return text
-		}
-	}
-	return ""
-}
-
-func (p *progress) hangs(op *operation) bool {
-	return liveness.Hangs(op, cmp.Or(p.OperationTimeout, OperationMax))
-}
-
-// hangingAtOneNode needs a peer that answers besides the leader, because the followers of some stores let each client wait.
-func (p *progress) hangingAtOneNode(tries load) string {
-	first := len(tries)
-	for first > 0 && p.hangs(tries[first-1]) {
-		first--
-	}
-
-	tries = tries[first:]
-	if !p.standOut(tries, func(op *operation) bool { return !p.hangs(op) }) {
-		return ""
-	}
-	return fmt.Sprintf("after a heal, %s gave no answer to %s, unlike before and unlike its peers", tries[0].Node, describeTries(tries))
-}
-
-func (p *progress) failingAtOneNode(tries load) string {
-	if !p.standOut(tries, func(op *operation) bool { return op.Outcome == linearizability.OK }) {
-		return ""
-	}
-	return fmt.Sprintf("after a heal, %s failed %s, unlike before and unlike its peers; the last error: %s",
-		tries[0].Node, describeTries(tries), humanize.Printable(tries[len(tries)-1].Error))
-}
-
-func describeTries(tries load) string {
-	return fmt.Sprintf("%d calls of %s over %v", len(tries), tries[0].Kind, humanize.Duration(tries.end()-tries[0].Call))
-}
-
-// standOut reports whether the tries of one function at one node are many, although the function was normal there before, and is so at two
-// peers. It must be so in both halves of the time, because otherwise the two may be one leader and its successor.
-func (p *progress) standOut(tries load, isNormal func(*operation) bool) bool {
-	if len(tries) < liveness.AbnormalTries || tries.end()-tries[0].Call < liveness.AbnormalFor {
-		return false
-	}
-
-	first := tries[0]
-	during := harness.Interval{From: first.Call, To: tries.end()}
-	normal := p.load.only(func(op *operation) bool { return op.Kind == first.Kind && !op.Starting && isNormal(op) })
-	nodesIn := func(i harness.Interval) []string {
-		return sets.Filter(p.Nodes, func(node string) bool {
-			return slices.ContainsFunc(normal, func(op *operation) bool { return op.Node == node && i.From <= op.Call && op.Call < i.To })
-		})
-	}
-
-	early := nodesIn(harness.Interval{From: during.From, To: middle(during)})
-	late := nodesIn(harness.Interval{From: middle(during), To: during.To})
-	leadersTookTurns := !p.hangs(first) && (!p.leaderKnown() || liveness.Campaigns(p.Observed, during) > 1)
-	wasNormal := slices.Contains(nodesIn(harness.Interval{To: during.From}), first.Node)
-	return wasNormal && len(sets.Intersect(early, late)) >= 2 && !leadersTookTurns
 }
 
 // stoppedCompaction finds a node that applies entries, and keeps them all.
