@@ -118,7 +118,7 @@ func (p *run) isOverdue(w pending.Wait, bound time.Duration) bool {
 }
 
 func (p *run) floods(w pending.Wait, bound time.Duration) bool {
-	_, exceeds := p.traffic.Work(p.zero).Flood(harness.Interval{From: w.From + beyondFlood, To: w.To}, bound, w.Node)
+	_, exceeds := p.traffic.Work(p.zero).Flood(harness.Interval{From: w.From + beyondFlood, To: w.To}, bound, w.Node, p.active.since(0, 0)...)
 	return exceeds
 }
 

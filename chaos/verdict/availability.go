@@ -83,6 +83,8 @@ func (p *progress) unlessUnproven(c Check, exempt []harness.Interval) Check {
 		switch {
 		case w.lag.Lack == pending.Status:
 			return c.with(Unknown, w.String()+"; no client hung there, so see whether its status works, or set --recovery if it starts slowly")
+		case w.lack == liveness.UnservedClient && p.refusedOnlyReads(w):
+			return c.with(Unknown, w.String()+"; but the lab sent only reads in this time, and a new leader may refuse them until its first write")
 		case p.floodOf(w) != nil:
 			p.result.UnprovenFlood = p.floodOf(w)
 			return c.with(Unknown, p.stallOf(w).Sentence+"; but clients did not try enough to prove a stall")

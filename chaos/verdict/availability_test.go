@@ -106,11 +106,11 @@ func TestExceedingAWaitLimitFailsTheAvailabilityCheck(t *testing.T) {
 		{"no leader after the lab had not forwarded connections", func(r *Record, _ []linearizability.Operation) {
 			r.Observed.Leaderless[0].To, r.Interruptions = 24*time.Second, []harness.Interval{{From: 5 * time.Second, To: 11 * time.Second}}
 		}, Fail, "no leader for 13s"},
-		{"a client without a successful operation for 19 s", func(_ *Record, ops []linearizability.Operation) {
+		{"a client without a successful operation for 18 s", func(_ *Record, ops []linearizability.Operation) {
 			for i := 12; i < 30; i++ {
 				ops[i].Outcome = linearizability.Failed
 			}
-		}, Fail, "client 1 was not served for 19s"},
+		}, Fail, "client 1 was not served for 18s"},
 		{"a client program that needs 18 s to start", func(_ *Record, ops []linearizability.Operation) {
 			for i := 12; i < 30; i++ {
 				ops[i].Outcome, ops[i].Starting = linearizability.Failed, true
@@ -120,7 +120,7 @@ func TestExceedingAWaitLimitFailsTheAvailabilityCheck(t *testing.T) {
 			for i := 12; i < 45; i++ {
 				ops[i].Outcome = linearizability.Unknown
 			}
-		}, Fail, "client 1 was not served for 33s"},
+		}, Fail, "client 1 was not served for 32s"},
 	} {
 		r, ops := lively()
 		row.spoil(&r, ops)

@@ -80,7 +80,7 @@ func (p *progress) floodOf(w wait) *liveness.Flood {
 	}
 
 	for _, tried := range outside(w.Interval, w.idle) {
-		flood, exceeds := p.Work.Flood(tried, w.bound, w.lag.Node)
+		flood, exceeds := p.Work.Flood(tried, w.bound, w.lag.Node, p.Faults...)
 		if exceeds {
 			return &flood
 		}
@@ -134,10 +134,18 @@ func (p *progress) isProven(w wait) bool {
 		return p.triedEachVoter(w, liveness.IsWrite)
 	case liveness.NoRead: // a leader without a no-op may refuse reads until its first write
 		return p.triedEachVoter(w, liveness.IsRead) && p.writes.succeeded(firstHalf)
+	case liveness.UnservedClient:
+		return !p.refusedOnlyReads(w)
 	case liveness.StuckFollower:
 		return w.lag.Lack != pending.Status || p.hung(w.lag.Node, w.Interval)
 	}
 	return true
+}
+
+// refusedOnlyReads reports whether the clients of a workload with writes sent nothing but reads during a wait. A write might have ended it.
+func (p *progress) refusedOnlyReads(w wait) bool {
+	sent := p.load.only(func(op *operation) bool { return w.From <= endOf(op) && op.Call <= w.To })
+	return len(p.writes) > 0 && len(sent.only(liveness.IsRead)) == len(sent)
 }
 
 // triedEachVoter reports whether clients still tried each connected voter in the second half of a wait. Perhaps only one node serves.

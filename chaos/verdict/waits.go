@@ -100,8 +100,21 @@ func (l load) unanswered(end time.Duration) (waits []wait) {
 
 // idleIn returns the times without an operation. The pause that a client keeps after a quick refusal is none of them.
 func (j *judge) idleIn(l load) []harness.Interval {
-	pause := max(j.Interval, j.OperationTimeout, OperationMax)
+	return l.idle(max(j.Interval, j.OperationTimeout, OperationMax))
+}
 
+// restsOf returns the idle times of one client. If the rate does not let it try each node within the bound, then the lab has used up that
+// bound. So only a part of each pause counts, which leaves the client two tries at each node.
+func (j *judge) restsOf(own load) []harness.Interval {
+	nodes := time.Duration(len(j.Nodes))
+	if nodes*j.Interval > j.Bounds.Client {
+		return own.idle(j.Bounds.Client / (2 * nodes))
+	}
+	return j.idleIn(own)
+}
+
+// idle returns the times outside of each operation and the pause after it.
+func (l load) idle(pause time.Duration) []harness.Interval {
 	var busy []harness.Interval
 	for _, op := range l {
 		busy = append(busy, harness.Interval{From: op.Call, To: endOf(op) + pause})
@@ -147,11 +160,15 @@ func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) 
 		exempt = merged(slices.Concat(exempt, timesOf(p.Faults, disrupts)))
 	}
 
+	// A client that hangs in another operation cannot send one of these, so that time counts too.
+	failed := p.load.only(func(op *operation) bool { return op.Outcome != linearizability.OK })
+	idle := p.idleIn(slices.Concat(ops, failed))
+
 	for _, w := range ops.unanswered(p.load.end()) {
 		w.lack = lack
 		w.bound = p.Bounds.Client
 		w.exempt = exempt
-		w.idle = p.untried
+		w.idle = idle
 		if w.previous > 0 {
 			waits = append(waits, w)
 		}
@@ -159,13 +176,14 @@ func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) 
 	return waits
 }
 
-// clientWaits returns the times between two successes of a client that tries all nodes. A chain or an audit chooses the node for it.
+// clientWaits returns the times from a call to the next success, of a client that tries all nodes.
+// A chain or an audit chooses the node for it.
 func (p *progress) clientWaits() (waits []wait) {
 	chains := timesOf(p.Faults, func(f fault.Record) bool { return f.Fault.Directs() })
 
 	for _, client := range p.TryAll {
 		own := p.load.only(func(op *operation) bool { return op.Client == client && !listened(*op) })
-		idle := p.idleIn(own)
+		idle := p.restsOf(own)
 
 		exempt := slices.Concat(p.uncounted, chains, p.Audits)
 		for _, op := range own {
@@ -177,7 +195,7 @@ func (p *progress) clientWaits() (waits []wait) {
 
 		for _, w := range own.unanswered(p.load.end()) {
 			waits = append(waits, wait{
-				Interval: harness.Interval{From: cmp.Or(w.previous, w.From), To: w.To},
+				Interval: w.Interval,
 				lack:     liveness.UnservedClient, bound: p.Bounds.Client, exempt: exempt, idle: idle, client: client,
 			})
 		}

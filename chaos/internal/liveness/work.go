@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 )
@@ -19,6 +20,10 @@ const (
 
 	busyRateMin          = 2000 // twice what a node can send in virtual time if it waits for each reply
 	messagesPerOperation = 10
+
+	// The steady rate of a store is its mean over steadyWindow. A link may carry steadyFactor times as much, as a request and as a reply.
+	steadyWindow = 5 * time.Second
+	steadyFactor = 2
 )
 
 // Work has the times in which nodes sent each other unusually many messages. Only virtual time counts them.
@@ -53,7 +58,8 @@ type Flood struct {
 }
 
 // Flood returns the busiest link of a wait, and reports whether it has exceeded the bound. If a node is named, only its links count.
-func (w Work) Flood(wait harness.Interval, bound time.Duration, node string) (flood Flood, exceeds bool) {
+// What the store sent steadily before the faults raises the bound.
+func (w Work) Flood(wait harness.Interval, bound time.Duration, node string, faults ...fault.Record) (flood Flood, exceeds bool) {
 	if len(w.Bursts) == 0 || wait.To-wait.From < floodMin {
 		return flood, false
 	}
@@ -72,8 +78,40 @@ func (w Work) Flood(wait harness.Interval, bound time.Duration, node string) (fl
 		}
 	}
 
-	flood.Bound = int(bound.Seconds() * float64(w.BusyRate))
+	allowedRate := float64(w.BusyRate) + steadyFactor*w.steadyRate(calmUntil(wait, faults))
+	flood.Bound = int(bound.Seconds() * allowedRate)
 	return flood, flood.Messages > flood.Bound
+}
+
+// calmUntil returns the end of the time in which the store was undisturbed: the first fault, or else a while before the wait.
+func calmUntil(wait harness.Interval, faults []fault.Record) time.Duration {
+	first := wait.To
+	for _, f := range faults {
+		first = min(first, f.From)
+	}
+
+	if first == wait.To {
+		return wait.From - floodMin
+	}
+	return first
+}
+
+// steadyRate returns the messages per second on the busiest link before a time, such as the heartbeats of many Raft groups. It holds for
+// each link, because this traffic moves with the leader.
+func (w Work) steadyRate(until time.Duration) (rate float64) {
+	sent := map[Link]int{}
+	since := until // a young cluster has not filled the window
+	for _, b := range w.Bursts {
+		if until-steadyWindow <= b.At && b.At+BurstLength <= until {
+			sent[b.Link] += b.Messages
+			since = min(since, b.At)
+		}
+	}
+
+	for _, messages := range sent {
+		rate = max(rate, float64(messages)/(until-since).Seconds())
+	}
+	return rate
 }
 
 // IsBusy reports whether a burst has just ended, so that the next one has likely begun.
