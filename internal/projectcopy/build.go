@@ -64,7 +64,7 @@ func (b *Builder) follow(ctx context.Context, r *Recipe, image string) error {
 	}
 	b.first[key] = image
 
-	dir, err := os.MkdirTemp("", "raftlab-dockerfile")
+	dir, err := os.MkdirTemp("", "raftlab-build")
 	if err != nil {
 		return err
 	}
@@ -75,6 +75,10 @@ func (b *Builder) follow(ctx context.Context, r *Recipe, image string) error {
 	}
 	if file == "" && build.DockerfileInline != "" {
 		file = "-"
+	}
+	build, err = WithoutResults(build, dir)
+	if err != nil {
+		return err
 	}
 
 	command := []string{"build", "--quiet", "--tag=" + image, "--file=" + cmp.Or(file, dockerfilePath(build))}

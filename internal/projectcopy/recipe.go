@@ -61,7 +61,6 @@ func (r *Recipe) WriteDockerfile(dir string) (string, error) {
 	path := filepath.Join(dir, r.service.Name+".Dockerfile")
 
 	// BuildKit prefers the rules beside the Dockerfile: https://docs.docker.com/build/concepts/context/#filename-and-location
-	const ignoreSuffix = ".dockerignore"
 	rules, err := os.ReadFile(dockerfilePath(r.service.Build) + ignoreSuffix)
 	if err == nil {
 		err = os.WriteFile(path+ignoreSuffix, rules, 0o600)

@@ -227,7 +227,7 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 	fmt.Fprintf(stdout, "hunt    %s  seed=%d  %s  in %s\n", p.Subject(), h.Seed, h.length(), h.Dir)
 	h.Unseen = space.List
 	if p.Application() {
-		for _, line := range p.Outline(ctx, h.out) {
+		for _, line := range p.Outline(ctx) {
 			fmt.Fprintf(stdout, "plan    %s\n", line)
 		}
 	}

@@ -76,7 +76,7 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 // previewApplication shows the first pass and the rest of the list as one run each. A hunt divides them among its copies.
 func (h *huntOptions) previewApplication(ctx context.Context, p *launch.Plan, space *swarm.Space) (head []string, runs []swarm.Run) {
 	list := space.List
-	head = append(p.Outline(ctx, h.out), "faults: "+cmp.Or(humanize.List(list.Faults()), "only those of connections and steps"))
+	head = append(p.Outline(ctx), "faults: "+cmp.Or(humanize.List(list.Faults()), "only those of connections and steps"))
 
 	forecast := "time: " + apphunt.Forecast(list, h.Shard, cmp.Or(h.Parallel, usualParallel(p)), h.lasts)
 	if p.Virtual() {

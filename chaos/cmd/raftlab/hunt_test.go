@@ -151,15 +151,6 @@ func TestAWrongFlagOfAnApplicationIsRefusedBeforeAnythingStarts(t *testing.T) {
 	}
 }
 
-func TestThePlanWarnsIfABuildWouldReceiveTheResults(t *testing.T) {
-	for ignored, want := range map[string]bool{"other\n": true, "runs\n": false} {
-		head := dryHuntOfApplication(t, map[string]string{".dockerignore": ignored})
-		if strings.Contains(head, "add this folder to .dockerignore") != want {
-			t.Errorf("with %q in .dockerignore:\n%s", ignored, head)
-		}
-	}
-}
-
 // losesAHunt is a script that replaces kubectl. Each pod returns the file `part`, but the first Job loses the pod of part 1.
 const losesAHunt = `#!/bin/sh
 cd "$(dirname "$0")"

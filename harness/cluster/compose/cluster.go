@@ -235,6 +235,12 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 			return err
 		}
 	}
+	mayBuild := o.Build || private == nil // `up` builds an image without a name again for each copy
+	if mayBuild && config.builds() {
+		if err := c.hideResults(ctx, config.Project); err != nil {
+			return err
+		}
+	}
 	if o.Build && config.builds() { // without the name of the copy, so that later runs find the images
 		tell(fixed("docker compose builds the images"))
 		if _, err := c.command.run(ctx, "build"); err != nil {

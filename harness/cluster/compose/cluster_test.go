@@ -312,6 +312,27 @@ func TestCloseKeepsAnImageThatComposeHasBuiltUnderANameOfTheUser(t *testing.T) {
 	}
 }
 
+func TestComposeBuildsWithoutTheResultsOfTheLab(t *testing.T) {
+	t.Parallel()
+	for _, isApplication := range []bool{false, true} {
+		file := writeProject(t)
+		dir := filepath.Dir(file)
+		_, err := harness.CreateRunDir(filepath.Join(dir, "out"), "pause", 1, time.Now())
+		err = errors.Join(err,
+			os.WriteFile(file, []byte("services: {db: {build: .}}"), 0o600),
+			os.WriteFile(filepath.Join(dir, "Dockerfile"), []byte("FROM scratch\nCOPY Dockerfile out/.gitignore /"), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		o := Options{File: file, Build: true, Application: isApplication, RunID: unique("results"), AgentImage: image}
+		_, err = Start(kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, ""), o)
+		if err == nil || !strings.Contains(err.Error(), "out/.gitignore") {
+			t.Errorf("application %t: got %v, want a build that lacks the folder out", isApplication, err)
+		}
+	}
+}
+
 // ordered is a compose file with the nodes `early` and `late`, which have two ports each. `early` mounts a file of the host,
 // and `late` starts after `early`.
 const ordered = `

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"go.yaml.in/yaml/v3"
 
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/docker"
@@ -42,6 +43,43 @@ func (p *privateCopy) keepImages(s object, config types.ServiceConfig) error {
 		delete(build, "dockerfile_inline")
 	}
 	return err
+}
+
+// hideResults adds a compose file to c.command in which no build context has results of the lab.
+func (c *Cluster) hideResults(ctx context.Context, project *types.Project) error {
+	err := c.makeScratch()
+	if err == nil && c.options.Application {
+		project, err = c.loadCopy(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	services := object{}
+	for name, s := range project.Services {
+		if s.Build == nil {
+			continue
+		}
+		build, err := projectcopy.WithoutResults(s.Build, c.private.Path())
+		if err != nil {
+			return fmt.Errorf("compose: %w", err)
+		}
+		if build == s.Build {
+			continue
+		}
+
+		fields := object{"context": literal(build.Context)}
+		if build.DockerfileInline == "" {
+			fields["dockerfile"] = literal(build.Dockerfile)
+		}
+		services[name] = object{"build": fields}
+	}
+
+	text, err := yaml.Marshal(object{"services": services})
+	if err != nil || len(services) == 0 {
+		return err
+	}
+	return c.addOverride("contexts.yaml", text)
 }
 
 // buildBases builds the images with which other builds begin, or without `again` only the missing ones. Compose cannot do this: it does not

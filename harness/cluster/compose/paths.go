@@ -45,13 +45,23 @@ func (c *Cluster) useEnginePaths(ctx context.Context, project *types.Project) (e
 	if err != nil {
 		return fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
 	}
-	if c.private == nil {
-		if c.private, err = scratch.Make(); err != nil {
-			return err
-		}
+	err = c.makeScratch()
+	if err != nil {
+		return err
 	}
+	return c.addOverride("paths.yaml", text)
+}
 
-	file := filepath.Join(c.private.Path(), "paths.yaml")
+func (c *Cluster) makeScratch() (err error) {
+	if c.private == nil {
+		c.private, err = scratch.Make()
+	}
+	return err
+}
+
+// addOverride adds a compose file to c.command.
+func (c *Cluster) addOverride(name string, text []byte) error {
+	file := filepath.Join(c.private.Path(), name)
 	c.command.source.Files = append(slices.Clip(c.command.source.Files), file)
 	return os.WriteFile(file, text, 0o600)
 }
