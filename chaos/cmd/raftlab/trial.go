@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -73,6 +74,9 @@ func (t trial) await(ctx context.Context, patience time.Duration, test func() er
 	}
 }
 
+// unfilledFunction matches the error of a template in libraryFolder. No wait helps against it.
+var unfilledFunction = regexp.MustCompile(`fill in the function \w+`)
+
 // test runs the client test with the first node on which the client can write, because the other nodes may be replicas. It blames the
 // client only if no node can be the cause.
 func (t trial) test(ctx context.Context, c harness.Cluster) error {
@@ -99,6 +103,10 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 			return t.report(node, claims)
 		}
 
+		unfilled := unfilledFunction.FindString(err.Error())
+		if unfilled != "" {
+			return fmt.Errorf("the client program %s is not complete: %s, and run the command again", strings.Join(t.client.Command, " "), unfilled)
+		}
 		if errors.Is(err, harness.ErrStarting) { // the next start can be faster, because a compiler keeps a part of its work
 			slow = err
 			t.say("wait    " + oneLine(err))

@@ -71,3 +71,22 @@ func TestInitNamesTheSlowStartOfAClient(t *testing.T) {
 		t.Errorf("the test returned %v, want the slow start as the only cause", err)
 	}
 }
+
+func TestInitDoesNotWaitForAFunctionThatIsNotFilledIn(t *testing.T) {
+	_, err := exec.LookPath("python3")
+	testenv.Require(t, err)
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	template, err := os.ReadFile("../../../harness/examples/clients/library/client.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const connects = `import socket; c = socket.create_connection((host, port)); c.send(b"?\n"); c.recv(1); return c`
+	source := strings.Replace(string(template), `raise NotImplementedError("fill in the function connect of the client")`, connects, 1)
+
+	tried := trial{client: program.Options{Command: []string{"python3", "-c", source}}, say: func(string) {}}
+	err = tried.test(t.Context(), oneServer{endpoint: server.Listener.Addr().String()})
+	if err == nil || errors.As(err, new(program.NotReady)) || !strings.Contains(err.Error(), "not complete: fill in the function put,") {
+		t.Errorf("got %v, want an error that names put, and ends the wait", err)
+	}
+}

@@ -14,8 +14,8 @@ import (
 // filledIn completes the templates for a protocol whose reply is a line: VALUE|ERROR. It also gives a refusal a minute.
 var filledIn = map[string]*strings.Replacer{
 	"library/client.go": strings.NewReplacer(
-		`"io"`, `"bufio"; "net"`, "25 * time.Millisecond", "time.Minute",
-		"io.Closer", `net.Conn
+		`"log"`, `"log"; "bufio"; "net"`, "25 * time.Millisecond", "time.Minute",
+		"interface{ Close() error }", `net.Conn
 			func ask(c connection) (string, error) {
 				c.Write([]byte("\n"))
 				line, err := bufio.NewReader(c).ReadString('\n')

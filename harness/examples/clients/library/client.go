@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log"
 	"math/rand"
 	"os"
@@ -22,7 +21,7 @@ import (
 // grpc: For gRPC, it is *grpc.ClientConn.
 // net/rpc: For net/rpc, it is *rpc.Client.
 // resp: For go-redis, it is *redis.Client.
-type connection = io.Closer
+type connection = interface{ Close() error }
 
 func connect(ctx context.Context, endpoint string) (connection, error) {
 	// grpc: return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
