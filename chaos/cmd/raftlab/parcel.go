@@ -63,8 +63,11 @@ func packer(ctx context.Context, p *launch.Plan, out string) func(*summary.Findi
 		}
 
 		sent := parcel.Finding{
-			Run: f.Dir, Title: cmp.Or(f.Title, f.Symptom), Reason: f.Reason, Story: story,
+			Run: f.Dir, Title: cmp.Or(f.Title, f.Symptom), Reason: f.Reason, Story: story, Logs: f.Diagnosis.LogLines(),
 			Schedule: run.schedule.String(), Flags: flags, Exact: again.Virtual(),
+		}
+		for _, cause := range f.Diagnosis.Causes[:min(1, len(f.Diagnosis.Causes))] {
+			sent.Likely = []string{cause.String(), cause.Observation(), cause.Fix}
 		}
 		if len(f.Entries) > 0 { // the hunt of an application has guided its run, and has compared it with a control
 			sent.Schedule = f.Regression()

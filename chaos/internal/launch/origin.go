@@ -2,10 +2,8 @@ package launch
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"go/build"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +14,6 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/parcel"
 	"raftlab/internal/mask"
-	"raftlab/internal/virtual/overlay"
 )
 
 // This file says what the run of a folder has tested, for a reader on another machine.
@@ -51,7 +48,7 @@ func (p *Plan) readOrigin() map[string]string {
 		for _, word := range words {
 			line = append(line, humanize.Quoted(mask.Text(word)))
 		}
-		if len(line) > 0 {
+		if len(line) > 0 && p.runsService(service) {
 			facts[service+" runs"] = strings.Join(line, " ")
 		}
 	}
@@ -97,36 +94,6 @@ func (p *Plan) sourceDirs(project *types.Project) (dirs []string) {
 		}
 	}
 	return dirs
-}
-
-// Sources reads what another user needs of the folder, beside its commit. The runs are in `out`.
-func (p *Plan) Sources(ctx context.Context, out string) (*parcel.Sources, error) {
-	f := p.adapter.folder
-	source, err := locateProject(folderOptions(f, p.Profile))
-	if err != nil {
-		return nil, err
-	}
-	project, err := source.Load(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	wanted := parcel.Project{Dir: f.Dir, Out: out, Compose: source.Files, Variables: project.Environment}
-	wanted.Shown = append(strings.Fields(p.Client), p.Client)
-	if client := cmp.Or(p.GoClient, f.Values()["go-client"]); client != "" {
-		wanted.Shown = append(wanted.Shown, p.inFolder(client))
-	}
-	for _, service := range project.Services {
-		if b := service.Build; b != nil {
-			wanted.Shown = append(wanted.Shown, filepath.Join(b.Context, cmp.Or(b.Dockerfile, "Dockerfile")))
-		}
-	}
-
-	for _, pkg := range p.localPackages() {
-		dirs, _ := overlay.Packages(ctx, overlay.Program{Package: pkg, Dir: f.Dir}) // containers may need no Go on this machine
-		wanted.Packages = append(wanted.Packages, slices.Sorted(maps.Values(dirs))...)
-	}
-	return parcel.Collect(wanted)
 }
 
 // RunFlags returns the flags that repeat the run beside its schedule, by name.

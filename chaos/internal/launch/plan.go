@@ -57,6 +57,8 @@ type Plan struct {
 	imaged   []string       // the services whose images virtual time needs
 	start    time.Time      // of virtual time
 
+	fromContexts []string // see machines.Result
+
 	copied *projectcopy.Plan // nil unless the lab makes a private copy of a project, and could read it
 
 	huntValues map[string]string // the fields that SetHuntFields has given to the flags of a hunt

@@ -247,6 +247,7 @@ func (p *Plan) resolveMachines(built map[string]images.Image) error {
 	p.lab.Limits = result.Limits
 	p.leftOut = result.LeftOut
 	p.imaged = result.Imaged
+	p.fromContexts = result.FromContexts
 
 	p.services = nil
 	for _, m := range result.Machines {

@@ -4,7 +4,8 @@
 //	err = sources.Write("runs/latest/finding", finding)
 //
 // The folder has a text for an issue, the report with its logs, the schedule, the files that a clone lacks, and a script that repeats the
-// run in such a clone. It has no local path, and no secret that the lab can recognise. The package sends nothing.
+// run in such a clone. It has no local path, no file that Git ignores or that the run has not used, and no uncommitted secret that the
+// lab can recognise. It names what the receiver must supply. The package sends nothing.
 package parcel
 
 import (
@@ -34,12 +35,12 @@ const (
 
 // Finding is a failed run.
 type Finding struct {
-	Run           string // its directory
-	Title, Reason string
-	Story         []string
-	Schedule      string
-	Flags         map[string]string // of raftlab run, by name
-	Exact         bool              // the seed repeats the run
+	Run                 string // its directory
+	Title, Reason       string
+	Story, Logs, Likely []string
+	Schedule            string
+	Flags               map[string]string // of raftlab run, by name
+	Exact               bool              // the seed repeats the run
 }
 
 // Write makes the folder dir.
@@ -57,7 +58,7 @@ func (s *Sources) Write(dir string, f Finding) error {
 
 	files := map[string]file{
 		issueFile:    {s.issue(run, f), 0o644},
-		scriptFile:   {withoutShortPasswords(s.script(f)), 0o755},
+		scriptFile:   {s.withoutShortPasswords(s.script(f)), 0o755},
 		scheduleFile: {s.withoutSecrets(f.Schedule), 0o644},
 	}
 	for name, text := range results {
@@ -66,7 +67,7 @@ func (s *Sources) Write(dir string, f Finding) error {
 	for name, source := range s.files {
 		source.text = s.publicSource(filepath.Join(s.root, filepath.Dir(name)), source.text)
 		if isEnvFile(name) {
-			source.text = withoutShortPasswords(source.text)
+			source.text = s.withoutShortPasswords(source.text)
 		}
 		files[filepath.Join(sourcesDir, name)] = source
 	}
@@ -134,6 +135,11 @@ func (s *Sources) issue(run report.Run, f Finding) string {
 	}
 	tested = append(tested, fmt.Sprintf("raftlab: %s, %s, %s", run.Versions["raftlab"], run.Versions["go"], run.Versions["os"]))
 
+	var needed []string
+	for _, name := range slices.Sorted(maps.Keys(s.needed)) {
+		needed = append(needed, name+" ("+s.needed[name]+")")
+	}
+
 	where := "a clone at this commit"
 	if s.commit == "" {
 		where = "the project, which was in no Git repository"
@@ -142,15 +148,24 @@ func (s *Sources) issue(run report.Run, f Finding) string {
 	if f.Exact {
 		how = "The run was a deterministic simulation: the same programs and the same raftlab repeat it exactly."
 	}
+	version := run.Versions["raftlab"]
+	isUnversioned := version == "(devel)" || version == "unknown" || strings.HasSuffix(version, "+changes")
+	if f.Exact && isUnversioned {
+		how += " No version identifies this build of raftlab, so ask the sender for its binary."
+	}
 
 	b.WriteString("# " + humanize.Markdown(s.publicResult(f.Title)) + "\n")
 	section("A test with fault injection by raftlab has failed:", humanize.Wrap(s.publicResult(f.Reason), humanize.LineMax)...)
 	section("What happened (`report.html` has the timeline, the operations and the logs):", f.Story...)
+	section("The log lines that stand out:", f.Logs...)
+	section("The likely cause, as far as the record shows it:", f.Likely...)
 	section("What was tested:", tested...)
 	section(how+" Copy this folder into "+where+", and run:", run.Again)
 	section("The script adds or replaces these files, from `"+sourcesDir+"`. A row of x stands for a secret.", brief(s.added())...)
 	section("It deletes these files:", brief(s.deleted)...)
-	section("The test also names these files. They are left out as binary, too large, too many, or private keys:", brief(s.leftOut)...)
+	section("You must supply these files, unless your build makes them. The test had them, but they are left out:", brief(needed)...)
+	section("You must set these variables, in your shell or in `.env`:", slices.Sorted(slices.Values(s.withheld))...)
+	section("These files differ from the commit, and are left out. Ask for those that the client or the build reads:", brief(s.unseen)...)
 	return b.String()
 }
 

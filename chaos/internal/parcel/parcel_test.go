@@ -24,14 +24,19 @@ const project = `
 git init -q .
 echo old > server.c
 echo old > gone.c
+echo old > diary.txt
+echo 'Bearer committed-token-1' > auth.c
+printf '%s\n' .env kubeconfig cache/ > .gitignore
 git add . && git -c user.name=t -c user.email=t@example.invalid commit -qm store
 echo new > server.c
 rm gone.c
-mkdir -p test/conf run
+echo unrelated-diary > diary.txt
+mkdir -p test/conf/cache run
+echo unrelated-credential | tee test/kubeconfig test/conf/kubeconfig test/conf/.netrc test/conf/cache/a > test/conf/password
 echo unrelated-notes > test/notes.txt
 echo OTHER=unrelated-variable > test/.env
-printf '%s\n' 'import wire' 'API_TOKEN = "made-up-4711"' > test/client.py
-printf '%s\n' 'load(".env.local", "start.sh")' pass > test/wire.py
+printf '%s\n' 'import wire' 'API_TOKEN = "made-up-4711"' 'AUTH = "Bearer committed-token-1"' > test/client.py
+printf '%s\n' 'load(".env.local", "notes.txt")' pass > test/wire.py
 echo 'AWS_SECRET_ACCESS_KEY=made-up-1234' > test/.env.local
 printf '%s\n' 'export JOIN_TOKEN=made-up-5678 # of the test' 'TLS_KEY=/conf/node.pem' 'KEY=$(hostname)' > test/start.sh
 echo 'requirepass made-up-4711' > 'test/conf/$(touch hit).conf'
@@ -39,34 +44,44 @@ echo '-----BEGIN PRIVATE KEY----- made-up' > test/conf/node.pem
 echo unrelated-outside > ../outside
 ln -s ../../../outside test/conf/link
 echo "services: {n1: {build: ., command: '\${MODE}', environment: [A,DB_PASSWORD], volumes: ['$PWD/test/conf:/conf']}} # see notes.txt" > test/compose.yml
-echo "started in $PWD/test with made-up-4711" > run/client.log
+echo 'include: [more.yml]' >> test/compose.yml
+echo 'services: {n2: {command: "$LICENCE"}, deploy: {command: "$CLOUD"}}' > test/more.yml
+echo "started in $PWD/test with made-up-4711 and unrelated-licence" > run/client.log
 printf '%s\n' "$PWD:$PWD" 'main.apply\n\t'"$PWD/main.go:7" >> run/client.log
 printf '\033[2m%s\n' "$PWD/main.rs" >> run/client.log
 `
 
-// sent returns the project of a user, and a fresh clone with the folder of a finding.
-func sent(t *testing.T) (store, clone string) {
+// sent returns the project of a user, and a fresh clone with the folder of a finding. The commands change the project.
+func sent(t *testing.T, commands ...string) (store, clone string) {
 	run, err := os.ReadFile("../../report/testdata/run.json")
 	if err != nil {
 		t.Fatal(err)
 	}
 	store = resolved(t.TempDir())
 	shell(t, store, project)
+	clone = filepath.Join(t.TempDir(), "a clone")
+	git(store, "clone", "-q", ".", clone)
+	shell(t, store, strings.Join(commands, "\n"))
 	t.Chdir(store)
 	if err := os.WriteFile("run/run.json", run, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
+	variables := map[string]string{"MODE": "it's $(touch hit)", "OTHER": "unrelated-variable", "CLOUD": "unrelated-cloud", "DB_PASSWORD": "sesame"}
+	for name, value := range variables {
+		t.Setenv(name, value)
+	}
+	variables["LICENCE"] = "unrelated-licence"
+
 	sources, err := Collect(Project{
-		Dir: "test", Out: "run", Compose: []string{"test/compose.yml"}, Shown: []string{"test/client.py"},
-		Variables: map[string]string{"MODE": "it's $(touch hit)", "OTHER": "unrelated-variable", "DB_PASSWORD": "sesame"},
+		Dir: "test", Out: "run", Compose: []string{"test/compose.yml"}, Client: []string{"test/client.py"},
+		Used:    []Use{{Path: "test"}, {Path: "server.c"}, {Path: "test/conf"}, {Path: "test/start.sh"}, {Path: "test/kubeconfig"}},
+		Private: []string{"test/conf/password"}, Idle: []string{"deploy"}, Variables: variables,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	clone = filepath.Join(t.TempDir(), "a clone")
-	git(store, "clone", "-q", ".", clone)
 	err = sources.Write(filepath.Join(clone, "finding"), Finding{
 		Run: "run", Title: "<img src=x> is lost", Reason: "in " + store, Story: []string{"n1 says\n# [a](b)"},
 		Flags: map[string]string{"system": store + "/test:five", "node-env": "DB_PASS=made-up-0815 A=$(touch hit)"},
@@ -119,7 +134,7 @@ func TestTheScriptSaysWhenItChangesTheFolder(t *testing.T) {
 	_, clone := sent(t)
 	stayed := shell(t, clone, "RAFTLAB=true sh finding/repeat.sh")
 	moved := shell(t, clone, "cd finding; RAFTLAB=true sh repeat.sh")
-	if stayed != "" || !strings.Contains(moved, "changed to the folder "+resolved(clone)+";") {
+	if strings.Contains(stayed, "changed to") || !strings.Contains(moved, "changed to the folder "+resolved(clone)+";") {
 		t.Errorf("got %q in the root, and %q in another folder", stayed, moved)
 	}
 }
@@ -128,6 +143,36 @@ func TestTheScriptKeepsTheChangesOfItsReader(t *testing.T) {
 	_, clone := sent(t)
 	got := shell(t, clone, `echo fix | tee server.c > gone.c; RAFTLAB=true sh finding/repeat.sh; cat server.c gone.c`)
 	if !strings.Contains(got, "your ./server.c stays") || !strings.HasSuffix(got, "fix\nfix\n") {
+		t.Errorf("got\n%s", got)
+	}
+}
+
+func TestTheIssueAndTheScriptNameWhatTheReceiverMustSupply(t *testing.T) {
+	_, clone := sent(t)
+	for _, command := range []string{"cat finding/issue.md", "RAFTLAB=true sh finding/repeat.sh"} {
+		got := shell(t, clone, command)
+		for _, want := range []string{"test/kubeconfig (Git ignores it)", "test/conf/cache (", "test/conf/password (", "LICENCE"} {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: want %q in\n%s", command, want, got)
+			}
+		}
+	}
+}
+
+func TestASecretOfTheCommitIsNotMasked(t *testing.T) {
+	_, clone := sent(t)
+	shell(t, clone, "grep committed-token-1 finding/_files/test/client.py")
+}
+
+func TestAChangeOfATrackedFileThatGitWouldIgnoreIsNotCopied(t *testing.T) {
+	_, clone := sent(t, "echo server.c >> .git/info/exclude")
+	shell(t, clone, "test ! -e finding/_files/server.c; grep 'server.c (Git ignores it)' finding/issue.md")
+}
+
+func TestWithoutGitOnlyTheComposeFilesAndTheClientAreCopied(t *testing.T) {
+	_, clone := sent(t, "rm -rf .git")
+	got := shell(t, clone, "ls -A finding/_files")
+	if got != "client.py\ncompose.yml\nmore.yml\n" {
 		t.Errorf("got\n%s", got)
 	}
 }

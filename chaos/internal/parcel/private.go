@@ -3,6 +3,7 @@ package parcel
 import (
 	"html"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -55,23 +56,45 @@ func (s *Sources) learnSecrets(flags map[string]string) {
 // withoutSecrets writes an x for each byte of a secret. Unlike stars, that is valid in YAML, in a URL and in a shell, so the nodes and the
 // client still agree on a password.
 func (s *Sources) withoutSecrets(text string) string {
-	masked := []byte(s.secrets.Text(mask.Text(text)))
-	for i := range masked {
-		if masked[i] != text[i] {
-			masked[i] = 'x'
+	return s.crossedOut(text, s.secrets.Text(mask.Text(text)))
+}
+
+var stars = regexp.MustCompile(`\*+`)
+
+// crossedOut returns the text with an x for each byte that package mask has hidden in `masked`, unless the commit has that secret.
+func (s *Sources) crossedOut(text, masked string) string {
+	public := []byte(text)
+	for _, span := range stars.FindAllStringIndex(masked, -1) {
+		secret := text[span[0]:span[1]]
+		if strings.Trim(secret, "*") != "" && !s.isCommitted(secret) {
+			copy(public[span[0]:], strings.Repeat("x", len(secret)))
 		}
 	}
-	return string(masked)
+	return string(public)
+}
+
+// isCommitted reports whether a file of the commit has a secret as a whole word. The receiver then knows it, and a server in the clone
+// may expect it.
+func (s *Sources) isCommitted(secret string) bool {
+	found, isKnown := s.inCommit[secret]
+	if !isKnown && s.commit != "" {
+		grep := exec.Command("git", "-C", s.root, "grep", "--quiet", "--fixed-strings", "--word-regexp", "-f", "-", s.commit, "--")
+		grep.Stdin = strings.NewReader(secret) // other users can read a command line
+		found = grep.Run() == nil
+		s.inCommit[secret] = found
+	}
+	return found
 }
 
 // shortPassword matches NAME=value for a password that package mask leaves in logs, because it is short or an ordinary word.
 var shortPassword = regexp.MustCompile(`(?m)^((?:export )?\w*(?:PASSWORD|PASSWD|_PASS|SECRET|TOKEN)=["']?)(\w{2,8})(["']?\r?)$`)
 
 // withoutShortPasswords is for the variables of the shell and of .env, where the name tells a password from a word.
-func withoutShortPasswords(variables string) string {
+func (s *Sources) withoutShortPasswords(variables string) string {
 	return shortPassword.ReplaceAllStringFunc(variables, func(line string) string {
 		parts := shortPassword.FindStringSubmatch(line)
-		if slices.Contains([]string{"yes", "no", "true", "false", "on", "off"}, parts[2]) { // as in ALLOW_EMPTY_PASSWORD
+		isSwitch := slices.Contains([]string{"yes", "no", "true", "false", "on", "off"}, parts[2]) // as in ALLOW_EMPTY_PASSWORD
+		if isSwitch || s.isCommitted(parts[2]) {
 			return line
 		}
 		return parts[1] + strings.Repeat("x", len(parts[2])) + parts[3]
@@ -94,10 +117,11 @@ func (s *Sources) places(dir string) []place {
 // publicSource returns the text of a file in dir.
 func (s *Sources) publicSource(dir, text string) string { return s.public(text, s.places(dir)) }
 
-// publicResult returns a text that is only read, and so can lose further paths.
+// publicResult returns a text that is only read, and so can lose further paths and values.
 func (s *Sources) publicResult(text string) string {
 	out, _ := filepath.Abs(s.project.Out)
 	cache, _ := os.UserCacheDir()
+	text = s.crossedOut(text, s.ofDotEnv.Text(text))
 	return s.public(text, append(s.places(s.root), place{out, "runs"}, place{cache, "~/.cache"}, place{resolved("."), "."}))
 }
 

@@ -39,6 +39,17 @@ add() {
   fi
 }
 
+supply() {
+  if [ ! -e "$1" ] || unchanged "$1"; then
+    printf 'warning: the finding lacks its %%s (%%s); supply it, unless your build makes it\n' "$1" "$2" >&2
+  fi
+}
+
+supply_variable() {
+  printenv "$1" > /dev/null || grep -Eqs "^(export +)?$1 *[=:]" "$2" ||
+    printf 'warning: the finding lacks the value of %%s; set it in your shell or in %%s\n' "$1" "$2" >&2
+}
+
 `
 
 // script returns the text of scriptFile.
@@ -51,8 +62,14 @@ func (s *Sources) script(f Finding) string {
 	for _, name := range s.deleted {
 		fmt.Fprintf(&b, "if unchanged %[1]s; then rm %[1]s; fi\n", humanize.Quoted("./"+name))
 	}
+	for _, name := range slices.Sorted(maps.Keys(s.needed)) {
+		fmt.Fprintf(&b, "supply %s %s\n", humanize.Quoted("./"+name), humanize.Quoted(s.needed[name]))
+	}
+	for _, name := range slices.Sorted(slices.Values(s.withheld)) {
+		fmt.Fprintf(&b, "supply_variable %s %s\n", humanize.Quoted(name), humanize.Quoted(relative(s.root, resolved(s.project.Dir))+"/.env"))
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.variables)) {
-		fmt.Fprintf(&b, "export %s=%s\n", name, humanize.Quoted(s.publicSource(resolved(s.project.Dir), s.variables[name])))
+		fmt.Fprintf(&b, "export %s=%s\n", humanize.Quoted(name), humanize.Quoted(s.publicSource(resolved(s.project.Dir), s.variables[name])))
 	}
 
 	dir := s.root

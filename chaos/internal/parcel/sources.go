@@ -7,37 +7,53 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"raftlab/internal/mask"
+	"raftlab/internal/projectcopy"
 )
 
-// Project says where the files of a test are. Paths that do not exist are skipped.
+// Project says which files a test has used. Paths that do not exist are skipped.
 type Project struct {
-	Dir       string
-	Out       string            // the folder of the runs
-	Compose   []string          // the compose files
-	Shown     []string          // the client and the Dockerfiles, which a reader gets even if they are committed
-	Packages  []string          // the folders of the Go packages in its programs
+	Dir string
+	Out string // the folder of the runs
+
+	Compose []string // with Client, a reader gets these even if they are committed
+	Client  []string // the files of its source
+	Used    []Use
+	Private []string // files such as the secrets of Compose, which are only named
+	// Opaque says that a command of the user has run on this machine. The lab does not see what it reads.
+	Opaque bool
+
+	Idle      []string          // the services that have not run
 	Variables map[string]string // of the shell and of .env
 }
 
-// Sources is what a clone lacks to repeat a run: the changed files, and the uncommitted ones that the test names. Any other uncommitted
-// file may be private.
+// Use is a file or a folder that a test has used.
+type Use struct {
+	Path string
+	Only []string // the paths below the folder that count; nil for all
+}
+
+// Sources is what a clone lacks to repeat a run. Each used file that differs from the commit is either copied or named.
 type Sources struct {
 	project Project
 	root    string // of the clone; the other paths are relative to it
 	commit  string // empty without a repository
 
-	committed, changed, ignored, visited map[string]bool
+	committed, changed, untracked, ignored, visited map[string]bool
 
-	files     map[string]file
-	deleted   []string
-	leftOut   []string
+	files   map[string]file
+	deleted []string
+	needed  map[string]string // the files that the receiver must supply, each with the reason
+	unseen  []string          // differ from the commit, and an opaque command may have read them
+
 	variables map[string]string // that the compose files name
+	withheld  []string          // the variables that the receiver must supply
 	secrets   mask.Set          // beside those of the process
+	ofDotEnv  mask.Set          // the values of withheld
+	inCommit  map[string]bool   // by the secret
 }
 
 type file struct {
@@ -51,34 +67,52 @@ const (
 	filesMax     = 300
 )
 
+// role is how a test has used a file.
+type role int
+
+const (
+	defining role = iota // a compose file or the client
+	input
+	incidental // a part of a folder with the whole project, as in `COPY . /app`
+	private
+)
+
 // Collect reads the files at once, because a user may begin with the fix while the hunt goes on.
 func Collect(p Project) (*Sources, error) {
-	s := &Sources{project: p, visited: map[string]bool{}, files: map[string]file{}, variables: map[string]string{}}
+	s := &Sources{
+		project: p, visited: map[string]bool{}, files: map[string]file{}, needed: map[string]string{},
+		variables: map[string]string{}, inCommit: map[string]bool{},
+	}
 	s.root = cmp.Or(cloneOf(p.Dir), resolved(p.Dir))
 	s.commit = git(s.root, "rev-parse", "HEAD")
 	s.committed = gitPaths(s.root, "ls-tree", "-r", "--name-only", "HEAD")
 	s.changed = gitPaths(s.root, "diff", "--name-only", "--no-renames", "HEAD", "--")
-	s.ignored = gitPaths(s.root, "ls-files", "--others", "--ignored", "--exclude-standard", "--directory")
+	s.untracked = gitPaths(s.root, "ls-files", "--others", "--exclude-standard")
+	s.ignored = gitPaths(s.root, "ls-files", "--others", "--cached", "--ignored", "--exclude-standard", "--directory")
 
+	for _, path := range p.Private {
+		s.add(path, private)
+	}
 	for _, path := range p.Compose {
 		if _, inside := s.nameOf(path); !inside {
 			return nil, errors.New("the compose file " + path + " is outside of the project's repository")
 		}
+		s.addCompose(path, filepath.Dir(p.Compose[0]))
 	}
-	for _, path := range slices.Concat(p.Compose, p.Shown) {
-		s.addAll(path, true)
+	for _, path := range p.Client {
+		s.add(path, defining)
+		s.addImports(path)
 	}
-	for _, dir := range p.Packages {
-		s.addPackage(dir)
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.changed)) {
-		path := filepath.Join(s.root, name)
-		if _, err := os.Lstat(path); err != nil {
-			s.deleted = append(s.deleted, name)
-		} else if filepath.Base(name) != ".env" {
-			s.add(path, false)
+
+	for _, r := range []role{input, incidental} { // a file with both roles is an input
+		for _, use := range p.Used {
+			hasProject := projectcopy.Within(resolved(p.Dir), resolved(use.Path))
+			if hasProject == (r == incidental) {
+				s.addAll(use, r)
+			}
 		}
 	}
+	s.noteOtherChanges()
 	return s, nil
 }
 
@@ -91,125 +125,122 @@ func (s *Sources) nameOf(path string) (name string, inside bool) {
 
 func (s *Sources) isInClone(name string) bool { return s.committed[name] && !s.changed[name] }
 
-// addAll adds a file, or those of a folder that are neither hidden nor ignored. A folder with the whole project names no file.
-func (s *Sources) addAll(path string, shown bool) {
-	_, inside := s.nameOf(path)
-	path = resolved(path)
-	if !inside || filepath.IsLocal(relative(path, resolved(s.project.Dir))) {
-		return
+func (s *Sources) isIgnored(name string) bool {
+	return filepath.IsLocal(name) && name != "." && (s.ignored[name] || s.isIgnored(filepath.Dir(name)))
+}
+
+// addAll adds a file, or those of a folder. A folder of which no file may be copied is named as a whole.
+func (s *Sources) addAll(use Use, r role) {
+	counts := map[string]bool{".": true}
+	for _, path := range use.Only {
+		below, _ := filepath.Rel(use.Path, path)
+		for ; filepath.IsLocal(below) && !counts[below]; below = filepath.Dir(below) {
+			counts[below] = true
+		}
 	}
 
-	_ = filepath.WalkDir(path, func(inner string, entry fs.DirEntry, err error) error { // the function returns no error
+	s.noteLink(use.Path)
+	top := resolved(use.Path)
+	_ = filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error { // the function returns no error
 		if err != nil {
 			return nil
 		}
-		name, inside := s.nameOf(inner)
-		isPrivate := s.ignored[name] || strings.HasPrefix(entry.Name(), ".")
-		switch {
-		case entry.IsDir() && (!inside || isPrivate && !(shown && inner == path) || inner == resolved(s.project.Out)):
+		below, _ := filepath.Rel(top, path)
+		isResult := !entry.Type().IsRegular() && projectcopy.IsResult(path)
+		isUsed := (use.Only == nil || counts[below]) && entry.Name() != ".git" && !isResult
+
+		if isUsed && entry.IsDir() {
+			name, inside := s.nameOf(path)
+			if projectcopy.Within(s.root, path) || inside && s.commit != "" && !s.isIgnored(name) {
+				return nil
+			}
+		}
+		if isUsed {
+			s.add(path, r)
+		}
+		if entry.IsDir() {
 			return fs.SkipDir
-		case !entry.IsDir() && (!isPrivate || inner == path):
-			s.add(inner, shown)
 		}
 		return nil
 	})
 }
 
-func (s *Sources) addPackage(dir string) {
-	name, inside := s.nameOf(dir)
-	if !inside {
-		return
-	}
+// systemDirs have the files of which each machine has its own.
+var systemDirs = []string{"/bin", "/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/usr", "/var/lib", "/var/run"}
 
-	entries, _ := os.ReadDir(dir) // the go command has just read it
-	for _, entry := range entries {
-		if filepath.Ext(entry.Name()) == ".go" && !strings.HasSuffix(entry.Name(), "_test.go") {
-			s.add(filepath.Join(dir, entry.Name()), false)
-		}
-	}
-	for ; filepath.IsLocal(name); name = filepath.Join(name, "..") {
-		for _, module := range []string{"go.mod", "go.sum", "go.work"} {
-			s.add(filepath.Join(s.root, name, module), false)
-		}
-	}
-}
-
-func (s *Sources) add(path string, shown bool) {
+// add is the one place that decides whether a used file is copied.
+func (s *Sources) add(path string, r role) {
+	s.noteLink(path)
 	name, inside := s.nameOf(path)
 	info, err := os.Stat(path)
-	if !inside || err != nil || !info.Mode().IsRegular() || s.visited[name] || s.isInClone(name) && !shown {
+	isOfSystem := !inside && projectcopy.Within(resolved(path), systemDirs...)
+	if err != nil || isOfSystem || s.visited[name] || s.isInClone(name) && r != defining {
 		return
 	}
 	s.visited[name] = true
 
 	text, isText := readText(path, info)
+	isTracked := s.committed[name] || s.changed[name]
+	isHidden := strings.Contains("/"+name, "/.") && filepath.Base(name) != ".dockerignore"
+	why := ""
 	switch {
-	case isText && len(s.files) < filesMax && !strings.Contains(text, "PRIVATE KEY-----"):
+	case !inside:
+		name, _ = filepath.Rel(s.root, cmp.Or(cloneOf(path), resolved(path)))
+		why = "outside of the repository"
+	case s.isIgnored(name):
+		why = "Git ignores it"
+	case s.commit == "" && r != defining:
+		why = "without Git, it may be private"
+	case r == private || strings.Contains(text, "PRIVATE KEY-----"):
+		why = "it may hold a secret"
+	case !isTracked && (r == incidental || r == input && isHidden):
+		why = "Git does not track it"
+	case info.IsDir(): // a link, which noteLink has judged
+		return
+	case !isText || len(s.files) >= filesMax:
+		why = "binary, too large, or one of too many"
+	}
+
+	if why == "" {
 		s.files[name] = file{text, 0o644 | info.Mode()&0o111}
-		s.follow(name, text)
-	case !s.isInClone(name):
-		s.leftOut = append(s.leftOut, name)
+	} else if !inside || !s.isInClone(name) {
+		s.needed[name] = why
+	}
+}
+
+// noteLink names a symbolic link that a clone lacks.
+func (s *Sources) noteLink(path string) {
+	_, err := os.Readlink(path)
+	if err != nil {
+		return
+	}
+
+	dir, inside := s.nameOf(filepath.Dir(path))
+	name := filepath.Join(dir, filepath.Base(path))
+	if inside && !s.isInClone(name) {
+		s.needed[name] = "a symbolic link"
 	}
 }
 
 func readText(path string, info fs.FileInfo) (text string, isText bool) {
-	if info.Size() > fileBytesMax {
+	if !info.Mode().IsRegular() || info.Size() > fileBytesMax {
 		return "", false
 	}
 	content, err := os.ReadFile(path)
 	return string(content), err == nil && !slices.Contains(content, 0)
 }
 
-var (
-	comment  = regexp.MustCompile(`(?m)(^|\s)(#|//) .*`)
-	pathLike = regexp.MustCompile(`[\pL\pN_./-]+`)
-	// variable matches ${NAME}, $NAME, and a NAME without a value, which the field `environment` takes from the shell.
-	variable = regexp.MustCompile(`(?m)\$\{?(\w+)|(?:- |[\[,] ?)([A-Z]\w+) *(?:[\],]|$)|^ +([A-Z]\w+): *$`)
-)
-
-// ofMachine are variables of which each user has their own.
-var ofMachine = []string{"HOME", "PWD", "PATH", "USER", "UID", "GID", "HOSTNAME", "TMPDIR", "GOPATH"}
-
-// follow adds the files and the variables that a file names. A word may lack the extension, as in Python's import.
-func (s *Sources) follow(name, text string) {
-	extension := filepath.Ext(name)
-	if slices.Contains([]string{".md", ".sum", ".gitignore", ".dockerignore"}, extension) {
-		return
-	}
-	text = comment.ReplaceAllString(text, "")
-	if extension == ".yml" || extension == ".yaml" {
-		text += s.addVariables(text)
-	}
-
-	words := pathLike.FindAllString(text, -1)
-	slices.Sort(words)
-	for _, word := range slices.Compact(words) {
-		paths := []string{filepath.Join(s.root, filepath.Dir(name), word), filepath.Join(s.project.Dir, word)}
-		if filepath.IsAbs(word) {
-			paths = []string{word}
-		}
-		for _, path := range append(paths, paths[0]+extension) {
-			info, err := os.Stat(path)
-			if err == nil && (!info.IsDir() || strings.Contains(word, "/")) {
-				s.addAll(path, false)
-			}
+// noteOtherChanges finds the deleted files, and those that an opaque command may have read.
+func (s *Sources) noteOtherChanges() {
+	for _, name := range slices.Concat(slices.Sorted(maps.Keys(s.changed)), slices.Sorted(maps.Keys(s.untracked))) {
+		path := filepath.Join(s.root, name)
+		isNear := s.changed[name] || projectcopy.Within(path, resolved(s.project.Dir)) && !projectcopy.Within(path, resolved(s.project.Out))
+		_, missing := os.Lstat(path)
+		switch {
+		case missing != nil:
+			s.deleted = append(s.deleted, name)
+		case s.project.Opaque && isNear && !s.visited[name] && s.needed[name] == "":
+			s.unseen = append(s.unseen, name)
 		}
 	}
-}
-
-// addVariables returns their values, which may name further files.
-func (s *Sources) addVariables(compose string) (values string) {
-	names := []string{"COMPOSE_FILE", "COMPOSE_PROFILES"}
-	for _, match := range variable.FindAllStringSubmatch(strings.ReplaceAll(compose, ",", ",,"), -1) { // two names share a comma
-		names = append(names, cmp.Or(match[1:]...))
-	}
-
-	for _, name := range names {
-		value, isSet := s.project.Variables[name]
-		if isSet && !slices.Contains(ofMachine, name) {
-			s.variables[name] = value
-			values += "\n" + value
-		}
-	}
-	return values
 }

@@ -37,6 +37,7 @@ type Image struct {
 	Health          *oci.HealthcheckConfig
 	GoBuilds        []GoBuild // of this stage and all earlier ones
 	HasRun          bool      // this stage or an earlier one has a RUN step
+	Sources         []string  // the files and directories of the context that this stage or an earlier one copies or mounts
 
 	shell   []string
 	args    map[string]string
@@ -81,6 +82,7 @@ func Read(b Build) (*Image, error) {
 		if lastByDefault || isTarget {
 			image.GoBuilds = r.goBuilds
 			image.HasRun = r.hasRun
+			image.Sources = r.sources
 			return image, nil
 		}
 	}
@@ -101,6 +103,23 @@ type reader struct {
 
 	goBuilds []GoBuild
 	hasRun   bool
+	sources  []string
+}
+
+// fromContext returns the files of this machine that a source names, and notes them.
+func (r *reader) fromContext(source string) []string {
+	found := r.context.glob(source)
+	r.sources = append(r.sources, found...)
+	return found
+}
+
+func (r *reader) noteMounts(i *Image, run *instructions.RunCommand) {
+	_ = run.Expand(r.expander(i)) // this parses the mounts; the builder reports a wrong one
+	for _, mount := range instructions.GetMounts(run) {
+		if mount.Type == instructions.MountTypeBind && mount.From == "" {
+			r.fromContext(mount.Source)
+		}
+	}
 }
 
 func (r *reader) expander(i *Image) instructions.SingleWordExpander {
@@ -145,6 +164,7 @@ func (r *reader) apply(i *Image, command instructions.Command) error {
 	if run, ok := command.(*instructions.RunCommand); ok {
 		r.hasRun = true
 		r.noteGoBuilds(i, run)
+		r.noteMounts(i, run)
 		return nil
 	}
 
@@ -187,10 +207,10 @@ func (r *reader) apply(i *Image, command instructions.Command) error {
 	case *instructions.HealthCheckCommand:
 		i.Health = c.Health
 	case *instructions.AddCommand:
-		i.copy(c.SourcesAndDest, r.context.glob)
+		i.copy(c.SourcesAndDest, r.fromContext)
 	case *instructions.CopyCommand:
 		if c.From == "" {
-			i.copy(c.SourcesAndDest, r.context.glob)
+			i.copy(c.SourcesAndDest, r.fromContext)
 		} else if from := r.named[strings.ToLower(c.From)]; from != nil {
 			i.copyFrom(from, c.SourcesAndDest)
 		}

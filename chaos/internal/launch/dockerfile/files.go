@@ -20,6 +20,7 @@ import (
 type buildContext struct {
 	dir     string
 	ignored *patternmatcher.PatternMatcher
+	taken   []string // the files that `read` has returned
 }
 
 func openContext(dir string) (*buildContext, error) {
@@ -35,17 +36,7 @@ func openContext(dir string) (*buildContext, error) {
 	if err != nil {
 		return nil, fmt.Errorf(".dockerignore: %w", err)
 	}
-	return &buildContext{filepath.Clean(dir), ignored}, nil
-}
-
-// Sends reports whether a build with the context `dir` receives this file or folder. Both paths are absolute.
-func Sends(dir, file string) bool {
-	relative, err := filepath.Rel(dir, file)
-	if err != nil || !filepath.IsLocal(relative) {
-		return false
-	}
-	context, err := openContext(dir)
-	return err == nil && !context.ignores(file) // the build reports a wrong .dockerignore
+	return &buildContext{dir: filepath.Clean(dir), ignored: ignored}, nil
 }
 
 // glob returns the files of this machine that a source of COPY names.
@@ -176,6 +167,14 @@ func (i *Image) Files(named []string) (files map[string][]byte, partial []string
 	return files, slices.Compact(slices.Sorted(slices.Values(partial)))
 }
 
+// Taken returns the files of this machine whose contents Files has returned.
+func (i *Image) Taken() []string {
+	if i.context == nil {
+		return nil
+	}
+	return i.context.taken
+}
+
 func (c *buildContext) read(from copied, files map[string][]byte) (complete bool) {
 	if from.origin == c.dir {
 		return false
@@ -207,6 +206,7 @@ func (c *buildContext) read(from copied, files map[string][]byte) (complete bool
 			continue
 		}
 		files[path.Join(from.target, filepath.ToSlash(below))] = content
+		c.taken = append(c.taken, file)
 	}
 	return complete
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/moby/buildkit/frontend/dockerfile/instructions"
+	"github.com/moby/buildkit/frontend/dockerfile/shell"
 	"mvdan.cc/sh/v3/syntax"
 )
 
@@ -13,6 +14,16 @@ import (
 type GoBuild struct {
 	Package string // a directory of this machine, or an import path
 	Program string // the name of the binary
+	File    string // in Package, if the command names one
+}
+
+// GoBuildsIn returns the packages that a shell command compiles in a directory of this machine.
+func GoBuildsIn(dir, command string) []GoBuild {
+	r := &reader{lex: shell.NewLex('\\')}
+	machine := &Image{WorkDir: dir, copies: []copied{{target: "/", origin: "/"}}, context: &buildContext{dir: dir}}
+	line := instructions.ShellDependantCmdLine{CmdLine: []string{command}, PrependShell: true}
+	r.noteGoBuilds(machine, &instructions.RunCommand{ShellDependantCmdLine: line})
+	return r.goBuilds
 }
 
 // valueFlags are the flags in `go help build` whose value can be the next word.
@@ -82,14 +93,16 @@ func (i *Image) goBuildsOf(dir string, args []string) (builds []GoBuild) {
 
 	for _, pkg := range args {
 		isFile := path.Ext(pkg) == ".go"
+		file := ""
 		if isFile {
+			file = path.Base(pkg)
 			pkg = path.Dir(pkg)
 		}
 		if isFile || strings.HasPrefix(pkg, ".") || path.IsAbs(pkg) {
 			pkg = i.sourceOf(resolve(resolve(dir, flags["C"]), pkg))
 		}
 
-		build := GoBuild{Package: pkg, Program: path.Base(pkg)}
+		build := GoBuild{Package: pkg, Program: path.Base(pkg), File: file}
 		if flags["o"] != "" && !strings.HasSuffix(flags["o"], "/") {
 			build.Program = path.Base(flags["o"])
 		}

@@ -48,13 +48,14 @@ type Options struct {
 
 // Result is a project in virtual time.
 type Result struct {
-	Machines  []machine.Machine
-	Twins     map[string]machine.Machine
-	Subnet    netip.Prefix
-	Imaged    []string // services whose images the run needs
-	LeftOut   []string // see Options.OnlyNodes
-	Limits    []string // a sentence for each difference from containers
-	Obstacles []string // a sentence for each reason why virtual time cannot run the project; it begins with the services
+	Machines     []machine.Machine
+	Twins        map[string]machine.Machine
+	Subnet       netip.Prefix
+	Imaged       []string // services whose images the run needs
+	FromContexts []string // the files of this machine that Go programs get in place of their images
+	LeftOut      []string // see Options.OnlyNodes
+	Limits       []string // a sentence for each difference from containers
+	Obstacles    []string // a sentence for each reason why virtual time cannot run the project; it begins with the services
 
 	Tools []projectcopy.Omission // for the caller, which takes them out of the project
 }
@@ -78,6 +79,7 @@ func Read(project *types.Project, o Options) Result {
 
 	for _, n := range nodes {
 		result.Machines = append(result.Machines, n.machines()...)
+		result.FromContexts = append(result.FromContexts, n.image.Taken()...)
 		hasLoad := slices.Contains(o.Loads, n.Name)
 		if hasLoad || n.pkg == "" && slices.Contains(o.Executes, n.Name) { // only the run shows whether the service is a job
 			result.Twins[n.Name] = n.twin()

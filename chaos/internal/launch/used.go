@@ -1,0 +1,208 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"raftlab/chaos/internal/launch/dockerfile"
+	"raftlab/chaos/internal/parcel"
+	"raftlab/internal/composefile"
+	"raftlab/internal/projectcopy"
+	"raftlab/internal/virtual/overlay"
+)
+
+// This file finds the files that the run of a folder uses, from the structure of its project.
+
+// Sources reads what another user needs of the folder, beside its commit. The runs are in `out`.
+func (p *Plan) Sources(ctx context.Context, out string) (*parcel.Sources, error) {
+	f := p.adapter.folder
+	source, err := locateProject(folderOptions(f, p.spares().asNodes(p.Settings).Profile))
+	if err != nil {
+		return nil, err
+	}
+	project, err := source.Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	u := &usedFiles{compose: project, built: map[string]bool{}}
+	u.Project = parcel.Project{Dir: f.Dir, Out: out, Compose: source.Files, Idle: project.DisabledServiceNames()}
+	u.Variables, _ = composefile.Variables(f.Dir, nil) // Load has read them
+	u.add(p.fromContexts...)
+	u.add(p.knownFile())
+	u.Private = append(u.Private, p.TokenFile)
+	p.addPrograms(ctx, u)
+
+	for _, name := range project.ServiceNames() {
+		if p.runsService(name) {
+			u.addService(project.Services[name], !p.Virtual() || slices.Contains(p.imaged, name))
+		} else {
+			u.Idle = append(u.Idle, name)
+		}
+	}
+	if p.Application() {
+		for _, name := range slices.Concat(slices.Collect(maps.Values(applicationOf("", f).Files()))...) {
+			u.add(p.inFolder(name))
+		}
+	}
+	return parcel.Collect(u.Project)
+}
+
+func (p *Plan) runsService(name string) bool {
+	return !slices.Contains(p.leftOut, name) && !p.isOmitted(name)
+}
+
+// scriptExtensions tell the program of an interpreter from its other arguments.
+var scriptExtensions = []string{".py", ".js", ".mjs", ".ts", ".rb", ".pl", ".php", ".sh", ".go", ".java"}
+
+// addPrograms adds the client, and the sources of the Go programs that are compiled on this machine.
+func (p *Plan) addPrograms(ctx context.Context, u *usedFiles) {
+	f := p.adapter.folder
+	goClient := cmp.Or(p.GoClient, f.Values()["go-client"])
+	for _, pkg := range p.localPackages() {
+		path, _ := filepath.Abs(p.inFolder(pkg)) // the folder was read, so the working directory exists
+		u.addGo(ctx, path, pkg == goClient)
+	}
+
+	isCompiled := p.Virtual() && p.GoClient != ""
+	if f.Prepare != "" && (!p.Virtual() || p.supervised()) {
+		u.Opaque = u.Opaque || !buildsUsualProgram(f)
+		for _, build := range dockerfile.GoBuildsIn(u.compose.WorkingDir, f.Prepare) {
+			isClient := build.Program == filepath.Base(p.Client)
+			isCompiled = isCompiled || isClient
+			if filepath.IsAbs(build.Package) {
+				u.addGo(ctx, filepath.Join(build.Package, build.File), isClient)
+			}
+		}
+	}
+	if isCompiled || p.Client == "" {
+		return
+	}
+
+	u.Opaque = true
+	u.Client = append(u.Client, p.Client) // a path may have spaces
+	for i, argument := range strings.Fields(p.Client) {
+		if i == 0 || slices.Contains(scriptExtensions, filepath.Ext(argument)) {
+			u.Client = append(u.Client, argument)
+		} else {
+			u.add(argument)
+		}
+	}
+}
+
+// usedFiles collects a parcel.Project.
+type usedFiles struct {
+	parcel.Project
+	compose *types.Project
+	built   map[string]bool // by the name of the image
+}
+
+func (u *usedFiles) add(paths ...string) {
+	for _, path := range paths {
+		if path != "" {
+			u.Used = append(u.Used, parcel.Use{Path: path})
+		}
+	}
+}
+
+func (u *usedFiles) addGo(ctx context.Context, pkg string, isClient bool) {
+	main, others, err := overlay.Sources(ctx, overlay.Program{Package: pkg, Dir: u.Dir})
+	if err != nil { // containers need no Go that fits virtual time
+		u.Opaque = true
+		main, _ = filepath.Glob(filepath.Join(pkg, "*.go"))
+		if filepath.Ext(pkg) == ".go" {
+			main = []string{pkg}
+		}
+	}
+
+	u.add(slices.Concat(main, others)...)
+	for _, file := range main {
+		if isClient && filepath.Ext(file) == ".go" {
+			u.Client = append(u.Client, file)
+		}
+	}
+}
+
+// addService adds the files of a service that runs, from its image or as a Go program.
+func (u *usedFiles) addService(s types.ServiceConfig, hasImage bool) {
+	for _, v := range s.Volumes {
+		if v.Type != types.VolumeTypeBind {
+			u.add(projectcopy.BoundDir(u.compose.Volumes[v.Source]))
+		} else if v.Source != "/" {
+			u.add(v.Source)
+		}
+	}
+	for _, file := range s.EnvFiles {
+		u.add(file.Path)
+	}
+	u.add(s.LabelFiles...)
+	for _, config := range s.Configs {
+		u.add(u.compose.Configs[config.Source].File)
+	}
+	u.addSecrets(s.Secrets)
+
+	for _, other := range u.compose.Services {
+		isBuilder := s.Build != nil && other.Name == s.Name || s.Build == nil && projectcopy.Builds(u.compose, other, s.Image)
+		if isBuilder && hasImage {
+			u.addBuild(other)
+		} else if isBuilder {
+			u.addDockerfile(other.Build)
+		}
+	}
+}
+
+func (u *usedFiles) addSecrets(secrets []types.ServiceSecretConfig) {
+	for _, secret := range secrets {
+		u.Private = append(u.Private, u.compose.Secrets[secret.Source].File)
+	}
+}
+
+// addDockerfile returns its text.
+func (u *usedFiles) addDockerfile(b *types.BuildConfig) []byte {
+	u.add(filepath.Join(b.Context, ".dockerignore"))
+	if b.DockerfileInline != "" {
+		return []byte(b.DockerfileInline)
+	}
+
+	file := b.Dockerfile
+	if !filepath.IsAbs(file) {
+		file = filepath.Join(b.Context, file)
+	}
+	u.add(file, file+".dockerignore")
+	text, _ := os.ReadFile(file) // the context may be a URL
+	return text
+}
+
+// addBuild adds what Docker reads to build the image of a service, and its bases.
+func (u *usedFiles) addBuild(s types.ServiceConfig) {
+	name := projectcopy.Image(u.compose, s)
+	if u.built[name] {
+		return
+	}
+	u.built[name] = true
+	for _, base := range projectcopy.RecipeOf(u.compose, s).Bases {
+		u.addBuild(base)
+	}
+
+	b := s.Build
+	u.addSecrets(b.Secrets)
+	image, err := dockerfile.Read(dockerfile.Build{Text: u.addDockerfile(b), Context: b.Context, Target: b.Target, Args: b.Args.ToMapping()})
+	u.Opaque = u.Opaque || err != nil || len(b.AdditionalContexts) > 0
+	if err != nil {
+		return
+	}
+
+	received := append(projectcopy.Received(b), b.Context)
+	for _, source := range image.Sources {
+		if slices.Contains(received, source) {
+			u.Used = append(u.Used, parcel.Use{Path: source, Only: received})
+		}
+	}
+}
