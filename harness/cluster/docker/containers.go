@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -259,6 +258,7 @@ func (e *engine) probe(ctx context.Context, id string) (harness.Probe, error) {
 	}
 	state := inspected.Container.State
 	if !state.Running { // a paused container is Running too
+		e.exits.Load().expect(inspected.Container.ID, state.FinishedAt)
 		return harness.Probe{State: harness.Exited, Exit: state.ExitCode}, nil
 	}
 	started, err := time.Parse(time.RFC3339Nano, state.StartedAt)
@@ -284,12 +284,11 @@ func (c *Containers) Log(ctx context.Context, name string, w io.Writer) error {
 	}
 
 	n.mu.Lock()
-	containers := append(slices.Clone(n.earlier), n.container)
 	since := n.since
 	n.mu.Unlock()
 
 	masked := mask.NewWriter(w)
-	for _, id := range containers {
+	for _, id := range n.containers() {
 		err := errors.Join(c.engine.log(ctx, id, since, masked), masked.Flush())
 		if err != nil {
 			return fmt.Errorf("docker: read the log of %s: %w", name, err)
@@ -315,11 +314,18 @@ func (c *Containers) BeginLogs(ctx context.Context) error {
 }
 
 func (e *engine) log(ctx context.Context, id, since string, w io.Writer) error {
+	return e.copyLog(ctx, id, client.ContainerLogsOptions{Since: since}, w)
+}
+
+// copyLog takes the options that select the lines.
+func (e *engine) copyLog(ctx context.Context, id string, lines client.ContainerLogsOptions, w io.Writer) error {
+	lines.ShowStdout = true
+	lines.ShowStderr = true
 	inspected, err := e.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 	if err != nil {
 		return err
 	}
-	logs, err := e.api.ContainerLogs(ctx, id, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Since: since})
+	logs, err := e.api.ContainerLogs(ctx, id, lines)
 	if err != nil {
 		return err
 	}

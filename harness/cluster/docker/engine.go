@@ -117,6 +117,11 @@ func (e *engine) binding() network.PortBinding {
 }
 
 func (e *engine) close() error {
+	watch := e.exits.Load()
+	if watch != nil {
+ watch.stop()
+}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, a := range e.agents {

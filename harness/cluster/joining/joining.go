@@ -6,11 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"raftlab/internal/containers"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/sleep"
@@ -108,11 +108,6 @@ func failures(ctx context.Context, c harness.Cluster) (failed []failure) {
 	return failed
 }
 
-var (
-	joins = regexp.MustCompile(`(?i)\bjoin(ing|.?cluster)?\b`)
-	fails = regexp.MustCompile(`(?i)fail|cannot|can't|could ?n|unable|error|fatal|panic|refused|not? (the )?leader`)
-)
-
 // LastWords returns the last line of a log, or the one above the stack with which a Go program has ended.
 func LastWords(log string) string {
 	log = strings.TrimSpace(log)
@@ -125,6 +120,5 @@ func LastWords(log string) string {
 }
 
 func saysRefused(log string) bool {
-	last := LastWords(log)
-	return joins.MatchString(last) && fails.MatchString(last)
+	return containers.SaysJoinFailed(LastWords(log))
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/internal/containers"
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 )
@@ -73,19 +74,14 @@ type containerStatus struct {
 		Running *struct {
 			Started time.Time `json:"startedAt"`
 		} `json:"running"`
-		Terminated *struct {
-			Exit     int       `json:"exitCode"`
-			Finished time.Time `json:"finishedAt"`
-		} `json:"terminated"`
+		Terminated *termination `json:"terminated"`
 		Waiting *struct {
 			Reason  string `json:"reason"`
 			Message string `json:"message"`
 		} `json:"waiting"`
 	} `json:"state"`
 	Last struct {
-		Terminated *struct {
-			Exit int `json:"exitCode"`
-		} `json:"terminated"`
+		Terminated *termination `json:"terminated"`
 	} `json:"lastState"`
 }
 
@@ -152,6 +148,8 @@ type watch struct {
 	pods    map[string]pod // by name
 	changed chan struct{}  // closed at the next change
 	failed  error          // error of the last watch; nil while a watch works
+	dead map[string]bool // the ids of the containers that have ended
+	deaths containers.ExitQueue[death]
 }
 
 // watchPods starts a watch, and returns when it has listed the existing pods.
@@ -184,7 +182,7 @@ func (w *watch) list(ctx context.Context) error {
 	w.update(func() {
 		clear(w.pods)
 		for _, p := range found {
-			w.pods[p.Metadata.Name] = p
+			w.put(p)
 		}
 	})
 	return nil
@@ -248,8 +246,9 @@ func (w *watch) apply(event watchEvent) {
 		w.failed = nil
 		switch event.Type {
 		case "ADDED", "MODIFIED":
-			w.pods[name] = event.Object
+			w.put(event.Object)
 		case "DELETED":
+			w.put(event.Object)
 			delete(w.pods, name)
 		}
 	})

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/internal/containers"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/scratch"
@@ -68,6 +69,7 @@ type Cluster struct {
 	relay   *relay
 	own     *namespaces  // nil if the nodes have no network namespaces of their own
 	sockets *scratch.Dir // control sockets of the simulated disks; nil without such disks
+	exits containers.ExitQueue[containers.Exit]
 
 	mu      sync.Mutex
 	members map[string]*member // by name, including dropped nodes
@@ -271,7 +273,7 @@ func (c *Cluster) run(m *member) error {
 	}
 	m.runs++
 	spec.Env = append(slices.Clone(spec.Env), fmt.Sprintf("%s=%s.assertions.%d", harness.AssertionsVariable, m.log, m.runs))
-	proc, err := startProcess(spec, attr, m.log)
+	proc, err := startProcess(spec, attr, m.log, c.exitRecorder(m.node.Name, m.log))
 	if err != nil {
 		return fmt.Errorf("process: start %s: %w", m.node.Name, err)
 	}

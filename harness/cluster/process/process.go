@@ -27,7 +27,7 @@ type process struct {
 func markOf(log string) string { return "RAFTLAB_MEMBER=" + log }
 
 // startProcess runs the binary of a node, and appends its output to the log.
-func startProcess(spec harness.Spec, attr *syscall.SysProcAttr, log string) (*process, error) {
+func startProcess(spec harness.Spec, attr *syscall.SysProcAttr, log string, recordExit func(code int)) (*process, error) {
 	f, err := os.OpenFile(log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, err
@@ -46,6 +46,7 @@ func startProcess(spec harness.Spec, attr *syscall.SysProcAttr, log string) (*pr
 	go func() {
 		_ = wait() // cmd.ProcessState has the result
 		proc.exit = exitCode(cmd.ProcessState)
+		recordExit(proc.exit)
 		close(proc.done)
 	}()
 	return proc, nil

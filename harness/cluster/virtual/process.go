@@ -40,6 +40,7 @@ type process struct {
 	last       atomic.Bool   // the cluster is closing, so the process has no successor
 	done       chan struct{} // closed when the function has returned
 	guest      *guest        // nil if the node is a function
+	recordExit func(code int)
 
 	mu       sync.Mutex
 	ended    bool
@@ -60,6 +61,7 @@ func (p *process) endLocked(exit int) {
 
 	p.ended = true
 	p.exit = exit
+	p.recordExit(exit)
 	if exit == killedExit && hasFiles(p.data) {
 		p.limits.Add(limit.WholeWrites)
 	}
@@ -104,7 +106,7 @@ func (c *Cluster) Start(ctx context.Context, node string) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{
 		number: m.runs + 1, started: time.Now(), cancel: cancel, host: c.network.Start(node), limits: c.limits,
-		data: m.node.Data, next: c.data(node, m.runs+2), done: make(chan struct{}),
+		data: m.node.Data, next: c.data(node, m.runs+2), done: make(chan struct{}), recordExit: c.exitRecorder(node, m.log),
 	}
 	p.disk = m.disk.Mount(disk.Owner{PowerOff: p.host.PowerOff, Kill: func() { p.endLocked(killedExit) }})
 

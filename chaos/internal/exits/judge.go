@@ -1,0 +1,130 @@
+package exits
+
+import (
+	"slices"
+	"time"
+)
+
+// A crash loop is loopMin exits of a node without a fault, each within loopGap of the one before.
+const (
+	loopMin = 5
+	loopGap = 5 * time.Second
+)
+
+// Judge returns each exit with its verdict. One cause excuses one later exit of its node. Only while a cause lasts, as damaged files do,
+// may the node end at each start. The record may be nil.
+func (r *Record) Judge() (all []Judged) {
+	if r == nil {
+		return nil
+	}
+
+	nodes := map[string]*account{}
+	for _, e := range r.Exits {
+		if nodes[e.Node] == nil {
+			nodes[e.Node] = r.accountOf(e.Node)
+		}
+		node := nodes[e.Node]
+
+		j := node.explain(e)
+		switch {
+		case j.Verdict == Excused || j.Verdict == Killed:
+			if e.matches(r.Deliberate) || e.matches(r.Expected) {
+				j.Verdict = Declared
+			}
+		case j.Verdict == Crashed && e.matches(r.Deliberate):
+			j.Loops = node.countsAsLoop(e)
+			if !j.Loops {
+				j.Verdict = Declared
+			}
+		}
+
+		node.lastExit = e.At
+		all = append(all, j)
+	}
+	return all
+}
+
+// account has the causes of one node, and what they have explained so far.
+type account struct {
+	causes   []*credit
+	lastExit time.Duration
+	streak   int // of declared exits without a fault
+}
+
+type credit struct {
+	Cause
+	isUsed  bool // it has explained an exit
+	isSpent bool // it explains no further one
+}
+
+func (r *Record) accountOf(node string) *account {
+	a := &account{}
+	for _, c := range r.Causes {
+		if c.Node == node || c.Node == "" {
+			a.causes = append(a.causes, &credit{Cause: c})
+		}
+	}
+	return a
+}
+
+// explain judges an exit by its causes alone.
+func (a *account) explain(e Exit) Judged {
+	if e.Evicted && (e.isClean() || e.isFromOutside()) && !e.isKill() {
+		return Judged{Exit: e, Verdict: Injected}
+	}
+
+	for _, c := range a.causes {
+		obeys := c.Kind == Stop && (e.isClean() || e.Code == c.Code)
+		if obeys && a.charge(c, ruleOf(Stop), e) {
+			return Judged{Exit: e, Verdict: Injected, Cause: c.Cause}
+		}
+	}
+
+	for _, r := range rules {
+		for _, c := range a.causes {
+			if c.Kind == r.kind && a.charge(c, r, e) {
+				return Judged{Exit: e, Verdict: r.verdict, Cause: c.Cause}
+			}
+		}
+	}
+
+	switch {
+	case e.Evicted && e.isKill():
+		return Judged{Exit: e, Verdict: Injected}
+	case e.isFromOutside():
+		return Judged{Exit: e, Verdict: Signalled}
+	}
+	return Judged{Exit: e, Verdict: Crashed}
+}
+
+// charge reports whether a cause explains an exit, and uses it up if so.
+func (a *account) charge(c *credit, r rule, e Exit) bool {
+	metEarlierProcess := !r.lasts && a.lastExit > c.From
+	if c.isSpent || e.At < c.From || metEarlierProcess {
+		return false
+	}
+
+	isPrompt := e.At <= c.To+r.grace && r.fits(e)
+	isLate := !c.isUsed && r.fitsLate != nil && r.fitsLate(e)
+	if !isPrompt && !isLate {
+		return false
+	}
+
+	c.isUsed = true
+	c.isSpent = !r.lasts || e.At > c.To
+	return true
+}
+
+// countsAsLoop counts a declared exit without a cause, and reports whether the node is in a crash loop.
+func (a *account) countsAsLoop(e Exit) bool {
+	isUnderFault := slices.ContainsFunc(a.causes, func(c *credit) bool { return c.Kind == AnyFault && c.From <= e.At && e.At <= c.To })
+	switch {
+	case isUnderFault:
+		a.streak = 0
+	case e.At-a.lastExit > loopGap:
+		a.streak = 1
+	default:
+		a.streak++
+	}
+	return a.streak >= loopMin
+}

@@ -1,0 +1,237 @@
+package exits
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/harness/cluster"
+	"raftlab/internal/containers"
+)
+
+// Config is what a Log needs.
+type Config struct {
+	Cluster harness.Cluster
+	Zero    time.Time // of the history
+	Declarations
+	// LastWords finds Exit.Line and Exit.Reports in the log of one process.
+	LastWords func(log string) (line string, reports []string)
+}
+
+// Log collects the Record of a run. It is safe for concurrent use. A nil Log records nothing.
+type Log struct {
+	config Config
+	source containers.ExitRecorder
+
+	turn       chan struct{} // the lock; a wait for a mutex would stop virtual time
+	exits      []Exit
+	causes     []*noted
+	incomplete string
+	judged     []Judged // nil after each change
+}
+
+// noted is a cause, which may still lack its evidence.
+type noted struct {
+	Cause
+	isMet bool
+	meets func(context.Context) bool // nil once isMet is final
+}
+
+// askMax limits the questions to the backend in one call.
+const askMax = 30 * time.Second
+
+// NewLog begins to record.
+func NewLog(ctx context.Context, config Config) *Log {
+	source, records := config.Cluster.(containers.ExitRecorder)
+	if !records {
+		source = &prober{cluster: config.Cluster, dead: map[string]bool{}}
+	}
+
+	l := &Log{config: config, source: source, turn: make(chan struct{}, 1)}
+	l.collect(ctx)
+	return l
+}
+
+func (l *Log) lock() (unlock func()) {
+	l.turn <- struct{}{}
+	return func() { <-l.turn }
+}
+
+// Now returns the time on the clock of the history.
+func (l *Log) Now() time.Duration {
+	if l == nil {
+		return 0
+	}
+	return time.Since(l.config.Zero)
+}
+
+// Begin notes a cause from now on, or from c.From if that is set. It lasts until the first call of `end`.
+func (l *Log) Begin(c Cause) (end func()) { return l.BeginIf(c, nil) }
+
+// BeginIf is like Begin for a cause that needs evidence. The log asks `meets` when the process or the cause ends.
+func (l *Log) BeginIf(c Cause, meets func(context.Context) bool) (end func()) {
+	if l == nil {
+		return func() {}
+	}
+
+	c.From = cmp.Or(c.From, l.Now())
+	defer l.lock()()
+	n := l.add(c, meets)
+
+	return func() {
+		defer l.lock()()
+		n.To = min(n.To, l.Now())
+		n.decide()
+		l.judged = nil
+	}
+}
+
+func (l *Log) add(c Cause, meets func(context.Context) bool) *noted {
+	c.To = open
+	n := &noted{Cause: c, isMet: meets == nil, meets: meets}
+	l.causes = append(l.causes, n)
+	l.judged = nil
+	return n
+}
+
+func (n *noted) decide() {
+	if n.meets == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), askMax)
+	defer cancel()
+	n.isMet = n.meets(ctx)
+	n.meets = nil
+}
+
+// NoteRemoval precedes each command that removes a node. All tries until NoteMember are one cause.
+func (l *Log) NoteRemoval(node string) { l.noteOutside(Cause{Kind: Removal, Node: node, From: l.Now()}) }
+
+// NoteNewcomer follows the first start of a node that has yet to join.
+func (l *Log) NoteNewcomer(node string) { l.noteOutside(Cause{Kind: Joining, Node: node}) }
+
+func (l *Log) noteOutside(c Cause) {
+	if l == nil || c.Node == "" {
+		return
+	}
+
+	defer l.lock()()
+	isNoted := slices.ContainsFunc(l.causes, func(n *noted) bool { return n.Kind == c.Kind && n.Node == c.Node && n.To == open })
+	if !isNoted {
+		l.add(c, nil)
+	}
+}
+
+// NoteMember ends these two causes, when the store has shown that the nodes are members.
+func (l *Log) NoteMember(nodes ...string) {
+	if l == nil {
+		return
+	}
+
+	defer l.lock()()
+	for _, n := range l.causes {
+		if n.IsOfMembership() && slices.Contains(nodes, n.Node) {
+			n.To = min(n.To, l.Now())
+		}
+	}
+	l.judged = nil
+}
+
+// IsOfMembership reports whether the cause is that the node is no member.
+func (c Cause) IsOfMembership() bool { return c.Kind == Removal || c.Kind == Joining }
+
+// NoteStart precedes the start of a dead node, which may take the evidence of its exit away.
+func (l *Log) NoteStart(ctx context.Context, node string) (started func()) {
+	if l == nil {
+		return func() {}
+	}
+
+	defer l.lock()()
+	l.collect(ctx)
+	return func() {
+		defer l.lock()()
+		p, probes := l.source.(*prober)
+		if probes {
+			delete(p.dead, node)
+		}
+	}
+}
+
+// Last returns the latest exit of a node, which may run again. It is zero if there is none.
+func (l *Log) Last(ctx context.Context, node string) Judged {
+	if l == nil {
+		return Judged{}
+	}
+
+	defer l.lock()()
+	l.collect(ctx)
+	if l.judged == nil && len(l.exits) > 0 {
+		l.judged = l.record().Judge()
+	}
+
+	for _, j := range slices.Backward(l.judged) {
+		if j.Node == node {
+			return j
+		}
+	}
+	return Judged{}
+}
+
+// Record returns all that has happened so far.
+func (l *Log) Record(ctx context.Context) *Record {
+	if l == nil {
+		return nil
+	}
+
+	defer l.lock()()
+	l.collect(ctx)
+	return l.record()
+}
+
+func (l *Log) record() *Record {
+	r := &Record{Exits: slices.Clone(l.exits), Declarations: l.config.Declarations, Incomplete: l.incomplete}
+	for _, n := range l.causes {
+		isNeeded := n.Kind != AnyFault || r.Deliberate != nil
+		if n.isMet && isNeeded {
+			r.Causes = append(r.Causes, n.Cause)
+		}
+	}
+	return r
+}
+
+// collect takes the new exits from the backend. Services beside the nodes have their own checks.
+func (l *Log) collect(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askMax)
+	defer cancel()
+	taken, err := l.source.TakeExits(ctx)
+	l.incomplete = cmp.Or(l.incomplete, humanize.Error(err))
+
+	for _, seen := range taken {
+		if !slices.Contains(harness.NamesWithDropped(l.config.Cluster), seen.Node) {
+			continue
+		}
+
+		e := Exit{Node: seen.Node, At: seen.At.Sub(l.config.Zero), Code: seen.Code, Evicted: seen.Evicted}
+		e.Line, e.Reports = l.config.LastWords(telling(e, seen.Log))
+		l.exits = append(l.exits, e)
+		l.judged = nil
+
+		for _, n := range l.causes {
+			if n.Node == e.Node && n.From < e.At {
+				n.decide()
+			}
+		}
+	}
+}
+
+// telling returns the part of a log that can have the last words. A process that is killed prints no dump, and storms kill many.
+func telling(e Exit, log string) string {
+	if e.isKill() {
+		return cluster.LastLines(log[max(0, len(log)-8<<10):])
+	}
+	return log
+}

@@ -1,0 +1,112 @@
+// Package exits records each end of a node's process, and judges it.
+//
+// The backend reports the exits, whoever starts the node again. Each fault notes what it gives a node as a reason to end: a Cause. Both
+// go into the Record of the run, and Record.Judge is the only function that compares them. The run asks it whether to start a dead node
+// again, and package verdict asks it for failures and warnings.
+package exits
+
+import (
+	"fmt"
+	"math"
+	"time"
+)
+
+// Record has the exits of a run in their order, and all that can explain them. Its times are on the clock of the history.
+type Record struct {
+	Exits  []Exit  `json:"all,omitempty"`
+	Causes []Cause `json:"causes,omitempty"`
+	Declarations
+	Incomplete string `json:"incomplete,omitempty"` // why exits may be missing
+}
+
+// Exit is the end of one process of a node.
+type Exit struct {
+	Node string        `json:"node"`
+	At   time.Duration `json:"at_ns"`
+	Code int           `json:"code"`           // the exit code, or 128 + the signal
+	Line string        `json:"line,omitempty"` // its last words: an assertion, panic or exception, or else the last message
+	// Reports has the first line of each panic or stack that belongs to the last words.
+	Reports []string `json:"reports,omitempty"`
+	Evicted bool     `json:"evicted,omitempty"` // the platform had asked the process to stop
+}
+
+// Cause is something that the lab has done, and for which a correct node may end.
+type Cause struct {
+	Kind Kind          `json:"kind"`
+	Node string        `json:"node,omitempty"` // empty for all nodes
+	From time.Duration `json:"from_ns"`
+	To   time.Duration `json:"to_ns"`
+	Code int           `json:"code,omitempty"` // of Stop: what the signal leaves as the exit code
+	Why  string        `json:"why,omitempty"`  // of Stuck: what the node has failed to do
+}
+
+// open is the end of a cause that still lasts.
+const open = time.Duration(math.MaxInt64 / 2)
+
+// Kind is the type of a Cause. The table `rules` says which exits each one explains.
+type Kind string
+
+const (
+	Stuck     Kind = "stuck"      // the lab kills a node that neither works nor ends
+	Kill      Kind = "kill"       // a fault sends SIGKILL, or cuts the power
+	Stop      Kind = "stop"       // a fault sends the stop signal
+	DiskError Kind = "disk-error" // the disk has refused a call of the process
+	NoRoom    Kind = "no-room"    // the file system is full, also for the next process
+	HeldSync  Kind = "held-sync"  // an fsync has taken long enough for a watchdog
+	NoMemory  Kind = "no-memory"  // the kernel has killed a process of the node at its memory limit
+	Damage    Kind = "damage"     // the node has damaged files
+	OldBuild  Kind = "old-build"  // the node has said that its build is too old
+	Removal   Kind = "removal"    // the lab has asked for the removal of the node, and has not seen it return
+	Joining   Kind = "joining"    // the node is no member yet
+	AnyFault  Kind = "any-fault"  // it excuses no exit, but a declared one may repeat meanwhile
+)
+
+// Verdict is what an exit means for the run.
+type Verdict string
+
+const (
+	Injected  Verdict = "injected"  // it is a fault of the lab
+	Declared  Verdict = "declared"  // the project says that it is deliberate
+	Excused   Verdict = "excused"   // it has a cause: a warning
+	Killed    Verdict = "killed"    // the lab had to kill the node: a warning
+	Signalled Verdict = "signalled" // another program seems to have ended it: UNKNOWN
+	Crashed   Verdict = "crashed"   // it has no cause: FAIL
+)
+
+// Judged is an exit with its verdict.
+type Judged struct {
+	Exit
+	Verdict Verdict
+	Cause   Cause // zero if it has none
+	Loops   bool  // it is declared, but repeats without a fault
+}
+
+// IsAllowed reports whether the node has ended by itself, as a correct one may. An operator would start it again.
+func (j Judged) IsAllowed() bool { return j.Verdict == Excused || j.Verdict == Declared }
+
+// IsUnexplained reports whether the exit keeps the run from passing.
+func (j Judged) IsUnexplained() bool { return j.Verdict == Crashed || j.Verdict == Signalled }
+
+// String says what has happened, with the last words.
+func (j Judged) String() string {
+	switch {
+	case j.Cause.Kind == Stuck:
+		return fmt.Sprintf("the lab had to kill %s, which %s", j.Node, j.Cause.Why) + j.quote("; its last line: ")
+	case j.Cause.Kind != "":
+		return fmt.Sprintf("%s has exited %s, with code %d", j.Node, ruleOf(j.Cause.Kind).words, j.Code) + j.quote("; its last line: ")
+	case j.Verdict == Declared:
+		return fmt.Sprintf("%s has exited as declared, with code %d", j.Node, j.Code) + j.quote("; its last line: ")
+	case j.Verdict == Signalled:
+		return fmt.Sprintf("a signal (%v) ended %s, although the lab sent none; the kernel sends SIGKILL if memory runs out", j.signal(), j.Node)
+	case j.Loops:
+		return fmt.Sprintf("%s ended by itself in a crash loop, with exit code %d", j.Node, j.Code) + j.quote(", after it logged: ")
+	}
+	return fmt.Sprintf("%s ended by itself, with exit code %d", j.Node, j.Code) + j.quote(", after it logged: ")
+}
+
+func (e Exit) quote(introduction string) string {
+	if e.Line == "" {
+		return ""
+	}
+	return introduction + e.Line
+}

@@ -1,0 +1,79 @@
+package exits
+
+import (
+	"slices"
+	"syscall"
+	"time"
+
+	"raftlab/internal/containers"
+)
+
+// rule says which exits one kind of cause explains.
+type rule struct {
+	kind    Kind
+	verdict Verdict
+	words   string // complete "n1 has exited"
+
+	// lasts means that the cause meets each new process until it ends. Any other cause meets one process, and ends with it.
+	lasts bool
+	// fits accepts an exit until `grace` after the end of the cause.
+	fits  func(Exit) bool
+	grace time.Duration
+	// fitsLate accepts a later one, if the cause has explained none yet. It may be nil.
+	fitsLate func(Exit) bool
+}
+
+const (
+	shutdownMax = 5 * time.Second // what a node may need to end
+	reportMax   = time.Second     // what a backend may need to see a kill
+)
+
+// rules has the lab's own signals first, because a node that the lab kills has not ended for any other cause.
+var rules = []rule{
+	{kind: Stuck, verdict: Killed, fits: Exit.isKill, grace: reportMax},
+	{kind: Kill, verdict: Injected, words: "by SIGKILL", lasts: true, fits: Exit.isKill, grace: reportMax},
+
+	// A store may keep the error of a background write until it needs the file.
+	{kind: DiskError, verdict: Excused, words: "after an error of its disk", fits: anyExit, grace: shutdownMax, fitsLate: Exit.hasOwnCode},
+	{kind: NoRoom, verdict: Excused, words: "with a full disk", lasts: true, fits: anyExit, grace: shutdownMax, fitsLate: Exit.hasOwnCode},
+	{kind: HeldSync, verdict: Excused, words: "after a long fsync", fits: anyExit, grace: shutdownMax},
+	{kind: NoMemory, verdict: Excused, words: "at its memory limit", lasts: true, fits: anyExit},
+	{kind: Damage, verdict: Excused, words: "with damaged files", lasts: true, fits: anyExit},
+	{kind: OldBuild, verdict: Excused, words: "with the old build", lasts: true, fits: Exit.hasOwnCode},
+
+	// A node that was away may apply its removal when it is a member again.
+	{kind: Removal, verdict: Excused, words: "after its removal", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax, fitsLate: Exit.isClean},
+	{kind: Joining, verdict: Excused, words: "before it had joined", lasts: true, fits: Exit.couldNotJoin, grace: shutdownMax},
+	{kind: Stop, verdict: Excused, words: "after its stop signal", fits: Exit.mayBeChosen, grace: reportMax},
+}
+
+func ruleOf(kind Kind) rule {
+	for _, r := range rules {
+		if r.kind == kind {
+			return r
+		}
+	}
+	return rule{}
+}
+
+func anyExit(Exit) bool { return true }
+
+func (e Exit) signal() syscall.Signal { return syscall.Signal(e.Code - 128) }
+
+func (e Exit) isKill() bool { return e.signal() == syscall.SIGKILL }
+
+func (e Exit) isClean() bool { return e.Code == 0 }
+
+// hasOwnCode reports whether the program has called exit. The standard signals have the numbers 1 to 31 (signal(7)).
+func (e Exit) hasOwnCode() bool { return e.signal() < 1 || e.signal() > 31 }
+
+// mayBeChosen includes SIGABRT, with which a program may end on purpose. The check of the logs finds a failed assertion.
+func (e Exit) mayBeChosen() bool {
+	return !slices.Contains([]syscall.Signal{syscall.SIGSEGV, syscall.SIGILL, syscall.SIGFPE}, e.signal())
+}
+
+func (e Exit) isFromOutside() bool {
+	return slices.Contains([]syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP}, e.signal())
+}
+
+func (e Exit) couldNotJoin() bool { return containers.SaysJoinFailed(e.Line) }

@@ -1,0 +1,63 @@
+package kubernetes
+
+import (
+	"context"
+	"time"
+
+	"raftlab/internal/containers"
+)
+
+// termination is a ContainerStateTerminated of the API. A status has the latest one in its state, and after a restart in its lastState.
+type termination struct {
+	Container string    `json:"containerID"`
+	Exit      int       `json:"exitCode"`
+	Finished  time.Time `json:"finishedAt"`
+}
+
+// death is a termination when the watch first saw it. Its own time has whole seconds, and comes from another clock.
+type death struct {
+	containers.Exit
+	name, id string // of the container
+}
+
+// put stores the new state of a pod, and records the containers that have ended. The caller holds w.mu.
+func (w *watch) put(p pod) {
+	w.pods[p.Metadata.Name] = p
+	if w.dead == nil {
+		w.dead = map[string]bool{}
+	}
+
+	for _, status := range p.Status.Containers {
+		for _, end := range []*termination{status.Last.Terminated, status.State.Terminated} {
+			if end == nil || end.Container == "" || w.dead[end.Container] {
+				continue
+			}
+			w.dead[end.Container] = true
+			exit := containers.Exit{Node: p.Metadata.Name, At: time.Now(), Code: end.Exit, Evicted: p.Metadata.Deleted != nil}
+			w.deaths.Add(death{Exit: exit, name: status.Name, id: end.Container})
+		}
+	}
+}
+
+// TakeExits is for the lab's own record of exits.
+func (c *Cluster) TakeExits(ctx context.Context) (exits []containers.Exit, _ error) {
+	for _, d := range c.watch.deaths.Take() {
+		n, err := c.node(d.Node)
+		if err == nil && n.container == d.name {
+			d.Log = c.lastOutput(ctx, d)
+			exits = append(exits, d.Exit)
+		}
+	}
+	return exits, nil
+}
+
+// lastOutput is empty if the pod is gone, with its log.
+func (c *Cluster) lastOutput(ctx context.Context, d death) string {
+	args := []string{"logs", d.Node, "--container", d.name, "--tail=10000"}
+	if find(c.watch.pod(d.Node).Status.Containers, d.name).ID != d.id {
+		args = append(args, "--previous")
+	}
+
+	text, _ := c.kubectl.run(ctx, nil, args...)
+	return text[max(0, len(text)-containers.ExitLogMax):]
+}
