@@ -181,14 +181,14 @@ func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) 
 	p.describeRules(&r)
 	r.Work = p.traffic.Work(p.zero)
 	if !p.isUnderFault() {
-		p.reviveExcused(ctx)
-		r.Healed = p.exited(ctx)
+		r.Healed = &verdict.Healed{}
 		if p.Dir.CollectLogs(ctx, p.Cluster) == nil {
 			r.Logged = harness.NamesWithDropped(p.Cluster)
 			r.LoggedBefore = p.record.LoggedBefore
 		}
 	}
 
+	r.Ends = p.exits.Record(ctx)
 	r.Faults = sets.Filter(p.active.since(0, 0), func(f fault.Record) bool { return f.From > 0 })
 	for i, f := range r.Faults {
 		if f.HealedAt == 0 {
@@ -206,20 +206,6 @@ func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) 
 		r.Workload.Checkers = nil
 	}
 	return r, !p.isUnderFault() && !wasHealedMeanwhile
-}
-
-// exited returns the nodes whose processes have ended.
-func (p *run) exited(ctx context.Context) *verdict.Healed {
-	nodes := harness.Names(p.Cluster)
-	found, _ := fault.Probe(ctx, p.Cluster, nodes) // a node without a result does not count
-
-	h := &verdict.Healed{}
-	for _, node := range nodes {
-		if found[node].State == harness.Exited && !p.commands.ExcusesExit(node, found[node]) {
-			h.Nodes = append(h.Nodes, verdict.Survivor{Node: node, Process: found[node]})
-		}
-	}
-	return h
 }
 
 // lastLook returns the context of a look at the healed cluster. It ends soon after its start or the decision, whichever is later.

@@ -50,6 +50,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 
 	ctx, cancel := p.untilDeadline(ctx)
 	defer cancel()
+	r.Ends = p.exits.Record(ctx)
 	p.subject.stop(ctx)
 	if p.load != nil {
 		p.stopLoad()

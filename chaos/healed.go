@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/containers"
 )
 
 // survivors reads the state of each node after the last heal.
@@ -33,8 +34,14 @@ func (p *run) survivors(ctx context.Context) *verdict.Healed {
 	return h
 }
 
-// started returns the time at which the lab last started the node, or zero if the lab did not start it.
+// started returns the time at which the lab last started the node, or zero if the lab did not start it. It shows a hidden restart in a
+// backend that records no exits, and is zero in all others.
 func (p *run) started(node string) time.Time {
+	_, recordsExits := p.Cluster.(containers.ExitRecorder)
+	if recordsExits {
+		return time.Time{}
+	}
+
 	if c, ok := p.Cluster.(harness.Replacer); ok && !c.Replaced(node).IsZero() {
 		return c.Replaced(node)
 	}

@@ -72,7 +72,7 @@ func (r *Recorded) Judge(ctx context.Context) (Result, error) {
 func (r *Recorded) write(result Result) error {
 	dir := r.test.Dir
 	written := errors.Join(result.Write(dir), dir.WriteFile("summary.md", []byte(result.Text())), dir.Link(result.Verdict == Fail))
-	if result.Verdict == Pass && child.InHunt() { // the hunt removes such a run, so nobody would read the report
+	if result.Verdict == Pass && len(result.Warnings) == 0 && child.InHunt() { // the hunt removes such a run, so nobody would read the report
 		return written
 	}
 	return errors.Join(written, report.Write(dir.Dir()))

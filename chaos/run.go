@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/traffic"
@@ -45,6 +46,7 @@ type run struct {
 	traffic     traffic.Recorder
 	journal     *fault.Journal
 	commands    *operator.Log
+	exits       *exits.Log    // nil for an application
 	reviving    chan struct{} // the lock of reviveExcused; a wait for a mutex would stop virtual time
 	load        *harness.Load
 	calmLoad    atomic.Pointer[harness.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor

@@ -258,7 +258,7 @@ var afterSignal = map[syscall.Signal]struct {
 	reason  string
 }{
 	syscall.SIGQUIT: {chaos.Fail, "ended by itself, with exit code 2"}, // the Go runtime prints all goroutines on SIGQUIT and exits with code 2
-	syscall.SIGKILL: {chaos.Unknown, "does not run: a signal (killed) ended it"},
+	syscall.SIGKILL: {chaos.Unknown, "was ended by a signal (killed)"},
 	syscall.SIGSTOP: {chaos.Unknown, "is paused, although the lab did not pause it"},
 }
 

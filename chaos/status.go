@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
 )
@@ -56,7 +57,11 @@ func (p *run) hasDeadNode(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
 
-	return len(p.exited(ctx).Nodes) > 0
+	nodes := harness.Names(p.Cluster)
+	found, _ := fault.Probe(ctx, p.Cluster, nodes) // a node without a result does not count
+	return slices.ContainsFunc(nodes, func(node string) bool {
+		return found[node].State == harness.Exited || p.exits.Last(ctx, node).Verdict == exits.Crashed
+	})
 }
 
 // unusable says what is wrong with the statuses. It returns an empty string if the lab can work with them.

@@ -67,6 +67,9 @@ type Test struct {
 	// Promised lists where the system keeps serving although plain Raft need not: "partial-partitions", "asymmetric-partitions",
 	// "fast-clocks", "bad-disks", "removed-nodes", or "all". An outage there is otherwise a warning, unless Schedule names the fault.
 	Promised []string
+	// Exits is a regular expression for the last line of a node that exits on purpose, such as "no quorum for". The lab starts such a
+	// node again. Any other exit fails the run, or gives a warning if a fault explains it.
+	Exits string
 	// KeepGoing executes the whole schedule of a cluster, and waits for each bound, even if the run has already failed.
 	KeepGoing bool
 
@@ -281,6 +284,9 @@ func (t *Test) checkOptions() error {
 	}
 	if _, err := liveness.Parse(t.Promised...); err != nil {
 		return fmt.Errorf("%w: Promised: %w", harness.ErrOption, err)
+	}
+	if _, err := t.declaredExits(); err != nil {
+		return err
 	}
 	if t.ValueSize < 0 || t.ValueSize > valueSizeMax {
 		return fmt.Errorf("%w: ValueSize is %d; it must be from 0 to %d", harness.ErrOption, t.ValueSize, valueSizeMax)

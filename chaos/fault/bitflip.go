@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/harness"
 )
 
@@ -41,6 +42,7 @@ func (b *bitFlip) Apply(ctx context.Context, i *Injection) (err error) {
 		}
 		b.after[node] = counted
 
+		defer i.exits().Begin(exits.Cause{Kind: exits.Damage, Node: node})()
 		if err := i.Cluster.Start(ctx, node); err != nil {
 			return err
 		}

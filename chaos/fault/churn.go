@@ -101,6 +101,7 @@ func (c *churn) join(i *Injection, name *string) []churnStep {
 	start := func(ctx context.Context) error {
 		node, err := i.Cluster.(harness.ResizableCluster).Add(ctx)
 		*name = node.Name
+		i.exits().NoteNewcomer(node.Name)
 		return err
 	}
 	serve := func(ctx context.Context) error { return awaitAdded(ctx, i, *name) }

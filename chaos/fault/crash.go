@@ -129,14 +129,16 @@ func (*crash) Heal(ctx context.Context, i *Injection) error { return startEnded(
 
 // startEnded starts all targets that have no running process, at the same time.
 func startEnded(ctx context.Context, i *Injection) error {
-	return atOnce(i.Nodes, "start", func(node string) error { return startIfEnded(ctx, i.Cluster, node) })
+	return atOnce(i.Nodes, "start", func(node string) error { return startIfEnded(ctx, i, node) })
 }
 
-func startIfEnded(ctx context.Context, c harness.Cluster, node string) error {
-	if p, err := c.Probe(ctx, node); err == nil && p.State != harness.Exited {
+func startIfEnded(ctx context.Context, i *Injection, node string) error {
+	if p, err := i.Cluster.Probe(ctx, node); err == nil && p.State != harness.Exited {
 		return nil
 	}
-	return c.Start(ctx, node)
+
+	defer i.exits().NoteStart(ctx, node)()
+	return i.Cluster.Start(ctx, node)
 }
 
 func (c *crash) Verify(i *Injection, f *Findings) {
@@ -230,7 +232,9 @@ func (r *rolling) Act(ctx context.Context, i *Injection) error {
 // old process.
 func restart(ctx context.Context, i *Injection, node string) (ended harness.Probe, err error) {
 	if c, ok := i.Cluster.(harness.Restarter); ok {
+		restarted := i.exits().Begin(signalCause(node, i.Fault.signal()))
 		ended, err = c.Restart(ctx, node, i.Fault.signal())
+		restarted()
 	} else if ended, err = end(ctx, i, node, i.Fault.signal()); err == nil {
 		err = i.Cluster.Start(ctx, node)
 	}

@@ -3,9 +3,9 @@ package fault
 import (
 	"context"
 	"fmt"
-	"syscall"
 	"time"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/harness"
@@ -103,6 +103,8 @@ type Refusal struct {
 
 // damage kills each node, damages its files, and starts it again. The heal repairs the files.
 type damage struct {
+	endCause map[string]func() // by node: called when its files are whole again
+
 	before, damaged, after disks
 	logged                 map[string]int    // length of the log before the start with damaged files
 	refused                map[string]string // how a node has refused
@@ -119,6 +121,7 @@ func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
 	}
 
 	d.damaged = disks{}
+	d.endCause = map[string]func(){}
 	d.logged = map[string]int{}
 	d.refused = map[string]string{}
 	d.worked = map[string]bool{}
@@ -142,6 +145,9 @@ func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
 		}
 		if d.logged[node], err = logLength(ctx, i, node); err != nil {
 			return err
+		}
+		if len(d.done(d.damaged, node).Files) > 0 {
+			d.endCause[node] = i.noteCause(exits.Cause{Kind: exits.Damage, Node: node})
 		}
 		return i.Cluster.Start(ctx, node)
 	})
@@ -217,7 +223,7 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 			return nil
 		default:
 			d.refused[node] = fmt.Sprintf("was not ready, or had not caught up, within %v", flippedTime)
-			if _, err := end(ctx, i, node, syscall.SIGKILL); err != nil {
+			if err := killStuck(ctx, i, node, "neither caught up nor ended with damaged files"); err != nil {
 				return err
 			}
 		}
@@ -237,7 +243,12 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 		}
 		d.worked[node] = d.worked[node] || counted.Syncs > d.damaged[node].Syncs // it may have ended before the heal
 
-		if err := i.Cluster.Start(ctx, node); err != nil || !first || d.done(disks{node: counted}, node).Inode == 0 {
+		isWhole := !first || d.done(disks{node: counted}, node).Inode == 0
+		endCause := d.endCause[node] // nil if the injection has failed
+		if isWhole && endCause != nil {
+			endCause()
+		}
+		if err := i.Cluster.Start(ctx, node); err != nil || isWhole {
 			return err
 		}
 	}

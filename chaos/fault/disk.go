@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
@@ -110,8 +110,7 @@ func (f Fault) BreaksDisk() bool {
 	return slices.ContainsFunc(f.Planned(), breaks) || slices.ContainsFunc(f.Plan().Actions(), chain.Step.AtDisk)
 }
 
-// background reports whether the fault only sets the time of an fsync. It may last a whole run, so its heal must not hide that a node has
-// ended by itself.
+// background reports whether the fault only sets the time of an fsync. It may last a whole run, and its heal starts no node.
 func (f Fault) background() bool { return f.Kind == DiskSlow && f.Duration("delay") < slow }
 
 type disks map[string]harness.DiskCounters
@@ -164,6 +163,10 @@ func (b *brokenDisk) Apply(ctx context.Context, i *Injection) (err error) {
 	if b.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
+	for _, node := range i.Nodes {
+		b.noteCause(i, node)
+	}
+
 	if i.order.AtDisk() {
 		return i.armTrap()
 	}
@@ -188,8 +191,7 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) (err error) {
 	}
 
 	err = atOnce(i.Nodes, "disk of", func(node string) error { return repairDisk(ctx, i.Cluster, node) })
-	hidesCrash := i.IsPart() && len(i.Nodes) == 1 && b.hasCrashedUnhurt(ctx, i, i.Nodes[0])
-	if !i.Fault.background() && !hidesCrash {
+	if !i.Fault.background() {
 		err = errors.Join(err, b.awaitEnd(ctx, i), startEnded(ctx, i))
 	}
 	if err != nil {
@@ -202,18 +204,27 @@ func (b *brokenDisk) Heal(ctx context.Context, i *Injection) (err error) {
 // watchdogMin is the shortest fsync for which a node may end itself.
 const watchdogMin = time.Second
 
-// hasCrashedUnhurt reports whether a node has ended in disorder, although its disk has neither refused a call nor held one for long.
-func (b *brokenDisk) hasCrashedUnhurt(ctx context.Context, i *Injection, node string) bool {
-	process, err := i.Cluster.Probe(ctx, node)
-	hasCrashed := err == nil && process.State == harness.Exited && process.Exit > 1 && process.Exit != killedExit
-	if !hasCrashed || i.order.AtDisk() || i.Fault.Kind == DiskHang || i.Fault.Kind == DiskFilled {
-		return false
+// noteCause gives a node a reason to end, if the counters of its disk show that the fault has met a call.
+func (b *brokenDisk) noteCause(i *Injection, node string) {
+	cause := exits.Cause{Kind: exits.DiskError, Node: node}
+	calls := func(c harness.DiskCounters) uint64 { return uint64(c.Failed + c.Refused) }
+
+	switch kind := i.Fault.Kind; {
+	case kind == DiskFilled: // a write to a mapped file is no call
+		i.noteCause(exits.Cause{Kind: exits.NoRoom, Node: node})
+		return
+	case kind == DiskHang, i.Fault.canAlarmWatchdog():
+		cause.Kind = exits.HeldSync
+		calls = func(c harness.DiskCounters) uint64 { return uint64(c.Held) }
+	case kind == DiskSlow:
+		return
 	}
 
-	now, err := i.Cluster.(harness.Disker).DiskCounters(ctx, node)
-	before := b.before[node]
-	wasHeld := i.Fault.canAlarmWatchdog() && time.Duration(now.HeldMost) >= watchdogMin // HeldMost includes earlier faults
-	return err == nil && now.Failed+now.Refused == before.Failed+before.Refused && !wasHeld
+	before := calls(b.before[node])
+	i.causes = append(i.causes, i.exits().BeginIf(cause, func(ctx context.Context) bool {
+		now, err := i.Cluster.(harness.Disker).DiskCounters(ctx, node)
+		return err != nil || calls(now) != before
+	}))
 }
 
 func (f Fault) canAlarmWatchdog() bool {
@@ -300,12 +311,10 @@ func killIfStopped(ctx context.Context, i *Injection, node string) error {
 		stopped = i.Fault.Kind == DiskError
 	}
 	if !stopped {
-		process, _ := i.Cluster.Probe(ctx, node) // without an answer, the next probe ends the excuse
-		i.Commands.NoteDiskError(node, process)
 		return nil
 	}
 
-	_, err := end(ctx, i, node, syscall.SIGKILL)
+	err := killStuck(ctx, i, node, "did not show that it works after an error of its disk")
 	if !runs() { // it may have exited just before
 		return nil
 	}

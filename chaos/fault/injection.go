@@ -141,7 +141,8 @@ type Injection struct {
 
 	action Action
 	stops  stops
-	tried  bool // Inject has begun to apply the fault
+	causes []func() // each ends a cause of exits
+	tried  bool     // Inject has begun to apply the fault
 
 	ignoresTerm bool // see Evidence.IgnoresTerm
 }
@@ -185,6 +186,7 @@ func (i *Injection) Inject(ctx context.Context) error {
 	}
 	if err == nil {
 		i.tried = true
+		i.noteImpact()
 		err = i.action.Apply(ctx, i)
 	}
 
@@ -228,6 +230,7 @@ func (i *Injection) Heal(ctx context.Context) error {
 	if i.tried {
 		err = i.action.Heal(ctx, i)
 	}
+	i.endCauses()
 	i.Seen.HealError = humanize.Error(err)
 	i.Seen.Gone = Except(i.Nodes, harness.Names(i.Cluster))
 	var probed error

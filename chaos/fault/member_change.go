@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
@@ -28,6 +29,9 @@ func completeChange(ctx context.Context, i *Injection, c *operator.Change, witne
 	// A store may have a smallest size, and the rule of progress judges an add that the heal needs.
 	c.Routine = c.Task == harness.RemoveTask && slices.Equal(i.Nodes, []string{c.Node}) && i.Fault.Kind != Replace
 	err := i.operator().Complete(ctx, c, witnesses)
+	if err == nil && c.Task == harness.AddTask {
+		i.exits().NoteMember(c.Node)
+	}
 
 	if err == nil && c.Task == harness.RemoveTask && c.Tries == 0 { // a new node may join by itself, but none leaves by itself
 		err = fmt.Errorf("the command member at %s failed for %s before the fault", c.Witness, c.Node)
@@ -51,7 +55,10 @@ func sayDissent(f *Findings, c *operator.Change) {
 // awaitAdded waits until an added node is ready. It starts the node again, because some systems end a node that is no member.
 func awaitAdded(ctx context.Context, i *Injection, node string) error {
 	return repeat(ctx, func(ctx context.Context, _ int) error {
-		if err := startIfEnded(ctx, i.Cluster, node); err != nil {
+		if i.exits().Last(ctx, node).Verdict == exits.Crashed { // the run has failed, and the node may never be ready
+			return nil
+		}
+		if err := startIfEnded(ctx, i, node); err != nil {
 			return err
 		}
 

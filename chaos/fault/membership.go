@@ -238,6 +238,7 @@ func (w *wiping) Heal(ctx context.Context, i *Injection) error {
 				err = harness.Expel(ctx, i.Cluster, i.operator().Recorded(), node)
 			}
 			if err == nil {
+				i.exits().NoteMember(node) // the new process has another id
 				err = i.Cluster.Start(ctx, node)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
@@ -134,6 +135,10 @@ func (m *memory) Heal(ctx context.Context, i *Injection) error {
 	err = errors.Join(err, m.Observe(ctx, i)) // the kernel may have killed another node since the last call
 	killed := *i
 	killed.Nodes = slices.DeleteFunc(slices.Clone(i.Nodes), func(node string) bool { return m.during[node].Killed.IsZero() })
+	for _, node := range killed.Nodes {
+		i.exits().NoteSince(i.From, exits.Cause{Kind: exits.NoMemory, Node: node})
+	}
+
 	i.Killed = map[string]harness.Interval{}
 	return errors.Join(err, startEnded(ctx, &killed), each(killed.Nodes, "restart", func(node string) error {
 		down := harness.Interval{From: m.since(i, m.during[node].Killed)}

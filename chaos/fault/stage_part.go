@@ -34,6 +34,7 @@ func (p *part) injectByTrap(ctx context.Context) (*chain.Injection, error) {
 	spared := &chain.Injection{State: chain.Over, Heal: func(context.Context) error { return nil }}
 	err := p.Inject(ctx)
 	if err != nil {
+		p.endCauses()
 		return spared, err
 	}
 
@@ -41,6 +42,7 @@ func (p *part) injectByTrap(ctx context.Context) (*chain.Injection, error) {
 	spared.Calls = p.trap.Disarm()
 	call := p.trap.Sprung()
 	if call.Name == "" {
+		p.endCauses()
 		return spared, nil
 	}
 
@@ -62,7 +64,7 @@ func (p *part) injectByTrap(ctx context.Context) (*chain.Injection, error) {
 func (p *part) answer(ctx context.Context) *chain.Injection {
 	answer := &chain.Injection{
 		Word: p.order.Does, Name: p.Name(), Nodes: p.Nodes, Peers: p.order.Peers, When: p.Place.When,
-		State: p.state(ctx), Cut: p.Effect.Cut, ExcusesExit: p.excusesExit, Heal: p.heal,
+		State: p.state(ctx), Cut: p.Effect.Cut, Restarts: p.Fault.MayRestart(), Heal: p.heal,
 	}
 	if p.Fault.Kind.isLocal() {
 		answer.Bars = p.bars
@@ -76,11 +78,6 @@ func (p *part) answer(ctx context.Context) *chain.Injection {
 		answer.File, answer.Torn = action.stop.result(p.Nodes[0])
 	}
 	return answer
-}
-
-func (p *part) excusesExit(ctx context.Context, node string) bool {
-	disk, isOfDisk := p.action.(*brokenDisk)
-	return p.Fault.MayRestart() && !(isOfDisk && disk.hasCrashedUnhurt(ctx, &p.Injection, node))
 }
 
 func (p *part) state(ctx context.Context) chain.State {

@@ -44,21 +44,13 @@ func (p *part) bars(step chain.Step) bool {
 // asksNode reports whether the lab may need its connection to a node, to inject or to heal a fault.
 func (k Kind) asksNode() bool { return k.setsClock() || k == Failpoint }
 
-// hasLostTarget reports whether the process has ended by itself, as it may after its removal or an error of its disk. The chain judges
-// that exit. It cannot if p is to end the process too, so p then accepts no exit code of a crash without such an error.
+// hasLostTarget reports whether the process has ended by itself, so that the fault can have no evidence. The record of exits has that end.
 func (p *part) hasLostTarget(ctx context.Context) bool {
 	if !p.order.Timed || !p.Fault.Kind.isLocal() {
 		return false
 	}
-	node := p.Nodes[0]
-	process, err := p.Cluster.Probe(ctx, node)
-	if err != nil || process.State != harness.Exited || process.Exit == killedExit {
-		return false
-	}
-
-	breaksDisk := func(other *part) bool { return other.Fault.Kind.setsDisk() && slices.Contains(other.Nodes, node) }
-	isOrderly := process.Exit == 0 || process.Exit == 1
-	return !p.Fault.MayRestart() || isOrderly || slices.ContainsFunc(p.stage.inForce(), breaksDisk)
+	process, err := p.Cluster.Probe(ctx, p.Nodes[0])
+	return err == nil && process.State == harness.Exited && process.Exit != killedExit
 }
 
 // downDuring returns the nodes whose processes have ended, or were in the hands of another fault during a fault of links.

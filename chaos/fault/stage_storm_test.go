@@ -1,12 +1,12 @@
 package fault
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/exits"
 	"raftlab/harness"
 )
 
@@ -66,36 +66,38 @@ func TestOnlyTheLinkOfANodeThatWasDownMayLackItsRule(t *testing.T) {
 	}
 }
 
-type exitedWith struct {
-	harness.Cluster
-	code int
-}
+// watchedDisk is a cluster whose one node is n1.
+type watchedDisk struct{ *oneDisk }
 
-func (c exitedWith) Probe(context.Context, string) (harness.Probe, error) {
-	return harness.Probe{State: harness.Exited, Exit: c.code}, nil
-}
+func (watchedDisk) Nodes() []harness.Node { return []harness.Node{{Name: "n1"}} }
 
-func TestAKillInAStormDoesNotHideThePanicOfItsNode(t *testing.T) {
-	for code, want := range map[int]bool{0: true, 2: false, killedExit: false} {
-		p := inStorm(t, "crash n1", &crash{})
-		p.Cluster = exitedWith{code: code}
+func TestOnlyAFaultThatHasMetACallOfTheDiskExcusesAnExit(t *testing.T) {
+	before := harness.DiskCounters{Held: 1, Failed: 1}
+	for _, c := range []struct {
+		fault string
+		after harness.DiskCounters
+		want  exits.Verdict
+	}{
+		{"disk-slow n1 delay=150ms", harness.DiskCounters{Held: 2}, exits.Crashed},
+		{"disk-slow n1 delay=2s", harness.DiskCounters{Held: 2}, exits.Excused},
+		{"disk-hang n1", before, exits.Crashed},
+		{"disk-error n1", before, exits.Crashed},
+		{"disk-error n1", harness.DiskCounters{Failed: 2}, exits.Excused},
+	} {
+		broken := &brokenDisk{before: disks{"n1": before}}
+		node := &oneDisk{process: running, counters: c.after}
+		p := inStorm(t, c.fault, broken)
+		p.Cluster = watchedDisk{node}
+		silent := func(string) (string, []string) { return "", nil }
+		p.operator().Log.SetExits(exits.NewLog(t.Context(), exits.Config{Cluster: p.Cluster, Zero: time.Now(), LastWords: silent}))
 
-		if got := p.hasLostTarget(t.Context()); got != want {
-			t.Errorf("after the exit code %d, the kill is excused: %v", code, got)
-		}
-	}
-}
+		broken.noteCause(&p.Injection, "n1")
+		node.process = harness.Probe{State: harness.Exited, Exit: 1}
+		p.endCauses()
 
-func TestAnEarlierHangDoesNotLetABriefDelayExcuseACrash(t *testing.T) {
-	segmentationFault := harness.Probe{State: harness.Exited, Exit: 139}
-	afterHang := harness.DiskCounters{HeldMost: int64(3 * time.Second)}
-
-	for delay, want := range map[string]bool{"150ms": false, "2s": true} {
-		p := inStorm(t, "disk-slow n1 delay="+delay, &brokenDisk{before: disks{"n1": afterHang}})
-		p.Cluster = &oneDisk{process: segmentationFault, counters: afterHang}
-
-		if got := p.excusesExit(t.Context(), "n1"); got != want {
-			t.Errorf("with a delay of %s, the crash is excused: %v", delay, got)
+		got := p.exits().Last(t.Context(), "n1").Verdict
+		if got != c.want {
+			t.Errorf("%s with %+v: got %s, want %s", c.fault, c.after, got, c.want)
 		}
 	}
 }

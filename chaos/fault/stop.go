@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/harness"
 )
 
@@ -81,6 +82,7 @@ func (i *Injection) rule(node string, signal syscall.Signal) harness.StopRule {
 func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) (harness.Probe, error) {
 	killer := i.Cluster.(harness.Killer)
 	rule := i.rule(node, signal)
+	defer i.exits().Begin(signalCause(node, rule.Signal))()
 	err := killer.Kill(ctx, node, rule.Signal)
 	if err != nil {
 		return harness.Probe{}, err
@@ -97,6 +99,9 @@ func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) 
 		return p, nil
 	}
 
+	if rule.Signal != syscall.SIGKILL {
+		defer i.exits().Begin(exits.Cause{Kind: exits.Stuck, Node: node, Why: "did not end after its stop signal"})()
+	}
 	uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), ProbeTimeout)
 	defer cancel()
 	refused := killer.Kill(uncancelled, node, syscall.SIGKILL) // fails if the process has just ended

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/panics"
 	"raftlab/harness"
@@ -140,6 +141,7 @@ func replace(ctx context.Context, i *Injection, node string, to harness.Build) (
 	}
 
 	logged := logSizes(ctx, i.Cluster)
+	began := i.exits().Now()
 	if done.ended, err = end(ctx, i, node, i.Fault.signal()); err == nil {
 		err = startWith(ctx, i, node, to)
 	}
@@ -149,6 +151,9 @@ func replace(ctx context.Context, i *Injection, node string, to harness.Build) (
 
 	done.refusal, err = awaitStarted(ctx, i, node, logged)
 	if err == nil && done.refusal != "" {
+		if to == harness.OldBuild {
+			i.exits().NoteSince(began, exits.Cause{Kind: exits.OldBuild, Node: node})
+		}
 		err = goBack(ctx, i, node, to, done.refusal)
 	}
 	if err != nil {

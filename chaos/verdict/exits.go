@@ -1,15 +1,19 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"math"
-	"regexp"
 	"slices"
+	"strings"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/panics"
+	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // diagnosed returns the record without its logs, as package diagnosis needs it.
@@ -25,22 +29,144 @@ func (j *judge) logTexts() map[string]string {
 	return texts
 }
 
-// exits returns Result.Exits.
-func (j *judge) exits() (all []diagnosis.Exit) {
+// judgedExits leaves out the kills with which the lab has halted the run.
+func (r Record) judgedExits() []exits.Judged {
+	return sets.Filter(r.Ends.Judge(), func(e exits.Judged) bool { return r.Halt == nil || e.At < r.Halt.At })
+}
+
+func asDiagnosed(e exits.Judged) diagnosis.Exit {
+	return diagnosis.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At}
+}
+
+// firstExits returns the first exit with this verdict for each node and reason.
+func (j *judge) firstExits(verdict exits.Verdict) (firsts []exits.Judged) {
+	seen := map[[2]string]bool{}
+	for _, e := range sets.Filter(j.ends, func(e exits.Judged) bool { return e.Verdict == verdict }) {
+		key := [2]string{e.Node, asDiagnosed(e).Kind()}
+		if !seen[key] {
+			firsts = append(firsts, e)
+		}
+		seen[key] = true
+	}
+	return firsts
+}
+
+func (j *judge) crashes() []exits.Judged { return j.firstExits(exits.Crashed) }
+
+// lastExit is zero if the record has none of the node.
+func (j *judge) lastExit(node string) exits.Judged {
+	for _, e := range slices.Backward(j.ends) {
+		if e.Node == node {
+			return e
+		}
+	}
+	return exits.Judged{}
+}
+
+// lastLook returns Record.Healed without the dead nodes whose exits are in the record. One that has not crashed is a problem of the lab.
+func (j *judge) lastLook() (h Healed) {
 	if j.Healed == nil {
-		return nil
+		return h
 	}
 
-	logs := j.logTexts()
+	h.Problems = slices.Clone(j.Healed.Problems)
 	for _, n := range j.Healed.Nodes {
+		exit := j.lastExit(n.Node)
+		isRecorded := n.Process.State == harness.Exited && exit.Verdict != "" && exit.Code == n.Process.Exit
+		switch {
+		case !isRecorded:
+			h.Nodes = append(h.Nodes, n)
+		case exit.IsExplained():
+			h.Problems = append(h.Problems, n.Node+" does not run, because the lab failed to start it again")
+		}
+	}
+	return h
+}
+
+// exits returns Result.Exits.
+func (j *judge) exits() (all []diagnosis.Exit) {
+	for _, e := range j.crashes() {
+		all = append(all, asDiagnosed(e))
+	}
+	return append(all, j.unrecordedExits()...)
+}
+
+// unrecordedExits returns the dead nodes that only the last look shows, as in the runs of earlier releases.
+func (j *judge) unrecordedExits() (all []diagnosis.Exit) {
+	logs := j.logTexts()
+	for _, n := range j.lastLook().Nodes {
 		verdict, _ := n.Survived()
 		if verdict == Fail {
 			exit := diagnosis.ExitOf(n.Node, logs[n.Node])
-			exit.Graceful = n.Process.State == harness.Exited && n.Process.Exit == 0
+			exit.Code = n.Process.Exit
+			exit.Graceful = exit.Code == 0
 			all = append(all, exit)
 		}
 	}
 	return all
+}
+
+// checkExits is the check "everything healed".
+func (j *judge) checkExits() Check {
+	c := checkHealed(j.lastLook(), j.unrecordedExits()...)
+	if j.Ends == nil {
+		return c
+	}
+	c.Looked = fmt.Sprintf("processes of %s, %s, and the result of each heal", humanize.Count(len(j.Nodes), "node"), j.countExits())
+
+	var reasons []string
+	for _, e := range j.crashes() {
+		c.Verdict = Fail
+		reasons = append(reasons, e.String())
+	}
+	for _, e := range j.firstExits(exits.Signalled) {
+		c.Verdict = Worst(c.Verdict, Unknown)
+		reasons = append(reasons, e.String())
+	}
+	if j.Ends.Incomplete != "" {
+		c.Verdict = Worst(c.Verdict, Unknown)
+		reasons = append(reasons, "the lab may have missed an exit: "+j.Ends.Incomplete)
+	}
+
+	if c.Reason != "" {
+		reasons = append(reasons, c.Reason)
+	}
+	c.Reason = strings.Join(reasons, "; ")
+	return c
+}
+
+// countExits returns a text such as "5 exits (1 declared, 4 injected)".
+func (j *judge) countExits() string {
+	counts := map[exits.Verdict]int{}
+	for _, e := range j.ends {
+		counts[e.Verdict]++
+	}
+	if len(counts) == 0 {
+		return "no exit"
+	}
+
+	var parts []string
+	for _, verdict := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%d %s", counts[verdict], verdict))
+	}
+	return fmt.Sprintf("%s (%s)", humanize.Count(len(j.ends), "exit"), strings.Join(parts, ", "))
+}
+
+// exitWarnings has one warning for each cause and reason of the exits that the lab has excused, or has had to bring about.
+func (j *judge) exitWarnings() (warnings []string) {
+	seen := map[string]bool{}
+	for _, e := range j.ends {
+		if e.Verdict != exits.Excused && e.Verdict != exits.Killed {
+			continue
+		}
+
+		key := fmt.Sprint(e.Cause.Kind, e.Cause.Why, e.Code, asDiagnosed(e).Kind())
+		if !seen[key] {
+			warnings = append(warnings, e.String())
+		}
+		seen[key] = true
+	}
+	return warnings
 }
 
 // withExits returns the faults, and a crash without an end for each node that has ended by itself. Such a node fails the check "everything
@@ -51,7 +177,7 @@ func (j *judge) withExits() []fault.Record {
 		all = append(all, fault.Record{
 			Fault:   fault.Fault{Kind: fault.Crash},
 			Members: j.Nodes,
-			From:    j.diagnosed().LastAnswer(exit.Node),
+			From:    cmp.Or(exit.At, j.diagnosed().LastAnswer(exit.Node)),
 			To:      math.MaxInt64 / 2,
 			Effect:  fault.Effect{Down: []string{exit.Node}},
 		})
@@ -59,21 +185,16 @@ func (j *judge) withExits() []fault.Record {
 	return all
 }
 
-var diskError = regexp.MustCompile(`(?i)input/output error|I/O error|no space left on device`)
-
-// excusedReport warns of a report that fails no check, because the lab had broken the disk of its node. An assertion cannot name the error
-// of a disk, and one failed thread takes others with it, so this may be the way in which the node stops on purpose.
+// excusedReport warns of a report that fails no check, because the lab had broken the disk of its node, and that no exit stands for.
 func (j *judge) excusedReport() string {
-	if len(j.exits()) > 0 {
+	if len(j.result.Exits) > 0 {
 		return "" // the run fails, and quotes the reason
 	}
 
 	for _, log := range j.NodeLogs {
-		for _, report := range panics.Find(log.text) {
-			if log.Bug == "" && !report.OfGo && !diskError.MatchString(report.Text) {
-				return fmt.Sprintf("%s failed an assertion or panicked; this is a bug unless it stops that way after a fault of its disk: %s",
-					log.Node, diagnosis.ExitOf(log.Node, report.Text).Line)
-			}
+		if log.Bug == "" && log.excused != "" {
+			return fmt.Sprintf("%s failed an assertion or panicked; this is a bug unless it stops that way after a fault of its disk: %s",
+				log.Node, diagnosis.ExitOf(log.Node, log.excused).Line)
 		}
 	}
 	return ""

@@ -1,11 +1,17 @@
 package verdict
 
 import (
+	"os"
+	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/exits"
 	"raftlab/harness"
 )
 
@@ -51,5 +57,56 @@ func TestAnExceptionStandsBesideAFailureAndFailsNoCheck(t *testing.T) {
 	r := leaderlessWithout(t)
 	if !strings.Contains(r.Text(), "n3: KeyError: 'gone'") || verdictOf(r, PanicsCheck).Verdict != Pass {
 		t.Error(r.Text())
+	}
+}
+
+func TestARecordedCrashFailsAlthoughItsNodeRunsAgain(t *testing.T) {
+	r := Record{Healed: &Healed{Nodes: []Survivor{{Node: "n1", Process: harness.Probe{State: harness.Running}}}}}
+	r.Ends = &exits.Record{Exits: []exits.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}}
+
+	got := Judge(t.Context(), r)
+	want := []diagnosis.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}
+	if verdictOf(got, HealedCheck).Verdict != Fail || !slices.Equal(got.Exits, want) {
+		t.Errorf("got %+v and %+v", verdictOf(got, HealedCheck), got.Exits)
+	}
+}
+
+func TestARunThatMayHaveMissedAnExitDoesNotPass(t *testing.T) {
+	r := Record{Healed: &Healed{}, Ends: &exits.Record{Incomplete: "the stream has ended"}}
+	got := verdictOf(Judge(t.Context(), r), HealedCheck)
+	if got.Verdict != Unknown {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAStackFailsUnlessANodeHasEndedWithItOnPurpose(t *testing.T) {
+	const stack = "\ngoroutine 20 [running, synctest bubble 1]:\nmain.work()\n\t/src/main.go:7 +0x5e\n"
+	diskError := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}}}
+
+	for _, c := range []struct {
+		log  string
+		exit exits.Verdict
+		want Verdict
+	}{
+		{"recovered from a nil map" + stack, exits.Injected, Fail},
+		{"recovered from a nil map" + stack + "the disk has stalled\n", exits.Excused, Fail},
+		{"the disk has stalled" + stack, exits.Excused, Pass},
+		{"fatal: sync: input/output error" + stack, "", Pass},
+		{"panic: sync: Input/output error\n" + stack, exits.Excused, Pass},
+		{"panic: index out of range\n" + stack, exits.Excused, Fail},
+		{"panic: isolated\n" + stack, exits.Declared, Pass},
+	} {
+		dir := t.TempDir()
+		err := os.CopyFS(dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(c.log)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		end := exits.Judged{Exit: exits.Exit{Node: "n1"}, Verdict: c.exit}
+		end.Line, end.Reports = diagnosis.LastWords(c.log)
+		got := checkPanics(readNodeLogs(dir, []string{"n1"}, nil, diskError, end), "")
+		if got.Verdict != c.want {
+			t.Errorf("%q, %s: got %+v", c.log, c.exit, got)
+		}
 	}
 }

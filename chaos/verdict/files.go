@@ -3,6 +3,7 @@ package verdict
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -19,6 +20,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/panics"
 	"raftlab/chaos/internal/records"
@@ -37,10 +39,11 @@ type NodeLog struct {
 
 	text    string
 	reports bugReports
+	excused string        // the first report that a disk error excuses, and that is not the last words of an exit
 	bugAt   time.Duration // when the node wrote the line Bug; zero if unknown
 }
 
-func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fault.Record) (logs []NodeLog) {
+func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fault.Record, ends ...exits.Judged) (logs []NodeLog) {
 	for _, node := range nodes {
 		text, err := harness.ReadFile(dir, filepath.Join("nodes", node, "log"))
 		for at := range min(before[node], len(text)) {
@@ -49,28 +52,67 @@ func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fa
 
 		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err), text: string(text)}
 		reports := panics.Find(string(withoutRefusals(text, node, faults)))
-		if hadDiskErrors(node, faults) { // excusedReport warns of the others
-			reports = sets.Filter(reports, func(r panics.Report) bool { return r.OfGo })
-		}
+		reports = withoutLastWords(reports, node, ends)
+		reports, log.excused = withoutEchoes(reports, dir, node, faults)
 		if len(reports) > 0 {
 			log.Bug = mask.Plain(quoted(reports[0].Text))
 			log.reports = firstOfEachKind(reports)
-			log.bugAt = writtenAt(dir, node, strings.TrimSpace(mask.Plain(quoted(reports[0].First))))
+			log.bugAt = writtenAt(dir, node, reports[0])
 		}
 		logs = append(logs, log)
 	}
 	return logs
 }
 
-func hadDiskErrors(node string, faults []fault.Record) bool {
-	return slices.ContainsFunc(fault.Injections(faults...), func(f fault.Record) bool {
+// withoutLastWords leaves out the reports with which a node has ended on purpose. Those of a declared exit are no bugs. The warning of an
+// excused exit stands for the stack that its logger has added, and for an abort after a disk error.
+func withoutLastWords(reports []panics.Report, node string, ends []exits.Judged) []panics.Report {
+	for _, e := range sets.Filter(ends, func(e exits.Judged) bool { return e.Node == node && e.IsAllowed() }) {
+		isOfDisk := e.Cause.Kind == exits.DiskError || e.Cause.Kind == exits.NoRoom
+		for _, first := range e.Reports {
+			i := slices.IndexFunc(reports, func(r panics.Report) bool { return mask.Plain(r.First) == first })
+			if i < 0 {
+				continue
+			}
+
+			isDeliberate := e.Verdict == exits.Declared || reports[i].IsStack() || isOfDisk && !reports[i].OfGo
+			if isDeliberate {
+				reports = slices.Delete(reports, i, i+1)
+			}
+		}
+	}
+	return reports
+}
+
+// withoutEchoes leaves out the reports that may follow from an earlier disk error, and returns the first of them. Outside of Go, an
+// assertion cannot name that error, and one failed thread takes others with it.
+func withoutEchoes(reports []panics.Report, dir, node string, faults []fault.Record) (left []panics.Report, echo string) {
+	faults = fault.Injections(faults...)
+	first := slices.IndexFunc(faults, func(f fault.Record) bool {
 		wasSpared := f.IsPart() && f.Evidence.Outcome == fault.Unmet // its disk has refused no call
 		return stopsFor[f.Fault.Kind] != nil && slices.Contains(f.Nodes, node) && !wasSpared
 	})
+	if first < 0 {
+		return reports, ""
+	}
+
+	isEarlier := func(r panics.Report) bool {
+		at := writtenAt(dir, node, r)
+		return 0 < at && at < faults[first].From
+	}
+	for _, r := range reports {
+		if r.OfGo || echo == "" && isEarlier(r) {
+			left = append(left, r)
+		} else {
+			echo = cmp.Or(echo, r.Text)
+		}
+	}
+	return left, echo
 }
 
-// writtenAt returns the time of the first line with this text since the start of the load, if the lab has recorded it.
-func writtenAt(dir, node, text string) time.Duration {
+// writtenAt returns the time of the first line of such a report since the start of the load, if the lab has recorded it.
+func writtenAt(dir, node string, r panics.Report) time.Duration {
+	text := strings.TrimSpace(mask.Plain(quoted(r.First)))
 	for _, line := range records.TimedLog(dir, node, time.Time{}) {
 		if line.At > 0 && strings.Contains(line.Text, text) {
 			return line.At
@@ -79,15 +121,21 @@ func writtenAt(dir, node, text string) time.Duration {
 	return 0
 }
 
+// The texts of EIO and ENOSPC. Go begins them in lower case, glibc does not, and musl and SQLite say "I/O error".
+const (
+	ioError = `(?i:input/output error|I/O error|\bEIO\b)`
+	noSpace = `(?i:no space left on device|disk is full|\bENOSPC\b)`
+)
+
 // stopsFor matches, for each fault that lets a disk return an error, a panic of Go that names this error, up to the beginning of its stack.
 var stopsFor = map[fault.Kind]*regexp.Regexp{
-	fault.DiskError:  panicWith("input/output error"),
-	fault.DiskFull:   panicWith("no space left on device"),
-	fault.DiskFilled: panicWith("no space left on device"),
+	fault.DiskError:  panicWith(ioError),
+	fault.DiskFull:   panicWith(noSpace),
+	fault.DiskFilled: panicWith(noSpace),
 }
 
 // stopForOneCall has both errors that the action fail can return.
-var stopForOneCall = panicWith("(?:input/output error|no space left on device)")
+var stopForOneCall = panicWith("(?:" + ioError + "|" + noSpace + ")")
 
 func stopFor(f fault.Record) *regexp.Regexp {
 	if f.Place.Word == chain.Fail {
@@ -97,15 +145,18 @@ func stopFor(f fault.Record) *regexp.Regexp {
 }
 
 // The method Panic of the logger zap writes the error only into its entry, and then panics with the bare message. Before the process ends,
-// a few more entries can follow: executeJob in etcd's pkg/schedule recovers, logs the panic, and panics again.
+// a few more entries can follow: executeJob in etcd's pkg/schedule recovers, logs the panic, and panics again. The level "fatal" of
+// other loggers prints the error and a stack, without a panic.
 func panicWith(text string) *regexp.Regexp {
 	logged := `(?P<entry>\{"level":"panic".*` + text + `.*\n)(\{.*\n){0,4}panic: (?P<message>.*)`
-	return regexp.MustCompile(`(?m)^(panic: .*` + text + `.*|` + logged + `)\n(\t.*\n|\n)*(goroutine \d+ \[running\])?`)
+	panicked := `^(panic: .*` + text + `.*|` + logged + `)\n(\t.*\n|\n)*(` + panics.Stack + `)?`
+	fatal := text + `.*\n*.*` + panics.Stack
+	return regexp.MustCompile(`(?m)` + panicked + `|` + fatal)
 }
 
 // withoutStops removes the matches of panicWith, except those whose panic has another message than the entry with the error.
 func withoutStops(log []byte, stop *regexp.Regexp) []byte {
-	if !bytes.Contains(log, []byte("panic: ")) { // each match has this text, and package regexp is slow
+	if !bytes.Contains(log, []byte("panic: ")) && !bytes.Contains(log, []byte("[running")) { // each match has one of these, and package regexp is slow
 		return log
 	}
 

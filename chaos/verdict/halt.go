@@ -23,7 +23,10 @@ func (j *judge) dropAfterHalt() {
 		if c.Name == checklist.Availability { // its waits end at the halt
 			return c.Verdict != Fail
 		}
-		return !c.Is(Safety) || slices.Contains([]string{HealedCheck, CopiesCheck, "load"}, c.Name)
+		if c.Name == HealedCheck {
+			return len(j.crashes()) == 0
+		}
+		return !c.Is(Safety) || slices.Contains([]string{CopiesCheck, "load"}, c.Name)
 	}
 	j.result.Checks = slices.DeleteFunc(j.result.Checks, needsNodes)
 }

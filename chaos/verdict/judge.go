@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
@@ -33,15 +34,18 @@ const ServerErrorsCheck = checklist.ServerErrors
 type judge struct {
 	Record
 	healed Verdict // of the check "everything healed"; empty if the run ended before this check
+	ends   []exits.Judged
 	result Result
 }
 
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished
 // checks of the history are UNKNOWN. Judge sets the fields of Summary that follow from the record.
 func Judge(ctx context.Context, r Record) Result {
-	r.Observed.Findings = withoutExplained(r.Observed.Findings, r.Faults)
+	var lateVotes []string
+	r.Observed.Findings, lateVotes = r.withoutLateVotes(withoutExplained(r.Observed.Findings, r.Faults))
 	hidden := r.NoMonitor != "" && !r.Observed.Inferred
 	j := &judge{Record: r.withoutInferred(), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
+	j.ends = r.judgedExits()
 	s := &j.result
 	s.BesideCluster = r.Beside
 	s.Exits = j.exits()
@@ -64,6 +68,7 @@ func Judge(ctx context.Context, r Record) Result {
 			j.checkApplication()
 		} else {
 			j.checkAll(ctx)
+			s.Warnings = slices.Concat(j.exitWarnings(), lateVotes, s.Warnings)
 		}
 		j.dropAfterHalt()
 		j.excuseOverload()
@@ -119,7 +124,7 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.History.Operations = ops
 
 	if j.Healed != nil { // the excuses of the other checks depend on this verdict
-		j.healed = guarded(HealedCheck, func() Check { return j.excused(checklist.Remains, always, checkHealed(*j.Healed)) }).Verdict
+		j.healed = guarded(HealedCheck, func() Check { return j.excused(checklist.Remains, always, j.checkExits()) }).Verdict
 	}
 
 	for _, checker := range j.Workload.Checkers {
@@ -251,8 +256,8 @@ func (j *judge) settled() {
 		})
 	}
 
-	if j.Healed != nil {
-		j.addExcusable(HealedCheck, always, func() Check { return checkHealed(*j.Healed, j.result.Exits...) })
+	if j.Healed != nil || len(j.crashes()) > 0 {
+		j.addExcusable(HealedCheck, always, j.checkExits)
 	}
 	if c := j.Converged; c != nil {
 		j.addExcusable(checklist.Converged, c.Interval, func() Check { return j.unlessUnreadable(checkConverged(*c)) })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/operator"
@@ -62,6 +63,8 @@ type Record struct {
 
 	// Commands is empty in runs of b8737008 and earlier.
 	Commands operator.Record `json:"commands,omitzero"`
+	// Ends has the exits of the nodes. It is nil for an application, and in runs of 4b77d795 and earlier.
+	Ends *exits.Record `json:"exits,omitempty"`
 	// Audits has the times in which the audit chose the nodes and the operations of the clients.
 	Audits []harness.Interval `json:"audits,omitempty"`
 	// Usage has what each node held before the first fault, and then at each audit.
@@ -206,7 +209,7 @@ func (r *Record) ReadFiles(dir string) {
 		r.Changed = HistoryChanged(dir, r.Digest)
 	}
 
-	r.NodeLogs = readNodeLogs(dir, r.Logged, r.LoggedBefore, r.Faults)
+	r.NodeLogs = readNodeLogs(dir, r.Logged, r.LoggedBefore, r.Faults, r.Ends.Judge()...)
 	r.samples, _ = harness.ReadSamples(dir) // the report names a damaged file
 	r.Asserted = readAssertions(filepath.Clean(dir))
 }

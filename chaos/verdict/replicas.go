@@ -106,7 +106,6 @@ func explains(f fault.Record, found harness.Finding) bool {
 	}
 
 	losesFiles := impact.Forgets || kind == fault.BitFlip || kind == fault.Wipe
-	delaysWrites := slices.Contains([]fault.Kind{fault.DiskHang, fault.DiskSlow, fault.DiskError, fault.DiskFull, fault.DiskFilled, fault.Failpoint}, kind)
 	mayRestoreBackup := kind == fault.Command
-	return (leaves || losesFiles || delaysWrites || mayRestoreBackup) && lastedUntil(found.Since)
+	return (leaves || losesFiles || mayRestoreBackup) && lastedUntil(found.Since)
 }

@@ -1,8 +1,8 @@
 package containers
 
 import (
-	"regexp"
 	"context"
+	"regexp"
 	"sync"
 	"time"
 )

@@ -64,7 +64,7 @@ func TestARemovedNodeMayExitWhenItIsAMemberAgain(t *testing.T) {
 }
 
 func TestANodeThatStopsAfterADiskErrorIsRestarted(t *testing.T) {
-	requireEachFault(t, "log.Fatal(err)", "log.Print(err); select {}", chaos.ExitPass, "",
+	requireEachFault(t, "log.Fatal(err)", "log.Print(err); select {}", chaos.ExitPass, "the lab had to kill",
 		"disk-error follower", "chain all plan=cut:b,write:leader,fail:b@catch-up-1")
 }
 

@@ -249,9 +249,7 @@ func (c *Chain) catchUp(ctx context.Context) bool {
 	}
 
 	c.awaitCommands(ctx)
-	running := c.requireRunning(ctx, c.Nodes)
-	c.members.mayEnd = nil
-	return running
+	return c.requireRunning(ctx, c.Nodes)
 }
 
 // leadersAfterHeal limits how often catchUp begins again, because a status may never show one leader for all nodes.
@@ -289,7 +287,9 @@ func (c *Chain) Heal(ctx context.Context) error {
 	if c.members.changed() && !c.members.refused {
 		c.fail(c.tryToRestore(ctx, restoreMax))
 	}
-	c.reviveExcused(ctx)
+	for _, node := range c.Nodes {
+		c.revive(ctx, node)
+	}
 	return c.err
 }
 

@@ -86,7 +86,6 @@ func (c *Chain) announce(task harness.Task, at, node string) *command {
 	}
 	if task == harness.RemoveTask {
 		m.expelled = with(m.expelled, node)
-		m.mayEnd = with(m.mayEnd, node)
 	}
 	return cmd
 }

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"syscall"
 	"time"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
@@ -35,7 +35,6 @@ type members struct {
 	changes   map[string]standing // of the other nodes that may be no voters
 	commands  []*command          // whose effect is not settled, the oldest first
 
-	mayEnd   []string // some stores end a node that is no member, or that applies its removal late
 	expelled []string // a leader was asked to remove them
 	refused  bool     // the store did not let the chain restore the members
 
@@ -145,36 +144,6 @@ func (c *Chain) auditChange(ctx context.Context, cmd *command) {
 	}
 }
 
-// mayHaveEnded reports whether a change of the members or an earlier disk error excuses an exit of the node.
-func (c *Chain) mayHaveEnded(ctx context.Context, node string) bool {
-	if !slices.Contains(c.members.mayEnd, node) {
-		return c.hasExcusedExit(ctx, node)
-	}
-
-	process, err := c.Cluster.Probe(ctx, node)
-	return err != nil || !slices.Contains(crashSignals, syscall.Signal(process.Exit-128))
-}
-
-// crashSignals lacks SIGABRT, with which a program may end on purpose. The check of the logs finds a failed assertion.
-var crashSignals = []syscall.Signal{syscall.SIGSEGV, syscall.SIGILL, syscall.SIGFPE}
-
-func (c *Chain) hasExcusedExit(ctx context.Context, node string) bool {
-	if !c.Operator.Log.MayExit(node) {
-		return false
-	}
-	process, err := c.Cluster.Probe(ctx, node)
-	return err == nil && c.Operator.Log.ExcusesExit(node, process)
-}
-
-// reviveExcused starts the nodes that have exited although they are members again.
-func (c *Chain) reviveExcused(ctx context.Context) {
-	for _, node := range c.Nodes {
-		if c.hasExcusedExit(ctx, node) {
-			c.revive(ctx, node)
-		}
-	}
-}
-
 // hasJoined reports whether a learner has heard of a leader. The command learner of some stores succeeds for any node, but adds none.
 func (c *Chain) hasJoined(ctx context.Context, node string) bool {
 	knowsTerm := func() bool { return c.lastStatus(ctx, node).Term >= c.latest[c.leader].Term }
@@ -219,7 +188,7 @@ func (c *Chain) addNode(ctx context.Context) (string, error) {
 
 	c.Nodes = with(c.Nodes, node.Name)
 	c.members.changes[node.Name] = inDoubt
-	c.members.mayEnd = with(c.members.mayEnd, node.Name)
+	c.exits().NoteNewcomer(node.Name)
 	if c.gate != nil {
 		c.gate.admit(node.Name)
 	}
@@ -232,6 +201,8 @@ func (c *Chain) dropNode(ctx context.Context, node string) error {
 	defer cancel()
 	c.Nodes = without(c.Nodes, node)
 	delete(c.members.changes, node)
+
+	defer c.exits().Begin(exits.Cause{Kind: exits.Kill, Node: node})()
 	return c.Cluster.(harness.ResizableCluster).Drop(ctx, node)
 }
 
@@ -335,6 +306,9 @@ func (c *Chain) restore(ctx context.Context, task harness.Task, node string, lim
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := sender.Complete(limited, &change, nil)
+	if err == nil && task == harness.AddTask {
+		c.exits().NoteMember(node)
+	}
 
 	switch {
 	case err == nil:

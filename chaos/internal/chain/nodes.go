@@ -3,8 +3,8 @@ package chain
 import (
 	"context"
 	"fmt"
-	"slices"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -41,11 +41,13 @@ func (c *Chain) healthy(ctx context.Context) []string {
 // running returns those of the nodes that have neither ended nor are paused.
 func (c *Chain) running(ctx context.Context, nodes []string) []string {
 	return sets.Filter(without(nodes, c.nodesIn(Ended, Paused)...), func(node string) bool {
-		return !c.mayHaveEnded(ctx, node) || !c.ended(ctx, node)
+		return !c.exits().Last(ctx, node).IsAllowed() || !c.ended(ctx, node)
 	})
 }
 
-// requireRunning ends the chain if a node has ended by itself. A restart would hide this from the checks.
+func (c *Chain) exits() *exits.Log { return c.Operator.Log.Exits() }
+
+// requireRunning ends the chain if a node has crashed. After any other exit, the node starts again, at once or when its cause is over.
 func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 	for _, node := range without(nodes, c.killed()...) {
 		if !c.ended(ctx, node) {
@@ -54,16 +56,19 @@ func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 		if c.isHalted() {
 			return false
 		}
-		causes := sets.Filter(hitting(c.inForce, []string{node}), func(f *Injection) bool { return f.ExcusesExit != nil && f.ExcusesExit(ctx, node) })
+
+		exit := c.exits().Last(ctx, node)
+		holders := sets.Filter(hitting(c.inForce, []string{node}), func(f *Injection) bool { return f.Restarts })
+		awaitsAdd := exit.Cause.IsOfMembership() && !c.members.isListed(node)
 
 		switch {
-		case len(causes) > 0:
-			causes[0].State = Ended
-		case !c.mayHaveEnded(ctx, node):
+		case !exit.IsExplained():
 			_, isChanged := c.members.changes[node]
 			c.members.refused = c.members.refused || isChanged // to add it again, Heal would start it
 			c.fail(fmt.Errorf("%s has ended by itself", node))
-		case c.members.isListed(node), !slices.Contains(c.members.mayEnd, node):
+		case len(holders) > 0:
+			holders[0].State = Ended
+		case !awaitsAdd:
 			c.revive(ctx, node)
 		}
 	}
@@ -76,16 +81,17 @@ func (c *Chain) isHalted() bool {
 	return ok && exact.Broken() != nil
 }
 
-// revive starts a node if it has ended, as some do after their removal.
+// revive starts a node if it has ended, unless it has crashed.
 func (c *Chain) revive(ctx context.Context, node string) {
 	ctx, cancel := uninterrupted(ctx)
 	defer cancel()
 
 	c.start(ctx, []string{node})
-	if !c.ended(ctx, node) {
+	if !c.ended(ctx, node) || !c.exits().Last(ctx, node).IsExplained() {
 		return
 	}
-	c.Operator.Log.NoteStart(node)
+
+	defer c.exits().NoteStart(ctx, node)()
 	err := c.Cluster.Start(ctx, node)
 	if err != nil {
 		c.fail(fmt.Errorf("start %s: %w", node, err))

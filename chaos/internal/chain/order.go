@@ -37,8 +37,8 @@ type Injection struct {
 	Peers []string // as in the Order
 	State State
 	Cut   []harness.Link
-	// ExcusesExit reports whether a correct node may have ended under the fault. It may be nil.
-	ExcusesExit func(ctx context.Context, node string) bool
+	// Restarts is true if the heal starts a node that has ended.
+	Restarts bool
 	// Outlasts is true if the fault holds for the next process of its node too.
 	Outlasts bool
 	// Bars reports whether the fault of a step cannot begin at the same node. It is nil unless this fault is local: see Config.IsLocal.

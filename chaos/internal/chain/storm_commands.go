@@ -37,7 +37,7 @@ func (s *storm) giveCommand(ctx context.Context, step Step, node string) bool {
 	}
 
 	mayHaveLeft := step.Does != Remove && step.Does != Transfer && len(hitting(s.local(), []string{node})) == 0
-	if mayHaveLeft && !s.isBusy(node) && s.mayHaveEnded(ctx, node) {
+	if mayHaveLeft && !s.isBusy(node) {
 		s.revive(ctx, node)
 	}
 

@@ -30,10 +30,10 @@ func (r Run) LastAnswer(node string) (at time.Duration) {
 	return at
 }
 
-// lastSample returns when the lab has last seen a node run, or zero.
-func (r Run) lastSample(node string) time.Duration {
+// lastSample returns when the lab has last seen a node run before a time, or zero.
+func (r Run) lastSample(node string, before time.Duration) time.Duration {
 	for _, s := range slices.Backward(slices.Concat(r.Samples[node], r.Inferred[node])) {
-		if s.Status != nil {
+		if s.Status != nil && s.At <= before {
 			return s.At
 		}
 	}
@@ -66,7 +66,7 @@ func (c *incident) failedRestart(seen time.Duration) (event, bool) {
 
 	for _, e := range c.events {
 		ranUntilThen := e.overlaps(from, seen+time.Second) && (len(unanswered) == 0 || unanswered[0].At+sampleLag >= e.From)
-		if e.clues.has(restarted) && slices.Contains(e.nodes, c.Exit.Node) && ranUntilThen && e.To != never {
+		if e.clues.has(restarted) && slices.Contains(e.nodes, c.Exit.Node) && ranUntilThen && e.To != never && e.From <= cmp.Or(c.Exit.At, never) {
 			return e, true
 		}
 	}
@@ -76,15 +76,17 @@ func (c *incident) failedRestart(seen time.Duration) (event, bool) {
 // describeExit does not ask the history, because a follower may have no operation at all.
 func (c *incident) describeExit() {
 	node := c.Exit.Node
-	sampled := c.lastSample(node)
+	sampled := c.lastSample(node, cmp.Or(c.Exit.At, never))
 	reason := c.reasonInLog(sampled)
-	restart, failed := c.failedRestart(cmp.Or(sampled, reason.At, never))
+	restart, failed := c.failedRestart(cmp.Or(sampled, c.Exit.At, reason.At, never))
 
 	c.title = node + " ended by itself"
 	switch {
 	case failed:
 		c.title = node + " does not restart"
-		c.prove(max(restart.To, reason.At), node, "%s ends by itself", node)
+		c.prove(max(restart.To, cmp.Or(c.Exit.At, reason.At)), node, "%s ends by itself", node)
+	case c.Exit.At > 0:
+		c.prove(c.Exit.At, node, "%s ends by itself", node)
 	case sampled > 0 && reason.At > 0:
 		c.prove(reason.At, node, "%s ends by itself", node)
 	case sampled > 0:

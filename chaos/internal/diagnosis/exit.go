@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"raftlab/chaos/internal/panics"
@@ -19,6 +20,9 @@ type Exit struct {
 	Line string `json:"line,omitempty"` // its assertion, panic or exception, or else the last message in its log
 	// Graceful means the exit code 0. The last message is then seldom the reason.
 	Graceful bool `json:"graceful,omitempty"`
+	Code     int  `json:"code,omitempty"`
+	// At is zero in runs of 4b77d795 and earlier, which recorded no exits.
+	At time.Duration `json:"at_ns,omitempty"`
 }
 
 // fatal matches a line that says less: the level of a logger, or a signal.
@@ -26,8 +30,7 @@ var fatal = regexp.MustCompile(`^F\d{4} \d|\b(FATAL|PANIC)\b|(?i:level\W{1,3}(fa
 
 // ExitOf returns the exit of a node with this log.
 func ExitOf(node, log string) Exit {
-	lines := lastProcess(linesOf(log))
-	reason := cmp.Or(lastMatch(lines, panics.GivesUp), newException(lines), lastMatch(lines, fatal), lastMessage(lines))
+	reason := reasonIn(lastProcess(linesOf(log)))
 	return Exit{Node: node, Line: quote(reason)}
 }
 

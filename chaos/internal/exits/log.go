@@ -68,7 +68,7 @@ func (l *Log) Now() time.Duration {
 	return time.Since(l.config.Zero)
 }
 
-// Begin notes a cause from now on, or from c.From if that is set. It lasts until the first call of `end`.
+// Begin notes a cause from now on. It lasts until the first call of `end`.
 func (l *Log) Begin(c Cause) (end func()) { return l.BeginIf(c, nil) }
 
 // BeginIf is like Begin for a cause that needs evidence. The log asks `meets` when the process or the cause ends.
@@ -77,16 +77,28 @@ func (l *Log) BeginIf(c Cause, meets func(context.Context) bool) (end func()) {
 		return func() {}
 	}
 
-	c.From = cmp.Or(c.From, l.Now())
+	c.From = l.Now()
 	defer l.lock()()
 	n := l.add(c, meets)
 
 	return func() {
 		defer l.lock()()
+		l.collect(context.Background()) // a backend may date an exit only when it is asked
 		n.To = min(n.To, l.Now())
 		n.decide()
 		l.judged = nil
 	}
+}
+
+// NoteSince notes a cause that ends now, and whose evidence has come only now.
+func (l *Log) NoteSince(from time.Duration, c Cause) {
+	if l == nil {
+		return
+	}
+
+	c.From = from
+	defer l.lock()()
+	l.add(c, nil).To = l.Now()
 }
 
 func (l *Log) add(c Cause, meets func(context.Context) bool) *noted {
@@ -109,7 +121,9 @@ func (n *noted) decide() {
 }
 
 // NoteRemoval precedes each command that removes a node. All tries until NoteMember are one cause.
-func (l *Log) NoteRemoval(node string) { l.noteOutside(Cause{Kind: Removal, Node: node, From: l.Now()}) }
+func (l *Log) NoteRemoval(node string) {
+	l.noteOutside(Cause{Kind: Removal, Node: node, From: l.Now()})
+}
 
 // NoteNewcomer follows the first start of a node that has yet to join.
 func (l *Log) NoteNewcomer(node string) { l.noteOutside(Cause{Kind: Joining, Node: node}) }

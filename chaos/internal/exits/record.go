@@ -84,8 +84,10 @@ type Judged struct {
 // IsAllowed reports whether the node has ended by itself, as a correct one may. An operator would start it again.
 func (j Judged) IsAllowed() bool { return j.Verdict == Excused || j.Verdict == Declared }
 
-// IsUnexplained reports whether the exit keeps the run from passing.
-func (j Judged) IsUnexplained() bool { return j.Verdict == Crashed || j.Verdict == Signalled }
+// IsExplained reports whether the run can pass despite the exit.
+func (j Judged) IsExplained() bool {
+	return j.IsAllowed() || j.Verdict == Injected || j.Verdict == Killed
+}
 
 // String says what has happened, with the last words.
 func (j Judged) String() string {
@@ -97,7 +99,7 @@ func (j Judged) String() string {
 	case j.Verdict == Declared:
 		return fmt.Sprintf("%s has exited as declared, with code %d", j.Node, j.Code) + j.quote("; its last line: ")
 	case j.Verdict == Signalled:
-		return fmt.Sprintf("a signal (%v) ended %s, although the lab sent none; the kernel sends SIGKILL if memory runs out", j.signal(), j.Node)
+		return fmt.Sprintf("%s was ended by a signal (%v) that the lab did not send; the kernel sends SIGKILL if memory runs out", j.Node, j.signal())
 	case j.Loops:
 		return fmt.Sprintf("%s ended by itself in a crash loop, with exit code %d", j.Node, j.Code) + j.quote(", after it logged: ")
 	}

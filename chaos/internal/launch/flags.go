@@ -133,6 +133,8 @@ func (f *Flags) registerLimits(s *pflag.FlagSet) {
 	s.StringVar(&f.Promised, "promised", "",
 		"where an outage is a FAIL and no warning, although plain Raft need not serve: "+
 			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, none, or types of faults")
+	s.StringVar(&f.Exits, "exits", "",
+		"a regular expression, the `pattern` of the last line of a node that exits on purpose; the lab starts it again, and does not warn")
 	s.BoolVar(&f.KeepGoing, "keep-going", false,
 		"do not end the run of a cluster early when it has failed; implied in a hunt with known findings, or without the promise availability")
 	s.DurationVar(&f.Bounds.Leader, "leader-within", 0,

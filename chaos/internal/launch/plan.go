@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/promise"
@@ -114,6 +115,9 @@ func (p *Plan) checkPromises() error {
 	}
 	if _, err := liveness.Parse(p.Promised); err != nil {
 		return usage("--promised: %w", err)
+	}
+	if _, err := exits.Compile(p.Exits); err != nil {
+		return usage("--exits: %w", err)
 	}
 
 	for word := range strings.FieldsSeq(strings.ReplaceAll(p.Promised, ",", " ")) {

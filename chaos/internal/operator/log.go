@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -13,17 +14,27 @@ import (
 
 // Log collects the Record of a run. It is safe for concurrent use.
 type Log struct {
-	zero time.Time
+	zero  time.Time
+	exits *exits.Log
 
-	mu      sync.Mutex
-	record  Record
-	removed map[string]time.Duration // by node: when its removal was last asked for
-	hurt    map[string]harness.Probe // by node: the process that has outlived an error of its disk
+	mu     sync.Mutex
+	record Record
 }
 
 // NewLog takes the zero point of the history.
 func NewLog(zero time.Time) *Log {
-	return &Log{zero: zero, removed: map[string]time.Duration{}, hurt: map[string]harness.Probe{}}
+	return &Log{zero: zero}
+}
+
+// SetExits precedes the first command, because a removal is a cause of exits.
+func (l *Log) SetExits(log *exits.Log) { l.exits = log }
+
+// Exits returns the exits of the same run. Both logs may be nil.
+func (l *Log) Exits() *exits.Log {
+	if l == nil {
+		return nil
+	}
+	return l.exits
 }
 
 // Record includes the commands that still run, with an unknown outcome. The log may be nil.
@@ -52,11 +63,11 @@ func (l *Log) call(c Command, send func() error) (position int, err error) {
 	c.Outcome = linearizability.Unknown
 	position = len(l.record.Commands)
 	l.record.Commands = append(l.record.Commands, c)
-	if c.Name == harness.RemoveTask {
-		l.removed[c.Other] = c.From
-	}
 	l.mu.Unlock()
 
+	if c.Name == harness.RemoveTask {
+		l.exits.NoteRemoval(c.Other)
+	}
 	err = send()
 	_, refused := errors.AsType[refusal](err)
 	l.update(position, func(c *Command) {

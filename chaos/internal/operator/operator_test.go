@@ -139,31 +139,3 @@ func TestAnAuditRecordsADissentingFollowerUnlessItIsBehind(t *testing.T) {
 		})
 	}
 }
-
-func TestARemovalExcusesNoCrashAndNoOtherNode(t *testing.T) {
-	operate(t, func(ctx context.Context, _ *store, o Operator) {
-		err := o.Send(ctx, Request{Name: harness.RemoveTask, At: "n1", Other: "n3"})
-		excuses := func(node string, code int) bool {
-			return o.Log.ExcusesExit(node, harness.Probe{State: harness.Exited, Exit: code})
-		}
-		if err != nil || !excuses("n3", 0) || excuses("n3", 134) || excuses("n2", 0) {
-			t.Errorf("want only the exit of n3 with the code 0 excused (%v)", err)
-		}
-	})
-}
-
-func TestADiskErrorExcusesOnlyAnOrderlyExitOfItsOwnProcess(t *testing.T) {
-	log := NewLog(time.Now())
-	excuses := func(code int) bool { return log.ExcusesExit("n1", harness.Probe{State: harness.Exited, Exit: code}) }
-
-	log.NoteDiskError("n1", harness.Probe{State: harness.Running, PID: 1})
-	log.ExcusesExit("n1", harness.Probe{State: harness.Running, PID: 1})
-	if !excuses(1) || excuses(139) {
-		t.Error("want the exit code 1 excused, and no segmentation fault")
-	}
-
-	log.ExcusesExit("n1", harness.Probe{State: harness.Running, PID: 2})
-	if excuses(1) {
-		t.Error("the exit of the next process is excused")
-	}
-}

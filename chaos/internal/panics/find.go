@@ -105,3 +105,6 @@ func (r Report) isExcused(below []string) bool {
 	exits := strings.Contains(r.First, `Exception in thread "main" `)
 	return !defect.MatchString(errors) && (exits || expected.MatchString(errors))
 }
+
+// IsStack reports whether the report is only the stack of a goroutine, which a logger may print for any reason.
+func (r Report) IsStack() bool { return r.OfGo && strings.HasPrefix(r.Message, "goroutine ") }

@@ -34,11 +34,15 @@ func row(word, pattern string, traits trait) phrase {
 
 func (p phrase) is(t trait) bool { return p.traits&t != 0 }
 
+// Stack is the pattern for the first line of a goroutine's own stack. Notes can follow the state, such as "locked to thread" or
+// "synctest bubble 1" (goroutineheader in Go's runtime/traceback.go).
+const Stack = `goroutine \d+ (?:gp=[^\[\n]*)?\[running[^\]\n]*\]`
+
 var list = []phrase{
 	row("panic", `panic: |panic serving |"panic":|\bpanic=`, ofGo),
 	row("fatal error: ", `fatal error: `, ofGo),
 	row("DATA RACE", `WARNING: DATA RACE`, ofGo),
-	row("[running]", `goroutine \d+ \[running\]`, ofGo),
+	row("[running", Stack, ofGo),
 	row("", `(^|\s)(panic|fatal error): `, givesUp|ambiguous),
 
 	// The lab does not know that it tests raftd if a client program executes the operations.

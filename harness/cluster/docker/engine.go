@@ -90,6 +90,7 @@ type engine struct {
 	spared   sync.Map                  // its keys are of the type sparedFile
 	moving   sync.Mutex                // held while Displace chooses addresses
 	podman   atomic.Pointer[bool]      // see isPodman
+	exits    atomic.Pointer[exitWatch] // nil before the first call of TakeExits
 	closed   atomic.Bool
 }
 
@@ -119,8 +120,8 @@ func (e *engine) binding() network.PortBinding {
 func (e *engine) close() error {
 	watch := e.exits.Load()
 	if watch != nil {
- watch.stop()
-}
+		watch.stop()
+	}
 
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/internal/containers"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 )
 

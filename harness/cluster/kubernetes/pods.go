@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/containers"
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
+	"raftlab/internal/containers"
 )
 
 // pod is the part of a Pod that the lab reads.
@@ -75,7 +75,7 @@ type containerStatus struct {
 			Started time.Time `json:"startedAt"`
 		} `json:"running"`
 		Terminated *termination `json:"terminated"`
-		Waiting *struct {
+		Waiting    *struct {
 			Reason  string `json:"reason"`
 			Message string `json:"message"`
 		} `json:"waiting"`
@@ -145,11 +145,11 @@ type watch struct {
 	done     chan struct{}
 
 	mu      sync.Mutex
-	pods    map[string]pod // by name
-	changed chan struct{}  // closed at the next change
-	failed  error          // error of the last watch; nil while a watch works
-	dead map[string]bool // the ids of the containers that have ended
-	deaths containers.ExitQueue[death]
+	pods    map[string]pod  // by name
+	changed chan struct{}   // closed at the next change
+	failed  error           // error of the last watch; nil while a watch works
+	dead    map[string]bool // the ids of the containers that have ended
+	deaths  containers.ExitQueue[death]
 }
 
 // watchPods starts a watch, and returns when it has listed the existing pods.

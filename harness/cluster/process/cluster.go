@@ -18,10 +18,10 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/internal/containers"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/scratch"
+	"raftlab/internal/containers"
 	"raftlab/internal/ports"
 )
 
@@ -69,7 +69,7 @@ type Cluster struct {
 	relay   *relay
 	own     *namespaces  // nil if the nodes have no network namespaces of their own
 	sockets *scratch.Dir // control sockets of the simulated disks; nil without such disks
-	exits containers.ExitQueue[containers.Exit]
+	exits   containers.ExitQueue[containers.Exit]
 
 	mu      sync.Mutex
 	members map[string]*member // by name, including dropped nodes

@@ -12,7 +12,7 @@ import (
 // does not.
 func TestTheCountOfContextSwitchesStaysWhileAProcessIsPaused(t *testing.T) {
 	// The loop uses only shell builtins, because a shell that waits for a paused child is not reported as paused.
-	p, err := startProcess(harness.Spec{Binary: "/bin/sh", Args: []string{"-c", "while :; do :; done"}}, nil, filepath.Join(t.TempDir(), "log"))
+	p, err := startProcess(harness.Spec{Binary: "/bin/sh", Args: []string{"-c", "while :; do :; done"}}, nil, filepath.Join(t.TempDir(), "log"), func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 func TestANodeWithARunningDaemonHasNotEnded(t *testing.T) {
 	dir := t.TempDir()
 	log, ready := filepath.Join(dir, "log"), filepath.Join(dir, "ready")
-	p, err := startProcess(harness.Spec{Binary: "/bin/sh", Args: []string{"-c", "setsid sh -c 'echo > " + ready + "; sleep 100' & wait"}}, nil, log)
+	p, err := startProcess(harness.Spec{Binary: "/bin/sh", Args: []string{"-c", "setsid sh -c 'echo > " + ready + "; sleep 100' & wait"}}, nil, log, func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ func TestAProcessRunsUntilItsLastThreadHasEnded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := startProcess(harness.Spec{Binary: program, Env: []string{endMainThread + "=1"}}, nil, filepath.Join(t.TempDir(), "log"))
+	p, err := startProcess(harness.Spec{Binary: program, Env: []string{endMainThread + "=1"}}, nil, filepath.Join(t.TempDir(), "log"), func(int) {})
 	if err != nil {
 		t.Fatal(err)
 	}

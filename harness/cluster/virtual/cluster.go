@@ -67,7 +67,7 @@ type Cluster struct {
 	clients *network.Host
 	launch  func(context.Context, *process, *Node) // starts a program; nil if the nodes are functions
 	killing chan struct{}                          // has the capacity 1, because only one goroutine at a time may call synctest.Wait
-	exits containers.ExitQueue[containers.Exit]
+	exits   containers.ExitQueue[containers.Exit]
 
 	mu      sync.Mutex
 	members map[string]member

@@ -23,6 +23,7 @@ x-raftlab:
   functions: get,put,delete,cas,status
   client-commands: add,remove,member
   not-promised: damaged-files # a flipped bit looks like a torn tail
+  exits: input/output error|no space left on device # a node stops at an error of its disk
   variants:
     four: {profile: four, environment: {MEMBERS: "n1,n2,n3,n4"}}
     five: {profile: five, environment: {MEMBERS: "n1,n2,n3,n4,n5"}}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/containers"
 )
 
 // Conformance tests the faults that every backend must support. The function `start` must start a cluster of kvd, and close it
@@ -71,6 +72,10 @@ func killAndRestart(f fixture[Cluster]) {
 	if again.Ran = before.Ran; again != before { // Ran may grow between the two probes, because the process runs
 		f.Fatalf("two probes of one process differ: %+v and %+v; want equal probes", before, again)
 	}
+	recorder := f.c.(containers.ExitRecorder)
+	_, err := recorder.TakeExits(f.Context())
+	f.must(err)
+
 	f.must(f.c.Kill(f.Context(), "n1", syscall.SIGKILL))
 	if p := f.probe("n1"); p.State != harness.Exited || p.Exit != 128+int(syscall.SIGKILL) || p.PID != 0 {
 		f.Fatalf("after SIGKILL, the probe returned %+v; want the state exited, exit code 137 and no process id", p)
@@ -92,6 +97,13 @@ func killAndRestart(f fixture[Cluster]) {
 	if log := f.log("n1"); strings.Count(log, "listening on") != 2 {
 		f.Fatalf("the log of n1 is %q, want the line \"listening on\" from both processes", log)
 	}
+
+	exits, err := recorder.TakeExits(f.Context())
+	f.must(err)
+	if len(exits) != 1 || exits[0].Code != 128+int(syscall.SIGKILL) || strings.Count(exits[0].Log, "listening on") != 1 {
+		f.Fatalf("the backend has recorded %+v; want one exit with the code 137, and the log of the first process", exits)
+	}
+
 	if _, err := f.c.Probe(f.Context(), "n9"); err == nil {
 		f.Fatal("the probe of a node that does not exist succeeded, want an error")
 	}

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -184,6 +185,11 @@ func (s *System) complete(op linearizability.Operation, reply *http.Response, re
 
 // Pace returns how long raftd needs to replace a lost leader on a busy machine.
 func (s *System) Pace() harness.Pace { return harness.Pace{Election: 2 * time.Second} }
+
+// ExpectedExits matches the errors with which raftd ends on purpose. Such an exit gives no warning, but still needs a fault as its cause.
+func (s *System) ExpectedExits() *regexp.Regexp {
+	return regexp.MustCompile(`^code 1: raftd: .*(input/output error|no space left|disk is full|damaged|older copy|excluded|removed|format|version)`)
+}
 
 // Promised adds to chaos.Test.Promised: raftd serves whenever a majority is connected.
 func (s *System) Promised() []string { return []string{"all"} }

@@ -2,8 +2,6 @@ package summary
 
 import (
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
@@ -13,31 +11,7 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-// This file has the lines around the verdict of a hunt: its warnings, its limits, and the next command.
-
-// Warning is one of verdict.Summary.Warnings.
-type Warning struct {
-	Run  string `json:"run"` // the scenario, or what a drawn run does
-	Text string `json:"text"`
-}
-
-func (w Warning) String() string { return w.Run + ": " + w.Text }
-
-// warningsMax keeps the verdict of a long hunt on the screen. Each scenario still has its warning in its row.
-const warningsMax = 8
-
-var figure = regexp.MustCompile(`\d[\d.,µmnsh]*`)
-
-// alike reports whether two sentences differ only in their numbers, such as times, terms and those of nodes.
-func alike(a, b string) bool { return figure.ReplaceAllString(a, "") == figure.ReplaceAllString(b, "") }
-
-// Warn adds a warning, unless the hunt has one like it.
-func (s *Summary) Warn(w Warning) {
-	isKnown := slices.ContainsFunc(s.Warnings, func(other Warning) bool { return alike(other.Text, w.Text) })
-	if !isKnown && len(s.Warnings) < warningsMax {
-		s.Warnings = append(s.Warnings, w)
-	}
-}
+// This file has the lines around the verdict of a hunt: its limits, and the next command.
 
 // Caveats returns a sentence for each limit of the search in a cluster. Those of its backend are in Limits.
 func (s *Summary) Caveats() (lines []string) {
@@ -48,6 +22,9 @@ func (s *Summary) Caveats() (lines []string) {
 		lines = s.unshown()
 	}
 	lines = append(lines, s.excused()...)
+	if s.UnlistedWarnings > 0 {
+		lines = append(lines, humanize.Count(s.UnlistedWarnings, "further warning")+" did not fit into the results")
+	}
 
 	for _, u := range s.Undecided {
 		if u.Check == TooExpensive && s.Verdict != verdict.Unknown {

@@ -226,6 +226,9 @@ func (s *Summary) RunDirs() (dirs []*string) {
 			dirs = append(dirs, &f.Ordinary.Dir)
 		}
 	}
+	for i := range s.Warnings {
+		dirs = append(dirs, &s.Warnings[i].Dir)
+	}
 	for i := range s.Undecided {
 		dirs = append(dirs, &s.Undecided[i].Dir)
 	}

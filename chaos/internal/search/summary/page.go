@@ -170,7 +170,7 @@ func (s *Summary) head() string {
 	}
 
 	for _, w := range s.Warnings {
-		text += "\n**Warning:** " + markdown(w.String()) + "\n"
+		text += "\n**Warning:** " + markdown(w.withRun()) + "\n"
 	}
 	for _, limit := range s.Caveats() {
 		text += "\n**Limit:** " + markdown(limit) + "\n"
@@ -381,9 +381,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 		s.printKnown(stdout, dir)
 	}
 
-	for _, w := range s.Warnings {
-		paragraph(stdout, "warning", w.String())
-	}
+	s.printWarnings(stdout)
 	for _, limit := range slices.Concat(s.Caveats(), s.Limits) {
 		paragraph(stdout, "limit", limit)
 	}

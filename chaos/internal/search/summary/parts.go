@@ -54,6 +54,10 @@ func (s Summary) withoutFiles() Summary {
 	}
 
 	s.Findings = withoutFiles(s.Findings)
+	s.Warnings = slices.Clone(s.Warnings)
+	for i := range s.Warnings {
+		s.Warnings[i].Dir = ""
+	}
 	s.Undecided = slices.Clone(s.Undecided)
 	for i := range s.Undecided {
 		s.Undecided[i].Dir = ""
@@ -107,6 +111,7 @@ func (s *Summary) leaveOut() bool {
 	case s.Scenarios != nil: // the other parts list its scenarios as untried
 		s.Scenarios = nil
 	case len(s.Warnings) > 0:
+		s.UnlistedWarnings += 1 + s.Warnings[len(s.Warnings)-1].More
 		s.Warnings = s.Warnings[:len(s.Warnings)-1]
 	case len(withDiagram) > 0:
 		withDiagram[len(withDiagram)-1].Diagnosis.Diagram = nil
@@ -201,6 +206,7 @@ func (s *Summary) join(part Summary) {
 	s.Gaps = fault.Union(s.Gaps, part.Gaps)
 	s.NotChecked = fault.Union(s.NotChecked, part.NotChecked)
 	s.Limits = fault.Union(s.Limits, part.Limits)
+	s.UnlistedWarnings += part.UnlistedWarnings
 	for _, w := range part.Warnings {
 		s.Warn(w)
 	}

@@ -55,7 +55,8 @@ type Summary struct {
 	Table       *Table      `json:"application,omitempty"`
 	Scenarios   *Scenarios  `json:"scenarios,omitempty"`
 
-	Warnings []Warning `json:"warnings,omitempty"`
+	Warnings         []Warning `json:"warnings,omitempty"`
+	UnlistedWarnings int       `json:"unlisted_warnings,omitempty"`
 	// Again is the command that hunts in the same cluster, without a budget. It is empty in a saved hunt.
 	Again string `json:"-"`
 

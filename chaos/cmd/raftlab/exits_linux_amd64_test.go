@@ -1,0 +1,37 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+func TestAnExitAfterADiskErrorIsAWarning(t *testing.T) {
+	requireEachFault(t, "log.Fatal(err)", `log.Fatal("no offsets")`, chaos.ExitPass,
+		"has exited after an error of its disk, with code 1; its last line: no offsets",
+		"disk-error follower", "chain all plan=cut:b,write:leader,fail:b@catch-up-1")
+}
+
+func TestOnlyADeclarationLetsANodeExitBesideASlowDisk(t *testing.T) {
+	testenv.Long(t)
+	const sync = "must(n.disk.log.Sync())"
+	store := changedStore(t, sync, "defer watchdog().Stop(); "+sync)
+	const watchdog = `package main
+		import ("log"; "time")
+		func watchdog() *time.Timer { return time.AfterFunc(100*time.Millisecond, func() { log.Fatal("too slow") }) }`
+	err := os.WriteFile(filepath.Join(store, "server", "watchdog.go"), []byte(watchdog), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for pattern, want := range map[string]int{"too slow": chaos.ExitPass, "isolated": chaos.ExitFail} {
+		code, said := runPlan(t, "disk-slow:b+delay=200ms+at=0s+for=1s,serve:all", "--system", store, "--exits", pattern)
+		if code != want || strings.Contains(said, "\nwarning") {
+			t.Errorf("seed 1, %q: got the exit code %d, want %d without a warning: %s", pattern, code, want, said)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package exits
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// cause lasts from 10 s to 20 s.
+func cause(kind Kind) Cause {
+	return Cause{Kind: kind, Node: "n1", From: 10 * time.Second, To: 20 * time.Second, Code: 143}
+}
+
+// verdicts judges exits of n1 such as "12s:1 30s:0", with their times and codes, after a trip through JSON.
+func verdicts(t *testing.T, r Record, line, exits string) string {
+	t.Helper()
+	for text := range strings.FieldsSeq(exits) {
+		e := Exit{Node: "n1", Line: line}
+		_, err := fmt.Sscanf(text, "%ds:%d", &e.At, &e.Code)
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.At *= time.Second
+		r.Exits = append(r.Exits, e)
+	}
+
+	var read Record
+	stored, _ := json.Marshal(r)
+	err := json.Unmarshal(stored, &read)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var words []string
+	for _, j := range read.Judge() {
+		words = append(words, string(j.Verdict))
+	}
+	return strings.Join(words, " ")
+}
+
+func TestEachCauseExplainsItsExitAndNoneJustBeyondIt(t *testing.T) {
+	for _, c := range []struct {
+		kind        Kind
+		exits, want string
+	}{
+		{AnyFault, "12s:0 13s:1", "crashed crashed"},
+		{Kill, "12s:137 13s:1 30s:137", "injected crashed signalled"},
+		{Stuck, "12s:137 13s:137", "killed signalled"},
+		{Stop, "12s:0 13s:0", "injected crashed"},
+		{Stop, "12s:143", "injected"},
+		{Stop, "12s:1", "excused"},
+		{Stop, "12s:139", "crashed"},
+		{DiskError, "9s:1 12s:134 13s:1", "crashed excused crashed"},
+		{DiskError, "60s:1 61s:1", "excused crashed"},
+		{DiskError, "60s:139", "crashed"},
+		{NoRoom, "12s:1 13s:1 21s:1 22s:1", "excused excused excused crashed"},
+		{HeldSync, "12s:1 13s:1", "excused crashed"},
+		{HeldSync, "26s:1", "crashed"},
+		{NoMemory, "12s:1 21s:1", "excused crashed"},
+		{Damage, "12s:2 13s:2 21s:2", "excused excused crashed"},
+		{OldBuild, "12s:1 13s:139 21s:1", "excused crashed crashed"},
+		{Removal, "12s:0 13s:1 21s:0 22s:0", "excused excused excused crashed"},
+		{Removal, "12s:0 26s:0", "excused crashed"},
+		{Removal, "26s:1 60s:0 70s:0", "crashed excused crashed"},
+		{Removal, "12s:139", "crashed"},
+		{Joining, "12s:1", "crashed"},
+	} {
+		got := verdicts(t, Record{Causes: []Cause{cause(c.kind)}}, "bye", c.exits)
+		if got != c.want {
+			t.Errorf("%s, then %s: got %s, want %s", c.kind, c.exits, got, c.want)
+		}
+	}
+}
+
+func TestACauseExcusesNoOtherNode(t *testing.T) {
+	other := cause(Removal)
+	other.Node = "n2"
+
+	got := verdicts(t, Record{Causes: []Cause{other}}, "bye", "12s:0")
+	if got != "crashed" {
+		t.Error(got)
+	}
+}
+
+func TestADiskErrorEndsWithTheProcessThatTheLabKills(t *testing.T) {
+	got := verdicts(t, Record{Causes: []Cause{cause(DiskError), cause(Kill)}}, "bye", "12s:137 13s:1")
+	if got != "injected crashed" {
+		t.Error(got)
+	}
+}
+
+func TestOnlyANewcomerMayFailToJoin(t *testing.T) {
+	got := verdicts(t, Record{Causes: []Cause{cause(Joining)}}, "failed to join n2", "12s:1 30s:1")
+	if got != "excused crashed" {
+		t.Error(got)
+	}
+}
+
+func TestADeclarationCoversItsWordsButNoLoopWithoutAFault(t *testing.T) {
+	r := Record{Causes: []Cause{cause(AnyFault)}}
+	r.Deliberate = regexp.MustCompile(`^isolated|^code 7:`)
+
+	const four = "declared declared declared declared "
+	for _, c := range []struct{ line, exits, want string }{
+		{"no entry", "1s:1 2s:7", "crashed declared"},
+		{"isolated", "11s:1 12s:1 13s:1 14s:1 15s:1", four + "declared"},
+		{"isolated", "21s:1 22s:1 23s:1 24s:1 25s:1", four + "crashed"},
+		{"isolated", "21s:1 22s:1 23s:1 24s:1 35s:1", four + "declared"},
+	} {
+		got := verdicts(t, r, c.line, c.exits)
+		if got != c.want {
+			t.Errorf("%q at %s: got %s, want %s", c.line, c.exits, got, c.want)
+		}
+	}
+}
+
+func TestAnExpectedExitStillNeedsACause(t *testing.T) {
+	r := Record{Causes: []Cause{cause(Damage)}}
+	r.Expected = regexp.MustCompile("damaged")
+
+	got := verdicts(t, r, "the log is damaged", "12s:1 21s:1")
+	if got != "declared crashed" {
+		t.Error(got)
+	}
+}
+
+func TestAnEvictionHidesNoCrash(t *testing.T) {
+	for code, want := range map[int]Verdict{0: Injected, 137: Injected, 143: Injected, 2: Crashed} {
+		r := Record{Exits: []Exit{{Node: "n1", Code: code, Evicted: true}}}
+		got := r.Judge()[0].Verdict
+		if got != want {
+			t.Errorf("code %d: got %s, want %s", code, got, want)
+		}
+	}
+}
+
+func TestAPatternForAllExitsIsRefused(t *testing.T) {
+	for _, pattern := range []string{".*", "isolated|", "("} {
+		_, err := Compile(pattern)
+		if err == nil {
+			t.Errorf("%q is accepted", pattern)
+		}
+	}
+}

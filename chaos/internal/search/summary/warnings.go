@@ -1,0 +1,69 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+)
+
+// Warning is a group of verdict.Summary.Warnings that differ only in their numbers. Its fields describe the first one.
+type Warning struct {
+	Run  string `json:"run"` // the scenario, or what a drawn run does
+	Text string `json:"text"`
+	Dir  string `json:"dir,omitempty"`  // of the run, which the hunt keeps
+	More int    `json:"more,omitempty"` // the number of the others
+}
+
+func (w Warning) String() string {
+	if w.More > 0 {
+		return fmt.Sprintf("%s: %s (%d times)", w.Run, w.Text, w.More+1)
+	}
+	return w.Run + ": " + w.Text
+}
+
+// withRun also says where the run is.
+func (w Warning) withRun() string {
+	if w.Dir == "" {
+		return w.String()
+	}
+	return w.String() + "; see " + w.Dir
+}
+
+// warningsMax limits the runs that a hunt keeps for its warnings, and warningsShown keeps its verdict on the screen.
+const (
+	warningsMax   = 32
+	warningsShown = 8
+)
+
+var figure = regexp.MustCompile(`\w*\d[\w.,µ]*`)
+
+// alike reports whether two sentences differ only in words with digits, such as times, terms, ids and the names of nodes.
+func alike(a, b string) bool { return figure.ReplaceAllString(a, "") == figure.ReplaceAllString(b, "") }
+
+// Warn adds a warning to its group, and reports whether it has begun a new one.
+func (s *Summary) Warn(w Warning) (isFirst bool) {
+	i := slices.IndexFunc(s.Warnings, func(other Warning) bool { return alike(other.Text, w.Text) })
+	switch {
+	case i >= 0:
+		s.Warnings[i].More += 1 + w.More
+	case len(s.Warnings) == warningsMax:
+		s.UnlistedWarnings += 1 + w.More
+	default:
+		s.Warnings = append(s.Warnings, w)
+		return true
+	}
+	return false
+}
+
+// printWarnings begins with the rarest, because a deliberate exit repeats, and a bug may show once.
+func (s *Summary) printWarnings(stdout io.Writer) {
+	sorted := slices.SortedStableFunc(slices.Values(s.Warnings), func(a, b Warning) int { return cmp.Compare(a.More, b.More) })
+	for _, w := range sorted[:min(len(sorted), warningsShown)] {
+		paragraph(stdout, "warning", w.withRun())
+	}
+	if len(sorted) > warningsShown {
+		paragraph(stdout, "warning", fmt.Sprintf("%s has %d more", PageFile, len(sorted)-warningsShown))
+	}
+}

@@ -1,0 +1,86 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/harness"
+)
+
+// A status may show a vote before it is on the disk. This file says when a fault of the disk excuses the loss of such a vote.
+
+const (
+	voteWriteMax = 3 * time.Second // in which a node must have written a vote, or have stopped
+	voteRetryMax = time.Second     // the same, once a disk that returned errors works again
+	syncsPerVote = 10              // the fsyncs for which the write of a vote may have to wait
+)
+
+// withoutLateVotes leaves out each forgotten vote that may still have been on its way to the disk, and returns a warning in its place.
+func (r Record) withoutLateVotes(findings []harness.Finding) (left []harness.Finding, warnings []string) {
+	faults := fault.Injections(r.Faults...)
+	for _, found := range findings {
+		i := slices.IndexFunc(faults, func(f fault.Record) bool { return r.delaysVote(f, found) })
+		if i < 0 {
+			left = append(left, found)
+		} else {
+			warnings = append(warnings, fmt.Sprintf("%s; this is excused, because the fault %s may have delayed the write of the vote",
+				found.Text, faults[i].Kind()))
+		}
+	}
+	return left, warnings
+}
+
+// delaysVote reports whether a fault has met the write of a vote, and the node has not gone on without that write.
+func (r Record) delaysVote(f fault.Record, found harness.Finding) bool {
+	if found.Rule != harness.VotePersistent || !slices.Contains(f.Nodes, found.Node) {
+		return false
+	}
+
+	healed := f.HealedAt
+	if healed == 0 {
+		healed = found.At
+	}
+	meetsWrite := f.From <= min(found.At, found.Since+voteWriteMax) && found.Since <= healed
+
+	met := max(f.From, found.Since)
+	due := met + voteWriteMax
+	switch f.Fault.Kind {
+	case fault.DiskHang, fault.Failpoint:
+		due = healed + voteWriteMax
+	case fault.DiskSlow:
+		due += syncsPerVote * f.Fault.Duration("delay")
+	case fault.DiskError, fault.DiskFull, fault.DiskFilled:
+		repaired := max(met, f.To)
+		if f.Place.Word == chain.Fail { // only one call has failed
+			repaired = met
+		}
+		due = min(due, repaired+voteRetryMax)
+	default:
+		return false
+	}
+	return meetsWrite && r.lastProgress(found) <= due
+}
+
+// lastProgress returns when a node last applied or committed entries while it showed the vote that it has then forgotten.
+func (r Record) lastProgress(found harness.Finding) (at time.Duration) {
+	var before *harness.Status
+	for _, s := range r.samples[found.Node] {
+		now := s.Status
+		if s.At < found.Since || s.At > found.At || now == nil || now.Vote == nil {
+			continue
+		}
+		if before != nil && *now.Vote != *before.Vote {
+			break
+		}
+
+		if before != nil && cmp.Or(now.Applied, now.Commit) > cmp.Or(before.Applied, before.Commit) {
+			at = s.At
+		}
+		before = now
+	}
+	return at
+}
