@@ -200,7 +200,9 @@ func (n *Node) encodeReply(kind requestKind, applied Applied, err error) []byte 
 	full, err := n.resultCodec().AppendResult(b, applied.Result)
 	if err != nil {
 		n.logger.Error("the result of a forwarded command cannot be encoded", "index", applied.Index, "error", err)
-		return b
+		lost := fmt.Errorf("%w: the command was committed at index %d, but the leader cannot encode its result; "+
+			"call gob.Register for %T, or implement ResultCodec: %w", ErrUnknown, applied.Index, applied.Result, err)
+		return n.encodeReply(kind, applied, lost)
 	}
 	return full
 }

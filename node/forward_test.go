@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -232,6 +233,17 @@ func TestResultsOfBasicTypesNeedNoResultCodec(t *testing.T) {
 		applied, err := n.decodeReply(requestPropose, n.encodeReply(requestPropose, Applied{Index: 5, Term: 2, Result: result}, nil))
 		if err != nil || applied != (Applied{Index: 5, Term: 2, Result: result}) {
 			t.Errorf("the result %v arrives at the follower as %+v with error %v, want the same result", result, applied, err)
+		}
+	}
+}
+
+func TestAResultThatCannotBeEncodedIsAnErrorAtTheFollower(t *testing.T) {
+	type unregistered struct{ Why string }
+	n := &Node{machine: &nodetest.Machine{}, logger: slog.New(slog.DiscardHandler)}
+	for _, result := range []any{unregistered{}, (*unregistered)(nil), func() {}} {
+		applied, err := n.decodeReply(requestPropose, n.encodeReply(requestPropose, Applied{Index: 5, Result: result}, nil))
+		if !errors.Is(err, ErrUnknown) || !strings.Contains(err.Error(), "gob.Register") || applied.Index != 5 {
+			t.Errorf("a %T arrives at the follower as %+v with the error %v", result, applied, err)
 		}
 	}
 }

@@ -149,6 +149,12 @@ func (n *Node) Stop() {
 	n.events.close()
 }
 
+// Abort is Stop with an error for Failed. The transport calls it if this node must not go on.
+func (n *Node) Abort(err error) {
+	n.fail(err)
+	n.Stop()
+}
+
 // ReadIndex waits until the state machine has applied the entry at the read index, and returns this index. A local read after
 // ReadIndex is linearizable.
 func (n *Node) ReadIndex(ctx context.Context) (raft.Index, error) {

@@ -17,6 +17,8 @@ type Applied = driver.Applied
 // Propose proposes a command and returns its result when the leader has applied it. A follower forwards the command to the
 // leader once. If Propose returns ErrUnknown, the command may have taken effect, or may still take effect. For any other error,
 // the command never takes effect. The caller must not modify the command after calling Propose.
+//
+// The result reaches a follower through a ResultCodec, or else through package gob. If that fails, the error is ErrUnknown.
 func (n *Node) Propose(ctx context.Context, command []byte) (Applied, error) {
 	if len(command) > CommandBytesMax {
 		return Applied{}, fmt.Errorf("node: the command has %d bytes, more than the limit of %d bytes", len(command), CommandBytesMax)
@@ -25,9 +27,22 @@ func (n *Node) Propose(ctx context.Context, command []byte) (Applied, error) {
 }
 
 // ChangeMembership proposes one change and returns when it is committed. ChangeMembership returns the same errors as Propose,
-// and the errors of package raft for a refused change.
+// and the errors of package raft for a refused change. It does not add a node that has founded a cluster of its own.
 func (n *Node) ChangeMembership(ctx context.Context, c raft.Change) (Applied, error) {
+	checker, ok := n.requester.(newcomerChecker)
+	if ok && c.Type == raft.AddLearner {
+		err := checker.CheckNewcomer(ctx, c.Member)
+		if err != nil {
+			return Applied{}, fmt.Errorf("node: cannot add %s: %w", c.Member.Address, err)
+		}
+	}
+
 	return n.do(ctx, request{kind: requestChange, change: c})
+}
+
+// newcomerChecker is a Transport that can ask a node whether it may be added.
+type newcomerChecker interface {
+	CheckNewcomer(context.Context, raft.Member) error
 }
 
 // Transfer transfers leadership to the member with the ID `target`, and returns the new leader. If `target` is zero, Transfer

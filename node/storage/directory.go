@@ -26,6 +26,9 @@ type Directory struct {
 }
 
 // Founding describes one of the first nodes of a new cluster. Cluster and Members must be the same on all first nodes.
+//
+// A node that joins a running cluster has only an ID. It waits until Node.ChangeMembership at a member adds it, and takes the cluster id of
+// that member.
 type Founding struct {
 	ID      raft.ID        // id of this node; never use the same id for a second data directory
 	Cluster raft.ClusterID // a random number, the same for all first nodes
@@ -38,8 +41,13 @@ func Open(dir string, founding Founding) (*Directory, error) {
 	self, ok := raft.Configuration{Members: founding.Members}.Find(founding.ID)
 	log, found, err := wal.Open(vfs.OS{}, dir, wal.Sizes{})
 	if errors.Is(err, wal.ErrNotExist) {
-		if !ok {
-			return nil, fmt.Errorf("storage: Founding.Members must be sorted by id and include this node, %v", founding.ID)
+		joins := len(founding.Members) == 0
+		if !ok && !joins {
+			return nil, fmt.Errorf("storage: to found a cluster, Founding.Members must be sorted by id and include this node, %v; "+
+				"to join a running cluster, leave Members empty", founding.ID)
+		}
+		if joins {
+			self.Address = "unknown" // the log needs an address, but a node takes its own from node.Config
 		}
 		log, err = wal.Create(vfs.OS{}, dir, wal.Identity{ID: founding.ID, Address: self.Address}, wal.Sizes{})
 	}

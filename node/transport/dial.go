@@ -48,6 +48,8 @@ type refusedError struct {
 	status  int
 	reason  string
 	cluster raft.ClusterID // of the peer; zero if it belongs to no cluster, or is not raftd
+
+	foundedApart bool // whatever the reason is, one of the two nodes would refuse the other with errFoundedApart
 }
 
 // refusal reads the reason from the answer of the peer, which is a JSON error or a line of text.
@@ -61,7 +63,7 @@ func refusal(response *http.Response) *refusedError {
 		text = []byte("the peer requires TLS, and this node does not use it: to switch TLS on in a running cluster, start the nodes with --tls-optional first")
 	}
 	cluster, _ := strconv.ParseUint(response.Header.Get(headerCluster), 16, 64) // zero without the header
-	return &refusedError{response.StatusCode, strings.TrimSpace(string(text[:min(len(text), 512)])), raft.ClusterID(cluster)}
+	return &refusedError{status: response.StatusCode, reason: strings.TrimSpace(string(text[:min(len(text), 512)])), cluster: raft.ClusterID(cluster)}
 }
 
 func (e *refusedError) Error() string { return fmt.Sprintf("transport: %d %s", e.status, e.reason) }
@@ -139,6 +141,7 @@ func (t *Transport) handshakeHeader(to raft.ID, cluster raft.ClusterID, token st
 		format.Header: {format.Text()}, headerUsedLevel: {strconv.Itoa(int(t.RequiredLevel()))},
 		headerLast: {strconv.FormatUint(uint64(t.node.Status().Last), 10)}}
 	Authorize(h, token)
+	h.Set(headerFounders, t.founders())
 	if t.cfg.Address != "" {
 		h.Set(headerAddress, t.cfg.Address)
 	}
@@ -168,7 +171,12 @@ func (t *Transport) handshake(conn net.Conn, address string, header http.Header,
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusSwitchingProtocols {
-		return nil, refusal(response)
+		refused := refusal(response)
+		refused.foundedApart = refused.cluster == t.cluster() && (refused.status == statusFoundedApart || t.isFoundedApart(response.Header))
+		return nil, refused
+	}
+	if t.isFoundedApart(response.Header) {
+		return nil, errFoundedApart
 	}
 	if got := response.Header.Get("Upgrade"); got != protocol {
 		return nil, &refusedError{status: response.StatusCode, reason: "the peer switched to the protocol " + strconv.Quote(got) + ", want " + strconv.Quote(protocol)}

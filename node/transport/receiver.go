@@ -134,6 +134,9 @@ func (t *Transport) identify(r *http.Request, in *inbound) (status int, reason s
 	if status, reason := t.greet(r.Header, in, raft.ID(to), own); status != 0 {
 		return status, "transport: " + reason
 	}
+	if t.isFoundedApart(r.Header) {
+		return statusFoundedApart, "transport: " + errFoundedApart.Error()
+	}
 	if own != 0 && tooOld != nil {
 		return http.StatusConflict, "transport: " + tooOld.Error()
 	}
@@ -153,6 +156,7 @@ func (t *Transport) refuse(w http.ResponseWriter, r *http.Request, from raft.ID,
 	if own := t.cluster(); own != 0 {
 		// Without the id of its cluster in the answer, the peer ignores a report that it was removed.
 		w.Header().Set(headerCluster, hexID(uint64(own)))
+		w.Header().Set(headerFounders, t.founders())
 	}
 	t.cfg.Refuse(w, r, status, reason)
 }
@@ -202,7 +206,7 @@ func (t *Transport) serve(in *inbound, buffered *bufio.Reader) error {
 	defer writing.Wait()
 	defer close(done)
 	answer := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + Protocol + "\r\n" + headerEcho + ": 1\r\n" + headerPieces + ": 1\r\n" + headerLineage + ": 1\r\n" +
-		format.Header + ": " + format.Text() + "\r\n\r\n"
+		format.Header + ": " + format.Text() + "\r\n" + headerFounders + ": " + t.founders() + "\r\n\r\n"
 	if err := t.answer(in.conn, []byte(answer)); err != nil {
 		return err
 	}

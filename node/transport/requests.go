@@ -106,7 +106,7 @@ func (t *Transport) forget(key requestKey) {
 }
 
 func (r *requester) run(t *Transport, key requestKey, address string) {
-	opened, err := t.openRequests(key.to, address)
+	opened, err := t.openRequests(t.context, key.to, address)
 	if err != nil {
 		r.err = explain(err)
 		close(r.opened)
@@ -136,11 +136,11 @@ func (r *requester) run(t *Transport, key requestKey, address string) {
 }
 
 // openRequests opens a request stream. The error is ErrOtherCluster if the node at the address belongs to another cluster.
-func (t *Transport) openRequests(to raft.ID, address string) (*stream, error) {
+func (t *Transport) openRequests(ctx context.Context, to raft.ID, address string) (*stream, error) {
 	if !t.attached() {
 		return nil, ErrClosed
 	}
-	opened, err := t.open(t.context, to, address, RequestProtocol)
+	opened, err := t.open(ctx, to, address, RequestProtocol)
 	if refused := (*refusedError)(nil); errors.As(err, &refused) && refused.cluster != 0 && refused.cluster != t.cluster() {
 		err = fmt.Errorf("%w: %w", ErrOtherCluster, err)
 	}
@@ -218,7 +218,9 @@ func (t *Transport) serveRequests(w http.ResponseWriter, r *http.Request) {
 	if conn.SetDeadline(time.Time{}) != nil { // remove the deadlines of the HTTP server
 		return
 	}
-	if t.answer(conn, []byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+RequestProtocol+"\r\n\r\n")) != nil {
+	answer := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + RequestProtocol + "\r\n" +
+		headerFounders + ": " + t.founders() + "\r\n\r\n"
+	if t.answer(conn, []byte(answer)) != nil {
 		return
 	}
 	replies := newFrameQueue()

@@ -161,6 +161,8 @@ func (s *sender) streamLost(err error) {
 			s.t.node.NotifyOutdated(s.id, refused.reason)
 		case refused.status == founding.StatusRemoved && refused.cluster == own: // only a node of this cluster can report a removal
 			s.t.node.NotifyRemoved(s.id)
+		case refused.status == statusFoundedApart && refused.cluster == own:
+			s.abortIfNew(address)
 		}
 	case errors.As(err, &old):
 		s.t.cfg.Logger.Warn("peer runs an older release, so this node sends it no messages", "peer", s.id.String(), "address", address, "error", err)

@@ -1,16 +1,20 @@
 package transport
 
 import (
+	"crypto/sha256"
+	"crypto/subtle"
 	"errors"
+	"net"
 	"net/http"
 	"slices"
+	"strings"
+	"sync/atomic"
 
 	"raftlab/raft"
 )
 
-// tokensFor returns the tokens to try at a peer, at least one. While a token is replaced, the peer may know only some of them, so the
-// one that it has refused last comes last.
-func (t *Transport) tokensFor(peer raft.ID) []string {
+// tokens returns the current tokens of this node. Without any, it returns one empty token.
+func (t *Transport) tokens() []string {
 	var tokens []string
 	if t.cfg.Tokens != nil {
 		tokens = t.cfg.Tokens()
@@ -18,7 +22,48 @@ func (t *Transport) tokensFor(peer raft.ID) []string {
 	if len(tokens) == 0 {
 		return []string{t.cfg.Token}
 	}
+	return tokens
+}
 
+// requireToken refuses requests without a token of this node. If Config.Tokens has had a token and then returns none, as when its file is
+// being written, the port stays closed.
+func (t *Transport) requireToken(next http.Handler) http.Handler {
+	var required atomic.Bool
+	current := func() []string {
+		tokens := slices.DeleteFunc(slices.Clone(t.tokens()), func(token string) bool { return token == "" })
+		if len(tokens) > 0 {
+			required.Store(true)
+		}
+		return tokens
+	}
+	current()
+
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		known := slices.ContainsFunc(current(), func(token string) bool { return hasToken(r, token) })
+		if known || !required.Load() {
+			next.ServeHTTP(w, r)
+			return
+		}
+
+		t.refusals.Add(1)
+		host, _, _ := net.SplitHostPort(r.RemoteAddr)
+		t.cfg.Logger.Warn("refused a stream: the caller's token is missing or wrong", "host", host)
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		t.cfg.Refuse(w, r, http.StatusUnauthorized, "transport: the token is missing or wrong; give all nodes the same Config.Token")
+	})
+}
+
+// hasToken compares hashes, so that its duration reveals nothing about the token. net/http trims a header, and so the line end of a token.
+func hasToken(r *http.Request, token string) bool {
+	got := sha256.Sum256([]byte(r.Header.Get("Authorization")))
+	want := sha256.Sum256([]byte(strings.TrimSpace("Bearer " + token)))
+	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
+}
+
+// tokensFor returns the tokens to try at a peer, at least one. While a token is replaced, the peer may know only some of them, so the
+// one that it has refused last comes last.
+func (t *Transport) tokensFor(peer raft.ID) []string {
+	tokens := t.tokens()
 	next, _ := t.nextToken.Load(peer)
 	first := slices.IndexFunc(tokens, func(token string) bool { return token == next })
 	first = max(first, 0)

@@ -19,6 +19,7 @@
 //	requests.go, requestframe.go               requests that a follower forwards to the leader
 //	dial.go                                    connections to a peer, and the handshake
 //	level.go, lineage.go                       peers that are refused: an old release, or an old copy of a data directory
+//	founders.go, tokens.go                     peers that are refused: another founding, or another token
 //	address.go                                 peers that have moved to another address
 //	window.go                                  the limit for log entries and other large data
 package transport
@@ -55,7 +56,7 @@ const (
 type Config struct {
 	Self    raft.ID
 	Address string // address of this node; a joining peer has no configuration yet, and sends its replies to this address
-	Token   string // sent to peers as Authorization: Bearer, if not empty
+	Token   string // sent to peers as Authorization: Bearer, if not empty; Listen also requires it of them
 	// Tokens replaces Token for a node whose tokens change. If a peer refuses one of them, the transport tries the next.
 	Tokens func() []string
 
@@ -130,6 +131,8 @@ type Transport struct {
 	started chan struct{} // closed when node is set
 	server  *http.Server  // created by Listen; otherwise nil
 
+	beganEmpty bool // at Attach, the log had at most the first configuration
+
 	mu         sync.Mutex
 	closed     bool
 	senders    map[raft.ID]*sender
@@ -149,7 +152,7 @@ type Transport struct {
 }
 
 // New returns a transport for a program that has an HTTP server. The program must route Path to ServeHTTP and SnapshotPath to
-// ServeSnapshot. A program without an HTTP server uses Listen.
+// ServeSnapshot, and check the tokens of their callers. A program without an HTTP server uses Listen.
 func New(cfg Config) *Transport {
 	cfg.setDefaults()
 	t := &Transport{
@@ -161,7 +164,8 @@ func New(cfg Config) *Transport {
 	return t
 }
 
-// Listen returns a transport with its own HTTP server, which listens on c.Address until Close.
+// Listen returns a transport with its own HTTP server, which listens on c.Address until Close. Peers must send c.Token, or one of c.Tokens.
+// Without a token, every program that reaches the port can change the data. The connections are not encrypted.
 func Listen(c Config) (*Transport, error) {
 	listener, err := net.Listen("tcp", c.Address)
 	if err != nil {
@@ -171,7 +175,7 @@ func Listen(c Config) (*Transport, error) {
 	mux := http.NewServeMux()
 	mux.Handle(Path, t)
 	mux.HandleFunc(SnapshotPath, t.ServeSnapshot)
-	t.server = &http.Server{Handler: mux}
+	t.server = &http.Server{Handler: t.requireToken(mux)}
 	go t.server.Serve(listener) // returns after Close
 	return t, nil
 }
@@ -183,6 +187,7 @@ func (t *Transport) Start(n *node.Node) { t.Attach(n) }
 // must be called exactly once.
 func (t *Transport) Attach(n Node) {
 	t.node, t.began = n, time.Now()
+	t.beganEmpty = n.Status().Last <= 1
 	close(t.started)
 }
 
