@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -21,7 +22,9 @@ import (
 type call struct {
 	method, path string
 	query        url.Values
+	header       http.Header
 	body         []byte
+	upload       *upload // set by sendLarge
 	contentType  string
 	key          string // idempotency key of a write, the same for all attempts
 	since        uint64 // for Idempotency-Since: index of an entry that was applied before the first attempt
@@ -87,9 +90,9 @@ const indexAgeMax = time.Second
 // the client is old, attemptWrite first reads a new one. If the node fails to serve this read, it does not get the write.
 //
 // After a refused token, the write will probably fail. It then goes only to nodes, because another program would make its outcome unknown.
-func (c *Client) attemptWrite(ctx context.Context, node string, w *call) (a *answer, sent int32, err error) {
+func (c *Client) attemptWrite(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
 	if at := c.seenAt.Load(); at == nil || time.Since(*at) > indexAgeMax || w.tokenRefused {
-		a, _, err = c.attempt(ctx, node, &call{method: http.MethodGet, path: "/v1/kv", query: url.Values{"limit": {"1"}}})
+		a, _, err = c.attempt(ctx, node, &call{method: http.MethodGet, path: "/v1/kv", query: url.Values{"limit": {"1"}}}, patience)
 		if err != nil || a.status >= 500 || a.status == http.StatusTemporaryRedirect {
 			return a, 0, err
 		}
@@ -98,7 +101,7 @@ func (c *Client) attemptWrite(ctx context.Context, node string, w *call) (a *ans
 		}
 	}
 	w.since = c.seen.Load()
-	return c.attempt(ctx, node, w)
+	return c.attempt(ctx, node, w, patience)
 }
 
 // retry sends a request, and repeats it until an answer is final or the context ends.
@@ -106,6 +109,7 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 	unknown, wait := false, waitMin
 	patience := c.patience(ctx, w)
 	addresses := round{addresses: len(c.nodes)}
+	var full shortage
 	for {
 		began := time.Now()
 		last := try{err: c.findCluster(ctx, patience)}
@@ -120,6 +124,13 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 			last, mayTakeEffect = c.tryAt(ctx, at, w, patience, unknown)
 			unknown = unknown || mayTakeEffect
 
+			if last.answer == nil && ctx.Err() != nil { // an earlier answer of this address tells more
+				last = addresses.mostTelling(last)
+				return nil, gaveUp(ctx, last.answer, last.err, unknown)
+			}
+			if full.isFinal(ctx, last.err, time.Since(began)) {
+				return last.answer, withOutcome(last.err, unknown)
+			}
 			if end, over := addresses.judge(at, last.answer, last.err); over {
 				c.needed.Store(int64(time.Since(began)))
 				return end.answer, withOutcome(end.err, unknown && !end.answer.refusesTxn())
@@ -139,7 +150,30 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 	}
 }
 
-// patience returns the timeout of the first attempt of a call. Each node gets a share of a short deadline, so that one that hangs leaves
+// shortage decides how long a call repeats a write that the cluster refuses for a full disk or memory.
+type shortage struct {
+	since time.Time // of the first such refusal
+}
+
+// shortageMax is enough for a leader to compact its log, or to hand over to a node with free space.
+const shortageMax = 3 * time.Second
+
+// isFinal reports whether the error of an attempt is such a refusal, and ends the call. The deadline must not cut a further attempt, which
+// would make the outcome unknown.
+func (s *shortage) isFinal(ctx context.Context, err error, took time.Duration) bool {
+	if !hasCode(err, "disk_full") && !hasCode(err, "memory_full") {
+		return false
+	}
+	if s.since.IsZero() {
+		s.since = time.Now()
+	}
+
+	deadline, limited := ctx.Deadline()
+	mayBeCut := limited && time.Until(deadline) < 2*(took+waitMax)
+	return mayBeCut || time.Since(s.since) >= shortageMax
+}
+
+// patience returns the silence that ends the first attempt of a call. Each node gets a share of a short deadline, so that one that hangs leaves
 // time for the others. But on a slow network no share may be enough, so an attempt gets twice the time that the last one has needed.
 func (c *Client) patience(ctx context.Context, w *call) time.Duration {
 	patience := c.config.Attempt
@@ -163,10 +197,8 @@ func (c *Client) tryAt(ctx context.Context, at uint32, w *call, patience time.Du
 		attempt = c.attemptWrite
 	}
 
-	limited, cancel := context.WithTimeout(ctx, patience)
-	a, sent, err := attempt(limited, c.nodes[at], w)
-	c.noteAge(limited, c.nodes[at], w, a)
-	cancel()
+	a, sent, err := attempt(ctx, int(at), w, patience)
+	c.noteAge(ctx, int(at), w, a, patience)
 	if err == nil {
 		err = a.err()
 	}
@@ -221,24 +253,44 @@ func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
 // attempt sends the request to one node. sent is the number of connections that carried the request. It can exceed 1, because
 // http.Transport repeats a request with an idempotency key if the node closes the connection without a reply. The node may have
 // received the request on every connection, but attempt returns only the answer from the last one.
-func (c *Client) attempt(ctx context.Context, node string, w *call) (a *answer, sent int32, err error) {
+//
+// The attempt ends when the node has been silent for the time `patience`.
+func (c *Client) attempt(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	silence := time.AfterFunc(patience, func() { cancel(errSilent) })
+	defer silence.Stop()
+
 	var connected atomic.Int32 // the transport may call GotConn in another goroutine
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Add(1) }})
-	reply, refusals, err := c.send(ctx, node, w)
+
+	var reply *http.Response
+	var refusals int32
+	if w.isLarge() {
+		reply, refusals, err = c.sendLarge(ctx, node, *w, patience, func() { silence.Reset(patience) })
+	} else {
+		reply, refusals, err = c.send(ctx, c.nodes[node], w)
+	}
 	sent = connected.Load() - refusals
 	if err != nil {
 		return nil, sent, err
 	}
 	defer func() { _ = reply.Body.Close() }()
+
+	// The body of a successful PUT only repeats the value, so it gets no more time, and may break off.
 	a = &answer{status: reply.StatusCode, header: reply.Header}
+	stored := w.method == http.MethodPut && a.status == http.StatusOK && a.fromNode()
 	body, err := decoded(reply)
+	if a.fromNode() && !stored {
+		body = impatientReader{body, silence, patience}
+	}
 	if err == nil {
 		a.body, err = io.ReadAll(io.LimitReader(body, replyBytesMax))
 	}
-	// The body of a successful PUT only repeats the value, and a busy node does not wait until a slow client has read it.
-	if stored := w.method == http.MethodPut && a.status == http.StatusOK && a.fromNode(); err != nil && !stored {
+	if err != nil && !stored {
 		return nil, sent, err
 	}
+
 	c.noteCluster(a)
 	if !a.fromOtherCluster {
 		c.recordIndex(reply.Header.Get("Raft-Index"), reply.Header.Get("Idempotent-Replayed") != "")
@@ -260,21 +312,24 @@ func decoded(reply *http.Response) (io.Reader, error) {
 
 // noteAge finds out whether a node has refused a request because it runs an older release. Such a node takes a new parameter for a
 // mistake. During an upgrade, another node can be newer. A node that refuses to tell its level has tokens with fewer rights, so it is new.
-func (c *Client) noteAge(ctx context.Context, node string, w *call, a *answer) {
+func (c *Client) noteAge(ctx context.Context, node int, w *call, a *answer, patience time.Duration) {
 	if w.level == 0 || a == nil || a.status != http.StatusBadRequest || !a.fromNode() {
 		return
 	}
 	var version struct {
 		Level int `json:"latest_format_level"` // missing before levelExpiry
 	}
-	told, _, err := c.attempt(ctx, node, &call{method: http.MethodGet, path: "/version"})
+	told, _, err := c.attempt(ctx, node, &call{method: http.MethodGet, path: "/version"}, patience)
 	if err != nil || told.status == http.StatusOK && json.Unmarshal(told.body, &version) == nil && version.Level < w.level {
-		a.tooOld = node
+		a.tooOld = c.nodes[node]
 	}
 }
 
 func (c *Client) newRequest(ctx context.Context, node string, w *call, token string) (*http.Request, error) {
 	query := url.Values{"timeout": {c.config.Attempt.String()}}
+	if w.isLarge() {
+		query.Set("timeout", attemptMax.String()) // a node reads the whole body within this time
+	}
 	for name, values := range w.query {
 		query[name] = values
 	}
@@ -282,6 +337,11 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call, token str
 	if err != nil {
 		return nil, err
 	}
+	if w.upload != nil {
+		w.upload.track(request)
+	}
+
+	maps.Copy(request.Header, w.header)
 	request.Header.Set("Sec-Raftlab", "1") // see transport.HeaderProgram
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)

@@ -7,7 +7,8 @@
 // Each write has an idempotency key, so it takes effect once even if the client sends it several times.
 //
 // If a write returns an error, OutcomeOf says whether the write certainly failed, or may have taken effect. The client repeats a
-// write until it gets an answer or the context ends, so an unknown outcome is rare.
+// write until it gets an answer or the context ends, so an unknown outcome is rare. If the disk or the memory of the cluster stays full for
+// three seconds, the write fails with the code "disk_full" or "memory_full".
 //
 // The examples show configuration with Watch, service discovery with a TTL, Lock, Elect, and a counter.
 package client
@@ -39,8 +40,11 @@ type Config struct {
 	// token; it then tries each of the results. Tokens must be safe for concurrent use.
 	Tokens func() ([]string, error)
 	TLS    *tls.Config // if not nil, the client uses HTTPS
-	// Attempt is the timeout of one attempt, at most a minute; zero means 2 s. If the deadline of a call is too short for such an attempt at
-	// each node, the client divides it.
+	// CurrentTLS replaces TLS if the CA or the certificate can change. The client calls it for each new connection. It must be safe for
+	// concurrent use.
+	CurrentTLS func() *tls.Config
+	// Attempt is the silence of a node that ends an attempt, at most a minute; zero means 2 s. An attempt goes on while a large value moves.
+	// If the deadline of a call is too short for such a silence at each node, the client divides it.
 	Attempt time.Duration
 	// Dial opens the connections to the nodes. If Dial is nil, the client uses DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -67,6 +71,8 @@ type Client struct {
 	doubts    atomic.Bool            // a node of another cluster has answered since the last survey
 	surveying chan struct{}          // full during a survey; unlike a mutex, it lets a call give up
 
+	holderWatches chan struct{} // has an element for each holder that watches its key
+
 	random     random
 	background background // removes keys of locks
 }
@@ -92,6 +98,9 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
+	if config.TLS != nil && config.CurrentTLS != nil {
+		return nil, errors.New("client: set either TLS or CurrentTLS")
+	}
 	if config.Attempt == 0 {
 		config.Attempt = 2 * time.Second
 	}
@@ -108,20 +117,44 @@ func New(config Config) (*Client, error) {
 	c.seen.Store(1)
 	c.token.Store(&token)
 	c.surveying = make(chan struct{}, 1)
-	if config.TLS != nil {
+	c.holderWatches = make(chan struct{}, holderWatchesMax)
+
+	transport := &http.Transport{
+		DialContext: config.Dial, TLSClientConfig: config.TLS, MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second,
+		DisableCompression: true, // see decoded
+	}
+	if config.CurrentTLS != nil {
+		transport.DialTLSContext = c.dialTLS
+	}
+	if config.TLS != nil || config.CurrentTLS != nil {
 		c.scheme = "https"
 	}
 	c.http = &http.Client{
-		Transport: &http.Transport{
-			DialContext: config.Dial, TLSClientConfig: config.TLS, MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second,
-			DisableCompression: true, // see decoded
-		},
+		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return c, nil
 }
 
-// Close ends the client's idle connections, and its attempts to remove keys of locks that it has given up.
+// dialTLS connects with Config.CurrentTLS. It leaves the handshake to net/http, which reports it to package httptrace (Transport.dialConn).
+func (c *Client) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	config := c.config.CurrentTLS().Clone()
+	if config == nil {
+		return nil, errors.New("the function Config.CurrentTLS has returned nil")
+	}
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address) // New has checked the address
+	}
+
+	conn, err := c.config.Dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return tls.Client(conn, config), nil
+}
+
+// Close ends the client's leases, its waits for locks, its attempts to remove keys of locks, and its idle connections. A holder may still be
+// at work, so its lock is free only after its TTL, or after Lease.Release.
 func (c *Client) Close() {
 	c.background.stop()
 	c.http.CloseIdleConnections()
@@ -256,7 +289,8 @@ type Listed struct {
 // keys, or 100 if limit is 0. If further keys exist, `more` is true. For the first page, `after` must be empty. For the next
 // page, `after` must be the last key of this page.
 func (c *Client) List(ctx context.Context, prefix, after string, limit int) (keys []Listed, more bool, err error) {
-	keys, more, err = list[Listed](ctx, c, url.Values{}, prefix, after, limit)
+	p, err := list[Listed](ctx, c, listCall(prefix, after, limit))
+	keys, more = p.Keys, p.Next != ""
 	for i := range keys {
 		keys[i].Version = versionOf(keys[i].ETag)
 		if keys[i].Version == 0 {
@@ -275,21 +309,19 @@ type Entry struct {
 // ListValues is List with values. A page shows the keys at one moment, and ends before its values exceed 1 MiB. For more keys at one moment,
 // take the first event of a Watch.
 func (c *Client) ListValues(ctx context.Context, prefix, after string, limit int) (entries []Entry, more bool, err error) {
-	keys, more, err := list[struct {
-		storedValue
-		ETag string
-	}](ctx, c, url.Values{"values": {"true"}}, prefix, after, limit)
-	for _, k := range keys {
-		k.Version = versionOf(k.ETag)
-		if k.Version == 0 {
-			return nil, false, noVersion(k.Key)
-		}
-		entries = append(entries, Entry{k.Key, k.value()})
-	}
-	return entries, more, err
+	p, err := c.listValues(ctx, listCall(prefix, after, limit))
+	return p.Keys, p.Next != "", err
 }
 
-func list[Key any](ctx context.Context, c *Client, query url.Values, prefix, after string, limit int) (keys []Key, more bool, err error) {
+// page is the reply to a list.
+type page[Key any] struct {
+	Keys  []Key
+	Next  string
+	Ahead int // contenders before that of lockqueue.HeaderContender; 0 if the node does not tell
+}
+
+func listCall(prefix, after string, limit int) *call {
+	query := url.Values{}
 	for name, value := range map[string]string{"prefix": prefix, "after": after} {
 		if value != "" {
 			query.Set(name, value)
@@ -298,23 +330,39 @@ func list[Key any](ctx context.Context, c *Client, query url.Values, prefix, aft
 	if limit > 0 {
 		query.Set("limit", strconv.Itoa(limit))
 	}
-	w := &call{method: http.MethodGet, path: "/v1/kv", query: query}
-	if query.Has("values") {
-		w.level = levelExpiry
+	return &call{method: http.MethodGet, path: "/v1/kv", query: query}
+}
+
+func (c *Client) listValues(ctx context.Context, w *call) (page[Entry], error) {
+	w.query.Set("values", "true")
+	w.level = levelExpiry
+	stored, err := list[struct {
+		storedValue
+		ETag string
+	}](ctx, c, w)
+
+	p := page[Entry]{Next: stored.Next, Ahead: stored.Ahead}
+	for _, k := range stored.Keys {
+		k.Version = versionOf(k.ETag)
+		if k.Version == 0 {
+			return page[Entry]{}, noVersion(k.Key)
+		}
+		p.Keys = append(p.Keys, Entry{k.Key, k.value()})
 	}
+	return p, err
+}
+
+func list[Key any](ctx context.Context, c *Client, w *call) (p page[Key], err error) {
 	a, err := c.retry(ctx, w)
 	if err != nil {
-		return nil, false, err
+		return p, err
 	}
-	var page struct {
-		Keys []Key
-		Next string
+
+	err = json.Unmarshal(a.body, &p)
+	if err != nil || p.Keys == nil {
+		return page[Key]{}, &Error{Status: a.status, Message: "the reply is not a valid list of keys", cause: err}
 	}
-	err = json.Unmarshal(a.body, &page)
-	if err != nil || page.Keys == nil {
-		return nil, false, &Error{Status: a.status, Message: "the reply is not a valid list of keys", cause: err}
-	}
-	return page.Keys, page.Next != "", nil
+	return p, nil
 }
 
 // keyPath returns a path that works for every key, also for a key with a slash or with the name of a route, such as metrics.

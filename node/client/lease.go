@@ -8,12 +8,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"raftlab/node/internal/lockqueue"
 )
 
-// ErrLeaseLost is the cause with which the context of a Lease ends if it could not be renewed in time, or its key was deleted.
+// ErrLeaseLost is the cause with which the context of a Lease ends if it could not be renewed in time, its key was deleted, or its client
+// was closed.
 var ErrLeaseLost = errors.New("client: the lease was lost")
 
-// Lease is a held lock or a won election. It renews itself until Release. A Lease is safe for concurrent use.
+// Lease is a held lock or a won election. It renews itself until Release or Client.Close. A Lease is safe for concurrent use.
 type Lease struct {
 	bid
 	client *Client
@@ -24,7 +27,6 @@ type Lease struct {
 	// unsettled is the idempotency key of the first write, if this write may still be on its way to the cluster.
 	unsettled string
 	written   atomic.Pointer[time.Time] // when the last successful write was sent; nil before the first
-	first     atomic.Bool               // see contender.first
 	gone      atomic.Bool               // the key does not exist, and never will
 	removing  atomic.Bool               // Client.background removes the key
 	renewable atomic.Bool               // Client.Renew has worked, so the cluster admits no node without this function any more
@@ -35,6 +37,9 @@ type Lease struct {
 func newLease(ctx context.Context, c *Client, b bid) *Lease {
 	l := &Lease{bid: b, client: c, key: b.name + "/" + c.random.name()}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+
+	forget := context.AfterFunc(c.background.ctx, func() { l.cancel(ErrLeaseLost) })
+	context.AfterFunc(l.ctx, func() { forget() })
 	return l
 }
 
@@ -42,9 +47,11 @@ func newLease(ctx context.Context, c *Client, b bid) *Lease {
 // any time, so a resource outside the cluster must refuse a token that is lower than one it has seen.
 func (l *Lease) Token() Version { return l.token }
 
-// Context ends at Release, or a tenth of the TTL before Expires. It also ends when another client deletes the key, but the next holder
-// does not wait for that. Its methods Err and Done read the clock, so they are right at once after the process was suspended. A context
-// that was derived from it earlier ends a moment later.
+// Context ends at Release, at Client.Close, or a tenth of the TTL before Expires. Its methods Err and Done read the clock, so they are right
+// at once after the process was suspended. A context that was derived from it earlier ends a moment later.
+//
+// It also ends when another client deletes the key, but the next holder does not wait for that. If the client holds more than 32 locks, or
+// the node has many watches, the lease may notice this only at its next renewal.
 func (l *Lease) Context() context.Context { return leaseContext{l.ctx, l} }
 
 type leaseContext struct {
@@ -53,12 +60,12 @@ type leaseContext struct {
 }
 
 func (c leaseContext) Err() error {
-	c.lease.endIfLate()
+	c.lease.endIfLost()
 	return c.Context.Err()
 }
 
 func (c leaseContext) Done() <-chan struct{} {
-	c.lease.endIfLate()
+	c.lease.endIfLost()
 	return c.Context.Done()
 }
 
@@ -111,7 +118,7 @@ func (l *Lease) join(ctx context.Context) error {
 func (l *Lease) put(condition Condition) *call {
 	return &call{
 		method: http.MethodPut, path: keyPath(l.key), query: url.Values{"ttl": {l.ttl.String()}}, level: levelExpiry,
-		body: contender{token: l.token, candidate: l.candidate, first: l.first.Load()}.encode(), contentType: "application/json",
+		body: lockqueue.Encode(uint64(l.token), l.candidate), contentType: "application/json",
 		conditions: []Condition{condition},
 	}
 }
@@ -161,8 +168,8 @@ func (l *Lease) age() time.Duration {
 // the holder to stop.
 func (l *Lease) trusted() time.Duration { return l.ttl - l.ttl/10 - l.age() }
 
-func (l *Lease) endIfLate() {
-	if l.trusted() <= 0 {
+func (l *Lease) endIfLost() {
+	if l.trusted() <= 0 || l.client.background.stopped() {
 		l.cancel(ErrLeaseLost)
 	}
 }
@@ -247,35 +254,6 @@ func (l *Lease) noteWrite(sent time.Time, err error) error {
 	return err
 }
 
-// watchDelay is the longest time before a holder begins to watch its key. A watch needs a connection of its own, which a short turn saves.
-const watchDelay = 100 * time.Millisecond
-
-// watchKey begins to watch the key of a holder, until the lease ends or the client is closed.
-func (l *Lease) watchKey() {
-	ctx, cancel := context.WithCancel(l.client.background.ctx)
-	context.AfterFunc(l.ctx, cancel)
-
-	wait := watchDelay - time.Duration(l.client.random.below(int64(watchDelay/2)))
-	l.watching.Go(func() { l.endIfRemoved(ctx, wait) })
-}
-
-// endIfRemoved ends the lease when another client removes its key. If the nodes refuse the watch, the next renewal finds the key gone.
-func (l *Lease) endIfRemoved(ctx context.Context, wait time.Duration) {
-	for ; ; wait = l.ttl / 3 {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
-
-		_, err := l.client.awaitDelete(ctx, l.key)
-		if err == nil {
-			l.cancel(ErrLeaseLost)
-			return
-		}
-	}
-}
-
 // background owns the goroutines that outlive their calls.
 type background struct {
 	mu      sync.Mutex // orders start and stop
@@ -299,3 +277,5 @@ func (b *background) stop() {
 	b.mu.Unlock()
 	b.running.Wait()
 }
+
+func (b *background) stopped() bool { return b.ctx.Err() != nil }

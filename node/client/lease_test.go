@@ -20,7 +20,7 @@ func TestTheContextOfALeaseReadsTheClock(t *testing.T) {
 			}
 		},
 	} {
-		l := newLease(t.Context(), new(Client), bid{ttl: time.Hour})
+		l := newLease(t.Context(), &Client{background: background{ctx: t.Context()}}, bid{ttl: time.Hour})
 		l.written.Store(new(time.Now()))
 		ctx := l.Context()
 		before := ended(ctx)

@@ -3,17 +3,19 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"raftlab/internal/sleep"
+	"raftlab/node/internal/lockqueue"
 )
 
-// A lock is a queue. Each contender creates the key NAME/RANDOM with a TTL, and the version of this first write is its token. The contender
-// with the lowest token holds the lock, and each other one watches the key before its own. node/API.md describes the same for curl.
+// A lock is a queue of keys; see package lockqueue.
 
 // ErrLocked means that another contender holds the lock, or is next to get it. It is the error of TryLock. The error of Lock or Elect
 // matches it too if the context has ended behind such a contender.
@@ -50,14 +52,14 @@ func (c *Client) TryElect(ctx context.Context, name, candidate string, ttl time.
 // Leader returns the candidate that holds an election or a lock now, and its token. Without a candidate, the error is ErrNotFound. To
 // follow an election, call Leader at each event of a Watch of name and a slash.
 func (c *Client) Leader(ctx context.Context, name string) (candidate string, token Version, err error) {
-	queue, err := c.queue(ctx, name)
+	queue, _, err := c.queue(ctx, name, lockqueue.OnlyHolder)
 	switch {
 	case err != nil:
 		return "", 0, err
 	case len(queue) == 0:
 		return "", 0, &Error{Message: fmt.Sprintf("%q has no candidate", name), cause: ErrNotFound}
 	}
-	return queue[0].candidate, queue[0].token, nil
+	return lockqueue.Candidate(queue[0].value), queue[0].token, nil
 }
 
 // bid is what a caller asks of a lock.
@@ -76,7 +78,7 @@ func (c *Client) contend(ctx context.Context, b bid) (*Lease, error) {
 		return nil, &Error{Message: fmt.Sprintf("the candidate %q is not valid UTF-8", b.candidate)}
 	}
 	if !b.waits { // a refusal needs no write, and so stands in the way of no other contender
-		queue, err := c.queue(ctx, b.name)
+		queue, _, err := c.queue(ctx, b.name, lockqueue.OnlyHolder)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +87,7 @@ func (c *Client) contend(ctx context.Context, b bid) (*Lease, error) {
 		}
 	}
 	left := true
-	for {
+	for !c.background.stopped() {
 		l := newLease(ctx, c, b)
 		err := l.acquire(ctx)
 		if err == nil {
@@ -103,6 +105,7 @@ func (c *Client) contend(ctx context.Context, b bid) (*Lease, error) {
 			return nil, gaveUp(ctx, nil, ErrLeaseLost, !left)
 		}
 	}
+	return nil, &Error{Unknown: !left, Message: fmt.Sprintf("the client is closed, so it cannot hold the lock %q", b.name)}
 }
 
 // refusal returns the error of a contender that is not the first. `ended` is the error of its context, or nil if it does not wait.
@@ -111,133 +114,124 @@ func (b bid) refusal(ended error, holder contender) error {
 	if ended != nil {
 		e.Message = fmt.Sprintf("%v while waiting for the lock %q, whose last known holder has the token %d", ended, b.name, holder.token)
 	}
-	if holder.candidate != "" {
-		e.Message += fmt.Sprintf(" and is %q", holder.candidate)
+	candidate := lockqueue.Candidate(holder.value)
+	if candidate != "" {
+		e.Message += fmt.Sprintf(" and is %q", candidate)
 	}
 	return e
 }
 
 // contender is a key in the queue of a lock.
 type contender struct {
-	key       string
-	token     Version // 0 in the first write, whose version is the token
-	candidate string
-	first     bool // the contender has seen that all earlier ones are gone; false proves nothing
+	key   string
+	token Version
+	value []byte
 }
 
-// encode gives each value of a contender the same length, because a full disk or memory refuses a renewal that grows.
-func (c contender) encode() []byte {
-	value, _ := json.Marshal(c.candidate) // a string never fails
-	return fmt.Appendf(nil, `{"token":%20d,"value":%s,"first":%5t}`, c.token, value, c.first)
-}
+// tokenOf returns 0 for a key that Lock cannot have written.
+func tokenOf(v Value) Version { return Version(lockqueue.Token(v.Data, uint64(v.Version), v.TTL)) }
 
-// contenderOf returns false for a key that Lock cannot have written. Such a key might never go, or claim a place that it never had.
-func contenderOf(key string, v Value) (contender, bool) {
-	var stored struct {
-		Token *Version
-		Value any // a contender from another program must not be overlooked for the type of these two
-		First any
-	}
-	if json.Unmarshal(v.Data, &stored) != nil || stored.Token == nil || *stored.Token > v.Version || v.TTL == 0 {
-		return contender{}, false
-	}
-
-	candidate, _ := stored.Value.(string)
-	return contender{key, cmp.Or(*stored.Token, v.Version), candidate, stored.First == true}, true
-}
-
-// queue returns the contenders, the holder first. It may need several pages. A page misses only keys that come or go meanwhile, and a new
-// key has a higher token than the caller.
-func (c *Client) queue(ctx context.Context, name string) (queue []contender, err error) {
-	for after, more := "", true; more; {
-		var page []Entry
-		page, more, err = c.ListValues(ctx, name+"/", after, 1000)
+// queue returns contenders in their order: at least the holder, the contender NAME/OWN, and the one before it. For `ahead`, see page.Ahead.
+//
+// A node of an earlier release sends all keys, perhaps in several pages. A page misses only keys that come or go meanwhile, and a new key has
+// a higher token than the caller.
+func (c *Client) queue(ctx context.Context, name, own string) (queue []contender, ahead int, err error) {
+	var p page[Entry]
+	for more := true; more; more = p.Next != "" {
+		w := listCall(name+"/", p.Next, 1000)
+		w.header = http.Header{lockqueue.HeaderContender: {own}}
+		p, err = c.listValues(ctx, w)
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
-		for _, e := range page {
-			after = e.Key
-			if strings.Contains(strings.TrimPrefix(e.Key, name+"/"), "/") {
-				continue // of another lock
-			}
-			next, ok := contenderOf(e.Key, e.Value)
-			if ok {
-				queue = append(queue, next)
+
+		for _, e := range p.Keys {
+			ofOtherLock := strings.Contains(strings.TrimPrefix(e.Key, name+"/"), "/")
+			token := tokenOf(e.Value)
+			if token != 0 && !ofOtherLock {
+				queue = append(queue, contender{e.Key, token, e.Value.Data})
 			}
 		}
 	}
-	slices.SortStableFunc(queue, func(a, b contender) int { return cmp.Compare(a.token, b.token) })
-	return queue, nil
-}
 
-// queueLong is the length from which a list of the queue costs more than a write. In such a queue, a new holder writes that it is the
-// first. When its key goes, the next contender then knows without a list that it is the first.
-const queueLong = 32
+	slices.SortStableFunc(queue, func(a, b contender) int { return cmp.Compare(a.token, b.token) })
+	return queue, p.Ahead, nil
+}
 
 // acquire joins the queue, and waits until no contender is before this one.
 func (l *Lease) acquire(caller context.Context) error {
-	err := l.join(caller)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithCancel(caller)
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
+
+	err := l.join(ctx)
+	if err != nil {
+		return err
+	}
+
 	for {
-		queue, err := l.client.queue(ctx, l.name)
+		queue, ahead, err := l.client.queue(ctx, l.name, strings.TrimPrefix(l.key, l.name+"/"))
 		if err != nil {
 			return err
 		}
+
 		place := slices.IndexFunc(queue, func(c contender) bool { return c.key == l.key })
-		first := place == 0
 		switch {
 		case place < 0:
 			return ErrLeaseLost
-		case !first && !l.waits:
+		case place == 0:
+			return l.lost() // this process may have been suspended after the list
+		case !l.waits:
 			return l.refusal(nil, queue[0])
-		case !first:
-			first, err = l.client.awaitDelete(ctx, queue[place-1].key)
 		}
+
+		err = l.client.awaitMove(ctx, queue[place-1].key, ahead)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return l.refusal(ctx.Err(), queue[0])
 		case err != nil:
 			return err
-		case first && len(queue) >= queueLong:
-			l.first.Store(true)
-			return cmp.Or(l.rewrite(ctx), l.lost()) // the write also proves that this key still exists
-		case place == 0:
-			return l.lost() // this process may have been suspended after the list
 		}
 	}
 }
 
-// awaitDelete returns when the key of a contender is gone, and reports whether this contender was certainly the first. A key that was
-// overwritten with other data counts as gone, because it is no longer in the queue.
+// A waiter that gets no watch rests for each contender ahead of it, so that a long queue does not flood the nodes.
+const (
+	restPerContender = 10 * time.Millisecond
+	restMax          = 10 * time.Second
+)
+
+// awaitMove returns when the queue may have moved: the key before the caller's is gone, or the caller has rested.
 //
-// It reads the key as long as it gets no watch. Later waiters may have all watches of the nodes, and keep them until this one is done.
-func (c *Client) awaitDelete(ctx context.Context, key string) (first bool, err error) {
+// Near the front, it reads the key as long as it gets no watch. Later waiters may have all watches, and keep them until this one is done.
+func (c *Client) awaitMove(ctx context.Context, key string, ahead int) error {
+	rest := min(time.Duration(ahead)*restPerContender, restMax)
+
 	// The watch begins at the node that has just served the list. Any other node might hang.
-	for event, err := range c.watch(ctx, WatchOptions{Key: key}, int(c.next.Load())) {
-		if err != nil {
-			return false, err
+	refusals := 0
+	for event, err := range c.watch(ctx, WatchOptions{Key: key}, int(c.next.Load()), false) {
+		if isCrowded(event.Down) {
+			refusals++
 		}
-		if event.Down != nil {
+
+		switch {
+		case err != nil, leavesQueue(event):
+			return err
+		case refusals >= len(c.nodes) && rest > waitMax:
+			sleep.For(ctx, rest-time.Duration(c.random.below(int64(rest/2))))
+			return ctx.Err()
+		case event.Down != nil:
 			_, err := c.Get(ctx, key)
 			if errors.Is(err, ErrNotFound) {
-				return false, nil
+				return nil
 			}
-		}
-		if event.Reset && len(event.Changes) == 0 {
-			return false, nil
-		}
-		for _, change := range event.Changes {
-			now, contends := contenderOf(key, change.Value)
-			if change.Deleted || !contends {
-				return first, nil
-			}
-			first = now.first
 		}
 	}
-	return false, nil
+	return nil
+}
+
+// leavesQueue reports whether an event shows that the watched contender is gone, or was overwritten with other data.
+func leavesQueue(event Event) bool {
+	missing := event.Reset && len(event.Changes) == 0
+	return missing || slices.ContainsFunc(event.Changes, func(c Change) bool { return c.Deleted || tokenOf(c.Value) == 0 })
 }

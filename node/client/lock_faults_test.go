@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -258,65 +257,4 @@ func TestALockHasItsTokenBehindAProxyThatDropsTheETag(t *testing.T) {
 	if key := queueOf(t, "untagged")[0]; lease.Token() != key.Version {
 		t.Errorf("the token is %d, want %d", lease.Token(), key.Version)
 	}
-}
-
-func TestInALongQueueATurnNeedsNoList(t *testing.T) {
-	const waiters = 80
-	var lists, watches, holding atomic.Int32
-	queued := make(chan struct{})
-	c, ctx := through(t, func(w http.ResponseWriter, r *http.Request, node http.Handler) {
-		if r.URL.Query().Has("values") {
-			lists.Add(1)
-		}
-		if r.URL.Path == "/v1/watch" {
-			w = onFirstLine{w, sync.OnceFunc(func() {
-				if watches.Add(1) == waiters {
-					close(queued)
-				}
-			})}
-		}
-		node.ServeHTTP(w, r)
-	}), within(t)
-	holder, err := c.Lock(ctx, "long", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var all sync.WaitGroup
-	for range waiters {
-		all.Go(func() {
-			lease, err := c.Lock(ctx, "long", time.Hour)
-			if err != nil || holding.Add(1) > 1 {
-				t.Errorf("a waiter is not the only holder: %v", err)
-				return
-			}
-			_, token, _ := connect(t, exampleNode()).Leader(ctx, "long")
-			if token != lease.Token() {
-				t.Errorf("the token %d got the lock before %d", lease.Token(), token)
-			}
-			holding.Add(-1)
-			_ = lease.Release(ctx)
-		})
-	}
-	select {
-	case <-queued:
-	case <-ctx.Done():
-	}
-	lists.Store(0)
-	_ = holder.Release(ctx)
-	all.Wait()
-	if lists.Load() > waiters/2 {
-		t.Errorf("%d turns needed %d lists; only the first 32 waiters need one", waiters, lists.Load())
-	}
-}
-
-type onFirstLine struct {
-	http.ResponseWriter
-	written func()
-}
-
-func (w onFirstLine) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-func (w onFirstLine) Write(b []byte) (int, error) {
-	w.written()
-	return w.ResponseWriter.Write(b)
 }

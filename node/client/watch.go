@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"raftlab/node/internal/lockqueue"
 )
 
 // Event is the state of the watched keys, or the changes of one write or transaction.
@@ -73,16 +75,20 @@ type WatchOptions struct {
 // broken or has fallen silent; the loop goes on. If the next connection has no change to tell, an event without changes says that the
 // watch is up again.
 func (c *Client) WatchWith(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
-	return c.watch(ctx, o, int(c.random.below(int64(len(c.nodes))))) // watchers spread over all nodes
+	return c.watch(ctx, o, int(c.random.below(int64(len(c.nodes)))), false) // watchers spread over all nodes
 }
 
 // errLeft means that the caller has left its loop.
 var errLeft = errors.New("client: the loop has ended")
 
-// watch begins at the node with the index `from`.
-func (c *Client) watch(ctx context.Context, o WatchOptions, from int) iter.Seq2[Event, error] {
+// watch begins at the node with the index `from`. For `optional`, see lockqueue.HeaderOptional.
+func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional bool) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		s := newStream(o, c.config.Attempt, yield)
+		if optional {
+			s.header = http.Header{lockqueue.HeaderOptional: {"true"}}
+		}
+
 		var order []int // the nodes that have not been tried since the watch last worked
 		addresses := round{addresses: len(c.nodes)}
 		for wait, from := waitMin, from; ; {
@@ -178,8 +184,6 @@ func (s *stream) ended(cause error) error {
 	return e
 }
 
-var errSilent = errors.New("the node has fallen silent")
-
 // follow reads from one node until the connection ends. It returns an answer only if the node has refused the watch.
 func (c *Client) follow(caller context.Context, node int, s *stream, patience time.Duration) (a *answer, err error) {
 	ctx, cancel := context.WithCancelCause(caller)
@@ -209,25 +213,12 @@ func (c *Client) follow(caller context.Context, node int, s *stream, patience ti
 	c.noteCluster(a)
 	if a.status != http.StatusOK || !a.fromNode() || a.fromOtherCluster {
 		a.body, _ = io.ReadAll(io.LimitReader(body, replyBytesMax)) // without the body, the status still tells enough
-		c.noteAge(ctx, c.nodes[node], &s.call, a)
+		c.noteAge(ctx, node, &s.call, a, patience)
 		return a, a.err()
 	}
 	c.silent[node].Store(nil)
 	silence.Stop()
 	return nil, s.read(bufio.NewReader(impatientReader{body, silence, s.progress + max(s.progress, c.config.Attempt)}))
-}
-
-// impatientReader runs a timer while it waits for bytes, and not while the caller handles an event.
-type impatientReader struct {
-	io.Reader
-	timer *time.Timer
-	limit time.Duration
-}
-
-func (r impatientReader) Read(b []byte) (int, error) {
-	r.timer.Reset(r.limit)
-	defer r.timer.Stop()
-	return r.Reader.Read(b)
 }
 
 // watchLine is a line of GET /v1/watch.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"raftlab/node"
+	"raftlab/node/internal/lockqueue"
 	"raftlab/node/kv"
 	"raftlab/raft"
 )
@@ -225,6 +226,7 @@ type listReply struct {
 	// empty on the last page.
 	Next  string     `json:"next,omitempty"`
 	Index raft.Index `json:"index"`
+	Ahead int        `json:"ahead,omitempty"` // contenders before that of lockqueue.HeaderContender
 }
 
 type listedKey struct {
@@ -256,17 +258,18 @@ func (k *keyHandler) list(x *exchange) *failure {
 			return f
 		}
 	}
-	page, more, at := k.listPage(p)
+	contender := x.r.Header.Get(lockqueue.HeaderContender)
+	page, more, ahead, at := k.listPage(p, contender)
 	for size := listSize(page, p.values); !x.reply.covers(size); size = listSize(page, p.values) {
 		if f := k.reserveReply(x, p, k.lists, size); f != nil {
 			return f
 		}
-		page, more, at = k.listPage(p) // a waiting request must not keep its page in memory
+		page, more, ahead, at = k.listPage(p, contender) // a waiting request must not keep its page in memory
 	}
 	if k.store.Unloaded(at) {
 		return isLoading
 	}
-	reply := listReply{Keys: make([]listedKey, len(page)), Index: cmp.Or(p.at, at.Index)}
+	reply := listReply{Keys: make([]listedKey, len(page)), Index: cmp.Or(p.at, at.Index), Ahead: ahead}
 	for i, e := range page {
 		reply.Keys[i] = listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType, TTL: e.Item.TTL().Milliseconds()}
 		reply.Keys[i].ExpiresIn = k.store.TimeLeft(e.Item).Milliseconds()
@@ -289,15 +292,25 @@ func (k *keyHandler) list(x *exchange) *failure {
 }
 
 // listPage reads a page. With values, it ends before they exceed the size of the largest value, or one page could take a gigabyte.
-func (k *keyHandler) listPage(p parameters) (page []kv.Entry, more bool, at kv.Position) {
+//
+// A contender gets only its part of the queue, if this is the whole list: the parts of two moments would not fit together.
+func (k *keyHandler) listPage(p parameters, contender string) (page []kv.Entry, more bool, ahead int, at kv.Position) {
+	if contender != "" && p.after == "" {
+		view := k.store.View()
+		page, ahead = queuePage(view, p.prefix, contender)
+		if len(page) <= p.limit && listSize(page, p.values) <= kv.ValueBytesMax {
+			return page, false, ahead, view.At
+		}
+	}
+
 	page, more, at = k.store.List(p.prefix, p.after, p.limit)
 	for i, bytes := 0, 0; p.values && i < len(page); i++ {
 		if bytes += len(page[i].Item.Value); bytes > kv.ValueBytesMax {
 			clear(page[i:])
-			return page[:i], true, at
+			return page[:i], true, 0, at
 		}
 	}
-	return page, more, at
+	return page, more, 0, at
 }
 
 // listSize returns an upper bound of the size of the reply with this page.

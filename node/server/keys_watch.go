@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/node"
+	"raftlab/node/internal/lockqueue"
 	changes "raftlab/node/internal/watch"
 )
 
@@ -27,6 +28,10 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	p, request, f := parseWatch(x.r)
 	if f != nil {
 		return f
+	}
+	optional := x.r.Header.Get(lockqueue.HeaderOptional) == "true"
+	if optional && k.waiting.Load() > k.waitingMax/4 {
+		return turnAway(x, "this node keeps its remaining watches for clients that need them")
 	}
 	if !k.beginWaiting(1) {
 		k.metrics.watchesRefused.Inc()

@@ -1,0 +1,82 @@
+// Package lockqueue has what the client and the nodes must agree on about locks.
+//
+// A lock is a queue. Each contender creates the key NAME/RANDOM with a TTL, and the version of this first write is its token. The contender
+// with the lowest token holds the lock, and each other one watches the key before its own. node/API.md describes the same for curl.
+//
+// The headers of this package only save work. Nodes of earlier releases ignore them, and a proxy may remove them.
+package lockqueue
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"time"
+)
+
+// HeaderContender is a header of a list of NAME/. Its value is the RANDOM of a contender, or OnlyHolder. The node may then leave out all keys
+// but the holder, this contender, and the one before it.
+const (
+	HeaderContender = "Raft-Contender"
+	OnlyHolder      = "*"
+)
+
+// HeaderOptional marks a watch that its client can do without, such as that of a holder on its own key. Its value is "true".
+const HeaderOptional = "Raft-Optional"
+
+// Encode returns the value of a contender. The token is 0 in the first write. Each token gives the same length, because a full disk or memory
+// refuses a renewal that grows.
+func Encode(token uint64, candidate string) []byte {
+	quoted, _ := json.Marshal(candidate) // a string never fails
+	return fmt.Appendf(nil, `{"token":%20d,"value":%s}`, token, quoted)
+}
+
+// Token returns the token of a key, or 0 if no contender can have written it. Such a key might never go, or claim a place that it never had.
+func Token(value []byte, version uint64, ttl time.Duration) uint64 {
+	if ttl == 0 {
+		return 0
+	}
+
+	token, found := storedToken(value)
+	if !found || token > version {
+		return 0
+	}
+	return cmp.Or(token, version)
+}
+
+// firstWrite begins the value of nearly every contender.
+var firstWrite = bytes.TrimSuffix(Encode(0, ""), []byte(`""}`))
+
+// storedToken returns the field "token". A node calls it for each key of a queue, so the common cases need no JSON parser.
+func storedToken(value []byte) (token uint64, found bool) {
+	if bytes.HasPrefix(value, firstWrite) {
+		return 0, true
+	}
+	if !mentionsToken(value) {
+		return 0, false
+	}
+
+	var stored struct{ Token *uint64 }
+	err := json.Unmarshal(value, &stored)
+	if err != nil || stored.Token == nil {
+		return 0, false
+	}
+	return *stored.Token, true
+}
+
+// mentionsToken ignores case, as package json does for the names of fields.
+func mentionsToken(value []byte) bool {
+	for word := range bytes.SplitSeq(value, []byte(`"`)) {
+		if bytes.EqualFold(word, []byte("token")) {
+			return true
+		}
+	}
+	return false
+}
+
+// Candidate returns the text in the value of a contender. Another program may have stored none.
+func Candidate(value []byte) string {
+	var stored struct{ Value string }
+	_ = json.Unmarshal(value, &stored)
+	return stored.Value
+}
