@@ -99,7 +99,7 @@ func (f *founder) check(flags *flag.FlagSet) error {
 }
 
 func (f *founder) next(stdout io.Writer) {
-	fmt.Fprintf(stdout, "next      start this node:        raftd --data %s --advertise %s --join %[2]s, with its other flags, except --bootstrap\n", f.data, f.advertise)
+	fmt.Fprintf(stdout, "next      start this node:        raftd --data %s --advertise %s --join %[2]s, with its other flags; --bootstrap has no effect on this data\n", f.data, f.advertise)
 	fmt.Fprintf(stdout, "          then add other nodes:   each with an empty --data directory and --join %s\n", f.advertise)
 }
 

@@ -58,13 +58,13 @@ func TestABackupUnderLoadContainsEveryAcknowledgedWrite(t *testing.T) {
 	close(stop)
 	<-stopped
 	address, data := freeAddress(t), filepath.Join(t.TempDir(), "new")
-	if out := mustRun(t, "restore", "--in", file, "--data", data, "--advertise", address); !strings.Contains(out, "--join "+address+", with its other flags, except --bootstrap") {
+	if out := mustRun(t, "restore", "--in", file, "--data", data, "--advertise", address); !strings.Contains(out, "--join "+address+", with its other flags; --bootstrap has no effect on this data") {
 		t.Errorf("raftd restore does not say that the node must start with only its own address in --join:\n%s", out)
 	}
 	if out, err := command(t, "--listen", address, "--data", data, "--join", nodes[0].address); err == nil || !strings.Contains(out, "To keep the data in "+data+", name only nodes of cluster") {
 		t.Errorf("with a node of the old cluster in --join, raftd exited with %v and printed %s, want an error that says when to delete the directory", err, out)
 	}
-	restored := start(t, address, data, "--join", address)
+	restored := start(t, address, data, "--join", address, "--bootstrap")
 	for i := int64(1); i <= before; i++ {
 		restored.expect(fmt.Sprint("k", i), "v")
 	}

@@ -11,7 +11,9 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"raftlab/node/internal/authorized"
@@ -113,6 +115,34 @@ func (n *remote) tls() (*tls.Config, error) {
 		config.Certificates = []tls.Certificate{certificate}
 	}
 	return config, nil
+}
+
+// reloadingTLS returns a function that reads the files again, so that a running command outlasts a new CA or certificate. While a file is
+// invalid, the last valid content stays in use.
+func (n *remote) reloadingTLS() (func() *tls.Config, error) {
+	first, err := n.tls()
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc([]string{n.ca, n.cert, n.key}, isPipe) {
+		return func() *tls.Config { return first }, nil
+	}
+
+	var valid atomic.Pointer[tls.Config]
+	valid.Store(first)
+	return func() *tls.Config {
+		next, err := n.tls()
+		if err == nil {
+			valid.Store(next)
+		}
+		return valid.Load()
+	}, nil
+}
+
+// isPipe reports whether a file has its content only once, as from <(command). A second read would block, or take the input of another reader.
+func isPipe(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && !info.Mode().IsRegular()
 }
 
 // adviceFor returns what to append to the error of a connection.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -184,6 +185,9 @@ func TestTheDocumentedCertificatesWork(t *testing.T) {
 		return string(out)
 	}
 	sh(certificates)
+	for _, purpose := range []string{"sslserver", "sslclient"} { // Python checks so since 3.13 (python/cpython#107361)
+		sh("openssl verify -x509_strict -CAfile ca.pem -purpose " + purpose + " n1.pem")
+	}
 	file := func(name string) string { return filepath.Join(dir, name) }
 	nodes := secureCluster(t, 2, file("ca.pem"), []string{"--tls-cert", file("n1.pem"), "--tls-key", file("n1-key.pem"), "--tls-ca", file("ca.pem"), "--token", "open-sesame"})
 	for _, m := range nodes { // the follower must use its certificate to forward the write to the leader
@@ -194,5 +198,69 @@ func TestTheDocumentedCertificatesWork(t *testing.T) {
 		if out := sh(curl); out != "hello" {
 			t.Errorf("GET with the documented command returned %s, want hello", out)
 		}
+	}
+}
+
+// The test follows OPERATIONS.md. The restart at the end makes the commands connect again.
+func TestTheCAIsReplacedWhileALockAndAWatchRun(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	old, next := testca.New(t, time.Hour), testca.New(t, time.Hour)
+	trusted, flags := old.File("ca"), issue(t, old)
+	issue(t, next)
+	n := secureCluster(t, 1, trusted, flags)[0]
+
+	holder := asClient(t, []*member{n}, "lock", "job", "--ttl", "5m", "--tls-ca", trusted, "--", "sh", "-c", "echo held; read end")
+	job, err := holder.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	held := output(t, holder)
+	watched := output(t, asClient(t, []*member{n}, "watch", "mark", "--tls-ca", trusted))
+	if got := held() + " " + watched(); got != "held reset" {
+		t.Fatalf("the commands have printed %q", got)
+	}
+
+	install := func(name string, from ...*testca.CA) {
+		var pem []byte
+		for _, ca := range from {
+			pem = append(pem, read(t, ca.File(name))...)
+		}
+		if err := errors.Join(os.WriteFile(old.File(name), pem, 0o600), n.cmd.Process.Signal(syscall.SIGHUP)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	install("ca", old, next)
+	install("node", next)
+	install("node-key", next)
+	n.ca = next.File("ca")
+	n.awaitReady()
+	install("ca", next)
+
+	n.stop()
+	n = launch(t, n.address, n.data, flags...)
+	n.ca = trusted
+	n.awaitReady()
+	n.put("mark", "done")
+
+	fmt.Fprintln(job)
+	if said := held(); said != "" || holder.Wait() != nil {
+		t.Fatalf("raftd lock has ended with %v, and has printed %q", holder.ProcessState, said)
+	}
+	for line := watched(); line != "put mark done"; line = watched() {
+		if line == "" {
+			t.Fatal("raftd watch has ended")
+		}
+	}
+}
+
+func TestACommandRefusesACertificateOfAnotherHost(t *testing.T) {
+	t.Parallel()
+	ca := testca.New(t, time.Hour)
+	n := secureCluster(t, 1, ca.File("ca"), issue(t, ca))[0]
+
+	watched := output(t, asClient(t, nil, "watch", "k", "--tls-ca", n.ca, "--nodes", strings.Replace(n.address, "127.0.0.1", "localhost", 1)))
+	if said := watched(); !strings.Contains(said, "wanted to match localhost") {
+		t.Errorf("raftd watch has printed %q", said)
 	}
 }

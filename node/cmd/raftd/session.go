@@ -173,7 +173,7 @@ func (s *session) connect() error {
 		config.Tokens = s.tokens.read
 	}
 	if err == nil && secure {
-		config.TLS, err = s.tls()
+		config.CurrentTLS, err = s.reloadingTLS()
 	}
 	if err == nil {
 		s.client, err = client.New(config)

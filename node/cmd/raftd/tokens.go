@@ -55,8 +55,7 @@ func openTokenFile(flag, file string) (tokenSource, error) {
 	var err error
 	source.tokens, err = source.read()
 
-	// A pipe, as from <(command), has its content only once. A second read would block, or take the input of another reader.
-	if info, missing := os.Stat(file); missing != nil || !info.Mode().IsRegular() {
+	if isPipe(file) {
 		source.file = ""
 	}
 	return source, err

@@ -119,6 +119,38 @@ func TestNodesWorkTogetherIfTheyShareOneToken(t *testing.T) {
 	}
 }
 
+// The test follows OPERATIONS.md. After each restart, the nodes of the majority serve a client that has the token.
+func TestTokensAreSwitchedOnNodeByNode(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	file := writeTokens(t, filepath.Join(t.TempDir(), "token"), "open-sesame\n")
+	nodes := cluster(t, 3)
+
+	for i, m := range nodes {
+		m.stop()
+		nodes[i] = launch(t, m.address, m.data, "--token-file", file)
+		await(t, func() string {
+			if health([]string{"--url", m.url()}, io.Discard, io.Discard) != nil {
+				return m.address + " does not run"
+			}
+			return ""
+		})
+		if i >= len(nodes)/2 {
+			nodes[i].awaitReady()
+		}
+
+		out, err := asClient(t, nodes, "put", "k", "v", "--token-file", file, "--timeout", "1m").CombinedOutput()
+		if err != nil {
+			t.Fatalf("with the token at %d nodes, a write ends with %v: %s", i+1, err, out)
+		}
+	}
+
+	for _, m := range nodes {
+		m.awaitReady()
+		m.ask(401, "GET", "/k", "")
+	}
+}
+
 // The test follows OPERATIONS.md: add the new tokens on all nodes, give them to the clients, and remove the old ones.
 func TestAllTokensAreReplacedUnderLoadWhileALockIsHeld(t *testing.T) {
 	testenv.Slow(t)
