@@ -71,7 +71,9 @@ type Client struct {
 	doubts    atomic.Bool            // a node of another cluster has answered since the last survey
 	surveying chan struct{}          // full during a survey; unlike a mutex, it lets a call give up
 
-	holderWatches chan struct{} // has an element for each holder that watches its key
+	holderWatches  chan struct{}             // has an element for each holder that watches its key
+	renewals       chan struct{}             // has an element for each renewal of a lease that is under way
+	renewRefusedAt atomic.Pointer[time.Time] // when the cluster was last too old for the Renew of a lease
 
 	random     random
 	background background // removes keys of locks
@@ -79,6 +81,9 @@ type Client struct {
 
 // attemptMax is the longest timeout that a node accepts for a request.
 const attemptMax = time.Minute
+
+// idleConnectionsMax is the number of connections to each node that the client keeps for later requests.
+const idleConnectionsMax = 64
 
 // New returns a Client. The Client opens no connection before its first request.
 func New(config Config) (*Client, error) {
@@ -118,9 +123,10 @@ func New(config Config) (*Client, error) {
 	c.token.Store(&token)
 	c.surveying = make(chan struct{}, 1)
 	c.holderWatches = make(chan struct{}, holderWatchesMax)
+	c.renewals = make(chan struct{}, idleConnectionsMax)
 
 	transport := &http.Transport{
-		DialContext: config.Dial, TLSClientConfig: config.TLS, MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second,
+		DialContext: config.Dial, TLSClientConfig: config.TLS, MaxIdleConnsPerHost: idleConnectionsMax, IdleConnTimeout: 30 * time.Second,
 		DisableCompression: true, // see decoded
 	}
 	if config.CurrentTLS != nil {

@@ -54,7 +54,8 @@ func (e *Error) Error() string {
 	if e.watching || strings.HasPrefix(e.Message, outcome) {
 		return "client: " + e.Message
 	}
-	return "client: " + e.Message + "; " + outcome
+	message := strings.TrimSuffix(e.Message, "; nothing was written") // a node knows only its own attempt
+	return "client: " + message + "; " + outcome
 }
 
 // Unwrap returns the cause of the Error, or nil. A cause is ErrNotFound, ErrCondition, the error of the context, or the JSON

@@ -30,7 +30,6 @@ type Lease struct {
 	gone      atomic.Bool               // the key does not exist, and never will
 	removing  atomic.Bool               // Client.background removes the key
 	renewable atomic.Bool               // Client.Renew has worked, so the cluster admits no node without this function any more
-	refusedAt atomic.Pointer[time.Time] // when the cluster was last too old for Client.Renew
 	watching  sync.WaitGroup            // see watchKey
 }
 
@@ -192,7 +191,7 @@ func (l *Lease) renew() {
 			continue
 		case <-time.After(max(l.ttl/3-l.age(), waitMin)):
 		}
-		if l.extend() == nil {
+		if l.extendInTurn() == nil {
 			expiry.Reset(l.trusted())
 		}
 	}
@@ -201,10 +200,25 @@ func (l *Lease) renew() {
 	}
 }
 
+// extendInTurn is extend for only so many leases at a time as the client keeps connections. After an outage, all renewals are due together, and
+// thousands of new connections would keep a node from serving any of them.
+func (l *Lease) extendInTurn() error {
+	turn, end := context.WithCancel(l.ctx)
+	defer end()
+
+	select {
+	case l.client.renewals <- struct{}{}:
+		context.AfterFunc(turn, func() { <-l.client.renewals })
+		return l.extend()
+	case <-turn.Done():
+		return turn.Err()
+	}
+}
+
 // extend starts the TTL anew. It prefers Client.Renew, which wakes no watcher. The cluster refuses this as long as a member is too old for
 // it, so a lock shuts out no such member.
 func (l *Lease) extend() error {
-	if !l.renewable.Load() && !recent(&l.refusedAt) && l.tryRenew() {
+	if !l.renewable.Load() && !recent(&l.client.renewRefusedAt) && l.tryRenew() {
 		return nil
 	}
 
@@ -227,7 +241,7 @@ func (l *Lease) tryRenew() bool {
 	err := l.noteWrite(sent, l.client.Renew(ctx, l.key))
 	tooOld := hasCode(err, "member_too_old") || hasCode(err, "not_found")
 	if tooOld {
-		l.refusedAt.Store(&sent)
+		l.client.renewRefusedAt.Store(&sent)
 	}
 
 	l.renewable.Store(err == nil)

@@ -10,7 +10,7 @@ import (
 func TestAContenderGetsOnlyTheHolderItselfAndTheKeyBeforeIt(t *testing.T) {
 	m := startOne(t, nil)
 	put := func(name, value string) string {
-		return strings.Trim(do(t, m, "PUT", "/v1/kv/job/"+name, value).want(t, 200).header.Get("Etag"), `"`)
+		return strings.Trim(do(t, m, "PUT", "/v1/kv/job/"+name, value).want(t, 200).h.Get("Etag"), `"`)
 	}
 	put("permanent", `{"token":0}`)
 	put("below/x?ttl=1h", `{"token":0}`)
