@@ -241,6 +241,7 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 	if w.contentType == "" {
 		w.contentType = "application/octet-stream"
 	}
+	w.header = http.Header{"Prefer": {"return=minimal"}} // the reply need not repeat the value (RFC 7240 §4.2)
 	w.query = url.Values{}
 	if v.TTL != 0 {
 		w.query.Set("ttl", v.TTL.String())
