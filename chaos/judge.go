@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/child"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/report"
@@ -54,7 +55,9 @@ func (r *Recorded) Judge(ctx context.Context) (Result, error) {
 
 	result := verdict.Judge(ctx, r.record)
 	result.Dir = dir
-	result.Served = report.WholeRun(r.record.History.Operations)
+	latencies := report.WholeRun(r.record.History.Operations)
+	result.Served.Median = latencies.Median
+	result.Served.P99 = latencies.P99
 	r.draw(ctx, &result)
 	if result.Verdict == Fail && !r.zero.IsZero() {
 		unwritten = errors.Join(unwritten, r.traffic.Record(r.zero).Write(dir))
@@ -86,13 +89,13 @@ const drawnKeysMax = 5
 func (r *Recorded) draw(ctx context.Context, result *Result) {
 	failing := result.Linearizable.Failing()
 	var windows []linearizability.Window
-	for _, f := range result.Faults {
+	for _, f := range flat.Faults(result.Faults) {
 		if f.Done() {
 			windows = append(windows, linearizability.Window{
-				Name:   fmt.Sprintf("#%d %s", f.Number, f.Fault),
+				Name:   fmt.Sprintf("#%d %s", f.Number, flat.Name(f)),
 				Detail: fmt.Sprintf("%s: %s", strings.Join(f.Nodes, " "), f.Evidence.Says),
 				From:   f.From,
-				To:     f.To,
+				To:     flat.End(f),
 			})
 		}
 	}

@@ -11,14 +11,14 @@ import (
 	"raftlab/harness"
 )
 
-// Chain lets one short-lived leader follow the other, each with a bare majority. The scenarios for Raft consist of this fault.
+// Chain executes a plan: a row of short-lived leaders, of actions, or a storm. The scenarios for Raft consist of this fault.
 const Chain Kind = "chain"
 
 const byNewNode = "replaced"
 
 func init() {
 	Register(Type{
-		Kind: Chain, Does: "lets one short-lived leader follow the other, each with a bare majority that shares one node with the last",
+		Kind: Chain, Does: "executes a plan: short-lived leaders with bare majorities, faults and commands in a fixed order, or a storm of timed faults",
 		Impact: Impact{Nodes: Ended, Directs: true}, Target: All, Uses: usesOfPlan, Timeout: changeTimeout + restartMax,
 		Params: []Param{
 			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "its items: what happens under each leader, or actions such as kill:b"},
@@ -92,7 +92,7 @@ func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
 	c.stage = stage{whole: i, zero: time.Now().Add(-i.From)}
 	config := chain.Config{
 		Cluster: i.Cluster, System: i.System, Load: i.Load, Nodes: i.Members, Random: i.Random,
-		Zero: c.stage.zero, Inject: c.stage.inject, IsLocal: c.stage.isLocal, Operator: i.operator(),
+		Zero: c.stage.zero, Inject: c.stage.inject, Announce: c.stage.announce, IsLocal: c.stage.isLocal, Operator: i.operator(),
 		Monitor: i.Monitor, Patience: i.Patience, IsOverdue: i.IsOverdue, ReplacesRemoved: i.Fault.replacesRemoved(i.System),
 	}
 	if i.Past != nil {

@@ -8,18 +8,14 @@ import (
 	"raftlab/chaos/internal/chain"
 )
 
-// partsFromEvents makes a record of each note of a fault or a command. A chain of b8737008 or earlier has nothing else.
+// partsFromEvents converts a chain of b8737008 or earlier, which has only notes of its faults and commands.
 func (r Record) partsFromEvents() (parts []Record) {
 	if r.Chain == nil {
 		return nil
 	}
 
 	for n, round := range r.Chain.Rounds {
-		end := max(r.To, r.HealedAt)
-		if n+1 < len(r.Chain.Rounds) {
-			end = r.Chain.Rounds[n+1].From
-		}
-
+		end := r.endOfRound(n + 1)
 		events := slices.Clone(round.Steps)
 		for _, reign := range round.Reigns {
 			cut := chain.Event{At: reign.From, What: chain.Bare}

@@ -55,6 +55,8 @@ type Record struct {
 	Parts []Record `json:"parts,omitzero"`
 	// Place is zero unless the fault is such a part.
 	Place chain.Place `json:"place,omitzero"`
+	// Mechanism says how a partition has cut its links. It is empty for other faults, and in runs of 4b77d795 and earlier.
+	Mechanism Mechanism `json:"mechanism,omitempty"`
 	// Effect is the effect of this fault alone. The field With is the combined effect of all faults in force when this fault
 	// began.
 	Effect    Effect   `json:"effect"`

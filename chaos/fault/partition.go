@@ -19,6 +19,18 @@ const (
 	Ring      Kind = "ring"
 )
 
+// Mechanism is a way to cut a link. It matters most if only one direction is cut.
+type Mechanism string
+
+const (
+	// DropsPackets drops the acknowledgements of TCP too, so the opposite direction of a connection soon stands still.
+	DropsPackets Mechanism = "drops-packets"
+	// StopsRelay is the cut of a backend whose nodes connect through a proxy of the lab, which then passes no bytes in this direction.
+	StopsRelay Mechanism = "stops-relay"
+	// HoldsMessages keeps what nodes send until the heal. They can still connect, and the opposite direction works on.
+	HoldsMessages Mechanism = "holds-messages"
+)
+
 func init() {
 	cuts := usesLinks(harness.CutLinks)
 	action := func() Action { return &partition{} }
@@ -64,6 +76,15 @@ type partition struct {
 
 func (p *partition) Prepare(_ context.Context, i *Injection) error {
 	p.links = i.Fault.effect(i.Nodes, i.Members, i.Services).Cut
+
+	switch {
+	case i.order.Gate != nil:
+		i.Mechanism = HoldsMessages
+	case i.Seen.Relayed:
+		i.Mechanism = StopsRelay
+	default:
+		i.Mechanism = DropsPackets
+	}
 	return nil
 }
 

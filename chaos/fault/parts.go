@@ -3,6 +3,7 @@ package fault
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"raftlab/chaos/internal/chain"
 )
@@ -35,4 +36,12 @@ func (r Record) RemovesNodes() bool {
 		return chain.Removals.Has(r.Place.Word)
 	}
 	return r.Fault.Kind == Leave || r.Fault.Kind.Type().Impact.Members == Leaves
+}
+
+// endOfRound returns when the heal of a round of a chain was over. The rounds count from 1.
+func (r Record) endOfRound(round int) time.Duration {
+	if round < len(r.Chain.Rounds) {
+		return r.Chain.Rounds[round].From
+	}
+	return max(r.To, r.HealedAt)
 }

@@ -23,6 +23,8 @@ type stage struct {
 
 	mu    sync.Mutex // a storm has several goroutines
 	parts []*part    // in the order of their injection
+
+	commands []Record // only the goroutine of the chain sends them
 }
 
 func (s *stage) now() time.Duration { return time.Since(s.zero) }
@@ -141,7 +143,7 @@ func (s *stage) records() []Record {
 			records = append(records, p.Record)
 		}
 	}
-	return append(records, s.whole.commandParts()...)
+	return append(records, s.verifiedCommands()...)
 }
 
 // injectAtOnce returns when all parts are in force. `meanwhile` may be nil.

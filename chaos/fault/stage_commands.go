@@ -10,26 +10,44 @@ import (
 	"raftlab/internal/sets"
 )
 
-// commandParts returns a record for each command in the plan of a chain. Package operator has sent them, and its log has the evidence.
-func (i *Injection) commandParts() []Record {
-	sent := sets.Filter(i.Commands.Record().Commands, func(c operator.Command) bool { return c.Fault == i.Number })
-	parts := sets.Filter(i.partsFromEvents(), func(r Record) bool { return isCommand(r.Place.Word) })
+// announce implements chain.Config.Announce.
+func (s *stage) announce(round int, e chain.Event) (number int) {
+	f, _ := s.whole.Fault.faultOf(chain.Step{Does: e.What})
+	nodes := []string{subjectOf(e, harness.Names(s.whole.Cluster))}
+	f.Target = Named(nodes)
 
-	for n := range parts {
-		p := &parts[n]
-		tries := triesOf(*p, i.Chain.Rounds[p.Place.Round-1], sent)
-		if len(tries) > 0 && p.Place.Word != chain.Start {
-			p.From = min(p.From, tries[0].From)
-			p.To = max(p.To, tries[len(tries)-1].To)
-			p.HealedAt = p.To
+	now := s.now()
+	s.commands = append(s.commands, Record{
+		Number: s.whole.Number, Fault: f, Text: f.String(), Nodes: nodes, Place: chain.Place{Round: round, Word: e.What},
+		From: now, InForce: now, To: now + 1, Evidence: Evidence{Says: e.String()},
+	})
+	return len(s.commands)
+}
+
+// verifiedCommands completes the records of the commands. Package operator has sent them, and its log has the evidence.
+func (s *stage) verifiedCommands() (records []Record) {
+	sent := sets.Filter(s.whole.Commands.Record().Commands, func(c operator.Command) bool { return c.Fault == s.whole.Number })
+
+	for n, r := range s.commands {
+		tries := triesOf(r, n+1, sent)
+		if len(tries) > 0 && r.Place.Word != chain.Start {
+			r.To = max(r.To, tries[len(tries)-1].To)
 		}
 
-		if !slices.ContainsFunc(tries, i.wasExecuted) {
-			lacks := Findings{seen: []string{p.Evidence.Says}, unmet: []string{"the store was not seen to execute the command"}}
-			p.Evidence = lacks.evidence()
+		if r.RemovesNodes() { // even without a success, it may take effect until the heal of the round has restored the members
+			r.To = max(r.To, s.whole.endOfRound(r.Place.Round))
 		}
+
+		found := Findings{seen: []string{r.Evidence.Says}}
+		if !slices.ContainsFunc(tries, s.whole.wasExecuted) {
+			found.unmet = []string{"the store was not seen to execute the command"}
+		}
+
+		r.HealedAt = r.To
+		r.Evidence = found.evidence()
+		records = append(records, r)
 	}
-	return parts
+	return records
 }
 
 // handOverMax is how long after its answer a transfer may show a new leader.
@@ -45,22 +63,12 @@ func (i *Injection) wasExecuted(c operator.Command) bool {
 	return slices.ContainsFunc(i.Monitor.Observed().Elections, follows)
 }
 
-// triesOf returns the commands that the item of a part has sent. For the start of a node, these are all that let it join.
-func triesOf(p Record, round chain.Round, sent []operator.Command) []operator.Command {
-	itemAt := func(at time.Duration) int {
-		return len(sets.Filter(round.Began, func(began time.Duration) bool { return began <= at }))
-	}
-	task := harness.Task(p.Place.Word)
-	if p.RemovesNodes() {
-		task = harness.RemoveTask
-	}
-
+// triesOf returns the tries of the command with this number. For the start of a node, these are all commands that let it join.
+func triesOf(r Record, number int, sent []operator.Command) []operator.Command {
 	return sets.Filter(sent, func(c operator.Command) bool {
-		isOfNode := c.Other == p.Nodes[0]
-		if p.Place.Word == chain.Start {
-			return isOfNode && (c.Name == harness.AddTask || c.Name == harness.LearnerTask)
+		if r.Place.Word == chain.Start {
+			return c.Other == r.Nodes[0] && (c.Name == harness.AddTask || c.Name == harness.LearnerTask)
 		}
-		isOfItem := itemAt(c.From) == itemAt(p.From) && (round.To == 0 || c.From <= round.To)
-		return isOfItem && c.Name == task && (isOfNode || task == harness.TransferTask)
+		return c.Part == number
 	})
 }

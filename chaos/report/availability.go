@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -16,7 +18,7 @@ type Service struct {
 	OK        int
 	Median    time.Duration
 	P99       time.Duration
-	Gap       time.Duration // longest time in which clients tried and no operation succeeded
+	Gap       time.Duration // the longest outage that overlaps this time, in its whole length
 	GapFrom   time.Duration // start of Gap
 	ClientGap time.Duration // the same for a single client
 	Client    int           // number of this client
@@ -39,34 +41,53 @@ type Availability struct {
 	Again                 time.Duration // from the start of the heal to the next successful operation; zero if there was none
 }
 
-// Availability returns a row for each fault. Before begins at the end of the previous fault, and After ends at the start of the
-// next fault.
+// outage returns the longest one during the fault, or between its heal and the next fault.
+func (a Availability) outage() time.Duration {
+	if a.After.GapFrom+a.After.Gap > a.After.To { // the row of the next fault has it
+		return a.During.Gap
+	}
+	return max(a.During.Gap, a.After.Gap)
+}
+
+// Availability returns a row for each injected fault. During ends when its heal is complete. Before begins at the end of the previous
+// fault, and After ends at the start of the next fault.
 func (r Run) Availability() []Availability {
 	var rows []Availability
 	ops := harness.LoadByReturn(r.History.Operations)
 	end := endOf(ops)
-	for _, f := range r.Faults {
+	faults := r.injected()
+	outages := r.outages()
+	ofClients := outagesByClient(ops)
+
+	for _, f := range faults {
 		if !f.Done() {
 			continue
 		}
 
 		a := Availability{Fault: f}
+		healed := flat.End(f)
 		before := time.Duration(0)
 		after := end
-		for _, other := range r.Faults {
-			if other.Done() && other.To <= f.From {
-				before = max(before, other.To)
+		for _, other := range faults {
+			if other.Done() && flat.End(other) <= f.From {
+				before = max(before, flat.End(other))
 			}
-			if other.Done() && other.From >= f.To {
+			if other.Done() && other.From >= healed {
 				after = min(after, other.From)
 			}
 		}
 		a.Before = service(ops, before, f.From)
-		a.During = service(ops, f.InForce, f.To)
-		a.After = service(ops, f.To, after)
+		a.During = service(ops, f.InForce, healed)
+		a.After = service(ops, healed, after)
+		for _, s := range []*Service{&a.Before, &a.During, &a.After} {
+			s.setGaps(outages, ofClients)
+		}
 
-		elected := func(e harness.Election) bool { return e.At >= f.From && e.At <= f.To && e.Term > f.Term }
-		if i := slices.IndexFunc(r.Observed.Elections, elected); i >= 0 {
+		recovered := max(healed, a.During.GapFrom+a.During.Gap)
+		elected := func(e harness.Election) bool { return e.At >= f.From && e.At <= recovered && e.Term > f.Term }
+		isBystander := f.IsPart() && !f.HitLeader && f.Fault.Kind != fault.Transfer // another fault of its plan causes the election
+		i := slices.IndexFunc(r.Observed.Elections, elected)
+		if i >= 0 && !isBystander {
 			e := r.Observed.Elections[i]
 			a.NewLeader, a.Leader, a.Term = e.At-f.From, e.Node, e.Term
 		}
@@ -91,6 +112,7 @@ func WholeRun(ops []linearizability.Operation) Served {
 		from = ops[first].Return
 	}
 	s := service(ops, from, endOf(ops))
+	s.Gap, s.GapFrom = liveness.OutagesOf(ops, nil).Longest()
 	return Served{Median: s.Median, P99: s.P99, LongestGap: s.Gap, GapFrom: s.GapFrom}
 }
 
@@ -101,9 +123,6 @@ func endOf(ops []linearizability.Operation) (end time.Duration) {
 	return end
 }
 
-// hangMax limits the search for operations that began within a time and ended after it.
-const hangMax = time.Minute
-
 // service summarizes the operations that ended between two times. An operation that never returned counts at the time of its
 // call. The operations must be in the order of harness.LoadByReturn.
 func service(ops []linearizability.Operation, from, to time.Duration) Service {
@@ -113,33 +132,14 @@ func service(ops []linearizability.Operation, from, to time.Duration) Service {
 	}
 
 	var took []time.Duration
-	all := outages{served: from}
-	ofClient := map[int]*outages{}
 	for _, op := range harness.EndedSince(ops, from) {
-		if op.Return > to+hangMax {
+		if op.Return > to {
 			break
 		}
-		if op.Call > to {
-			continue
-		}
-		if ofClient[op.Client] == nil {
-			ofClient[op.Client] = &outages{served: from}
-		}
-
-		attempt := harness.Interval{From: op.Call, To: min(max(op.Call, op.Return), to)}
-		succeeded := op.Outcome == linearizability.OK && op.Return <= to
-		all.add(attempt, succeeded)
-		ofClient[op.Client].add(attempt, succeeded)
-		if succeeded {
+		if op.Outcome == linearizability.OK {
 			s.OK++
 			took = append(took, op.Return-op.Call)
 		}
-	}
-
-	s.Gap = all.longest
-	s.GapFrom = all.longestFrom
-	for client, own := range ofClient {
-		s.clientGap(client, own.longest)
 	}
 
 	if len(took) > 0 {
@@ -149,37 +149,31 @@ func service(ops []linearizability.Operation, from, to time.Duration) Service {
 	return s
 }
 
-func (s *Service) clientGap(client int, gap time.Duration) {
-	if gap > s.ClientGap || gap == s.ClientGap && client < s.Client {
-		s.ClientGap, s.Client = gap, client
+func (s *Service) setGaps(all liveness.Outages, ofClients map[int]liveness.Outages) {
+	s.Gap, s.GapFrom = all.Meeting(s.From, s.To).Longest()
+	for client, own := range ofClients {
+		gap, _ := own.Meeting(s.From, s.To).Longest()
+		if gap > s.ClientGap || gap == s.ClientGap && client < s.Client {
+			s.ClientGap = gap
+			s.Client = client
+		}
 	}
 }
 
-// retryPauseMax is the longest time between two attempts in which clients still count as trying.
-const retryPauseMax = time.Second
-
-// outages finds the longest time in which clients tried and did not succeed.
-type outages struct {
-	served               time.Duration    // the last success
-	open                 harness.Interval // the attempts since then
-	longest, longestFrom time.Duration
+// outages returns those that the judge has measured.
+func (r Run) outages() liveness.Outages {
+	return liveness.OutagesOf(r.History.Operations, liveness.Reported(r.Gaps, r.Observed))
 }
 
-// add takes the attempts in the order of their ends.
-func (o *outages) add(attempt harness.Interval, succeeded bool) {
-	attempt.From = max(attempt.From, o.served)
-	continues := o.open.To > 0 && attempt.From <= o.open.To+retryPauseMax
-	if continues {
-		attempt.From = min(attempt.From, o.open.From)
+func outagesByClient(ops []linearizability.Operation) map[int]liveness.Outages {
+	histories := map[int][]linearizability.Operation{}
+	for _, op := range ops {
+		histories[op.Client] = append(histories[op.Client], op)
 	}
-	o.open = attempt
 
-	if attempt.To-attempt.From > o.longest {
-		o.longest = attempt.To - attempt.From
-		o.longestFrom = attempt.From
+	outages := map[int]liveness.Outages{}
+	for client, own := range histories {
+		outages[client] = liveness.OutagesOf(own, nil)
 	}
-	if succeeded {
-		o.served = attempt.To
-		o.open = harness.Interval{}
-	}
+	return outages
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/linearizability"
 )
@@ -19,12 +19,8 @@ func (r Run) figures() []Figure {
 		return nil
 	}
 
-	proven, passed, applicable := 0, 0, 0
-	for _, f := range r.Faults {
-		if f.Evidence.Outcome == fault.Verified {
-			proven++
-		}
-	}
+	verified, faults := flat.Count(r.Faults)
+	passed, applicable := 0, 0
 	for _, c := range r.Checks {
 		if c.Verdict == Pass {
 			passed++
@@ -44,18 +40,22 @@ func (r Run) figures() []Figure {
 		{"median latency", Measured(r.Served.Median), "99th percentile " + Measured(r.Served.P99)},
 	}
 	if r.Served.LongestGap > 0 {
-		figures = append(figures,
-			Figure{"longest outage", Short(r.Served.LongestGap), "no successful operation from " + clock(r.Served.GapFrom)})
-	}
-	if r.Application == nil {
-		figures = append(figures, Figure{"no write", Measured(r.WithoutWrite), "at most, while a majority was connected"})
+		figures = append(figures, Figure{"longest outage", Short(r.Served.LongestGap), r.outageWords() + " from " + clock(r.Served.GapFrom)})
 	}
 	if r.LeaderKnown() {
-		figures = append(figures, Figure{"without a leader", Short(r.Leaderless), humanize.Count(r.Elections, "election")})
+		figures = append(figures, Figure{"elections", humanize.Thousands(r.Elections), "including that of the first leader"})
 	}
 	return append(figures,
-		Figure{"faults verified", fmt.Sprintf("%d of %d", proven, len(r.Faults)), dropped},
+		Figure{"faults verified", fmt.Sprintf("%d of %d", verified, faults), dropped},
 		Figure{"checks passed", fmt.Sprintf("%d of %d", passed, applicable), ""})
+}
+
+// outageWords says what an outage is. The load of an application has no reads and writes.
+func (r Run) outageWords() string {
+	if r.Application != nil {
+		return "no request succeeded"
+	}
+	return "no write succeeded"
 }
 
 // LeaderKnown returns false if the lab has not recorded when the cluster had a leader: the system does not report its leader, or

@@ -3,10 +3,14 @@ package report
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
+	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
@@ -24,11 +28,50 @@ func TestATimeInWhichNoClientTriedIsNoOutage(t *testing.T) {
 	}
 }
 
-func TestThePageHasTheTimeWithoutAWriteOfTheSummary(t *testing.T) {
-	for measured, want := range map[time.Duration]string{0: "–", 2 * second: "2.00 s"} {
-		r := passing(t)
-		r.WithoutWrite = measured
-		contains(t, rendered(t, r), "<dt>no write</dt><dd>"+want+"</dd>")
+func TestTheTopTheChartAndTheTableHaveTheSameOutage(t *testing.T) {
+	r := passing(t)
+	r.Gaps = nil
+	r.Faults = []fault.Record{{Number: 1, Text: "crash all", From: second, InForce: second, To: 2 * second, HealedAt: 5 * second}}
+	r.History.Operations = nil
+	for at := time.Duration(0); at < 9*second; at += 100 * ms {
+		op := linearizability.Operation{Kind: linearizability.Put, Call: at, Return: at + 10*ms}
+		op.Outcome = linearizability.OK
+		if second <= at && at < 6*second {
+			op.Outcome = linearizability.Failed
+		}
+		r.History.Operations = append(r.History.Operations, op)
+	}
+	r.Served = WholeRun(r.History.Operations)
+
+	contains(t, rendered(t, r), "<dt>longest outage</dt><dd>5.01 s</dd>", "no write succeeded for 5.01 s", "crash all</th><td>5.01 s</td>",
+		fmt.Sprintf(`data-b="%v" class="shade"`, millis(5*second)))
+}
+
+func TestThePageShowsTheFaultsOfAChainAndNotItsPlan(t *testing.T) {
+	for _, count := range []int{2, faultsWithLabelMax + 1} {
+		kill := fault.Record{Text: "crash n5", Nodes: []string{"n5"}, From: 8900 * ms, To: 9900 * ms, Place: chain.Place{Round: 1}}
+		kill.Evidence.Outcome = fault.Verified
+		r := violating(t)
+		r.Faults = []fault.Record{{
+			Fault: fault.Fault{Kind: fault.Chain}, Nodes: r.Nodes, To: 11 * second,
+			Chain: &chain.Record{}, Parts: slices.Repeat([]fault.Record{kill}, count),
+		}}
+
+		contains(t, rendered(t, r), fmt.Sprintf("<dd>%d of %d</dd>", count, count), "n5 did not answer (crash)")
+		chart := string(r.Timeline())
+		if strings.Contains(chart, "chain") || strings.Count(chart, `class="fault"`) != count {
+			t.Errorf("the chart must have %d bars, and not name the chain", count)
+		}
+	}
+}
+
+func TestANodeThatIsDownHasOneBarHoweverSeldomItIsAsked(t *testing.T) {
+	follows := &harness.Status{Role: "follower"}
+	r := Run{Samples: map[string][]harness.Sample{"n1": {{Status: follows}, {At: 2 * second}, {At: 4 * second}, {At: 6 * second, Status: follows}}}}
+
+	lane := r.lane("n1")
+	if len(lane) != 3 || lane[1] != (Stretch{To: 6 * second}) {
+		t.Errorf("got %+v", lane)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/flat"
 	"raftlab/linearizability"
 )
 
@@ -271,7 +272,9 @@ func (d *keyDrawing) operation(r Run, op Marked, ends [2]float64) {
 
 func (d *keyDrawing) faults(r Run) {
 	first, last := d.moments[0], d.moments[len(d.moments)-1]
+	labelled := 0.0 // where the last label ends
 	for _, f := range r.faultsDuring(first.at, last.at) {
+		f.To = flat.End(f)
 		f.From = min(max(f.From, f.InForce), f.To, last.at)
 		from := d.position(f.From)
 		to := d.position(f.To)
@@ -283,7 +286,11 @@ func (d *keyDrawing) faults(r Run) {
 		}
 
 		d.titled("rect", faultLabel(f), "class", "shade", "x", from, "width", max(to-from, 2), "y", 0, "height", d.height)
-		d.text(from+5, d.height-5, "small", faultLabel(f))
+		x := max(from, labelled) + 5
+		if from >= labelled || x+widthOf(faultLabel(f)) <= to {
+			d.text(x, d.height-5, "small", faultLabel(f))
+			labelled = x + widthOf(faultLabel(f))
+		}
 	}
 }
 

@@ -6,8 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 const (
@@ -38,9 +41,9 @@ func (t *timeline) lane(node string, y float64) {
 			labelled = s.Term
 		}
 	}
-	for _, f := range t.run.withStormsInParts() {
+	for _, f := range t.run.injected() {
 		if f.Done() && slices.Contains(f.Nodes, node) {
-			t.span("rect", f.From, f.To, "class", "hit", "y", y+barHeight+1, "height", 2.5)
+			t.span("rect", f.From, flat.End(f), "class", "hit", "y", y+barHeight+1, "height", 2.5)
 		}
 	}
 	t.close("g")
@@ -64,6 +67,7 @@ func (t *timeline) stretch(node string, s Stretch, y float64, newTerm bool) {
 		newTerm = true
 	case strings.Contains(s.Role, "candidate"):
 		class, top, height = "candidate", y, barHeight
+		label, newTerm = s.Role+", "+label, true
 	case s.Role != "follower":
 		label, newTerm = s.Role+", "+label, true
 	}
@@ -116,12 +120,15 @@ func (r Run) lane(node string) []Stretch {
 			next.Role, next.Term, next.Commit, next.Applied = s.Status.Role, s.Status.Term, s.Status.Commit, s.Status.Applied
 		}
 
+		follows := last != nil && (last.Role == "" || s.At-last.To <= silentAfter)
 		switch {
-		case last != nil && last.Role == next.Role && last.Term == next.Term && s.At-last.To <= silentAfter:
+		case follows && last.Role == next.Role && last.Term == next.Term:
 			last.To, last.Commit, last.Applied = s.At, next.Commit, next.Applied
 			continue
-		case last != nil && s.At-last.To <= silentAfter:
+		case follows:
 			last.To = s.At
+		case last != nil && next.Role == "":
+			next.From = last.To
 		case last != nil:
 			lane = append(lane, Stretch{From: last.To, To: s.At})
 		}
@@ -137,11 +144,18 @@ func (r Run) lane(node string) []Stretch {
 	return lane
 }
 
+// faultAt names the fault that explains why a node was silent. It prefers one that takes the node down.
 func (r Run) faultAt(node string, from, to time.Duration) string {
+	faults := sets.Filter(r.faultsDuring(from, to), func(f fault.Record) bool { return slices.Contains(f.Nodes, node) })
+	stopping := sets.Filter(faults, func(f fault.Record) bool { return slices.Contains(f.Effect.Down, node) })
+	if len(stopping) > 0 {
+		faults = stopping
+	}
+
 	kind := ""
-	for _, f := range r.faultsDuring(from, to) {
-		if slices.Contains(f.Nodes, node) && (kind == "" || f.From <= from) {
-			kind = f.Kind()
+	for _, f := range faults {
+		if kind == "" || f.From <= from {
+			kind = flat.Kind(f)
 		}
 	}
 	return kind

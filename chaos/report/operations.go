@@ -39,6 +39,7 @@ func (t *timeline) rates() track {
 			}
 		}
 
+		t.ratesLegend(y + 14)
 		t.dense()
 		for _, outcome := range outcomes {
 			var d strings.Builder
@@ -59,6 +60,15 @@ func (t *timeline) rates() track {
 		t.close("g")
 		t.close("g")
 	}}
+}
+
+func (t *timeline) ratesLegend(y float64) {
+	x := chartLeft + 4
+	for _, outcome := range outcomes {
+		t.el("path", "class", "rate legend "+string(outcome), "d", fmt.Sprintf("M%s %sh16", tenth(x), tenth(y-4)))
+		t.text(x+21, y, "small", string(outcome))
+		x += widthOf(string(outcome)) + 40
+	}
 }
 
 // dense opens two nested SVG groups. The outer group hides everything outside the plot. The script of the page stretches the

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -216,11 +218,15 @@ func (r Run) functions() template.FuncMap {
 	return template.FuncMap{
 		"short": Short, "clock": clock, "count": humanize.Count, "sentenced": sentenced, "request": request, "reply": reply,
 		"lower": Lower, "mark": Mark, "millis": millis, "node": r.node, "words": strings.Fields, "join": strings.Join,
-		"date":   func(t time.Time) string { return dash(!t.IsZero(), t.UTC().Format("2 January 2006, 15:04 UTC")) },
-		"number": func(n uint64) string { return dash(n != 0, fmt.Sprint(n)) },
-		"took":   func(op linearizability.Operation) string { return dash(op.Return > 0, Short(op.Return-op.Call)) },
-		"some":   Measured,
-		"rate":   func(s Service) string { return dash(s.To > s.From, fmt.Sprintf("%.0f", s.PerSecond())) },
+		"date":     func(t time.Time) string { return dash(!t.IsZero(), t.UTC().Format("2 January 2006, 15:04 UTC")) },
+		"number":   func(n uint64) string { return dash(n != 0, fmt.Sprint(n)) },
+		"took":     func(op linearizability.Operation) string { return dash(op.Return > 0, Short(op.Return-op.Call)) },
+		"some":     Measured,
+		"name":     flat.Name,
+		"healed":   flat.End,
+		"injected": func(f fault.Record) []fault.Record { return flat.Faults([]fault.Record{f}) },
+		"outage":   Availability.outage,
+		"rate":     func(s Service) string { return dash(s.To > s.From, fmt.Sprintf("%.0f", s.PerSecond())) },
 		"bytes": func(n int64) string {
 			switch {
 			case n >= 1<<20:

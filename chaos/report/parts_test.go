@@ -102,8 +102,8 @@ func TestAvailabilityIsMeasuredBeforeDuringAndAfterEachFault(t *testing.T) {
 	if s := a.Before; s.OK != 10 || s.Median != 10*ms || s.PerSecond() != 10 || s.To != 1*second {
 		t.Errorf("the availability before the fault is %+v; want 10 successes in 1 s, with a median of 10 ms", s)
 	}
-	if s := a.During; s.OK != 2 || s.P99 != 100*ms || s.Gap != 1480*ms || s.Client != 2 || s.ClientGap != second {
-		t.Errorf("the availability during the fault is %+v; want 2 successes, a P99 of 100 ms, a gap of 1.48 s, and 1 s without an answer for client 2", s)
+	if s := a.During; s.OK != 2 || s.P99 != 100*ms || s.Gap != 120*ms || s.Client != 2 || s.ClientGap != second {
+		t.Errorf("the availability during the fault is %+v; want 2 successes, a P99 of 100 ms, a gap of 120 ms, and 1 s without an answer for client 2", s)
 	}
 	if s := a.After; s.OK != 1 || s.To != 3075*ms {
 		t.Errorf("the availability after the fault is %+v; want one success until 3.075 s", s)

@@ -69,6 +69,9 @@ func Read(dir string) (Run, error) {
 	if r.Served == (Served{}) { // the run ended before the checks
 		r.Served = WholeRun(history.Operations)
 	}
+	if len(history.Operations) > 0 { // earlier releases had another definition, which would contradict the chart
+		r.Served.LongestGap, r.Served.GapFrom = r.outages().Longest()
+	}
 
 	if r.Samples, err = harness.ReadSamples(dir); err != nil {
 		r.missing("node samples", err)

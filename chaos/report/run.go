@@ -14,6 +14,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/records"
@@ -73,22 +74,13 @@ type File struct {
 
 // faultsDuring returns the faults that were in force at any moment between two times. A fault counts until its heal is complete.
 func (r Run) faultsDuring(from, to time.Duration) []fault.Record {
-	return slices.DeleteFunc(r.withStormsInParts(), func(f fault.Record) bool {
+	return slices.DeleteFunc(r.injected(), func(f fault.Record) bool {
 		return !f.Done() || max(f.To, f.HealedAt) < from || f.From > to
 	})
 }
 
-// withStormsInParts returns the faults. A storm as a whole is at all nodes all the time, so its parts take its place.
-func (r Run) withStormsInParts() (all []fault.Record) {
-	for _, f := range r.Faults {
-		if f.Fault.Plan().HasStorm() {
-			all = append(all, fault.Injections(f)...)
-		} else {
-			all = append(all, f)
-		}
-	}
-	return all
-}
+// injected returns the faults that the page counts and draws.
+func (r Run) injected() []fault.Record { return flat.Faults(r.Faults) }
 
 // node returns the name of the node with this address, or the address if the node is unknown.
 func (r Run) node(address string) string {
@@ -129,7 +121,7 @@ func (r Run) lastTime() time.Duration {
 		last = max(last, op.Call, op.Return)
 	}
 	for _, f := range r.Faults {
-		last = max(last, f.To)
+		last = max(last, flat.End(f))
 	}
 	return last
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/calls"
@@ -71,10 +72,14 @@ func (r Run) headline(e linearizability.Explanation) string {
 	return cmp.Or(checklist.Headlines[e.Pattern], checklist.Headlines[linearizability.Unordered])
 }
 
-// allStopped reports whether one fault stopped all nodes between two times.
+// allStopped reports whether faults stopped all nodes at once between two times.
 func (r Run) allStopped(from, to time.Duration) bool {
 	return slices.ContainsFunc(r.faultsDuring(from, to), func(f fault.Record) bool {
-		return len(f.Effect.Down) > 0 && len(fault.Except(f.Members, f.Effect.Down)) == 0
+		var lost fault.Effect
+		for _, other := range r.faultsDuring(f.To, f.To) {
+			lost = lost.And(other.Effect)
+		}
+		return len(f.Effect.Down) > 0 && len(fault.Except(f.Members, lost.Down)) == 0
 	})
 }
 
@@ -263,11 +268,11 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 	if len(faults) == 0 {
 		text := "No fault was active."
 		var latest time.Duration
-		for _, f := range r.withStormsInParts() {
+		for _, f := range r.injected() {
 			if end := max(f.To, f.HealedAt); f.Done() && latest <= end && end < from {
 				latest = end
 				text = fmt.Sprintf("No fault was active; #%d %s had ended at %s, %s before %s.",
-					f.Number, f.Name(), clock(end), Short(at-end), event)
+					f.Number, flat.Name(f), clock(end), Short(at-end), event)
 			}
 		}
 		return Fact{Label: "fault", Text: text}
@@ -279,7 +284,7 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 	}
 	for _, f := range last(faults, faultsShownMax) {
 		if f.IsPart() { // the table of faults has its evidence
-			words = append(words, fmt.Sprintf("%s from %s to %s, %s", f.Name(), clock(f.From), clock(f.To), f.Evidence.Outcome.Word()))
+			words = append(words, fmt.Sprintf("%s from %s to %s, %s", flat.Name(f), clock(f.From), clock(flat.End(f)), f.Evidence.Outcome.Word()))
 			continue
 		}
 

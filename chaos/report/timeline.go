@@ -3,12 +3,16 @@ package report
 import (
 	"fmt"
 	"html/template"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // The size of the drawing, in SVG units. The page scales the drawing to the width of the window.
@@ -44,16 +48,16 @@ func (r Run) Timeline() template.HTML {
 	}
 
 	t := &timeline{run: r, axis: axis(end)}
-	tracks := []track{t.faults()}
+	tracks := t.faults()
 	if all := r.executions(0, end); len(all) > 0 {
 		tracks = append(tracks, t.commands(all))
 	}
 	tracks = append(tracks, t.lanes()...)
 	if r.LeaderKnown() {
-		tracks = append(tracks, t.gaps())
+		tracks = append(tracks, t.periods("no leader", "no leader", r.Gaps))
 	}
 	if r.Application == nil || len(r.Application.Load) > 0 {
-		tracks = append(tracks, t.rates(), t.latencies())
+		tracks = append(tracks, t.outages(), t.rates(), t.latencies())
 	}
 
 	height := 26.0
@@ -120,7 +124,8 @@ func tickText(t time.Duration) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.3f", t.Seconds()), "0"), ".") + " s"
 }
 
-// shades is paler while the lab injects a fault. That can take seconds in containers, in which the nodes may still work.
+// shades is paler while the lab injects a fault. That can take seconds in containers, in which the nodes may still work. A shade lasts
+// until the heal is complete.
 func (t *timeline) shades(top, bottom float64) {
 	t.open("g", "clip-path", "url(#plot)")
 	for _, f := range fault.Injections(t.run.Faults...) {
@@ -128,8 +133,8 @@ func (t *timeline) shades(top, bottom float64) {
 		if inForce > f.From {
 			t.span("rect", f.From, inForce, "class", "shade pale", "y", top, "height", bottom-top)
 		}
-		if f.To > inForce {
-			t.span("rect", inForce, f.To, "class", "shade", "y", top, "height", bottom-top)
+		if flat.End(f) > inForce {
+			t.span("rect", inForce, flat.End(f), "class", "shade", "y", top, "height", bottom-top)
 		}
 	}
 	t.close("g")
@@ -161,26 +166,50 @@ func (t *timeline) label(from, to time.Duration, y float64, class, content strin
 }
 
 const (
-	faultsWithEvidenceMax = 8 // if there are more faults, only the tooltips show the evidence
+	faultsWithEvidenceMax = 8  // if there are more faults, only the tooltips show the evidence
+	faultsWithLabelMax    = 24 // if there are more, each type has one row
 	faultRow              = 17.0
 	evidenceRow           = 13.0
 )
 
-func (t *timeline) faults() track {
-	withEvidence := len(t.run.Faults) <= faultsWithEvidenceMax
+func (t *timeline) faults() (tracks []track) {
+	faults := t.run.injected()
+	if len(faults) <= faultsWithLabelMax {
+		return []track{t.labelledFaults(faults)}
+	}
+
+	byKind := map[string][]fault.Record{}
+	for _, f := range faults {
+		byKind[flat.Kind(f)] = append(byKind[flat.Kind(f)], f)
+	}
+	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
+		tracks = append(tracks, track{name: kind, height: faultRow, draw: func(t *timeline, y float64) {
+			t.open("g", "clip-path", "url(#plot)")
+			for _, f := range byKind[kind] {
+				t.faultBar(f, y+3, 12)
+				t.label(f.From, flat.End(f), y+13, "onlane", strings.Join(f.Nodes, " "), true)
+			}
+			t.close("g")
+		}})
+	}
+	return tracks
+}
+
+func (t *timeline) labelledFaults(faults []fault.Record) track {
+	withEvidence := len(faults) <= faultsWithEvidenceMax
 	rows, height := []float64{}, faultRow
 	if withEvidence {
 		height += evidenceRow
 	}
 
-	rowOf := make([]int, len(t.run.Faults))
-	for i, f := range t.run.Faults {
+	rowOf := make([]int, len(faults))
+	for i, f := range faults {
 		width := widthOf(faultLabel(f))
 		if withEvidence {
 			width = max(width, widthOf(evidence(f)))
 		}
 		x := min(t.axis.x(f.From), chartWidth-chartRight-width-4)
-		end := max(t.axis.x(f.To), x+width+14)
+		end := max(t.axis.x(flat.End(f)), x+width+14)
 		row := slices.IndexFunc(rows, func(taken float64) bool { return taken <= x })
 		if row < 0 {
 			row = len(rows)
@@ -191,34 +220,42 @@ func (t *timeline) faults() track {
 
 	return track{name: "faults", height: max(float64(len(rows)), 1)*height + 8, draw: func(t *timeline, y float64) {
 		t.open("g", "clip-path", "url(#plot)")
-		for i, f := range t.run.Faults {
+		for i, f := range faults {
 			t.fault(f, y+float64(rowOf[i])*height, withEvidence)
 		}
-		if len(t.run.Faults) == 0 {
+		if len(faults) == 0 {
 			t.text(chartLeft+4, y+14, "small", "none")
 		}
 		t.close("g")
 	}}
 }
 
-func (t *timeline) fault(f fault.Record, y float64, withEvidence bool) {
+func (t *timeline) faultBar(f fault.Record, y, height float64) {
 	title := fmt.Sprintf("#%d %s at %s\n%s to %s\n%s: %s",
-		f.Number, f.Name(), strings.Join(f.Nodes, " "), clock(f.From), clock(f.To), f.Evidence.Outcome.Word(), f.Evidence.Says)
+		f.Number, flat.Name(f), strings.Join(f.Nodes, " "), clock(f.From), clock(flat.End(f)), f.Evidence.Outcome.Word(), f.Evidence.Says)
 	class := "fault"
 	if f.Evidence.Outcome != fault.Verified {
 		class = "fault unproven"
 	}
-	t.titled("rect", title, append(t.place(f.From, f.To), "class", class, "y", y+3, "height", 3.0)...)
-	t.label(f.From, f.To, y+faultRow, "strong", faultLabel(f), false)
+	t.titled("rect", title, append(t.place(f.From, flat.End(f)), "class", class, "y", y, "height", height)...)
+}
+
+func (t *timeline) fault(f fault.Record, y float64, withEvidence bool) {
+	t.faultBar(f, y+3, 3)
+	t.label(f.From, flat.End(f), y+faultRow, "strong", faultLabel(f), false)
 	if withEvidence {
-		t.label(f.From, f.To, y+faultRow+evidenceRow-1, "small", evidence(f), false)
+		t.label(f.From, flat.End(f), y+faultRow+evidenceRow-1, "small", evidence(f), false)
 	}
 }
 
 func faultLabel(f fault.Record) string {
-	label := fmt.Sprintf("#%d %s", f.Number, f.Name())
-	words := strings.Fields(f.Name())
-	if nodes := strings.Join(f.Nodes, " "); nodes != "" && !strings.HasSuffix(f.Name(), nodes) && !slices.Contains(words, "all") {
+	if f.IsPart() { // it names its nodes, and shares its number
+		return flat.Name(f)
+	}
+
+	label := fmt.Sprintf("#%d %s", f.Number, flat.Name(f))
+	words := strings.Fields(flat.Name(f))
+	if nodes := strings.Join(f.Nodes, " "); nodes != "" && !strings.HasSuffix(flat.Name(f), nodes) && !slices.Contains(words, "all") {
 		label += " → " + nodes
 	}
 	return label
@@ -234,16 +271,26 @@ func evidence(f fault.Record) string {
 	return humanize.Shorten(text, most)
 }
 
-func (t *timeline) gaps() track {
-	return track{name: "no leader", height: 26, draw: func(t *timeline, y float64) {
+// outages leaves out the waits that are only the latency of a write.
+func (t *timeline) outages() track {
+	const drawnMin = 100 * time.Millisecond
+	all := t.run.outages()
+	longest, _ := all.Longest()
+	least := min(longest, max(drawnMin, 5*t.run.Served.Median))
+	return t.periods("outage", t.run.outageWords(), sets.Filter(all, func(o harness.Interval) bool { return o.To-o.From >= least }))
+}
+
+// periods draws a bar for each time in which something was lacking.
+func (t *timeline) periods(name, lack string, times []harness.Interval) track {
+	return track{name: name, height: 26, draw: func(t *timeline, y float64) {
 		t.open("g", "clip-path", "url(#plot)")
-		for _, gap := range t.run.Gaps {
+		for _, gap := range times {
 			to := gap.To
 			if to == 0 {
 				to = time.Duration(t.axis)
 			}
 			lasted := Short(to - gap.From)
-			t.titled("rect", fmt.Sprintf("no leader for %s, from %s", lasted, clock(gap.From)),
+			t.titled("rect", fmt.Sprintf("%s for %s, from %s", lack, lasted, clock(gap.From)),
 				append(t.place(gap.From, to), "class", "gap", "y", y+3, "height", 14.0)...)
 			t.label(gap.From, to, y+14, "ongap", lasted, true)
 		}

@@ -20,7 +20,6 @@ import (
 // which times do not count, and which faults may have caused a stall.
 func (j *judge) checkAvailability() Check {
 	p := j.progress()
-	j.result.WithoutWrite = p.measuredWithoutWrite()
 	j.result.NoTakeover = p.noTakeover()
 	p.warn()
 
@@ -166,12 +165,9 @@ func (p *progress) lookedAt() string {
 	b := p.Bounds
 	longest := func(lack liveness.Symptom) time.Duration { return humanize.Duration(p.longest(lack)) }
 
-	text := "longest times: "
+	text := "longest waits while a connected majority had to serve: "
 	if p.NoMonitor == "" {
 		text += fmt.Sprintf("%v in which clients waited for a leader (bound %v), ", longest(liveness.NoLeader), humanize.Duration(b.Leader))
-	}
-	if p.result.WithoutWrite > 0 {
-		text += fmt.Sprintf("%v without a write, ", humanize.Duration(p.result.WithoutWrite))
 	}
 	text += fmt.Sprintf("%v without a successful operation for one of %s (bound %v)",
 		longest(liveness.UnservedClient), humanize.Count(len(p.TryAll), "client"),
@@ -194,6 +190,10 @@ func (p *progress) lookedAt() string {
 		text += fmt.Sprintf("; the nodes reported no leader for %v, but clients were served", humanize.Duration(reported))
 	}
 
+	directed := total(p.directed())
+	if directed > 0 {
+		text += fmt.Sprintf("; %v do not count, because the lab was staging a sequence of faults", humanize.Duration(directed))
+	}
 	if lost := total(p.interrupted()); lost > 0 {
 		text += fmt.Sprintf("; %v do not count, because the lab did not forward the connections of clients", humanize.Duration(lost))
 	}

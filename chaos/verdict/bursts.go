@@ -1,11 +1,9 @@
 package verdict
 
 import (
-	"fmt"
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 )
 
@@ -80,7 +78,6 @@ func proven(faults []fault.Record) Check {
 	}
 
 	c := faultsProven(met)
-	c.Looked += fmt.Sprintf("; no effect seen of %s more, which met no traffic in a short time or beside other faults",
-		humanize.Count(len(faults)-len(met), "fault"))
+	c.Looked = probed(faults)
 	return c
 }

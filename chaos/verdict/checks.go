@@ -231,7 +231,7 @@ func checkLogOrder(r linearizability.LogOrderReport, noLogs string, clientsSaw V
 		return Check{Verdict: Nothing, Looked: r.Message, Reason: r.Message}
 	}
 
-	c := Check{Verdict: r.Verdict, Looked: fmt.Sprintf("%s, in %v", r.Seen, humanize.Duration(r.Took))}
+	c := Check{Verdict: r.Verdict, Looked: fmt.Sprintf("%s, in %v; a cas can count as both a read and a write", r.Seen, humanize.Duration(r.Took))}
 	if r.Seen.Logs > 0 {
 		c.Looked += fmt.Sprintf("; verdict without the Raft logs: %s", r.RepliesOnly)
 	}

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/frequent"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -25,14 +27,15 @@ type coverage struct {
 	missing []string
 
 	exempt    []string // faults during which no node could lead
-	chains    []string // they send operations of their own
 	cutOff    []string // faults during which clients could not reach the leader
 	tolerated []string // faults during which the store need not serve
 	tooBrief  []string // faults that gave the store no time
 
 	// The next fields count faults that were not exempt, successful operations and elections during them, and reads from old leaders.
-	faults, served, elected, stale int
-	fixed                          bool // the leader of the system may be fixed
+	faults, served, stale int
+	elected               []harness.Election
+	ofChains              int  // verified faults, which the field faults leaves out
+	fixed                 bool // the leader of the system may be fixed
 }
 
 // checkCoverage checks that the run could have found a violation. During each fault, clients must have completed an operation of
@@ -89,9 +92,9 @@ func (v *coverage) examineFaults() {
 	for _, f := range v.Faults {
 		name := fmt.Sprintf("#%d (%s)", f.Number, f.Name())
 		switch {
-		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
 		case f.Fault.Directs():
-			v.chains = append(v.chains, fmt.Sprintf("#%d", f.Number))
+			v.countChain(f)
+		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
 		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
 			v.exempt = append(v.exempt, name)
 		case !couldServe(f, reached) && v.unserved(f) != "":
@@ -115,22 +118,41 @@ func (v *coverage) examineFaults() {
 	}
 }
 
+// countChain demands nothing, because a chain sends its own operations, and its evidence says whether its situation arose.
+func (v *coverage) countChain(f fault.Record) {
+	verified, _ := flat.Count([]fault.Record{f})
+	v.ofChains += verified
+
+	ok, _ := okBetween(v.Functions, f.From, f.To, v.load)
+	v.served += ok
+}
+
 // looked describes what examineFaults has found.
 func (v *coverage) looked() string {
-	elections := " and " + humanize.Count(v.elected, "election")
-	if v.NoMonitor != "" {
-		elections = "; elections are not known"
+	verified, _ := flat.Count(v.Faults)
+	examined := v.faults + v.ofChains
+	faults := humanize.Count(verified, "fault")
+	if examined < verified {
+		faults = fmt.Sprintf("%d of %s", examined, faults)
 	}
-	text := fmt.Sprintf("%s, with %s%s", humanize.Count(v.faults, "fault"), humanize.Count(v.served, "successful operation"), elections)
+
+	text := fmt.Sprintf("%s, with %s", faults, humanize.Count(v.served, "successful operation"))
+	if examined == 0 && verified > 0 {
+		text = "no operation had to succeed during " + humanize.Count(verified, "fault")
+	}
+
+	switch {
+	case v.NoMonitor != "":
+		text += "; elections are not known"
+	case len(v.elected) > 0:
+		text += fmt.Sprintf(" and %d of the run's %s", len(v.elected), humanize.Count(len(v.Observed.Elections), "election"))
+	}
 	if v.stale > 0 {
 		text += fmt.Sprintf(", and %s from isolated, paused or removed leaders", humanize.Count(v.stale, "read"))
 	}
 
 	if len(v.exempt) > 0 {
 		text += "; exempt because no node could lead: " + strings.Join(v.exempt, ", ")
-	}
-	if len(v.chains) > 0 {
-		text += "; exempt because a chain sends operations of its own: " + strings.Join(v.chains, ", ")
 	}
 	if len(v.cutOff) > 0 {
 		text += "; exempt because clients could not reach the leader: " + strings.Join(v.cutOff, ", ")
@@ -172,8 +194,8 @@ func (v *coverage) lacks(f fault.Record) (lacks []string) {
 		return lacks
 	}
 	elections := electionsIn(f, v.Observed.Elections)
-	v.elected += elections
-	if elections == 0 {
+	v.elected = fault.Union(v.elected, elections)
+	if len(elections) == 0 {
 		v.fixed = true
 		lacks = append(lacks, "no election")
 	}
@@ -334,35 +356,22 @@ func countBetween(times []time.Duration, from, to time.Duration) int {
 	return max(after-first, 0)
 }
 
-// electionsIn counts the elections that the fault may have caused. Their term is higher than the term before the fault, and they
+// electionsIn returns the elections that the fault may have caused. Their term is higher than the term before the fault, and they
 // ended before the fault did.
-func electionsIn(f fault.Record, elections []harness.Election) (n int) {
-	for _, e := range elections {
-		if e.At <= f.To && e.Term > f.Term {
-			n++
-		}
-	}
-	return n
+func electionsIn(f fault.Record, elections []harness.Election) []harness.Election {
+	return sets.Filter(elections, func(e harness.Election) bool { return e.At <= f.To && e.Term > f.Term })
 }
 
 // faultsProven requires evidence for every fault, because a fault without an effect tests nothing.
 func faultsProven(faults []fault.Record) Check {
-	c := Check{Verdict: Pass}
+	c := Check{Verdict: Pass, Looked: probed(faults)}
 	var missing []string
-	skipped := 0
 	for _, f := range faults {
-		if f.Evidence.Outcome == fault.Skipped {
-			skipped++
-		}
 		if f.Evidence.Outcome != fault.Verified && !f.MadeUpFor(faults) {
 			missing = append(missing, fmt.Sprintf("fault #%d (%s) %s: %s", f.Number, f.Name(), f.Evidence.Outcome.Word(), f.Evidence.Says))
 		}
 	}
 
-	c.Looked = "probes before, during and after " + humanize.Count(len(faults)-skipped, "fault")
-	if skipped > 0 {
-		c.Looked += fmt.Sprintf(", %d skipped", skipped)
-	}
 	if len(faults) == 0 {
 		missing = append(missing, "no fault was injected")
 	}
@@ -370,6 +379,27 @@ func faultsProven(faults []fault.Record) Check {
 		c = c.with(Unknown, strings.Join(missing, "; "))
 	}
 	return c
+}
+
+// probed counts the faults for the check "every fault proven".
+func probed(faults []fault.Record) string {
+	faults = flat.Faults(faults)
+	outcomes := map[fault.Outcome]int{}
+	for _, f := range faults {
+		outcomes[f.Evidence.Outcome]++
+	}
+	skipped := outcomes[fault.Skipped]
+	unmet := outcomes[fault.Unmet]
+
+	text := "probes before, during and after " + humanize.Count(len(faults)-skipped-unmet, "fault")
+	if skipped > 0 {
+		text += fmt.Sprintf(", %d skipped", skipped)
+	}
+	if unmet > 0 {
+		text += fmt.Sprintf("; no effect seen of %s more, which met no traffic in a short time or beside other faults",
+			humanize.Count(unmet, "fault"))
+	}
+	return text
 }
 
 // aimedAtUnknownLeader reports whether the fault targeted the leader of a system that does not report its leader.

@@ -133,7 +133,7 @@ func TestAFaultThatLeavesNoMajorityIsExemptFromTheCoverageCheck(t *testing.T) {
 	become(&faults[1], fault.Pause, fault.All, five...)
 	ops = ops[:len(kinds)] // no operations during the second fault
 	c := coverageOf(kinds, planned(t)[:2], faults, ops, elections)
-	if c.Verdict != Pass || !strings.HasPrefix(c.Looked, "1 fault, with 4 successful operations and 1 election") ||
+	if c.Verdict != Pass || !strings.HasPrefix(c.Looked, "1 of 2 faults, with 4 successful operations and 1 of the run's") ||
 		!strings.HasSuffix(c.Looked, "; exempt because no node could lead: #2 (pause all)") {
 		t.Errorf("the second fault is exempt, so want PASS and a note about the exemption, got %+v", c)
 	}
@@ -430,7 +430,7 @@ func TestTheCoverageCheckDoesNotCallAChainLeaderless(t *testing.T) {
 	become(&faults[1], fault.Chain, fault.All, five...)
 
 	c := coverageOf(kinds, planned(t)[:2], faults, ops, elections)
-	if c.Verdict != Pass || !strings.HasSuffix(c.Looked, "a chain sends operations of its own: #2") {
+	if c.Verdict != Pass || !strings.HasPrefix(c.Looked, "2 faults, with 8 successful operations") || strings.Contains(c.Looked, "exempt") {
 		t.Errorf("got %+v", c)
 	}
 }

@@ -10,8 +10,10 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
+	"raftlab/linearizability"
 )
 
 // byFailure has a verdict for each kind of failure.
@@ -36,6 +38,7 @@ var excuses = [...]excuse{
 	{"the lab may have destroyed durable data", (*judge).diskFailed, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
 	{"the container platform was too slow", (*judge).platformSlow, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
 	{"the cluster was not fully healed", (*judge).notHealed, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
+	{"a plan directed the clients and the messages, or ran a storm", (*judge).directed, byFailure{Fail, Pass, Fail, Unknown, Unknown, Fail}},
 	{"a fault slowed nodes or links down, hit a service that the store may need, cut clients off, or made timers of nodes fire too early or too late", (*judge).slowed, byFailure{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
 }
 
@@ -83,27 +86,37 @@ func (j *judge) slowed() []harness.Interval {
 // saturated returns the times in which the padded values of the clients alone took half of a limited bandwidth. With their encoding, the
 // queue of a correct store may then grow until each write times out.
 func (j *judge) saturated() []harness.Interval {
-	size, _ := strconv.ParseFloat(fmt.Sprint(j.Options["value_size"]), 64) // an int in a run, and a float64 in its file
-
-	return timesOf(j.Faults, func(f fault.Record) bool {
+	return timesOf(flat.Faults(j.Faults), func(f fault.Record) bool {
 		if f.Fault.Kind != fault.Bandwidth || f.Evidence.Outcome == fault.Skipped {
 			return false
 		}
 
-		offered := 0.0
-		for _, op := range j.History.Operations {
-			if liveness.IsWrite(&op) && f.From <= op.Call && op.Call <= f.To {
-				offered += size
-			}
-		}
-		return 2*offered > f.Fault.Value("rate")*(f.To-f.From).Seconds()
+		// Clients that wait in the queue send less, so the load before the fault counts too.
+		return 2*max(j.offered(0, f.From), j.offered(f.From, f.To)) > f.Fault.Value("rate")
 	})
+}
+
+// offered returns how many bytes of padded values the clients sent per second between two times.
+func (j *judge) offered(from, to time.Duration) float64 {
+	size, _ := strconv.ParseFloat(fmt.Sprint(j.Options["value_size"]), 64) // an int in a run, and a float64 in its file
+
+	values := 0.0
+	for _, op := range j.History.Operations {
+		switch {
+		case op.Call < from || op.Call > to:
+		case op.Kind == linearizability.CAS: // the expected value is padded too
+			values += 2
+		case liveness.IsWrite(&op):
+			values++
+		}
+	}
+	return size * values / max(to-from, time.Second).Seconds()
 }
 
 // starved returns the times in which a majority had a limit of memory, or the leader of a store that may have no failover. Before the
 // kernel kills such a node, it frees the node's page cache again and again, and the node can stall for many seconds.
 func (j *judge) starved() (times []harness.Interval) {
-	for _, f := range j.Faults {
+	for _, f := range flat.Faults(j.Faults) {
 		if f.Fault.Kind != fault.Memory || f.Evidence.Outcome == fault.Skipped {
 			continue
 		}
@@ -127,7 +140,7 @@ func (j *judge) starved() (times []harness.Interval) {
 // slowLeaders returns the times in which a node led that a fault had made very slow or hard to reach. Raft does not replace a leader that sends
 // heartbeats, although each operation may then take longer than a client waits.
 func (j *judge) slowLeaders() (times []harness.Interval) {
-	for _, f := range j.Faults {
+	for _, f := range flat.Faults(j.Faults) {
 		impact := f.Fault.Kind.Type().Impact
 		isSlow := impact.SlowNodes != nil && impact.SlowNodes(f.Fault)
 		isRemote := impact.Clients || impact.SlowClients != nil && impact.SlowClients(f.Fault)

@@ -49,7 +49,7 @@ func (j *judge) withoutFailover() (times []harness.Interval) {
 		return nil
 	}
 
-	for _, f := range outages(j.Faults) {
+	for _, f := range effects(j.Faults) {
 		for _, gap := range liveness.Leaderless(f, j.Observed) {
 			if liveness.Campaigns(j.Observed, gap) == 0 {
 				times = append(times, gap)

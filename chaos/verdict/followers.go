@@ -94,7 +94,8 @@ func (p *progress) stateless() (nodes []string) {
 func (p *progress) absence(lag pending.Wait) time.Duration {
 	var apart []harness.Interval
 	for _, s := range p.spans {
-		if s.From <= lag.From && !liveness.Connects(s.lost, lag.Leader, lag.Node) {
+		mayBeApart := s.isDirected || !liveness.Connects(s.lost, lag.Leader, lag.Node)
+		if s.From <= lag.From && mayBeApart {
 			apart = append(apart, s.Interval)
 		}
 	}

@@ -7,10 +7,13 @@ import (
 	"math"
 	"slices"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/records"
 	"raftlab/harness"
 	"raftlab/harness/workload"
@@ -33,9 +36,10 @@ const ServerErrorsCheck = checklist.ServerErrors
 // judge is the state of one call of Judge.
 type judge struct {
 	Record
-	healed Verdict // of the check "everything healed"; empty if the run ended before this check
-	ends   []exits.Judged
-	result Result
+	healed  Verdict // of the check "everything healed"; empty if the run ended before this check
+	ends    []exits.Judged
+	outages liveness.Outages
+	result  Result
 }
 
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished
@@ -53,8 +57,11 @@ func Judge(ctx context.Context, r Record) Result {
 	s.Gaps = timesWithoutLeader(r.Faults, r.Observed)
 	s.Leaderless = total(s.Gaps)
 	s.Elections = len(r.Observed.Elections)
-	for _, f := range r.Faults {
-		s.Dropped += f.Evidence.Dropped
+	j.measureOutages()
+	for _, f := range flat.Faults(r.Faults) {
+		if f.Mechanism != fault.HoldsMessages {
+			s.Dropped += f.Evidence.Dropped
+		}
 	}
 
 	if r.Failed.Run != "" {

@@ -268,15 +268,6 @@ func TestEachStoreMustRecoverAfterTheHealOfABridge(t *testing.T) {
 	}
 }
 
-func TestTheTimeWithoutAWriteCountsOnlyWithAMajority(t *testing.T) {
-	for text, want := range map[string]time.Duration{"bridge n2": 40 * time.Second, "crash all": 0} {
-		r, _ := healthy(t).inject(text).refuseWrites().judged()
-		if r.WithoutWrite.Round(time.Second) != want {
-			t.Errorf("%s: got %v, want %v", text, r.WithoutWrite, want)
-		}
-	}
-}
-
 func TestAFollowerThatIsStuckInTheEndFailsOnlyOneCheck(t *testing.T) {
 	run := healthy(t).freeze("n2")
 	run.Converged = &Converged{Interval: harness.Interval{From: 20 * time.Second, To: troubled.To}, Error: "n2 is behind"}
@@ -353,7 +344,9 @@ func TestTheTimeWithoutAWriteBeginsWhenOneIsFirstWanted(t *testing.T) {
 		r.History.Operations = append(r.History.Operations, op)
 	}
 	reads := func(r *Record) { r.History.Operations[len(r.History.Operations)-1].Kind = linearizability.Get }
-	elects := func(r *Record) { r.Faults[0].Chain.Spans[0].From = wanted }
+	elects := func(r *Record) {
+		r.Observed.Leaderless = []harness.Interval{{From: wanted, To: wanted + 600*time.Millisecond}}
+	}
 
 	for name, run := range map[string]*cluster{
 		"a write hangs beyond the next success": healthy(t).with(hangs),
@@ -372,6 +365,17 @@ func TestALimitedBandwidthExplainsAStallOnlyIfTheValuesFillIt(t *testing.T) {
 		padded := func(r *Record) { r.Options = map[string]any{"value_size": size} }
 		if _, c := healthy(t).with(padded).inject("bandwidth n1").refuseWrites().judged(); c.Verdict != want {
 			t.Errorf("values of %d bytes: want %s, got %+v", size, want, c)
+		}
+	}
+}
+
+func TestClientsThatWaitForAFullLinkDoNotHideThatTheyFillIt(t *testing.T) {
+	// The clients send three values a second before the fault, and one during it. Half of the bandwidth is 32 KiB.
+	for size, want := range map[int]int{10 << 10: 0, 11 << 10: 1} {
+		j := judge{Record: healthy(t).inject("bandwidth n1").spare("n2", "n3").Record}
+		j.Options = map[string]any{"value_size": size}
+		if len(j.saturated()) != want {
+			t.Errorf("values of %d bytes: got %v, want %d times", size, j.saturated(), want)
 		}
 	}
 }

@@ -71,8 +71,7 @@ type Summary struct {
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
-	// WithoutWrite is the longest time in which clients tried to write and no write was acknowledged, while a node could reach a majority.
-	// It is zero if the run has not measured it, because the lab held the clients back during a longer time without a leader.
+	// WithoutWrite is the longest outage of a cluster, and equals Served.LongestGap. Runs of 4b77d795 and earlier left out some times.
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.
 	Warnings []string `json:"warnings,omitempty"`
@@ -125,7 +124,8 @@ func (s Summary) Mutant() string {
 	return name
 }
 
-// Served summarizes the operations of clients over the whole run.
+// Served summarizes the operations of clients over the whole run. LongestGap is the longest outage: a time in which the store
+// acknowledged no write, with or without a majority.
 type Served struct {
 	Median     time.Duration `json:"p50_ns"`
 	P99        time.Duration `json:"p99_ns"`

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/inferred"
 	"raftlab/harness"
@@ -79,14 +80,11 @@ func (r Result) reason(intact bool) string {
 	case r.Verdict == Pass && len(r.Faults) == 0:
 		return fmt.Sprintf("the store and its client work: %s, no faults yet", humanize.Count(r.Counts.Operations, "operation"))
 	case r.Verdict == Pass:
+		verified, _ := flat.Count(r.Faults)
 		return fmt.Sprintf("no violation found in %s and %s", humanize.Count(r.Counts.Operations, "operation"),
-			humanize.Count(r.provenFaults(), "fault"))
+			humanize.Count(verified, "fault"))
 	}
 	return "no check applied to this run"
-}
-
-func (r Result) provenFaults() int {
-	return len(sets.Filter(r.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified }))
 }
 
 // Caveats returns a sentence for each limit of the verdict: what a PASS has not shown, and the Limits of the backend. These can hide a
@@ -101,8 +99,13 @@ func (r Result) unshown() (sentences []string) {
 		return nil
 	}
 
-	if unproven := len(r.Faults) - r.provenFaults(); unproven > 0 {
-		sentences = append(sentences, "no effect was seen of "+humanize.Count(unproven, "further fault"))
+	verified, all := flat.Count(r.Faults)
+	if verified < all {
+		sentences = append(sentences, "no effect was seen of "+humanize.Count(all-verified, "further fault"))
+	}
+	unreached := sets.Filter(r.Faults, func(f fault.Record) bool { return f.Chain != nil && f.Evidence.Outcome != fault.Verified })
+	if len(unreached) > 0 {
+		sentences = append(sentences, humanize.Count(len(unreached), "plan")+" did not bring about the intended situation")
 	}
 	if r.Observed.Inferred {
 		sentences = append(sentences, inferred.Caveat)
@@ -129,7 +132,7 @@ func (r Result) Remarks() (lines []string) {
 
 // Lines summarizes the run for a terminal: operations of clients, elections, and checks that did not pass.
 func (r Result) Lines() []string {
-	leaders := fmt.Sprintf("%s; %v without a leader", humanize.Count(r.Elections, "election"), humanize.Duration(r.Leaderless))
+	leaders := fmt.Sprintf("%s; %v without a leader in total", humanize.Count(r.Elections, "election"), humanize.Duration(r.Leaderless))
 	if r.LeaderHidden {
 		leaders = "unknown, because the system does not report its leader"
 		if r.Interrupted && len(r.Faults) == 0 {
@@ -163,8 +166,9 @@ func (r Result) Lines() []string {
 			humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)),
 		"leaders " + leaders,
 	}
-	if waits := r.longestWaits(); len(waits) > 0 && len(r.Faults) > 0 {
-		lines = append(lines, "longest "+strings.Join(waits, "; "))
+	if r.Served.LongestGap > 0 && len(r.Faults) > 0 {
+		lines = append(lines, fmt.Sprintf("longest outage %v: no write succeeded from %.1fs to %.1fs",
+			humanize.Duration(r.Served.LongestGap), r.Served.GapFrom.Seconds(), (r.Served.GapFrom+r.Served.LongestGap).Seconds()))
 	}
 	for _, check := range r.Checks {
 		if check.CheckedBy == "" {
@@ -185,18 +189,6 @@ func (r Result) Lines() []string {
 		lines = append(lines, "speed   "+r.Speed.String())
 	}
 	return lines
-}
-
-// longestWaits leaves out a figure that the run has not measured.
-func (r Result) longestWaits() (waits []string) {
-	if len(r.Gaps) > 0 {
-		gap := slices.MaxFunc(r.Gaps, func(a, b harness.Interval) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
-		waits = append(waits, fmt.Sprintf("no leader for %v, from %.1fs", humanize.Duration(gap.To-gap.From), gap.From.Seconds()))
-	}
-	if r.WithoutWrite > 0 {
-		waits = append(waits, fmt.Sprintf("no write for %v", humanize.Duration(r.WithoutWrite)))
-	}
-	return waits
 }
 
 // checkLines returns what each check examined, and the paths of the drawings of violations.
@@ -225,9 +217,14 @@ func (r Result) faultLines() []string {
 	for _, f := range r.Faults {
 		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.From.Seconds(), f.Number, f.Name())
 		if f.Evidence.Outcome != fault.Skipped {
-			line += fmt.Sprintf(": %s%s for %v", strings.Join(f.Nodes, " "), LeaderBefore(f), humanize.Duration(f.To-f.From))
+			line += fmt.Sprintf(": %s%s for %v", strings.Join(f.Nodes, " "), LeaderBefore(f), humanize.Duration(flat.End(f)-f.From))
 		}
 		lines = append(lines, fmt.Sprintf("%s; %s: %s", line, f.Evidence.Outcome.Word(), f.Evidence.Says))
+
+		for _, part := range sets.Filter(fault.Injections(f), fault.Record.IsPart) {
+			lines = append(lines, fmt.Sprintf("%6.1fs    %s for %v; %s: %s", part.From.Seconds(), flat.Name(part),
+				humanize.Duration(flat.End(part)-part.From), part.Evidence.Outcome.Word(), part.Evidence.Says))
+		}
 	}
 	return lines
 }

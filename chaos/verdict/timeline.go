@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/harness"
 )
@@ -21,6 +22,8 @@ type span struct {
 	lost     fault.Effect // nodes that were down, and links that were cut
 	cuts     int          // number of faults that cut links
 	ofChain  bool         // the span of a chain, which knows the members better than a fault beside it
+
+	isDirected bool // a chain was between two of its spans
 }
 
 // quorum reports whether the cluster could have a leader. Before the first fault, and between faults, it can.
@@ -50,7 +53,7 @@ func (s span) replicates(leader, node string) bool {
 	}
 
 	isMember := slices.Contains(s.members, node) || slices.Contains(s.learners, node)
-	return isMember && !s.lost.Loses(leader, s.members) && !slices.ContainsFunc(s.faults, hinders)
+	return isMember && !s.isDirected && !s.lost.Loses(leader, s.members) && !slices.ContainsFunc(s.faults, hinders)
 }
 
 // phase selects the part of each fault that counts in a timeline.
@@ -87,10 +90,8 @@ func timeline(faults []fault.Record, p phase) (spans []span) {
 
 		s := span{Interval: harness.Interval{From: edges[i-1], To: to}}
 		var latest time.Duration
-		for _, f := range faults {
-			if f.From >= to || f.To <= s.From {
-				continue
-			}
+		for _, f := range inForceDuring(faults, s.Interval) {
+			s.isDirected = s.isDirected || liveness.IsDirected(f)
 			s.lost = s.lost.And(f.Effect)
 			if len(f.Effect.Cut) > 0 {
 				s.cuts++
@@ -113,10 +114,29 @@ func timeline(faults []fault.Record, p phase) (spans []span) {
 	return spans
 }
 
+// inForceDuring returns the records that overlap a time. The span of a chain takes the place of the chain's faults, because it has what
+// the chain saw of them: a node may run on after an error of its disk, for example.
+func inForceDuring(faults []fault.Record, during harness.Interval) (found []fault.Record) {
+	var spanned []int
+	for i := range faults {
+		f := &faults[i]
+		if f.From >= during.To || f.To <= during.From {
+			continue
+		}
+
+		found = append(found, *f)
+		_, isSpan := liveness.SpanOf(*f)
+		if isSpan {
+			spanned = append(spanned, f.Number)
+		}
+	}
+	return slices.DeleteFunc(found, func(f fault.Record) bool { return f.IsPart() && slices.Contains(spanned, f.Number) })
+}
+
 // lasting returns copies of the faults. Their fields From, To and Effect describe the given phase.
 func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 	if p == possible || p == atWorst {
-		faults = outages(faults)
+		faults = effects(faults)
 	}
 
 	for _, f := range faults {
@@ -148,16 +168,26 @@ func lasting(faults []fault.Record, p phase) (all []fault.Record) {
 	return all
 }
 
-// outages replaces each fault that lists killed nodes by one record for each of them. This record begins with the kill, because the node
-// works until then, and ends when the node runs again. It also divides a chain into its parts, and takes a node with a
-// filled disk for down.
-func outages(faults []fault.Record) (all []fault.Record) {
+// effects returns a record for each time in which a fault kept nodes or links from working, and the Parts of each chain. A fault that
+// lists killed nodes gets one record for each of them, from the kill until the node runs again. A node with a filled disk counts as down.
+func effects(faults []fault.Record) (all []fault.Record) {
 	for _, f := range faults {
+		if f.Fault.Directs() {
+			all = append(all, liveness.Parts(f)...)
+		}
+	}
+
+	for _, f := range flat.Faults(faults) {
+		isCommand := f.IsPart() && len(f.Members) == 0
+		if isCommand || f.Fault.Directs() {
+			continue
+		}
+
 		if f.Fault.Kind == fault.DiskFilled {
 			f.Effect = f.Effect.And(fault.Effect{Down: f.Nodes})
 		}
 		if !f.Fault.Kind.Type().Impact.Later {
-			all = append(all, liveness.Parts(f)...)
+			all = append(all, f)
 		}
 		for node, down := range f.Killed {
 			killed := f
@@ -233,7 +263,7 @@ func overlapped(f fault.Record, all []fault.Record) bool {
 // cause an election. The interval begins when the fault is completely in force. It ends with the next election, or with the heal if
 // the old leader leads until then. A fault that ends nodes later adds no interval, because the monitor notices when the leader ends.
 func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.Interval {
-	gaps := slices.Clone(seen.Leaderless)
+	gaps := slices.Concat(seen.Leaderless, leaderCutOff(faults, seen.Elections))
 	spans := timeline(faults, inForce)
 	for _, f := range faults {
 		gaps = append(gaps, f.Chain.Leaderless()...)

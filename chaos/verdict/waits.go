@@ -134,7 +134,7 @@ func (p *progress) leaderWaits() (waits []wait) {
 		byFunction[op.Kind] = append(byFunction[op.Kind], op)
 	}
 
-	down := p.leaderless()
+	down := merged(slices.Concat(p.leaderless(), p.directed()))
 	for _, function := range slices.Sorted(maps.Keys(byFunction)) {
 		for _, w := range byFunction[function].unanswered(p.load.end()) {
 			for _, gap := range p.result.Gaps {
@@ -209,7 +209,7 @@ func (p *progress) commandWaits() (waits []wait) {
 		return nil
 	}
 
-	for _, f := range outages(p.Faults) {
+	for _, f := range effects(p.Faults) {
 		refusal := f.Refused
 		span, _ := liveness.SpanOf(f)
 		if span.Refused != "" {

@@ -22,14 +22,15 @@ func (p *progress) warn() {
 		p.warnOfOutage(fmt.Sprintf("%s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From)), s.Beside)
 	}
 
-	isUnjudged := len(stalls) == 0 && p.result.WithoutWrite > p.Bounds.Client && !p.NoFailover && !p.holdsElections()
+	owed := p.withoutWrite()
+	isUnjudged := len(stalls) == 0 && owed > p.Bounds.Client && !p.NoFailover && !p.holdsElections()
 	if isUnjudged {
 		p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(
 			"no write for %v although a majority was connected; the lab does not know whether this system fails over, "+
-				"so set --election to demand it, or --no-failover", humanize.Duration(p.result.WithoutWrite)))
+				"so set --election to demand it, or --no-failover", humanize.Duration(owed)))
 	}
 
-	for _, text := range []string{p.raisedBound(), p.electionStorm(), p.slowWrites(), p.excusedReport()} {
+	for _, text := range []string{p.stallInStorm(), p.raisedBound(), p.electionStorm(), p.slowWrites(), p.excusedReport()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}

@@ -75,7 +75,7 @@ func verdictRows(all []outcome) [][]string {
 
 // clusterRows says what each run of one cluster has shown. It names only the faults with evidence.
 func clusterRows(all []outcome) [][]string {
-	rows := [][]string{{"SCENARIO", "FAULTS", "OPERATIONS", "NO WRITE", "RESULT"}}
+	rows := [][]string{{"SCENARIO", "FAULTS", "OPERATIONS", "OUTAGE", "RESULT"}}
 	for _, o := range all {
 		var kinds []string
 		for _, f := range fault.Injections(o.Faults...) {

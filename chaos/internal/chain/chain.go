@@ -41,6 +41,8 @@ type Config struct {
 	// Inject returns the faults that it has begun, also after an error. The end of ctx leaves none of them half done.
 	// A storm injects and heals in several goroutines, but only one local fault of a node at a time.
 	Inject func(ctx context.Context, o Order) ([]*Injection, error)
+	// Announce records a command of the plan just before it is sent, or the start of a new node. It returns operator.Request.Part.
+	Announce func(round int, e Event) int
 	// IsLocal reports whether the fault of a step is at a process, a disk or a clock.
 	IsLocal func(Step) bool
 }

@@ -26,6 +26,7 @@ const (
 type command struct {
 	task     harness.Task
 	at, node string
+	part     int                   // see operator.Request.Part
 	isRaced  bool                  // a contrary command was still open when it began
 	result   atomic.Pointer[error] // nil while the command runs
 }
@@ -72,10 +73,23 @@ func (c *Chain) awaitTurn(ctx context.Context, task harness.Task, at, node strin
 	}
 }
 
-// announce puts the node of a command in doubt.
-func (c *Chain) announce(task harness.Task, at, node string) *command {
+// taskOf returns the command that an event stands for.
+func taskOf(e Event) harness.Task {
+	if Removals.Has(e.What) {
+		return harness.RemoveTask
+	}
+	return harness.Task(e.What)
+}
+
+// announce records the command of an event, and puts the node that it concerns in doubt.
+func (c *Chain) announce(e Event, node string) *command {
+	task := taskOf(e)
+	cmd := &command{task: task, at: e.Node, node: node}
+	if task != operator.Snapshot { // it disturbs nothing
+		cmd.part = c.Announce(len(c.record.Rounds), e)
+	}
+
 	m := &c.members
-	cmd := &command{task: task, at: at, node: node}
 	cmd.isRaced = slices.ContainsFunc(m.commands, func(other *command) bool {
 		return other.changesMembers() && other.node == node && other.task != task && !other.ended()
 	})
@@ -91,16 +105,16 @@ func (c *Chain) announce(task harness.Task, at, node string) *command {
 }
 
 // ask starts a command, and does not wait for it.
-func (c *Chain) ask(ctx context.Context, task harness.Task, at, node string) *command {
-	c.awaitTurn(ctx, task, at, node)
-	cmd := c.announce(task, at, node)
+func (c *Chain) ask(ctx context.Context, e Event, node string) *command {
+	c.awaitTurn(ctx, taskOf(e), e.Node, node)
+	cmd := c.announce(e, node)
 	c.launch(ctx, cmd)
 	return cmd
 }
 
 func (c *Chain) launch(ctx context.Context, cmd *command) {
 	sender := c.operator()
-	request := operator.Request{Name: cmd.task, At: cmd.at, Other: cmd.node}
+	request := operator.Request{Name: cmd.task, At: cmd.at, Other: cmd.node, Part: cmd.part}
 
 	go func() { // awaitCommands waits for the result
 		bubble.Apart(c.Cluster, string(cmd.task), cmd.node)
@@ -115,11 +129,12 @@ func (c *Chain) launch(ctx context.Context, cmd *command) {
 }
 
 // insist repeats a command that no fault can block.
-func (c *Chain) insist(ctx context.Context, task harness.Task, at, node string) *command {
+func (c *Chain) insist(ctx context.Context, e Event, node string) *command {
+	task := taskOf(e)
 	isRoutine := c.isWhole(ctx) && task != harness.AddTask && c.members.of(node) == voter
-	c.awaitTurn(ctx, task, at, node)
-	cmd := c.announce(task, at, node)
-	err := c.operator().Insist(ctx, operator.Request{Name: task, At: at, Other: node, Routine: isRoutine})
+	c.awaitTurn(ctx, task, e.Node, node)
+	cmd := c.announce(e, node)
+	err := c.operator().Insist(ctx, operator.Request{Name: task, At: e.Node, Other: node, Routine: isRoutine, Part: cmd.part})
 	cmd.result.Store(&err)
 	return cmd
 }
@@ -168,7 +183,7 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 		c.awaitMessageAtCut(ctx, node)
 	}
 
-	c.noteCommand(s.Does, at, node)
+	event := c.noteCommand(s.Does, at, node)
 
 	healthy := c.healthy(ctx)
 	isReachable := slices.Contains(healthy, node) && (s.Does == Add || c.members.of(node) == voter)
@@ -177,13 +192,13 @@ func (c *Chain) runCommand(ctx context.Context, s Step, node string) {
 
 	var cmd *command
 	if mayBlock {
-		cmd = c.ask(ctx, harness.Task(s.Does), at, node)
+		cmd = c.ask(ctx, event, node)
 		isAnswered := await(ctx, c.arrival(), cmd.ended)
 		if !isAnswered || s.Does == Transfer { // a transfer that fails is a situation of its own
 			return
 		}
 	} else {
-		cmd = c.insist(ctx, harness.Task(s.Does), at, node)
+		cmd = c.insist(ctx, event, node)
 		c.noteAnswer(cmd)
 	}
 
@@ -199,7 +214,7 @@ func (c *Chain) isSafe(word Word, node string) bool {
 	return !takesLastVote && !bringsBack
 }
 
-func (c *Chain) noteCommand(word Word, at, node string) {
+func (c *Chain) noteCommand(word Word, at, node string) Event {
 	event := Event{What: word, Node: at, Peer: node}
 	switch {
 	case word == Remove:
@@ -208,6 +223,7 @@ func (c *Chain) noteCommand(word Word, at, node string) {
 		event.Peer = "a node of its choice"
 	}
 	c.note(event)
+	return event
 }
 
 // awaitMessageAtCut gives the cut of a node its evidence, because a leader sends nothing to a node that it has removed.
@@ -250,8 +266,9 @@ func (c *Chain) remove(ctx context.Context, word Word) {
 	if node == "" {
 		return
 	}
-	cmd := c.ask(ctx, harness.RemoveTask, c.reign().Leader, node)
-	c.note(Event{What: word, Node: cmd.at, Peer: cmd.node})
+	event := Event{What: word, Node: c.reign().Leader, Peer: node}
+	cmd := c.ask(ctx, event, node)
+	c.note(event)
 
 	// Only a cautious leader has a reason to refuse the first change of a round.
 	refused := await(ctx, c.arrival(), cmd.ended) && !cmd.succeeded()
@@ -278,10 +295,11 @@ func (c *Chain) shrink(ctx context.Context) {
 		return
 	}
 
-	cmd := c.insist(ctx, harness.RemoveTask, c.reign().Leader, node)
+	event := Event{What: Shrink, Node: c.reign().Leader, Peer: node}
+	cmd := c.insist(ctx, event, node)
 	if !cmd.succeeded() {
 		c.miss("%s did not remove %s: %v", cmd.at, cmd.node, *cmd.result.Load())
 		return
 	}
-	c.note(Event{What: Shrink, Node: cmd.at, Peer: cmd.node})
+	c.note(event)
 }

@@ -174,7 +174,9 @@ func (c *Chain) startEmpty(ctx context.Context) bool {
 
 	c.fail(err)
 	c.named[TheNewNode] = node
-	c.note(Event{What: Start, Node: node})
+	started := Event{What: Start, Node: node}
+	c.note(started)
+	c.Announce(len(c.record.Rounds), started)
 	return true
 }
 

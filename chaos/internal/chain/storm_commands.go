@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/chaos/internal/operator"
-	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
 
@@ -41,8 +39,8 @@ func (s *storm) giveCommand(ctx context.Context, step Step, node string) bool {
 		s.revive(ctx, node)
 	}
 
-	s.noteCommand(step.Does, at, node)
-	s.launch(ctx, s.announce(harness.Task(step.Does), at, node))
+	event := s.noteCommand(step.Does, at, node)
+	s.launch(ctx, s.announce(event, node))
 	sleep.For(ctx, apart)
 	return true
 }
@@ -56,8 +54,9 @@ func (s *storm) askForSnapshot(ctx context.Context, node string) bool {
 		return false
 	}
 
-	s.note(Event{What: Snapshot, Node: node})
-	s.launch(ctx, s.announce(operator.Snapshot, node, ""))
+	event := Event{What: Snapshot, Node: node}
+	s.note(event)
+	s.launch(ctx, s.announce(event, ""))
 	sleep.For(ctx, apart)
 	return true
 }

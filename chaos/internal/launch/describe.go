@@ -27,7 +27,7 @@ func (p *Plan) Title() string {
 	}
 
 	text := fmt.Sprintf("run     %s  seed=%d  %s  %s  %s  %s", p.Scenario, p.Schedule.Seed, p.backend.describe(p),
-		humanize.Count(p.Clients, "client"), humanize.Count(p.Keys, "key"), p.Backend)
+		humanize.Count(p.Clients, "client"), humanize.Count(p.Keys, "key")+" at a time", p.Backend)
 	if p.adapter.folder != nil {
 		text += "  system " + p.open("", "").Name()
 	} else if p.System != raftd.name && p.System != "" {

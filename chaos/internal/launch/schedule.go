@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/swarm"
@@ -163,7 +164,13 @@ func (p *Plan) forScenarios() scenarios.Cluster {
 	has := func(kind fault.Kind) bool {
 		return !slices.Contains(notPromised, string(kind)) && p.possible(fault.Fault{Kind: kind}, p.open("", "")) == nil
 	}
-	return scenarios.Cluster{Virtual: p.Virtual(), Has: has}
+
+	nodes := p.Nodes
+	if p.Virtual() && p.adapter.folder != nil {
+		nodes = len(p.machineNames())
+	}
+	plans := nodes >= chain.NodesMin && !p.Pace.NoFailover && has(fault.Chain)
+	return scenarios.Cluster{Virtual: p.Virtual(), Plans: plans, Has: has}
 }
 
 func (p *Plan) composeFaults(seed uint64) error {

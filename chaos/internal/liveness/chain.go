@@ -9,9 +9,12 @@ import (
 	"raftlab/harness"
 )
 
-// Parts divides the record of a chain into one record for each span, with the effect of that span, and one for each time between them, in
-// which all nodes count as down. Such a time precedes and follows each span, so that each majority gets the whole bound.
+// Parts divides the record of a chain into one record for each span, with the effect of that span, and one without an effect for each time
+// between them. Such a time precedes and follows each span, so that each majority gets the whole bound.
 func Parts(f fault.Record) (parts []fault.Record) {
+	if f.Fault.Directs() {
+		f.Effect = fault.Effect{}
+	}
 	if f.Chain == nil {
 		return []fault.Record{f}
 	}
@@ -42,6 +45,9 @@ func Parts(f fault.Record) (parts []fault.Record) {
 	return append(parts, rest)
 }
 
+// IsDirected reports whether a record of Parts stands for a time between the spans of a chain.
+func IsDirected(part fault.Record) bool { return part.Fault.Directs() && part.Chain == nil }
+
 // SpanOf returns the span for which a record of Parts stands.
 func SpanOf(part fault.Record) (s chain.Span, isSpan bool) {
 	if part.Chain == nil || len(part.Chain.Spans) != 1 {
@@ -62,21 +68,26 @@ func Leaderless(part fault.Record, seen harness.Observed) (gaps []harness.Interv
 		gaps = append(gaps, harness.Interval{From: max(gap.From, span.From), To: min(cmp.Or(gap.To, span.To), span.To)})
 	}
 
-	var last harness.Election
-	untilNext := span.Interval
-	for _, e := range seen.Elections {
-		switch {
-		case e.Term <= last.Term:
-		case e.At <= span.From:
-			last = e
-		default:
-			untilNext.To = min(untilNext.To, e.At)
-		}
-	}
-	if last.Term > 0 && part.Effect.Loses(last.Node, span.Voters) {
+	leader, untilNext := LeaderAt(seen.Elections, span.Interval)
+	if leader != "" && part.Effect.Loses(leader, span.Voters) {
 		gaps = append(gaps, untilNext)
 	}
 	return slices.DeleteFunc(gaps, func(gap harness.Interval) bool { return gap.To <= gap.From })
+}
+
+// LeaderAt returns the latest leader at the start of a time, if there is one, and the part of this time before the next election.
+func LeaderAt(elections []harness.Election, during harness.Interval) (leader string, untilNext harness.Interval) {
+	var last harness.Election
+	for _, e := range elections {
+		switch {
+		case e.Term <= last.Term:
+		case e.At <= during.From:
+			last = e
+		default:
+			during.To = min(during.To, e.At)
+		}
+	}
+	return last.Node, during
 }
 
 // Campaigns counts how often the monitor saw a majority enter a new term. The difference of two terms says less, because a node that was

@@ -22,6 +22,8 @@ type Request struct {
 	Other string       `json:"other,omitempty"` // the node that it concerns
 	// Routine means that the fault that sends it gives a correct store no lasting reason to refuse it. Other faults may give one.
 	Routine bool `json:"routine,omitempty"`
+	// Part numbers the commands in the plan of a chain, from 1. All tries of one have the same number.
+	Part int `json:"-"`
 }
 
 func (r Request) String() string { return strings.TrimSpace(string(r.Name) + " " + r.Other) }

@@ -56,21 +56,25 @@ var partialFailures = []Scenario{
 			end 2.5s`},
 	{Name: "leader-cannot-send", Subject: Liveness, Source: paper + "§5.2",
 		Does: "an asymmetric partition drops all that the leader sends",
+		held: "mute:leader,serve:all",
 		lines: `
 			at 200ms one-way leader for 2s
 			end 2.5s`},
 	{Name: "leader-cannot-receive", Subject: Liveness, Source: thesis + "§6.2",
 		Does: "an asymmetric partition drops all that is sent to the leader",
+		held: "deaf:leader,serve:all",
 		lines: `
 			at 200ms one-way leader direction=in for 2s
 			end 2.5s`},
 	{Name: "follower-cannot-send", Subject: Liveness, Source: paper + "§5.5",
 		Does: "an asymmetric partition drops all that a follower sends",
+		held: "mute:b,write:leader,wait:b,serve:all",
 		lines: `
 			at 200ms one-way follower for 2s
 			end 2.5s`},
 	{Name: "follower-cannot-receive", Subject: Liveness, Source: thesis + "§9.6",
 		Does: "an asymmetric partition drops all that is sent to a follower, which then begins elections",
+		held: "deaf:b,write:leader,wait:b,serve:all",
 		lines: `
 			at 200ms one-way follower direction=in for 2s
 			end 2.5s`},

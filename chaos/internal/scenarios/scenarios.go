@@ -28,6 +28,9 @@ type Scenario struct {
 	sequels  []string           // further plans, which not each store can follow; they need nothing that the first does not
 	lines    string             // a schedule of other faults, in place of a plan
 	template *schedule.Scenario // or a schedule whose times are drawn
+	// held is a plan that repeats the one-way cut of the lines in virtual time, with fault.HoldsMessages. Dropped packets soon silence
+	// TCP in both directions, so they alone would not show a missing CheckQuorum.
+	held string
 
 	load  schedule.Load
 	needs need
@@ -75,6 +78,7 @@ type Cluster struct {
 	Nodes      int
 	Status     bool // the system tells its leader
 	Virtual    bool
+	Plans      bool                  // the lab can execute a plan at it
 	NoFailover bool                  // see harness.Pace
 	Unsized    bool                  // no workload of the system writes registers, whose values the clients can pad
 	Has        func(fault.Kind) bool // the type of fault is possible, promised and selected
@@ -185,6 +189,14 @@ func (s Scenario) Schedule(seed uint64, c Cluster) schedule.Schedule {
 	if err != nil {
 		panic(fmt.Sprintf("scenario %s: %v", s.Name, err))
 	}
+	if s.held != "" && c.Virtual && c.Plans {
+		repetition := OfPlans(s.held).Schedule(seed, c)
+		event := repetition.Events[0]
+		event.When.Time += run.End
+		run.Events = append(run.Events, event)
+		run.End += repetition.End
+	}
+
 	run.Seed = seed
 	run.Load = s.Load()
 	return c.CompleteChains(run)
@@ -234,7 +246,7 @@ func (s Scenario) Reached(load schedule.Load, faults []fault.Record) (evidence s
 		return "no fault was injected", false
 	}
 
-	if s.plan != "" { // without its sequels
+	if s.plan != "" || s.held != "" { // without its sequels
 		faults = faults[:1]
 	}
 	for _, f := range faults {

@@ -189,7 +189,7 @@ func (s *Summary) scenariosSection() string {
 	var b strings.Builder
 	if extent := s.Scenarios.Extent(); extent != "" {
 		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `raftlab list NAME` explains one.\n\n", markdown(extent))
-		b.WriteString("| subject | scenario | result | without a write | evidence |\n|---|---|---|--:|---|\n")
+		b.WriteString("| subject | scenario | result | longest outage | evidence |\n|---|---|---|--:|---|\n")
 	}
 	for _, row := range s.scenarioRows() {
 		b.WriteString(markdownRow([]string{row.Subject, row.Name, row.Result.Text, row.WithoutWrite, humanize.Shorten(row.Note, LineMax/2)}))
@@ -211,7 +211,7 @@ func (s *Summary) printScenarios(stdout io.Writer) {
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
 	for i, row := range s.scenarioRows() {
 		if i == 0 {
-			fmt.Fprintln(w, "SUBJECT\tSCENARIO\tRESULT\tNO WRITE\tEVIDENCE")
+			fmt.Fprintln(w, "SUBJECT\tSCENARIO\tRESULT\t  OUTAGE\tEVIDENCE")
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%8s\t%s\n", row.Subject, row.Name, row.Result.Text, row.WithoutWrite, humanize.Printable(row.Note))
 	}
