@@ -90,6 +90,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = lockAndRun(newSession(command, args, stdout, stderr))
 	case guardCommand:
 		err = runGuard(args)
+	case "status":
+		err = misused(`unknown command "status"; raftd health --ready says whether a node serves, and GET /__pyraft/status has its state`)
 	case "help":
 		err = serve([]string{"--help"}, stdout, stderr)
 	default:
