@@ -29,8 +29,9 @@ type Config struct {
 	SnapshotEntries int // entries applied since the last snapshot [100,000]
 	SnapshotBytes   int // bytes of commands applied since the last snapshot [64 MiB]
 	// If the state is small, the node takes a snapshot earlier: when the commands since the last snapshot have at least
-	// SnapshotBytesMin bytes and are at least as large as the state.
-	SnapshotBytesMin int // [a quarter of SnapshotBytes]
+	// SnapshotBytesMin bytes or SnapshotEntriesMin entries, and are at least as large as the state.
+	SnapshotBytesMin   int // [a quarter of SnapshotBytes]
+	SnapshotEntriesMin int // [SnapshotEntries]
 
 	DiskReserve DiskReserve  // disk space that the node reserves [none]
 	Memory      MemoryBudget // [no limits, and a CatchUp of 64 MiB]

@@ -73,7 +73,7 @@ func (s *diskSpace) watches() bool { return s.Space != nil }
 func (s *diskSpace) run() {
 	every := time.NewTicker(diskCheckEvery)
 	defer every.Stop()
-	for {
+	for s.node.lostFiles.Load() == nil {
 		s.check()
 		if s.node.lineage != nil {
 			_ = s.node.lineage.SaveStart() // Status.DiskErr has the error

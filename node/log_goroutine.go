@@ -43,18 +43,34 @@ const syncMarkDelay = time.Second
 // write is the goroutine that owns the log. One fsync makes all queued Saves durable.
 func (n *Node) write() {
 	defer n.done.Done()
+
+	err := n.writeBatches()
+	if err != nil && !n.leaveIfFilesLost() {
+		n.fail(fmt.Errorf("node: write the log: %w", err))
+	}
+}
+
+// writeBatches returns nil when the node stops, or has lost its files.
+func (n *Node) writeBatches() error {
 	w := driver.Writer{Log: n.storage, Publish: n.snapshots.publish}
 	pause := time.NewTimer(syncMarkDelay)
 	defer pause.Stop()
+	check := time.NewTicker(filesCheckEvery)
+	defer check.Stop()
+
 	for {
 		select {
+		case <-check.C:
+			if n.leaveIfFilesLost() {
+				return nil
+			}
+			continue
 		case <-n.disk.wake:
 			pause.Reset(syncMarkDelay)
 		case <-pause.C:
 			if log, ok := n.storage.(markedLog); ok {
 				if err := log.SyncMark(); err != nil {
-					n.fail(fmt.Errorf("node: write the log: %w", err))
-					return
+					return err
 				}
 			}
 			continue
@@ -62,14 +78,13 @@ func (n *Node) write() {
 		batch, stopped := n.disk.take()
 		saved, err := n.writeBatch(&w, batch)
 		if err != nil {
-			n.fail(fmt.Errorf("node: write the log: %w", err))
-			return
+			return err
 		}
 		if len(saved) > 0 {
 			n.inbox.put(func(in *driver.Inbox) { in.Saved = append(in.Saved, saved...) })
 		}
 		if stopped {
-			return
+			return nil
 		}
 	}
 }

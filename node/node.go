@@ -38,7 +38,8 @@ type Node struct {
 	work    mailbox[[]driver.Work] // owned by apply
 	diskErr atomic.Pointer[error]  // error of the log while the disk is full, otherwise nil
 
-	removalReported atomic.Bool // NotifyRemoved was called
+	lostFiles       atomic.Pointer[error] // names a file of the log that was deleted; see lost_files.go
+	removalReported atomic.Bool           // NotifyRemoved was called
 
 	reported map[raft.ID]bool // peers for which the node has already logged that their data differs; used only by run
 
@@ -95,6 +96,7 @@ func Start(config Config) (*Node, error) {
 		n.done.Go(n.diskSpace.run)
 	}
 	n.done.Go(func() { n.snapshots.checkDaily(config.Raft.Seed) })
+	n.done.Go(n.snapshots.watchFile)
 	if sized, ok := config.StateMachine.(SizedMachine); ok && config.Memory.State > 0 {
 		n.done.Go(func() { n.watchMemory(sized, config.Memory.State) })
 	}
@@ -121,7 +123,7 @@ func (n *Node) newDriver(config Config) (err error) {
 		Raft: config.Raft, PersistentState: disk, Applied: n.applied(n.applier), Address: config.Address, TickEvery: config.TickEvery,
 		Disk: logQueue{n}, Transport: config.Transport, Machine: config.StateMachine, Apply: n.giveWork, Snapshots: n.snapshots,
 		SnapshotEntries: max(0, config.SnapshotEntries), SnapshotBytes: max(0, config.SnapshotBytes), SnapshotBytesMin: max(0, config.SnapshotBytesMin),
-		Memory: config.Memory,
+		SnapshotEntriesMin: max(0, config.SnapshotEntriesMin), Memory: config.Memory,
 	}
 	c.Raft.Trace = func(sentence string) {
 		n.events.publish(sentence)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -47,7 +48,8 @@ func (n *Node) publish() {
 	if s.Role == raft.Leader {
 		s.Peers = n.peers
 	}
-	if err := n.diskErr.Load(); err != nil {
+	err := cmp.Or(n.lostFiles.Load(), n.diskErr.Load())
+	if err != nil {
 		s.DiskErr = *err
 	} else if n.lineage != nil {
 		s.DiskErr = n.lineage.Undurable()

@@ -34,10 +34,11 @@ type Config struct {
 	// Driver.Applied.
 	Apply func(Work)
 
-	Snapshots        Snapshots
-	SnapshotEntries  int // the Driver takes a snapshot after this number of entries; 0: no limit
-	SnapshotBytes    int // the Driver takes a snapshot after this number of bytes of commands; 0: no limit
-	SnapshotBytesMin int // see node.Config.SnapshotBytesMin; 0: no snapshot before the limits above
+	Snapshots          Snapshots
+	SnapshotEntries    int // the Driver takes a snapshot after this number of entries; 0: no limit
+	SnapshotBytes      int // the Driver takes a snapshot after this number of bytes of commands; 0: no limit
+	SnapshotBytesMin   int // see node.Config.SnapshotBytesMin; 0: no snapshot before the limits above
+	SnapshotEntriesMin int // likewise
 
 	Memory MemoryBudget
 

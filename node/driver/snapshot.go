@@ -158,10 +158,11 @@ func (r countingReader) Read(b []byte) (int, error) {
 func (d *Driver) snapshotDue() bool {
 	c, bytes := &d.config, int64(d.progress.Bytes)-int64(d.snapshots.coveredBytes)
 	entries := int(d.progress.Index) - int(d.raft.Snapshot().Index)
+	worthwhile := c.SnapshotBytesMin > 0 && bytes >= int64(c.SnapshotBytesMin) || c.SnapshotEntriesMin > 0 && entries >= c.SnapshotEntriesMin
 	switch {
 	case c.SnapshotEntries > 0 && entries >= c.SnapshotEntries, c.SnapshotBytes > 0 && bytes >= int64(c.SnapshotBytes):
 		return true
-	case c.SnapshotBytesMin == 0 || bytes < max(int64(c.SnapshotBytesMin), d.snapshots.stateBytes):
+	case !worthwhile || bytes < d.snapshots.stateBytes:
 		return false
 	}
 	return !d.sendsSnapshot()

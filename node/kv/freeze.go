@@ -48,6 +48,12 @@ func (s *Store) Freeze() func(io.Writer) error {
 	return func(to io.Writer) error { return frozen.write(to) }
 }
 
+// FreezeAt is like Freeze, for a caller that runs beside Apply: it also returns the last entry of the snapshot.
+func (s *Store) FreezeAt() (Position, func(io.Writer) error) {
+	frozen := s.freeze()
+	return frozen.at, frozen.write
+}
+
 func (s *Store) freeze() *state {
 	s.mu.Lock()
 	defer s.mu.Unlock()

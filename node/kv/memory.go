@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"sync"
+
 	"raftlab/node/format"
 	"raftlab/raft"
 )
@@ -143,3 +145,20 @@ func (s *Store) Unload() {
 
 // Unloaded reports whether a read that returned this position took place between Unload and Restore.
 func (s *Store) Unloaded(at Position) bool { return at.Index == 0 && s.wasUnloaded.Load() }
+
+// NotifyAbove makes the store call `notify` once, as soon as its keys and values need more than the given memory. This can be in the middle of
+// Restore or Apply, so `notify` must not use the store. Call NotifyAbove before any other method.
+func (s *Store) NotifyAbove(bytes int64, notify func()) {
+	s.alarm = &memoryAlarm{bytes, sync.OnceFunc(notify)}
+}
+
+type memoryAlarm struct {
+	bytesMax int64
+	notify   func()
+}
+
+func (a *memoryAlarm) check(bytes int64) {
+	if a != nil && bytes > a.bytesMax {
+		a.notify()
+	}
+}

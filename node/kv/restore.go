@@ -21,7 +21,7 @@ var ErrDamagedSnapshot = errors.New("kv: damaged snapshot")
 //
 // Restore allocates memory only as bytes arrive, because a length in a damaged snapshot may be wrong.
 func (s *Store) Restore(from io.Reader) error {
-	r := &snapshotReader{from: bufio.NewReaderSize(from, 8<<10)}
+	r := &snapshotReader{from: bufio.NewReaderSize(from, 8<<10), alarm: s.alarm}
 	restored, err := r.state()
 	if err == nil {
 		err = r.end(restored.hash())
@@ -78,8 +78,9 @@ type snapshotReader struct {
 	offset int64
 	buffer [1 << 10]byte
 
-	onlyCheck bool   // the state gets the hash of the items, but not the items
-	lastKey   string // of the previous item
+	alarm     *memoryAlarm // may be nil
+	onlyCheck bool         // the state gets the hash of the items, but not the items
+	lastKey   string       // of the previous item
 }
 
 func (r *snapshotReader) damaged(format string, args ...any) error {
@@ -137,6 +138,7 @@ func (r *snapshotReader) state() (state, error) {
 		if err := r.item(&s, level); err != nil {
 			return s, err
 		}
+		r.alarm.check(s.itemsBytes)
 	}
 	for range sessions {
 		if err := r.session(&s, level); err != nil {

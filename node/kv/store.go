@@ -66,6 +66,7 @@ type Store struct {
 	recent    recentHashes
 	observers list.List // of Observer; this and state.changes are no slices, because the type Store must stay comparable
 
+	alarm         *memoryAlarm // see NotifyAbove; may be nil
 	wasUnloaded   atomic.Bool  // Unload has emptied the store at least once
 	unloadedLevel format.Level // of the state before Unload, until Restore: StateLevel must not fall in between
 }
@@ -133,6 +134,7 @@ func (s *Store) Apply(e raft.Entry) any {
 	s.chain.add(e, result)
 	s.recent.add(e.Index, s.hash())
 	s.reportChanges()
+	s.alarm.check(s.itemsBytes)
 	return result
 }
 

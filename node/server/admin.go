@@ -75,7 +75,7 @@ func (a *adminHandler) transfer(x *exchange) *failure {
 		return f
 	}
 	if a.redirects(x, p) {
-		return a.sendToLeader(x)
+		return a.sendToLeader(x, p)
 	}
 	ctx, cancel := a.writeDeadline(x, p)
 	defer cancel()
@@ -180,9 +180,12 @@ const (
 // snapshot, not the leader's. The query parameter `timeout` does not limit the download. It limits how long the node waits for
 // a majority to confirm that the node is up to date.
 func (a *adminHandler) serveBackup(x *exchange) *failure {
-	p, f := a.accept(x, "timeout")
+	p, f := a.accept(x, "timeout", "consistency")
 	if f != nil {
 		return f
+	}
+	if x.r.Method == http.MethodHead {
+		return a.describeBackup(x, p)
 	}
 	if a.backups.Add(1) > backupsMax {
 		a.backups.Add(-1)
@@ -196,26 +199,42 @@ func (a *adminHandler) serveBackup(x *exchange) *failure {
 	}
 	ctx, cancel := context.WithTimeout(x.r.Context(), backupTimeout)
 	defer cancel()
-	confirm, stop := a.deadline(x, p)
-	defer stop()
-	snapshot, file, size, err := a.node.Backup(ctx, confirm)
-	if err != nil {
-		return backupFailed(err)
+	file, f := a.openBackup(ctx, x, p)
+	if f != nil {
+		return f
 	}
 	defer file.Close()
 	h := x.Header()
 	h["Content-Type"] = []string{"application/octet-stream"}
-	h["Content-Length"] = []string{strconv.FormatInt(size, 10)}
-	setPosition(x, snapshot.Index, snapshot.Term, a.node.Status().LeaderAddress)
+	h["Content-Length"] = []string{strconv.FormatInt(file.size, 10)}
+	setPosition(x, file.at.Index, file.at.Term, a.node.Status().LeaderAddress)
 	x.WriteHeader(http.StatusOK)
-	if x.r.Method == http.MethodHead {
-		return nil
-	}
-	if _, err := io.Copy(backupWriter{a, x, control}, io.LimitReader(file, size)); err != nil {
-		a.log.Warn("backup ended early", "client", x.r.RemoteAddr, "index", snapshot.Index, "error", err)
+	if _, err := io.Copy(backupWriter{a, x, control}, io.LimitReader(file, file.size)); err != nil {
+		a.log.Warn("backup ended early", "client", x.r.RemoteAddr, "index", file.at.Index, "error", err)
 		panic(http.ErrAbortHandler) // aborts the connection, so that the client notices the incomplete backup
 	}
-	a.log.Info("backup sent", "client", x.r.RemoteAddr, "index", snapshot.Index, "bytes", size)
+	a.log.Info("backup sent", "client", x.r.RemoteAddr, "index", file.at.Index, "bytes", file.size)
+	return nil
+}
+
+// describeBackup answers HEAD. It leaves out the length, which only a new snapshot would show (RFC 9110 §9.3.2).
+func (a *adminHandler) describeBackup(x *exchange, p parameters) *failure {
+	if p.stale || hasLostFiles(a.node.Status()) {
+		f := a.admitStale(x, p)
+		if f != nil {
+			return f
+		}
+	} else {
+		ctx, cancel := a.deadline(x, p)
+		defer cancel()
+		_, err := a.node.ReadIndex(ctx)
+		if err != nil {
+			return backupFailed(err)
+		}
+	}
+
+	x.setHeader("Content-Type", typeBinary)
+	x.WriteHeader(http.StatusOK)
 	return nil
 }
 

@@ -77,7 +77,7 @@ func (a *adminHandler) change(x *exchange, allowed []string,
 		return f
 	}
 	if a.redirects(x, p) {
-		return a.sendToLeader(x)
+		return a.sendToLeader(x, p)
 	}
 	ctx, cancel := a.writeDeadline(x, p)
 	defer cancel()
@@ -293,7 +293,7 @@ func changeFailed(ctx context.Context, err error) *failure {
 		return &failure{status: http.StatusConflict, code: "no_majority", retry: true, message: fmt.Sprintf(
 			"the member was not removed, because the cluster would stop: no majority of the remaining voters would run; these voters do not reply to the leader, or still receive a snapshot: %s; wait for them, or remove them first", silent)}
 	case errors.Is(err, raft.ErrRemoved):
-		return refuse(http.StatusGone, "removed", "this node was removed from the cluster; empty its data directory and start it again to let it join as a new member")
+		return refuse(http.StatusGone, "removed", "this node was removed from the cluster; empty its data directory and start it with --join to let it join as a new member")
 	case errors.Is(err, raft.ErrMemberExists):
 		return refuse(http.StatusConflict, "member_exists", "the node is already a member, or another member has this address")
 	}
@@ -331,7 +331,8 @@ func (a *adminHandler) identify(ctx context.Context, address string, ours raft.C
 		return 0, 0, refuse(http.StatusBadRequest, "not_a_member", "the program that answers at %s is not raftd (status %d)", address, response.StatusCode)
 	}
 	if identity.Cluster != "" && identity.Cluster != ours.String() {
-		return 0, 0, refuse(http.StatusConflict, "other_cluster", "the node at %s belongs to cluster %s, not to this cluster %s; to let it join, start it with an empty data directory", address, identity.Cluster, ours)
+		return 0, 0, refuse(http.StatusConflict, "other_cluster", "the node at %s belongs to cluster %s, not to this cluster %s; a node without --join starts a cluster of its own; "+
+			"to let it join, start it with an empty data directory and --join %s", address, identity.Cluster, ours, a.node.Status().Address)
 	}
 	return raft.ID(id), format.Announced(response.Header), nil
 }

@@ -293,24 +293,26 @@ func TestABackupFromAFollowerContainsTheLastWrite(t *testing.T) {
 }
 
 func TestFailedBackupRequestsGetTheRightStatus(t *testing.T) {
-	m, fake := startFake(t, nil)
-	for _, c := range []struct {
-		err    error
-		status int
-		code   string
-	}{
-		{node.ErrNoLeader, 503, "no_leader"},
-		{context.DeadlineExceeded, 503, "timeout"},
-		{errors.New("no space left on device"), 503, "snapshot_failed"},
-	} {
-		fake.backup = func(context.Context, context.Context) (raft.Snapshot, io.ReadCloser, int64, error) {
-			return raft.Snapshot{}, nil, 0, c.err
+	inVirtualTime(t, func(t *testing.T) {
+		m, fake := startFake(t, nil)
+		for _, c := range []struct {
+			err    error
+			status int
+			code   string
+		}{
+			{node.ErrNoLeader, 503, "no_leader"},
+			{context.DeadlineExceeded, 503, "timeout"},
+			{errors.New("no space left on device"), 503, "snapshot_failed"},
+		} {
+			fake.backup = func(context.Context, context.Context) (raft.Snapshot, io.ReadCloser, int64, error) {
+				return raft.Snapshot{}, nil, 0, c.err
+			}
+			do(t, m, "GET", backupRoute, "").wantError(t, c.status, c.code)
 		}
-		do(t, m, "GET", backupRoute, "").wantError(t, c.status, c.code)
-	}
-	do(t, m, "GET", backupRoute+"?to=x", "").wantError(t, 400, "bad_parameter")
-	m.server.admin.backups.Store(backupsMax)
-	do(t, m, "GET", backupRoute, "").wantError(t, 429, "too_many_requests")
-	m.server.Drain()
-	do(t, m, "GET", backupRoute, "").wantError(t, 503, "shutting_down")
+		do(t, m, "GET", backupRoute+"?to=x", "").wantError(t, 400, "bad_parameter")
+		m.server.admin.backups.Store(backupsMax)
+		do(t, m, "GET", backupRoute, "").wantError(t, 429, "too_many_requests")
+		m.server.Drain()
+		do(t, m, "GET", backupRoute, "").wantError(t, 503, "shutting_down")
+	})
 }

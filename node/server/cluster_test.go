@@ -267,7 +267,7 @@ func startOneOn(t testing.TB, network *network, change func(*Config)) *member {
 	m := start(t, network, 1, testCluster, change)
 	eventually(t, "the only member leads and has caught up", func() bool {
 		_, err := m.node.ReadIndex(t.Context())
-		return err == nil && m.node.Status().CaughtUp
+		return err == nil && m.node.Status().CaughtUp && m.server.serving.problem() == ""
 	})
 	return m
 }
@@ -288,7 +288,7 @@ func startThreeOn(t testing.TB, network *network, change func(*Config), headers 
 	for _, m := range members {
 		eventually(t, "every node knows the leader and has caught up", func() bool {
 			s := m.node.Status()
-			return s.LeaderAddress == members[0].address && s.CaughtUp
+			return s.LeaderAddress == members[0].address && s.CaughtUp && m.server.serving.problem() == ""
 		})
 	}
 	return members, network

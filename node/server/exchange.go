@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node"
 	"raftlab/raft"
 )
 
@@ -195,6 +194,9 @@ func (s *shared) fail(x *exchange, f *failure) {
 	if f.code == noLeader && status.Outdated != "" {
 		f = isOutdated(status.Outdated)
 	}
+	if f.code == noLeader && hasLostFiles(status) {
+		f = refuse(http.StatusServiceUnavailable, noLeader, "ask another node: %v", status.DiskErr)
+	}
 	reply := failureReply{Error: f.code, Message: f.message, Definite: !f.unknown, Term: status.Term, RequestID: x.id}
 	if f.status == http.StatusGatewayTimeout {
 		reply.Status = "pending"
@@ -209,6 +211,9 @@ func (s *shared) fail(x *exchange, f *failure) {
 		// Raft-Retry-After-Ms.
 		h.Set("Retry-After", "1")
 		h.Set("Raft-Retry-After-Ms", "150")
+	}
+	if f.status == http.StatusUnsupportedMediaType && isEncoded(x.r.Header) {
+		h.Set("Accept-Encoding", "identity") // RFC 9110 §12.5.3
 	}
 	x.failed = f.code
 	if x.r.ContentLength != 0 {
@@ -264,12 +269,15 @@ func (s *shared) redirects(x *exchange, p parameters) bool {
 }
 
 // sendToLeader replies with status 307. After 301 or 302, many clients would not repeat the method and the body.
-func (s *shared) sendToLeader(x *exchange) *failure {
-	leader := s.node.Status().LeaderAddress
-	if leader == "" {
-		return refusal(node.ErrNoLeader)
+func (s *shared) sendToLeader(x *exchange, p parameters) *failure {
+	ctx, cancel := s.deadline(x, p)
+	defer cancel()
+	leader, err := s.node.leaderAddress(ctx)
+	if err != nil {
+		return refusal(err)
 	}
-	location := schemeOf(x.r) + "://" + leader + x.r.URL.EscapedPath()
+
+	location := schemeOf(x.r) + "://" + leader + escapedPath(x.r.URL)
 	if x.r.URL.RawQuery != "" {
 		location += "?" + x.r.URL.RawQuery
 	}

@@ -69,10 +69,12 @@ func newGuard(c Config, hosts string) *guard {
 // openPaths need no token, because their replies tell only whether the node is running and ready.
 var openPaths = map[string]bool{"/livez": true, "/healthz": true, "/readyz": true, "/readyz/leader": true, "/robots.txt": true, "/favicon.ico": true}
 
+func isNodeStream(path string) bool { return path == transport.Path || path == transport.SnapshotPath }
+
 // authorize returns the rights of the caller, or refuses a caller that it does not know. The routes check the rights.
 func (g *guard) authorize(r *http.Request) (rights, *failure) {
 	path := r.URL.Path
-	stream := path == transport.Path || path == transport.SnapshotPath
+	stream := isNodeStream(path)
 	if g.certificate && stream {
 		if !hasNodeCertificate(r) {
 			g.log.Warn("refused a stream: the caller sent no certificate that the cluster's CA signed", "host", hostOf(r.RemoteAddr), "path", path)
@@ -92,7 +94,7 @@ func (g *guard) authorize(r *http.Request) (rights, *failure) {
 	if stream {
 		g.log.Warn("refused a stream: the caller's token is missing or wrong", "host", hostOf(r.RemoteAddr), "path", path)
 	}
-	return noRights, refuse(http.StatusUnauthorized, "unauthorized", "the token is missing or wrong; send it as Authorization: Bearer TOKEN")
+	return noRights, refuse(http.StatusUnauthorized, "unauthorized", "the token is missing or wrong; send it as Authorization: Bearer TOKEN, or enter it as the password in a browser")
 }
 
 // checkHost refuses a request to a loopback address if its URL has an unknown host name. A web site can let its host name resolve to

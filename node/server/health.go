@@ -67,6 +67,7 @@ func (s *shared) checks(status node.Status) []check {
 	if status.Outdated != "" {
 		data = status.Outdated + "; " + node.ExclusionAdvice(status.Outdated)
 	}
+	requests := s.serving.problem()
 	return []check{
 		{name: "leader", ok: status.Leader != 0, detail: leader},
 		{name: "applied", ok: status.CaughtUp && lag <= applyLagMax, detail: applied},
@@ -74,6 +75,7 @@ func (s *shared) checks(status node.Status) []check {
 		{name: "state", ok: same, detail: state},
 		{name: "disk", ok: status.DiskErr == nil, detail: cmp.Or(disk, "writable"), limited: disk != ""},
 		{name: "data", ok: status.Outdated == "", detail: data},
+		{name: "requests", ok: requests == "", detail: cmp.Or(requests, "the leader answers this node, and commits")},
 		{name: "running", ok: !s.draining.Load(), detail: "this check fails only during a shutdown"},
 	}
 }

@@ -108,11 +108,14 @@ var isLoading = unavailable("behind", "this node is loading a snapshot from the 
 // awaitRead waits until this node may serve a read. Unless consistency=stale is set, the read must be linearizable. This node must
 // also have applied the entry at min_index. If `answered` is true, awaitRead has already replied with a redirect.
 func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *failure) {
-	if p.stale && k.node.Status().Outdated != "" {
-		return false, isOutdated(k.node.Status().Outdated)
+	if p.stale {
+		f = k.admitStale(x, p)
+	}
+	if f != nil {
+		return false, f
 	}
 	if !p.stale && k.redirects(x, p) {
-		return true, k.sendToLeader(x)
+		return true, k.sendToLeader(x, p)
 	}
 	if p.stale && p.minIndex == 0 {
 		return false, nil
@@ -188,10 +191,10 @@ func (k *keyHandler) readKey(x *exchange, key string) *failure {
 	}
 	setTimeLeft(x, k.store.TimeLeft(item))
 	switch {
-	case matchFails(x.r.Header, ok, item.ModIndex):
-		return conditionFailed(ok, item.ModIndex)
-	case !ok:
+	case !ok: // conditions apply only to a request that would succeed without them (RFC 9110 §13.2.1)
 		return refuse(http.StatusNotFound, "key_not_found", "no such key")
+	case matchFails(x.r.Header, item.ModIndex):
+		return conditionFailed(ok, item.ModIndex)
 	case notModified(x.r.Header, item.ModIndex):
 		x.WriteHeader(http.StatusNotModified)
 		return nil
@@ -246,6 +249,9 @@ func (k *keyHandler) list(x *exchange) *failure {
 	}
 	defer k.release(x)
 	p, f := parseParameters(x.r, listParameters...)
+	if f == nil {
+		f = checkListCondition(x.r.Header)
+	}
 	if f != nil {
 		return f
 	}

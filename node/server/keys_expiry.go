@@ -32,7 +32,7 @@ func (k *keyHandler) renewKey(x *exchange, key string) *failure {
 	case x.r.ContentLength > 0:
 		return refuse(http.StatusBadRequest, "bad_body", "a renewal has no body; to change the value or the ttl, use PUT")
 	case k.redirects(x, p):
-		return k.sendToLeader(x)
+		return k.sendToLeader(x, p)
 	}
 	condition := kv.Condition{Key: key, Test: kv.Exists}
 	if c.IfMatch != 0 {

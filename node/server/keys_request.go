@@ -40,9 +40,16 @@ func servedType(item kv.Item) string {
 	return typeText
 }
 
+// isEncoded reports whether the body has a content coding. Their names ignore case (RFC 9110 §8.4.1).
+func isEncoded(h http.Header) bool {
+	coding, _ := header(h, "Content-Encoding")
+	return coding != "" && !strings.EqualFold(coding, "identity")
+}
+
 // storedType converts the Content-Type of a request to typeJSON, typeText or typeBinary.
 func storedType(h http.Header) (string, *failure) {
-	if coding := h.Get("Content-Encoding"); coding != "" && coding != "identity" {
+	if isEncoded(h) {
+		coding, _ := header(h, "Content-Encoding")
 		return "", refuse(http.StatusUnsupportedMediaType, "unsupported_type", "Content-Encoding: %s is not supported; send the value without encoding", coding)
 	}
 	given := h.Get("Content-Type")
@@ -229,9 +236,18 @@ func checkReadConditions(h http.Header) *failure {
 }
 
 // matchFails reports whether a GET must fail, because its If-Match does not match the current version (RFC 9110 §13.1.1).
-func matchFails(h http.Header, exists bool, current raft.Index) bool {
+func matchFails(h http.Header, current raft.Index) bool {
 	match, has := header(h, "If-Match")
-	return has && (!exists || match != "*" && match != etag(current))
+	return has && match != "*" && match != etag(current)
+}
+
+// checkListCondition evaluates If-Match for a list, which has no entity tag (RFC 9110 §13.1.1).
+func checkListCondition(h http.Header) *failure {
+	match, has := header(h, "If-Match")
+	if has && match != "*" {
+		return refuse(http.StatusPreconditionFailed, "condition_failed", "the condition does not hold, because a list has no ETag; to get pages of one state, use the parameter at")
+	}
+	return nil
 }
 
 // notModified reports whether If-None-Match contains the ETag of the current version. The header can be a list with weak tags

@@ -24,7 +24,7 @@ func TestAValueIsReadBackAsItWasWritten(t *testing.T) {
 		{"application/json", `[]`, "application/json", `{"status":"ok","value":[]}`},
 		{"application/json", `{}`, "application/json", `{"status":"ok","value":{}}`},
 		{"application/json; charset=utf-8", ` "a/b" `, "application/json", `{"status":"ok","value": "a/b" }`},
-		{"application/x-www-form-urlencoded", `a=1&consistency=stale`, "text/plain", `{"status":"ok","value":"a=1\u0026consistency=stale"}`},
+		{"application/x-www-form-urlencoded", `a=1&consistency=stale`, "text/plain", `{"status":"ok","value":"a=1&consistency=stale"}`},
 		{"text/plain; charset=latin1", "caf\xe9", "text/plain", `{"status":"ok","value":null}`},
 		{"text/plain; charset=utf-8", "你好 café", "text/plain; charset=utf-8", ""},
 		{"application/x-www-form-urlencoded", "你好", "text/plain; charset=utf-8", ""},
@@ -119,7 +119,12 @@ func TestIfMatchAndIfNoneMatchDecideRequests(t *testing.T) {
 }
 
 func TestErrorsOfTheNodeGetTheRightStatus(t *testing.T) {
+	inVirtualTime(t, errorsOfTheNodeGetTheRightStatus) // some requests are held
+}
+
+func errorsOfTheNodeGetTheRightStatus(t *testing.T) {
 	unknown := fmt.Errorf("%w: %w", node.ErrUnknown, node.ErrNotLeader)
+	m, fake := startFake(t, nil)
 	for _, c := range []struct {
 		err               error
 		write             int
@@ -141,7 +146,6 @@ func TestErrorsOfTheNodeGetTheRightStatus(t *testing.T) {
 		{context.DeadlineExceeded, 504, "timeout", 503, "timeout", true, false},
 		{errors.New("never seen"), 504, "unknown", 503, "read_failed", true, false},
 	} {
-		m, fake := startFake(t, nil)
 		wrapped := fmt.Errorf("node: %w", c.err)
 		fake.propose = func(context.Context, []byte) (node.Applied, error) { return node.Applied{}, wrapped }
 		fake.read = func(context.Context) (raft.Index, error) { return 0, wrapped }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"net/http"
-	"strings"
 	"time"
 
 	"raftlab/node"
@@ -59,12 +58,17 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	}
 	h.Set("X-Accel-Buffering", "no") // nginx would collect the lines (proxy_buffering)
 	h.Set("Connection", "close")
+	if x.r.Method == http.MethodHead {
+		s.close()
+		x.WriteHeader(http.StatusOK)
+		return nil
+	}
 	s.serve(x)
 	return nil
 }
 
 func wantsEvents(r *http.Request) bool {
-	return strings.Contains(r.Header.Get("Accept"), "text/event-stream")
+	return quality(r, "text/event-stream") > 0
 }
 
 // RefuseEvents answers a request for server-sent events that has met a passing failure, and returns false for any other request. The reply

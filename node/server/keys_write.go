@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -32,7 +33,7 @@ func (k *keyHandler) putKey(x *exchange, key string, emptyAllowed bool) *failure
 	}
 	if k.redirects(x, p) {
 		// Redirect before reading the body: the first read sends 100 Continue, so the client would send the body to this node.
-		return k.sendToLeader(x)
+		return k.sendToLeader(x, p)
 	}
 	if c.Value, f = k.awaitValue(x, p); f == nil {
 		if contentType == typeJSON {
@@ -85,7 +86,7 @@ func staleWrite() *failure {
 // proposeWrite proposes the command and replies with its result. A follower forwards the command to the leader.
 func (k *keyHandler) proposeWrite(x *exchange, c kv.Command, p parameters) *failure {
 	if k.redirects(x, p) { // the second check for a PUT, because this node may have lost leadership while it read the body
-		return k.sendToLeader(x)
+		return k.sendToLeader(x, p)
 	}
 	command, err := c.AppendBinary(make([]byte, 0, c.Size()))
 	if err != nil {
@@ -173,15 +174,15 @@ func (k *keyHandler) replyWritten(x *exchange, c kv.Command, result kv.Result) *
 	switch {
 	case result.ConditionFailed():
 		return conditionFailed(result.Existed, result.Current)
-	case c.Op == kv.Delete:
-		k.sendBody(x, http.StatusOK, typeJSON, deleteReply)
+	case c.Op == kv.Delete, prefersMinimal(x.r):
+		k.sendBody(x, http.StatusOK, typeJSON, replyWithoutValue)
 	default:
 		k.sendBuilt(x, k.results, putReply(c.Value, c.ContentType))
 	}
 	return nil
 }
 
-var deleteReply = []byte("{\"status\":\"ok\",\"value\":null}\n")
+var replyWithoutValue = []byte("{\"status\":\"ok\",\"value\":null}\n")
 
 // putReply returns the reply to a successful PUT: {"status":"ok","value":…}. PyRaft, another key-value store, sends the same
 // reply. The field "value" repeats the JSON that the client sent, or the text as a JSON string. For binary data, "value" is null.
@@ -193,11 +194,14 @@ func putReply(value []byte, contentType string) []byte {
 	case contentType == typeJSON:
 		reply = append(reply, value...)
 	case utf8.Valid(value):
-		quoted, err := json.Marshal(string(value))
+		quoted := bytes.NewBuffer(reply)
+		encoder := json.NewEncoder(quoted)
+		encoder.SetEscapeHTML(false) // or each < and > would take six bytes
+		err := encoder.Encode(string(value))
 		if err != nil {
 			panic("server: marshal a string: " + err.Error())
 		}
-		reply = append(reply, quoted...)
+		reply = bytes.TrimSuffix(quoted.Bytes(), []byte("\n"))
 	default:
 		reply = append(reply, "null"...)
 	}

@@ -59,23 +59,25 @@ func TestTheMetricsForTroubleshootingExist(t *testing.T) {
 }
 
 func TestFailedProposalsAreCountedByErrorCode(t *testing.T) {
-	m, fake := startFake(t, nil)
-	for _, c := range []struct {
-		err  error
-		kind string
-	}{{node.ErrOverloaded, "overloaded"}, {node.ErrUnknown, "unknown"}, {node.ErrNotReady, "not_ready"}, {node.ErrNoLeader, "no_leader"}} {
-		fake.propose = func(context.Context, []byte) (node.Applied, error) { return node.Applied{}, c.err }
-		callHandler(m.server, "PUT", "/k", "v")
-		if want := fmt.Sprintf(`raftd_proposals_total{operation="put",outcome="%s"} 1`, c.kind); !strings.Contains(do(t, m, "GET", "/metrics", "").body, want) {
-			t.Errorf("the metrics lack %s", want)
+	inVirtualTime(t, func(t *testing.T) {
+		m, fake := startFake(t, nil)
+		for _, c := range []struct {
+			err  error
+			kind string
+		}{{node.ErrOverloaded, "overloaded"}, {node.ErrUnknown, "unknown"}, {node.ErrNotReady, "not_ready"}, {node.ErrNoLeader, "no_leader"}} {
+			fake.propose = func(context.Context, []byte) (node.Applied, error) { return node.Applied{}, c.err }
+			callHandler(m.server, "PUT", "/k", "v")
+			if want := fmt.Sprintf(`raftd_proposals_total{operation="put",outcome="%s"} 1`, c.kind); !strings.Contains(do(t, m, "GET", "/metrics", "").body, want) {
+				t.Errorf("the metrics lack %s", want)
+			}
 		}
-	}
-	// The metrics never contain a negative lag.
-	fake.status = func(s node.Status) node.Status { s.Last, s.Commit, s.Applied = 30, 20, 21; return s }
-	got := do(t, m, "GET", "/metrics", "").body
-	for _, want := range []string{"raft_commit_lag_entries 10\n", "raft_apply_lag_entries 0\n"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("the metrics lack %s", want)
+		// The metrics never contain a negative lag.
+		fake.status = func(s node.Status) node.Status { s.Last, s.Commit, s.Applied = 30, 20, 21; return s }
+		got := do(t, m, "GET", "/metrics", "").body
+		for _, want := range []string{"raft_commit_lag_entries 10\n", "raft_apply_lag_entries 0\n"} {
+			if !strings.Contains(got, want) {
+				t.Errorf("the metrics lack %s", want)
+			}
 		}
-	}
+	})
 }

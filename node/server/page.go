@@ -45,11 +45,10 @@ func (p *pageHandler) serveHome(x *exchange) *failure {
 	p.markUnreachable(reply.Peers)
 
 	x.Header().Set("Vary", "Accept")
-	accept := x.r.Header.Get("Accept")
-	switch {
-	case strings.Contains(accept, "text/html"):
+	switch preferredType(x.r, typeHTML, typeJSON, typeText) {
+	case typeHTML:
 		return p.homePage(x, reply)
-	case strings.Contains(accept, typeJSON):
+	case typeJSON:
 		p.json(x, http.StatusOK, reply)
 	default:
 		p.text(x, http.StatusOK, homeText(reply))

@@ -164,6 +164,7 @@ func setDuration(to *time.Duration, value string, least, most time.Duration) (ru
 }
 
 func setBool(to *bool, value string) (rule string) {
+	value = strings.ToLower(value) // Python writes True
 	*to = value == "" || value == "1" || value == "true"
 	if !*to && value != "0" && value != "false" {
 		return "empty, true or false"

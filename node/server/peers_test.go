@@ -109,7 +109,9 @@ func TestARepeatedJoinSucceedsAtANodeThatHasNotHeardOfTheFirst(t *testing.T) {
 }
 
 func TestARepeatedJoinIsNotRefusedByANodeThatCannotLearnTheMembers(t *testing.T) {
-	joinedMeanwhile(t, raft.ErrNoLeader).wantError(t, 503, "no_leader")
+	inVirtualTime(t, func(t *testing.T) {
+		joinedMeanwhile(t, raft.ErrNoLeader).wantError(t, 503, "no_leader")
+	})
 }
 
 func TestAnInvalidMembershipRequestIsRefused(t *testing.T) {
@@ -350,36 +352,38 @@ func TestAddingANodeGetsStatus504UntilTheConfigurationIsCommitted(t *testing.T) 
 }
 
 func TestFailedMembershipChangesGetTheRightStatus(t *testing.T) {
-	m, fake := startFake(t, nil)
-	joiner := start(t, newNetwork(), 2, 0, nil)
-	for _, c := range []struct {
-		err    error
-		status int
-		code   string
-		retry  bool
-	}{
-		{node.ErrChangePending, 409, "change_pending", true},
-		{raft.ErrMemberExists, 409, "member_exists", false},
-		{raft.ErrLastVoter, 409, "last_voter", false},
-		{node.ErrNotLeader, 503, "not_leader", true},
-		{node.ErrNotReady, 503, "not_ready", true},
-		{node.ErrUnknown, 504, "unknown", false},
-		{context.DeadlineExceeded, 504, "timeout", false},
-	} {
-		fake.change = func(context.Context, raft.Change) (node.Applied, error) {
-			return node.Applied{}, fmt.Errorf("node: %w", c.err)
-		}
-		for _, request := range [][2]string{{"PUT", joiner.address}, {"DELETE", m.address}} {
-			r := callHandler(m.server, request[0], "/__pyraft/peer/"+request[1], "")
-			if r.wantError(t, c.status, c.code); (r.h.Get("Retry-After") != "") != c.retry {
-				t.Errorf("if the node returns the error %[2]v, the reply to %[1]s has Retry-After %[3]q; want the header to be present: %[4]t", request[0], c.err, r.h.Get("Retry-After"), c.retry)
+	inVirtualTime(t, func(t *testing.T) {
+		m, fake := startFake(t, nil)
+		joiner := start(t, newNetwork(), 2, 0, nil)
+		for _, c := range []struct {
+			err    error
+			status int
+			code   string
+			retry  bool
+		}{
+			{node.ErrChangePending, 409, "change_pending", true},
+			{raft.ErrMemberExists, 409, "member_exists", false},
+			{raft.ErrLastVoter, 409, "last_voter", false},
+			{node.ErrNotLeader, 503, "not_leader", true},
+			{node.ErrNotReady, 503, "not_ready", true},
+			{node.ErrUnknown, 504, "unknown", false},
+			{context.DeadlineExceeded, 504, "timeout", false},
+		} {
+			fake.change = func(context.Context, raft.Change) (node.Applied, error) {
+				return node.Applied{}, fmt.Errorf("node: %w", c.err)
+			}
+			for _, request := range [][2]string{{"PUT", joiner.address}, {"DELETE", m.address}} {
+				r := callHandler(m.server, request[0], "/__pyraft/peer/"+request[1], "")
+				if r.wantError(t, c.status, c.code); (r.h.Get("Retry-After") != "") != c.retry {
+					t.Errorf("if the node returns the error %[2]v, the reply to %[1]s has Retry-After %[3]q; want the header to be present: %[4]t", request[0], c.err, r.h.Get("Retry-After"), c.retry)
+				}
 			}
 		}
-	}
-	fake.change = func(context.Context, raft.Change) (node.Applied, error) {
-		return node.Applied{}, raft.ErrUnknownMember
-	}
-	callHandler(m.server, "DELETE", "/__pyraft/peer/"+m.address, "").want(t, 200) // success, because the member was already removed
+		fake.change = func(context.Context, raft.Change) (node.Applied, error) {
+			return node.Applied{}, raft.ErrUnknownMember
+		}
+		callHandler(m.server, "DELETE", "/__pyraft/peer/"+m.address, "").want(t, 200) // success, because the member was already removed
+	})
 }
 
 func TestANodeReportsItsIdentity(t *testing.T) {

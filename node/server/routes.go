@@ -34,7 +34,7 @@ func (s *Server) handle(router *httprouter.Router, method, path, route string, s
 		needs = noRights
 	}
 	methods := []string{method}
-	if method == http.MethodGet && path != watchPath {
+	if method == http.MethodGet {
 		methods = append(methods, http.MethodHead)
 	}
 	for _, method := range methods {
@@ -79,11 +79,27 @@ func (s *Server) dispatch(x *exchange) {
 		s.system.ServeHTTP(x, x.r)
 	default:
 		r := x.r
-		if escaped := r.URL.EscapedPath(); escaped != path {
+		escaped := escapedPath(r.URL)
+		if escaped != path {
 			r = &http.Request{Method: r.Method, URL: &url.URL{Path: escaped}}
 		}
 		s.short.ServeHTTP(x, r)
 	}
+}
+
+// escapedPath is like URL.EscapedPath, but keeps each %2F. URL.EscapedPath turns it into / if the client has left another character
+// unescaped, such as | (validEncoded in net/url).
+func escapedPath(u *url.URL) string {
+	if u.RawPath == "" {
+		return u.EscapedPath()
+	}
+
+	segments := strings.Split(u.RawPath, "/")
+	for i, segment := range segments {
+		decoded, _ := url.PathUnescape(segment) // net/http has refused a path that cannot be decoded
+		segments[i] = url.PathEscape(decoded)
+	}
+	return strings.Join(segments, "/")
 }
 
 // newRouter returns a router without routes. It sends no redirects, because many clients lose the body of a redirected PUT.

@@ -127,13 +127,14 @@ type Server struct {
 	routeNames []string
 	origin     *http.CrossOriginProtection
 
-	background     sync.WaitGroup // the goroutines of upkeep.go
+	background     sync.WaitGroup // the goroutines of upkeep.go and serving.go
 	stopBackground context.CancelFunc
 }
 
 // shared has the fields that all handlers need. Every handler embeds it.
 type shared struct {
-	node        Node
+	node        holdingNode
+	serving     serving
 	store       *kv.Store
 	hub         *changes.Hub
 	nodes       *nodeClient
@@ -158,10 +159,11 @@ func New(c Config) (*Server, error) {
 		return nil, err
 	}
 	common := &shared{
-		node: c.Node, store: c.Store, clock: clock.Or(c.Clock), systemClock: c.Clock == nil, log: c.Logger, version: c.Version,
+		store: c.Store, clock: clock.Or(c.Clock), systemClock: c.Clock == nil, log: c.Logger, version: c.Version,
 		servedBy: []string{c.Node.Status().Address}, tokens: c.Tokens,
 		redirect: c.NotLeader == "redirect", drained: make(chan struct{}),
 	}
+	common.node = holdingNode{c.Node, &common.serving}
 	if c.TLS != nil {
 		c.Dial = c.TLS.Dial(c.Dial)
 	}
@@ -184,6 +186,7 @@ func New(c Config) (*Server, error) {
 	common.hub = changes.NewHub(c.Store, c.LargeValuesMax, func(do func()) { go do() })
 	ctx, stop := context.WithCancel(context.Background())
 	s.stopBackground = stop
+	s.background.Go(func() { s.serving.run(ctx, c.Node) })
 	s.every(ctx, s.keepUp(ctx))
 	s.every(ctx, s.guardWatches())
 	return s, nil
@@ -293,7 +296,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if refused != nil {
 		if refused.status == http.StatusUnauthorized {
-			x.Header()["Www-Authenticate"] = []string{`Bearer realm="raftlab"`}
+			x.Header()["Www-Authenticate"] = challenges(r)
 		}
 		s.fail(x, refused)
 		return

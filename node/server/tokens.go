@@ -120,14 +120,37 @@ func (t *Tokens) required() bool { return len(t.known()) > 0 }
 
 // find returns the token of a request, or nil if it is missing or wrong.
 func (t *Tokens) find(r *http.Request) *knownToken {
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	sum := sha256.Sum256([]byte(strings.TrimSpace(token))) // hashes have equal lengths, so the duration of their comparison reveals nothing about the token
+	sum := sha256.Sum256([]byte(strings.TrimSpace(tokenOf(r)))) // hashes have equal lengths, so the duration of their comparison reveals nothing about the token
 	for _, known := range t.known() {
-		if subtle.ConstantTimeCompare(sum[:], known.sum[:]) == 1 && strings.EqualFold(scheme, "Bearer") {
+		if subtle.ConstantTimeCompare(sum[:], known.sum[:]) == 1 {
 			return known
 		}
 	}
 	return nil
+}
+
+// tokenOf returns the token that a request shows, or an empty string. A browser sends it as the password of the scheme Basic (RFC 7617), also
+// for pages of other sites. Server.origin refuses their writes, but does not see the streams between nodes, so these need Bearer.
+func tokenOf(r *http.Request) string {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if strings.EqualFold(scheme, "Bearer") {
+		return token
+	}
+	if isNodeStream(r.URL.Path) {
+		return ""
+	}
+
+	_, password, _ := r.BasicAuth()
+	return password
+}
+
+// challenges returns the header WWW-Authenticate. Basic makes a browser ask for the token, and send it with the requests of the live page.
+func challenges(r *http.Request) []string {
+	const bearer, basic = `Bearer realm="raftlab"`, `Basic realm="raftlab: the password is the token"`
+	if quality(r, typeHTML) > 0 {
+		return []string{basic, bearer}
+	}
+	return []string{bearer}
 }
 
 // lifeOf returns a context that ends when the token of a request no longer has the rights with which the request began. A stream can

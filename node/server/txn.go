@@ -32,7 +32,7 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	case c.IfMatch != 0 || c.IfExists || c.IfNoneMatch:
 		return refuse(http.StatusBadRequest, "bad_condition", "a transaction does not accept If-Match and If-None-Match; write its conditions into the list \"if\" of the body")
 	case !p.stale && k.redirects(x, p):
-		return k.sendToLeader(x)
+		return k.sendToLeader(x, p)
 	}
 	body, f := k.awaitValue(x, p)
 	if f != nil {
@@ -70,7 +70,7 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	}
 	t.IdempotencyKey, t.Since = c.IdempotencyKey, c.Since
 	if k.redirects(x, p) { // this node may have lost leadership while it read the body
-		return k.sendToLeader(x)
+		return k.sendToLeader(x, p)
 	}
 	command, err := t.AppendBinary(make([]byte, 0, len(body)))
 	if err != nil {

@@ -51,7 +51,7 @@ func (s *Server) keepUp(ctx context.Context) func(time.Time) {
 		for command, more := keeper.Next(); command != nil; command, more = keeper.Next() {
 			// The timeout is short, because this node may lead again while a command of its former term still waits.
 			limited, cancel := context.WithTimeout(ctx, time.Second)
-			_, err := s.node.Propose(limited, command)
+			_, err := s.node.Node.Propose(limited, command) // not held: the next leader decides for itself
 			cancel()
 			if errors.Is(err, node.ErrMemberTooOld) {
 				s.log.Warn("cannot free the remembered results of transactions", "error", err)

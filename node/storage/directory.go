@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"path/filepath"
 
@@ -114,6 +115,21 @@ func (d *Directory) Begin(start lineage.Start) (err error) {
 	}
 	d.starts.Lend = d.Lend
 	_ = d.starts.SaveStart() // Undurable returns the error
+	return nil
+}
+
+// CheckFiles is like wal.Log.CheckFiles, and also looks for the directory of the snapshots.
+func (d *Directory) CheckFiles() error {
+	err := d.Log.CheckFiles()
+	if err != nil {
+		return err
+	}
+
+	snapshots := filepath.Join(d.dir, wal.SnapshotDir)
+	_, err = d.fs.List(snapshots)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %s is missing", wal.ErrLost, snapshots)
+	}
 	return nil
 }
 

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"time"
 
-	"raftlab/node/kv"
 	"raftlab/node/storage"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
@@ -130,10 +129,10 @@ func restore(args []string, stdout, stderr io.Writer) error {
 	}
 	defer file.Close()
 	if *verify {
-		return verifyBackup(*in, file, stdout)
+		return verifyBackup(*in, file, stdout, stderr)
 	}
 
-	store := kv.New()
+	store := newCommandStore(stderr)
 	id := wal.Identity{ID: raft.ID(randomID()), Cluster: raft.ClusterID(randomID()), Address: to.advertise}
 	s, cluster, err := storage.RestoreBackup(vfs.OS{}, to.data, id, file, store)
 	switch {
@@ -149,8 +148,8 @@ func restore(args []string, stdout, stderr io.Writer) error {
 }
 
 // verifyBackup loads a backup into memory, as a restore does.
-func verifyBackup(name string, file io.Reader, stdout io.Writer) error {
-	store := kv.New()
+func verifyBackup(name string, file io.Reader, stdout, stderr io.Writer) error {
+	store := newCommandStore(stderr)
 	s, err := storage.LoadBackup(file, store)
 	if err != nil {
 		return fmt.Errorf("restore: %s cannot be restored: %w", name, err)
@@ -173,7 +172,7 @@ func recoverCluster(args []string, stdout, stderr io.Writer) error {
 	if err := of.check(flags); err != nil {
 		return err
 	}
-	store := kv.New()
+	store := newCommandStore(stderr)
 	r, err := storage.RecoverAhead(vfs.OS{}, of.data, of.advertise, raft.ClusterID(randomID()), store, *older)
 	switch {
 	case errors.Is(err, wal.ErrCorrupt):

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"math"
@@ -20,6 +21,9 @@ type limits struct {
 	bodies      int   // maximum total size of the large values in concurrent client requests
 	logReserve  int64 // disk space reserved for the log
 
+	// While the data is smaller than the log, the node takes a snapshot earlier: after this size of commands, or this number of entries.
+	snapshotMin, entriesMin int
+
 	entries  int // the node takes a snapshot after this number of entries
 	inflight int // maximum total size of the entries on their way to one follower
 	memory   node.MemoryBudget
@@ -35,7 +39,15 @@ func (o *options) limits(disk int64) limits {
 	}
 	l.bodies = l.uncommitted / 8 // the leader also holds the large values that up to seven other nodes forward
 	l.entries, l.inflight = o.snapshotEntries, 16<<20
+
+	// Each snapshot writes all data, so with a fixed length of the log, the cost of a write would grow with the data. By default, only the
+	// disk and the memory limit the log.
+	if o.heap > 0 && o.logGrows {
+		l.snapshot, l.entries = part(8, 8, 1<<10), 0
+	}
 	l.fitInto(o.heap)
+	l.snapshotMin, l.entriesMin = min(l.snapshot, cmp.Or(o.snapshotBytes, l.snapshot))/4, o.snapshotEntries
+
 	l.logReserve = max(int64(l.uncommitted)+2*l.log.Segment, int64(part(8, 8, 20)))
 	return l
 }

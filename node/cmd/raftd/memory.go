@@ -2,8 +2,11 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
+	"os"
+	"path/filepath"
 	"regexp"
 	"runtime/debug"
 	"strconv"
@@ -11,6 +14,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"raftlab/node"
+	"raftlab/node/kv"
 )
 
 const (
@@ -71,6 +75,45 @@ func smallerOf(group, machine memlimit.Provider) memlimit.Provider {
 
 // dataBytesMax returns the part of the heap for keys and values. A million keys with values of 100 bytes fit into a node with 512 MiB.
 func dataBytesMax(heap int64) int64 { return max(heap/10*7-28<<20, heap/8) }
+
+const tooLittleMemory = "the data does not fit into the memory, so this process may be killed: give it as much memory as the nodes that wrote the data"
+
+// newStore returns a store that logs an error while it takes in too much data: from a backup, from a leader with more memory, or after a
+// restart with less. The kernel would kill the process without a word. The store goes on, because the data may fit until some is deleted.
+func newStore(heap int64, logger *slog.Logger) *kv.Store {
+	store := kv.New()
+	if heap == 0 {
+		return store
+	}
+
+	limit := dataBytesMax(heap)
+	store.NotifyAbove(limit+limit/16, func() { // the leader keeps the limit only roughly
+		logger.Error(tooLittleMemory, "data_limit", limit, "heap_limit", heap)
+	})
+	return store
+}
+
+// newCommandStore is newStore for a command that loads the data of a node.
+func newCommandStore(stderr io.Writer) *kv.Store {
+	heap := limitHeap(0, slog.New(slog.DiscardHandler))
+	return newStore(heap, slog.New(slog.NewTextHandler(stderr, nil)))
+}
+
+// checkLogFits logs an error if the log is too large for the heap. A starting node reads the whole log, before it has a store.
+func checkLogFits(data string, heap int64, logger *slog.Logger) {
+	files, _ := os.ReadDir(data) // wal.Open reports the error
+	var bytes int64
+	for _, file := range files {
+		info, err := file.Info()
+		if err == nil && filepath.Ext(file.Name()) == ".wal" {
+			bytes += info.Size()
+		}
+	}
+
+	if heap > 0 && bytes > heap/2 {
+		logger.Error(tooLittleMemory, "log_bytes", bytes, "heap_limit", heap)
+	}
+}
 
 // fitInto lowers the limits, so that the log, the requests and the replies fit into the part of the heap that the data leaves free.
 // Connections get a share too; see connectionsMax. A restart needs no more memory, because it loads only the data and the log.

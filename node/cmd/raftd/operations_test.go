@@ -109,3 +109,55 @@ func TestNoCommandOfTheOperatorsGuideStartsANodeWithoutJoin(t *testing.T) {
 		}
 	}
 }
+
+// curlLoad reads and writes at all nodes until the file `done` exists. Each client writes its replies into a file. After a failure, it waits
+// until its node is ready.
+const curlLoad = `
+work() {
+	set +x; url=http://127.0.0.1:$1; out=$1.$2; shift 2
+	until [ -e done ]; do
+		curl -s --fail-early --fail-with-body -w 'status=%{http_code};' "$@" "$url/greeting?timeout=[20-59]s" >>replies.$out ||
+			until curl -fs $url/readyz >/dev/null; do sleep 0.2; done
+	done
+}
+clients=
+for port in 8001 8002 8003; do
+	work $port get & clients="$clients $!"
+	work $port put -X PUT -d hello & clients="$clients $!"
+	until [ -s replies.$port.get ] && [ -s replies.$port.put ]; do sleep 0.1; done
+done
+`
+
+func TestARollingRestartByTheGuideFailsNoRequestAtTheOtherNodes(t *testing.T) {
+	testenv.Slow(t)
+	guide := read(t, "../../OPERATIONS.md")
+	section := func(title string) string {
+		return string(regexp.MustCompile(`(?s)\n## ` + title + `\n.*?\n## `).Find(guide))
+	}
+	page := section("Start a cluster") + "```sh" + curlLoad + "```" + section("Rolling restart")
+	page = strings.ReplaceAll(page, "raftd --port", "raftd --election 2s --port") // a busy machine must cause no election
+	dir := runPage(t, []byte(page), "touch done; wait $clients\n")
+
+	files, _ := filepath.Glob(filepath.Join(dir, "replies.*"))
+	if len(files) != 6 {
+		t.Fatalf("the clients have written the files %v, want six", files)
+	}
+	for _, file := range files {
+		succeeded, stops := 0, 0
+		for _, reply := range regexp.MustCompile(`(?s).*?status=\d+;`).FindAllString(string(read(t, file)), -1) {
+			switch {
+			case strings.HasSuffix(reply, "status=200;"):
+				succeeded++
+			case strings.HasSuffix(reply, "status=000;"), strings.Contains(reply, `"shutting_down"`):
+				stops++
+			default:
+				t.Errorf("%s: a request failed: %s", filepath.Base(file), reply)
+			}
+		}
+
+		t.Logf("%s: %d requests succeeded", filepath.Base(file), succeeded)
+		if succeeded == 0 || stops > 1 {
+			t.Errorf("%s: %d requests succeeded, and %d met a stopped node, which has restarted once", filepath.Base(file), succeeded, stops)
+		}
+	}
+}

@@ -43,6 +43,7 @@ type options struct {
 	snapshotEntries int
 	snapshotBytes   int
 	tailEntries     int
+	logGrows        bool // no flag limits the log, so it may grow as large as the data
 
 	memory memorySize // 0 without --memory
 	heap   int64      // limit of the Go heap; 0 if there is none
@@ -155,7 +156,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.DurationVar(&o.joinTimeout, "join-timeout", 30*time.Second, "how long the node tries to join a cluster before it gives up; a node that a leader has contacted does not give up")
 	flags.DurationVar(&o.heartbeat, "heartbeat", 50*time.Millisecond, "time between a leader's heartbeats")
 	flags.DurationVar(&o.election, "election", 500*time.Millisecond, "shortest time without a heartbeat after which a node starts an election")
-	flags.IntVar(&o.snapshotEntries, "snapshot-entries", snapshotEntriesDefault, "take a snapshot after this number of `entries`; 0 means only when the memory requires it")
+	flags.IntVar(&o.snapshotEntries, "snapshot-entries", snapshotEntriesDefault, "take a snapshot after this number of `entries`; 0 means only when the memory requires it; without this flag and --snapshot-bytes, the log may grow as large as the data")
 	flags.IntVar(&o.snapshotBytes, "snapshot-bytes", snapshotBytesDefault, "take a snapshot after this number of `bytes` of commands, or after a quarter of this number if the data is small; 0 means only when the memory requires it")
 	flags.IntVar(&o.tailEntries, "tail-entries", 0, "number of `entries` that the log keeps after a snapshot for slow followers (default a tenth of --snapshot-entries, at least 10)")
 	flags.Var(&o.memory, "memory", "`size` of the memory that this node may use, such as 512MiB or 2GiB, at least 64MiB (default the limit of the container, or the memory of the machine)")
@@ -180,6 +181,13 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 		return o, misused("--%s is empty: add a value, or remove the flag", name)
 	}
 	o.useImageDefaults(flags)
+
+	o.logGrows = true
+	flags.Visit(func(f *flag.Flag) {
+		if f.Name == "snapshot-entries" || f.Name == "snapshot-bytes" {
+			o.logGrows = false
+		}
+	})
 	return o, o.validate()
 }
 

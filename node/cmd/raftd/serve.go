@@ -28,8 +28,13 @@ import (
 	"raftlab/raft"
 )
 
-// shutdownTimeout is how long a stopping node waits for running requests.
-const shutdownTimeout = 5 * time.Second
+const (
+	// A stopping node waits for finishTimeout until its requests have results, and for shutdownTimeout until their replies are sent.
+	finishTimeout   = time.Second
+	shutdownTimeout = 5 * time.Second
+	// forwardedWritesWait is the shortest time for which a stopping node still answers forwarded writes.
+	forwardedWritesWait = 200 * time.Millisecond
+)
 
 // runNode runs a node until ctx ends or the node fails. runNode opens the port before it creates files. If the port is in use,
 // the failed start leaves no files.
@@ -134,6 +139,7 @@ func checkLevel(entries []raft.Entry) error {
 // openLog opens the log in the data directory, or creates a log for a new node. The function `findCluster` reports whether a new
 // node must join an existing cluster.
 func openLog(o options, findCluster func() (bool, error), logger *slog.Logger) (*wal.Log, wal.Recovered, error) {
+	checkLogFits(o.data, o.heap, logger)
 	log, found, err := wal.Open(vfs.OS{}, o.data, o.measuredLimits().log)
 	switch {
 	case errors.Is(err, wal.ErrNotExist):
@@ -234,7 +240,8 @@ func (o *options) nodeConfig(directory *storage.Directory, hooks hooks) node.Con
 			HeartbeatTicks: int(o.heartbeat / o.tick), ElectionTicks: int(o.election / o.tick),
 			TailEntries: o.tailEntries, TailBytes: limits.tail, MaxUncommittedBytes: limits.uncommitted, MaxInflightBytes: limits.inflight,
 		},
-		SnapshotEntries: orNone(limits.entries), SnapshotBytes: orNone(limits.snapshot), SnapshotBytesMin: orNone(limits.snapshot / 4),
+		SnapshotEntries: orNone(limits.entries), SnapshotBytes: orNone(limits.snapshot),
+		SnapshotEntriesMin: limits.entriesMin, SnapshotBytesMin: orNone(limits.snapshotMin),
 		DiskReserve: o.diskReserve(limits), Memory: limits.memory,
 	}
 }
@@ -251,7 +258,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 			handler.RefuseStream(w, r, status, reason)
 		},
 	})
-	store := kv.New()
+	store := newStore(o.heap, logger)
 	hooks := newHooks(o, store, logger)
 	config := o.nodeConfig(directory, hooks)
 	config.Transport, config.Logger, config.Timings = peers, logger, timings.node()
@@ -290,7 +297,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 	if err == nil && pods != nil {
 		pods.prepareStop(node)
 	}
-	stopServing(node, handler, server, logger)
+	stopServing(node, handler, server, err == nil, logger)
 	if err == nil {
 		logger.Info("stopped")
 	}
@@ -298,10 +305,15 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 }
 
 // stopServing transfers leadership to another node, answers all waiting requests, and stops the HTTP server.
-func stopServing(node *node.Node, handler *server.Server, http *http.Server, logger *slog.Logger) {
+func stopServing(node *node.Node, handler *server.Server, http *http.Server, graceful bool, logger *slog.Logger) {
 	handler.Drain()
+	began := time.Now()
 	handOver(node, logger)
+	if graceful {
+		finishRequests(node, http, time.Since(began))
+	}
 	node.Stop()
+
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	if err := http.Shutdown(ctx); err != nil {
@@ -309,6 +321,22 @@ func stopServing(node *node.Node, handler *server.Server, http *http.Server, log
 		http.Close()
 	}
 	handler.Close()
+}
+
+// finishRequests lets the requests end that are under way. Node.Stop would leave their outcome unknown.
+//
+// Until a follower hears of the new leader, it forwards writes to this node, and can repeat them only after a refusal. These messages
+// need less time than the handover, which has several round trips.
+func finishRequests(node *node.Node, http *http.Server, handover time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
+	defer cancel()
+
+	status := node.Status()
+	hasOtherLeader := status.Leader != 0 && status.Leader != status.ID
+	if hasOtherLeader || status.Removed {
+		time.Sleep(min(forwardedWritesWait+handover, finishTimeout))
+	}
+	_ = http.Shutdown(ctx) // Node.Stop answers the remaining requests
 }
 
 // handOver transfers leadership to another node, so that clients do not wait for an election when this node stops.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"raftlab/node/format"
+	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -31,15 +32,50 @@ func OriginOf(s raft.Snapshot) Origin {
 	return Origin{}
 }
 
+// header returns the header of a backup.
+func (o Origin) header(s raft.Snapshot) ([]byte, error) {
+	s.Configuration.Removed = append(slices.Clone(s.Configuration.Removed), originMark|raft.ID(o.Level), raft.ID(o.Cluster))
+	return appendHeader(nil, s)
+}
+
+// WriteBackup writes a backup to a stream, without a Store, and returns its size.
+func WriteBackup(to io.Writer, s raft.Snapshot, o Origin, writeState func(io.Writer) error) (int64, error) {
+	header, err := o.header(s)
+	if err != nil {
+		return 0, err
+	}
+
+	w := &Writer{file: streamFile{to: to}, temp: "a backup"}
+	err = w.putHeader(header)
+	if err == nil {
+		err = writeState(w)
+	}
+	if err == nil {
+		err = w.flush()
+	}
+	if err == nil {
+		err = w.put(appendFooter(nil, w.crc, w.chunks, w.bytes))
+	}
+	return w.at, err
+}
+
+// streamFile is a stream with the two methods of a file that Writer.put calls. Writer.put only appends.
+type streamFile struct {
+	vfs.File
+	to io.Writer
+}
+
+func (f streamFile) WriteAt(b []byte, _ int64) (int, error) { return f.to.Write(b) }
+
+func (streamFile) Sync() error { return nil }
+
 // WithOrigin turns a snapshot file of the given size into a backup, and returns the size of the backup. The reader verifies all checksums.
 func WithOrigin(file io.Reader, size int64, o Origin) (io.Reader, int64, error) {
 	b := &backupReader{d: decoder{r: file}}
 	if err := b.d.header(); err != nil {
 		return nil, 0, err
 	}
-	s := b.d.snapshot
-	s.Configuration.Removed = append(slices.Clone(s.Configuration.Removed), originMark|raft.ID(o.Level), raft.ID(o.Cluster))
-	head, err := appendHeader(nil, s)
+	head, err := o.header(b.d.snapshot)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -54,13 +54,18 @@ func (st *Store) Create(s raft.Snapshot) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.crc = binary.BigEndian.Uint32(header[len(header)-4:])
-	w.chunk = make([]byte, chunkHead, 4<<10) // grows up to chunkHead+maxChunk bytes for a large snapshot
-	if err := w.put(header); err != nil {
+	err = w.putHeader(header)
+	if err != nil {
 		w.Abort()
 		return nil, err
 	}
 	return w, nil
+}
+
+func (w *Writer) putHeader(header []byte) error {
+	w.crc = binary.BigEndian.Uint32(header[len(header)-4:])
+	w.chunk = make([]byte, chunkHead, 4<<10) // grows up to chunkHead+maxChunk bytes for a large snapshot
+	return w.put(header)
 }
 
 // create creates the temporary file of a snapshot, with a name that the Store has not used before.

@@ -1,0 +1,145 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+
+	"raftlab/node/kv"
+	"raftlab/node/storage/snapshot"
+	"raftlab/raft"
+)
+
+// A backup is an open backup file.
+type backup struct {
+	io.ReadCloser
+	at   kv.Position
+	size int64
+}
+
+// openBackup takes a backup from the disk, or from the memory with consistency=stale and after the loss of the files.
+func (a *adminHandler) openBackup(ctx context.Context, x *exchange, p parameters) (backup, *failure) {
+	if p.stale {
+		return a.backupOfMemory(x, p)
+	}
+
+	confirm, stop := a.deadline(x, p)
+	defer stop()
+
+	if !hasLostFiles(a.node.Status()) {
+		s, file, size, err := a.node.Backup(ctx, confirm)
+		if err != nil {
+			return backup{}, backupFailed(err)
+		}
+		return backup{file, kv.Position{Index: s.Index, Term: s.Term}, size}, nil
+	}
+
+	newer, err := a.findNewerMember(confirm)
+	switch {
+	case err != nil:
+		return backup{}, cannotRescue(err)
+	case newer != "":
+		return a.backupOfMember(ctx, newer)
+	}
+	return a.backupOfMemory(x, p)
+}
+
+func cannotRescue(err error) *failure {
+	return unavailable("backup_failed", "this node has lost its files, and another member may have newer data: %v; "+
+		"ask another node, or save what this node has with GET %s?consistency=stale", err, backupPath)
+}
+
+// findNewerMember returns the address of the member that has applied the most entries, or an empty string if that is this node. A leader
+// applies a write before it acknowledges it, so this member has every acknowledged write. A member that does not answer may have been that leader.
+func (a *adminHandler) findNewerMember(ctx context.Context) (address string, err error) {
+	status := a.node.Status()
+	newest := status.Applied
+
+	for _, m := range status.Configuration.Members {
+		if m.ID == status.ID {
+			continue
+		}
+
+		other, err := a.statusOf(ctx, m.Address)
+		if err != nil {
+			return "", err
+		}
+		if other.ID != hexID(m.ID) {
+			return "", fmt.Errorf("another node runs at %s now", m.Address)
+		}
+
+		has := other.Applied
+		if other.DiskError == "" {
+			has = other.Last // it may have restarted, and applied more before that
+		}
+		if has > newest {
+			address, newest = m.Address, has
+		}
+	}
+	return address, nil
+}
+
+func (a *adminHandler) statusOf(ctx context.Context, address string) (status statusReply, err error) {
+	response, err := a.fetch(ctx, address, "/__pyraft/status")
+	if err != nil {
+		return status, err
+	}
+	defer response.Body.Close()
+
+	err = json.NewDecoder(io.LimitReader(response.Body, 1<<20)).Decode(&status)
+	return status, err
+}
+
+// fetch returns a reply of another node with the status 200.
+func (a *adminHandler) fetch(ctx context.Context, address, path string) (*http.Response, error) {
+	response, err := a.nodes.get(ctx, address, path)
+	if err != nil {
+		return nil, fmt.Errorf("%s does not answer: %w", address, err)
+	}
+	if response.StatusCode != http.StatusOK {
+		response.Body.Close()
+		return nil, fmt.Errorf("%s replies %d to GET %s", address, response.StatusCode, path)
+	}
+	return response, nil
+}
+
+func (a *adminHandler) backupOfMember(ctx context.Context, address string) (backup, *failure) {
+	response, err := a.fetch(ctx, address, backupPath)
+	if err != nil {
+		return backup{}, cannotRescue(err)
+	}
+
+	index, _ := strconv.ParseUint(response.Header.Get("Raft-Index"), 10, 64) // the file has both numbers too
+	term, _ := strconv.ParseUint(response.Header.Get("Raft-Term"), 10, 64)
+	return backup{response.Body, kv.Position{Index: raft.Index(index), Term: raft.Term(term)}, response.ContentLength}, nil
+}
+
+// backupOfMemory encodes the state twice, first only to learn its size. So it needs neither a disk nor memory for a second copy.
+func (a *adminHandler) backupOfMemory(x *exchange, p parameters) (backup, *failure) {
+	f := a.admitStale(x, p)
+	if f != nil {
+		return backup{}, f
+	}
+	at, writeState := a.store.FreezeAt()
+	if a.store.Unloaded(at) {
+		return backup{}, isLoading
+	}
+
+	status := a.node.Status()
+	s := raft.Snapshot{Index: at.Index, Term: at.Term, Configuration: status.Configuration, ConfigurationIndex: min(status.ConfigurationIndex, at.Index)}
+	origin := snapshot.Origin{Cluster: status.Cluster, Level: status.FormatLevel}
+	size, err := snapshot.WriteBackup(io.Discard, s, origin, writeState)
+	if err != nil {
+		return backup{}, unavailable("backup_failed", "%v", err)
+	}
+
+	reader, writer := io.Pipe()
+	go func() { // ends when the reader is closed
+		_, err := snapshot.WriteBackup(writer, s, origin, writeState)
+		writer.CloseWithError(err)
+	}()
+	return backup{reader, at, size}, nil
+}
