@@ -325,6 +325,21 @@ func TestSnapshotIsTakenWhenTheLogIsLargerThanTheState(t *testing.T) {
 	}
 }
 
+func TestManySmallEntriesCauseASnapshotOnlyIfTheyAreAsLargeAsTheState(t *testing.T) {
+	cl := newCluster(t, 1)
+	cl.drivers[1].config.SnapshotEntriesMin = 4
+	cl.elect(1)
+	for range 64 {
+		cl.propose(1, strings.Repeat("x", 100))
+		cl.settle()
+	}
+
+	taken := len(cl.snapshots[1].states)
+	if taken < 4 || taken > 6 {
+		t.Errorf("the node took %d snapshots of 64 commands, want one each time the state has doubled", taken)
+	}
+}
+
 func TestLeaderKeepsTheLogWhileItSendsASnapshot(t *testing.T) {
 	cl := newCluster(t, 3)
 	d := cl.drivers[1]
