@@ -29,7 +29,6 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 	run := diagnosis.Run{System: r.System, Samples: r.Samples, Faults: r.Faults, Logs: r.timedLogs, Exceptions: r.exceptions}
 	run.Commands = r.commands
 	run.Traffic = r.traffic
-	run.Virtual = r.Backend == "virtual"
 	if r.Observed.Inferred { // they show a deposed leader as a follower
 		run.Inferred = r.Samples
 		run.Samples = nil

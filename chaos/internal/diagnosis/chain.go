@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -78,7 +79,6 @@ func (t *timeline) addReigns() {
 // notesOf returns the events of a chain that no injection tells as well.
 func notesOf(f fault.Record, sent []operator.Command) (all []event) {
 	injections := fault.Injections(f)
-	isStorm := f.Chain != nil && slices.ContainsFunc(f.Chain.Rounds, hasStorm)
 	for _, seen := range f.Chain.Events() {
 		command := commandNames[seen.What]
 		isInjection := slices.ContainsFunc(injections, func(i fault.Record) bool { return i.Place.Word == seen.What })
@@ -93,16 +93,30 @@ func notesOf(f fault.Record, sent []operator.Command) (all []event) {
 		if slices.Contains(lateMessages, seen.What) {
 			e.name = "late message"
 		}
-		if isStorm {
-			e.text += answerTo(seen, sent)
-		}
+		answer, text := answerTo(seen, sent)
+		e.answer = answer
+		e.text += text
 		all = append(all, e)
 	}
 	return all
 }
 
-// reignEvents returns one event for each leader and the partition under which it has led.
-func (t *timeline) reignEvents() (all []event) {
+// reignPartition is the partition under which a leader has led.
+type reignPartition struct {
+	start Line
+	// impliedBy is the partition of the reign before, if the lines of that reign also say who is cut off now.
+	impliedBy *reignPartition
+}
+
+// reignEvents returns one event for each leader, or only for its partition if it was elected after `until`.
+func (t *timeline) reignEvents(until time.Duration) (all []event) {
+	var nodes []string
+	for _, f := range t.Faults {
+		if f.Chain != nil {
+			nodes = fault.Union(nodes, f.Nodes)
+		}
+	}
+
 	for _, round := range t.rounds() {
 		for i, r := range round.Reigns {
 			from := max(r.From, r.Elected)
@@ -110,11 +124,41 @@ func (t *timeline) reignEvents() (all []event) {
 				from = min(from, elected.At)
 			}
 
-			during := harness.Interval{From: from, To: max(from, r.To)}
-			all = append(all, event{Interval: during, name: string(fault.Partition), text: t.reignText(r, i == len(round.Reigns)-1)})
+			cutOff := fault.Except(nodes, r.Majority)
+			partition := &reignPartition{start: Line{r.From, "a partition cuts off " + cmp.Or(humanize.List(cutOff), "the other nodes")}}
+			if i > 0 && implies(round.Reigns[i-1], r, cutOff) {
+				partition.impliedBy = all[len(all)-1].partition
+			}
+
+			e := event{name: string(fault.Partition), text: t.reignText(r, i == len(round.Reigns)-1)}
+			if from > until {
+				from = r.From
+				e.text = partition.start.Text
+			} else if r.Leader != "" {
+				e.partition = partition
+			}
+			e.Interval = harness.Interval{From: from, To: max(from, r.To)}
+			all = append(all, e)
 		}
 	}
 	return all
+}
+
+// implies reports whether a reign keeps the partition of the one before, or cuts off only its leader.
+func implies(before, r chain.Reign, cutOff []string) bool {
+	return slices.Equal(before.Majority, r.Majority) || before.Item.CutsOffLeader() && slices.Equal(cutOff, []string{before.Leader})
+}
+
+// partitionStarts returns the lines without which a story would have a leader or a heal, but not the start of its partition.
+func partitionStarts(told []weighedLine) (starts []weighedLine) {
+	for _, line := range told {
+		p := line.fault.partition
+		impliesIt := func(other weighedLine) bool { return p.impliedBy != nil && other.fault.partition == p.impliedBy }
+		if p != nil && !slices.ContainsFunc(told, impliesIt) {
+			starts = append(starts, weighedLine{Line: p.start, weight: line.weight})
+		}
+	}
+	return starts
 }
 
 // reignText leaves out an inferred term, which may differ from that in the logs.
@@ -131,7 +175,7 @@ func (t *timeline) reignText(r chain.Reign, endsRound bool) string {
 	case !hasLeader(r):
 		return fmt.Sprintf("%s asks for votes%s, and is cut off before the replies", r.Leader, term)
 	case r.To == 0 || !r.Item.CutsOffLeader():
-		return leads + "; a partition cuts off the rest"
+		return leads
 	case endsRound:
 		return fmt.Sprintf("%s; the partition heals at %.3f s", leads, r.To.Seconds())
 	}

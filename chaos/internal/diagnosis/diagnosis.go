@@ -38,7 +38,6 @@ type Run struct {
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
 	Exceptions []Exception
 	Traffic    traffic.Record
-	Virtual    bool
 	// Inferred has the samples of a store without a status. They tell which nodes ran and which seemed to lead, and prove nothing.
 	Inferred map[string][]harness.Sample
 }
@@ -157,7 +156,6 @@ func Explain(run Run, v Violation) Diagnosis {
 		d.Causes = causes
 		d.Hints = c.hints(len(causes) > 0)
 	}
-	d.Hints = append(d.Hints, c.hintsOnCuts()...)
 	d.Story = c.story()
 	return d
 }

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/sets"
+	"raftlab/linearizability"
 )
 
 // event is something that a fault did to some nodes.
@@ -22,6 +23,9 @@ type event struct {
 	text  string
 	heal  string // the text for its end; empty if the end needs no line of its own
 	name  string // of its fault or command; empty for the work of clients
+
+	answer    linearizability.Outcome // of a command, if the record has it
+	partition *reignPartition         // nil unless the event is the reign of a leader
 }
 
 func (e event) overlaps(from, to time.Duration) bool { return e.From <= to && from <= e.To }

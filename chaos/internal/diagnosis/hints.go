@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"slices"
 
-	"raftlab/chaos/fault"
 	"raftlab/harness"
 )
 
@@ -34,15 +33,4 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 		hints = append(hints, "The fields commit and last_index in the status would show whether a log loses a committed entry.")
 	}
 	return hints
-}
-
-// hintsOnCuts tells how the cut of a chain differs from a partition that drops packets, because this alone can block a server.
-func (c *incident) hintsOnCuts() []string {
-	holdsMessages := func(f fault.Record) bool {
-		return f.IsPart() && faultClues[f.Fault.Kind] == cutOff && f.From <= c.window.To && f.To >= c.window.From
-	}
-	if c.Symptom != Stalled || !c.Virtual || !slices.ContainsFunc(fault.Injections(c.Faults...), holdsMessages) {
-		return nil
-	}
-	return []string{"A node that was cut off could still open connections. They stayed silent, because the lab held their data back."}
 }

@@ -18,8 +18,9 @@ import (
 // This file tells faults and commands that overlap: each has one line, with its end or its answer.
 
 const (
-	stormLinesMax = 20 // of the story of a storm that is not shrunk
-	errorWidthMax = 60
+	stormLinesMax   = 20 // of the story of a storm that is not shrunk
+	commandsToldMax = 6  // of those that the store has not refused
+	errorWidthMax   = 60
 	// sendingMax is the longest time between the note of a command and its start.
 	sendingMax = 100 * time.Millisecond
 )
@@ -33,6 +34,31 @@ func (c *incident) isCrowded() bool {
 		actions += len(sets.Filter(round.Began, func(at time.Duration) bool { return at <= c.window.To }))
 	}
 	return actions > chain.FewActions
+}
+
+// lasting returns the indexes of the events whose effect can outlast them: the latest commands that the store has not refused, and the
+// last restart of each node. The story of a storm has them, however many faults lie between them and the violation.
+func (c *incident) lasting(events []event) (indexes []int) {
+	began := c.window.To
+	if c.Stall != nil {
+		began = c.Stall.From
+	}
+
+	commands := 0
+	var nodes []string
+	for i, e := range slices.Backward(events) {
+		mayHaveEffect := e.answer == linearizability.OK || e.answer == linearizability.Unknown
+		switch {
+		case e.From > began:
+		case mayHaveEffect && commands < commandsToldMax:
+			commands++
+			indexes = append(indexes, i)
+		case e.clues.has(restarted) && len(fault.Except(e.nodes, nodes)) > 0:
+			nodes = fault.Union(nodes, e.nodes)
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
 }
 
 // joined makes one record of the parts that one action has at several nodes, unless a diagnosis depends on their exact times.
@@ -67,15 +93,15 @@ func (e event) withEnd() event {
 	return e
 }
 
-// answerTo returns the end of the sentence for the command of a storm. It is empty if the record lacks the command.
-func answerTo(asked chain.Event, sent []operator.Command) string {
+// answerTo returns the outcome of the command of a chain, and the end of its sentence. Both are empty if the record lacks the command.
+func answerTo(asked chain.Event, sent []operator.Command) (outcome linearizability.Outcome, text string) {
 	task := harness.Task(commandNames[asked.What])
 	i := slices.IndexFunc(sent, func(c operator.Command) bool {
 		isOfPeer := c.Other == asked.Peer || task == harness.TransferTask // the leader may choose
 		return c.Name == task && c.At == asked.Node && isOfPeer && asked.At <= c.From && c.From <= asked.At+sendingMax
 	})
 	if i < 0 {
-		return ""
+		return outcome, ""
 	}
 
 	// A chain repeats a command that has failed at once.
@@ -89,9 +115,9 @@ func answerTo(asked chain.Event, sent []operator.Command) string {
 	answer := "unknown outcome"
 	switch c.Outcome {
 	case linearizability.OK:
-		return fmt.Sprintf(": ok at %.3f s", c.To.Seconds())
+		return c.Outcome, fmt.Sprintf(": ok at %.3f s", c.To.Seconds())
 	case linearizability.Failed:
 		answer = "refused"
 	}
-	return fmt.Sprintf(": %s at %.3f s (%s)", answer, c.To.Seconds(), humanize.Shorten(c.Error, errorWidthMax))
+	return c.Outcome, fmt.Sprintf(": %s at %.3f s (%s)", answer, c.To.Seconds(), humanize.Shorten(c.Error, errorWidthMax))
 }

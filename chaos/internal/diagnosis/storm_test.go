@@ -45,3 +45,18 @@ func TestTheStoryOfALongStormHasItsEndAndTheFaultsInForce(t *testing.T) {
 		t.Errorf("got:\n%s", story)
 	}
 }
+
+func TestTheStoryOfALongStormHasAnEarlyAcceptedCommandAndTheLastRestart(t *testing.T) {
+	run := pausedUnderTransfers(60)
+	for _, asked := range run.Faults[0].Chain.Rounds[0].Steps[1:] {
+		run.Commands = append(run.Commands, operator.Command{
+			Request:  operator.Request{Name: harness.TransferTask, At: "n1"},
+			Interval: harness.Interval{From: asked.At, To: asked.At + ms},
+			Outcome:  linearizability.Failed,
+		})
+	}
+	run.Commands[0].Outcome = linearizability.OK
+	run.Faults = append(run.Faults, injected(fault.Crash, "n2", 3000, 3500))
+
+	requireTold(t, Explain(run, Violation{At: 61 * time.Second}), "ok at 2.001 s", "the lab ends n2, until 3.500 s")
+}

@@ -12,10 +12,11 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/sets"
+	"raftlab/linearizability"
 )
 
 const (
-	storyLinesMax    = 10 // without the lines that say what the story leaves out
+	storyLinesMax    = 10 // without the starts of the partitions of reigns, and the lines that say what the story leaves out
 	roundLinesMax    = 30 // to which it grows for its faults, and for the steps of a failed round
 	faultsToldMax    = 8  // a shrunk run has no more, and each of them gets its line
 	omissionWidthMax = 90
@@ -25,10 +26,10 @@ const (
 type weight int
 
 const (
-	earlier weight = iota // a fault that was healed before the story begins
-	healing
-	turning  // an election or a fault
-	decisive // a step of the failed round, one of few faults, or a failed fsync before a power cut
+	earlier  weight = iota // a fault that was healed before the story begins
+	healing                // or a refused command
+	turning                // an election or a fault
+	decisive               // a step of the failed round, one of few faults, a failed fsync before a power cut, or a lasting event of a storm
 	proving
 )
 
@@ -60,7 +61,7 @@ func (c *incident) story() (lines []Line) {
 		return len(sets.Filter(all, func(l weighedLine) bool { return l.weight >= least }))
 	}
 	length := min(max(usual, count(decisive)), count(healing), roundLinesMax)
-	told := all[:length]
+	told := append(partitionStarts(all[:length]), all[:length]...)
 	slices.SortStableFunc(told, func(a, b weighedLine) int {
 		return cmp.Or(cmp.Compare(a.At, b.At), falseFirst(a.weight == proving, b.weight == proving))
 	})
@@ -137,12 +138,13 @@ func (c *incident) circumstances() []weighedLine {
 }
 
 func (c *incident) faultLines() (lines []weighedLine) {
-	events := sets.Filter(slices.Concat(c.reignEvents(), c.events), func(e event) bool { return e.From <= c.window.To })
+	events := sets.Filter(slices.Concat(c.reignEvents(c.window.To), c.events), func(e event) bool { return e.From <= c.window.To })
 	areFew := len(sets.Filter(events, func(e event) bool { return e.name != "" })) <= faultsToldMax
 	exposed := c.exposedSyncs()
 	overlap := slices.ContainsFunc(c.rounds(), hasStorm)
+	lasting := c.lasting(events)
 
-	for _, e := range events {
+	for i, e := range events {
 		if overlap {
 			e = e.withEnd()
 		}
@@ -150,12 +152,16 @@ func (c *incident) faultLines() (lines []weighedLine) {
 		isExposed := slices.ContainsFunc(exposed, func(sync event) bool { return sync.Interval == e.Interval })
 		w := earlier
 		switch {
-		case isExposed || areFew && e.name != "":
+		case isExposed, areFew && e.name != "", overlap && slices.Contains(lasting, i):
 			w = decisive
 		case e.To > c.window.From || e.From >= c.window.From:
 			w = turning
 		case e.name == "":
 			continue
+		}
+
+		if w == turning && e.answer == linearizability.Failed {
+			w = healing
 		}
 
 		lines = append(lines, weighedLine{Line{e.From, e.text}, w, e})

@@ -35,9 +35,8 @@ func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
 	run.Faults = []fault.Record{chainOf(reign("n1", 1, 100), reign("n2", 2, 2000))}
 	requireTold(t, Explain(run, staleRead), "n1 leads with n3, and is cut off at 0.900 s", "n2 leads with n3")
 
-	run.Virtual = true
 	stall := liveness.Stall{Symptom: liveness.NoCommit, Interval: harness.Interval{From: 3000 * ms, To: 5000 * ms}}
-	requireTold(t, Explain(run, Violation{Symptom: Stalled, Stall: &stall}), "is cut off at", "could still open connections")
+	requireTold(t, Explain(run, Violation{Symptom: Stalled, Stall: &stall}), "is cut off at")
 }
 
 func TestAStoryHasAFaultThatWasHealedBeforeTheLostWrite(t *testing.T) {
@@ -86,4 +85,16 @@ func TestATitleQuotesALineWithoutItsTimeAndProcessAndWithItsEnd(t *testing.T) {
 	if !strings.HasSuffix(got, message) || len(got) > 160 {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestAStoryTellsEachPartitionOnceFromItsStart(t *testing.T) {
+	second := reign("n2", 2, 2000)
+	second.From = 900 * ms
+	f := chainOf(reign("n1", 1, 100), second)
+	f.Nodes = []string{"n1", "n2", "n3"}
+	run := Run{Faults: []fault.Record{f}}
+	requireTold(t, Explain(run, Violation{At: 1500 * ms}), "0.900 s  a partition cuts off n1")
+
+	whole := Explain(run, Violation{At: 3000 * ms})
+	requireTold(t, whole, "0.100 s  a partition cuts off n2\n0.100 s  n1 leads with n3, and is cut off at 0.900 s\n2.000 s  n2 leads")
 }
