@@ -25,6 +25,7 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/scratch"
 	"raftlab/harness/workload"
+	"raftlab/linearizability/judge"
 )
 
 // Test configures a run. Only the field System is required.
@@ -192,7 +193,11 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	if isApplication(t.System) {
 		t.Workload = application.Workload
 	} else if t.Workload.New == nil {
-		if t.Workload, err = workload.Find(cmp.Or(t.Schedule.Workload, workload.Registers.Name)); err != nil {
+		t.Workload, err = workload.Find(cmp.Or(t.Schedule.Workload, workload.Registers.Name))
+		if err == nil && t.Schedule.Model != "" {
+			t.Workload, err = t.Workload.JudgedBy(judge.Options{Model: t.Schedule.Model})
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%w: %w", schedule.ErrSchedule, err)
 		}
 	}
@@ -247,6 +252,8 @@ func usualWarmUp(events []schedule.Event, load schedule.Load) time.Duration {
 
 // describeInSchedule corrects the lines `workload` and `nodes` if the test overrides them, so that executed.txt repeats this run.
 func (t *Test) describeInSchedule() {
+	t.Schedule.Seeds = 0 // this is one run
+	t.Schedule.Needs = nil
 	if t.Schedule.Nodes != 0 {
 		t.Schedule.Nodes = t.Nodes
 	}

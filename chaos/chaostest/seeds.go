@@ -52,7 +52,7 @@ func replaceSchedule(test *chaos.Test) error {
 
 	test.Clients, test.Keys, test.Rate, test.AtLeader, test.ValueSize = 0, 0, 0, 0, 0
 	test.Nodes = cmp.Or(test.Schedule.Nodes, test.Nodes)
-	if name := test.Schedule.Workload; name != "" && name != test.Workload.Name {
+	if name := test.Schedule.Workload; name != "" && name != test.Workload.Name || test.Schedule.Model != "" {
 		test.Workload.New = nil
 	}
 	return nil

@@ -52,6 +52,11 @@ type Schedule struct {
 	// Entries has the names that the hunt has given to its faults, by which known findings excuse other checks.
 	Check   string
 	Entries []string
+	// Model judges the workload, unless the run chooses another. It is a value of --model.
+	Model string
+	// Seeds makes the schedule the regression test of a finding in a cluster: `raftlab run` passes only if so many seeds meet Needs, and pass.
+	Seeds int
+	Needs []Need
 	// Tolerated has words of chaos.Test.Promised. A schedule with a fault that plain Raft need not survive, such as a bridge, demands that
 	// the store survives it, unless its word stands here.
 	Tolerated []string
@@ -92,11 +97,17 @@ func (s Schedule) String() string { return s.Commented(nil) }
 func (s Schedule) Commented(comments []string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d\n", s.Seed)
+	if s.Seeds != 0 {
+		fmt.Fprintln(&b, "seeds", s.Seeds)
+	}
 	if s.Nodes != 0 {
 		fmt.Fprintln(&b, "nodes", s.Nodes)
 	}
 	if s.Workload != "" {
 		fmt.Fprintln(&b, "workload", s.Workload)
+	}
+	if s.Model != "" {
+		fmt.Fprintln(&b, "model", s.Model)
 	}
 	if s.Load != (Load{}) {
 		fmt.Fprintln(&b, s.Load)
@@ -106,6 +117,9 @@ func (s Schedule) Commented(comments []string) string {
 	}
 	for _, name := range s.Entries {
 		fmt.Fprintln(&b, "entry", quoteName(name))
+	}
+	for _, need := range s.Needs {
+		fmt.Fprintln(&b, need)
 	}
 	if len(s.Tolerated) > 0 {
 		fmt.Fprintln(&b, "tolerate", strings.Join(s.Tolerated, ","))
@@ -273,7 +287,7 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 		}
 
 		words[0] = strings.ToLower(words[0])
-		repeatable := words[0] == "at" || words[0] == "when" || words[0] == "setting" || words[0] == "entry"
+		repeatable := slices.Contains([]string{"at", "when", "setting", "entry", "needs"}, words[0])
 		if !repeatable && seen[words[0]] > 0 {
 			return s, fmt.Errorf("%w: line %d: line %d already sets the %s", ErrSchedule, number, seen[words[0]], words[0])
 		}
@@ -346,6 +360,17 @@ func (s *Schedule) parseLine(words []string) (err error) {
 		s.Settings = append(s.Settings, text)
 	case words[0] == "tolerate":
 		s.Tolerated, err = parseTolerated(words[1:])
+	case words[0] == "model" && len(words) == 2:
+		s.Model = words[1]
+	case words[0] == "seeds" && len(words) == 2:
+		s.Seeds, err = strconv.Atoi(words[1])
+		if err != nil || s.Seeds < 1 || s.Seeds > 1000 {
+			return fmt.Errorf("seeds %q is not a whole number from 1 to 1000", words[1])
+		}
+	case words[0] == "needs":
+		var need Need
+		need, err = parseNeed(words[1:])
+		s.Needs = append(s.Needs, need)
 	case words[0] == "check":
 		s.Check, err = parseName(words)
 	case words[0] == "entry":

@@ -111,3 +111,32 @@ func TestTheTestOfAFixInPlaceFindsABugThatTwoFsyncsHaveMoved(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSavedScheduleOfAFindingPassesOnlyAfterItsFixAndOnlyIfItComesAsFar(t *testing.T) {
+	testenv.Long(t)
+	t.Chdir(copyOfRaftExample(t))
+	const bug = " --node-env MISTAKE=local-read"
+	hunt := typed("hunt . --backend virtual --faults chain --count 8 --for 20m --until-fail --parallel 1 --seed 1" + bug)
+	if hunt.code != chaos.ExitFail {
+		t.Fatalf("seed 1: got %+v, want a finding", hunt)
+	}
+	writeFiles(t, ".", map[string]string{
+		"far.txt":  "seed 1\nseeds 1\nneeds crash\nend 500ms\n",
+		"weak.txt": "seed 1\nseeds 2\nmodel eventual-registers\nend 500ms\n",
+	})
+
+	for _, c := range []struct {
+		arguments, says string
+		code            int
+	}{
+		{"runs/latest-hunt/findings" + bug, "A deposed leader", chaos.ExitFail},
+		{"runs/latest-hunt/findings", "PASS    10 of", chaos.ExitPass},
+		{"far.txt", "0 of 4 seeds", chaos.ExitUnknown},
+		{"weak.txt", "under the model eventual-registers", chaos.ExitPass},
+	} {
+		got := typed("run --system . --backend virtual --schedule " + c.arguments)
+		if got.code != c.code || !strings.Contains(got.stdout, c.says) {
+			t.Errorf("seed 1, %s: got %+v, want the exit code %d and %q", c.arguments, got, c.code, c.says)
+		}
+	}
+}

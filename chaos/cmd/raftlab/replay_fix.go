@@ -37,14 +37,21 @@ type fixTest struct {
 	count          int
 	untilFail      bool
 
-	runs       map[string]former // by retest.Situation.Run
-	remarks    []string          // of the last try
+	runs       map[string]former            // by retest.Situation.Run
+	originals  map[originalTry]chaos.Result // the findings of one run share these tries
+	remarks    []string                     // of the last try
 	known      []known.Finding
 	others     []string // the further symptoms that have appeared
 	moved      string   // the moment at which a sweep has found the present finding
 	inPlace    bool     // the user has changed the folder of the run, so only its kept programs are the original
 	built      string   // the folder in which the tries share their programs
 	lastPassed string   // the directory of a try, which the next one replaces
+}
+
+// originalTry is a situation with its nth further seed.
+type originalTry struct {
+	run string
+	n   int
 }
 
 // testsFix reports whether a replay with another program is the test of a fix.
@@ -60,6 +67,7 @@ func (x *fixTest) withTests(do func([]retest.Test) error) error {
 	}
 
 	x.runs = map[string]former{}
+	x.originals = map[originalTry]chaos.Result{}
 	for i := range tests {
 		tests[i].Situations = slices.DeleteFunc(tests[i].Situations, func(s retest.Situation) bool {
 			x.runs[s.Run], err = x.read(filepath.Join(x.run.dir, s.Run))
@@ -220,7 +228,7 @@ type shift struct {
 // tryOriginal measures what the hunt has not.
 func (x *fixTest) tryOriginal(ctx context.Context, test *retest.Test) error {
 	if x.inPlace { // the fix may be in the compose file, which the kept programs get too
-		result, err := x.try(ctx, &test.Situations[0], 0, oldVersion, nil)
+		result, err := x.tryOnce(ctx, &test.Situations[0], 0)
 		if !slices.ContainsFunc(failure.Of(result), test.IsShownBy) {
 			return cmp.Or(err, errors.New("its kept programs do not fail in the changed project"))
 		}
@@ -236,7 +244,7 @@ func (x *fixTest) tryOriginal(ctx context.Context, test *retest.Test) error {
 
 func (x *fixTest) measure(ctx context.Context, test *retest.Test, s *retest.Situation) error {
 	total, _, _ := test.Totals()
-	result, err := x.try(ctx, s, total.Tries+1, oldVersion, nil)
+	result, err := x.tryOnce(ctx, s, total.Tries+1)
 	switch {
 	case err != nil || result.Interrupted:
 		return err
@@ -246,6 +254,20 @@ func (x *fixTest) measure(ctx context.Context, test *retest.Test, s *retest.Situ
 
 	s.Before.Add(slices.ContainsFunc(failure.Of(result), test.IsShownBy))
 	return nil
+}
+
+// tryOnce tries the original system, unless the test of another finding has made the same try.
+func (x *fixTest) tryOnce(ctx context.Context, s *retest.Situation, n int) (chaos.Result, error) {
+	result, isTried := x.originals[originalTry{s.Run, n}]
+	if isTried {
+		return result, nil
+	}
+
+	result, err := x.try(ctx, s, n, oldVersion, nil)
+	if err == nil {
+		x.originals[originalTry{s.Run, n}] = result
+	}
+	return result, err
 }
 
 // storeRates tries further seeds with the unchanged program, for a later test of a fix.

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/harness"
 )
 
@@ -70,7 +71,7 @@ func (x *fixTest) replayVirtual(ctx context.Context, p *launch.Plan, moreSeeds b
 	case !x.run.testsFix() || result.Interrupted:
 	case moreSeeds && result.Fingerprint == x.run.judged.Fingerprint:
 		return x.storeRates(ctx)
-	case result.Verdict == chaos.Pass && !x.run.varied:
+	case (result.Verdict == chaos.Pass || swarm.Partly(result)) && !x.run.varied:
 		return x.judge(ctx, p)
 	}
 	return err

@@ -118,7 +118,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	case f.Count > 1:
 		return repeat(ctx, stdout, stdout, plans[0], f.Count, f.UntilFail)
 	}
-	result, err := execute(ctx, stdout, plans[0])
+	result, err := executeSeeds(ctx, stdout, plans[0])
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,9 @@ func planMatrix(f launch.Flags, scenarios []string) ([]*launch.Plan, error) {
 				return nil, err
 			}
 			plans = append(plans, p)
-			f.Seed = fmt.Sprint(p.Schedule.Seed)
+			if p.Schedule.Seeds == 0 { // --seed would select a single run of a saved schedule
+				f.Seed = fmt.Sprint(p.Schedule.Seed)
+			}
 		}
 	}
 	return plans, nil
@@ -111,7 +113,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 				out = ordered.writer(i)
 			}
 			p.Listed = true
-			result, err := execute(ctx, out, p)
+			result, err := executeSeeds(ctx, out, p)
 			if exitFor(err).code == chaos.ExitUsage {
 				end()
 				return err
@@ -123,7 +125,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 			if err != nil {
 				newConsole(out).result(result.Verdict, result.Reason)
 			}
-			result.Seed = p.Schedule.Seed
+			result.Seed = cmp.Or(result.Seed, p.Schedule.Seed)
 			all[i] = outcome{p.Scenario, p.Subject(), result}
 			fmt.Fprintln(out)
 			return nil

@@ -30,7 +30,7 @@ func (p *Plan) readSchedule() error {
 		return usage("--schedule: %w", err)
 	}
 	defer file.Close()
-	if p.Schedule, err = schedule.ParseSchedule(file); err != nil {
+	if err := p.parseSchedule(file); err != nil {
 		return usage("--schedule %s: %w", p.ScheduleFile, WithoutPrefix(err))
 	}
 	return nil

@@ -15,16 +15,14 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"time"
+	"strings"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/models"
 	"raftlab/internal/sets"
 )
 
@@ -189,52 +187,27 @@ func Reseeded(run schedule.Schedule, n int) schedule.Schedule {
 	return run
 }
 
-// Reaches reports whether a try could have shown the symptom of a failed run: its check has a result, and the same kinds of faults have
-// had an effect. A chain must have reached its situation even if the bug had kept it from that. Of many generated rounds, only the failed
-// one counts.
-func (t *Test) Reaches(try, failed verdict.Result) bool {
-	if try.Interrupted || try.Verdict != verdict.Pass && try.Verdict != verdict.Fail && !swarm.Partly(try) {
-		return false
+// The saved schedule of a finding must pass with so many seeds. Ten show a bug that fails every second run in 999 of 1,000 cases.
+const (
+	GuardSeeds         = 10
+	guardSeedsRealTime = 3
+)
+
+// Guard returns the schedule of a failed run as a regression test for one of its symptoms.
+func Guard(run schedule.Schedule, failed verdict.Result, symptom string) schedule.Schedule {
+	run.Needs = NeedsOf(failed, symptom)
+	run.Seeds = GuardSeeds
+	if failed.Fingerprint == "" {
+		run.Seeds = guardSeedsRealTime
 	}
 
-	symptoms := failure.Of(failed).Only([]string{t.Symptom})
-	for _, c := range try.Checks {
-		if slices.Contains(symptoms.Checks(), c.Name) && c.Verdict != verdict.Pass && c.Verdict != verdict.Fail {
-			return false
+	chosen, _ := failed.Options["model"].(string)
+	for _, model := range strings.Fields(strings.ReplaceAll(chosen, ",", " ")) {
+		if run.Model == "" && (run.Workload == "" || models.Fits(model, run.Workload)) {
+			run.Model = model
 		}
 	}
-
-	at := symptoms.TimeIn(failed)
-	for _, f := range diagnosis.WithoutOtherRounds(failed.Faults, at) {
-		matters := (at == 0 || f.From <= at) && (f.Evidence.Outcome == fault.Verified || f.Chain != nil)
-		repeats := func(other fault.Record) bool {
-			isLike := other.Fault.Kind == f.Fault.Kind && (f.Chain == nil || other.Number == f.Number)
-			return isLike && (other.Evidence.Outcome == fault.Verified || meetsSameSteps(other, f, at))
-		}
-		if matters && !slices.ContainsFunc(try.Faults, repeats) {
-			return false
-		}
-	}
-	return true
-}
-
-// meetsSameSteps reports whether a round of a try came as far as the failed one, and met each condition that this had met. A generated plan
-// may have further conditions, which the store never meets.
-func meetsSameSteps(try, failed fault.Record, until time.Duration) bool {
-	if !diagnosis.IsRound(failed) || len(failed.Chain.Rounds) != 1 || try.Chain == nil || try.Chain.Broken {
-		return false
-	}
-
-	later := sets.Filter(failed.Chain.Rounds[0].Began, func(at time.Duration) bool { return until > 0 && at > until })
-	steps := len(failed.Chain.Rounds[0].Met) - len(later)
-	return slices.ContainsFunc(try.Chain.Rounds, func(round chain.Round) bool {
-		for i, met := range failed.Chain.Rounds[0].Met[:steps] {
-			if i >= len(round.Met) || met && !round.Met[i] {
-				return false
-			}
-		}
-		return true
-	})
+	return run
 }
 
 // FileName is in the directory of a run, and has a test for each of its findings.

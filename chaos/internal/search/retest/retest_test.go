@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
 
@@ -54,7 +55,7 @@ func TestPassesAreNoEvidenceIfTheSituationHasNeverFailed(t *testing.T) {
 func TestATryCountsOnlyIfItsChainReachesTheSituation(t *testing.T) {
 	result := func(v verdict.Verdict, outcome fault.Outcome) (r verdict.Result) {
 		r.Verdict = v
-		r.Faults = []fault.Record{{Chain: &chain.Record{}, Evidence: fault.Evidence{Outcome: outcome}}}
+		r.Faults = []fault.Record{{Number: 1, Chain: &chain.Record{}, Evidence: fault.Evidence{Outcome: outcome}}}
 		return r
 	}
 
@@ -104,5 +105,42 @@ func TestASingleFailureAsksFor74Passes(t *testing.T) {
 		if test.Convinces() != want {
 			t.Errorf("after %d passes, the test convinces: %t", tries, !want)
 		}
+	}
+}
+
+// reigns returns a run whose chain of leaders has missed its situation.
+func reigns(v verdict.Verdict, crash fault.Outcome, met ...bool) (r verdict.Result) {
+	round := chain.Round{Met: met, Reigns: make([]chain.Reign, len(met))}
+	part := fault.Record{Fault: fault.Fault{Kind: fault.Crash}, Evidence: fault.Evidence{Outcome: crash}}
+	r.Verdict = v
+	r.Faults = []fault.Record{{Number: 1, Chain: &chain.Record{Rounds: []chain.Round{round}}, Parts: []fault.Record{part}}}
+	return r
+}
+
+func TestATryCountsOnlyIfItComesAsFarAsTheFailedRun(t *testing.T) {
+	failed := reigns(verdict.Fail, fault.Verified, true, false)
+	if !new(Test).Reaches(reigns(verdict.Pass, fault.Verified, true, true, false), failed) {
+		t.Error("a try that came further does not count")
+	}
+
+	for name, try := range map[string]verdict.Result{
+		"has ended earlier":      reigns(verdict.Pass, fault.Verified, true),
+		"has missed a condition": reigns(verdict.Pass, fault.Verified, false, true),
+		"has ended no node":      reigns(verdict.Pass, fault.Unmet, true, true),
+		"was not judged":         reigns(verdict.Unknown, fault.Verified, true, true),
+	} {
+		if new(Test).Reaches(try, failed) {
+			t.Errorf("a try counts that %s", name)
+		}
+	}
+}
+
+func TestAGuardHasTheModelOfItsWorkloadAndTheNeedsOfItsRun(t *testing.T) {
+	failed := reigns(verdict.Fail, fault.Verified, true, false)
+	failed.Options = map[string]any{"model": "eventual-set,eventual-registers"}
+
+	got := Guard(schedule.Schedule{Workload: "registers"}, failed, "").String()
+	if got != "seed 0\nseeds 3\nworkload registers\nmodel eventual-registers\nneeds chain 1 +- crash\nend 0s\n" {
+		t.Errorf("got\n%s", got)
 	}
 }

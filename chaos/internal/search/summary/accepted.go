@@ -15,7 +15,9 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -264,11 +266,16 @@ func (s *Summary) writeSaved(dir string) (err error) {
 	return err
 }
 
-// Regression returns the schedule of a finding. That of an application names its check and its entries.
+// Regression returns the schedule of a finding as a regression test. That of an application names its check and its entries.
 func (f *Finding) Regression() string {
 	saved, err := schedule.ParseSchedule(strings.NewReader(f.Schedule))
-	if err != nil || !f.ofLedger() {
+	if err != nil {
 		return f.Schedule
+	}
+	if !f.ofLedger() {
+		failed, _ := verdict.ReadResult(f.Dir) // the run of a shard may be on another machine; each fault then needs its evidence
+		saved.Model = f.JudgedBy
+		return retest.Guard(saved, failed, f.Symptom).String()
 	}
 
 	saved.Check = f.Symptom

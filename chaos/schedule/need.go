@@ -1,0 +1,64 @@
+package schedule
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/chaos/fault"
+)
+
+// Need is something that the failed run of a saved schedule had achieved. A run without it says nothing about that bug.
+//
+//	needs crash                        a fault of this type is proven
+//	needs chain 1                      fault 1 reaches its situation
+//	needs chain 1 ++- crash partition  or else a round executes three items, meets the first two, and these faults are proven
+type Need struct {
+	Chain  int          // the number of its event, from 1; zero for another fault
+	Met    []bool       // for each item that a round must execute, whether its condition must come true
+	Faults []fault.Kind // must have evidence; exactly one unless Chain is set
+}
+
+func (n Need) String() string {
+	text := "needs"
+	if n.Chain > 0 {
+		text += fmt.Sprintf(" %s %d ", fault.Chain, n.Chain)
+	}
+	for _, met := range n.Met {
+		if met {
+			text += "+"
+		} else {
+			text += "-"
+		}
+	}
+
+	text = strings.TrimSpace(text)
+	for _, kind := range n.Faults {
+		text += " " + string(kind)
+	}
+	return text
+}
+
+var needLine = regexp.MustCompile(`^(?:chain ([1-9]\d{0,5})(?: ([+-]+))?((?: \S+)*)|(\S+))$`)
+
+func parseNeed(words []string) (n Need, _ error) {
+	parts := needLine.FindStringSubmatch(strings.Join(words, " "))
+	if parts == nil {
+		return n, errors.New("it is not a line such as `needs crash` or `needs chain 1 ++- crash`")
+	}
+
+	n.Chain, _ = strconv.Atoi(parts[1]) // zero for another fault
+	for _, sign := range parts[2] {
+		n.Met = append(n.Met, sign == '+')
+	}
+	for name := range strings.FieldsSeq(parts[3] + parts[4]) {
+		if !slices.Contains(fault.Kinds(), fault.Kind(name)) {
+			return n, fmt.Errorf("needs: %q is no type of fault", name)
+		}
+		n.Faults = append(n.Faults, fault.Kind(name))
+	}
+	return n, nil
+}
