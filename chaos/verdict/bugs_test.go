@@ -36,8 +36,10 @@ func TestAPanicOfRustFailsUnlessTheLabHasBrokenTheDiskOfItsNode(t *testing.T) {
 
 	for broken, want := range map[string]Verdict{"n1": Pass, "n2": Fail} {
 		faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{broken}}}
-		got := checkPanics(readNodeLogs(dir, []string{"n1"}, nil, faults), "")
-		if got.Verdict != want {
+		logs := readNodeLogs(dir, []string{"n1"}, nil, faults)
+		got := checkPanics(logs, "")
+		warns := logs[0].excused != ""
+		if got.Verdict != want || warns != (want == Pass) {
 			t.Errorf("with a disk error at %s, got %+v", broken, got)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -152,21 +153,33 @@ func (j *judge) countExits() string {
 	return fmt.Sprintf("%s (%s)", humanize.Count(len(j.ends), "exit"), strings.Join(parts, ", "))
 }
 
-// exitWarnings has one warning for each cause and reason of the exits that the lab has excused, or has had to bring about.
-func (j *judge) exitWarnings() (warnings []string) {
+// warnOfExits adds one warning for each kind of exit that the lab has excused, or has had to bring about.
+func (j *judge) warnOfExits() {
+	kinds := map[string]string{}
 	seen := map[string]bool{}
 	for _, e := range j.ends {
-		if e.Verdict != exits.Excused && e.Verdict != exits.Killed {
+		warns := e.Verdict == exits.Excused || e.Verdict == exits.Killed
+		if !warns || seen[warningKind(e)] {
 			continue
 		}
 
-		key := fmt.Sprint(e.Cause.Kind, e.Cause.Why, e.Code, asDiagnosed(e).Kind())
-		if !seen[key] {
-			warnings = append(warnings, e.String())
-		}
-		seen[key] = true
+		seen[warningKind(e)] = true
+		kinds[e.String()] = warningKind(e)
+		j.result.Warnings = append(j.result.Warnings, e.String())
+		j.result.WarningKinds = kinds
 	}
-	return warnings
+}
+
+var diskError = regexp.MustCompile(ioError + "|" + noSpace)
+
+// warningKind is equal for exits with one cause and one reason. The last line is seldom the reason of a kill or a clean exit, and a disk
+// error is one reason, whichever file it has met.
+func warningKind(e exits.Judged) string {
+	reason := e.Cause.Why
+	if e.Verdict == exits.Excused && e.Code != 0 {
+		reason = cmp.Or(diskError.FindString(e.Line), asDiagnosed(e).Kind())
+	}
+	return fmt.Sprintf("%s, code %d: %s", e.Cause.Kind, e.Code, reason)
 }
 
 // withExits returns the faults, and a crash without an end for each node that has ended by itself. Such a node fails the check "everything

@@ -75,7 +75,8 @@ func Judge(ctx context.Context, r Record) Result {
 			j.checkApplication()
 		} else {
 			j.checkAll(ctx)
-			s.Warnings = slices.Concat(j.exitWarnings(), lateVotes, s.Warnings)
+			j.warnOfExits()
+			s.Warnings = append(s.Warnings, lateVotes...)
 		}
 		j.dropAfterHalt()
 		j.excuseOverload()

@@ -123,6 +123,9 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 			m.changes[node] = outside
 		}
 		m.commands = slices.DeleteFunc(m.commands, concerns)
+		if m.isListed(node) {
+			c.exits().NoteMember(node)
+		}
 	}
 }
 

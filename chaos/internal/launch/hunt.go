@@ -230,7 +230,7 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	a, _ := findAdapter(changes["system"]) // the new plan reports an error
 	built := []string{"mutant", "binary", "image", "baseline"}
 	if changes["system"] != "" && wholeName(a.name) != wholeName(p.System) {
-		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log")
+		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits")
 	}
 	becomesFolder := a.folder != nil && p.adapter.folder == nil && !p.Virtual()
 	if becomesFolder || changes["binary"]+changes["image"] != "" {

@@ -53,7 +53,7 @@ func (s *State) AddRun(o *Outcome) (word string) {
 	s.Summary.Limits = fault.Union(s.Summary.Limits, o.Limits)
 	s.Summary.InferredLeader = s.Summary.InferredLeader || o.Observed.Inferred
 	for _, text := range o.Warnings {
-		isFirst := s.Summary.Warn(summary.Warning{Run: o.Label, Text: text, Dir: o.Dir})
+		isFirst := s.Summary.Warn(summary.Warning{Run: o.Label, Text: text, Kind: o.WarningKinds[text], Dir: o.Dir})
 		o.Kept = o.Kept || isFirst
 	}
 
