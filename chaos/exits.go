@@ -20,6 +20,10 @@ import (
 
 // declaredExits reads Test.Exits, and what the adapter expects.
 func (t Test) declaredExits() (d exits.Declarations, err error) {
+	if t.Exits != "" && isApplication(t.System) {
+		return d, fmt.Errorf("%w: exits has no effect on an application, only on the nodes of a cluster", harness.ErrOption)
+	}
+
 	d.Deliberate, err = exits.Compile(t.Exits)
 	if err != nil {
 		return d, fmt.Errorf("%w: Exits: %w", harness.ErrOption, err)

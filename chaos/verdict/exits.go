@@ -175,8 +175,11 @@ var diskError = regexp.MustCompile(ioError + "|" + noSpace)
 // warningKind is equal for exits with one cause and one reason. The last line is seldom the reason of a kill or a clean exit, and a disk
 // error is one reason, whichever file it has met.
 func warningKind(e exits.Judged) string {
+	// As process 1, a Go program without a handler cannot die of the signal, and exits with 2 (dieFromSignal in its runtime).
+	lacksHandler := e.Cause.Kind == exits.Stop && e.Code == 2
+
 	reason := e.Cause.Why
-	if e.Verdict == exits.Excused && e.Code != 0 {
+	if e.Verdict == exits.Excused && e.Code != 0 && !lacksHandler {
 		reason = cmp.Or(diskError.FindString(e.Line), asDiagnosed(e).Kind())
 	}
 	return fmt.Sprintf("%s, code %d: %s", e.Cause.Kind, e.Code, reason)
