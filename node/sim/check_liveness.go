@@ -45,6 +45,7 @@ func (l *live) answered() bool { return l.done >= liveCalls && l.wrote }
 func (w *world) heal() {
 	w.healing, w.churnTill, w.toppleTill, w.changesTill = true, 0, 0, 0
 	w.tell("the faults end")
+	w.narrate("the faults end")
 	n := &w.network
 	n.calm, n.lossy = true, 0
 	clear(n.cut[:])

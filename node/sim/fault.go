@@ -134,6 +134,7 @@ func (w *world) inject(f Fault) {
 	w.faults.count(f.Kind)
 	w.tell("fault: %v (%v)", f, m.id)
 	w.options.Picture.fault(m.slot, w.now, f)
+	w.narrateFault(f, m)
 	w.sum(uint64(f.Kind), uint64(m.slot))
 }
 

@@ -184,6 +184,7 @@ func (w *world) failLeader(m *simNode) {
 	}
 	w.tell("fault at the leader %v: %v", m.id, f)
 	w.options.Picture.fault(m.slot, w.now, f)
+	w.narrateFault(f, m)
 	w.faults.count(f.Kind)
 	switch f.Kind {
 	case Isolate, Mute:

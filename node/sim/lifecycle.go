@@ -46,6 +46,9 @@ func (w *world) start(m *simNode) {
 		w.fail("start", "%v started without its log; it must not start, because it has forgotten its vote", m.id)
 		return
 	}
+	if m.life > 1 {
+		w.narrateRole(m, "restarts")
+	}
 	w.checkLatestSnapshot(m)
 	w.checkStart(m, m.raft().Snapshot(), logOf(m.raft()))
 	m.lost = false // the node has read its data without an error; if the fault Flip changed a bit on this disk, the node does not use this bit
@@ -144,6 +147,7 @@ func (w *world) checkRefusedStart(m *simNode, err error) {
 		w.replace(m)
 	case m.fs.refused:
 		m.fs.Kill()
+		w.narrate("the process of %v ends", m.id)
 		w.restartAfter(m, 300*time.Millisecond)
 	default:
 		w.fail("start", "%v did not start, although its disk was not damaged: %v", m.id, err)
@@ -189,6 +193,7 @@ func (w *world) crash(m *simNode, powerFails bool) {
 	m.inbox, m.queue, m.spare = driver.Inbox{}, driver.Queue{}, nil
 	if powerFails {
 		m.fs.Crash(w.chance.disk)
+		w.narrate("%v loses power", m.id)
 	} else {
 		m.fs.Kill()
 	}

@@ -207,6 +207,7 @@ func (w *world) settle(m *simNode) {
 			w.laterFor(m, 0, func() { w.failLeader(m) }) // the leader fails before another node learns the new commit index
 		}
 		w.options.Picture.committed(m.slot, w.now, c)
+		w.narrateCommit(m)
 	}
 	role, term := r.Role(), r.Term()
 	if role != m.role || term != m.term {
@@ -250,6 +251,9 @@ func (w *world) recordRole(m *simNode, role raft.Role, term raft.Term) {
 	}
 	if role == raft.PreCandidate {
 		w.checkCampaign(m)
+	}
+	if role == raft.Leader {
+		w.narrateRole(m, "is elected")
 	}
 	m.role, m.term = role, term
 	w.options.Picture.state(m, w.now)

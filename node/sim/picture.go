@@ -15,6 +15,8 @@ type Picture struct {
 	messages []drawnMessage
 	states   []drawnState
 	notes    []note
+
+	milestones, lastMessages []milestone // see Story
 }
 
 // drawnState is the state of a node after a change. The state lasts until the next drawnState of this node.
@@ -115,6 +117,7 @@ func (p *Picture) HTML(r Result) string {
 	if f := r.Failure; f != nil {
 		verdict = "FAIL " + f.Check
 		lead = fmt.Sprintf(`<p><b>%s</b>, after %v. The end of the diagram <a href="#failure">shows the failure</a>.</p>`, html.EscapeString(f.Message), f.At)
+		lead += "<pre>" + html.EscapeString(strings.Join(p.Story(r), "\n")) + "</pre>"
 	}
 	fmt.Fprintf(&d, pageHead, r.Plan.Seed, html.EscapeString(verdict), lead, r.Events, r.Virtual.Round(time.Microsecond), r.TraceHash, html.EscapeString(r.Faults.String()))
 	fmt.Fprintf(&d, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%.0f" role="img" aria-label="nodes, messages, roles and crashes over time">`, textWidth+d.lanes*laneWidth, d.height+80)

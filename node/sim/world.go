@@ -279,6 +279,7 @@ func (w *world) interrupted(p any) {
 // fail records the violation that a check found, and ends the run. Only the first violation is recorded.
 func (w *world) fail(check, format string, args ...any) {
 	if w.failure == nil {
+		w.narrateFailure(check)
 		w.failure = &Failure{Check: check, Message: fmt.Sprintf(format, args...), At: w.now}
 		w.tell("FAIL %s: %s", check, w.failure.Message)
 	}
