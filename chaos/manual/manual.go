@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -256,12 +257,20 @@ func (b *Project) names() []string {
 	return fault.Union(harness.Names(b.cluster), harness.Services(b.cluster))
 }
 
+// statusTries is more than one, because the first request may spend its time on asking a busy engine for the port of the node.
+const statusTries = 3
+
 // Status prints the state of each node, and the faults in force.
 func (b *Project) Status(ctx context.Context) error {
-	statuses, _, err := harness.InspectAll(ctx, b.cluster, b.system)
-	if err != nil {
-		return err
+	statuses := map[string]harness.Status{}
+	for try := 0; try < statusTries && len(statuses) < len(b.cluster.Nodes()); try++ {
+		answers, _, err := harness.InspectAll(ctx, b.cluster, b.system)
+		if err != nil {
+			return err
+		}
+		maps.Copy(statuses, answers)
 	}
+
 	nodes := b.names()
 	processes, err := fault.Probe(ctx, b.cluster, nodes)
 	if err != nil {

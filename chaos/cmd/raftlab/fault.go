@@ -42,7 +42,7 @@ The faults are listed in runs/by-hand. raftlab clean heals them too.`,
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 
-			// Only `partition` needs the agent of this image, and says so if the image is missing.
+			// Without this image, the agent comes from the image of the nodes.
 			if _, err := launch.FindOwnImage(ctx, launch.NodeImage); err != nil && !errors.As(err, new(docker.ImageMissing)) {
 				return err
 			}

@@ -2,6 +2,10 @@ package compose_test
 
 import (
 	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -142,3 +146,27 @@ func (d direct) Endpoint(_ context.Context, node string) (string, error) {
 }
 
 var _ harness.Cluster = direct{}
+
+func TestNodesOfRaftdSupplyTheAgentIfItsImageIsMissing(t *testing.T) {
+	file := compose.WriteProject(t)
+	name := filepath.Base(filepath.Dir(file))
+	nodeImage := "raftlab/node:" + name
+	text, _ := os.ReadFile(file) // Up fails for an empty file
+	err := errors.Join(exec.Command("docker", "tag", compose.Image, nodeImage).Run(),
+		os.WriteFile(file, []byte(strings.ReplaceAll(string(text), compose.Image, nodeImage)), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { docker.RemoveImage(context.Background(), nodeImage) })
+	compose.Up(t, file)
+
+	p, err := manual.OpenWith(t.Context(), io.Discard, name, t.TempDir(), "raftlab/node:missing")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	err = errors.Join(p.Inject(t.Context(), "partition", []string{"db1", "db2"}), p.Heal(t.Context()))
+	if err != nil {
+		t.Error(err)
+	}
+}

@@ -79,7 +79,8 @@ func Adopt(ctx context.Context, a Adoption) (*Containers, error) {
 		c.owner = ""
 		c.Keep()
 	}
-	if _, err = e.findImage(ctx, a.AgentImage); err == nil {
+	c.agentImage, err = e.agentImageOf(ctx, a)
+	if err == nil {
 		err = c.findWay(ctx, a)
 	}
 	if err == nil {

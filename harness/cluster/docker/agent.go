@@ -77,6 +77,10 @@ func (c *Containers) startAgent(
 func (c *Containers) startAgentAs(
 	ctx context.Context, o client.ContainerCreateOptions, labels map[string]string, args []string,
 ) (id string, err error) {
+	if c.noAgent != nil {
+		return "", c.noAgent
+	}
+
 	o.Config = &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Cmd: args, User: "0:0", Labels: labels,
 		StopSignal: "SIGKILL", Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}}
 	o.Config.ExposedPorts = network.PortSet{}

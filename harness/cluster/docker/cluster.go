@@ -1,6 +1,6 @@
 // Package docker runs a cluster in containers. If an image is missing, Start returns an error, and does not pull the image.
 //
-// Every container, network, volume and image that this package creates has the label raftlab.run, so that Sweep finds the objects
+// Every container, network, volume and image that this package creates for a run has the label raftlab.run, so that Sweep finds the objects
 // of a killed lab. To cut the links of a node, an agent (chaos/agent) runs in the network namespace of this node.
 package docker
 
@@ -33,8 +33,9 @@ type Options struct {
 	Port  int           // port on which every node listens, default 8000
 	Data  string        // directory of the node's volume in the container, default /data
 	Grace time.Duration // n1 starts first; the other nodes start when n1 is ready, or after Grace (default 3 s)
-	// AgentImage contains the agent at AgentPath. By default, AgentImage is the image of the first node, and AgentPath is
-	// /raftlab-agent.
+	// AgentImage contains the agent at AgentPath, by default /raftlab-agent. Without an AgentImage, Start takes the image of the first
+	// node if that has the agent. Otherwise, it compiles the agent with the local Go into an image raftlab/agent, which it keeps for later
+	// runs. Without Go or the source of raftlab, it takes raftlab/node:lab.
 	AgentImage string
 	AgentPath  string
 	// If Disks is true, each node stores its data on a simulated disk: see CheckDisks. The simulated disk stores its files
@@ -141,11 +142,13 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 		found, err := c.engine.findImage(ctx, name)
 		return found.ID, err
 	}
-	c.agentImage = cmp.Or(c.agentImage, image)
-	for _, needed := range []string{image, c.agentImage} {
+	for _, needed := range []string{image, cmp.Or(c.agentImage, image)} {
 		if _, err := id(needed); err != nil {
 			return err
 		}
+	}
+	if c.agentImage == "" {
+		c.chooseAgentImage(ctx, image)
 	}
 	if c.options.OldImage != "" {
 		if c.Builds, err = cluster.FindBuilds(c.options.OldImage, image, id); err != nil {

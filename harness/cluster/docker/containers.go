@@ -33,6 +33,7 @@ type Containers struct {
 	owner      string // identifies the process that creates the objects; see scratch.Owner
 	agentImage string
 	agentPath  string
+	noAgent    error // why no image has the agent; nil if agentImage has it
 	cluster.Roster
 	*links.Network
 	// addressable means that this machine can connect to the IP addresses of containers.
