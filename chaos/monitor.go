@@ -116,12 +116,33 @@ func (p *run) progress(m *harness.Monitor) Progress {
 func inWords(f fault.Record) string {
 	plan := f.Fault.Plan()
 	switch {
+	case f.Fault.Kind == fault.Add:
+		return "add " + humanize.Count(int(f.Fault.Value("count")), "new node")
 	case len(plan) == 0:
 		return f.Name()
-	case plan.HasSteps():
-		return "round of " + humanize.Count(len(plan), "action")
+	case !plan.HasSteps():
+		return fmt.Sprintf("partitions that force %s in a row", humanize.Count(len(plan), "leader"))
 	}
-	return "chain of " + humanize.Count(len(plan), "leader")
+
+	var kinds []string
+	for _, part := range f.Fault.Planned() {
+		kinds = fault.Union(kinds, []string{string(part.Kind)})
+	}
+	if len(kinds) == 0 {
+		return "sequence of client operations"
+	}
+	return "sequence with " + humanize.List(kinds)
+}
+
+// targetsInWords continues inWords. It is empty if the fault finds or creates its nodes only later.
+func targetsInWords(f fault.Record) string {
+	switch f.Fault.Kind {
+	case fault.Add, fault.Chain:
+		return ""
+	case fault.AtStep:
+		return ": waiting for the message"
+	}
+	return ": " + strings.Join(f.Nodes, " ")
 }
 
 // leaderTarget returns the node for clients that query the leader. While a fault affects the leader, these clients continue to

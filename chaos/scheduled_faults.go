@@ -317,11 +317,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	if isProcedure(t.Fault) {
 		t.takeEffect()
 	}
-	targets := strings.Join(t.Nodes, " ")
-	if t.Fault.Kind == fault.AtStep {
-		targets = "waiting for the message"
-	}
-	p.say("fault #%d %s: %s%s", t.Number, inWords(t.Record), targets, verdict.LeaderBefore(t.Record))
+	p.say("fault #%d %s%s%s", t.Number, inWords(t.Record), targetsInWords(t.Record), verdict.LeaderBefore(t.Record))
 
 	calm := p.hurryFor(true)
 	if awaitsFsync(t.Fault) {

@@ -14,7 +14,10 @@ import (
 // Chain executes a plan: a row of short-lived leaders, of actions, or a storm. The scenarios for Raft consist of this fault.
 const Chain Kind = "chain"
 
-const byNewNode = "replaced"
+const (
+	byNewNode    = "replaced"
+	mixedClients = "mixed"
+)
 
 func init() {
 	Register(Type{
@@ -25,6 +28,8 @@ func init() {
 			{Name: "rounds", Unit: Number, Default: "1", Min: "1", Max: "100", Means: "how often the plan is executed"},
 			{Name: "removed", Unit: Word, Default: "returns", Words: []string{"returns", byNewNode},
 				Means: "whether a removed node is added again with its data, or an empty node takes its place; raftd always gets an empty one"},
+			{Name: "clients", Unit: Word, Default: "directed", Words: []string{"directed", mixedClients},
+				Means: "whether the clients send only what the plan needs, or a third of them keeps working throughout"},
 		},
 		Check: func(f Fault) error {
 			if f.Target != All {
@@ -94,6 +99,7 @@ func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
 		Cluster: i.Cluster, System: i.System, Load: i.Load, Nodes: i.Members, Random: i.Random,
 		Zero: c.stage.zero, Inject: c.stage.inject, Announce: c.stage.announce, IsLocal: c.stage.isLocal, Operator: i.operator(),
 		Monitor: i.Monitor, Patience: i.Patience, IsOverdue: i.IsOverdue, ReplacesRemoved: i.Fault.replacesRemoved(i.System),
+		MixedClients: i.Fault.Word("clients") == mixedClients,
 	}
 	if i.Past != nil {
 		for _, earlier := range i.Past() {

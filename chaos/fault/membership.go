@@ -107,6 +107,7 @@ func (a *adding) Verify(i *Injection, f *Findings) {
 		_, found := a.after.At(node.Address)
 		f.Require(!found, "%s is still a member after the heal", node.Name)
 	}
+	f.Say("the cluster had %s until the heal removed the new ones", humanize.Count(a.during.Voters(), "voter"))
 	a.requireChange(f)
 	f.ofCluster(i.Nodes, len(a.joined) > 0)
 }

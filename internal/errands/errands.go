@@ -35,12 +35,27 @@ func (e *Errand[Op]) Ended() bool { return e.Result.Load() != nil }
 
 // Desk is where clients wait for errands. Its zero value is open. It is safe for concurrent use.
 type Desk[Op any] struct {
+	// Mixed lets every third client go on with its own operations. Set it before the first client comes.
+	Mixed bool
+
 	mu      sync.Mutex
 	waiting map[int]chan *Errand[Op] // by client
 	closed  bool
 }
 
-// Await returns the next errand of a client, or nil when the desk closes or ctx ends.
+// Takers returns how many of the clients from 0 to clients-1 take errands.
+func (d *Desk[Op]) Takers(clients int) (takers int) {
+	for client := range clients {
+		if !d.exempts(client) {
+			takers++
+		}
+	}
+	return takers
+}
+
+func (d *Desk[Op]) exempts(client int) bool { return d.Mixed && client%3 == 2 }
+
+// Await returns the next errand of a client. It returns nil if the client takes none, and when the desk closes or ctx ends.
 func (d *Desk[Op]) Await(ctx context.Context, client int) *Errand[Op] {
 	select {
 	case e := <-d.enter(client):
@@ -55,7 +70,7 @@ func (d *Desk[Op]) enter(client int) <-chan *Errand[Op] {
 	defer d.mu.Unlock()
 
 	next := make(chan *Errand[Op], 1)
-	if d.closed {
+	if d.closed || d.exempts(client) {
 		close(next)
 		return next
 	}

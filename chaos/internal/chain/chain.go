@@ -37,6 +37,8 @@ type Config struct {
 	Monitor *harness.Monitor
 	// ReplacesRemoved lets an empty node take the place of a removed one. Otherwise, the same node returns with its data.
 	ReplacesRemoved bool
+	// MixedClients lets a third of the clients go on with their own operations, so that the plan does not alone decide what the logs contain.
+	MixedClients bool
 
 	// Inject returns the faults that it has begun, also after an error. The end of ctx leaves none of them half done.
 	// A storm injects and heals in several goroutines, but only one local fault of a node at a time.

@@ -34,9 +34,9 @@ type clients struct {
 
 // directClients returns when the clients have ended their own operations.
 func (c *Chain) directClients(ctx context.Context) {
-	c.clients.desk = &errands.Desk[linearizability.Operation]{}
+	c.clients.desk = &errands.Desk[linearizability.Operation]{Mixed: c.MixedClients}
 	c.clients.dismissed = false
-	c.clients.count = c.Load.Direct(c.clients.desk)
+	c.clients.count = c.clients.desk.Takers(c.Load.Direct(c.clients.desk))
 	await(ctx, answerMax, func() bool { return c.clients.desk.Waiting() == c.clients.count })
 }
 

@@ -242,7 +242,11 @@ func (r *Record) Evidence() (text string, reached bool) {
 		return r.Rounds[len(r.Rounds)-1].Missed, false
 	}
 
-	return fmt.Sprintf("%s; %d of %s", complete[0].outline(), len(complete), humanize.Count(len(r.Rounds), "round")), true
+	text = complete[0].outline()
+	if len(r.Rounds) > 1 {
+		text += fmt.Sprintf("; reached in %d of %d tries", len(complete), len(r.Rounds))
+	}
+	return text, true
 }
 
 // outline names the steps, the leaders, and the last event under them.

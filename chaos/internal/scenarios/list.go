@@ -144,7 +144,7 @@ var rarer = []Scenario{
 		plan: "fill:b,cut:a,pile:a,compact:leader,longer:a,need:a", rounds: 1, load: longPile},
 	{Name: "churn-under-faults", Subject: "membership", Source: thesis + "§4.1, §4.2.2",
 		Does: "a follower is removed behind a network partition; then the leader is asked to remove a dead node, and is killed too",
-		plan: "cut:b,write:leader,remove:b,serve:all,restart:leader,serve:all", rounds: 1,
+		plan: "cut:b,write:leader,remove:b,serve:all,restart:leader,serve:all", rounds: 1, mixed: true,
 		sequels: []string{"kill:b,write:leader,remove:b,kill:leader"}},
 	{Name: "figure-8-batches", Subject: "replication", Source: paper + "§5.4.2, Figure 8",
 		Does: "like figure-8, but with entries so large that the old ones may arrive without the leader's no-op",
@@ -152,7 +152,7 @@ var rarer = []Scenario{
 
 	{Name: "leader-chain", Subject: "churn", Source: paper + "§5.4",
 		Does: "a new leader follows as fast as elections allow, each with a bare majority",
-		plan: "write+pile,elected,write+kill,write,write", rounds: 1},
+		plan: "write+pile,elected,write+kill,write,write", rounds: 1, mixed: true},
 	{Name: "short-terms", Subject: "churn", Source: paper + "§5.3, Figure 7",
 		Does: "each leader is cut off after a few messages, so that the logs differ in many terms",
 		plan: "append,append,append+restart,append,commit,append,append+restart,write", rounds: 2},

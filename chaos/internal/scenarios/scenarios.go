@@ -33,6 +33,7 @@ type Scenario struct {
 	held string
 
 	load  schedule.Load
+	mixed bool // the plan needs no exact logs, so some clients keep working
 	needs need
 }
 
@@ -154,13 +155,15 @@ func (s Scenario) kindsAt(c Cluster) (kinds []fault.Kind) {
 	return kinds
 }
 
-// Load returns the clients of the scenario. A chain directs them, so the rate holds only before and after it.
+// Load returns the clients of the scenario. A chain directs them, so the rate holds only before and after it, unless they are mixed.
 func (s Scenario) Load() schedule.Load {
 	switch {
 	case !s.IsHunted():
 		return s.load.Or(schedule.DefaultLoad)
 	case s.Subject == Liveness:
 		return fewOperations
+	case s.mixed: // the chain still gets ten clients
+		return schedule.Load{Clients: 15, Keys: 16, Rate: 90}
 	}
 	return s.load.Or(schedule.Load{Clients: 10, Keys: 16, Rate: 60, Calm: 30})
 }
@@ -213,6 +216,9 @@ func (s Scenario) chainLines(c Cluster) (lines string) {
 		params := "plan=" + text
 		if rounds > 0 {
 			params += fmt.Sprintf(" rounds=%d", rounds)
+		}
+		if s.mixed {
+			params += " clients=mixed"
 		}
 		lines += fmt.Sprintf("at %dms chain all %s for 100ms\n", 100*(n+1), params)
 	}

@@ -184,7 +184,7 @@ func (k kept) inject(t *testing.T, ids containers, r row, targets []string) (res
 	run.WarmUp = time.Second // so that no witness still waits for an answer that the previous fault has swallowed
 	begun := make(chan time.Time, 1)
 	run.Say = func(line string) {
-		if strings.Contains(line, "fault #1 "+string(r.kind())) && len(begun) == 0 {
+		if strings.Contains(line, "fault #1 ") && len(begun) == 0 {
 			begun <- time.Now()
 		}
 	}

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"raftlab/chaos"
+	"raftlab/chaos/report"
+	"raftlab/harness/testenv"
+	"raftlab/linearizability"
+)
+
+// An election of raftd takes more than half a second.
+func TestClientsKeepWorkingWhileTheLeaderIsReplaced(t *testing.T) {
+	testenv.Long(t)
+	for _, scenario := range []string{"leader-chain", "churn-under-faults"} {
+		out := t.TempDir()
+		got := callInClone("run", scenario, "--backend", "virtual", "--seed", "1", "--out", out)
+		r, err := report.Read(filepath.Join(out, "latest"))
+		if got.code != chaos.ExitPass || err != nil {
+			t.Fatalf("%s with the seed 1: %v\n%s%s", scenario, err, got.stdout, got.stderr)
+		}
+
+		var busyUntil time.Duration
+		slices.SortFunc(r.History.Operations, func(a, b linearizability.Operation) int { return cmp.Compare(a.Call, b.Call) })
+		for _, op := range r.History.Operations {
+			if op.Call-busyUntil > 300*time.Millisecond {
+				t.Errorf("%s with the seed 1: no operation was open from %v to %v", scenario, busyUntil, op.Call)
+			}
+			busyUntil = max(busyUntil, op.Call, op.Return)
+		}
+	}
+}
