@@ -80,14 +80,43 @@ func Find(id string) (Mutant, error) {
 	if err != nil {
 		return Mutant{}, err
 	}
-	var known []string
 	for _, m := range all {
 		if m.ID == id {
 			return m, nil
 		}
-		known = append(known, m.ID)
 	}
-	return Mutant{}, fmt.Errorf("%w %q does not exist; %s", ErrMutant, id, suggest.Hint(id, known, "`raftlab list mutants` prints all mutants; to add a mutant, write its file and run `make build`"))
+
+	hint := "`raftlab list mutants` prints all mutants; to add a mutant, write its file and run `make build`"
+	meant := resembling(id, all)
+	if len(meant) > 0 {
+		hint = "did you mean " + strings.Join(meant, " or ") + "?"
+	}
+	return Mutant{}, fmt.Errorf("%w %q does not exist; %s", ErrMutant, id, hint)
+}
+
+// resembling returns the mutants that a wrong id may mean: those with a similar id, or else those whose text has its words, such as
+// "stale read". A bug of a checker is meant only by an id that says so.
+func resembling(id string, all []Mutant) []string {
+	words := " " + strings.ToLower(strings.ReplaceAll(id, "-", " "))
+	var ids, described []string
+	for _, m := range all {
+		if m.Kind == Checker && !strings.Contains(id, "check") {
+			continue
+		}
+		ids = append(ids, m.ID)
+
+		text := strings.Join(strings.Fields(m.Breaks+" "+m.Description), " ")
+		if m.Kind != Trap && strings.Contains(" "+strings.ToLower(text), words) {
+			described = append(described, m.ID)
+		}
+	}
+
+	slices.SortStableFunc(described, func(a, b string) int { return len(a) - len(b) }) // the classic bugs have short names
+	meant := suggest.Words(id, ids)
+	if len(meant) == 0 {
+		meant = described[:min(len(described), 3)]
+	}
+	return meant
 }
 
 func parse(id, text string) (Mutant, error) {

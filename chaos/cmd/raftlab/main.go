@@ -25,7 +25,6 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
-	"raftlab/harness/suggest"
 )
 
 func main() {
@@ -72,7 +71,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 
 	warnOfReplacedFlags(stderr, root, args)
-	e := exitFor(root.Execute())
+	err := refuseSingleDash(root, args)
+	if err == nil {
+		err = root.Execute()
+	}
+
+	e := exitFor(err)
 	if e.err != nil {
 		fmt.Fprintf(stderr, "raftlab: %s\n", oneLine(e.err))
 	}
@@ -114,7 +118,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 			if len(args) == 0 {
 				return nil
 			}
-			return usage("command %q is not known; %s", args[0], suggest.Hint(args[0], commandNames(c), ""))
+			return unknownCommand(c, args[0])
 		},
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return notEmpty(c.Flags()) },
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -125,7 +129,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	root.AddCommand(bugsCommand(stdout))
 	root.Version = version()
 	root.SetVersionTemplate("{{.Version}}\n")
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return launch.FlagError(c.CommandPath(), err) })
+	root.SetFlagErrorFunc(flagError)
 	root.AddCommand(initCommand(stdout), huntCommand(stdout), runCommand(stdout), clientTestCommand(stdout, stderr),
 		replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout),
 		doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))

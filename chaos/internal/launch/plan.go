@@ -134,6 +134,9 @@ func (p *Plan) checkPromises() error {
 }
 
 func (p *Plan) findWorkload() (err error) {
+	if slices.Contains(WorkloadNames(), p.Workload+"s") { // Jepsen and --model say "register"
+		p.Workload += "s"
+	}
 	if p.workload, err = workload.Find(p.Workload); err != nil {
 		return usage("--workload: %w", err)
 	}

@@ -252,7 +252,7 @@ func (p *Plan) readToken() error {
 		return nil
 	}
 	if p.System != raftd.name {
-		return usage("--token-file is only for raftd; with --compose, --project or --selector, also give --system %s", raftd.name)
+		return usage("--token-file is only for raftd; with --compose, --project or --selector, also give --system raftd")
 	}
 	if p.AsJob() {
 		return usage("--token-file is not possible with --in-cluster, "+
