@@ -8,7 +8,8 @@
 //	}
 //
 // The test passes only if the verdict is PASS. FAIL (a violation), UNKNOWN (missing evidence) and ENVIRONMENT (the cluster did
-// not start) all fail the test. The failure message of the test contains the verdict and the reason.
+// not start) all fail the test. The failure message of the test contains the verdict and the reason, and after a FAIL the title,
+// the story and the likely cause. [Scenarios] runs the list of a hunt as subtests.
 //
 // A test without a Schedule draws its faults and its load from the seed, as `raftlab hunt` does; see chaos.Test.NotPromised. Such a run has
 // many short faults. It also passes if some of them have no evidence or meet no client, or if a node in virtual time does not return at the
@@ -43,6 +44,8 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/process"
@@ -103,7 +106,8 @@ func Schedule(t *testing.T, lines string) schedule.Schedule {
 	return s
 }
 
-func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
+// run fails t unless the test has the wanted verdict. Each function in `reviews` sees the result first, and may end t.
+func run(t *testing.T, test chaos.Test, want chaos.Verdict, reviews ...func(chaos.Result)) chaos.Result {
 	t.Helper()
 	_, virtual := test.Backend.(bubbled)
 	if testing.Short() && !virtual {
@@ -178,6 +182,9 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict) chaos.Result {
 		result.Verdict = chaos.Pass
 		result.ExitCode = chaos.ExitPass
 	}
+	for _, review := range reviews {
+		review(result)
+	}
 	conclude(ctx, t, test, want, result, err, release)
 	return result
 }
@@ -208,9 +215,14 @@ func conclude(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ver
 
 // explain says why the run has its verdict.
 func explain(test chaos.Test, result chaos.Result, err error, timeout bool) string {
-	text := strings.Join(append([]string{result.Reason}, result.Remarks()...), "\n")
+	text := strings.Join(append([]string{summary.ReasonBesideStory(result)}, result.Remarks()...), "\n")
 	if err != nil {
 		text = err.Error()
+	}
+
+	story := summary.StoryOfRun(result.Dir, failure.Of(result))
+	if story.Headline != "" {
+		text += "\n" + strings.Join(summary.StoryLines(story.Headline, story.Diagnosis), "\n")
 	}
 
 	open := slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool {

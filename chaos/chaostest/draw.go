@@ -28,7 +28,19 @@ func draws(test chaos.Test, want chaos.Verdict) bool {
 }
 
 // draw returns one of the runs that a hunt would have, by the seed of the test.
-func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
+func draw(ctx context.Context, test chaos.Test) (swarm.Run, error) {
+	space, err := spaceOf(ctx, test)
+	if err != nil {
+		return swarm.Run{}, err
+	}
+
+	run := space.Sample(test.Schedule.Seed)
+	run.Schedule = fitted(test, space, run.Schedule.Tolerant())
+	return run, nil
+}
+
+// spaceOf returns the runs that are possible with the system and the backend of the test.
+func spaceOf(ctx context.Context, test chaos.Test) (_ *swarm.Space, err error) {
 	if test.Backend == nil {
 		test.Backend = process.Backend{}
 	}
@@ -59,25 +71,23 @@ func draw(ctx context.Context, test chaos.Test) (run swarm.Run, err error) {
 		s.Workloads = []string{builtIn.Name}
 	}
 	if s.NotPromised, err = swarm.ParseExceptions(strings.Join(test.NotPromised, ",")); err != nil {
-		return run, fmt.Errorf("%w: NotPromised: %w", harness.ErrOption, err)
+		return nil, fmt.Errorf("%w: NotPromised: %w", harness.ErrOption, err)
 	} else if slices.Contains(s.NotPromised, swarm.Availability) {
-		return run, errors.New("NotPromised: a test cannot leave out the availability; raise its limits in the field Bounds")
+		return nil, errors.New("NotPromised: a test cannot leave out the availability; raise its limits in the field Bounds")
 	}
 
 	s.Load = schedule.Load{Clients: test.Clients, Keys: test.Keys, Rate: test.Rate, AtLeader: test.AtLeader}.Or(test.Schedule.Load)
-	space, err := swarm.New(s)
-	if err != nil {
-		return run, err
-	}
+	return swarm.New(s)
+}
 
-	run = space.Sample(test.Schedule.Seed)
-	run.Schedule = run.Schedule.Tolerant()
-	run.Schedule.Nodes = test.Schedule.Nodes
-	if virtual {
-		bounds := test.Bounds.Or(len(s.Clusters[0]), test.Pace)
-		run.Schedule.Limit = cmp.Or(test.Schedule.Limit, swarm.LimitOf(run.Schedule, max(bounds.Leader, bounds.Client)))
+// fitted returns a schedule of the space with the nodes and the limit of the test.
+func fitted(test chaos.Test, space *swarm.Space, s schedule.Schedule) schedule.Schedule {
+	s.Nodes = test.Schedule.Nodes
+	if space.Virtual {
+		bounds := test.Bounds.Or(len(space.Clusters[0]), test.Pace)
+		s.Limit = cmp.Or(test.Schedule.Limit, swarm.LimitOf(s, max(bounds.Leader, bounds.Client)))
 	}
-	return run, nil
+	return s
 }
 
 func delaysDisk(f fault.Fault) bool { return f.Kind == fault.DiskSlow || f.Kind == fault.DiskHang }

@@ -54,7 +54,8 @@ func TestTheCodeInTheGuideCompiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	var code string
-	for _, name := range []string{"testdata/guide/store_test.go", "testdata/guide/queue_test.go", "../../harness/examples/quorum/quorum_test.go"} {
+	for _, name := range []string{"testdata/guide/store_test.go", "testdata/guide/queue_test.go",
+		"../../harness/examples/quorum/quorum_test.go", "../../harness/examples/testcontainers/store_test.go"} {
 		file, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

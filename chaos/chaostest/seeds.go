@@ -81,6 +81,9 @@ func (s *search) addLate(run child) (needless string) {
 
 // add counts a run, and returns the directory that is no longer needed, if there is one. A run leaves more than 1 MB.
 func (s *search) add(run child, err error) (needless string) {
+	isUntested := func(r chaos.Result) bool { return r.Verdict == chaos.Unknown && excused(r) == "" }
+	run.failed = run.failed || run.unknown() && slices.ContainsFunc(run.results, isUntested) // a skipped scenario has not passed
+
 	switch {
 	case err != nil || run.failed && !run.unknown():
 		violated, _ := run.violated()

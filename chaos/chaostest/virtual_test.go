@@ -59,6 +59,13 @@ func TestStore(t *testing.T) {
 		test.Schedule = schedule.Schedule{}
 	case "panic":
 		test.Schedule.Seed = 0
+	case "scenarios": // the store keeps its data in memory
+		test.Schedule = schedule.Schedule{Seed: 7}
+		chaostest.Scenarios(t, func(*testing.T) chaos.Test {
+			test.System = &httpkv.System{}
+			return test
+		}, strings.Fields(os.Getenv("RAFTLAB_TEST_SCENARIOS"))...)
+		return
 	case "interrupt":
 		test.Schedule.End = 10 * time.Minute
 	case "idle": // each of the many seeds waits for its interrupt, without a processor
@@ -238,6 +245,11 @@ func TestMistakesAreExplained(t *testing.T) {
 		"full connection":      {"net/rpc", nil, `virtual time stands still.*raise virtual.Backend.Buffer.*one of these goroutines:.*\(\*Conn\).Write`},
 		"endless shutdown":     {"shutdown waits", nil, `fails the check "nothing left behind".*got FAIL: nothing left behind.*all other checks passed, including those of the data`},
 		"shutdown with a lock": {"shutdown locks", nil, `one of these goroutines:\s+goroutine [^\n]*\s+time.Sleep[^\n]*\n[^\n]*\s+\S+lockedShutdown.*got UNKNOWN.*all other checks passed.*report: `},
+
+		"a scenario has a story":    {"scenarios", []string{"-test.run=^TestStore$/full-restart"}, `got FAIL.*title .*story .*repeat: .*--- FAIL: TestStore/full-restart`},
+		"only unfit scenarios":      {"scenarios", []string{"-test.run=^TestStore$/figure-8"}, `not run: needs.*nothing was tested.*--- SKIP`},
+		"a named scenario must fit": {"scenarios", []string{"RAFTLAB_TEST_SCENARIOS=figure-8"}, `not run: needs.*--- FAIL: TestStore/figure-8`},
+		"a misspelt scenario":       {"scenarios", []string{"RAFTLAB_TEST_SCENARIOS=figure8"}, `did you mean figure-8`},
 
 		"unknown seeds are counted": {"unconnected", []string{"-seeds=3"}, `0 seeds passed and 3 had the verdict UNKNOWN, from 7 to 9.*UNKNOWN is 7:.*no node has connected`},
 		"a panic is not shrunk":     {"panic", []string{"-seeds=2"}, `no smaller schedule: the lab shrinks only a run with the verdict FAIL`},

@@ -60,9 +60,15 @@ type System struct {
 
 	KeyPath string // path of a key in the URL, with the placeholder {key}; default "/{key}"
 	// ReadyPath is the path of a readiness check. A node is ready when it answers a GET of this path with a status below
-	// 300. By default, a node is ready when it answers a read of any key.
+	// 300. By default, a node is ready when it reports its status, or without a StatusPath, when it answers a read of any key.
 	ReadyPath string
-	JSON      bool // true: the body contains the value as a JSON string; false: the body is the value itself
+	// StatusPath is the path at which a node reports its state as JSON, such as {"role":"leader","term":7}. The lab then aims faults at
+	// the leader, and can run the scenarios for Raft. It also reads "commit", "applied", "hash" and "snapshot": see harness.Status.
+	StatusPath string
+	// ParseStatus, if set, reads a status of another form. It must return at least Role and Term.
+	ParseStatus func(body []byte) (harness.Status, error)
+
+	JSON bool // true: the body contains the value as a JSON string; false: the body is the value itself
 	// Token, if set, is sent with each request, as the header `Authorization: Bearer TOKEN`.
 	Token string
 
@@ -81,6 +87,7 @@ type System struct {
 	addresses sync.Map        // address of a node -> its name
 	endpoints sync.Map        // name of a node -> func(context.Context) (string, error)
 	etags     sync.Map        // keyValue -> ETag
+	applied   atomic.Bool     // whether a status has contained an applied index or a hash
 	tagged    atomic.Bool     // whether a reply has contained an ETag
 	untagged  atomic.Int32    // number of values that clients have read without an ETag
 	refused   sync.Map        // key -> weak ETag that the store has refused
@@ -214,6 +221,10 @@ func (s *System) Validate() error {
 		return fmt.Errorf("%s: KeyPath %q has no {key}, so all keys would have the same URL; use a path such as %q",
 			s.Name(), s.KeyPath, strings.TrimSuffix(s.KeyPath, "/")+"/{key}")
 	}
+	hasStatus := s.StatusPath != "" || s.ParseStatus != nil
+	if hasStatus && !strings.HasPrefix(s.StatusPath, "/") {
+		return fmt.Errorf("%s: StatusPath %q must be a path such as \"/status\"", s.Name(), s.StatusPath)
+	}
 	if err := s.checkETags(); err != nil {
 		return err
 	}
@@ -225,10 +236,14 @@ func (s *System) Validate() error {
 	return nil
 }
 
-// Ready requests ReadyPath, or reads a key that no client writes.
+// Ready requests ReadyPath or the status, or reads a key that no client writes.
 func (s *System) Ready(ctx context.Context, endpoint string) error {
 	if s.ReadyPath != "" {
 		_, err := s.Call(ctx, http.MethodGet, endpoint, s.ReadyPath)
+		return hinted(err)
+	}
+	if s.StatusPath != "" {
+		_, err := inspector{store: s}.Inspect(ctx, endpoint)
 		return hinted(err)
 	}
 

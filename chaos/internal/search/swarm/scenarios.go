@@ -14,12 +14,12 @@ import (
 // Scenarios returns those that fit the subject, in their order. It groups the others by the reason.
 func (s *Space) Scenarios() (fitting []scenarios.Scenario, unfit []Gap) {
 	for _, scenario := range scenarios.All() {
-		if len(s.clustersFor(scenario)) > 0 {
+		why := s.Unfit(scenario)
+		if why == "" {
 			fitting = append(fitting, scenario)
 			continue
 		}
 
-		why := s.unfit(scenario, s.Clusters[0])
 		if i := slices.IndexFunc(unfit, func(gap Gap) bool { return gap.Why == why }); i >= 0 {
 			unfit[i].What += ", " + scenario.Name
 		} else {
@@ -34,6 +34,14 @@ func (s *Space) Scenarios() (fitting []scenarios.Scenario, unfit []Gap) {
 		fitting = append(where(fitting, isQuick), slices.DeleteFunc(fitting, isQuick)...)
 	}
 	return fitting, unfit
+}
+
+// Unfit returns why no cluster of the subject can have the scenario, or an empty string.
+func (s *Space) Unfit(scenario scenarios.Scenario) string {
+	if len(s.clustersFor(scenario)) > 0 {
+		return ""
+	}
+	return s.unfit(scenario, s.Clusters[0])
 }
 
 func (s *Space) clustersFor(scenario scenarios.Scenario) [][]string {
