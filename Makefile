@@ -19,7 +19,7 @@ KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:d
 export CGO_ENABLED = 0
 export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false
 
-.PHONY: help recent-go build writable-prefix carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos upgrade up down clean etcd bench soak
+.PHONY: help recent-go build writable-prefix carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos no-table upgrade up down clean etcd bench soak
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-15s %s\n", $$1, $$2}' Makefile
@@ -180,13 +180,12 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 
 # The power cuts are the simulator's, because those of real nodes need FUSE and a privilege. MUTANT has a default only for the images.
 PLANTED = $(if $(filter-out file,$(origin MUTANT)),$(addprefix --mutant ,$(MUTANT)))
-SEEDED  = $(addprefix --seed ,$(SEED))
-chaos: build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run clusters under faults and check them: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
-	@bin/raftlab run $(S) $(SEEDED) $(PLANTED) --backend $(BACKEND) --parallel 0
-	@printf '\nrun     power cuts and other faults, in the simulator\n'
-	@bin/raftlab sim --seeds 200 $(SEEDED) $(PLANTED) --brief --last 15 --html runs/simulator.html
-	@echo "limit   the default scenarios leave out disk faults, clocks, and exact orders of messages such as Figure 8"
-	@echo "next    hunt for them (Linux on amd64): bin/raftlab hunt --backend virtual"
+chaos: no-table build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run clusters under faults and check them: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
+	@bin/raftlab run $(S) --sim-seeds 200 $(addprefix --seed ,$(SEED)) $(PLANTED) --backend $(BACKEND) --parallel 0
+
+# If the build fails, the page of an earlier PASS must not stay.
+no-table:
+	@rm -f runs/table.html runs/table.md
 
 upgrade: build ## upgrade a cluster from the previous release to this source and back, under load
 	@.ci/upgrade

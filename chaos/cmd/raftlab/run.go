@@ -23,12 +23,17 @@ import (
 	"raftlab/chaos/internal/overload"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/retest"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
 	"raftlab/harness"
 )
 
 func runCommand(stdout io.Writer) *cobra.Command {
 	flags := launch.NewFlags()
+	simulator := launch.Section{Title: "Simulator", Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+	simSeeds := simulator.Flags.Int("sim-seeds", 0,
+		"after the scenarios of raftd, run this many seeds of raftlab sim as one more row of the table, from the seed of the run")
+
 	c := &cobra.Command{
 		Use:   "run [FOLDER] [SCENARIO...]",
 		Short: "Execute one run with the faults that you choose",
@@ -48,12 +53,13 @@ Several scenarios or systems run with the same seed, and the exit code is that o
 				}
 				args = args[1:]
 			}
-			return runScenarios(stdout, flags, args)
+			return runScenarios(stdout, flags, args, *simSeeds)
 		},
 	}
 
 	c.Flags().AddFlagSet(flags.Set)
-	c.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c, flags.Sections...) })
+	c.Flags().AddFlagSet(simulator.Flags)
+	c.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c, append(flags.Sections, simulator)...) })
 	completeFlags(c, map[string]cobra.CompletionFunc{
 		"backend": words(launch.BackendNames()...), "system": words(launch.SystemNames()...),
 		"workload": words(launch.WorkloadNames()...), "mutant": mutantWords,
@@ -62,7 +68,7 @@ Several scenarios or systems run with the same seed, and the exit code is that o
 }
 
 // runScenarios executes `raftlab run`. It first makes the plans of all runs, and starts no run if it finds an error.
-func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
+func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeeds int) error {
 	hasFile := f.ScheduleFile != ""
 	hasFaults := f.Faults != ""
 	besideScenarios := (hasFile || hasFaults) && len(scenarios) > 0
@@ -73,7 +79,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 		return usage("--count and --parallel cannot be combined; " +
 			"to repeat a scenario with several runs at the same time, use raftlab campaign run")
 	}
-	several := len(scenarios) > 1 || isFolder(f.ScheduleFile) || strings.Contains(f.System, ",")
+	several := len(scenarios) > 1 || isFolder(f.ScheduleFile) || strings.Contains(f.System, ",") || simSeeds > 0
 	if several && (f.Count > 1 || f.UntilFail) {
 		return usage("--count and --until-fail need a single scenario and a single system; " +
 			"to repeat several scenarios, use raftlab campaign run")
@@ -89,6 +95,9 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	}
 
 	plans, err := planMatrix(*f, scenarios)
+	if err == nil && simSeeds != 0 {
+		err = cmp.Or(within("sim-seeds", simSeeds, 0, seedsMax), checkSimulated(plans))
+	}
 	if err != nil {
 		return err
 	}
@@ -113,8 +122,8 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string) error {
 	ctx, stop := interruptible()
 	defer stop()
 	switch {
-	case len(plans) > 1:
-		return runMatrix(ctx, stdout, plans, cmp.Or(f.Parallel, min(overload.Bears(), usualParallel(plans[0]))))
+	case len(plans) > 1 || simSeeds > 0:
+		return runMatrix(ctx, stdout, plans, cmp.Or(f.Parallel, min(overload.Bears(), usualParallel(plans[0]))), simSeeds)
 	case f.Count > 1:
 		return repeat(ctx, stdout, stdout, plans[0], f.Count, f.UntilFail)
 	}
@@ -186,6 +195,9 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	}
 
 	fmt.Fprintln(stdout, p.Title())
+	if p.Listed && aboutScenario(p) != "" {
+		fmt.Fprint(stdout, "about   ", paragraph(aboutScenario(p))[len(indent):])
+	}
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "        unsupported: %s\n", what)
 	}
@@ -208,7 +220,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	for _, line := range result.Lines() {
 		fmt.Fprintln(stdout, line)
 	}
-	c.result(result.Verdict, result.Reason)
+	c.result(result.Verdict, summary.ReasonBesideStory(result))
 	printRemarks(stdout, result.Remarks())
 	for _, text := range clientProblems(p.Client, test.System, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])

@@ -8,15 +8,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/failure"
 )
 
@@ -87,22 +88,48 @@ func planFolder(f launch.Flags) (plans []*launch.Plan, _ error) {
 	return plans, nil
 }
 
+// outcome is a row of the table.
 type outcome struct {
 	scenario, system string
+	about            string // what the scenario does
 	chaos.Result
+	simulated *simResult // nil unless this is the row of the simulator
 }
 
-// runMatrix executes the runs, up to --parallel at the same time, and prints a table. A run that cannot start has the verdict
-// ENVIRONMENT. After an interrupt or a wrong option, no further run starts.
-func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, parallel int) error {
+// notRun returns the row of a run before its start. It keeps an interrupted table from saying PASS.
+func notRun(scenario string, p *launch.Plan) outcome {
+	o := outcome{scenario: scenario, system: p.Subject()}
+	o.Verdict = chaos.Unknown
+	o.Reason = "not run"
+	o.Seed = p.Schedule.Seed
+	o.Options = map[string]any{"mutant": p.Mutant}
+	return o
+}
+
+// aboutScenario says what a run does. It is empty for a schedule of the user.
+func aboutScenario(p *launch.Plan) string {
+	if p.ScheduleFile != "" || p.Faults != "" || p.Application() {
+		return ""
+	}
+	scenario, _ := scenarios.Named(p.Scenario)
+	return scenario.Does
+}
+
+// runMatrix executes the runs, up to --parallel at the same time, then the simulator, and prints a table. A run that cannot start
+// has the verdict ENVIRONMENT. After an interrupt or a wrong option, no further run starts.
+func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, parallel, simSeeds int) error {
+	removePages(runs[0].Out)
 	all := make([]outcome, len(runs))
 	ordered := newOrderedOutput(stdout, len(runs))
+	var hasResult atomic.Bool
 	var running errgroup.Group
 	running.SetLimit(parallel)
 	further, end := context.WithCancel(ctx)
 	defer end()
 
 	for i, p := range runs {
+		all[i] = notRun(p.Scenario, p)
+		all[i].about = aboutScenario(p)
 		running.Go(func() error {
 			defer ordered.end(i)
 			if further.Err() != nil {
@@ -126,16 +153,19 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 				newConsole(out).result(result.Verdict, result.Reason)
 			}
 			result.Seed = cmp.Or(result.Seed, p.Schedule.Seed)
-			all[i] = outcome{p.Scenario, p.Subject(), result}
+			all[i].Result = result
+			hasResult.Store(true)
 			fmt.Fprintln(out)
 			return nil
 		})
 	}
 
 	wrong := running.Wait()
-	all = slices.DeleteFunc(all, func(o outcome) bool { return o.scenario == "" }) // remove the runs without a result
-	if len(all) == 0 && wrong != nil {
+	if wrong != nil && !hasResult.Load() {
 		return wrong
+	}
+	if simSeeds > 0 { // only now, because it would take the CPU from real nodes
+		all = append(all, simulate(further, stdout, runs[0], simSeeds))
 	}
 
 	worst := chaos.Nothing

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
 	"raftlab/internal/outdir"
 )
@@ -33,13 +34,15 @@ type matrixPage struct {
 	Lead    string
 	Rows    [][]string // the first is the head
 	Runs    []linkedRun
+	Figures []string // the heads of linkedRun.Figures
 }
 
 type linkedRun struct {
-	Name, Title string
-	Verdict     chaos.Verdict
-	Seed        uint64
-	Report      string // a relative URL; empty if the run has no report
+	Name, About, Title string
+	Figures            []string
+	Verdict            chaos.Verdict
+	Seed               uint64
+	Report             string // a relative URL; empty if the run has no report
 }
 
 // tested names the system. A page outlasts the command that has planted a bug, so it must not blame the system itself.
@@ -51,14 +54,24 @@ func (o outcome) tested() string {
 }
 
 func (o outcome) linked() linkedRun {
-	run := linkedRun{Name: o.scenario + " on " + o.tested(), Verdict: o.Verdict, Seed: o.Seed}
-	run.Title = cmp.Or(storyOf(o.Dir, failure.Of(o.Result)).Headline, o.Reason)
+	run := linkedRun{Name: o.scenario + " on " + o.tested(), About: o.about, Verdict: o.Verdict, Seed: o.Seed}
+	run.Title = cmp.Or(summary.StoryOfRun(o.Dir, failure.Of(o.Result)).Headline, o.Reason)
 
 	_, missing := os.Stat(filepath.Join(o.Dir, report.FileName))
 	if o.Dir != "" && missing == nil {
 		run.Report = "./" + url.PathEscape(filepath.Base(o.Dir)) + "/" + report.FileName
 	}
+	if o.simulated != nil && o.Verdict == chaos.Fail {
+		run.Report = "./" + simulatorHTML
+	}
 	return run
+}
+
+// removePages removes the pages of earlier runs, so that their verdict cannot stand for runs that end without one.
+func removePages(out string) {
+	for _, name := range []string{matrixHTML, matrixMarkdown, simulatorHTML} {
+		_ = os.Remove(filepath.Join(out, name)) // if it stays, writing the new page reports the cause
+	}
 }
 
 func (p matrixPage) write(out string) error {

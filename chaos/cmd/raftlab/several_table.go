@@ -24,11 +24,17 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 	isApplication := func(o outcome) bool { return o.Application != nil }
 	if len(systemsOf(all)) == 1 && !slices.ContainsFunc(all, isApplication) {
 		page.Rows = clusterRows(all)
+		for _, head := range figuresOf(page.Rows[0]) {
+			page.Figures = append(page.Figures, strings.ToLower(head))
+		}
 	}
 	fmt.Fprint(stdout, humanize.Table(page.Rows))
 
-	for _, o := range all {
+	for i, o := range all {
 		run := o.linked()
+		if page.Figures != nil {
+			run.Figures = figuresOf(page.Rows[i+1])
+		}
 		page.Runs = append(page.Runs, run)
 		page.Verdict = chaos.Worst(cmp.Or(page.Verdict, chaos.Nothing), o.Verdict)
 		if o.Verdict != chaos.Pass {
@@ -41,6 +47,9 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 	fmt.Fprintf(stdout, "table   %s\nreports %s\n", filepath.Join(out, matrixMarkdown), filepath.Join(out, matrixHTML))
 	return page.write(out)
 }
+
+// figuresOf returns a row of clusterRows without its scenario and its result.
+func figuresOf(row []string) []string { return row[1 : len(row)-1] }
 
 func systemsOf(all []outcome) (systems []string) {
 	for _, o := range all {
@@ -78,6 +87,9 @@ func clusterRows(all []outcome) [][]string {
 	rows := [][]string{{"SCENARIO", "FAULTS", "OPERATIONS", "OUTAGE", "RESULT"}}
 	for _, o := range all {
 		var kinds []string
+		if o.simulated != nil && o.simulated.Faults > 0 {
+			kinds = []string{humanize.Count(o.simulated.Faults, "simulated fault")}
+		}
 		for _, f := range fault.Injections(o.Faults...) {
 			if f.Evidence.Outcome == fault.Verified {
 				kinds = fault.Union(kinds, []string{string(f.Fault.Kind)})
@@ -94,10 +106,8 @@ func clusterRows(all []outcome) [][]string {
 	return rows
 }
 
-// concludeMatrix prints the verdict of all runs, the remarks of any, and the next command.
+// concludeMatrix prints the remarks of any run, the next command, and last the verdict of all runs.
 func concludeMatrix(stdout io.Writer, worst chaos.Verdict, all []outcome) {
-	newConsole(stdout).result(worst, shownBy(all))
-
 	var remarks []string
 	for _, o := range all {
 		remarks = fault.Union(remarks, o.Remarks())
@@ -108,6 +118,7 @@ func concludeMatrix(stdout io.Writer, worst chaos.Verdict, all []outcome) {
 	if worst == chaos.Pass && all[0].system == "raftd" && all[0].Mutant() == "" && noSource == nil {
 		fmt.Fprintf(stdout, "next    see a failure: %s\n", labCommand([]string{"run", "default", "--mutant", "local-read"}))
 	}
+	newConsole(stdout).result(worst, shownBy(all))
 }
 
 // shownBy claims linearizability only if each run has passed this check.
@@ -118,6 +129,11 @@ func shownBy(all []outcome) string {
 	}
 
 	passed := sets.Filter(all, func(o outcome) bool { return o.Verdict == chaos.Pass })
+	last := all[len(all)-1]
+	if last.simulated != nil && len(all) > 1 && len(passed) == len(all) {
+		return shownBy(all[:len(all)-1]) + "; the simulator passed"
+	}
+
 	linearizable := sets.Filter(passed, func(o outcome) bool {
 		return slices.ContainsFunc(o.Checks, func(c chaos.Check) bool { return c.Name == "linearizable" && c.Verdict == chaos.Pass })
 	})

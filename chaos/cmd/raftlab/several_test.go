@@ -103,7 +103,7 @@ func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 		parsed(t, "kill-leader", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out),
 	}
 	var said strings.Builder
-	err := runMatrix(t.Context(), &said, runs, 1)
+	err := runMatrix(t.Context(), &said, runs, 1, 0)
 	if exitFor(err).code != chaos.ExitEnvironment || !unstartedRows.MatchString(said.String()) || !strings.Contains(said.String(), "default on raftd: ENVIRONMENT  ") {
 		t.Errorf("runMatrix returned %v; want a table with ENVIRONMENT for both scenarios:\n%s", err, said.String())
 	}
@@ -136,7 +136,9 @@ func TestTheTableHasARowPerScenarioAndAColumnPerSystem(t *testing.T) {
 	}
 	var b strings.Builder
 	err := printMatrix(&b, t.TempDir(), []outcome{
-		{"a", "raftkv", ended(chaos.Pass, "all well", 1)}, {"a", "etcd", ended(chaos.Fail, "a stale read", 2)}, {"b", "raftkv", ended(chaos.Unknown, "no evidence", 3)},
+		{scenario: "a", system: "raftkv", Result: ended(chaos.Pass, "all well", 1)},
+		{scenario: "a", system: "etcd", Result: ended(chaos.Fail, "a stale read", 2)},
+		{scenario: "b", system: "raftkv", Result: ended(chaos.Unknown, "no evidence", 3)},
 	})
 	want := "SCENARIO  raftkv   etcd\n" +
 		"a         PASS     FAIL: linearizable\n" +

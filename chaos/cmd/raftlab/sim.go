@@ -35,6 +35,9 @@ type simOptions struct {
 	html   string
 	mutant string
 	brief  bool
+
+	resultFile string
+	result     simResult
 }
 
 func simCommand(stdout io.Writer) *cobra.Command {
@@ -86,7 +89,11 @@ repeats this run.`,
 			if o.trace || o.shrink {
 				return usage("--trace and --shrink need a single run: use --seed or --plan without --seeds and --for")
 			}
-			return o.many(stdout, c.ErrOrStderr())
+			err := o.many(c.Context(), stdout, c.ErrOrStderr())
+			if o.resultFile != "" && o.result.Verdict != "" {
+				return cmp.Or(o.result.write(o.resultFile), err)
+			}
+			return err
 		},
 	}
 
@@ -103,11 +110,13 @@ repeats this run.`,
 	f.StringVar(&o.html, "html", "trace.html", "write the timeline of a failed or single run to this file; none writes no file")
 	f.StringVar(&o.mutant, "mutant", "", "compile the simulator with this planted bug; needs Go and the source")
 	f.BoolVar(&o.brief, "brief", false, "print one line if all seeds pass, and no statistics")
+	f.StringVar(&o.resultFile, "result", "", "write the result of several seeds to this file, for raftlab run --sim-seeds")
+	f.Lookup("result").Hidden = true
 	return c
 }
 
 // readPlan returns the plan that --plan or --seed selects, and the flags that repeat the run.
-func (o simOptions) readPlan() (sim.Plan, string, error) {
+func (o *simOptions) readPlan() (sim.Plan, string, error) {
 	if o.plan != "" {
 		text, err := plaintext.ReadFile(o.plan)
 		if err != nil {
@@ -126,9 +135,9 @@ func (o simOptions) readPlan() (sim.Plan, string, error) {
 	return sim.Draw(seed), fmt.Sprintf("--seed %s", o.seed), nil
 }
 
-// The method one runs a plan, and prints the result. If the run fails, it also prints the last events. If `first` is not nil, it
+// The method one runs a plan, and prints the result. If the run fails, it also prints its story and its last events. If `first` is not nil, it
 // is the result of an earlier run of this plan. The new result must be equal, because the simulator is deterministic.
-func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Writer) error {
+func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Writer) error {
 	plan := stdout
 	if o.shrink {
 		stdout = standardError // with --shrink, the standard output of raftlab contains only the smallest plan
@@ -144,8 +153,10 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 		return usage("%w", err)
 	}
 	if r.Failure != nil {
-		fmt.Fprint(stdout, "title   ", paragraph(r.Failure.Message)[len(indent):])
-		label := "story   "
+		o.result.Title = r.Failure.Message
+		o.result.Story = options.Picture.Story(r)
+		o.result.printStory(stdout)
+		label := "trace   "
 		for _, line := range r.Story {
 			fmt.Fprintln(stdout, label+line)
 			label = indent
@@ -164,8 +175,10 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 	}
 
 	repeat := cmp.Or(os.Getenv(simCommandVariable), labCommand([]string{"sim"})) + " " + how
+	o.result.Repeat = repeat
 	switch {
 	case first != nil && (r.TraceHash != first.TraceHash || r.Failure == nil):
+		o.result.Title = "the run is not deterministic"
 		again := "no failure"
 		if r.Failure != nil {
 			again = r.Failure.Error()
@@ -195,7 +208,7 @@ func (o simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wri
 	return exit{chaos.ExitFail, undrawn}
 }
 
-func (o simOptions) many(stdout, progress io.Writer) error {
+func (o *simOptions) many(ctx context.Context, stdout, progress io.Writer) error {
 	first, err := sim.Seed(o.seed)
 	if err != nil {
 		return usage("--seed: %w", err)
@@ -207,7 +220,7 @@ func (o simOptions) many(stdout, progress io.Writer) error {
 		progress = io.Discard
 	}
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
 	debug.SetGCPercent(campaign.GCPercent)
 	t := simTotals{began: time.Now(), marks: map[string]bool{}}
@@ -223,7 +236,14 @@ func (o simOptions) many(stdout, progress io.Writer) error {
 			return usage("%w", err)
 		}
 		t.add(r)
+		o.result.Operations += r.Calls
+		o.result.Faults = t.faultCount()
+		o.result.PowerCuts = t.faults[sim.Crash] + t.faults[sim.CrashAll] // the other types wait for a moment that may not come
+
 		if r.Failure != nil {
+			o.result.Verdict = chaos.Fail
+			o.result.Check = r.Failure.Check
+			o.result.Reason = fmt.Sprintf("with the seed %d, %s", seed, r.Failure.Message)
 			t.line(statistics)
 			return o.one(r.Plan, fmt.Sprintf("--seed %d", seed), &r, stdout)
 		}
@@ -258,21 +278,24 @@ func (t *simTotals) add(r sim.Result) {
 	maps.Copy(t.marks, r.Marks)
 }
 
+func (t *simTotals) faultCount() (count int) {
+	for _, n := range t.faults {
+		count += n
+	}
+	return count
+}
+
 func (t *simTotals) line(to io.Writer) {
 	s := time.Since(t.began).Seconds()
-	faults := 0
-	for _, n := range t.faults {
-		faults += n
-	}
 	fmt.Fprintf(to, "%s in %.0f s: %.1f seeds/s, %.0f s of virtual time a second, %.0f messages/s, %d of %d marks, %s (%s)\n",
 		humanize.Count(t.seeds, "seed"), s, float64(t.seeds)/s, t.virtual.Seconds()/s, float64(t.messages)/s,
 		len(t.marks), len(sim.AllMarks),
-		humanize.Count(faults, "fault"), t.faults.Most(4))
+		humanize.Count(t.faultCount(), "fault"), t.faults.Most(4))
 }
 
 // judgeMarks prints the rare events (marks) that did not occur with any seed, and the verdict. If an event did not occur and the user
 // has set --marks, the verdict is UNKNOWN.
-func (t *simTotals) judgeMarks(o simOptions, stdout io.Writer) error {
+func (t *simTotals) judgeMarks(o *simOptions, stdout io.Writer) error {
 	var never []string
 	for _, m := range sim.AllMarks {
 		if !t.marks[m] {
@@ -287,10 +310,11 @@ func (t *simTotals) judgeMarks(o simOptions, stdout io.Writer) error {
 		}
 	}
 
+	o.result.Verdict = chaos.Pass
+	o.result.Reason = fmt.Sprintf("no violation found in %s, with at least %s",
+		humanize.Count(t.seeds, "simulated cluster"), humanize.Count(o.result.PowerCuts, "power cut"))
 	if o.brief {
-		powerCuts := t.faults[sim.Crash] + t.faults[sim.CrashAll] // the other types wait for a moment that may not come
-		newConsole(stdout).result(chaos.Pass, fmt.Sprintf("no violation found in %s, with at least %s",
-			humanize.Count(t.seeds, "simulated cluster"), humanize.Count(powerCuts, "power cut")))
+		newConsole(stdout).result(chaos.Pass, o.result.Reason)
 		return nil
 	}
 	fmt.Fprintln(stdout, "PASS")

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/harness/testenv"
 	"raftlab/node/sim"
 )
 
@@ -77,28 +76,18 @@ func TestSimulatorErrorsHaveTheirOwnMessageAndExitCode(t *testing.T) {
 func TestASimulatorRunThatIsNotDeterministicIsAFailure(t *testing.T) {
 	var said strings.Builder
 	before := sim.Result{Failure: &sim.Failure{Check: "planted", Message: "once"}}
-	err := simOptions{html: "none"}.one(sim.Draw(3), "--seed 3", &before, &said)
+	err := (&simOptions{html: "none"}).one(sim.Draw(3), "--seed 3", &before, &said)
 	if exitFor(err).code != chaos.ExitFail || !strings.Contains(said.String(), "FAIL the run is not deterministic") {
 		t.Errorf("got the error %v, want exit code 1; output:\n%s", err, said.String())
 	}
 }
 
 func TestMakeChaosPlantsItsMutantInTheClustersAndInTheSimulator(t *testing.T) {
-	for variable, want := range map[string]int{"MUTANT=no-log-check": 2, "SEED=1": 0} {
+	for variable, want := range map[string]int{"MUTANT=no-log-check": 1, "SEED=1": 0} {
 		dry := exec.Command("make", "-n", "-C", "../../..", "chaos", "BACKEND=process", variable)
 		out, err := dry.CombinedOutput()
-		if err != nil || strings.Count(string(out), "--mutant") != want {
-			t.Errorf("with %s, want --mutant %d times: %v\n%s", variable, want, err, out)
+		if err != nil || strings.Count(string(out), "--mutant") != want || !strings.Contains(string(out), "--sim-seeds") {
+			t.Errorf("with %s, want the simulator, and --mutant %d times: %v\n%s", variable, want, err, out)
 		}
-	}
-}
-
-func TestThePowerCutsOfMakeChaosFindAReplyBeforeItsFsync(t *testing.T) {
-	testenv.Slow(t)
-
-	got := callInClone("sim", "--seeds", "200", "--brief", "--html", "none", "--mutant", "reply-before-fsync")
-	isTold := strings.HasPrefix(got.stdout, "title ") && strings.Contains(got.stdout, "sim --mutant reply-before-fsync --seed ")
-	if got.code != chaos.ExitFail || !isTold {
-		t.Errorf("exit code %d; want a failure with its title and its command:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }

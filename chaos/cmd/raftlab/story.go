@@ -6,7 +6,6 @@ import (
 
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/report"
 )
 
 // printStory prints the title, the story and the causes of the first symptom of a cluster's run, as its report has them.
@@ -14,7 +13,7 @@ func printStory(stdout io.Writer, dir string, symptoms failure.Failure) {
 	if stdout == io.Discard {
 		return
 	}
-	story := storyOf(dir, symptoms)
+	story := summary.StoryOfRun(dir, symptoms)
 	if story.Headline == "" {
 		return
 	}
@@ -22,18 +21,6 @@ func printStory(stdout io.Writer, dir string, symptoms failure.Failure) {
 	for _, line := range summary.StoryLines(story.Headline, story.Diagnosis) {
 		fmt.Fprintln(stdout, line)
 	}
-}
-
-// storyOf is empty if only the verdict has the reason, as for an application.
-func storyOf(dir string, symptoms failure.Failure) report.Story {
-	if len(symptoms) == 0 {
-		return report.Story{}
-	}
-	run, err := report.Read(dir)
-	if err != nil || run.Application != nil {
-		return report.Story{}
-	}
-	return run.StoryOf(symptoms[0].Check.Name, symptoms[0].Kind)
 }
 
 func printOtherSymptom(stdout io.Writer, name, former string) {

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
+	"raftlab/harness/scratch"
+	"raftlab/internal/outdir"
+)
+
+// This file makes the simulator the last of several runs.
+
+const (
+	simulatorRow  = "simulator"
+	simulatorHTML = "simulator.html" // the timeline of a failure, beside matrixHTML
+)
+
+// simResult is what `raftlab sim --result` writes. It is a file, because a simulator with a planted bug is another process.
+type simResult struct {
+	Verdict chaos.Verdict
+	Reason  string
+	// The totals of all seeds.
+	Operations, Faults, PowerCuts int
+	// Only a failure has these.
+	Check, Title, Repeat string
+	Story                []string
+}
+
+func (r *simResult) write(path string) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, text, 0o600)
+}
+
+func (r *simResult) printStory(stdout io.Writer) {
+	fmt.Fprint(stdout, "title   ", paragraph(r.Title)[len(indent):])
+	fmt.Fprintln(stdout, "story   "+strings.Join(r.Story, "\n"+indent))
+}
+
+// checkSimulated returns an error if the simulator would test other code than one of the plans.
+func checkSimulated(plans []*launch.Plan) error {
+	for _, p := range plans {
+		if p.Subject() != "raftd" || p.Adopted() || cmp.Or(p.Image, p.Binary, p.Go) != "" {
+			return usage("--sim-seeds simulates the raftd that is compiled into raftlab, so it cannot test another system or build")
+		}
+	}
+	return nil
+}
+
+// simulate returns the row of the simulator. It has the seed and the planted bug of the plan.
+func simulate(ctx context.Context, stdout io.Writer, p *launch.Plan, seeds int) outcome {
+	o := notRun(simulatorRow, p)
+	o.about = "raftd's Raft and storage on simulated disks, clocks and networks, without its HTTP server and its transport"
+	o.simulated = &simResult{}
+	if ctx.Err() != nil {
+		return o
+	}
+
+	fmt.Fprintf(stdout, "run     %s  seed=%d  %s, each with the next seed\n", simulatorRow, o.Seed, humanize.Count(seeds, "cluster"))
+	fmt.Fprint(stdout, "about   ", paragraph(o.about)[len(indent):])
+
+	r, err := runSimulator(ctx, p, seeds)
+	switch {
+	case err == nil:
+		o.simulated = &r
+		o.Verdict = r.Verdict
+		o.Reason = r.Reason
+		o.Counts.Operations = r.Operations
+	case ctx.Err() != nil:
+		o.Reason = "interrupted"
+	default:
+		o.Verdict = chaos.Environment
+		o.Reason = oneLine(err)
+	}
+
+	if o.Verdict == chaos.Fail {
+		o.Checks = []chaos.Check{{Name: r.Check, Verdict: chaos.Fail}}
+		r.printStory(stdout)
+	}
+	newConsole(stdout).result(o.Verdict, o.Reason)
+	if o.Verdict == chaos.Fail {
+		fmt.Fprintf(stdout, "report  %s\nrepeat  %s\n", filepath.Join(p.Out, simulatorHTML), r.Repeat)
+	}
+	fmt.Fprintln(stdout)
+	return o
+}
+
+// runSimulator executes `raftlab sim`, and returns an error if this has reached no verdict.
+func runSimulator(ctx context.Context, p *launch.Plan, seeds int) (r simResult, err error) {
+	err = outdir.Make(p.Out)
+	if err != nil {
+		return r, err
+	}
+	temp, err := scratch.Make()
+	if err != nil {
+		return r, err
+	}
+	defer temp.Close()
+
+	path := filepath.Join(temp.Path(), "result.json")
+	c := simCommand(io.Discard)
+	c.SilenceErrors = true
+	c.SilenceUsage = true
+	c.SetArgs([]string{"--brief", "--seed", fmt.Sprint(p.Schedule.Seed), "--seeds", fmt.Sprint(seeds), "--mutant", p.Mutant,
+		"--html", filepath.Join(p.Out, simulatorHTML), "--result", path})
+	ended := exitFor(c.ExecuteContext(ctx))
+
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return r, cmp.Or(ended.err, fmt.Errorf("the simulator ended with code %d and without a result", ended.code))
+	}
+	err = json.Unmarshal(text, &r)
+	return r, err
+}

@@ -1,0 +1,18 @@
+package main
+
+import (
+	"regexp"
+	"testing"
+
+	"raftlab/harness/testenv"
+)
+
+func TestTheStoryAndTheVerdictAreAboutTheSameKey(t *testing.T) {
+	testenv.Long(t)
+	_, said := withSeedOne(t, "run", "default", "--mutant", "local-read")
+
+	keys := regexp.MustCompile(`answers get (\S+) with .*FAIL linearizable: (\S+): `).FindStringSubmatch(said)
+	if keys == nil || keys[1] != keys[2] {
+		t.Errorf("with the seed 1: %s", said)
+	}
+}
