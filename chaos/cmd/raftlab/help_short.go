@@ -25,7 +25,7 @@ type shortFlag struct{ name, usage string }
 var shortHelps = map[string]shortHelp{
 	"raftlab": {
 		about:    rootAbout,
-		commands: []string{"hunt", "init", "run", "list", "doctor", "report", "check", "replay", "shrink", "clean", "fault"},
+		commands: []string{"hunt", "init", "run", "list", "doctor", "report", "check", "replay", "clean", "fault"},
 	},
 
 	"raftlab hunt": {
