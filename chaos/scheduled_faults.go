@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"
 )
@@ -410,6 +411,10 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 	t.Seen.Hushed = hushed(t.Record, p.active.since(t.From-burstGap, t.Number))
 	t.Verify()
 	evidence := cmp.Or(t.Evidence.Short, t.Evidence.Says)
+	proven := sets.Filter(t.Parts, func(part fault.Record) bool { return part.Evidence.Outcome == fault.Verified })
+	if len(proven) > 1 { // the verdict counts each of them
+		evidence += fmt.Sprintf("; %d faults in all", len(proven))
+	}
 	if t.untriggered != "" {
 		evidence += "; " + t.untriggered
 		t.Evidence.Says += "; " + t.untriggered

@@ -98,7 +98,7 @@ func clusterRows(all []outcome) [][]string {
 
 		withoutWrite := "-"
 		if o.WithoutWrite > 0 {
-			withoutWrite = fmt.Sprintf("%.1f s", o.WithoutWrite.Seconds())
+			withoutWrite = humanize.Duration(o.WithoutWrite).String()
 		}
 		operations := humanize.Thousands(o.Counts.Operations)
 		rows = append(rows, []string{o.scenario, cmp.Or(strings.Join(kinds, ", "), "-"), operations, withoutWrite, o.cell()})
@@ -118,7 +118,9 @@ func concludeMatrix(stdout io.Writer, worst chaos.Verdict, all []outcome) {
 	if worst == chaos.Pass && all[0].system == "raftd" && all[0].Mutant() == "" && noSource == nil {
 		fmt.Fprintf(stdout, "next    see a failure: %s\n", labCommand([]string{"run", "default", "--mutant", "local-read"}))
 	}
-	newConsole(stdout).result(worst, shownBy(all))
+
+	io.WriteString(humanize.Raw(stdout), newConsole(stdout).verdict(worst))
+	fmt.Fprintln(stdout, "", shownBy(all)) // not wrapped, so that the last line begins with the verdict
 }
 
 // shownBy claims linearizability only if each run has passed this check.
