@@ -29,8 +29,8 @@ func TestOnlyADeclarationLetsANodeExitBesideASlowDisk(t *testing.T) {
 	}
 
 	for pattern, want := range map[string]int{"too slow": chaos.ExitPass, "isolated": chaos.ExitFail} {
-		code, said := runPlan(t, "disk-slow:b+delay=200ms+at=0s+for=1s,serve:all", "--system", store, "--exits", pattern)
-		if code != want || strings.Contains(said, "\nwarning") {
+		code, said := runPlan(t, "disk-slow:b+delay=200ms+at=0s+for=1s,write:leader+at=100ms,serve:all", "--system", store, "--exits", pattern)
+		if code != want || strings.Contains(said, " warning ") {
 			t.Errorf("seed 1, %q: got the exit code %d, want %d without a warning: %s", pattern, code, want, said)
 		}
 	}

@@ -27,10 +27,8 @@ func (r *Record) Judge() (all []Judged) {
 
 		j := node.explain(e)
 		switch {
-		case j.Verdict == Excused || j.Verdict == Killed:
-			if e.matches(r.Deliberate) || e.matches(r.Expected) {
-				j.Verdict = Declared
-			}
+		case j.Verdict == Excused && (e.matches(r.Deliberate) || e.matches(r.Expected)):
+			j.Verdict = Declared
 		case j.Verdict == Crashed && e.matches(r.Deliberate):
 			j.Loops = node.countsAsLoop(e)
 			if !j.Loops {

@@ -145,3 +145,13 @@ func TestAPatternForAllExitsIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestADeclarationDoesNotHideANodeThatLogsItsLineAndHangs(t *testing.T) {
+	r := Record{Causes: []Cause{cause(Stuck)}}
+	r.Deliberate = regexp.MustCompile("no space")
+
+	got := verdicts(t, r, "no space", "12s:137")
+	if got != "killed" {
+		t.Error(got)
+	}
+}
