@@ -103,8 +103,8 @@ func TestTheOperatorWaitsForACautiousStore(t *testing.T) {
 
 func TestACommandThatLosesItsEffectIsRepeatedUntilTheJudgeCanDecide(t *testing.T) {
 	for _, requests := range [][2]Request{
-		{{harness.TransferTask, "n1", "n2", true}, {harness.TransferTask, "n2", "n3", true}},
-		{{Snapshot, "n1", "", true}, {Snapshot, "n1", "", true}},
+		{{Name: harness.TransferTask, At: "n1", Other: "n2", Routine: true}, {Name: harness.TransferTask, At: "n2", Other: "n3", Routine: true}},
+		{{Name: Snapshot, At: "n1", Routine: true}, {Name: Snapshot, At: "n1", Routine: true}},
 	} {
 		operate(t, func(ctx context.Context, s *store, o Operator) {
 			began := time.Now()
