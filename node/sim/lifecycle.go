@@ -147,7 +147,7 @@ func (w *world) checkRefusedStart(m *simNode, err error) {
 		w.replace(m)
 	case m.fs.refused:
 		m.fs.Kill()
-		w.narrate("the process of %v ends", m.id)
+		w.narrate("%v cannot start, because its disk refuses a write", m.id)
 		w.restartAfter(m, 300*time.Millisecond)
 	default:
 		w.fail("start", "%v did not start, although its disk was not damaged: %v", m.id, err)
@@ -196,6 +196,7 @@ func (w *world) crash(m *simNode, powerFails bool) {
 		w.narrate("%v loses power", m.id)
 	} else {
 		m.fs.Kill()
+		w.narrate("the process of %v ends", m.id)
 	}
 	w.tell("%v is down", m.id)
 	w.options.Picture.state(m, w.now)

@@ -12,7 +12,11 @@ func TestTheStoryOfAFailureHasItsElectionsCommitsAndFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	plan.Faults = []Fault{{At: 500 * time.Millisecond, Kind: Crash, For: 100 * time.Millisecond}, {At: 700 * time.Millisecond, Kind: Isolate, Who: 2, For: time.Second}}
+	plan.Faults = []Fault{
+		{At: 500 * time.Millisecond, Kind: Crash, For: 100 * time.Millisecond},
+		{At: 700 * time.Millisecond, Kind: Isolate, Who: 2, For: time.Second},
+		{At: 750 * time.Millisecond, Kind: Kill, Who: 3, For: time.Second},
+	}
 
 	picture := &Picture{}
 	w := newWorld(plan, Options{Picture: picture})
@@ -21,7 +25,8 @@ func TestTheStoryOfAFailureHasItsElectionsCommitsAndFaults(t *testing.T) {
 	w.runToEnd()
 
 	story := strings.Join(picture.Story(w.result()), "\n")
-	want := `(?s)is elected in term.*has committed up to.*0.500 s  n\d loses power.*restarts.*n2 is cut off for 1s.*violation: a rule is broken$`
+	want := `(?s)is elected in term.*has committed up to.*0.500 s  n\d loses power.*restarts.*n2 is cut off for 1s.*` +
+		`the process of n3 ends.*violation: a rule is broken$`
 	if !regexp.MustCompile(want).MatchString(story) {
 		t.Errorf("with the seed %d, the story is:\n%s", plan.Seed, story)
 	}
