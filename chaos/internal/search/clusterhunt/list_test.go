@@ -32,7 +32,7 @@ func withList(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 
 // scenarioOf returns the name of the scenario that has the faults of a run, or an empty string.
 func scenarioOf(run schedule.Schedule) string {
-	c := scenarios.Cluster{Nodes: 3, Status: true, Virtual: true, Has: func(fault.Kind) bool { return true }}
+	c := scenarios.Cluster{Nodes: 3, Status: true, Virtual: true, Plans: true, Has: func(fault.Kind) bool { return true }}
 	for _, s := range scenarios.All() {
 		if fmt.Sprint(s.Schedule(run.Seed, c).Events) == fmt.Sprint(run.Events) {
 			return s.Name

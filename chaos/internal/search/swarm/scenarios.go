@@ -108,7 +108,7 @@ func (s *Space) describe(nodes []string) scenarios.Cluster {
 		return slices.ContainsFunc(s.templatesOf(kind), func(f fault.Fault) bool { return s.refuses(f, nodes) == "" })
 	}
 	unsized := len(s.Workloads) > 0 && !slices.Contains(s.Workloads, "registers")
-	plans := s.lacksElections() == "" && s.Possible(fault.Fault{Kind: fault.Chain, Target: fault.All}) == nil
+	plans := !s.NoElections && s.lacksElections() == "" && s.Possible(fault.Fault{Kind: fault.Chain, Target: fault.All}) == nil
 	return scenarios.Cluster{
 		Nodes: len(nodes), Status: s.Leader, Virtual: s.Virtual, Plans: plans, NoFailover: s.NoFailover, Unsized: unsized, Has: has,
 	}
