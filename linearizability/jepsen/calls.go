@@ -218,8 +218,12 @@ func (t *table) mergeProcesses() error {
 func (t *table) sortByTime(tie func(a, b row) int) {
 	t.number()
 	slices.SortFunc(t.rows, func(a, b row) int {
-		return cmp.Or(cmp.Compare(a.time, b.time), tie(a, b), cmp.Compare(a.index, b.index))
+		if a.time != b.time {
+			return cmp.Compare(a.time, b.time)
+		}
+		return cmp.Or(tie(a, b), cmp.Compare(a.index, b.index))
 	})
+	t.moveReplies()
 	t.number()
 	t.sorted = true
 }

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"raftlab/linearizability/internal/source"
 )
 
 const acceptedCSV = "accepted lines are client,op,key,value,call,return and below it 0,put,x,1,10,20"
@@ -22,11 +24,13 @@ type sheet struct {
 	above     int    // the lines before the header
 	separator rune
 	header    []string
+	names     []string // the header as JSON
 	events    bool
 }
 
 // findSheet looks for a header with at least three known columns.
-func findSheet(text string) (s sheet, found bool) {
+func (d declarations) findSheet(text string) (s sheet, found bool) {
+	m := mapper{declarations: d}
 	s.text = text
 	for line := range strings.Lines(text) {
 		if s.above > titleLinesMax || strings.Contains(line, "{") || strings.Contains(line, ":invoke") {
@@ -37,10 +41,10 @@ func findSheet(text string) (s sheet, found bool) {
 			known := map[role]bool{}
 			for i, name := range s.header {
 				s.header[i] = strings.Trim(name, " #\u00a0")
-				known[meaningOf(column{name: s.header[i]}).role] = true
+				known[m.find(&m.root, nil, s.header[i]).role] = true
 			}
 			delete(known, unknownRole)
-			delete(known, harmlessRole)
+			delete(known, ignoredRole)
 			isEDNComment := line[0] == ';' && s.separator != ';'
 			if len(known) >= 3 && !isEDNComment {
 				s.events = !known[callRole]
@@ -62,17 +66,29 @@ func (s sheet) reader(text string) *csv.Reader {
 }
 
 // fromCSV returns a text in CSV as JSON lines with the same line numbers, and any other text as it is.
-func fromCSV(text string) (string, error) {
+func (d declarations) fromCSV(text string) (string, error) {
 	if isJSON(text) {
 		return text, nil
 	}
-	s, found := findSheet(text)
+	s, found := d.findSheet(text)
 	if !found {
 		return text, nil
 	}
 
+	addedBytes := len("{,}") // to each row
+	for _, name := range s.header {
+		s.names = append(s.names, exporting.text(name)+":")
+		addedBytes += len(name) + len(`"":""`)
+	}
+	size := len(text) + min(strings.Count(text, "\n")+1, len(text)/len(s.header))*addedBytes
+	if err := source.Room(int64(size + len(text))); err != nil {
+		return "", err
+	}
+
 	var out strings.Builder
+	out.Grow(size)
 	rows := s.reader(strings.Repeat("\n", s.above) + s.text)
+	rows.ReuseRecord = true
 	for written := 1; ; {
 		cells, err := rows.Read()
 		if errors.Is(err, io.EOF) {
@@ -116,10 +132,12 @@ func (s sheet) writeRow(out *strings.Builder, cells []string) error {
 	out.WriteByte('{')
 	for i, name := range s.header {
 		cell := strings.TrimSpace(cells[i])
-		if rounded.MatchString(cell) {
+		if strings.Contains(cell, "E+") && rounded.MatchString(cell) {
 			return fmt.Errorf("the column %s has %s, which a spreadsheet has rounded; use the original file", name, cell)
 		}
-		out.WriteString(exporting.text(name) + ":" + s.literal(cell) + ",")
+		out.WriteString(s.names[i])
+		out.WriteString(s.literal(cell))
+		out.WriteByte(',')
 	}
 	out.WriteByte('}')
 	return nil
@@ -136,7 +154,7 @@ func (s sheet) literal(cell string) string {
 		return `""`
 	case word == "true" || word == "false":
 		return word
-	case json.Valid([]byte(cell)):
+	case strings.ContainsAny(cell[:1], `-0123456789"[{`) && json.Valid([]byte(cell)):
 		return strings.ReplaceAll(cell, "\n", " ")
 	}
 	return exporting.text(cell)

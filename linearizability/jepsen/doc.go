@@ -4,5 +4,7 @@
 //	h, err := jepsen.ReadFile("store/latest")  // a file, or the directory of a test
 //	for _, call := range h.Calls { ... }       // each call with its completion, in the order of the calls
 //
-// The package only reads. It makes two events of a record with a whole operation, as users of porcupine save it.
+// The package only reads. It makes two events of a record with a whole operation, as users of porcupine save it. For that, it builds
+// one mapping of the fields and words to their meanings: from the names (fields.go, words.go), from the values (further.go), and above
+// both from the Mapping of the caller.
 package jepsen

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/internal/store"
 )
@@ -35,7 +36,10 @@ func ReadFile(path string) (History, error) {
 }
 
 // ScanFile is to ReadFile what Scan is to Read.
-func ScanFile(path string) (History, error) {
+func ScanFile(path string) (History, error) { return Mapping("").ScanFile(path) }
+
+// ScanFile is the function ScanFile with this mapping.
+func (m Mapping) ScanFile(path string) (History, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return History{}, err
@@ -52,7 +56,7 @@ func ScanFile(path string) (History, error) {
 	if err != nil {
 		return History{}, fmt.Errorf("%s: %w", name, err)
 	}
-	h, err := Scan(text)
+	h, err := m.Scan(text)
 	if err != nil {
 		return History{}, fmt.Errorf("%s: %w", name, err)
 	}
@@ -60,7 +64,17 @@ func ScanFile(path string) (History, error) {
 	return h, nil
 }
 
-func joinFiles(paths []string) (string, []part, error) {
+// translate returns CSV and the records of etcd as flat records in JSON, and any other text as it is.
+func (d *declarations) translate(text string) (string, error) {
+	if !isEtcd(text) {
+		return d.fromCSV(text)
+	}
+	d.form = "operations of etcd's robustness tests"
+	d.ofForm, _ = mapping.Parse(etcdMapping) // it is valid
+	return fromEtcd(text)
+}
+
+func (d *declarations) joinFiles(paths []string) (string, []part, error) {
 	var all strings.Builder
 	var parts []part
 	var seen []os.FileInfo
@@ -77,7 +91,10 @@ func joinFiles(paths []string) (string, []part, error) {
 
 		text, err := source.File(path)
 		if err == nil {
-			text, err = fromCSV(text)
+			text, err = d.translate(text)
+		}
+		if err == nil {
+			err = source.Room(int64(all.Len()+len(text)) * 5 / 4) // the builder grows by a quarter
 		}
 		if err != nil {
 			return "", nil, fmt.Errorf("%s: %w", path, err)
@@ -128,16 +145,25 @@ func Read(text string) (History, error) {
 }
 
 // Scan is Read for long histories. It leaves Events and Calls empty, which saves three quarters of the memory; use EachCall and EachEvent.
-func Scan(text string) (h History, err error) {
-	text, err = fromCSV(text)
+func Scan(text string) (History, error) { return Mapping("").Scan(text) }
+
+// Scan is the function Scan with this mapping.
+func (m Mapping) Scan(text string) (h History, err error) {
+	d, err := m.parse()
+	if err == nil {
+		text, err = d.translate(text)
+	}
 	switch {
 	case err != nil:
 	case uint64(len(text)) > math.MaxUint32:
 		err = errTooLarge
 	case source.IsLog(text) && !isJSON(text):
 		h.table, h.Torn, err = readLog(text)
+		if err == nil && len(h.table.rows) > 0 && m != "" {
+			err = errors.New("the lines of a log have no fields that --map could name")
+		}
 	default:
-		h.table, h.Torn, err = readMaps(text, isJSON(text), []part{{to: len(text), firstLine: 1}})
+		h.table, h.Torn, err = d.readMaps(text, []part{{to: len(text), firstLine: 1}})
 	}
 	if err == nil && len(h.table.rows) == 0 {
 		err = errors.New("it has no operation; expected " + Formats)
@@ -150,7 +176,7 @@ func Scan(text string) (h History, err error) {
 		} else if strings.TrimSpace(text) == "" {
 			err = errors.New("it has no operation, because it is empty; the test may have ended before its first one")
 		} else if strings.Count(text, ",") > 2*strings.Count(text, "\n") {
-			err = fmt.Errorf("%w; CSV needs a header: %s", err, acceptedCSV)
+			err = fmt.Errorf("%w; CSV needs a header: %s; name other columns with --map COLUMN=op,COLUMN=call,COLUMN=return", err, acceptedCSV)
 		}
 	}
 	if err == nil {

@@ -16,7 +16,8 @@ import (
 // The function op->str of jepsen.print writes these lines. An error follows the value. A log has many other lines, and errors can have
 // several lines. In a history.txt, a line that only looks like an event is an error, because the missing event could change the verdict.
 func readLog(text string) (t *table, torn string, err error) {
-	if t, err = newTable(text, "\n"); err != nil {
+	t = newTable(text)
+	if err = t.reserve("\n"); err != nil {
 		return nil, "", err
 	}
 	number, end, only := 0, 0, false

@@ -1,6 +1,7 @@
 package jepsen
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -8,15 +9,19 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"raftlab/linearizability/internal/mapping"
 )
 
 // mapReader reads the events or the operations of EDN and JSON: a series of maps, a vector with maps, or a map that has them in its field "history".
 type mapReader struct {
 	*table
+	*mapper
 	p             parser
 	line, counted int // the line of the byte with the position `counted`
 	lists         int // the lists of events so far
 
+	keys     []cell            // of the present event
 	keyLike  map[string]string // the first value of each field that may name a key
 	otherKey error             // describes the first such field that has a second value
 
@@ -32,14 +37,21 @@ type mapReader struct {
 var errUnclosed = errors.New("the last bracket is not closed")
 
 // readMaps describes in `torn` a text that ends too early.
-func readMaps(text string, json bool, parts []part) (t *table, torn string, err error) {
-	r, torn, err := readParts(text, json, parts, "time")
+func (d declarations) readMaps(text string, parts []part) (t *table, torn string, err error) {
+	r, torn, err := d.readParts(text, parts, "time")
 	if err == nil && r.untimed() {
 		var field string
 		field, err = r.otherTimeField()
 		if field != "" {
-			r, torn, err = readParts(text, json, parts, field)
+			r, torn, err = d.readParts(text, parts, field)
 		}
+	}
+	if err == nil {
+		err = r.checkSubjects(r.operations.called)
+	}
+	hasOperations := r.operations.present.isOperation() || len(r.operations.records) > 0
+	if hasOperations || len(r.rows) > 0 {
+		err = cmp.Or(r.checkMeanings(hasOperations), err) // a wrong rule may have caused the error
 	}
 	if err != nil {
 		return nil, "", err
@@ -47,17 +59,19 @@ func readMaps(text string, json bool, parts []part) (t *table, torn string, err 
 	if r.otherKey != nil && !slices.ContainsFunc(r.rows, func(e row) bool { return e.key != 0 }) {
 		return nil, "", r.otherKey
 	}
-	return r.table, torn, r.arrange(parts)
+
+	err = r.arrange(parts)
+	r.reading = r.Reading
+	return r.table, torn, err
 }
 
-func readParts(text string, json bool, parts []part, timeField string) (r *mapReader, torn string, err error) {
-	t, err := newTable(text, "{")
-	if err != nil {
-		return nil, "", err
-	}
+func (d declarations) readParts(text string, parts []part, timeField string) (r *mapReader, torn string, err error) {
+	json := isJSON(text)
+	m := &mapper{declarations: d}
+	t := newTable(text)
 	t.json = json
 	t.timeField = timeField
-	r = &mapReader{table: t, keyLike: map[string]string{}, operations: newOperationReader(t), numbers: notationOf(timeField, eventTime)}
+	r = &mapReader{table: t, mapper: m, keyLike: map[string]string{}, operations: newOperationReader(t, m), numbers: notationOf(timeField, eventTime)}
 
 	for _, p := range parts {
 		r.p = parser{text: text[:p.to], at: p.from, json: json}
@@ -71,7 +85,7 @@ func readParts(text string, json bool, parts []part, timeField string) (r *mapRe
 		case errors.Is(err, io.ErrUnexpectedEOF) && len(r.rows)+len(r.operations.records) > 0:
 			torn = p.place(r.line) + " is cut off and was dropped"
 		case err != nil:
-			return nil, "", fmt.Errorf("%s: %w", p.place(r.line), unfinished(err))
+			return r, "", fmt.Errorf("%s: %w", p.place(r.line), unfinished(err))
 		}
 	}
 	return r, torn, nil
@@ -84,6 +98,13 @@ func (r *mapReader) arrange(parts []part) error {
 		if err := r.operations.convert(); err != nil {
 			return err
 		}
+		r.describeRecords()
+	} else {
+		r.describeEvents(r.timeField)
+		r.forgetUnknownTimes()
+	}
+	if err := r.commas.check(); err != nil {
+		return err
 	}
 	r.scale()
 	if len(parts) > 1 {
@@ -124,7 +145,7 @@ func (r *mapReader) series() (err error) {
 				err = errClosing
 			}
 		case '{':
-			err = r.mapping()
+			err = r.readMap()
 		default:
 			err = p.tag()
 		}
@@ -170,14 +191,20 @@ func unfinished(err error) error {
 	return err
 }
 
-// mapping reads a map: an event, a whole operation, or a wrapper that has them in a field such as "history".
-func (r *mapReader) mapping() error {
-	if len(r.rows) == 0 && r.atOperation() {
-		return r.operations.survey(&r.p, r.line)
+// readMap reads a map: an event, a whole operation, or a wrapper that has them in a field such as "history".
+func (r *mapReader) readMap() error {
+	if len(r.rows) == 0 {
+		isOperation, err := r.readOperation()
+		if isOperation {
+			return err
+		}
 	}
 
 	e := row{index: noIndex, line: int32(r.line)}
-	history, err := r.fields(&e)
+	history, err := r.readEvent(&e)
+	if err == nil && e.typed() && r.rows == nil {
+		err = r.reserve("{")
+	}
 	switch {
 	case err != nil:
 		return err
@@ -193,7 +220,7 @@ func (r *mapReader) mapping() error {
 	case !history.found && len(r.rows) > 0:
 		return errors.New("the operation has no :type; it must be :invoke, :ok, :fail or :info")
 	case !history.found:
-		return errors.New("the operation has no :type such as :invoke, and no fields call and return; " + acceptedRecord)
+		return fmt.Errorf("the operation has no :type such as :invoke, and no fields call and return; %s; %s", r.offerTimes(), acceptedRecord)
 	}
 	outer := r.p
 	r.p = parser{text: outer.text[:history.to], at: history.from, json: outer.json}
@@ -206,30 +233,46 @@ func (r *mapReader) hasUnknown(field string) bool {
 	return slices.ContainsFunc(r.unknown, func(f unknownField) bool { return f.name == field })
 }
 
-// atOperation reports whether the next map is a whole operation. After the first one, each map is that or a wrapper.
-func (r *mapReader) atOperation() bool {
-	p := r.p
-	isWrapper := false
-	_ = p.eachField(func(field string) error { // the reader of the map reports an error
-		isWrapper = p.atHistory(field)
-		if isWrapper {
-			return io.EOF
+// readOperation reads the next map if it is a whole operation. After the first one, each map is that or a wrapper.
+func (r *mapReader) readOperation() (isOperation bool, err error) {
+	o := r.operations
+	before := r.p
+	err = r.read(&r.p, &o.present)
+	isFirst := len(o.records) == 0
+	switch {
+	case err == errWrapper, isFirst && (err != nil || !o.present.isOperation()):
+		r.p = before
+		return false, nil
+	case err != nil:
+		return true, err
+	}
+	return true, o.survey(&o.present, position{before.at, r.line})
+}
+
+// offerTimes returns the advice for a first map that is neither an event nor an operation.
+func (r *mapReader) offerTimes() string {
+	first := &r.operations.present
+	var times []string
+	for _, c := range first.all {
+		if slices.Contains([]string{"invoke", "call"}, lower(c.word)) {
+			return "if it is an event, use " + mapping.Option(c.rule("").As("status"), c.wordRule("invoke"))
 		}
-		_, err := p.skip()
-		return err
-	})
-	if isWrapper || len(r.operations.records) > 0 {
-		return !isWrapper
+		_, _, isTime := parseTime(c.word, plainTime)
+		if isTime && (c.role == unknownRole || c.role == returnRole) {
+			times = append(times, c.path)
+		}
 	}
 
-	p = r.p
-	var first record
-	return r.operations.fields.read(&p, topLevel, &first) == nil && first.isOperation()
+	if len(times) < 2 {
+		times = []string{"FIELD", "FIELD"}
+	}
+	times = times[len(times)-2:]
+	return "name the fields with its times, as in " + mapping.Option(mapping.Rule{Field: times[0], Meaning: "call"}, mapping.Rule{Field: times[1], Meaning: "return"})
 }
 
 // atHistory reports whether the next value, which belongs to this field, is the history in a wrapper.
 func (p *parser) atHistory(field string) bool {
-	switch lower(field) {
+	switch field {
 	case "history":
 		return true
 	case "operations", "ops", "events", "records":
@@ -245,21 +288,34 @@ type place struct {
 	from, to int
 }
 
-// fields reads the fields of a map into e, and skips its field "history". Their names may be keywords or strings, in any letter case.
-func (r *mapReader) fields(e *row) (history place, err error) {
-	p := &r.p
-	p.spellings = 0
+// readEvent reads the fields of a map into e, and skips its field "history". Their names may be keywords or strings, in any letter case.
+func (r *mapReader) readEvent(e *row) (history place, err error) {
+	r.p.spellings = 0
 	r.unknown = r.unknown[:0]
-	err = p.eachField(func(field string) error {
-		field = lower(field)
-		if field != "history" && (history.found || !p.atHistory(field)) {
-			return r.field(e, field)
-		}
-		text, err := p.skip()
-		history = place{found: true, from: p.at - len(text), to: p.at}
-		return err
-	})
+	r.keys = r.keys[:0]
+	err = r.readEventFields(e, &r.root, &history)
+	if len(r.keys) > 1 {
+		e.key = r.name(joinKeys(r.keys))
+	}
 	return history, err
+}
+
+func (r *mapReader) readEventFields(e *row, outer *field, history *place) error {
+	p := &r.p
+	var f *field
+	return p.eachField(func(name string) error {
+		f = r.find(outer, f, name)
+		switch {
+		case f.inEvents == "history" || !history.found && p.atHistory(f.inEvents):
+			text, err := p.skip()
+			*history = place{found: true, from: p.at - len(text), to: p.at}
+			return err
+		case f.hasRulesIn && p.atMap():
+			return r.readEventFields(e, f, history)
+		}
+		f.isInEvents = true
+		return r.readEventField(e, f)
+	})
 }
 
 // eachField reads the names in the map at which the parser stands. The function reads their values.
@@ -308,8 +364,9 @@ func lower(word string) string {
 	return word
 }
 
-// field reads the value of a field.
-func (r *mapReader) field(e *row, field string) (err error) {
+// readEventField reads the value of a field.
+func (r *mapReader) readEventField(e *row, f *field) (err error) {
+	field := f.inEvents
 	p, text := &r.p, ""
 	switch field {
 	case "value":
@@ -319,25 +376,28 @@ func (r *mapReader) field(e *row, field string) (err error) {
 	case "key":
 		text, err = p.skip()
 		e.key = r.name(text)
+		r.keys = append(r.keys, cell{field: f, text: text})
 		return err
 	}
 	seen := p.spellings // only those of keys and values count
 	switch field {
 	case "process", "type", "f", "error", "absent", "final?", "node", r.timeField, "index":
 		if text, err = p.word(); err == nil && text != "" {
-			err = r.set(e, field, text)
+			err = r.set(e, f, f.eventWord(text))
 		}
+	case "": // the user ignores it
+		_, err = p.skip()
 	case "k", "register", "reg", "object", "obj", "variable", "var": // without these fields, all keys would count as one
 		text, err = p.skip()
 		if first, known := r.keyLike[field]; !known {
 			r.keyLike[field] = text
 		} else if text != first && err == nil && r.otherKey == nil {
-			r.otherKey = fmt.Errorf("line %d: the field %s has several values, and may name a key; if it does, call it key, and otherwise remove it", r.line, field)
+			r.otherKey = fmt.Errorf("line %d: the field %s has several values, and may name a key; use %s", r.line, field, f.choice("", keyRole, ignoredRole))
 		}
 	case "op", "operation", "function":
 		text, err = p.skip()
 		if err == nil && e.f == 0 {
-			e.f = r.name(lower(wordOf(text, p.json)))
+			e.f = r.name(lower(f.eventWord(wordOf(text, p.json))))
 		}
 	default:
 		text, err = p.skip()
@@ -349,14 +409,25 @@ func (r *mapReader) field(e *row, field string) (err error) {
 	return err
 }
 
-func (r *mapReader) set(e *row, field, text string) error {
+// eventWord returns the type or the function that the user has declared for a word, or else the word.
+func (f *field) eventWord(word string) string {
+	if f.rules == nil {
+		return word
+	}
+	rule, _ := cell{field: f, word: word}.declaredWord("")
+	return cmp.Or(rule.Meaning, word)
+}
+
+func (r *mapReader) set(e *row, f *field, text string) error {
+	field := f.inEvents
 	switch field {
 	case "process":
 		e.process = r.name(text)
 	case "type":
 		kind := slices.Index(types[:], Type(lower(strings.TrimSpace(text))))
 		if kind < 0 {
-			return fmt.Errorf("the type is %s, but must be :invoke, :ok, :fail or :info; for a whole operation, %s", short(text), acceptedRecord)
+			return fmt.Errorf("the type is %s, but must be :invoke, :ok, :fail or :info; use %s; for a whole operation, %s; %s",
+				short(text), mapping.Rule{Field: f.path, Word: text}.Choice("invoke", "ok", "fail", "info"), r.offerTimes(), acceptedRecord)
 		}
 		e.kind = uint8(kind)
 	case "f":
@@ -372,14 +443,19 @@ func (r *mapReader) set(e *row, field, text string) error {
 	case "index":
 		n, err := strconv.Atoi(plainNumber(text))
 		if e.index = n; err != nil {
-			return fmt.Errorf("the field index is %s, but must be a whole number", short(text))
+			return fmt.Errorf("the field index is %s, but must be a whole number; use %s", short(text), f.choice("", ignoredRole))
 		}
 	case r.timeField:
 		at, err := r.readTime(field, text, r.numbers)
-		if err == nil && at.whole == math.MaxInt64 {
+		if err != nil {
+			return fmt.Errorf("%w; if the lines are in the order of the events, use %s", err, f.choice("", ignoredRole))
+		}
+		if at.whole == math.MaxInt64 {
 			err = fmt.Errorf("the field %s is %s, which is too large", field, short(text))
 		}
-		e.time = max(at.whole, 0) // Jepsen writes -1 for an unknown time
+		if at.whole > -never {
+			e.time = at.whole
+		}
 		e.fraction = at.fraction
 		e.atZero = at == instant{}
 		return err

@@ -6,149 +6,59 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"raftlab/linearizability/internal/source"
 )
 
-// habits are what all records of a history show, and a single one does not.
-type habits struct {
-	confirmed      map[string]bool // the functions whose field "ok" is true somewhere
-	confirmsWrites bool            // put is one of them
-	confirmsSwaps  bool            // a field of its own says that a cas has swapped
-	written        map[string]bool
-
-	returns, keys           bool
-	writes, writtenValues   bool
-	reads, resultFields     bool
-	results, lists, appends bool
-	unknownField            string
-}
-
-func isRead(f string) bool {
-	return f == "get" || f == "read" || f == "dequeue" || f == "drain" || f == "generate"
-}
-
-func isWrite(f string) bool { return f == "put" || f == "write" }
-
-// result returns what a read has returned.
-func (r *record) result() cell {
-	result := r.cells[resultRole]
-	value := r.cells[valueRole]
-	if value.given() && value.in == topLevel && (!result.given() || result.word == "" && !value.isZero()) {
-		return value
-	}
-	return result
-}
-
-// argument returns what a write has written.
-func (r *record) argument(f string) cell {
-	next := r.cells[newRole]
-	if f == "cas" && next.word != "" || !r.cells[valueRole].given() {
-		return next
-	}
-	return r.cells[valueRole]
-}
-
-func (h *habits) note(r *record, f string, json bool) {
-	h.returns = h.returns || r.cells[returnRole].given()
-	h.keys = h.keys || r.cells[keyRole].given()
-	h.appends = h.appends || f == "append"
-	h.confirmsSwaps = h.confirmsSwaps || f == "cas" && r.swapped().isTrue()
-	if r.success(f).isTrue() {
-		h.confirmed[f] = true
-		h.confirmsWrites = h.confirmsWrites || isWrite(f)
-	}
-	if unknown := r.cells[unknownRole]; unknown.word != "" {
-		h.unknownField = short(unknown.name)
-	}
-
-	if isRead(f) {
-		result := r.result()
-		h.reads = true
-		h.resultFields = h.resultFields || result.given() || r.cells[foundRole].given() || r.cells[statusRole].given()
-		h.results = h.results || !result.isZero()
-		h.lists = h.lists || strings.HasPrefix(result.text, "[")
-		return
-	}
-
-	argument := r.argument(f)
-	h.writes = h.writes || isWrite(f)
-	h.writtenValues = h.writtenValues || argument.word != ""
-	h.written[argument.word] = true
-	if f == "cas" && strings.HasPrefix(argument.text, "[") {
-		pair := parser{text: argument.text, at: 1, json: json}
-		_, _ = pair.skip() // the model reports a wrong pair
-		next, _ := pair.skip()
-		h.written[wordOf(next, json)] = true
-	}
-}
-
-// missing returns an error if something that the verdict needs may be in a field that the reader does not know.
-func (h *habits) missing() error {
-	switch {
-	case !h.returns:
-		return errors.New("no operation has the field return, with the time of its reply")
-	case h.writes && !h.writtenValues:
-		return errors.New("no write has the field value")
-	case h.reads && !h.results && h.unknownField != "":
-		return fmt.Errorf("no read has a result; if the field %s has it, call it output, and otherwise remove it", h.unknownField)
-	case h.reads && !h.resultFields:
-		return errors.New("no read has the field output or value (Go saves only exported fields)")
-	case !h.keys && h.unknownField != "":
-		return fmt.Errorf("the field %s may name a key; if it does, call it key, and otherwise remove it", h.unknownField)
-	}
-	return nil
-}
-
-// operationReader makes a call and a completion of each record. It reads each record twice, because it first needs the habits.
+// operationReader makes a call and a completion of each record. It reads each record twice: the survey completes the mapping, and the
+// conversion follows it.
 type operationReader struct {
 	*table
+	*mapper
 	habits
-	fields  recordReader
+	present record
 	records []position
+	sample  []record
 	values  strings.Builder // becomes the text of the table
+
+	missesKeys bool // a delete has ended with "not found"
 }
 
 type position struct{ at, line int }
 
-func newOperationReader(t *table) *operationReader {
-	return &operationReader{table: t, fields: recordReader{}, habits: habits{confirmed: map[string]bool{}, written: map[string]bool{}}}
-}
-
-// survey reads a record for the first time.
-func (o *operationReader) survey(p *parser, line int) error {
-	at := p.at
-	var r record
-	if err := o.fields.read(p, topLevel, &r); err != nil {
-		return err
-	}
-
-	f, err := r.function()
-	if r.cells[callRole].word == "" {
-		err = errors.New("the operation has no field call, with the time of its request")
-	}
-	if err = cmp.Or(r.unclear, err); err != nil {
-		return fmt.Errorf("%w; %s", err, acceptedRecord)
-	}
-
-	o.note(&r, f, o.json)
-	o.records = append(o.records, position{at, line})
-	return nil
+func newOperationReader(t *table, m *mapper) *operationReader {
+	h := habits{called: map[string]int{}, confirmed: map[string]bool{}, written: map[string]bool{}, noReturn: map[string]bool{}}
+	return &operationReader{table: t, mapper: m, habits: h}
 }
 
 // convert fills the table. Each call is followed by its completion.
 func (o *operationReader) convert() error {
+	o.completeMapping()
 	if err := o.missing(); err != nil {
 		return fmt.Errorf("%w; %s", err, acceptedRecord)
 	}
+	if err := source.Room(2*int64(len(o.records))*rowBytes + int64(o.valueBytes)); err != nil {
+		return err
+	}
 
-	o.rows = slices.Grow(o.rows, 2*len(o.records))
+	o.rows = make([]row, 0, 2*len(o.records))
+	o.values.Grow(o.valueBytes)
+	p := &parser{text: o.text, json: o.json}
 	for _, place := range o.records {
-		var r record
-		_ = o.fields.read(&parser{text: o.text, at: place.at, json: o.json}, topLevel, &r) // survey has checked it
-		if err := o.addOperation(&r, place.line); err != nil {
+		p.at = place.at
+		_ = o.read(p, &o.present) // survey has checked it
+		err := cmp.Or(o.present.unclear, o.addOperation(&o.present, place.line))
+		if errors.Is(err, source.ErrNoRoom) {
+			return err
+		}
+		if err != nil {
 			return fmt.Errorf("line %d: %w; %s", place.line, err, acceptedRecord)
 		}
 	}
 	o.text = o.values.String()
+	if o.missesKeys {
+		o.markFoundKeys()
+	}
 	return nil
 }
 
@@ -158,24 +68,31 @@ func (o *operationReader) addOperation(r *record, line int) error {
 		return err
 	}
 
-	f, _ := r.function() // survey has checked it
 	end := pending
 	if returned {
-		end, err = o.outcome(r, f)
+		end, err = o.outcome(r)
 	}
 	if err != nil {
 		return err
 	}
-	if f == "read" && o.appends && !o.lists {
+	reply, err := o.replyOf(r, end)
+	if err != nil {
+		return err
+	}
+	o.noteUnusedCells(r)
+
+	f := r.f
+	switch {
+	case f == "read" && o.appends && !o.lists:
 		f = "get" // of a text
+	case f == "cas" && reply.Conditional && r.cells[expectedRole].word == "":
+		f = "put" // it compares only the version
 	}
 
 	call := row{
 		index: noIndex, line: int32(line), kind: kindOf(Invoke), time: from.whole, fraction: from.fraction, atZero: from == instant{},
 		process: o.name(r.cells[clientRole].word), f: o.name(f), node: o.name(r.cells[nodeRole].word),
-	}
-	if key := r.cells[keyRole]; !key.isNull() {
-		call.key = o.name(key.text)
+		key: o.name(r.key()),
 	}
 	given, err := o.given(r, f)
 	if err != nil {
@@ -186,15 +103,16 @@ func (o *operationReader) addOperation(r *record, line int) error {
 	done := call
 	done.time = to.whole
 	done.fraction = to.fraction
+	done.atZero = to == instant{}
 	o.complete(done, r, end, given)
-	return nil
+	return o.keepReply(reply)
 }
 
 // times returns the time of the call twice if the operation has not returned.
 func (o *operationReader) times(r *record) (from, to instant, returned bool, err error) {
 	call := r.cells[callRole]
 	from, err = o.readTime(call.name, call.word, call.numbers)
-	if err == nil && (from.whole < 0 || from.whole >= never) {
+	if err == nil && (from.whole <= -never || from.whole >= never) {
 		err = fmt.Errorf("the field %s is %s, which is no time of a call", call.name, short(call.text))
 	}
 	reply := r.cells[returnRole]
@@ -203,7 +121,7 @@ func (o *operationReader) times(r *record) (from, to instant, returned bool, err
 	}
 
 	to, err = o.readTime(reply.name, reply.word, reply.numbers)
-	isUnset := to.whole < 0 || to == instant{} && from != to
+	isUnset := (to.whole < 0 || to == instant{}) && (to.before(from) || o.noReturn[reply.word] && from != to)
 	switch {
 	case err != nil || isUnset || to.whole >= never:
 		return from, from, false, err
@@ -215,19 +133,44 @@ func (o *operationReader) times(r *record) (from, to instant, returned bool, err
 
 // given returns the value of a call. An empty text is the same as an absent key, as in porcupine's key-value model.
 func (o *operationReader) given(r *record, f string) (string, error) {
-	argument := r.argument(f)
+	argument := r.argument()
 	expected := r.cells[expectedRole]
 	switch {
 	case isRead(f) || f == "delete":
 		return "", nil
-	case f == "cas" && !expected.given() && !strings.HasPrefix(argument.text, "["):
-		return "", errors.New("the cas has no field expected")
+	case f == "cas" && !expected.given() && !o.omitsExpected() && !strings.HasPrefix(argument.text, "["):
+		return "", fmt.Errorf("the cas has no field expected; %s", o.offerExpected(r))
 	case f == "cas" && !strings.HasPrefix(argument.text, "["), f == "cas" && expected.word != "":
 		return "[" + o.orNil(expected) + "," + o.orNil(argument) + "]", nil
 	case o.appends && argument.word == "":
 		return `""`, nil
 	}
 	return o.orNil(argument), nil
+}
+
+// omitsExpected reports whether a cas without its field expects an absent key, as after Go's omitempty.
+func (o *operationReader) omitsExpected() bool {
+	return slices.ContainsFunc(o.fields, func(f *field) bool { return f.roleFor("cas") == expectedRole && f.isDeclared("cas") })
+}
+
+// offerExpected returns the advice for a cas that does not say what it expects.
+func (o *operationReader) offerExpected(r *record) string {
+	version := cmp.Or(r.cells[versionRole], r.cells[revisionRole])
+	value := r.cells[previousRole]
+	if r.cells[newRole].given() {
+		value = cmp.Or(value, r.cells[valueRole])
+	}
+
+	elsewhere := slices.IndexFunc(o.fields, func(f *field) bool { return f.role == expectedRole })
+	switch {
+	case elsewhere >= 0:
+		return "if it expects an absent key, use " + o.fields[elsewhere].choice(r.f, expectedRole)
+	case value.given():
+		return "if another field has it, use " + value.choice(r.f, expectedRole)
+	case version.given():
+		return "if it expects a version, use " + version.choice(r.f, expectedVersionRole)
+	}
+	return o.offer(expectedRole)
 }
 
 func (o *operationReader) orNil(c cell) string {
@@ -244,7 +187,7 @@ func (o *operationReader) complete(done row, r *record, end outcome, value strin
 	f := o.names[done.f]
 	done.kind = kindOf(OK)
 	switch {
-	case end == erred || end == pending:
+	case end == erred || end >= compared:
 		done.kind = kindOf(Info)
 		done.err = o.name(r.cells[errorRole].word)
 	case end == refused && f == "cas":

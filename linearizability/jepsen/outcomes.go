@@ -1,144 +1,119 @@
 package jepsen
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
+
+	"raftlab/linearizability/internal/mapping"
 )
 
-// outcome is what a record says about the end of its operation. If its fields differ, the larger one counts.
-type outcome int
-
-const (
-	unsaid outcome = iota
-	succeeded
-	erred    // an error does not prove that a write had no effect
-	failed   // the operation had no effect
-	notFound // the key was absent
-	refused  // a cas has found another value
-	pending  // the client has stopped waiting
-)
-
-var outcomes = func() map[string]outcome {
-	all := map[string]outcome{}
-	for o, words := range [...]string{
-		succeeded: "ok success succeeded done completed committed value found 200 201 204",
-		erred:     "err error unavailable 500 502 503",
-		failed:    "fail failed failure rejected aborted",
-		notFound:  "notfound keynotfound nokey errnokey errnotfound absent missing nil 404",
-		refused:   "mismatch casfailed 412",
-		pending:   "info unknown timeout timedout errtimeout contextdeadlineexceeded indeterminate ambiguous pending maybe errmaybe 504",
-	} {
-		for word := range strings.FieldsSeq(words) {
-			all[word] = outcome(o)
-		}
-	}
-	return all
-}()
-
-func outcomeOf(word string) outcome { return outcomes[plainName(word)] }
-
-// outcomeIn returns the outcome that a field for results has in the place of a value, such as "ok" or "error: no leader".
-func outcomeIn(result cell) outcome {
-	if whole(result.word) {
-		return unsaid
-	}
-	first, _, _ := strings.Cut(result.word, " ")
-	if outcomeOf(strings.TrimSuffix(first, ":")) == erred {
-		return erred
-	}
-	return outcomeOf(result.word)
-}
-
-// unanswered matches the errors after which a request may still have arrived.
-var unanswered = regexp.MustCompile(`(?i)timeout|timed out|deadline|\bEOF\b|conn(ection)? ?reset|context canceled`)
-
-// statedOutcome returns what the status, the error and a field such as "unknown" say.
-func (r *record) statedOutcome() (outcome, error) {
+// statedOutcome returns what the status, the errors and a field such as "unknown" say.
+func (o *operationReader) statedOutcome(r *record) (outcome, error) {
 	status := r.cells[statusRole]
-	o := outcomeOf(status.word)
-	switch {
-	case status.text == "true":
-		o = succeeded
-	case status.text == "false":
-		o = erred
-	case o == unsaid && status.word != "":
-		return o, fmt.Errorf("the field %s is %s, but must be ok, fail (no effect) or unknown", status.name, short(status.text))
+	end := o.says(status, r.f)
+	if end == unsaid && status.word != "" {
+		return end, fmt.Errorf("the field %s is %s, which is not known; use %s, or the meaning absent or refused",
+			status.path, short(status.text), status.wordRule("").Choice("ok", "fail", "unknown"))
 	}
 
-	cause := r.cells[errorRole]
-	switch said := outcomeOf(cause.word); {
-	case cause.isZero() || cause.word == "<nil>" || cause.word == "nil":
-	case said == unsaid && unanswered.MatchString(cause.word): // some recorders call each error a failure
-		o = pending
-	case said == unsaid || said == failed:
-		o = max(o, erred)
-	default:
-		o = max(o, said)
+	for _, cause := range r.errors {
+		end = max(end, o.says(cause, r.f))
 	}
-
 	if r.cells[pendingRole].isTrue() {
 		return pending, nil
 	}
-	return o, nil
+	return end, nil
 }
 
 // outcome returns how the operation of a record has ended, if it has returned. It removes a result that is an outcome.
-func (h *habits) outcome(r *record, f string) (outcome, error) {
-	o, err := r.statedOutcome()
+func (o *operationReader) outcome(r *record) (outcome, error) {
+	end, err := o.statedOutcome(r)
 	if err != nil {
-		return o, err
+		return end, err
 	}
 
+	f := r.f
 	result := r.cells[resultRole]
-	said := outcomeIn(result)
-	ok := r.success(f)
+	ok := r.success()
 	switch {
-	case h.written[result.word] && (isRead(f) || said == unsaid): // a write may return its own value, or the previous one
-	case said != unsaid:
-		o = max(o, said)
+	case result.word == "" || isRead(f) && o.written[result.word]:
+	case result.namesOutcome(f):
+		end = max(end, o.says(result, f))
 		r.cells[resultRole] = cell{}
-	case isWrite(f) && o == unsaid && !ok.given() && !result.isZero():
-		return o, fmt.Errorf("the field %s of a %s is %s, which may be an error; add a status", result.name, f, short(result.text))
+	case isWrite(f) && end == unsaid && !ok.given() && !result.isZero() && !o.written[result.word] && !result.isDeclared(f):
+		return end, fmt.Errorf("the field %s of a %s is %s, which may be an error; use %s or %s",
+			result.path, f, short(result.text), result.wordRule("").Choice("error", "ok"), result.choice(f, ignoredRole))
 	}
 
-	isDenied := ok.isFalse() || ok.word == "" && h.confirmed[f] && o == unsaid // omitempty leaves false out
+	isDenied := ok.isFalse() || ok.word == "" && o.confirmed[f] && end == unsaid // omitempty leaves false out
 	switch {
-	case o > succeeded:
-		return o, nil
+	case end == failed && o.showsOtherValue(r):
+		return refused, nil
+	case end > succeeded:
+		return end, nil
 	case isRead(f):
-		end := h.outcomeOfRead(r, f, o, isDenied)
-		if end != succeeded {
-			return end, nil
+		read := o.outcomeOfRead(r, end, isDenied)
+		if read != succeeded {
+			return read, nil
 		}
-		return end, h.checkResult(r, o == succeeded || ok.isTrue() || r.cells[foundRole].isTrue())
-	case f == "cas":
-		return h.outcomeOfSwap(r, o, isDenied)
+		return o.outcomeOfResult(r, end == succeeded || ok.isTrue() || r.cells[foundRole].isTrue())
+	case f == "cas", r.isConditional() && (isDenied || r.swapped().word != ""):
+		return o.outcomeOfSwap(r, end, isDenied)
+	case !isDenied && o.isUnswappedPut(r):
+		return refused, nil
 	case !isDenied:
 		return succeeded, nil
-	case h.confirmed[f] || h.confirmsWrites:
+	case o.confirmed[f] || o.confirmsWrites:
+		o.doubtDenial(r, foundRole, "of a delete may say whether the key existed")
 		return erred, nil
-	case o == succeeded || r.cells[pendingRole].given() || r.cells[errorRole].given(): // the field is for another function
+	case end == succeeded || r.cells[pendingRole].given() || r.cells[errorRole].given(): // the field is for another function
 		return succeeded, nil
+	case ok.isDeclared(f):
+		return erred, nil
 	}
-	return o, fmt.Errorf("the field %s is false in each %s, so either all have failed, or it means something else; add a status", ok.name, f)
+	return end, fmt.Errorf("the field %s is false in each %s, so either all have failed, or it means something else; use %s",
+		ok.path, f, ok.choice(f, ignoredRole, okRole))
+}
+
+// isUnswappedPut reports whether a put has expected another value. In a file that has a cas, its flag is only Go's zero value.
+func (h *habits) isUnswappedPut(r *record) bool {
+	return isWrite(r.f) && r.cells[swappedRole].isFalse() && !r.cells[expectedRole].isZero() && h.called["cas"] == 0
+}
+
+// showsOtherValue reports whether a cas has returned a value of the history that it did not expect.
+func (h *habits) showsOtherValue(r *record) bool {
+	shown := cmp.Or(r.cells[previousRole], r.cells[currentRole])
+	return r.f == "cas" && !shown.isZero() && h.written[shown.word] && shown.word != r.cells[expectedRole].word
+}
+
+// doubtDenial notes that a false "ok" may be the answer of a cas or a delete, unless the file also uses it for errors.
+func (o *operationReader) doubtDenial(r *record, other role, place string) {
+	ok := r.cells[okRole]
+	isAnswer := r.f == "delete" && !r.cells[foundRole].given() || other == swappedRole && !r.swapped().given()
+	if isAnswer && ok.given() && !ok.isDeclared(r.f) && (!o.deniesWrites || r.isConditional()) {
+		o.doubt(ok.rule(r.f), other, mapping.Stricter, place)
+	}
 }
 
 // success returns the field that says true if the operation has succeeded.
-func (r *record) success(f string) cell {
-	if result := r.cells[resultRole]; result.isBoolean() && !isRead(f) && f != "cas" && !r.cells[okRole].given() {
+func (r *record) success() cell {
+	result := r.cells[resultRole]
+	if result.isBoolean() && !isRead(r.f) && r.f != "cas" && !r.cells[okRole].given() {
 		return result
 	}
 	return r.cells[okRole]
 }
 
 // outcomeOfRead returns unsaid for a read that has either failed or found nothing.
-func (h *habits) outcomeOfRead(r *record, f string, stated outcome, isDenied bool) outcome {
+func (h *habits) outcomeOfRead(r *record, stated outcome, isDenied bool) outcome {
 	found := r.cells[foundRole]
 	result := r.result()
+	lacksOutput := result.given() && result.isNull() && result.inner != nil // other records have a map there
 	switch {
-	case isDenied && (h.confirmed[f] || h.confirmsWrites):
+	case isDenied && (h.confirmed[r.f] || h.confirmsWrites):
 		if found.given() || !result.isZero() {
 			return erred
 		}
@@ -148,58 +123,80 @@ func (h *habits) outcomeOfRead(r *record, f string, stated outcome, isDenied boo
 		return unsaid
 	case found.isFalse():
 		return notFound
-	case stated == unsaid && !r.cells[okRole].isTrue() && result.isNull() && (!result.given() || result.in == topLevel):
+	case stated == unsaid && !r.cells[okRole].isTrue() && (lacksOutput || isDenied && result.isNull()):
 		return unsaid
 	}
 	return succeeded
 }
 
-// errorLike matches several words, a name such as ECONNREFUSED or ErrWrongLeader, and the usual words of errors.
-var errorLike = regexp.MustCompile(`\pL:? \pL|^E[A-Z]{4,}$|(?i:^err|error|exception|fail|refused|denied|unavailable|unreachable|leader|quorum|cancel|closed)`)
+// These patterns match a result that no write has written.
+var (
+	// errorLike: several words, a name such as ECONNREFUSED or ErrWrongLeader, and the usual words of errors.
+	errorLike = regexp.MustCompile(`\pL:? \pL|^E[A-Z]{4,}$|(?i:^err|error|exception|fail|refused|denied|unavailable|unreachable|leader|quorum|cancel|closed)`)
+	// nothing: a word for an absent key or an empty queue.
+	nothing = regexp.MustCompile(`(?i)^[\W_]*(empty|none|null|nil|nothing|undefined|absent|missing|not.?found)[\W_]*$`)
+	// placeholder: it may stand for the same.
+	placeholder = regexp.MustCompile(`^(0|-\d+|[^\pL\d]+|[<(_].*[>)_]|[A-Z_/]{3,}|(?i:.*empty.*))$`)
+)
 
-// checkResult refuses a result of a read that nobody has written, and that may tell how the read has ended.
-func (h *habits) checkResult(r *record, isConfirmed bool) error {
+// outcomeOfResult examines a result of a read that no write has written, because it may tell how the read has ended.
+func (o *operationReader) outcomeOfResult(r *record, isConfirmed bool) (outcome, error) {
 	result := r.result()
-	if result.word == "" || strings.ContainsAny(result.text[:1], "[({#") || h.hasWritten(result.word) {
-		return nil
+	if result.word == "" {
+		return succeeded, nil
+	}
+	_, isDeclared := result.declaredWord(r.f)
+	if isDeclared {
+		return max(succeeded, o.says(result, r.f)), nil
+	}
+	if strings.ContainsAny(result.text[:1], "[({#") || o.hasWritten(result.word) {
+		return succeeded, nil
 	}
 
 	value := r.cells[valueRole]
-	isBesideValue := !value.isZero() && value.in == topLevel && h.hasWritten(value.word)
-	isFlag := result.isBoolean() && !h.written["true"] && !h.written["false"]
+	isBesideValue := !value.isZero() && value.in == topLevel && o.hasWritten(value.word)
+	isFlag := result.isBoolean() && !o.written["true"] && !o.written["false"]
 	mayBeError := outcomeIn(result) != unsaid || unanswered.MatchString(result.word) || errorLike.MatchString(result.word)
+	canBeAbsent := o.writes || r.f == "dequeue"
 	switch {
-	case isBesideValue || isFlag:
-		return fmt.Errorf("the field %s of a read is %s, which no write has written, and may be its outcome; if it is, call it status, "+
-			"and keep only one field for the value", result.name, short(result.text))
+	case (isBesideValue || isFlag) && !result.isDeclared(""):
+		return unsaid, fmt.Errorf("the field %s of a read is %s, which no write has written, and may be its outcome; use %s",
+			result.path, short(result.text), result.choice("", statusRole, resultRole))
+	case canBeAbsent && nothing.MatchString(result.word):
+		o.noteWord(result.wordRule(notFound.String()))
+		return notFound, nil
 	case mayBeError && !isConfirmed:
-		return fmt.Errorf("the field %s of a read is %s, which no write has written, and may be an error; add a status", result.name, short(result.text))
+		return unsaid, fmt.Errorf("the field %s of a read is %s, which no write has written, and may be an error; use %s",
+			result.path, short(result.text), result.wordRule("").Choice("error", "absent", "value"))
+	case canBeAbsent && placeholder.MatchString(result.word) && !o.doubtsPlaceholder():
+		o.doubt(result.wordRule(unsaid.String()), notFound, mapping.Excuse, "has a result that no write has written, and that may stand for nothing")
 	}
-	return nil
+	return succeeded, nil
 }
 
-// hasWritten reports whether a value is that of a write or, with appends, begins with one.
-func (h *habits) hasWritten(value string) bool {
-	for end := 1; h.appends && end < len(value); end++ {
-		if h.written[value[:end]] {
-			return true
-		}
-	}
-	return h.written[value]
+// doubtsPlaceholder reports whether a result is already in doubt. A program has only one word for nothing.
+func (m *mapper) doubtsPlaceholder() bool {
+	return slices.ContainsFunc(m.Doubts, func(d mapping.Doubt) bool { return d.Usual[0].Word != "" && d.Effect == mapping.Excuse })
 }
 
-func (h *habits) outcomeOfSwap(r *record, stated outcome, isDenied bool) (outcome, error) {
+func (o *operationReader) outcomeOfSwap(r *record, stated outcome, isDenied bool) (outcome, error) {
 	ok := r.cells[okRole]
 	swapped := r.swapped()
+	previous := r.cells[previousRole]
 	switch {
-	case isDenied && stated == unsaid && (h.confirmsWrites || swapped.given()): // the field also tells of errors
+	case isDenied && stated == unsaid && (o.confirmsWrites || swapped.given()): // the field also tells of errors
+		o.doubtDenial(r, swappedRole, "may say whether the key was as a write expected")
 		return erred, nil
-	case isDenied || swapped.isFalse() || h.confirmsSwaps && !swapped.isTrue():
+	case isDenied || swapped.isFalse() || o.confirmsSwaps && !swapped.isTrue():
 		return refused, nil
 	case stated == succeeded || ok.isTrue() || swapped.isTrue():
 		return succeeded, nil
+	case !previous.given():
+		return unsaid, fmt.Errorf("the cas does not say whether it has swapped; %s", o.offer(swappedRole))
+	case previous.word != r.cells[expectedRole].word:
+		return refused, nil
 	}
-	return unsaid, errors.New("the cas does not say whether it has swapped; add the field swapped")
+	return succeeded, nil
 }
 
 func (r *record) swapped() cell {

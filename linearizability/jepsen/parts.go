@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // part is one of the files in a text.
@@ -27,7 +28,21 @@ func (p part) place(line int) string {
 // ScanFiles is ScanFile for the files of several clients, which must have the times of one clock. Their lines are counted as in one
 // file, and History.File says where each begins.
 func ScanFiles(paths ...string) (History, error) {
-	text, parts, err := joinFiles(paths)
+	h, err := Mapping("").ScanFiles(paths...)
+	apart := h.Reading().Files.Apart
+	if apart != nil {
+		return History{}, fmt.Errorf("%w; if they are one history on one clock, join them with cat", apart)
+	}
+	return h, err
+}
+
+// ScanFiles is the function ScanFiles with this mapping. It also joins files that seem to be different tests; History.Reading says so.
+func (m Mapping) ScanFiles(paths ...string) (History, error) {
+	d, err := m.parse()
+	if err != nil {
+		return History{}, err
+	}
+	text, parts, err := d.joinFiles(paths)
 	if err != nil {
 		return History{}, err
 	}
@@ -37,7 +52,7 @@ func ScanFiles(paths ...string) (History, error) {
 	}
 
 	h := History{File: strings.Join(beginnings, ", ")}
-	h.table, h.Torn, err = readMaps(text, isJSON(text), parts)
+	h.table, h.Torn, err = d.readMaps(text, parts)
 	if err == nil {
 		err = h.table.finish()
 	}
@@ -50,16 +65,18 @@ func ScanFiles(paths ...string) (History, error) {
 // share is what one file adds to a history.
 type share struct {
 	file        string
+	rows        []row
 	processes   map[name]bool
 	first, last time.Duration
 }
 
-// separateClients gives each file its own processes. It refuses files that seem to have different clocks, or to be different tests.
-func (t *table) separateClients(parts []part) error {
+// separateClients gives each file its own processes. It notes the signs of different clocks, and of different tests.
+func (r *mapReader) separateClients(parts []part) error {
+	t := r.table
 	var shares []share
 	rows := t.rows
 	for i, p := range parts {
-		s := share{file: p.file, processes: map[name]bool{}, first: never}
+		s := share{file: p.file, rows: rows, processes: map[name]bool{}, first: never}
 		for ; len(rows) > 0 && (i+1 == len(parts) || int(rows[0].line) < parts[i+1].firstLine); rows = rows[1:] {
 			e := &rows[0]
 			if e.process == nemesis {
@@ -77,23 +94,56 @@ func (t *table) separateClients(parts []part) error {
 			continue
 		}
 
+		s.rows = s.rows[:len(s.rows)-len(rows)]
 		for _, earlier := range shares {
-			if err := earlier.fits(s); err != nil {
-				return fmt.Errorf("%s and %s %w; if they are one history on one clock, join them with cat", earlier.file, s.file, err)
+			r.Files.SameClients = r.Files.SameClients || earlier.commonClients(s) > 0
+			err := earlier.fits(s)
+			if err != nil && r.Files.Apart == nil {
+				r.Files.Apart = fmt.Errorf("%s and %s %w", earlier.file, s.file, err)
 			}
 		}
 		shares = append(shares, s)
 	}
+
+	for _, s := range shares {
+		if (r.Files.SameClients || r.Files.Apart != nil) && t.isClosed(s.rows) {
+			r.Files.Closed = append(r.Files.Closed, s.file)
+		}
+	}
 	return nil
 }
 
-func (s share) fits(other share) error {
+// isClosed reports whether the results have only words from the calls, and those for an initial state.
+func (t *table) isClosed(rows []row) bool {
+	known := map[string]bool{"nil": true, "null": true, "0": true}
+	separates := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`[](){}#",`, r) }
+	for _, kind := range []Type{Invoke, OK} {
+		for _, e := range rows {
+			if !e.is(kind) {
+				continue
+			}
+			for word := range strings.FieldsFuncSeq(t.text[e.from:e.to], separates) {
+				if kind == OK && !known[word] {
+					return false
+				}
+				known[word] = true
+			}
+		}
+	}
+	return true
+}
+
+func (s share) commonClients(other share) int {
 	common := maps.Clone(s.processes)
 	maps.DeleteFunc(common, func(process name, _ bool) bool { return !other.processes[process] })
+	return len(common)
+}
+
+func (s share) fits(other share) error {
 	begin := max(s.first, other.first)
 	switch {
-	case len(common) > 1:
-		return errors.New("have the same clients, as two tests would, which need a check each")
+	case s.commonClients(other) > 1:
+		return errors.New("have the same clients, as two tests would")
 	case begin == 0:
 		return errors.New("both begin at the time 0, as if each had its own clock")
 	case isRecent(instant{whole: begin}) && min(s.last, other.last) < begin/500:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/source"
 )
 
@@ -19,6 +20,10 @@ type table struct {
 	names []string // the texts that rows refer to; the first one is empty
 	ids   map[string]name
 
+	reading mapping.Reading
+	replies []rowReply
+
+	commas    commas
 	timeField string // the name of the field with the time of an event
 	notation  notation
 	sorted    bool // by the times, because the order of the lines says nothing
@@ -76,16 +81,18 @@ const rowBytes = 56 + 12 + 8
 // eventBytesMin is less than the events of a real history take on average.
 const eventBytesMin = 32
 
-// newTable has room for an event at each mark in the text, because growing step by step would take twice the memory.
-func newTable(text, mark string) (*table, error) {
-	rows := min(strings.Count(text, mark), len(text)/eventBytesMin) + 1
-	if err := source.Room(int64(rows) * rowBytes); err != nil {
-		return nil, err
+func newTable(text string) *table {
+	return &table{text: text, names: []string{"", "nemesis"}, ids: map[string]name{"": 0, "nemesis": nemesis}}
+}
+
+// reserve makes room for an event at each mark in the text, because growing step by step would take twice the memory.
+func (t *table) reserve(mark string) error {
+	rows := min(strings.Count(t.text, mark), len(t.text)/eventBytesMin) + 1
+	err := source.Room(int64(rows) * rowBytes)
+	if err == nil {
+		t.rows = make([]row, 0, rows)
 	}
-	return &table{
-		text: text, names: []string{"", "nemesis"}, ids: map[string]name{"": 0, "nemesis": nemesis},
-		rows: make([]row, 0, rows),
-	}, nil
+	return err
 }
 
 // name copies a new text, so that a name does not keep the whole file in memory.

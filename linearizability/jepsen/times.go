@@ -9,11 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"raftlab/linearizability/internal/mapping"
 )
 
 // instant is a time as a file gives it.
 type instant struct {
-	whole    time.Duration // in the unit of the file; negative for an unknown time
+	whole    time.Duration // in the unit of the file
 	fraction uint32        // billionths of this unit
 }
 
@@ -59,16 +61,17 @@ func parseTime(text string, numbers notation) (at instant, in notation, ok bool)
 		return instant{whole: time.Duration(n)}, numbers, true
 	}
 
-	x, err := strconv.ParseFloat(text, 64)
+	x, err := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64)
 	switch {
 	case err != nil || math.IsNaN(x):
 		return parseDate(text)
 	case x >= math.MaxInt64:
 		return instant{whole: math.MaxInt64}, numbers, true
-	case x < 0:
-		return instant{whole: -1}, numbers, true
+	case x <= -never:
+		return instant{whole: -never}, numbers, true
 	}
-	n, fraction := math.Modf(x)
+	n := math.Floor(x)
+	fraction := x - n
 	return instant{time.Duration(n), uint32(min(math.Round(fraction*1e9), 1e9-1))}, numbers, true
 }
 
@@ -80,6 +83,7 @@ func parseDate(text string) (at instant, in notation, ok bool) {
 	if len(text) < len(time.DateTime) {
 		return at, in, false
 	}
+	text = strings.Replace(text, "/", "-", 2) // as in the dates of Go's package log
 	layout := time.DateTime
 	if text[len(time.DateOnly)] == 'T' {
 		layout = "2006-01-02T15:04:05"
@@ -90,7 +94,7 @@ func parseDate(text string) (at instant, in notation, ok bool) {
 		if err != nil {
 			continue
 		}
-		at.whole = max(date.Sub(time.Unix(0, 0)), -1)
+		at.whole = max(date.Sub(time.Unix(0, 0)), -never)
 		if zone == "" {
 			return at, localDate, true
 		}
@@ -112,6 +116,7 @@ func (t *table) readTime(field, text string, numbers notation) (instant, error) 
 		return at, nil
 	}
 
+	t.commas.note(text)
 	t.notation = cmp.Or(t.notation, in)
 	if in != t.notation {
 		return at, fmt.Errorf("the field %s is %s, but an earlier time is %s; write all times alike", field, in.name, t.notation.name)
@@ -119,9 +124,62 @@ func (t *table) readTime(field, text string, numbers notation) (instant, error) 
 	return at, nil
 }
 
+// commas tells a decimal comma from one that separates thousands. If each time has a comma, both give the same order.
+type commas struct {
+	ambiguous        string // the first time such as 1,234
+	decimal, missing bool
+}
+
+var thousands = regexp.MustCompile(`^\s*[1-9]\d{0,2},\d{3}\s*$`)
+
+func (c *commas) note(time string) {
+	switch {
+	case c.decimal:
+	case !strings.Contains(time, ","):
+		c.missing = true
+	case !thousands.MatchString(time):
+		c.decimal = true
+	case c.ambiguous == "":
+		c.ambiguous = strings.Clone(time)
+	}
+}
+
+func (c *commas) check() error {
+	if c.ambiguous != "" && c.missing && !c.decimal {
+		return fmt.Errorf("the comma in the time %s can separate thousands or a fraction; write the times without it, or with a point", c.ambiguous)
+	}
+	return nil
+}
+
+// forgetUnknownTimes removes the time -1, which Jepsen writes for an unknown one, unless the clock of the file has other negative times.
+func (t *table) forgetUnknownTimes() {
+	if slices.ContainsFunc(t.rows, func(e row) bool { return e.time < -1 || e.time < 0 && e.fraction != 0 }) {
+		return
+	}
+	for i := range t.rows {
+		t.rows[i].time = max(t.rows[i].time, 0)
+	}
+}
+
+// shift makes all times positive if one is negative, as those of Java's System.nanoTime can be.
+func (t *table) shift() {
+	var first time.Duration
+	for i := range t.rows {
+		first = min(first, t.rows[i].time)
+	}
+	for i := 0; first < 0 && i < len(t.rows); i++ {
+		r := &t.rows[i]
+		if r.time != 0 || r.fraction != 0 || r.atZero {
+			r.time += 1 - first
+		}
+	}
+}
+
 // scale makes nanoseconds of the times. Those with a fraction and without a unit are seconds, as from Python's time.time(), unless they
 // are too large for that.
 func (t *table) scale() {
+	t.shift()
+
 	var last time.Duration
 	unit := t.notation.unit
 	for i := range t.rows {
@@ -150,7 +208,7 @@ var (
 	vagueTime = wholeName(`(event|log)?(t|at|when|stamp)`)
 	// someTime matches the names of other fields that may mean the time.
 	someTime = regexp.MustCompile(`time|stamp|clock|tick|nano|micro|milli|mono|wall|unix|elapsed|instant|^(now|start|begin|call|invoke)|edat$|` +
-		`(^|[-_ /])(at|ts|ns|us|ms|secs?|seconds)$`)
+		`(^|[-_ /.])(at|ts|ns|us|ms|secs?|seconds)$`)
 	// otherTime matches the names of durations, and of times at which no event happens.
 	otherTime = regexp.MustCompile(`latency|duration|time.?out|took|rtt|ttl|lease|deadline|expir|delay|wait|sleep`)
 )
@@ -188,7 +246,7 @@ func (r *mapReader) noteUnknown(field, text string) {
 	p := parser{text: text, json: r.json}
 	_ = p.eachField(func(inner string) error { // the text is valid
 		text, err := p.skip()
-		r.noteUnknown(field+"/"+lower(inner), text)
+		r.noteUnknown(field+"."+lower(inner), text)
 		return err
 	})
 }
@@ -260,7 +318,7 @@ func (r *mapReader) noteClocks(e *row) {
 		i := slices.IndexFunc(r.clocks, func(c clock) bool { return c.field == f.name })
 		if i < 0 && len(r.clocks) < clocksMax {
 			i = len(r.clocks)
-			r.clocks = append(r.clocks, clock{field: f.name, isNamedAsTime: eventTime.MatchString(plainName(f.name)), ofProcess: map[name]string{}})
+			r.clocks = append(r.clocks, clock{field: f.name, isNamedAsTime: eventTime.MatchString(plainName(f.name)) && r.fieldAt(f.name) != nil, ofProcess: map[name]string{}})
 		}
 		if i >= 0 {
 			r.clocks[i].note(e, f.text)
@@ -286,7 +344,7 @@ func (r *mapReader) otherTimeField() (string, error) {
 	for _, c := range r.clocks {
 		if c.backLine > 0 && c.looksLikeTime() && !indexed {
 			return "", fmt.Errorf("line %d: the field %s looks like a time, and contradicts the order of the lines; "+
-				"if it is the time of the event, call it time in each line, and otherwise remove it", c.backLine, c.field)
+				"use %s", c.backLine, c.field, mapping.Rule{Field: c.field}.Choice("time", "ignore"))
 		}
 	}
 	return "", nil

@@ -25,7 +25,7 @@ var errAssumed = errors.New("a history of raftlab has only one reading, so nothi
 // fit returns an error if an option has no meaning for the history. Otherwise the verdict would be about another question than the
 // one that the user asked.
 func (o Options) fit(m model, ops []linearizability.Operation) error {
-	if o.Assume != "" || o.Ignore != "" {
+	if o.Assume+o.Ignore+o.Map != "" {
 		return errAssumed
 	}
 	if o.Initial != nil {
@@ -68,7 +68,7 @@ func (o Options) fitTransactions() error {
 	switch {
 	case !slices.Contains(ofTransactions, o.Model):
 		return fmt.Errorf("the history consists of transactions, so it cannot be judged as the model %s; an isolation level says what the database promises", o.Model)
-	case o.Assume != "" || o.Ignore != "":
+	case o.Assume+o.Ignore+o.Map != "":
 		return errAssumed
 	case o.Initial != nil:
 		return errors.New("the lists and registers of transactions are empty at the start, so they cannot have an initial value")

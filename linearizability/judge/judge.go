@@ -16,7 +16,6 @@ import (
 
 	"raftlab/internal/models"
 	"raftlab/linearizability"
-	"raftlab/linearizability/jepsen"
 )
 
 // Options are what the history itself does not say. The zero value lets the history decide.
@@ -34,6 +33,8 @@ type Options struct {
 	// a reading, its reason names the words.
 	Assume string
 	Ignore string // functions of another tool that change nothing and are left out, separated by commas
+	// Map corrects what the fields and words of such a file mean, as in "bucket=key,status:stored=ok"; see Result.Mapping.
+	Map string
 
 	// The store directory of the history says this; see stores.go.
 	test          string // the verdict in results.edn
@@ -50,6 +51,7 @@ type Result struct {
 	Initial        *string                `json:"initial,omitempty"`
 	InitialGuessed bool                   `json:"initial_guessed,omitempty"`
 	Counts         linearizability.Counts `json:"counts"`
+	Mapping        *Mapping               `json:"mapping,omitempty"`
 	Violation      *Violation             `json:"violation,omitempty"`
 	// Violations is the number of violations with each pattern, such as "stale-read". For registers, it is the number of keys.
 	Violations map[linearizability.Pattern]int `json:"violations,omitempty"`
@@ -91,27 +93,11 @@ func (r *Result) Include(c Check) {
 
 // File reads and judges a history file, or a store directory of Jepsen.
 func File(ctx context.Context, path string, o Options) (Result, error) {
-	r, err := Scan(path)
+	r, err := o.Scan(path)
 	if err != nil {
 		return Result{}, err
 	}
 	return r.Judge(ctx, o)
-}
-
-// Files judges the files of several clients as one history; see jepsen.ScanFiles.
-func Files(ctx context.Context, paths []string, o Options) (Result, error) {
-	h, err := jepsen.ScanFiles(paths...)
-	if err != nil {
-		return Result{}, err
-	}
-	files := h.File
-
-	r, err := Recorded{scanned: &h}.Judge(ctx, o)
-	if err != nil {
-		return r, fmt.Errorf("%w (the history is %s)", err, files)
-	}
-	r.Include(Check{Name: "files", Verdict: linearizability.Pass, Reason: "read as one history on one clock: " + files})
-	return r, nil
 }
 
 // History judges a history of single operations. It returns an error if no model fits.

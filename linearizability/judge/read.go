@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"raftlab/linearizability"
@@ -23,11 +24,19 @@ type Recorded struct {
 
 	scanned *jepsen.History // in the place of Other, after Scan
 	test    store.Test
+
+	// Another mapping needs the text again. Only that of a pipe stays in memory.
+	paths   []string
+	piped   string
+	mapping string
 }
 
 // Read reads a history file, or a store directory of Jepsen. The path "-" means standard input.
-func Read(path string) (Recorded, error) {
-	r, err := Scan(path)
+func Read(path string) (Recorded, error) { return Options{}.Read(path) }
+
+// Read is the function Read with Options.Map. Several paths are the files of the clients of one test.
+func (o Options) Read(paths ...string) (Recorded, error) {
+	r, err := o.Scan(paths...)
 	if r.scanned != nil {
 		r.Other, r.scanned = r.scanned.Expanded(), nil
 	}
@@ -36,13 +45,21 @@ func Read(path string) (Recorded, error) {
 
 // Scan is Read for a history that is only judged, and only once. Other stays empty, and Judge frees the text before the checkers need
 // their memory.
-func Scan(path string) (r Recorded, err error) {
-	r.scanned = new(jepsen.History)
+func Scan(path string) (Recorded, error) { return Options{}.Scan(path) }
+
+// Scan is to Options.Read what the function Scan is to Read.
+func (o Options) Scan(paths ...string) (r Recorded, err error) {
+	if len(paths) != 1 {
+		return o.scanFiles(paths)
+	}
+	path := paths[0]
+	r = Recorded{scanned: new(jepsen.History), paths: paths, mapping: o.Map}
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		*r.scanned, err = jepsen.ScanFile(path)
+		err = r.scan(o)
 		r.test = store.Around(r.scanned.File)
 		return r, err
 	}
+
 	var text string
 	if path == "-" {
 		path = "standard input"
@@ -57,17 +74,50 @@ func Scan(path string) (r Recorded, err error) {
 		own, err = linearizability.Read(strings.NewReader(text))
 		r.Own = &own
 	default:
-		*r.scanned, err = jepsen.Scan(text)
 		r.test = store.Around(path)
 		if r.test.Workload == "" && r.test.Levels == nil && source.IsLog(text) { // a log with another name, or from a pipe
 			logged := store.OfLog(text)
 			r.test.Workload, r.test.Levels = logged.Workload, logged.Levels
 		}
+		if !isRegular(path) {
+			r.piped = text
+		}
+		*r.scanned, err = jepsen.Mapping(o.Map).Scan(text)
 	}
 	if err != nil && !errors.Is(err, jepsen.ErrEmpty) {
 		return r, fmt.Errorf("%s: %w", path, err)
 	}
 	return r, nil
+}
+
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// scan reads the files with the mapping of the options.
+func (r *Recorded) scan(o Options) error {
+	h, err := r.scanAs(jepsen.Mapping(o.Map))
+	r.scanned = &h
+	r.mapping = o.Map
+	return err
+}
+
+func (r Recorded) scanAs(m jepsen.Mapping) (jepsen.History, error) {
+	switch {
+	case r.piped != "":
+		return m.Scan(r.piped)
+	case len(r.paths) == 0:
+		return jepsen.History{}, errors.New("no file is given")
+	case len(r.paths) == 1:
+		return m.ScanFile(r.paths[0])
+	}
+	return m.ScanFiles(r.paths...)
+}
+
+// canScanAgain reports whether the text of the history is still there.
+func (r Recorded) canScanAgain() bool {
+	return len(r.paths) == 1 || len(r.paths) > 1 && !slices.ContainsFunc(r.paths, func(path string) bool { return !isRegular(path) })
 }
 
 // Judge judges the history. If another tool recorded it, and another reasonable reading of the file has another verdict, the verdict is
@@ -76,15 +126,33 @@ func (r Recorded) Judge(ctx context.Context, o Options) (Result, error) {
 	if r.Own != nil {
 		return History(ctx, *r.Own, o)
 	}
+	if o.Map != r.mapping {
+		return Result{}, errors.New("the history was read with another mapping; read it with Options.Read or Options.Scan")
+	}
+
 	h := cmp.Or(r.scanned, &r.Other)
+	read := h.Reading()
+	files := h.File
 	o, says, err := o.completed(r.test, *h)
 	if err != nil {
 		return Result{}, err
 	}
+
 	result, err := judgeReadings(ctx, h, o)
-	if err != nil {
-		return result, err
+	if err == nil {
+		result.show(read)
+		err = r.compareMappings(ctx, &result, read.Doubts, o)
 	}
+	switch {
+	case err != nil && len(r.paths) > 1:
+		return result, fmt.Errorf("%w (the history is %s)", err, files)
+	case err != nil:
+		return result, err
+	case len(r.paths) > 1:
+		result.Include(Check{Name: "files", Verdict: linearizability.Pass, Reason: "read as one history on one clock: " + files})
+		r.compareWithSeparateTests(ctx, &result, read.Files, o)
+	}
+
 	if says != "" {
 		result.Include(Check{Name: "store directory", Verdict: linearizability.Pass, Reason: says})
 	}

@@ -33,11 +33,16 @@ const (
 	stepsOfOne    = "steps-of-one"
 	oneLock       = "one-lock"
 	namedLocks    = "named-locks"
+	oneTest       = "one-test"
+	separateTests = "separate-tests"
 )
+
+// oneReading is the name of the check that compares the readings.
+const oneReading = "one reading"
 
 // opposites are the pairs of readings.
 var opposites = [][2]string{{timeOrder, lineOrder}, {looseNumbers, exactNumbers}, {nilUnknown, nilEmpty}, {oneRegister, keysInValues}, {straysMayHold, straysFailed},
-	{emptyFailed, emptyFound}, {resultAmount, stepsOfOne}, {oneLock, namedLocks}}
+	{emptyFailed, emptyFound}, {resultAmount, stepsOfOne}, {oneLock, namedLocks}, {oneTest, separateTests}}
 
 // assumptions is a set of readings.
 type assumptions map[string]bool
@@ -79,6 +84,9 @@ type reading struct {
 	transactions *transactions.History // nil for single operations
 	strays       []jepsen.Event
 	doubts       []doubt
+
+	replies      replies
+	countsWrites bool
 }
 
 // read converts a history under the assumptions, and lists the doubts that they leave.
@@ -116,7 +124,13 @@ func (a assumptions) read(h jepsen.History, o Options) (r reading, err error) {
 		r.transactions, err = transactions.FromJepsen(h)
 		return r, err
 	}
-	if r.history, err = linearizability.FromJepsen(h); err != nil {
+	r.history, err = linearizability.FromJepsen(h)
+	if err != nil {
+		return r, withOtherFunction(err, h)
+	}
+	r.countsWrites = h.Reading().CountsWrites
+	r.replies, err = readReplies(h, r.history.Operations, o)
+	if err != nil {
 		return r, err
 	}
 	if op := a.readNil(r.history.Operations, o); op != nil {
@@ -168,7 +182,8 @@ func judgeReadings(ctx context.Context, h *jepsen.History, o Options) (Result, e
 	if err != nil {
 		return Result{}, err
 	}
-	o.Assume, o.Ignore = "", "" // they are about the file, not about its operations
+	o = o.initialAs(h.Reading())
+	o.Assume, o.Ignore, o.Map = "", "", "" // they are about the file, not about its operations
 	large := h.Len() >= largeCalls
 	if large {
 		debug.FreeOSMemory() // the operations do not fit into the place of the text
@@ -224,7 +239,7 @@ func (a assumptions) compare(ctx context.Context, r *Result, h jepsen.History, d
 		switch {
 		case settled:
 			mentioned = true
-			r.Include(Check{Name: "one reading", Verdict: linearizability.Pass, Reason: why})
+			r.Include(Check{Name: oneReading, Verdict: linearizability.Pass, Reason: why})
 		case slices.Equal(others, []string{lineOrder}) && r.Verdict != linearizability.Undecided && again.Verdict != linearizability.Undecided:
 			return fmt.Errorf("%s; sort the operations by their time, or give one of these options", why)
 		default:
@@ -241,6 +256,9 @@ func (a assumptions) judge(ctx context.Context, read reading, o Options) (r Resu
 		r = r.cutOff(read.history.Torn)
 	} else {
 		r, err = History(ctx, read.history, o)
+	}
+	if err == nil {
+		r.checkReplies(ctx, read, o)
 	}
 	if err != nil || len(read.strays) == 0 {
 		return r, err
@@ -265,7 +283,7 @@ func (r *Result) withdraw(why string) {
 			c.Verdict = linearizability.Undecided
 		}
 	}
-	r.Checks = append(r.Checks, Check{Name: "one reading", Verdict: linearizability.Undecided, Reason: why})
+	r.Checks = append(r.Checks, Check{Name: oneReading, Verdict: linearizability.Undecided, Reason: why})
 	if r.Reason != "" {
 		why += ": " + r.Reason
 	}

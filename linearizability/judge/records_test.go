@@ -79,7 +79,7 @@ func TestAFieldThatMayBeTheTimeIsNotDroppedSilently(t *testing.T) {
 	ask(t, map[string]question{
 		"by its name":  {with(`"logged_at":#`), Options{}, "REFUSED", "the field logged_at looks like a time"},
 		"by its value": {with(`"zeit":17979573#000`), Options{}, "REFUSED", "the field zeit"},
-		"nested":       {with(`"meta":{"ts":#}`), Options{}, "REFUSED", "the field meta/ts"},
+		"nested":       {with(`"meta":{"ts":#}`), Options{}, "REFUSED", "the field meta.ts"},
 		"two":          {with(`"ts":#,"timestamp":#`), Options{}, "REFUSED", "the field ts"},
 		"unreadable":   {with(`"timestamp":"01/02/2026 12:00:#"`), Options{}, "REFUSED", "the field timestamp is"},
 		"one day":      {with(`"date":"2026-01-31"`), Options{}, "PASS", ""},
@@ -113,7 +113,7 @@ func TestAnUnreadableTimeOpensIfItAgreesWithTheLines(t *testing.T) {
 
 func TestAnOutcomeIsNotTakenAsTheValueOfARead(t *testing.T) {
 	for _, c := range []struct{ written, read, want, says string }{
-		{`"a"`, `"result":"connection refused"`, "REFUSED", "may be an error; add a status; an accepted line"},
+		{`"a"`, `"result":"connection refused"`, "REFUSED", "may be an error; use --map"},
 		{`"a"`, `"result":"ECONNRESET"`, "REFUSED", "the field result"},
 		{`"a"`, `"value":"timeout"`, "REFUSED", "the field value"},
 		{`"a"`, `"value":"a","output":true`, "REFUSED", "the field output"},
@@ -174,7 +174,7 @@ func TestTheOutcomeOfARecordDecidesWhatALaterReadMayReturn(t *testing.T) {
 		`"op":"get","return":4,"output":{"value":""}`:        {"FAIL", "FAIL"},
 		`"op":"get","return":4,"value":0,"found":false`:      {"FAIL", "FAIL"},
 		`"op":"get","return":4,"value":"","error":"EOF"`:     {"PASS", "FAIL"},
-		`"op":"get","return":4,"output":null`:                {"UNKNOWN", "FAIL"},
+		`"op":"get","return":4,"output":null`:                {"FAIL", "FAIL"},
 	} {
 		for i, verdict := range want {
 			text := fmt.Sprintf(`{"op":"put","value":1,"call":1,"return":2} {"call":3,%s} {"op":"get","value":%d,"call":5,"return":6}`, fields, i+1)
@@ -187,7 +187,7 @@ func TestAnAmbiguousRecordGetsTheCauseAndAnAcceptedLine(t *testing.T) {
 	const put = `{"op":"put","key":"x","value":1,"call":5,`
 	for text, want := range map[string]string{
 		`{"Input":{},"Call":1,"Output":{},"Return":2}`:              "only exported fields",
-		`{"op":0,"key":"x","value":"a","call":1,"return":2}`:        "write the name of the function",
+		`{"op":0,"key":"x","value":"a","call":1,"return":2}`:        "--map op:0=put",
 		`{"op":"get","key":"x","seen":1,"call":1,"return":2}`:       "the field seen",
 		`{"op":"put","path":"x","value":1,"call":1,"return":2}`:     "may name a key",
 		`{"op":"cas","old":1,"value":2,"call":1,"return":2}`:        "whether it has swapped",
@@ -200,7 +200,7 @@ func TestAnAmbiguousRecordGetsTheCauseAndAnAcceptedLine(t *testing.T) {
 		put + `"return":6,"acked":false}`:                           "the field acked",
 		put + `"return":6,"status":3}`:                              "the field status is 3",
 		put + `"return":6,"output":"no leader"}`:                    "the field output",
-		put + `"return":6,"input":{"version":3}}`:                   "the field version",
+		put + `"return":6,"input":{"lease":3}}`:                     "the field input.lease",
 		"0,put,x,1,10,20\n":                                         "needs a header",
 		"op,key,value,call,return\nput,x,1,10\n":                    "line 2: the header has 5 columns",
 		"op,key,value,call,return\nput,x,1,1.79796E+18,1.79796E+18": "rounded",

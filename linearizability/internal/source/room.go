@@ -1,6 +1,7 @@
 package source
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"math"
@@ -12,6 +13,9 @@ import (
 
 // smallBytes is too little to ask the system for.
 const smallBytes = 16 << 20
+
+// ErrNoRoom ends each error of Room.
+var ErrNoRoom = errors.New("give raftlab more memory, or record a shorter history")
 
 // Room returns an error if the process cannot get this much more memory. A Go program cannot recover from a failed allocation, so a
 // reader asks before each large one.
@@ -52,8 +56,8 @@ func room(system fs.FS, bytes int64) error {
 		{"the machine", number("proc/meminfo", "MemAvailable:", unlimited) + swap},
 	} {
 		if limit.left < bytes {
-			return fmt.Errorf("the history needs another %d MiB of memory, but %s leaves %d MiB; give raftlab more memory, or record a shorter history",
-				bytes>>20, limit.name, max(limit.left, 0)>>20)
+			return fmt.Errorf("the history needs another %d MiB of memory, but %s leaves %d MiB; %w",
+				bytes>>20, limit.name, max(limit.left, 0)>>20, ErrNoRoom)
 		}
 	}
 	return nil

@@ -1,0 +1,86 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"raftlab/linearizability"
+	"raftlab/linearizability/internal/mapping"
+)
+
+// Several files can be the clients of one test, or separate tests. If separate tests are joined, the writes of one can explain a stale
+// read of another, or make a correct read look stale.
+
+// ErrSeparateTests means that each of several files is a whole history, and needs a verdict of its own.
+var ErrSeparateTests = errors.New("the files are separate tests")
+
+// Files judges the files of several clients as one history; see jepsen.ScanFiles.
+func Files(ctx context.Context, paths []string, o Options) (Result, error) {
+	r, err := o.Scan(paths...)
+	if err != nil {
+		return Result{}, err
+	}
+	return r.Judge(ctx, o)
+}
+
+func (o Options) scanFiles(paths []string) (Recorded, error) {
+	a, err := assumed(o.Assume)
+	switch {
+	case err != nil:
+		return Recorded{}, err
+	case a[separateTests]:
+		return Recorded{}, ErrSeparateTests
+	}
+
+	r := Recorded{paths: paths}
+	err = r.scan(o)
+	if err != nil {
+		return r, fmt.Errorf("%w; if each file is a whole test, use --assume %s", err, separateTests)
+	}
+
+	files := r.scanned.Reading().Files
+	switch {
+	case files.Apart == nil || a[oneTest]:
+		return r, nil
+	case len(files.Closed) == len(paths):
+		return r, fmt.Errorf("%w: %w; to join them, use --assume %s", ErrSeparateTests, files.Apart, oneTest)
+	}
+	return r, fmt.Errorf("%w; use --assume %s or --assume %s", files.Apart, separateTests, oneTest)
+}
+
+// compareWithSeparateTests withdraws the verdict of joined files if they can be separate tests, and then have the opposite one.
+func (r Recorded) compareWithSeparateTests(ctx context.Context, joined *Result, files mapping.Files, o Options) {
+	a, _ := assumed(o.Assume) // scanFiles has checked it
+	if !files.SameClients || a[oneTest] {
+		return
+	}
+	alone := func(path string) linearizability.Verdict {
+		if !isRegular(path) { // a pipe is empty now
+			return linearizability.Undecided
+		}
+		result, _ := File(ctx, path, o) // a file that is no history by itself has no verdict
+		return result.Verdict
+	}
+	withdraw := func(because string, separate linearizability.Verdict) {
+		joined.withdraw(fmt.Sprintf("the files do not name different clients, and %s: the verdict is %s with --assume %s, and %s with --assume %s",
+			because, joined.Verdict, oneTest, separate, separateTests))
+	}
+
+	switch joined.Verdict {
+	case linearizability.Pass:
+		for _, path := range files.Closed {
+			if alone(path) == linearizability.Fail {
+				withdraw(path+" alone has a violation", linearizability.Fail)
+				return
+			}
+		}
+	case linearizability.Fail:
+		for _, path := range r.paths {
+			if alone(path) != linearizability.Pass {
+				return
+			}
+		}
+		withdraw("each alone is correct", linearizability.Pass)
+	}
+}

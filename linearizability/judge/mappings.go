@@ -1,0 +1,128 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"raftlab/linearizability"
+	"raftlab/linearizability/internal/mapping"
+	"raftlab/linearizability/internal/source"
+	"raftlab/linearizability/jepsen"
+)
+
+// Mapping says how the file of another tool was read. Its rules have the form of Options.Map.
+type Mapping struct {
+	Form   string   `json:"form"`
+	Fields []string `json:"fields"`
+	Words  []string `json:"words,omitempty"`
+	Unused []string `json:"unused,omitempty"` // the fields on which the verdict does not rest
+}
+
+// show enters how a file was read. The lines of a log have no mapping.
+func (r *Result) show(read mapping.Reading) {
+	if read.Form == "" {
+		return
+	}
+
+	r.Mapping = &Mapping{Form: read.Form, Unused: read.Unused}
+	for _, rule := range read.Fields {
+		r.Mapping.Fields = append(r.Mapping.Fields, rule.String())
+	}
+	for _, rule := range read.Words {
+		r.Mapping.Words = append(r.Mapping.Words, rule.String())
+	}
+	slices.Sort(r.Mapping.Words)
+
+	if len(read.Unused) > 0 {
+		r.Include(Check{Name: "unused fields", Verdict: linearizability.Pass, Reason: "the verdict does not cover " + strings.Join(read.Unused, ", ")})
+	}
+}
+
+// withOtherFunction adds the option that renames a function, if the history has one that no model has.
+func withOtherFunction(err error, h jepsen.History) error {
+	field := h.Reading().FunctionField
+	for _, c := range h.EachCall() {
+		if field != "" && c.F != "" && !slices.Contains(mapping.Functions, c.F) {
+			rule := mapping.Rule{Field: field, Word: c.F}
+			return fmt.Errorf("%w; if it is another word for a known function, say so as in %s", err, rule.Choice("get", "put"))
+		}
+	}
+	return err
+}
+
+// initialAs returns the options with the initial value nil, if it is the file's word for an absent key.
+func (o Options) initialAs(read mapping.Reading) Options {
+	for _, rule := range read.Words {
+		if o.Initial != nil && *o.Initial == rule.Word && rule.Meaning == "absent" {
+			o.Initial = new("nil")
+		}
+	}
+	return o
+}
+
+// compareMappings reads the file again for each doubt about its mapping, and withdraws the verdict if it depends on one.
+func (r Recorded) compareMappings(ctx context.Context, result *Result, doubts []mapping.Doubt, o Options) error {
+	for _, d := range worthTrying(doubts, result.Verdict) {
+		if !r.canScanAgain() {
+			result.withdraw(fmt.Sprintf("%s, and the text cannot be read a second time; use %s or %s", d.Place, mapping.Option(d.Usual...), mapping.Option(d.Other...)))
+			return nil
+		}
+
+		var again Result
+		h, err := r.scanAs(jepsen.Mapping(o.Map + "," + mapping.Join(d.Other...)))
+		if err == nil {
+			again, err = judgeReadings(ctx, &h, o)
+		}
+		if errors.Is(err, source.ErrNoRoom) || errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+
+		switch {
+		case err != nil || again.Verdict == result.Verdict: // a reading in which the file makes no sense is not plausible
+		case d.Effect == mapping.Excuse && again.Verdict != linearizability.Pass:
+		default:
+			result.withdraw(fmt.Sprintf("%s: the verdict is %s with %s, and %s with %s",
+				d.Place, result.Verdict, mapping.Option(d.Usual...), again.Verdict, mapping.Option(d.Other...)))
+			return nil
+		}
+	}
+	return nil
+}
+
+// worthTrying returns the doubts that can change a verdict. Two misread fields can act together, so combinations follow.
+func worthTrying(doubts []mapping.Doubt, verdict linearizability.Verdict) []mapping.Doubt {
+	with := func(effects ...mapping.Effect) []mapping.Doubt {
+		return slices.DeleteFunc(slices.Clone(doubts), func(d mapping.Doubt) bool { return !slices.Contains(effects, d.Effect) })
+	}
+	suggested := with(mapping.Any, mapping.Weaker)
+	all := with(mapping.Any, mapping.Weaker, mapping.Excuse)
+
+	switch {
+	case verdict == linearizability.Pass:
+		return append(with(mapping.Any, mapping.Stricter), together(with(mapping.Stricter))...)
+	case verdict != linearizability.Fail:
+		return with(mapping.Weaker)
+	case len(all) == len(suggested):
+		return append(all, together(all)...)
+	}
+	return slices.Concat(all, together(suggested), together(all))
+}
+
+// together returns one doubt for several.
+func together(doubts []mapping.Doubt) []mapping.Doubt {
+	if len(doubts) < 2 {
+		return nil
+	}
+	all := doubts[0]
+	for _, d := range doubts[1:] {
+		all.Place += "; " + d.Place
+		all.Usual = slices.Concat(all.Usual, d.Usual)
+		all.Other = slices.Concat(all.Other, d.Other)
+		all.Effect = max(all.Effect, d.Effect)
+	}
+	return []mapping.Doubt{all}
+}

@@ -1,0 +1,228 @@
+package judge
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// inTurn returns records of one client on one key, one after the other. Each has the function, the value, and further fields.
+func inTurn(operations ...string) (text string) {
+	for i, op := range operations {
+		parts := append(strings.SplitN(op, " ", 3), "", "")
+		text += fmt.Sprintf(`{"client":0,"key":"x","call":%d,"return":%d,"op":%q,"value":%q,%s}`+"\n",
+			10*i+10, 10*i+15, parts[0], strings.Trim(parts[1], "_"), parts[2])
+	}
+	return text
+}
+
+func TestTheResultSaysHowTheFileWasRead(t *testing.T) {
+	text := inTurn(`set a "status":"stored","output":17,"meta":{"space":1,"hops":2}`, `get a "status":"ok","latency":3,"meta":{"space":1}`)
+	r, err := Files(t.Context(), filesWith(t, text), Options{Map: "status:stored=ok, meta.space=key"})
+	want := &Mapping{
+		Form:   "one record for each operation",
+		Fields: strings.Fields("client=client key=key call=call return=return op=op value=value status=status output=output meta.space=key"),
+		Words:  strings.Fields("op:get=get op:set=put status:ok=ok status:stored=ok"),
+		Unused: strings.Fields("put/output meta.hops latency"),
+	}
+	if err != nil || r.Verdict != "PASS" || !reflect.DeepEqual(r.Mapping, want) {
+		t.Errorf("got %s with %+v and the error %v, want PASS with %+v", r.Verdict, r.Mapping, err, want)
+	}
+}
+
+func TestWhatAReplyProvesIsUsed(t *testing.T) {
+	for _, c := range []struct{ text, right, wrong, verdict string }{
+		{inTurn("put a", "put b", `cas c "expected":"z","swapped":false,"output":"?"`), "b", "a", "FAIL"},
+		{inTurn("put a", "put b", `cas c "expected":"z","swapped":false,"actual":"?"`), "b", "a", "FAIL"},
+		{inTurn("put a", "get a", `cas c "expected":"z","status":"?"`), "mismatch", "not_found", "FAIL"},
+		{inTurn("put a", "get a", `delete _ "status":"?"`), "ok", "not_found", "FAIL"},
+		{inTurn("put a", "get a", `delete _ "found":?`), "true", "false", "FAIL"},
+		{inTurn("put a", "get a", "delete", `delete _ "status":"not_found"`, `delete _ "status":"?"`), "not_found", "ok", "FAIL"},
+		{inTurn("put a", "get a", `get _ "error":"? not found"`), "leader", "key", "FAIL"},
+		{inTurn("put a", "get a", `get _ "error":"?"`), "no leader", "x does not exist", "UNKNOWN"},
+		{inTurn("put a", "put b", `put c "prev":"?"`, "get c"), "b", "a", "UNKNOWN"},
+		{inTurn("append a", "append b", `append c "output":"?"`, "get abc"), "ab", "a", "UNKNOWN"},
+		{inTurn(`add 1 "output":1`, `add 1 "output":2`, `add 1 "output":?`, "read 3"), "3", "2", "UNKNOWN"},
+		{inTurn(`put a "rev":7`, `put b "rev":?`, `get b "rev":?`), "19", "5", "UNKNOWN"},
+		{inTurn(`put a "rev":7`, `get a "rev":12`, `get a "rev":?`), "15", "9", "UNKNOWN"},
+		{inTurn(`put a "if_version":0`, `put b "if_version":?`, "get b"), "4", "0", "UNKNOWN"},
+		{inTurn(`put a "if_version":0`, `put b "if_version":?`), "4", "0", "UNKNOWN"},
+		{inTurn("put a", "put b", `cas c "expected":"z","status":"fail","output":"?"`), "b", "a", "FAIL"},
+		{inTurn("put a", `put b "expected":"z","swapped":false`, "get ?"), "a", "b", "FAIL"},
+		{inTurn("enq a", "deq ?", "deq <empty>"), "a", "<empty>", "FAIL"},
+	} {
+		ask(t, map[string]question{
+			c.text + c.right: {strings.ReplaceAll(c.text, "?", c.right), Options{}, "PASS", ""},
+			c.text + c.wrong: {strings.ReplaceAll(c.text, "?", c.wrong), Options{}, c.verdict, either(c.verdict == "FAIL", "", "FAIL with --map")},
+		})
+	}
+}
+
+// offered matches an option as a shell reads it.
+const offered = `--map (?:'([^']*)'|([^\s[]*\w))`
+
+func TestAVerdictThatDependsOnAFieldNamesBothOptions(t *testing.T) {
+	events := strings.Join(threeOperations(eventsWith(`"time":#,"table":%[1]d`), "1"), "")
+	for _, text := range []string{
+		inTurn(`put a "bucket":"u"`, `put b "bucket":"w"`, `get a "bucket":"u"`),
+		inTurn(`put a "bucket":"u"`, `get a "bucket":"w"`),
+		inTurn(`put a "realm":"u"`, `put b "realm":"w"`, `get a "realm":"u"`),
+		inTurn(`put a "rc":0`, `put b "rc":9`, `get a "rc":0`),
+		inTurn("put a", `put b "fault":"disk"`, "get a"),
+		inTurn(`put a "version":0`, `put b "version":1`, `put c "version":1`, `get c "version":2`),
+		inTurn(`put a "ok":true`, `cas b "expected":"a","ok":false`, `get a "ok":true`),
+		inTurn("put a", "get a", `cas b "expected":"a","status":"refused"`),
+		inTurn("enq 5", "deq 5", "deq -1"),
+		strings.ReplaceAll(events, `"table":1`, `"table":0`),
+	} {
+		verdict, says := answer(t, text, Options{})
+		options := regexp.MustCompile(`(PASS|FAIL) with `+offered).FindAllStringSubmatch(says, 2)
+		if verdict != "UNKNOWN" || len(options) != 2 {
+			t.Errorf("%s: the answer is %s with %q, want UNKNOWN with two options", text, verdict, says)
+		}
+		for _, option := range options {
+			rules := option[2] + option[3]
+			ask(t, map[string]question{text + rules: {text, Options{Map: rules}, option[1], ""}})
+		}
+	}
+}
+
+func TestAHarmlessFieldChangesNoVerdict(t *testing.T) {
+	for name, values := range map[string][3]any{
+		"replica": {1, 2, 1}, "latency_ms": {3, 4, 3}, "term": {1, 2, 1}, "asked": {"n1", "n2", "n1"}, "uuid": {"p", "q", "r"},
+		"version": {3, 3, 3}, "bucket": {"u", "u", "u"}, "number": {0, 1, 2}, "log_index": {1, 2, 2},
+	} {
+		for read, want := range map[string]string{"a": "FAIL", "b": "PASS"} {
+			with := func(op string, i int) string { return fmt.Sprintf("%s %q:%#v", op, name, values[i]) }
+			text := inTurn(with("put a", 0), with("put b", 1), with("get "+read, 2))
+			ask(t, map[string]question{text: {text, Options{}, want, "does not cover " + name}})
+		}
+	}
+}
+
+func TestVersionsInTheRightOrderNeedNoSearch(t *testing.T) {
+	text := inTurn(`put a "ver":1`, `put b "error":"EOF"`, `put c "error":"EOF"`, `get c "ver":3`, `put d "ver":4`, `put e "ver":5`)
+	counted := Options{Map: "ver=version"}
+	ask(t, map[string]question{
+		"in order":          {text, counted, "PASS", "1 without a search"},
+		"against real time": {strings.NewReplacer(`"ver":4`, `"ver":5`, `"ver":5`, `"ver":4`).Replace(text), counted, "FAIL", ""},
+		"a gap too many":    {strings.Replace(text, `"ver":5`, `"ver":6`, 1), counted, "FAIL", ""},
+	})
+}
+
+func TestTheLogIndexThatAPutReturnsIsNotItsPreviousValue(t *testing.T) {
+	text := inTurn(`put 3 "output":2`, `put 4 "output":3`, `put 2 "output":4`, "get 2")
+	ask(t, map[string]question{"indexes": {text, Options{}, "PASS", "does not cover put/output"}})
+}
+
+func TestTheFirstOptionOfARefusalOpensTheFile(t *testing.T) {
+	stale := inTurn("put a", "put b", "get a")
+	events := strings.Join(threeOperations(eventsWith(`"time":#`), "1"), "")
+	for _, text := range []string{
+		inTurn("put a", `put b "status":"stored, twice"`, "get a"),
+		inTurn("put a", `put b "Output":{"Epoch":3}`, "get a"),
+		inTurn("put a", "put b", `get a "cached":true`),
+		inTurn("put a", `put b "timeout":500`, "get a"),
+		inTurn("put a", "put b", "lookup a"),
+		inTurn("put a", "put b", "7 a"),
+		inTurn("put a", "put b", `get _ "seen":"a"`),
+		inTurn("put a", `cas b "was":"a","swapped":true`, "get a"),
+		strings.NewReplacer("call", "t0", "return", "t1").Replace(stale),
+		strings.ReplaceAll(stale, "return", "response"),
+		strings.ReplaceAll(stale, "value", "payload"),
+		strings.ReplaceAll(stale, "key", "path"),
+		strings.ReplaceAll(stale, "op", "verb"),
+		strings.ReplaceAll(events, "invoke", "begin"),
+		strings.ReplaceAll(events, "type", "event"),
+		strings.Join(threeOperations(eventsWith(`"meta":{"ts":#}`), "1"), ""),
+	} {
+		verdict, says := answer(t, text, Options{})
+		option := regexp.MustCompile(offered).FindStringSubmatch(says)
+		if verdict != "REFUSED" || option == nil {
+			t.Errorf("%s: the answer is %s with %q, want a refusal with an option", text, verdict, says)
+			continue
+		}
+		ask(t, map[string]question{says: {text, Options{Map: option[1] + option[2]}, "FAIL", ""}})
+	}
+}
+
+func TestAWrongRuleIsRefusedWithItsCause(t *testing.T) {
+	for rule, want := range map[string]string{
+		"key": "must have the form", "keys=key": "no such field; it has client, key", "call=begin": "must be one of call, return",
+		"op:get=fetch": "must be one of get, put", "key:x=ok": "have no meaning", "cas/value=ignore": "no such function",
+	} {
+		ask(t, map[string]question{rule: {inTurn("put a", "get a"), Options{Map: rule}, "REFUSED", want}})
+	}
+}
+
+func TestACommaThatMaySeparateThousandsIsRefused(t *testing.T) {
+	const text = "op;value;call;return\nput;a;1;2\nput;b;900;950\nget;a;1,100;"
+	ask(t, map[string]question{
+		"ambiguous": {text + "1,200", Options{}, "REFUSED", "can separate thousands"},
+		"decimal":   {text + "1,25", Options{}, "PASS", ""},
+	})
+}
+
+func TestErrMaybeOfMITTakesEffectIfTheVersionMatches(t *testing.T) {
+	const text = `{"Input":{"Op":1,"Key":"k","Value":"a","Version":0},"Output":{"Value":"","Version":0,"Err":"OK"},"Call":1,"Return":2}
+{"Input":{"Op":1,"Key":"k","Value":%q,"Version":%d},"Output":{"Value":"","Version":0,"Err":"ErrMaybe"},"Call":3,"Return":4}
+{"Input":{"Op":0,"Key":"k","Value":"","Version":0},"Output":{"Value":%q,"Version":%d,"Err":"OK"},"Call":5,"Return":6}`
+	ask(t, map[string]question{
+		"written":       {fmt.Sprintf(text, "b", 1, "b", 2), Options{}, "PASS", ""},
+		"empty value":   {fmt.Sprintf(text, "", 1, "", 2), Options{}, "PASS", ""},
+		"refused":       {fmt.Sprintf(text, "b", 0, "a", 1), Options{}, "PASS", ""},
+		"wrong version": {fmt.Sprintf(text, "b", 0, "b", 2), Options{}, "FAIL", "expected version 0"},
+		"lost":          {fmt.Sprintf(text, "b", 1, "a", 1), Options{}, "FAIL", ""},
+		"a timeout":     {fmt.Sprintf(text, "b", 1, "a", 1), Options{Map: "Output.Err:ErrMaybe=unknown"}, "PASS", ""},
+	})
+}
+
+func TestOperationsOfEtcdAreJudgedOrNamed(t *testing.T) {
+	put := func(key string, expected, revision int, failure bool) string {
+		return fmt.Sprintf(`"Input":{"Type":"txn","Txn":{"Conditions":[{"Key":%q,"ExpectedRevision":%d}],"OperationsOnSuccess":[{"Type":"put-operation",`+
+			`"Put":{"Key":%[1]q,"Value":{"Hash":%[3]d}}}]}},"Output":{"Txn":{"Failure":%[4]t},"Revision":%[3]d}`, key, expected, revision, failure)
+	}
+	const get = `"Input":{"Type":"range","Range":{"Start":"x","End":""}},"Output":{"Range":{"KVs":[{"Value":{"Hash":2},"ModRevision":2}]},"Revision":2}`
+	then := func(last string) string {
+		return fmt.Sprintf("{%s,\"Call\":1,\"Return\":2}\n{%s,\n\"Call\":3,\"Return\":4}\n{%s,\"Call\":5,\"Return\":6}\n", put("x", 0, 2, false), get, last)
+	}
+	list := then(strings.Replace(get, `"End":""`, `"End":"z"`, 1))
+
+	ask(t, map[string]question{
+		"correct":         {then(put("x", 2, 3, false)), Options{}, "PASS", ""},
+		"rightly refused": {then(put("x", 0, 2, true)), Options{}, "PASS", ""},
+		"wrongly refused": {then(put("x", 2, 2, true)), Options{}, "FAIL", "line 4"},
+		"created twice":   {then(put("x", 0, 3, false)), Options{}, "FAIL", "expected version 0"},
+		"revision reused": {then(put("y", 0, 2, false)), Options{}, "FAIL", "older revision"},
+		"cut off":         {then(get) + `{"Input":`, Options{}, "UNKNOWN", "cut off"},
+		"a list":          {list, Options{}, "REFUSED", "--ignore range-of-keys"},
+		"without lists":   {list, Options{Ignore: "range-of-keys"}, "PASS", "calls of range-of-keys: 1"},
+		"a lease":         {then(`"Input":{"Type":"leaseRevoke"}`), Options{}, "REFUSED", "line 4: raftlab has no model for the operation leaseRevoke"},
+	})
+}
+
+func TestASecondTestNeitherHidesNorCausesAViolation(t *testing.T) {
+	stale := inTurn("put a", "put b", "get a")
+	late := fmt.Sprintf(flatRecord+flatRecord, 0, "put", "a", "", 26, 27, 0, "get", "", "a", 28, 29)
+	for name, c := range map[string]struct{ first, second, assume, want string }{
+		"hidden":            {stale, late, "", "UNKNOWN"},
+		"caused":            {inTurn("put a", "put b", "get b"), late, "", "UNKNOWN"},
+		"declared":          {stale, late, oneTest, "PASS"},
+		"different clients": {stale, strings.ReplaceAll(late, `"client":0`, `"client":1`), "", "PASS"},
+		"reads the other's": {inTurn("put c", "put b", "get a"), late, "", "PASS"},
+	} {
+		r, err := Files(t.Context(), filesWith(t, c.first, c.second), Options{Assume: c.assume})
+		if string(r.Verdict) != c.want {
+			t.Errorf("%s: got %s with %q and the error %v, want %s", name, r.Verdict, r.Reason, err, c.want)
+		}
+	}
+
+	whole := strings.Join(threeOperations(flatRecord, "2"), "")
+	_, err := Files(t.Context(), filesWith(t, whole, whole), Options{})
+	if !errors.Is(err, ErrSeparateTests) {
+		t.Errorf("for two files with the same clients, the error is %v, want ErrSeparateTests", err)
+	}
+}
