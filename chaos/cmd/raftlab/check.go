@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -106,6 +105,7 @@ func refuseHunt(dir string) error {
 type checkFlags struct {
 	model, initial, memory, level string
 	assume, ignore                string
+	mapping                       []string
 	timeout                       time.Duration
 	json                          bool
 }
@@ -117,7 +117,13 @@ func checkCommand(stdout io.Writer) *cobra.Command {
 		Short: "Check a history that raftlab, Jepsen or another tool has recorded",
 		Long: `Checks a recorded history. HISTORY is a run directory, a store directory of Jepsen, - for standard input, or a file:
 ` + linearizability.Formats + `.
-Several files are the clients of one history, with the times of one clock.
+Several runs, or a folder of runs, get one verdict each. Several files are the clients of one history, with the times of one clock,
+unless they show that they are separate tests; --assume one-test or separate-tests decides.
+
+The first lines say what each field and word of a file was taken to mean. --map corrects this, with rules of the same form:
+  FIELD=MEANING        bucket=key, or Output.Term=ignore
+  FIELD:WORD=MEANING   status:stored=ok, or op:3=cas
+  FUNCTION/...         put/output=previous, for the operations of one function
 
 The functions and results in the history show its model, and with it the checks. --model sets another one:
 ` + judge.Models() + `
@@ -127,6 +133,9 @@ off, has changed since the run, or contains too little to find a violation.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usage("check needs one history: a run directory, such as runs/latest, or %s", linearizability.Formats)
+			}
+			if len(args) > 1 {
+				return nil
 			}
 			return refuseHunt(args[0])
 		},
@@ -142,17 +151,37 @@ off, has changed since the run, or contains too little to find a violation.`,
 				defer debug.SetGCPercent(debug.SetGCPercent(50))
 			}
 
-			result, err := judged(ctx, args, o)
-			if err != nil {
-				return err
-			}
-			return flags.print(stdout, result)
+			return flags.check(ctx, stdout, withRunsOfFolders(args), o)
 		},
 	}
 
 	flags.add(c)
 	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its evidence as JSON")
 	return c
+}
+
+// check judges the paths as one history, or each by itself.
+func (f *checkFlags) check(ctx context.Context, stdout io.Writer, paths []string, o judge.Options) error {
+	if len(paths) > 1 && slices.ContainsFunc(paths, isWhole) {
+		return f.checkEach(ctx, stdout, paths, o)
+	}
+
+	result, err := judged(ctx, paths, o)
+	if errors.Is(err, judge.ErrSeparateTests) {
+		if !f.json {
+			fmt.Fprintln(stdout, humanize.OneLine(err))
+		}
+		return f.checkEach(ctx, stdout, paths, o)
+	}
+	if err != nil {
+		return err
+	}
+	return f.print(stdout, result, paths)
+}
+
+// addMapFlag defines --map.
+func addMapFlag(c *cobra.Command, rules *[]string) {
+	c.Flags().StringArrayVar(rules, "map", nil, "what a field or a word of the file means, such as bucket=key,status:stored=ok")
 }
 
 // add defines the flags that decide the verdict. The command report has them too, so that it can follow the advice of check.
@@ -165,6 +194,7 @@ func (f *checkFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.assume, "assume", "",
 		"how to read a file that has two readings, such as time-order; a verdict that depends on one names the words")
 	c.Flags().StringVar(&f.ignore, "ignore", "", "functions that change nothing and are left out, such as refresh")
+	addMapFlag(c, &f.mapping)
 	c.Flags().StringVar(&f.memory, "memory", "1GiB", "most memory for the search; does not apply to transactions")
 	c.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "longest time for the search")
 }
@@ -182,7 +212,7 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 	}
 
 	o := judge.Options{
-		Model: f.model, Level: f.level, Assume: f.assume, Ignore: f.ignore,
+		Model: f.model, Level: f.level, Assume: f.assume, Ignore: f.ignore, Map: strings.Join(f.mapping, ","),
 		Limits: linearizability.Options{MemoryBytes: memory, Timeout: f.timeout, KeyTimeout: f.timeout},
 	}
 	if initial {
@@ -193,12 +223,8 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 
 // judged judges a run, or only a history. For a history of raftlab, it also checks that the records are complete, and the log positions.
 func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, error) {
-	if len(args) > 1 {
-		return judgedClients(ctx, args, o)
-	}
-
-	asRecorded := o.Model == "" && o.Initial == nil && o.Assume+o.Ignore == ""
-	if asRecorded && args[0] != standardInput {
+	asRecorded := o.Model == "" && o.Initial == nil && o.Assume+o.Ignore+o.Map == ""
+	if asRecorded && len(args) == 1 && args[0] != standardInput {
 		record, err := verdict.ReadRecord(directory(args))
 		if err == nil && len(record.History.Operations) > 0 {
 			return judgedRun(ctx, record, directory(args), o)
@@ -207,8 +233,8 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 		}
 	}
 
-	if foreign(args) {
-		history, err := judge.Scan(args[0])
+	if len(args) > 1 || foreign(args) {
+		history, err := o.Scan(args...)
 		if err != nil {
 			return judge.Result{}, usage("check: %w", err)
 		}
@@ -240,22 +266,6 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 		result.Include(judge.Check{Name: "records", Verdict: chaos.Nothing, Reason: "there is no run.json to compare the history with"})
 	}
 	result.Include(logOrder(result.Model, run.History))
-	return result, nil
-}
-
-// judgedClients judges the files of several clients.
-func judgedClients(ctx context.Context, files []string, o judge.Options) (judge.Result, error) {
-	for _, file := range files {
-		info, err := os.Stat(file)
-		if err == nil && (info.IsDir() || info.Mode().IsRegular() && linearizability.RecordedFile(file)) {
-			return judge.Result{}, usage("check needs one history, and %s is a whole one; only the files of clients can be joined", file)
-		}
-	}
-
-	result, err := judge.Files(ctx, files, o)
-	if err != nil {
-		return result, usage("check: %w", err)
-	}
 	return result, nil
 }
 
@@ -312,29 +322,4 @@ func foreign(args []string) bool {
 		_, err := os.Stat(filepath.Join(args[0], name))
 		return !errors.Is(err, fs.ErrNotExist)
 	})
-}
-
-func (f *checkFlags) print(stdout io.Writer, result judge.Result) error {
-	if f.json {
-		e := json.NewEncoder(stdout)
-		e.SetIndent("", "  ")
-		if err := e.Encode(result); err != nil {
-			return err
-		}
-		return exit{code: chaos.ExitCode(chaos.Verdict(result.Verdict))}
-	}
-
-	for _, check := range result.Checks {
-		if check.Verdict != chaos.Pass && check.CheckedBy != "" { // the reason of a PASS has it already
-			check.Reason += "; " + check.CheckedBy
-		}
-		fmt.Fprintf(stdout, "check %-26s  %-7s  %s\n", check.Name, check.Verdict, humanize.Printable(check.Reason))
-	}
-	if result.Isolation != nil {
-		for _, line := range result.Isolation.Lines() {
-			fmt.Fprintln(stdout, humanize.Printable(line))
-		}
-	}
-	fmt.Fprintf(stdout, "%s\n", result.Verdict)
-	return exit{code: chaos.ExitCode(chaos.Verdict(result.Verdict))}
 }

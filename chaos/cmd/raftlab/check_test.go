@@ -94,7 +94,7 @@ func TestAHistoryIsExportedForOtherCheckers(t *testing.T) {
 		"check /nonexistent":           "/nonexistent does not exist; give a run directory",
 		"export":                       "export needs a format: --edn",
 		"export --edn":                 "runs/latest does not exist",
-		"check . ..":                   "check needs one history, and . is a whole one",
+		"check . ..":                   "the directory contains no history.edn",
 		"check":                        "check needs one history",
 		"export --edn --key x HISTORY": `--key "x": the history has no operation on this key`,
 	} {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,7 @@ import (
 func exportCommand(stdout io.Writer) *cobra.Command {
 	var edn bool
 	var key string
+	var rules []string
 	c := &cobra.Command{
 		Use:   "export [RUN] --edn",
 		Short: "Write the history of a run in Jepsen's format, for other checkers",
@@ -36,7 +38,7 @@ If the history is cut off, or has changed since the run, export still prints it,
 			if !edn {
 				return usage("export needs a format: --edn")
 			}
-			run, written, err := exported(args, key, stdout)
+			run, written, err := exported(args, key, judge.Options{Map: strings.Join(rules, ",")}, stdout)
 			if err != nil || written {
 				return err
 			}
@@ -61,17 +63,21 @@ If the history is cut off, or has changed since the run, export still prints it,
 
 	c.Flags().BoolVar(&edn, "edn", false, "Jepsen's EDN")
 	c.Flags().StringVar(&key, "key", "", "export only the operations on this key, with plain values instead of [key value] tuples")
+	addMapFlag(c, &rules)
 	return c
 }
 
 // exported returns the run, or writes the whole history of another tool in the words of its file.
-func exported(args []string, key string, stdout io.Writer) (run report.Run, written bool, err error) {
+func exported(args []string, key string, o judge.Options, stdout io.Writer) (run report.Run, written bool, err error) {
 	if len(args) == 0 || !foreign(args) {
+		if o.Map != "" {
+			return run, false, usage("--map is only for the file of another tool")
+		}
 		run, err = recorded(args)
 		return run, false, err
 	}
 
-	history, err := judge.Read(args[0])
+	history, err := o.Read(args[0])
 	if err != nil {
 		return run, false, usage("export: %w", err)
 	}

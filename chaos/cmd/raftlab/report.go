@@ -51,13 +51,14 @@ the folder --out (default: runs/merged). It exits like a hunt. If a shard is mis
 			if slices.ContainsFunc(args, isHunt) {
 				return mergeShards(stdout, args, cmp.Or(out, filepath.Join("runs", "merged")), open)
 			}
-			if err := atMostOne(c, args); err != nil {
+			areClients := len(args) > 1 && drawable(args[0]) && !slices.ContainsFunc(args, isWhole)
+			if err := atMostOne(c, args); err != nil && !areClients {
 				return err
 			}
 
 			dir := directory(args)
-			if len(args) == 1 && drawable(dir) {
-				path, err := draw(dir, out, o)
+			if areClients || len(args) == 1 && drawable(dir) {
+				path, err := draw(args, out, o)
 				if err == nil {
 					fmt.Fprintln(stdout, path)
 				}
@@ -133,10 +134,11 @@ func drawable(path string) bool {
 }
 
 // draw judges a history, writes its page, and returns the path of the page.
-func draw(path, out string, o judge.Options) (string, error) {
+func draw(paths []string, out string, o judge.Options) (string, error) {
+	path := paths[0]
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	history, result, err := judgedForDrawing(ctx, path, o)
+	history, result, err := judgedForDrawing(ctx, paths, o)
 	if err != nil {
 		return "", usage("report: %w", err)
 	}
@@ -183,8 +185,8 @@ func replaceable(path string) bool {
 }
 
 // judgedForDrawing returns an empty history for the transactions of another tool, whose drawings come from the result.
-func judgedForDrawing(ctx context.Context, path string, o judge.Options) (h linearizability.History, r judge.Result, err error) {
-	recorded, err := judge.Read(path)
+func judgedForDrawing(ctx context.Context, paths []string, o judge.Options) (h linearizability.History, r judge.Result, err error) {
+	recorded, err := o.Read(paths...)
 	if err == nil {
 		r, err = recorded.Judge(ctx, o)
 	}

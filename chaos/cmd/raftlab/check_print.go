@@ -1,0 +1,99 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/linearizability"
+	"raftlab/linearizability/judge"
+)
+
+// print shows how the history was read, each check, and last the verdict.
+func (f *checkFlags) print(stdout io.Writer, result judge.Result, paths []string) error {
+	end := exit{code: chaos.ExitCode(result.Verdict)}
+	if f.json {
+		return printJSON(stdout, result, end)
+	}
+
+	printMapping(stdout, result)
+	if result.Counts.Operations > 0 {
+		printList(stdout, "outcomes", []string{countsInWords(result.Counts)})
+	}
+	for _, check := range result.Checks {
+		if check.Verdict != chaos.Pass && check.CheckedBy != "" { // the reason of a PASS has it already
+			check.Reason += "; " + check.CheckedBy
+		}
+		fmt.Fprintf(stdout, "check %-26s  %-7s  %s\n", check.Name, check.Verdict, humanize.Printable(check.Reason))
+	}
+	if result.Isolation != nil {
+		for _, line := range result.Isolation.Lines() {
+			fmt.Fprintln(stdout, humanize.Printable(line))
+		}
+	}
+
+	f.printHowToDraw(stdout, result, paths)
+	fmt.Fprintln(stdout, result.Verdict)
+	return end
+}
+
+func printJSON(stdout io.Writer, result any, end exit) error {
+	e := json.NewEncoder(stdout)
+	e.SetIndent("", "  ")
+	err := e.Encode(result)
+	if err != nil {
+		return err
+	}
+	return end
+}
+
+func printMapping(stdout io.Writer, result judge.Result) {
+	m := result.Mapping
+	if m == nil {
+		return
+	}
+	printList(stdout, "form", []string{m.Form + "; --map corrects a field or a word"})
+	printList(stdout, "fields", m.Fields)
+	printList(stdout, "words", m.Words)
+}
+
+func printList(stdout io.Writer, name string, items []string) {
+	if len(items) > 0 {
+		fmt.Fprintf(stdout, "read  %-8s  %s\n", name, humanize.Printable(strings.Join(items, ", ")))
+	}
+}
+
+func countsInWords(c linearizability.Counts) string {
+	return fmt.Sprintf("%s: %s ok, %s failed, %s unknown",
+		humanize.Count(c.Operations, "operation"), humanize.Thousands(c.OK), humanize.Thousands(c.Failed), humanize.Thousands(c.Unknown))
+}
+
+// printHowToDraw prints the command that draws a FAIL. The report of a run shows only the verdict by the run's own options.
+func (f *checkFlags) printHowToDraw(stdout io.Writer, result judge.Result, paths []string) {
+	var options []string
+	for _, flag := range [][]string{
+		{"--model", f.model}, {"--initial", f.initial}, {"--level", f.level}, {"--assume", f.assume}, {"--ignore", f.ignore},
+		{"--map", strings.Join(f.mapping, ",")},
+	} {
+		if flag[1] != "" {
+			options = append(options, flag...)
+		}
+	}
+	isRun := !drawable(directory(paths[:1]))
+	if result.Verdict != chaos.Fail || isRun && options != nil || isHunt(paths[0]) {
+		return
+	}
+
+	if paths[0] == standardInput {
+		options = append(options, "--out", "history.html")
+	}
+	command := "raftlab report"
+	for _, word := range slices.Concat(paths, options) {
+		command += " " + humanize.Quoted(word)
+	}
+	fmt.Fprintf(stdout, "draw it with: %s\n", humanize.Printable(command))
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"raftlab/chaos"
+	"raftlab/harness/testenv"
+)
+
+// savedHistory writes a file, and the folders above it.
+func savedHistory(t *testing.T, text string, path ...string) string {
+	t.Helper()
+	file := filepath.Join(path...)
+	err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+func TestCheckGivesEachRunOfAFolderItsVerdict(t *testing.T) {
+	runs := t.TempDir()
+	for run, name := range map[string]string{"1": "stale-read", "2": "honest"} {
+		text, err := os.ReadFile(planted(t, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		savedHistory(t, string(text), runs, run, "history.jsonl")
+	}
+	savedHistory(t, "<!doctype html>", runs, "table.html")
+	if err := os.Symlink("2", filepath.Join(runs, "latest")); err != nil {
+		t.Fatal(err)
+	}
+
+	each, _ := filepath.Glob(filepath.Join(runs, "*"))
+	for _, paths := range [][]string{{runs}, each} {
+		got := invoke(t, nil, append([]string{"check", "--json"}, paths...)...)
+		var all checkedSeveral
+		err := json.Unmarshal([]byte(got.stdout), &all)
+		isRight := len(all.Histories) == 2 && all.Histories[0].Verdict == chaos.Fail && all.Histories[1].Verdict == chaos.Pass
+		if err != nil || got.code != chaos.ExitFail || !isRight || len(all.LeftOut) != 1 {
+			t.Errorf("check %v: exit code %d, want a FAIL, a PASS and the page left out:\n%s%s", paths, got.code, got.stdout, got.stderr)
+		}
+	}
+
+	got := invoke(t, nil, "check", filepath.Join(runs, "2"), savedHistory(t, "{", runs, "damaged.jsonl"))
+	if got.code != chaos.ExitUsage {
+		t.Errorf("beside a correct run, a damaged history gives the exit code %d, want %d:\n%s", got.code, chaos.ExitUsage, got.stdout)
+	}
+}
+
+func TestCheckShowsItsReadingAndACommandThatDrawsAFail(t *testing.T) {
+	const header = "client,op,key,value,call,return,status,rack\n"
+	writer := savedHistory(t, header+"0,put,x,a,1,2,stored,1\n0,put,x,b,3,4,stored,1\n0,put,x,c,5,6,timeout,1\n", t.TempDir(), "a writer.csv")
+	reader := savedHistory(t, header+"1,get,x,a,7,8,ok,1\n", t.TempDir(), "reader.csv")
+
+	got := invoke(t, nil, "check", writer, reader, "--map", "status:stored=ok", "--map", "rack=ignore")
+	for _, want := range []string{"call=call", "status:timeout=unknown", "3 ok, 0 failed, 1 unknown", "does not cover rack", "\nFAIL\n"} {
+		if !strings.Contains(got.stdout, want) {
+			t.Errorf("the output lacks %q:\n%s%s", want, got.stdout, got.stderr)
+		}
+	}
+
+	_, rest, _ := strings.Cut(got.stdout, "draw it with: raftlab")
+	arguments, _, _ := strings.Cut(rest, "\n")
+	out, err := exec.CommandContext(t.Context(), "sh", "-c", `"$0"`+arguments, lab).CombinedOutput()
+	page, _ := os.ReadFile(writer + ".html")
+	if err != nil || !strings.Contains(string(page), "although put b") {
+		t.Errorf("raftlab%s has not drawn the stale read: %v\n%s", arguments, err, out)
+	}
+}
+
+func TestCheckRefusesACSVThatDoesNotFitTheMemoryInOneLine(t *testing.T) {
+	testenv.Linux(t)
+	testenv.Slow(t)
+	var rows strings.Builder
+	rows.WriteString("client,op,key,value,call,return\n")
+	for i := range 1_000_000 {
+		fmt.Fprintf(&rows, "0,put,k%d,v%d,%d,%d\n", i/200, i, 10*i, 10*i+5)
+	}
+	path := savedHistory(t, rows.String(), t.TempDir(), "large.csv")
+
+	out, _ := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -c 0; ulimit -d 290000; exec "$0" check "$1"`, lab, path).CombinedOutput()
+	if strings.Count(string(out), "\n") != 1 || !strings.Contains(string(out), "give raftlab more memory") {
+		t.Errorf("the output is %.500q, want one line that asks for more memory", out)
+	}
+}
