@@ -37,7 +37,7 @@ func (d declarations) findSheet(text string) (s sheet, found bool) {
 			break
 		}
 		for _, s.separator = range ",;\t|" {
-			s.header, _ = s.reader(line).Read() // a line that is no CSV has no columns
+			s.header, _ = s.reader("", line).Read() // a line that is no CSV has no columns
 			known := map[role]bool{}
 			for i, name := range s.header {
 				s.header[i] = strings.Trim(name, " #\u00a0")
@@ -57,13 +57,19 @@ func (d declarations) findSheet(text string) (s sheet, found bool) {
 	return s, false
 }
 
-func (s sheet) reader(text string) *csv.Reader {
-	r := csv.NewReader(strings.NewReader(text))
+func (s sheet) reader(above, text string) *csv.Reader {
+	r := csv.NewReader(io.MultiReader(strings.NewReader(above), strings.NewReader(text)))
 	r.Comma = s.separator
 	r.FieldsPerRecord = -1
 	r.TrimLeadingSpace = s.separator != '\t'
 	return r
 }
+
+// The rows leave garbage, which Go may collect only after the memory is full. So fromCSV asks for room again after each step.
+const (
+	stepBytes    = 1 << 20
+	garbageBytes = 32 * stepBytes
+)
 
 // fromCSV returns a text in CSV as JSON lines with the same line numbers, and any other text as it is.
 func (d declarations) fromCSV(text string) (string, error) {
@@ -81,15 +87,15 @@ func (d declarations) fromCSV(text string) (string, error) {
 		addedBytes += len(name) + len(`"":""`)
 	}
 	size := len(text) + min(strings.Count(text, "\n")+1, len(text)/len(s.header))*addedBytes
-	if err := source.Room(int64(size + len(text))); err != nil {
+	if err := source.Room(int64(size + min(size, garbageBytes))); err != nil {
 		return "", err
 	}
 
 	var out strings.Builder
 	out.Grow(size)
-	rows := s.reader(strings.Repeat("\n", s.above) + s.text)
+	rows := s.reader(strings.Repeat("\n", s.above), s.text)
 	rows.ReuseRecord = true
-	for written := 1; ; {
+	for written, asked := 1, int64(0); ; {
 		cells, err := rows.Read()
 		if errors.Is(err, io.EOF) {
 			return out.String(), nil
@@ -99,6 +105,14 @@ func (d declarations) fromCSV(text string) (string, error) {
 		}
 		if s.hasNoData(cells) {
 			continue
+		}
+
+		if rows.InputOffset() > asked+stepBytes {
+			asked = rows.InputOffset()
+			err = source.Room(garbageBytes)
+		}
+		if err != nil {
+			return "", err
 		}
 
 		line, _ := rows.FieldPos(0)
@@ -136,26 +150,31 @@ func (s sheet) writeRow(out *strings.Builder, cells []string) error {
 			return fmt.Errorf("the column %s has %s, which a spreadsheet has rounded; use the original file", name, cell)
 		}
 		out.WriteString(s.names[i])
-		out.WriteString(s.literal(cell))
+		s.writeCell(out, cell)
 		out.WriteByte(',')
 	}
 	out.WriteByte('}')
 	return nil
 }
 
-// literal returns a cell as JSON.
-func (s sheet) literal(cell string) string {
-	word := lower(cell)
+// writeCell writes a cell as JSON.
+func (s sheet) writeCell(out *strings.Builder, cell string) {
+	is := func(word string) bool { return strings.EqualFold(cell, word) }
+	isEmpty := slices.ContainsFunc([]string{"", "null", "nil", "<nil>", "none", "nan", "na", "n/a"}, is)
 	switch {
-	case slices.Contains([]string{"", "null", "nil", "<nil>", "none", "nan", "na", "n/a"}, word):
-		if s.events {
-			return "null"
-		}
-		return `""`
-	case word == "true" || word == "false":
-		return word
+	case isEmpty && s.events:
+		out.WriteString("null")
+	case isEmpty:
+		out.WriteString(`""`)
+	case is("true") || is("false"):
+		out.WriteString(lower(cell))
 	case strings.ContainsAny(cell[:1], `-0123456789"[{`) && json.Valid([]byte(cell)):
-		return strings.ReplaceAll(cell, "\n", " ")
+		out.WriteString(strings.ReplaceAll(cell, "\n", " "))
+	case strings.ContainsAny(cell, "\"\\\n"):
+		out.WriteString(exporting.text(cell))
+	default:
+		out.WriteByte('"')
+		out.WriteString(cell)
+		out.WriteByte('"')
 	}
-	return exporting.text(cell)
 }

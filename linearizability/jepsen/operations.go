@@ -44,10 +44,13 @@ func (o *operationReader) convert() error {
 	o.rows = make([]row, 0, 2*len(o.records))
 	o.values.Grow(o.valueBytes)
 	p := &parser{text: o.text, json: o.json}
-	for _, place := range o.records {
+	for i, place := range o.records {
 		p.at = place.at
 		_ = o.read(p, &o.present) // survey has checked it
 		err := cmp.Or(o.present.unclear, o.addOperation(&o.present, place.line))
+		if err == nil && (i+1)%surveyStep == 0 {
+			err = source.Room(garbageBytes + int64(len(o.names))*recordBytes)
+		}
 		if errors.Is(err, source.ErrNoRoom) {
 			return err
 		}

@@ -213,7 +213,7 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run default kill-leader --count 2", nil, chaos.ExitUsage, "--count and --until-fail need a single scenario"},
 		{"run --system raftkv,etcd --count 2 --until-fail", nil, chaos.ExitUsage, "--count and --until-fail need a single scenario"},
 		{"replay nowhere", nil, chaos.ExitUsage, "nowhere is not the directory of a finished run"},
-		{"check . ..", nil, chaos.ExitUsage, "check needs one history"},
+		{"check", nil, chaos.ExitUsage, "check needs one history"},
 		{"check nowhere", nil, chaos.ExitUsage, "nowhere does not exist; give a run directory, or a history.jsonl"},
 		{"check " + bad, nil, chaos.ExitUsage, "it has no operation; expected a history of Jepsen"},
 		{"export", nil, chaos.ExitUsage, "export needs a format: --edn"},
