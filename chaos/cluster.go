@@ -84,8 +84,18 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 		return err
 	}
 	if finder, ok := harness.Capability[harness.LeaderFinder](p.System); ok && p.monitor == nil {
-		return p.findLeader(ctx, finder)
+		err = p.findLeader(ctx, finder)
+	} else {
+		err = p.checkStatus(ctx)
 	}
+	if err == nil {
+		p.awaitFormed(ctx)
+	}
+	return err
+}
+
+// checkStatus returns an error if the lab cannot use the status that the system declares.
+func (p *run) checkStatus(ctx context.Context) error {
 	if client, ok := harness.Capability[*program.LeaderSystem](p.System); ok {
 		if err := client.CheckStatus(ctx, p.Cluster); err != nil {
 			return err
@@ -157,6 +167,7 @@ func (p equalNodes) settle(ctx context.Context) {
 		sleep.For(look, left)
 		end()
 	}
+	p.askForLastVoters(ctx)
 	p.audit(ctx, false)
 	p.stopLoad()
 

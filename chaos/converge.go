@@ -28,8 +28,7 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	p.record.NoMonitor = unsupported(p.noMonitor)
 	p.record.NoState = unsupported(harness.ReportsState(p.System))
 
-	nodes := p.Cluster.Nodes()
-	c := &verdict.Converged{Nodes: len(nodes), Hashes: seen.Hashes > 0, Bound: p.bounds().Converge}
+	c := &verdict.Converged{Nodes: len(p.members()), Hashes: seen.Hashes > 0, Bound: p.bounds().Converge}
 	c.Unreported = p.record.Unreported("converged", seen)
 	if c.Unreported != "" {
 		return c
@@ -41,12 +40,14 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 
 	// The applied index of a client program may count only writes, and so stay below the commit index.
 	_, mayTrail := harness.Capability[harness.LeaderReporter](p.System)
-	demand := pending.Demand{Nodes: harness.Names(p.Cluster), SameHash: true, AppliesCommit: !mayTrail}
+	demand := pending.Demand{SameHash: true, AppliesCommit: !mayTrail}
 
 	var status harness.Status
 	var waits []pending.Wait
 	c.From = p.recorder.Now()
 	askUntil(ctx, c.Bound, func() bool {
+		p.askForVoters(ctx)
+		demand.Nodes = p.members()
 		statuses, failed, _ := harness.InspectAll(ctx, p.Cluster, p.System) // the system has a monitor
 		status = pending.Furthest(statuses)
 		tracker := pending.Tracker{Goal: &status}
@@ -55,6 +56,7 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 		return len(waits) == 0 || p.diverged()
 	})
 	agreed()
+	c.Nodes = len(p.checkedNodes())
 	c.To = p.recorder.Now()
 
 	switch {
@@ -80,7 +82,7 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 		hash = " and state hash " + status.Hash
 	}
 	p.say("healed: all %d nodes have applied index %s%s after %v",
-		len(nodes), humanize.Thousands(status.Applied), hash, humanize.Duration(c.To-c.From))
+		c.Nodes, humanize.Thousands(status.Applied), hash, humanize.Duration(c.To-c.From))
 	return c
 }
 
@@ -137,7 +139,7 @@ func (p *run) unrecovered(ctx context.Context, bound time.Duration) (lacks strin
 			tracker.Goal = new(pending.Furthest(statuses))
 		}
 		tracker.SampleAll(p.recorder.Now(), statuses, failed)
-		lacks = describeWaits(tracker.Pending(pending.Demand{Nodes: harness.Names(p.Cluster)}))
+		lacks = describeWaits(tracker.Pending(pending.Demand{Nodes: p.members()}))
 		return lacks == ""
 	})
 	return lacks
@@ -171,7 +173,7 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	ctx, endLook := p.lastLook(ctx)
 	defer endLook()
 
-	f := &verdict.FinalReads{Nodes: harness.Names(p.Cluster), Bound: p.bounds().Converge}
+	f := &verdict.FinalReads{Nodes: p.checkedNodes(), Bound: p.bounds().Converge}
 	f.From = p.recorder.Now()
 	limit := finalReadsFactor * f.Bound
 	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the final operations took longer than %v", limit))

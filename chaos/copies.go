@@ -20,7 +20,7 @@ import (
 // compareCopies reads the keys from the own copy of each node, until all copies are equal or the nodes have had their time to agree. A
 // final read cannot do that if the node asks the leader. It returns nil if the clients cannot read the copies.
 func (p *run) compareCopies(ctx context.Context, keys []string) *verdict.Copies {
-	nodes := harness.Names(p.Cluster)
+	nodes := p.checkedNodes()
 	peeks := slices.Contains(harness.Kinds(p.System), harness.Peek)
 	if len(keys) == 0 || len(nodes) < 2 || !peeks || models.IsEventual(p.Workload.Promise) {
 		return nil

@@ -135,7 +135,7 @@ func (p *run) isFlooded() bool {
 
 // allPending leaves out a minority that faults have taken away. Without a sure majority, as in a chain, all nodes count.
 func (p *run) allPending() []pending.Wait {
-	nodes := harness.Names(p.Cluster)
+	nodes := p.members()
 	demand := pending.Demand{Services: []pending.Lack{pending.Write, pending.Read, pending.Answer}, Nodes: nodes}
 
 	lost := p.active.atWorst()

@@ -59,6 +59,9 @@ func (f *finalOperations) Observe(op linearizability.Operation) {
 }
 
 func (f *finalOperations) Final(node string) (linearizability.Operation, bool) {
+	if !slices.Contains(f.nodes, node) {
+		return linearizability.Operation{}, false
+	}
 	op, more := f.Generator.Final(node)
 
 	f.mu.Lock()

@@ -143,6 +143,7 @@ func (p *run) describeRules(r *verdict.Record) {
 	r.HasFailover = p.pace.election.declared
 	r.Election = p.pace.longestElection()
 	r.Tolerated = p.tolerated()
+	r.Members = p.commands.Roster().Record()
 	r.NoFailover = p.pace.noFailover
 	if p.Cluster != nil {
 		r.Nodes = harness.Names(p.Cluster)

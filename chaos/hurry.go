@@ -72,6 +72,8 @@ func (p *run) watchRoles() func(harness.Sample) {
 		if s.Status == nil {
 			return
 		}
+		p.commands.Roster().NoteStatus(s.Node, *s.Status, s.At)
+
 		var lead uint64
 		if s.Status.Role == "leader" {
 			lead = 1 + s.Status.Term

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/roster"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -209,7 +210,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		end := p.active.nextEnd()
 		v, err := p.view(ctx, t)
 		v.Previous = previous
-		t.Learners = fault.Except(p.learners(), []string{t.Leader})
+		t.Learners = fault.Except(p.nodesWith(roster.Learner), []string{t.Leader})
 		if err == nil {
 			err = p.active.activate(v, &t.Injection)
 		}

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/refusal"
 	"raftlab/internal/sets"
@@ -51,14 +52,6 @@ func (r trackingRecorder) Return(id int64, result linearizability.Result) (linea
 	return op, err
 }
 
-// learners returns the nodes whose last status had this role.
-func (p *run) learners() []string {
-	return sets.Filter(harness.Names(p.Cluster), func(node string) bool {
-		status, _ := p.tracker.Last(node)
-		return status.Role == "learner"
-	})
-}
-
 // pending leaves out what has never worked, because the client may be wrong.
 func (p *run) pending(d pending.Demand) []pending.Wait {
 	return sets.Filter(p.tracker.Pending(d), func(w pending.Wait) bool {
@@ -84,13 +77,13 @@ func (p *run) awaitProgress(ctx context.Context, nodes ...string) {
 // holdsUp reports whether a wait may become a stall: no fault explains it, and it has lasted for some time, but not beyond its bound.
 func (p *run) holdsUp(w pending.Wait) bool {
 	lost := p.active.atWorst()
-	voters := fault.Except(harness.Names(p.Cluster), p.learners())
+	voters := p.nodesWith(roster.Voter)
 
 	least := clientsStallAfter
 	isOwed := !p.active.idle() && lost.Quorum(voters)
 	if w.Node != "" {
 		least = followerStallsAfter
-		isOwed = w.Leader != "" && liveness.Connects(lost, w.Leader, w.Node) && !lost.Loses(w.Leader, voters)
+		isOwed = w.Leader != "" && slices.Contains(p.members(), w.Node) && liveness.Connects(lost, w.Leader, w.Node) && !lost.Loses(w.Leader, voters)
 	}
 
 	w.Interval = p.sinceLastChange(w.Interval)

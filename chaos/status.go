@@ -111,7 +111,7 @@ func (p *run) awaitHashes(ctx context.Context, goal harness.Status) {
 	defer cancel()
 	p.awaitCondition(ctx, func() bool {
 		last := p.monitor.Observed().Last
-		return !slices.ContainsFunc(harness.Names(p.Cluster), func(node string) bool {
+		return !slices.ContainsFunc(p.members(), func(node string) bool {
 			s := last[node].Status
 			return s == nil || pending.IsBehind(*s, goal) || s.Hash == ""
 		})

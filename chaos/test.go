@@ -152,11 +152,13 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 	if err == nil {
 		stopWatch := overload.Watch()
 		p.measureFirstElection()
+		stopAsking := p.watchMembers(ctx)
 		stopReviving := p.watchExits(ctx)
 		undecided, stopJudging := p.untilDecided(ctx)
 		p.runSchedule(undecided)
 		p.settle(ctx)
 		stopJudging()
+		stopAsking()
 		stopReviving()
 		p.noteOverload(stopWatch())
 	}

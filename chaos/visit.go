@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"
@@ -50,7 +51,7 @@ func (p *run) beginVisit() *visit {
 		return nil
 	}
 
-	v := &visit{run: p, nodes: harness.Names(p.Cluster), from: p.recorder.Now()}
+	v := &visit{run: p, nodes: p.members(), from: p.recorder.Now()}
 	p.load.Direct(&v.desk)
 	return v
 }
@@ -107,7 +108,7 @@ func (v *visit) differ(ops []*linearizability.Operation) bool {
 	if served == 1 {
 		followersServe, _ = v.load.Serving(ops[0].Kind)
 	}
-	return slices.ContainsFunc(ops, hangs) || followersServe && served < len(ops)-len(v.learners())
+	return slices.ContainsFunc(ops, hangs) || followersServe && served < len(ops)-len(v.nodesWith(roster.Learner))
 }
 
 // execute sends an errand to each of the nodes, and returns the operations.

@@ -58,6 +58,10 @@ func (j *judge) checkMembers(writes load) Check {
 			warning = sentence + "; this is a bug unless a node joins by itself when it starts"
 			continue
 		}
+		if j.wasUndoneOnPurpose(command, v, writes) {
+			warning = sentence + "; the change had taken effect, so this is a bug unless the store changes its members by itself"
+			continue
+		}
 
 		return j.failMembers(check, v, sentence)
 	}
@@ -79,6 +83,30 @@ func (j *judge) isCurrent(v operator.View, writes load) bool {
 	isDeposed := slices.ContainsFunc(j.Observed.Elections, func(e harness.Election) bool { return e.Term > v.Term && e.At <= v.To })
 	hasCommitted := writes.succeeded(harness.Interval{From: v.From, To: middle(v.Interval)})
 	return v.To-v.From >= operator.StaleMax && hasCommitted && !isDeposed
+}
+
+// wasUndoneOnPurpose reports whether only a later change can explain a view. The command was seen to work and was committed, the leader
+// shares the view, and not all nodes can have forgotten the command in a restart.
+func (j *judge) wasUndoneOnPurpose(c operator.Command, v operator.View, writes load) bool {
+	reign := harness.Interval{From: c.To, To: v.From}
+	for _, e := range j.Observed.Elections {
+		if e.At > c.From {
+			reign.To = min(reign.To, e.At-gapPrecision)
+		}
+	}
+	wasCommitted := c.Effect == operator.Seen && writes.succeeded(reign)
+
+	isOfLeader := slices.ContainsFunc(j.Commands.Views, func(other operator.View) bool {
+		return other.Leads && other.Node == v.Node && other.Votes == v.Votes && overlap(other.Interval, v.Interval)
+	})
+
+	remembering := fault.Except(j.Nodes, []string{v.Node})
+	for _, f := range fault.Injections(j.Faults...) {
+		if f.Fault.MayRestart() && c.To < f.To && f.From < v.From {
+			remembering = fault.Except(remembering, f.Nodes)
+		}
+	}
+	return wasCommitted && isOfLeader && len(remembering) > 0
 }
 
 // mayHaveSeemedDone reports whether the receiver of a change may have seen nothing to do: it has missed another change, or has the same

@@ -88,6 +88,7 @@ func (v *coverage) examineFaults() {
 	resent := timeline(v.Faults, backingOff)
 	worst := timeline(v.Faults, atWorst)
 	unpromised := v.unpromised()
+	shortOfVoters := v.shortOfVoters()
 
 	for _, f := range v.Faults {
 		name := fmt.Sprintf("#%d (%s)", f.Number, f.Name())
@@ -103,6 +104,10 @@ func (v *coverage) examineFaults() {
 			tried := *v // so that an exempt fault changes no count
 			isLacking := len(tried.lacks(f)) > 0
 			meets := func(i harness.Interval) bool { return overlap(i, harness.Interval{From: f.From, To: f.To}) }
+			if isLacking && slices.ContainsFunc(shortOfVoters, meets) {
+				v.exempt = append(v.exempt, name)
+				continue
+			}
 			if isLacking && slices.ContainsFunc(unpromised, meets) {
 				v.tolerated = append(v.tolerated, name)
 				continue

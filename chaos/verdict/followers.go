@@ -60,7 +60,7 @@ func (p *progress) lags() (lags []pending.Wait) {
 		}
 
 		for _, w := range tracker.Pending(demand) {
-			if w.Leader == "" || !during.replicates(w.Leader, w.Node) {
+			if w.Leader == "" || !during.replicates(w.Leader, w.Node) || p.mayBeOutside(w.Node, s.At) {
 				excusedAt[s.Node] = s.At
 			} else if w.To-w.From >= noticedWithin {
 				isEarlier := func(o pending.Wait) bool { return o.Node == w.Node && o.Lack == w.Lack && o.From == w.From }

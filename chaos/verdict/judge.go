@@ -40,6 +40,8 @@ type judge struct {
 	ends    []exits.Judged
 	outages liveness.Outages
 	result  Result
+
+	ignoresMembers bool // only in the copy that finds the stalls which the words of the store excuse
 }
 
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished

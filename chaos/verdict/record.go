@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"
@@ -65,6 +66,10 @@ type Record struct {
 	Commands operator.Record `json:"commands,omitzero"`
 	// Ends has the exits of the nodes. It is nil for an application, and in runs of 4b77d795 and earlier.
 	Ends *exits.Record `json:"exits,omitempty"`
+	// Members has what the store has said about its voters. It is empty in runs of 4b77d795 and earlier.
+	Members   roster.Record `json:"members,omitempty"`
+	Unjoined  []string      `json:"unjoined,omitempty"`  // nodes that had not joined when the faults began
+	Unchecked []string      `json:"unchecked,omitempty"` // nodes that the last looks have left out, because they were no members
 	// Audits has the times in which the audit chose the nodes and the operations of the clients.
 	Audits []harness.Interval `json:"audits,omitempty"`
 	// Usage has what each node held before the first fault, and then at each audit.

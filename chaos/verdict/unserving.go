@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -133,12 +134,18 @@ func (p *progress) standOut(tries load, isNormal func(*operation) bool) bool {
 	return differsFromPeers || servedInRole && clusterWorks
 }
 
-// sinceRemoval returns the time before some tries in which the lab had not asked to remove a node. A former member need not serve.
+// sinceRemoval returns the time before some tries since the lab or the store last took the vote of a node. A former member need not serve.
 func (p *progress) sinceRemoval(node string, tries harness.Interval) harness.Interval {
 	since := harness.Interval{To: tries.From}
 	for _, f := range fault.Injections(p.Faults...) {
 		if f.RemovesNodes() && slices.Contains(f.Nodes, node) && f.From < tries.To {
 			since.From = max(f.To, f.HealedAt) + noticedWithin
+		}
+	}
+
+	for _, c := range p.Members.Possible(tries.To) {
+		if c.Node == node && c.Standing != roster.Voter {
+			since.From = max(since.From, c.At+noticedWithin)
 		}
 	}
 	return since

@@ -35,7 +35,7 @@ func (p *progress) warn() {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}
 	}
-	p.result.Warnings = slices.Concat(p.result.Warnings, p.failingCommands(), p.abnormalities(), p.leaks())
+	p.result.Warnings = slices.Concat(p.result.Warnings, p.warningsOfMembers(stalls), p.failingCommands(), p.abnormalities(), p.leaks())
 }
 
 // failuresMin is how often a command must fail. A single failure can follow from an election.

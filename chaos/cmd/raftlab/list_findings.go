@@ -180,7 +180,7 @@ func promiseRows() [][]string {
 		case p.Name == promise.Restarts:
 			meaning = "the system survives each fault that ends a process"
 		case p.Name == promise.MajorityRestarts:
-			meaning = "the system survives restarts of several nodes without a recovery in between"
+			meaning = "the system survives restarts of several nodes, or of one while others lag or are cut off"
 		}
 		rows = append(rows, []string{p.Name, meaning})
 	}

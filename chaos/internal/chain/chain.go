@@ -120,6 +120,8 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 
 	obstacle := c.prepare(ctx)
 	for len(c.record.Rounds) < rounds+c.members.extraRounds && !c.exhausted {
+		c.awaitVoters(ctx)
+		obstacle = cmp.Or(obstacle, c.obstacle())
 		c.record.Rounds = append(c.record.Rounds, Round{From: c.now()})
 		if obstacle != "" {
 			c.miss("%s", obstacle)
@@ -136,14 +138,13 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 		c.record.Broken = hasLivelock || !c.catchUp(ctx)
 		c.requireInstalls()
 		c.record.Broken = c.record.Broken || !c.auditCommands(ctx)
-		obstacle = c.obstacle()
 	}
 
 	c.record.Broken = c.record.Broken || c.err != nil
 	return &c.record, c.err
 }
 
-// prepare finds the voters and their leader, and returns why no round can begin, or nothing.
+// prepare finds the leader. It returns an obstacle if an earlier chain has left one.
 func (c *Chain) prepare(ctx context.Context) (obstacle string) {
 	if e := c.Earlier; e != nil {
 		c.record = Record{Election: e.Election, SnapshotEvery: e.SnapshotEvery, NoSnapshots: e.NoSnapshots, Cautious: e.Cautious, Broken: e.Broken}
@@ -153,12 +154,12 @@ func (c *Chain) prepare(ctx context.Context) (obstacle string) {
 	}
 
 	seen := c.statusesSince(ctx, c.now()-2*reaction)
-	c.members = newMembers(c.Nodes, seen)
+	c.members = newMembers(c.Operator.Log.Roster(), c.Nodes, seen)
 	c.leader = seen.leader(c.Nodes)
 
 	hasJustServed := c.Earlier != nil && c.leader != ""
 	c.record.Broken = !hasJustServed && !c.catchUp(ctx)
-	return c.obstacle()
+	return ""
 }
 
 func (c *Chain) obstacle() string {

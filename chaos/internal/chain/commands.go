@@ -96,7 +96,7 @@ func (c *Chain) announce(e Event, node string) *command {
 
 	m.commands = append(m.commands, cmd)
 	if cmd.changesMembers() {
-		m.changes[node] = inDoubt
+		m.changes[node] = true
 	}
 	if task == harness.RemoveTask {
 		m.expelled = with(m.expelled, node)
@@ -142,7 +142,8 @@ func (c *Chain) insist(ctx context.Context, e Event, node string) *command {
 // isWhole reports whether the cluster is as before the round.
 func (c *Chain) isWhole(ctx context.Context) bool {
 	isHealthy := c.majority == nil && len(c.healthy(ctx)) == len(c.Nodes) && len(c.fast())+len(c.late) == 0 && !c.isImpaired()
-	hasItsVoters := len(c.Nodes) == c.members.size && len(c.voters())+len(c.members.learners) == len(c.Nodes)
+	ownLearners := without(c.members.with(c.Nodes, learner), c.members.changedNodes()...)
+	hasItsVoters := len(c.Nodes) == c.members.size && len(c.voters())+len(ownLearners) == len(c.Nodes)
 	return isHealthy && hasItsVoters
 }
 

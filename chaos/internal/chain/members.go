@@ -11,29 +11,29 @@ import (
 	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/liveness/pending"
 	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sets"
 )
 
-// This file keeps track of who votes, and restores the members after a round.
-
-type standing int
+// This file settles the changes that a chain makes to the members, and undoes them after a round.
 
 const (
-	voter standing = iota
-	learner
-	outside
-	inDoubt // a change may or may not take effect, or the voters may not know it yet
+	voter   = roster.Voter
+	learner = roster.Learner
+	outside = roster.Outside
+
+	inDoubt roster.Standing = "in doubt" // a change of the chain may or may not take effect, or the voters may not know it yet
 )
 
-// members is what the chain knows about the Raft configuration.
+// members adds to the roster what the chain has asked for.
 type members struct {
-	size      int                 // the number of nodes at the start of the chain
-	learners  []string            // the nodes that were learners then, and stay so
-	witnesses []string            // they had applied nothing then, so they may keep no state
-	changes   map[string]standing // of the other nodes that may be no voters
-	commands  []*command          // whose effect is not settled, the oldest first
+	roster    *roster.Roster
+	size      int             // the number of nodes at the start of the chain
+	witnesses []string        // they had applied nothing then, so they may keep no state
+	changes   map[string]bool // the nodes that the chain must restore, and whether each is in doubt
+	commands  []*command      // whose effect is not settled, the oldest first
 
 	expelled []string // a leader was asked to remove them
 	refused  bool     // the store did not let the chain restore the members
@@ -41,24 +41,21 @@ type members struct {
 	extraRounds int // repeat a round that a cautious leader has refused
 }
 
-func newMembers(nodes []string, seen statuses) members {
-	isLearner := func(node string) bool { return seen[node].Role == "learner" }
+func newMembers(r *roster.Roster, nodes []string, seen statuses) members {
 	isWitness := func(node string) bool {
 		return seen[node].Role != "" && pending.Index(seen[node], pending.Furthest(seen)) == 0
 	}
-	return members{
-		size: len(nodes), learners: sets.Filter(nodes, isLearner), witnesses: sets.Filter(nodes, isWitness), changes: map[string]standing{},
-	}
+	return members{roster: r, size: len(nodes), witnesses: sets.Filter(nodes, isWitness), changes: map[string]bool{}}
 }
 
-func (m *members) of(node string) standing {
-	if slices.Contains(m.learners, node) {
-		return learner
+func (m *members) of(node string) roster.Standing {
+	if m.changes[node] {
+		return inDoubt
 	}
-	return m.changes[node]
+	return m.roster.Record().Last(node).Standing
 }
 
-func (m *members) with(nodes []string, s standing) []string {
+func (m *members) with(nodes []string, s roster.Standing) []string {
 	return sets.Filter(nodes, func(node string) bool { return m.of(node) == s })
 }
 
@@ -80,7 +77,10 @@ func (c *Chain) votersAtWorst(group []string) []string {
 
 // hasQuorum reports whether a group is a majority of each configuration that may be in force.
 func (c *Chain) hasQuorum(group []string) bool {
-	voters := c.votersAtWorst(group)
+	return c.isMajority(group, c.votersAtWorst(group))
+}
+
+func (c *Chain) isMajority(group, voters []string) bool {
 	return len(group) == len(c.Nodes) || 2*len(sets.Intersect(voters, group)) > len(voters)
 }
 
@@ -105,23 +105,30 @@ func (c *Chain) settle(ctx context.Context, ended []*command, group []string) {
 
 		isDemotion := last.task == harness.LearnerTask && !failed
 		votes, err := c.operator().IsVoter(ctx, c.leader, node)
+		if err != nil {
+			continue
+		}
+		if !failed && votes != (last.task == harness.AddTask) {
+			if !c.auditChange(ctx, last) {
+				continue
+			}
+			votes = !votes
+		}
+
+		standing := outside
 		switch {
-		case err != nil:
-			continue
-		case !failed && votes != (last.task == harness.AddTask):
-			c.auditChange(ctx, last)
-			continue
 		case votes && !c.hasArrived(ctx, node, group):
 			continue
 		case votes:
-			m.changes[node] = voter
+			standing = voter
 		case last.task == harness.AddTask: // it may be a learner that the store promotes by itself, as raftd does
 			continue
 		case isDemotion && c.hasJoined(ctx, node):
-			m.changes[node] = learner
-		default:
-			m.changes[node] = outside
+			standing = learner
 		}
+
+		m.roster.NoteCommand(c.leader, node, standing, c.now())
+		m.changes[node] = false
 		m.commands = slices.DeleteFunc(m.commands, concerns)
 		if m.isListed(node) {
 			c.exits().NoteMember(node)
@@ -138,13 +145,29 @@ func (c *Chain) hasArrived(ctx context.Context, node string, group []string) boo
 	return slices.Contains(group, node) && c.awaitFollowers(ctx, []string{node}, c.elections(1), never)
 }
 
-// auditChange follows an acknowledged change that the leader does not show.
-func (c *Chain) auditChange(ctx context.Context, cmd *command) {
+// auditChange follows an acknowledged change that the leader does not show, and reports whether it has taken effect late.
+func (c *Chain) auditChange(ctx context.Context, cmd *command) bool {
 	c.operator().Audit(ctx, cmd.node)
 	votes, err := c.operator().IsVoter(ctx, c.leader, cmd.node)
 	if err == nil && votes != (cmd.task == harness.AddTask) {
 		c.miss("the command %s %s had no effect", cmd.task, cmd.node)
+		return false
 	}
+	return err == nil
+}
+
+// awaitVoters gives a store that has demoted a node by itself the time to promote it again, if the next round needs its vote.
+func (c *Chain) awaitVoters(ctx context.Context) {
+	isShort := func() bool { return len(c.voters()) < NodesMin }
+	if c.record.Broken || len(c.Nodes) < NodesMin || !isShort() {
+		return
+	}
+
+	poll(ctx, c.patience(), func() bool {
+		c.operator().AskForVoters(ctx)
+		return !isShort() || !c.requireRunning(ctx, c.Nodes)
+	})
+	c.record.Broken = !c.catchUp(ctx)
 }
 
 // hasJoined reports whether a learner has heard of a leader. The command learner of some stores succeeds for any node, but adds none.
@@ -192,8 +215,8 @@ func (c *Chain) addNode(ctx context.Context) (string, error) {
 	}
 
 	c.Nodes = with(c.Nodes, node.Name)
-	c.members.changes[node.Name] = inDoubt
 	c.exits().NoteNewcomer(node.Name)
+	c.members.changes[node.Name] = true
 	if c.gate != nil {
 		c.gate.admit(node.Name)
 	}

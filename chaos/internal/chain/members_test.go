@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 )
 
 func TestProgressIsDemandedOnlyFromAMajorityOfEachPossibleConfiguration(t *testing.T) {
 	for _, test := range []struct {
-		third standing
+		third roster.Standing
 		group []string
 		want  bool
 	}{
@@ -24,7 +25,10 @@ func TestProgressIsDemandedOnlyFromAMajorityOfEachPossibleConfiguration(t *testi
 		{inDoubt, []string{"n1", "n2"}, true},
 	} {
 		c := Chain{Config: Config{Nodes: []string{"n1", "n2", "n3"}}}
-		c.members.changes = map[string]standing{"n3": test.third}
+		c.members = members{roster: &roster.Roster{}, changes: map[string]bool{"n3": test.third == inDoubt}}
+		if test.third != inDoubt {
+			c.members.roster.NoteCommand("n1", "n3", test.third, 0)
+		}
 		if c.hasQuorum(test.group) != test.want {
 			t.Errorf("%+v: got the opposite", test)
 		}
@@ -33,7 +37,9 @@ func TestProgressIsDemandedOnlyFromAMajorityOfEachPossibleConfiguration(t *testi
 
 func TestLearnersBelongToNoMajority(t *testing.T) {
 	c := Chain{Config: Config{Nodes: []string{"n1", "n2", "n3", "n4", "n5"}}}
-	c.members = newMembers(c.Nodes, statuses{"n4": {Role: "learner"}, "n5": {Role: "learner"}})
+	c.members = newMembers(&roster.Roster{}, c.Nodes, nil)
+	c.members.roster.NoteStatus("n4", harness.Status{Role: "learner"}, 0)
+	c.members.roster.NoteStatus("n5", harness.Status{Role: "learner"}, 0)
 
 	if !c.hasQuorum([]string{"n1", "n2"}) || c.hasQuorum([]string{"n1", "n4", "n5"}) {
 		t.Errorf("the voters are %v", c.voters())
@@ -56,7 +62,8 @@ func TestANodeWhoseAddHasFailedMayStillGetItsVote(t *testing.T) {
 	c := Chain{Config: Config{Operator: operator.Operator{System: withoutN4{}}, Nodes: []string{"n1", "n2", "n3", "n4"}}, leader: "n1"}
 	add := &command{task: harness.AddTask, at: "n1", node: "n4"}
 	add.result.Store(new(errors.New("not ready yet")))
-	c.members = members{changes: map[string]standing{"n4": inDoubt}, commands: []*command{add}}
+	c.Operator.Log = operator.NewLog(time.Now())
+	c.members = members{roster: c.Operator.Log.Roster(), changes: map[string]bool{"n4": true}, commands: []*command{add}}
 
 	c.settle(t.Context(), c.members.endedCommands(), c.Nodes)
 	if c.hasQuorum([]string{"n1", "n2"}) {

@@ -46,8 +46,11 @@ func (c *Chain) requireProgress(ctx context.Context, group []string) bool {
 	endSpan := c.beginSpan(ctx, group)
 
 	followers := sets.Filter(group, c.members.isListed)
-	hasEnded := func() bool { return !c.requireRunning(ctx, group) }
-	advanced := c.awaitService(ctx, group, pending.Write, pending.Read) && c.awaitFollowers(ctx, followers, c.patience(), hasEnded)
+	givesUp := func() bool {
+		c.operator().AskForVoters(ctx)
+		return !c.requireRunning(ctx, group)
+	}
+	advanced := c.awaitService(ctx, group, pending.Write, pending.Read) && c.awaitFollowers(ctx, followers, c.patience(), givesUp)
 
 	endSpan()
 	c.exhausted = c.exhausted || !advanced
@@ -66,7 +69,11 @@ func (c *Chain) beginSpan(ctx context.Context, group []string) (end func()) {
 		span.To = c.now()
 		span.Down = without(c.Nodes, c.running(context.WithoutCancel(ctx), c.Nodes)...) // a removed node may have ended meanwhile
 		isUndisturbed := !slices.ContainsFunc(c.late, isInGroup) && !c.isImpaired()
-		if c.hasQuorum(without(group, span.Down...)) && isUndisturbed && span.To > span.From {
+
+		// If the store has changed its voters meanwhile, the judge excuses the wait, and says so.
+		running := without(group, span.Down...)
+		voters := append(without(c.members.with(span.Down, inDoubt), span.Voters...), span.Voters...)
+		if c.isMajority(running, voters) && isUndisturbed && span.To > span.From {
 			c.record.Spans = append(c.record.Spans, span)
 		}
 	}
@@ -99,6 +106,7 @@ func (c *Chain) awaitDemand(ctx context.Context, t *pending.Tracker, d pending.D
 	waits := t.Pending(d)
 	poll(ctx, boundsMax*bound, func() bool {
 		goesOn := look(waits)
+		d.Nodes = without(d.Nodes, c.members.with(d.Nodes, outside)...)
 		waits = t.Pending(d)
 		return len(waits) == 0 || !goesOn || slices.ContainsFunc(waits, isOverdue)
 	})

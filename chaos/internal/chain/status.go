@@ -45,6 +45,7 @@ func (c *Chain) statuses(ctx context.Context, nodes []string) statuses {
 
 func (c *Chain) noteStatus(node string, status harness.Status) {
 	c.latest[node] = status
+	c.Operator.Log.Roster().NoteStatus(node, status, c.now())
 	c.noteInstall(node, status)
 }
 

@@ -53,7 +53,7 @@ func TestAnActionWithoutATimeSeparatesTwoStorms(t *testing.T) {
 
 func TestAStormLeavesTwoSureVoters(t *testing.T) {
 	s := &storm{Chain: &Chain{Config: Config{Nodes: []string{"n1", "n2", "n3"}}, latest: statuses{"n1": {Role: "leader"}}}}
-	s.members.changes = map[string]standing{"n3": inDoubt}
+	s.members.changes = map[string]bool{"n3": true}
 
 	if s.isSensible(Step{Does: Remove}, "n1", "n2") || !s.isSensible(Step{Does: Remove}, "n1", "n3") {
 		t.Error("want only the removal of the node that is in doubt already")

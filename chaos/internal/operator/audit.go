@@ -18,7 +18,7 @@ const (
 )
 
 // Audit asks the leader and its followers whether each of the nodes votes, if an acknowledged command decides that. It repeats the
-// question while an answer contradicts the command, for at most StaleMax. It needs clients that write, and a status.
+// question while an answer contradicts the command, for at most StaleMax or promotionMax. It needs clients that write, and a status.
 func (o Operator) Audit(ctx context.Context, nodes ...string) {
 	if _, restarts := o.Cluster.(harness.Restarter); restarts { // a removed pod joins again under its name
 		return
@@ -68,7 +68,7 @@ func (o Operator) question(ctx context.Context, views []View, command Command) (
 		switch {
 		case !v.Contradicts(command):
 			o.Log.addView(v)
-		case asked-v.From < StaleMax:
+		case asked-v.From < StaleMax, asked-v.From < o.promotionMax(ctx, command.Request):
 			open = append(open, v)
 		default:
 			o.Log.addView(o.withProcess(ctx, v))

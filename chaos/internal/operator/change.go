@@ -45,6 +45,9 @@ func (o Operator) Complete(ctx context.Context, c *Change, witnesses []string) e
 		} else {
 			err = o.advance(ctx, c, witnesses, witnesses[turn%len(witnesses)])
 		}
+		if err == nil {
+			o.Log.roster.NoteCommand(c.Witness, c.Node, standingAfter[c.Task], o.Log.now())
+		}
 		if err == nil || errors.Is(err, harness.ErrUnsupported) {
 			return err
 		}
@@ -57,8 +60,10 @@ func (o Operator) Complete(ctx context.Context, c *Change, witnesses []string) e
 }
 
 func (o Operator) advanceAtLeader(ctx context.Context, c *Change) error {
-	nodes := harness.Names(o.Cluster)
-	leader := cmp.Or(LatestLeader(o.statuses(ctx)), nodes[c.Tries%len(nodes)])
+	leader := LatestLeader(o.statuses(ctx))
+	if leader == "" { // any other node may have an old configuration
+		return errors.New("no node leads")
+	}
 
 	shown, err := o.shows(ctx, c, leader)
 	if err != nil && c.acknowledged { // for example, the leader has removed itself

@@ -14,7 +14,7 @@ import (
 )
 
 // CautionMax is how long the lab repeats a command that the store refuses. etcd wants five healthy seconds before a change
-// (HealthInterval), and Consul's autopilot ten before a promotion (ServerStabilizationTime).
+// (HealthInterval).
 const CautionMax = 12 * time.Second
 
 // refusalsOfLeader is how often a leader is asked to give up its own vote before it must hand over. The first can follow from an election.
@@ -34,7 +34,8 @@ func (o Operator) Insist(ctx context.Context, r Request) error {
 		if err == nil || isHopeless || ctx.Err() != nil {
 			return err
 		}
-		if time.Since(began) > max(CautionMax, o.Owed(r)) {
+		waited := time.Since(began)
+		if waited > max(CautionMax, o.Owed(r)) && waited > o.promotionMax(ctx, r) {
 			return err
 		}
 
@@ -59,6 +60,21 @@ func (o Operator) Insist(ctx context.Context, r Request) error {
 			r.Other = cmp.Or(successor(seen, tries), r.Other)
 		}
 	}
+}
+
+// promotionMax returns how long the node of the command add may wait for its vote, if it follows the leader meanwhile, and else zero.
+// Consul's autopilot, for example, promotes a node only after ten healthy seconds (ServerStabilizationTime).
+func (o Operator) promotionMax(ctx context.Context, r Request) time.Duration {
+	if r.Name != harness.AddTask || o.Patience == nil {
+		return 0
+	}
+
+	seen := o.statuses(ctx)
+	status, answers := seen[r.Other]
+	if !answers || status.Term != seen[LatestLeader(seen)].Term {
+		return 0
+	}
+	return o.Patience()
 }
 
 // hasHappened reports whether a change has taken effect although it has failed. A store may refuse to repeat it.

@@ -8,14 +8,16 @@ import (
 
 	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
 // Log collects the Record of a run. It is safe for concurrent use.
 type Log struct {
-	zero  time.Time
-	exits *exits.Log
+	zero   time.Time
+	exits  *exits.Log
+	roster roster.Roster
 
 	mu     sync.Mutex
 	record Record
@@ -79,6 +81,10 @@ func (l *Log) call(c Command, send func() error) (position int, err error) {
 			c.Outcome = linearizability.Failed
 		}
 	})
+
+	if err == nil && changesMembers(c.Name) && c.Other != "" {
+		l.roster.NoteCommand(c.At, c.Other, standingAfter[c.Name], l.now())
+	}
 	return position, err
 }
 

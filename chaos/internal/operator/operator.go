@@ -100,9 +100,14 @@ func (o Operator) performByAdapter(ctx context.Context, r Request) error {
 	return fmt.Errorf("%w: %s has no command %s", harness.ErrUnsupported, o.System.Name(), r.Name)
 }
 
-// IsVoter asks a witness. A failure means "no" only if the command works for the witness itself before and after it.
+// IsVoter asks a witness, and tells the roster. A failure means "no" only if the command works for the witness itself before and after it.
 func (o Operator) IsVoter(ctx context.Context, witness, node string) (bool, error) {
-	return o.isVoterLike(ctx, witness, node, witness)
+	asked := o.Log.now()
+	votes, err := o.isVoterLike(ctx, witness, node, witness)
+	if err == nil {
+		o.Log.noteAnswer(witness, node, votes, harness.Interval{From: asked, To: o.Log.now()})
+	}
+	return votes, err
 }
 
 // isVoterLike tests the command with a node that the witness should know as a voter.

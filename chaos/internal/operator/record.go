@@ -39,8 +39,7 @@ type Command struct {
 	// Final means that an audit has given up after this try. A later success does not count, because a restart may have caused it.
 	Final bool `json:"final,omitempty"`
 
-	// These fields are for transfers and snapshots. Views show the effect of a change of the members.
-	Before *harness.Status `json:"before,omitempty"` // of the node At
+	Before *harness.Status `json:"before,omitempty"` // of the node At, for a transfer or a snapshot
 	Effect Effect          `json:"effect,omitempty"`
 }
 

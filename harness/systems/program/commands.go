@@ -58,8 +58,8 @@ func (d *Commands) Check() error {
 	}
 
 	adds := d.Performs(harness.AddTask)
-	if adds != d.Performs(harness.MemberTask) || d.Performs(harness.RemoveTask) && !adds {
-		return errors.New("the commands add and member need each other, and remove needs both: the lab proves each change, and adds a node after a removal")
+	if adds && !d.Performs(harness.MemberTask) || d.Performs(harness.RemoveTask) && !adds {
+		return errors.New("the command add needs member, and remove needs both: the lab proves each change, and adds a node after a removal")
 	}
 	return nil
 }

@@ -29,7 +29,9 @@ func (s *Space) Draw(seed uint64) Run {
 	return run
 }
 
-func (s *Space) stormsInject(kind fault.Kind) bool { return inStorms(kind) && !s.speltOut(kind) }
+func (s *Space) stormsInject(kind fault.Kind) bool {
+	return inStorms(kind) && !s.speltOut(kind) && !s.NotPromised.excludesFromPlans(fault.Fault{Kind: kind})
+}
 
 // unprovenIn returns the types without proof that a cluster has, in the order of their turns.
 func (s *Space) unprovenIn(c cluster, seed uint64) []fault.Kind {

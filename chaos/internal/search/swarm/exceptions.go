@@ -44,7 +44,7 @@ func (e Exceptions) excludes(f fault.Fault, nodes int) string {
 			return p.Name
 		}
 	}
-	if e.excludesTogether(parts) {
+	if f.Kind == fault.Chain && slices.ContainsFunc(parts, e.excludesFromPlans) {
 		return majorityRestarts
 	}
 	for _, action := range f.Plan().Actions() {
@@ -74,17 +74,11 @@ var promiseOfWord = map[chain.Word]string{
 	chain.Shrink:      promise.RemovedNodes,
 }
 
-// excludesTogether reports whether faults that wait for no recovery may restart different nodes, although the system does not promise that.
-func (e Exceptions) excludesTogether(faults []fault.Fault) bool {
-	restarting := where(faults, restarts)
-	if !slices.Contains(e, majorityRestarts) || len(restarting) < 2 {
-		return false
-	}
-
-	first := restarting[0].Target
-	return slices.ContainsFunc(restarting[1:], func(f fault.Fault) bool {
-		return f.Target != fault.Same && (f.Target != first || first.Names() == nil)
-	})
+// excludesFromPlans reports whether a fault may cost a node its memory, in a system that must recover from that before the next fault.
+// A plan waits for no recovery. A node may exit when its disk is full.
+func (e Exceptions) excludesFromPlans(f fault.Fault) bool {
+	mayEnd := restarts(f) || f.Kind == fault.DiskFull || f.Kind == fault.DiskFilled
+	return mayEnd && slices.Contains(e, majorityRestarts)
 }
 
 // PromiseOf returns the promise that only some systems make, and that the faults of a finding rely on, or an empty string.

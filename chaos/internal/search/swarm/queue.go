@@ -27,9 +27,9 @@ type Shares map[Source]int
 var (
 	duringList = Shares{Scenarios: 60, Storms: 25, Rounds: 15}
 	afterList  = Shares{Storms: 50, Rounds: 50, Timed: 8}
-	// Only timed runs end a node inside one of the store's own commands.
-	withOwnCommands = Shares{Storms: 30, Rounds: 15, Timed: 55}
-	withoutStorms   = Shares{Rounds: 45, Timed: 55}
+	// Only timed runs end a node inside one of the store's own commands, or let the cluster recover after each restart.
+	mostlyTimed   = Shares{Storms: 30, Rounds: 15, Timed: 55}
+	withoutStorms = Shares{Rounds: 45, Timed: 55}
 )
 
 // Shares returns those for the time in which scenarios wait, or for the time after it.
@@ -39,8 +39,8 @@ func (s *Space) Shares(scenariosWait bool) Shares {
 		return duringList
 	case !s.DrawsStorms():
 		return withoutStorms
-	case s.hasOwnCommands():
-		return withOwnCommands
+	case s.hasOwnCommands(), slices.Contains(s.NotPromised, majorityRestarts):
+		return mostlyTimed
 	}
 	return afterList
 }

@@ -38,7 +38,7 @@ func (s *Space) Rounds(isOwn func(pair string) bool, earlier []string) *rounds.G
 	c.Allows = func(plan chain.Plan) bool {
 		text := plan.String()
 		if _, known := allowed[text]; !known {
-			allowed[text] = s.allowsInRound(scenarios.OfPlans(text), clusters[0])
+			allowed[text] = s.unfit(scenarios.OfPlans(text), clusters[0]) == ""
 		}
 		return allowed[text]
 	}
@@ -50,12 +50,6 @@ func (s *Space) Rounds(isOwn func(pair string) bool, earlier []string) *rounds.G
 		return fitted.Clients == load.Clients
 	}
 	return rounds.New(c, isOwn, earlier)
-}
-
-// allowsInRound is for some steps of a round, whose other steps may restart the node b.
-func (s *Space) allowsInRound(steps scenarios.Scenario, nodes []string) bool {
-	faults := append(s.scheduleOf(steps, 0, nodes).Planned(), fault.Fault{Kind: fault.Crash, Target: "b"})
-	return s.unfit(steps, nodes) == "" && !s.NotPromised.excludesTogether(faults)
 }
 
 // RoundsSeed returns the seed for the nth run with rounds in a hunt: see ScenarioSeed.

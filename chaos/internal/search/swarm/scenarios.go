@@ -50,19 +50,18 @@ func (s *Space) clustersFor(scenario scenarios.Scenario) [][]string {
 
 // unfit returns why a cluster with these nodes cannot have the scenario, or an empty string.
 func (s *Space) unfit(scenario scenarios.Scenario, nodes []string) string {
-	run := s.scheduleOf(scenario, 0, nodes)
-	events := run.Events
+	events := s.scheduleOf(scenario, 0, nodes).Events
 	for _, e := range events {
-		if word := s.NotPromised.excludes(e.Fault, len(nodes)); word != "" {
+		// A scenario restarts nodes while others lag or are cut off, so it needs the promises of a fault at all nodes.
+		atAll := e.Fault
+		atAll.Target = fault.All
+		word := s.NotPromised.excludes(atAll, len(nodes))
+		if word != "" {
 			return notPromised + word
 		}
 		if !s.selects(e.Fault) {
 			return unnamed
 		}
-	}
-
-	if len(scenario.Plan()) == 0 && s.NotPromised.excludesTogether(run.Planned()) { // the cluster recovers only between two plans
-		return notPromised + majorityRestarts
 	}
 
 	why := scenario.Unfit(s.describe(nodes))

@@ -116,9 +116,6 @@ func (s *storm) add(spelling string, node chain.Word, at, lasts time.Duration) (
 		if step.Does != chain.Link {
 			step.Lasts = lasts
 		}
-		if slices.Contains(s.NotPromised, majorityRestarts) && s.mayRestart(step) {
-			step.Node = s.mortal
-		}
 		added = append(added, &step)
 	}
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/scenarios"
 )
 
@@ -136,14 +135,8 @@ func (d *stormDraft) allowsInStorm(spelling string) bool {
 
 	allowed, known := d.allowed[spelling]
 	if !known {
-		allowed = d.allowsInRound(sampleOf(spelling), d.nodes) && isJudgedUnder(d.workload, kindsIn(spelling))
+		allowed = d.unfit(sampleOf(spelling), d.nodes) == "" && isJudgedUnder(d.workload, kindsIn(spelling))
 		d.allowed[spelling] = allowed
 	}
 	return allowed
-}
-
-// mayRestart reports whether an action may cost its node its memory. A node may exit when its disk is full.
-func (d *stormDraft) mayRestart(s chain.Step) bool {
-	mayEnd := func(f fault.Fault) bool { return restarts(f) || f.Kind == fault.DiskFull || f.Kind == fault.DiskFilled }
-	return slices.ContainsFunc(d.scheduleOf(scenarios.OfPlans(s.String()), 0, d.nodes).Planned(), mayEnd)
 }

@@ -32,7 +32,6 @@ type stormDraft struct {
 	chosen  map[stormRole][]string // spellings, each as often as its weight says
 	victim  chain.Word             // gets more than its share, so that harm adds up at one node
 	changed []chain.Word           // the nodes that may have lost their vote
-	mortal  chain.Word             // the only node that restarts, if the store does not promise more
 
 	voteless map[chain.Word]bool // by the latest command
 
@@ -45,7 +44,7 @@ func (s *Space) HasStorms() bool { return len(s.stormClusters()) > 0 }
 // stormClusters returns the smallest first. A fault that Only spells out must keep its target, so it is for no storm.
 func (s *Space) stormClusters() []cluster {
 	fitting := where(s.clusters, func(c cluster) bool {
-		isSelected := func(kind fault.Kind) bool { return (inStorms(kind) || kind == fault.Chain) && !s.speltOut(kind) }
+		isSelected := func(kind fault.Kind) bool { return s.stormsInject(kind) || kind == fault.Chain && !s.speltOut(kind) }
 		return slices.ContainsFunc(c.strikes, isSelected) && s.unfit(scenarios.OfPlans("serve:all"), c.nodes) == ""
 	})
 	slices.SortStableFunc(fitting, func(a, b cluster) int { return len(a.nodes) - len(b.nodes) })
@@ -136,7 +135,6 @@ func (d *stormDraft) drawLoad() schedule.Load {
 // drawRound returns a plan with a few storms.
 func (d *stormDraft) drawRound(fitting []ingredient, aimed []fault.Kind) string {
 	d.victim = d.anyLetter()
-	d.mortal = d.victim
 	d.restartsSoon = oneIn(d.r, 3)
 	d.changed = nil
 	d.voteless = map[chain.Word]bool{}

@@ -51,21 +51,12 @@ func TestAStormHasOnlyWhatTheStorePromises(t *testing.T) {
 	}
 }
 
-func TestWithoutMajorityRestartsOnlyOneNodeOfARoundMayEnd(t *testing.T) {
-	s := stormSpace(t, Subject{Virtual: true, NotPromised: Exceptions{majorityRestarts}, Only: []string{"crash", "disk-full"}})
-	mayEnd := chain.Item{chain.Kill, chain.Word(fault.Crash), chain.Word(fault.DiskFull)}
-
+func TestWithoutMajorityRestartsNoStormEndsANode(t *testing.T) {
+	s := stormSpace(t, Subject{Virtual: true, NotPromised: Exceptions{majorityRestarts}, Only: []string{"crash", "disk-full", "pause"}})
 	for _, run := range firstStorms(s) {
-		for _, e := range run.Events {
-			nodes := map[chain.Word]bool{}
-			for _, action := range e.Fault.Plan().Actions() {
-				if mayEnd.Has(action.Does) {
-					nodes[action.Node] = true
-				}
-			}
-			if len(nodes) > 1 {
-				t.Fatalf("seed %d may end the nodes %v:\n%s", run.Seed, nodes, e)
-			}
+		kinds := kindsOf(run.Planned())
+		if !slices.Equal(kinds, []fault.Kind{fault.Pause}) {
+			t.Errorf("seed %d has %v", run.Seed, kinds)
 		}
 	}
 }

@@ -1,0 +1,174 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/roster"
+	"raftlab/harness"
+	"raftlab/internal/sets"
+)
+
+// This file applies what the store has said about its members: who votes, and who is ready. It warns of each stall that this excuses.
+
+// shortOfVoters returns the times in which the faults left a majority of the nodes, but none of the voters that were ready.
+func (j *judge) shortOfVoters() (times []harness.Interval) {
+	if j.ignoresMembers {
+		return nil
+	}
+
+	unready := j.unready()
+	var edges []time.Duration
+	for _, c := range j.Members {
+		edges = append(edges, c.From, c.At)
+	}
+	for _, u := range unready {
+		edges = append(edges, u.From, u.To)
+	}
+	if len(edges) == 0 {
+		return nil
+	}
+	slices.Sort(edges)
+
+	for _, s := range timeline(j.withExits(), possible) {
+		if !s.quorum() {
+			continue
+		}
+		for _, part := range divided(s.Interval, edges) {
+			resting := unready.during(part)
+			if s.lacksVoters(j.Members.Known(part.From), resting) || s.lacksVoters(j.Members.Possible(part.From), resting) {
+				times = append(times, part)
+			}
+		}
+	}
+	return merged(times)
+}
+
+// lacksVoters reports whether a span has no majority after some changes, and without the nodes that are not ready. These count only if a
+// fault has taken a voter away, and another one is ready. Otherwise, "not ready" may be no more than the store's word for its stall.
+func (s span) lacksVoters(changes roster.Record, unready []string) bool {
+	s.members = changes.Apply(s.members)
+
+	connected := s.connected()
+	if len(connected) < len(s.members) && len(fault.Except(connected, unready)) > 0 {
+		s.lost = s.lost.And(fault.Effect{Down: unready})
+	}
+	return !s.quorum()
+}
+
+// divided cuts an interval at some times, which must be in order.
+func divided(rest harness.Interval, edges []time.Duration) (parts []harness.Interval) {
+	for _, edge := range edges {
+		if rest.From < edge && edge < rest.To {
+			parts = append(parts, harness.Interval{From: rest.From, To: edge})
+			rest.From = edge
+		}
+	}
+	return append(parts, rest)
+}
+
+// unreadyTime lasts from the first to the last status in a row with which a node has said that it is not ready.
+type unreadyTime struct {
+	harness.Interval
+	node string
+}
+
+type unreadyTimes []unreadyTime
+
+func (j *judge) unready() (times unreadyTimes) {
+	for node, samples := range j.samples {
+		wasUnready := false
+		for _, s := range samples {
+			isUnready := s.Status != nil && s.Status.Unready
+			if isUnready && !wasUnready {
+				times = append(times, unreadyTime{Interval: harness.Interval{From: s.At}, node: node})
+			}
+			if isUnready {
+				times[len(times)-1].To = s.At
+			}
+			wasUnready = isUnready
+		}
+	}
+	return times
+}
+
+// during returns the nodes that were not ready at some moment of a time.
+func (times unreadyTimes) during(i harness.Interval) (nodes []string) {
+	for _, u := range times {
+		if overlap(u.Interval, i) {
+			nodes = append(nodes, u.node)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// mayBeOutside reports whether the store has said that a node need not get the log at a time.
+func (j *judge) mayBeOutside(node string, at time.Duration) bool {
+	return !j.ignoresMembers && j.Members.MayBeOutside(node, at)
+}
+
+// warningsOfMembers shows what the lab has not demanded because of the store's own words.
+func (p *progress) warningsOfMembers(counted []liveness.Stall) (warnings []string) {
+	if len(p.Unjoined) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the faults began although %s had not joined the leader; "+
+			"if a node needs more time, set --converge-within", humanize.List(p.Unjoined)))
+	}
+
+	for _, node := range p.Unchecked {
+		warnings = append(warnings, fmt.Sprintf("%s was no voter at the end, so the lab did not check its data; this is a bug unless "+
+			"the store drops members by itself; if the node still gets the log, let its status report the role learner", node))
+	}
+
+	for _, s := range p.excusedByMembers(counted) {
+		warnings = append(warnings, fmt.Sprintf("%s for %v does not count, because %s",
+			s.Symptom.Words(), humanize.Duration(s.To-s.From), strings.Join(p.statementsOn(s), ", and ")))
+	}
+	return warnings
+}
+
+// excusedByMembers returns the first stall of each kind that would count if the store had said nothing about its members.
+func (p *progress) excusedByMembers(counted []liveness.Stall) (excused []liveness.Stall) {
+	if len(p.Members) == 0 && len(p.unready()) == 0 {
+		return nil
+	}
+
+	strict := *p.judge
+	strict.ignoresMembers = true
+	for _, s := range strict.progress().stalls() {
+		counts := slices.ContainsFunc(counted, func(other liveness.Stall) bool { return overlap(s.Interval, other.Interval) })
+		repeats := slices.ContainsFunc(excused, func(other liveness.Stall) bool { return other.Symptom == s.Symptom })
+		if !counts && !repeats {
+			excused = append(excused, s)
+		}
+	}
+	return excused
+}
+
+// statementsOn returns what the store has said against the nodes of a stall.
+func (p *progress) statementsOn(s liveness.Stall) (statements []string) {
+	nodes := s.Connected
+	if s.Symptom == liveness.StuckFollower {
+		nodes = []string{s.Follower}
+	}
+
+	before := p.Members.Known(s.From)
+	for _, c := range p.Members.Possible(s.To) {
+		isCurrent := c.At > s.From || c == before.Last(c.Node)
+		weakens := c.Standing != roster.Voter && slices.Contains(nodes, c.Node)
+		outnumbers := c.Standing == roster.Voter && !slices.Contains(s.Connected, c.Node) && s.Symptom != liveness.StuckFollower
+		if isCurrent && (weakens || outnumbers) {
+			statements = append(statements, c.String())
+		}
+	}
+
+	for _, node := range sets.Intersect(nodes, p.unready().during(s.Interval)) {
+		statements = append(statements, node+" said that it was not ready")
+	}
+	return statements
+}
