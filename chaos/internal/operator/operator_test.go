@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -20,8 +21,10 @@ type store struct {
 
 	ignores   harness.Task // is acknowledged without an effect
 	cautious  time.Time    // the end of its refusals
+	promotes  time.Time    // from then on, all nodes vote
 	forgetful string       // this node knows no removal
 	behind    string
+	role      string // of the followers, if it is not the usual one
 	stuck     string // these nodes refuse snapshots
 }
 
@@ -31,7 +34,7 @@ func (*store) Probe(context.Context, string) (harness.Probe, error)    { return 
 func (*store) Performs(harness.Task) bool                              { return true }
 
 func (s *store) Inspect(_ context.Context, node string) (harness.Status, error) {
-	status := harness.Status{Role: "follower", Term: s.term, Applied: 9, Snapshot: s.snapshot}
+	status := harness.Status{Role: cmp.Or(s.role, "follower"), Term: s.term, Applied: 9, Snapshot: s.snapshot}
 	switch node {
 	case s.leader:
 		status.Role = "leader"
@@ -53,6 +56,7 @@ func (s *store) Snapshot(_ context.Context, node string) error {
 
 func (s *store) Perform(_ context.Context, _ harness.Cluster, task harness.Task, at, other string) error {
 	switch {
+	case task == harness.MemberTask && !s.promotes.IsZero() && time.Now().After(s.promotes):
 	case task == harness.MemberTask && other == s.removed && at != s.forgetful:
 		return errors.New("no voter")
 	case task == harness.MemberTask, task == s.ignores:

@@ -32,6 +32,7 @@ type node struct {
 	// The last statement of a leader or a command.
 	stated      time.Duration
 	statedIndex uint64
+	isSettled   bool // the statement came seconds after the change, so no entry from before it is still on its way
 
 	isInDoubt    bool
 	doubtedSince time.Duration
@@ -92,8 +93,13 @@ func (r *Roster) noteProgress(name string, status harness.Status) {
 func (r *Roster) noteRole(name, role string, at time.Duration) {
 	n := r.node(name)
 	isLearner := role == "learner"
-	if n.index < n.statedIndex || isLearner == n.isLearner || !isOfRaft(role) {
+	if n.index < n.statedIndex || !isOfRaft(role) {
 		return
+	}
+
+	isNews := isLearner != n.isLearner
+	if r.record.Last(name).Standing == Outside { // such a node may report any role, so only new entries show its return
+		isNews = isLearner && n.isSettled && n.index > n.statedIndex
 	}
 	n.isLearner = isLearner
 
@@ -101,7 +107,7 @@ func (r *Roster) noteRole(name, role string, at time.Duration) {
 	if isLearner {
 		change.Standing = Learner
 	}
-	if r.record.Last(name).Standing != Outside { // a node that is no member may report any role
+	if isNews {
 		r.add(change)
 	}
 }
@@ -144,6 +150,7 @@ func (r *Roster) state(c Change) {
 
 	n := r.node(c.Node)
 	n.stated = c.At
+	n.isSettled = c.At-r.record.Last(c.Node).From >= askEvery
 	n.statedIndex = r.index
 	n.isInDoubt = false
 	n.nextQuestion = c.At + askEvery
