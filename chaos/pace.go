@@ -298,7 +298,7 @@ func (p *run) awaitRecovery(ctx context.Context, number int) {
 		p.awaitCondition(limited, func() bool { return !alone() })
 		cancel()
 	}()
-	err := harness.AwaitReady(limited, p.Cluster, system)
+	err := harness.AwaitReady(limited, p.Cluster, system, p.members()...)
 
 	took := time.Since(began)
 	if alone() && p.pace.measured(&p.pace.recovery, took, err == nil) {
@@ -334,7 +334,7 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 		var unready []string
 		statuses, _, _ := harness.InspectAll(ctx, p.Cluster, p.System) // without an answer, the fault waits for a leader if it needs one
 		for node, status := range statuses {
-			if status.Unready {
+			if status.Unready && slices.Contains(p.members(), node) {
 				unready = append(unready, node)
 			}
 		}

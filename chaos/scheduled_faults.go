@@ -271,7 +271,7 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	defer p.waiting(fmt.Sprintf("a leader before fault #%d, at most %v", t.Number, timeout), p.lastStatuses)()
 
 	t.obstructed.Store(needsLeader && !effect(p.active.now()).Quorum(v.Members))
-	node, status, err := harness.AwaitLeader(ctx, p.Cluster, presentNodes{p.System, p})
+	node, status, err := harness.AwaitLeader(ctx, p.commands.Roster().VotersOf(p.Cluster), presentNodes{p.System, p})
 	t.obstructed.Store(false)
 	v.Leader = node
 	t.Leader = node

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )
@@ -68,6 +69,7 @@ func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 		return fmt.Errorf("%w: the nodes do not report their leader, so nothing could prove a transfer", harness.ErrUnsupported)
 	}
 	others := slices.DeleteFunc(Except(i.Members, i.Nodes), func(node string) bool { return i.With.Loses(node, i.Members) })
+	others = i.Commands.Roster().Record().With(others, roster.Voter)
 	if len(others) == 0 {
 		return errors.New("no other node can lead")
 	}
@@ -89,7 +91,7 @@ func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 	ctx, cancel := context.WithTimeout(ctx, max(transferMax-time.Since(began), offerMax))
 	defer cancel()
 	_ = poll(ctx, "", func() (bool, error) { // no error, because Verify reports what is missing
-		if to, now, err := harness.AwaitLeader(ctx, i.Cluster, i.System); err == nil {
+		if to, now, err := harness.AwaitLeader(ctx, i.Commands.Roster().VotersOf(i.Cluster), i.System); err == nil {
 			t.to, t.now = to, now
 		}
 		return t.now.Term > i.Term, nil

@@ -117,7 +117,7 @@ func (u *upgrade) Act(ctx context.Context, i *Injection) error {
 // before the last upgrade, so that a node with the requested build leads while one node still has the previous build.
 func depose(ctx context.Context, i *Injection, node string) error {
 	asked, cancel := context.WithTimeout(ctx, time.Second)
-	leader, _, err := harness.AwaitLeader(asked, i.Cluster, i.System)
+	leader, _, err := harness.AwaitLeader(asked, i.Commands.Roster().VotersOf(i.Cluster), i.System)
 	cancel()
 	if err != nil || leader != node {
 		return nil // another node leads, or the leader is not known: continue with the upgrade

@@ -85,13 +85,16 @@ func (j *judge) isCurrent(v operator.View, writes load) bool {
 	return v.To-v.From >= operator.StaleMax && hasCommitted && !isDeposed
 }
 
+// electionSeenWithin is two intervals of the monitor.
+const electionSeenWithin = 200 * time.Millisecond
+
 // wasUndoneOnPurpose reports whether only a later change can explain a view. The command was seen to work and was committed, the leader
 // shares the view, and not all nodes can have forgotten the command in a restart.
 func (j *judge) wasUndoneOnPurpose(c operator.Command, v operator.View, writes load) bool {
 	reign := harness.Interval{From: c.To, To: v.From}
 	for _, e := range j.Observed.Elections {
 		if e.At > c.From {
-			reign.To = min(reign.To, e.At-gapPrecision)
+			reign.To = min(reign.To, e.At-electionSeenWithin)
 		}
 	}
 	wasCommitted := c.Effect == operator.Seen && writes.succeeded(reign)

@@ -47,7 +47,7 @@ func TestTheRecordHasEachExitAndOnlyABugFails(t *testing.T) {
 	}
 }
 
-// drawnStorms returns a schedule with the first two rounds that a hunt would draw.
+// drawnStorms returns a schedule with the first round that a hunt would draw, and then some time without faults.
 func drawnStorms(t *testing.T, seed uint64) string {
 	space, err := swarm.New(swarm.Subject{
 		Clusters: [][]string{swarm.Names(3)}, Leader: true, Virtual: true, SmallValues: true,
@@ -60,7 +60,8 @@ func drawnStorms(t *testing.T, seed uint64) string {
 	space.Failover = time.Second
 
 	drawn := space.Draw(seed).Schedule
-	drawn.Events = drawn.Events[:2]
+	drawn.Events = drawn.Events[:1]
+	drawn.End = 3 * time.Second
 	return drawn.String()
 }
 
@@ -70,11 +71,10 @@ func compareWithTruth(t *testing.T, store string, seed uint64, seen map[string]i
 		habits += ",crash"
 	}
 
-	storms := drawnStorms(t, seed)
-	code, said, dir := runWithHabits(t, store, habits, storms, "--exits", "retires with code")
+	code, said, dir := runWithHabits(t, store, habits, drawnStorms(t, seed), "--exits", "retires with code")
 	defer func() {
 		if t.Failed() {
-			t.Logf("HABITS=%s\n%s\n%s", habits, storms, said)
+			t.Log(said)
 		}
 	}()
 
@@ -117,6 +117,9 @@ var ownExit = regexp.MustCompile(`truth: process \d+ \w+ with code (\d+)`)
 
 // requireEachExit compares the recorded exits of a node with the processes in its log.
 func requireEachExit(t *testing.T, node verdict.Survivor, log string, recorded []exits.Judged) {
+	diedBeforeItRan := func(e exits.Judged) bool { return e.Verdict == exits.Injected && e.Line == "" }
+	recorded = slices.DeleteFunc(recorded, diedBeforeItRan)
+
 	ended := strings.Split(log, "truth: start")[1:]
 	if node.Process.State != harness.Exited {
 		ended = ended[:len(ended)-1]

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
@@ -33,6 +34,7 @@ func (o Operator) AuditSnapshots(ctx context.Context, all bool) {
 
 	seen := o.statuses(ctx)
 	nodes := sets.Filter(slices.Sorted(maps.Keys(seen)), func(node string) bool { return seen[node].Applied > 0 })
+	nodes = o.Log.roster.Record().With(nodes, roster.Voter, roster.Learner)
 	for _, node := range nodes {
 		peers := sets.Filter(nodes, func(other string) bool { return other != node })
 		hasOldest := !slices.ContainsFunc(peers, func(peer string) bool { return seen[peer].Snapshot <= seen[node].Snapshot })
@@ -80,7 +82,8 @@ func (o Operator) AuditTransfers(ctx context.Context, serves func(context.Contex
 
 	o.TryMax = questionMax
 	for _, node := range harness.Names(o.Cluster) {
-		if !o.Log.Record().endedInVain(harness.TransferTask, node) {
+		mayLead := o.Log.roster.Record().Last(node).Standing == roster.Voter
+		if !mayLead || !o.Log.Record().endedInVain(harness.TransferTask, node) {
 			continue
 		}
 
@@ -88,7 +91,7 @@ func (o Operator) AuditTransfers(ctx context.Context, serves func(context.Contex
 			return
 		}
 		seen := o.statuses(ctx)
-		if LatestLeader(seen) == node && !o.handOver(ctx, node, successor(seen, 0), serves) {
+		if LatestLeader(seen) == node && !o.handOver(ctx, node, o.successor(seen, 0), serves) {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
@@ -57,7 +58,7 @@ func (o Operator) Insist(ctx context.Context, r Request) error {
 		case leader != r.At:
 			return err
 		case time.Since(began) > CautionMax: // the store may never let this node lead
-			r.Other = cmp.Or(successor(seen, tries), r.Other)
+			r.Other = cmp.Or(o.successor(seen, tries), r.Other)
 		}
 	}
 }
@@ -117,7 +118,7 @@ func (o Operator) tryInTurn(ctx context.Context, r Request, tries int) error {
 
 func (o Operator) moveLeadership(ctx context.Context, from string, turn int) {
 	seen := o.statuses(ctx)
-	to := successor(seen, turn)
+	to := o.successor(seen, turn)
 	_, hasAdapter := harness.Capability[harness.Transferrer](o.System)
 
 	switch {
@@ -130,8 +131,11 @@ func (o Operator) moveLeadership(ctx context.Context, from string, turn int) {
 }
 
 // successor returns each follower in turn, or nothing.
-func successor(seen map[string]harness.Status, turn int) string {
-	follows := func(node string) bool { return seen[node].Role != "leader" && seen[node].Role != "learner" }
+func (o Operator) successor(seen map[string]harness.Status, turn int) string {
+	members := o.Log.roster.Record()
+	follows := func(node string) bool {
+		return seen[node].Role != "leader" && members.Last(node).Standing == roster.Voter
+	}
 	followers := sets.Filter(slices.Sorted(maps.Keys(seen)), follows)
 	if len(followers) == 0 {
 		return ""

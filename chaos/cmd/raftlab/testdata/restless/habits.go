@@ -31,10 +31,10 @@ func (n *Node) beginHabits() {
 	}
 }
 
-// exitSometime ends half of the processes, each with last words of its own. They live too long for a crash loop.
+// exitSometime ends one process in three, each with last words of its own.
 func (n *Node) exitSometime(verb string) {
-	time.Sleep(6*time.Second + rand.N(12*time.Second))
-	if rand.N(2) == 0 {
+	time.Sleep(2*time.Second + rand.N(4*time.Second))
+	if rand.N(3) > 0 {
 		return
 	}
 
@@ -44,12 +44,17 @@ func (n *Node) exitSometime(verb string) {
 	os.Exit(code)
 }
 
-// churn lets the leader drop any follower, and take it back some seconds later.
+// churn lets the leader drop any follower, and take it back sooner or later.
 func (n *Node) churn() {
 	for {
-		time.Sleep(2*time.Second + rand.N(4*time.Second))
-		if !n.admit() && rand.N(3) == 0 {
+		time.Sleep(rand.N(2 * time.Second))
+		isComplete := len(n.missing()) == 0
+		switch {
+		case rand.N(3) > 0:
+		case isComplete:
 			n.drop()
+		default:
+			n.admit()
 		}
 	}
 }
@@ -64,16 +69,16 @@ func (n *Node) dropFollower() {
 	n.drop()
 }
 
-// admit reports whether a node was missing.
-func (n *Node) admit() bool {
+func (n *Node) missing() []string {
 	n.mu.Lock()
-	missing := slices.DeleteFunc(slices.Clone(allNodes), n.isMember)
-	n.mu.Unlock()
+	defer n.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(allNodes), n.isMember)
+}
 
-	for _, id := range missing {
+func (n *Node) admit() {
+	for _, id := range n.missing() {
 		n.changeByItself(id, true)
 	}
-	return len(missing) > 0
 }
 
 func (n *Node) drop() {
