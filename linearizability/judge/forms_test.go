@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"raftlab/internal/shorttest"
 )
 
 // storedKey is a key of the store whose histories this test writes. An absent key is the zero value.
@@ -254,9 +256,9 @@ func nestedJSON(record object) string {
 }
 
 func TestNoFormOfAHistoryGetsTheOppositeOfPorcupinesVerdict(t *testing.T) {
-	seeds := either[uint64](testing.Short(), 15, 400)
 	for name, f := range forms {
 		t.Run(name, func(t *testing.T) {
+			seeds := either[uint64](shorttest.Shortened(t), 15, 400)
 			tally := map[string]uint64{}
 			for seed := range seeds {
 				r := rand.New(rand.NewPCG(seed, 2))

@@ -76,6 +76,9 @@ var harmless = map[string]string{
 	"node/internal/watch/hub.go: iterates in random order over the map h.holders":  "the loop treats each watcher independently of the others",
 	"node/internal/watch/hub.go: iterates in random order over the map h.groups":   "the loop treats each group independently of the others",
 	"node/driver/propose.go: iterates in random order over the map d.proposed":     "the loop only finds out whether the map has an element",
+
+	"linearizability/jepsen/further.go: iterates in random order over the map s.counts":    "the loop only computes sums",
+	"linearizability/jepsen/mapping.go: iterates in random order over the map eventFields": "the loop only inverts the map",
 }
 
 // TestSimulatedCodeIsDeterministic checks the source of every package that the simulator runs. This code must not use a clock,

@@ -111,14 +111,15 @@ var all = []Check{
 		FailsIf:  "an answer reports an internal error"},
 	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: diagnosis.Crashed,
 		Headline: "A node reported a bug in its log.",
-		FailsIf: "the log of a node, or that of a service since the start of the load, contains a panic, a failed assertion, a data " +
+		FailsIf: "the log of a node, or that of a service since the start of the load, contains a panic or a logged stack, a failed assertion, a data " +
 			"race, or an exception that has ended a thread: in Go, Rust, Java, Python, C or C++. One that names the error of a disk that " +
 			"the lab has broken does not count. Outside of Go, neither does an error of the network, and after a disk error each is a warning"},
 	{Name: Assertions, Class: Safety, Excuse: Wrong,
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},
 	{Name: Healed, Class: Safety, Excuse: Remains, Symptom: diagnosis.Crashed,
-		FailsIf: "a node ended by itself; the verdict is UNKNOWN if the lab could not heal a fault"},
+		FailsIf: "a node [exits](#exits) without a cause, also if a restart policy starts it again; " +
+			"the verdict is UNKNOWN if the lab could not heal a fault"},
 	{Name: LeftBehind, Class: Safety, Excuse: Remains,
 		FailsIf: "containers or processes of the run remain after its end"},
 	{Name: Availability, Class: Waiting, Excuse: Waits, Symptom: diagnosis.Stalled,
