@@ -21,8 +21,11 @@ func (l *Log) CheckFiles() error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: %s is missing", ErrLost, name)
 		}
+		if vfs.IsShortage(err) {
+			return nil // each further Open would wait too, and the log writes nothing meanwhile
+		}
 		if err != nil {
-			continue // for example a shortage of file descriptors, which says nothing about the file
+			continue // the file may still exist
 		}
 
 		replaced := needed.number == l.head.number && differ(file, l.file)
