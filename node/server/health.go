@@ -135,7 +135,7 @@ func (h *healthHandler) serveReady(x *exchange) *failure {
 	return nil
 }
 
-// readyLeader replies 200 on the leader only, so that a load balancer can send writes to the leader.
+// readyLeader replies 200 only on a leader that is ready, so that a load balancer can send writes to the leader.
 func (h *healthHandler) readyLeader(x *exchange) *failure {
 	status := h.node.Status()
 	if status.Role != raft.Leader || h.draining.Load() {
@@ -143,6 +143,12 @@ func (h *healthHandler) readyLeader(x *exchange) *failure {
 		h.text(x, http.StatusServiceUnavailable, "[-]leader failed: this node is "+status.Role.String()+"\nnot ready\n")
 		return nil
 	}
+	if !h.isReady(status) {
+		x.Header().Set("Retry-After", "1")
+		h.text(x, http.StatusServiceUnavailable, "[-]leader failed: this node leads, but cannot serve; see /readyz\nnot ready\n")
+		return nil
+	}
+
 	h.text(x, http.StatusOK, "[+]leader ok\nready\n")
 	return nil
 }

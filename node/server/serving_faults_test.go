@@ -173,6 +173,7 @@ func TestALeaderWhoseFollowersStoreNothingIsNotReady(t *testing.T) {
 
 		c.call(leader, "PUT", "/k?timeout=3s").want(t, 504)
 		c.call(leader, "GET", "/readyz").want(t, 503)
+		c.call(leader, "GET", "/readyz/leader").want(t, 503)
 	})
 }
 
