@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"raftlab/node/kv"
 	"raftlab/node/storage/snapshot"
@@ -52,6 +53,9 @@ func cannotRescue(err error) *failure {
 		"ask another node, or save what this node has with GET %s?consistency=stale", err, backupPath)
 }
 
+// lostFilesText marks wal.ErrLost in the status of another node.
+const lostFilesText = "has lost files"
+
 // findNewerMember returns the address of the member that has applied the most entries, or an empty string if that is this node. A leader
 // applies a write before it acknowledges it, so this member has every acknowledged write. A member that does not answer may have been that leader.
 func (a *adminHandler) findNewerMember(ctx context.Context) (address string, err error) {
@@ -72,7 +76,8 @@ func (a *adminHandler) findNewerMember(ctx context.Context) (address string, err
 		}
 
 		has := other.Applied
-		if other.DiskError == "" {
+		hasItsLog := !strings.Contains(other.DiskError, lostFilesText)
+		if hasItsLog {
 			has = other.Last // it may have restarted, and applied more before that
 		}
 		if has > newest {
