@@ -84,7 +84,8 @@ func (f *checkFlags) printHowToDraw(stdout io.Writer, result judge.Result, paths
 		}
 	}
 	isRun := !drawable(directory(paths[:1]))
-	if result.Verdict != chaos.Fail || isRun && options != nil || isHunt(paths[0]) {
+	_, isSimulated := savedSimulation(paths[0])
+	if result.Verdict != chaos.Fail || isRun && options != nil || isHunt(paths[0]) || isSimulated {
 		return
 	}
 

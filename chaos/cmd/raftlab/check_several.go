@@ -127,10 +127,15 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 }
 
 // judgedAmongOthers returns UNKNOWN for a path that cannot be judged. A hunt keeps its verdict, because most of its runs are deleted.
+// So does the simulator.
 func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (result judge.Result, end exit) {
+	simulated, isSimulated := savedSimulation(path)
 	err := refuseHunt(path)
 	hunted, unreadable := summary.Read(path)
 	switch {
+	case isSimulated:
+		result.Verdict = simulated.Verdict
+		result.Reason = "the verdict of the simulator, which was not run again: " + simulated.Reason
 	case err == nil:
 		result, err = judged(ctx, []string{path}, o)
 	case unreadable == nil:

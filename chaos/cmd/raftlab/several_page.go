@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"raftlab/chaos"
@@ -32,7 +33,6 @@ var matrixTemplate string
 type matrixPage struct {
 	Verdict chaos.Verdict
 	Lead    string
-	Rows    [][]string // the first is the head
 	Runs    []linkedRun
 	Figures []string // the heads of linkedRun.Figures
 }
@@ -69,7 +69,7 @@ func (o outcome) linked() linkedRun {
 
 // removePages removes the pages of earlier runs, so that their verdict cannot stand for runs that end without one.
 func removePages(out string) {
-	for _, name := range []string{matrixHTML, matrixMarkdown, simulatorHTML} {
+	for _, name := range []string{matrixHTML, matrixMarkdown, simulatorHTML, simulatorJSON} {
 		_ = os.Remove(filepath.Join(out, name)) // if it stays, writing the new page reports the cause
 	}
 }
@@ -90,25 +90,22 @@ func (p matrixPage) write(out string) error {
 		os.WriteFile(filepath.Join(out, matrixMarkdown), p.markdown(), 0o644))
 }
 
+// markdown returns the same table as the HTML page has.
 func (p matrixPage) markdown() []byte {
+	head := slices.Concat([]string{"verdict", "run"}, p.Figures, []string{"seed", "reason"})
 	var md bytes.Buffer
-	for i, row := range p.Rows {
-		for _, cell := range row {
-			fmt.Fprintf(&md, "| %s ", humanize.Markdown(cell))
-		}
-		md.WriteString("|\n")
-		if i == 0 {
-			md.WriteString("|" + strings.Repeat("---|", len(row)) + "\n")
-		}
-	}
+	fmt.Fprintf(&md, "| %s |\n|%s\n", strings.Join(head, " | "), strings.Repeat("---|", len(head)))
 
-	md.WriteString("\n")
 	for _, run := range p.Runs {
 		name := humanize.Markdown(run.Name)
 		if run.Report != "" {
 			name = fmt.Sprintf("[%s](%s)", name, run.Report)
 		}
-		fmt.Fprintf(&md, "- %s, seed %d: %s, %s\n", name, run.Seed, run.Verdict, humanize.Markdown(run.Title))
+		fmt.Fprintf(&md, "| %s | %s ", run.Verdict, name)
+		for _, figure := range run.Figures {
+			fmt.Fprintf(&md, "| %s ", humanize.Markdown(figure))
+		}
+		fmt.Fprintf(&md, "| %d | %s |\n", run.Seed, humanize.Markdown(run.Title))
 	}
 	return md.Bytes()
 }

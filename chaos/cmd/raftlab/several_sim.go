@@ -22,6 +22,7 @@ import (
 const (
 	simulatorRow  = "simulator"
 	simulatorHTML = "simulator.html" // the timeline of a failure, beside matrixHTML
+	simulatorJSON = "simulator.json" // the simResult, for `raftlab check`
 )
 
 // simResult is what `raftlab sim --result` writes. It is a file, because a simulator with a planted bug is another process.
@@ -40,7 +41,31 @@ func (r *simResult) write(path string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, text, 0o600)
+	return os.WriteFile(path, text, 0o644)
+}
+
+// saveSimulated keeps the verdict of the simulator beside the runs, because it has no run directory.
+func saveSimulated(out string, all []outcome) error {
+	last := all[len(all)-1]
+	if last.simulated == nil {
+		return nil
+	}
+	r := *last.simulated
+	r.Verdict = last.Verdict
+	r.Reason = last.Reason
+	return r.write(filepath.Join(out, simulatorJSON))
+}
+
+// savedSimulation reads the file of saveSimulated. It reports false for any other path.
+func savedSimulation(path string) (r simResult, ok bool) {
+	if filepath.Base(path) != simulatorJSON {
+		return r, false
+	}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &r)
+	}
+	return r, err == nil && r.Verdict != ""
 }
 
 func (r *simResult) printStory(stdout io.Writer) {

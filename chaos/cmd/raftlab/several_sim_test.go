@@ -55,6 +55,25 @@ func TestABugThatOnlyTheSimulatorFindsFailsThePageAndTheLastLine(t *testing.T) {
 	}
 }
 
+func TestCheckOfTheRunsCountsTheVerdictOfTheSimulator(t *testing.T) {
+	out := t.TempDir()
+	honest, err := os.ReadFile(planted(t, "honest"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	savedHistory(t, string(honest), out, "1", "history.jsonl")
+
+	for _, v := range []chaos.Verdict{chaos.Fail, chaos.Environment, chaos.Pass} {
+		row := outcome{scenario: simulatorRow, simulated: &simResult{}}
+		row.Verdict = v
+		err := printMatrix(io.Discard, out, []outcome{row})
+		got := call(t, "check", out)
+		if err != nil || got.code != chaos.ExitCode(v) || !strings.Contains(got.stdout, "verdict of the simulator") {
+			t.Errorf("after a simulator with %s (error %v), the exit code is %d:\n%s%s", v, err, got.code, got.stdout, got.stderr)
+		}
+	}
+}
+
 func TestRunsThatAnInterruptPreventsAreUnknownOnThePage(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -20,20 +21,21 @@ import (
 
 // printMatrix prints a table of the runs, and the reason for each that did not pass. It also writes the pages that link the reports.
 func printMatrix(stdout io.Writer, out string, all []outcome) error {
-	page := matrixPage{Rows: verdictRows(all)}
+	var page matrixPage
+	rows := verdictRows(all)
 	isApplication := func(o outcome) bool { return o.Application != nil }
 	if len(systemsOf(all)) == 1 && !slices.ContainsFunc(all, isApplication) {
-		page.Rows = clusterRows(all)
-		for _, head := range figuresOf(page.Rows[0]) {
+		rows = clusterRows(all)
+		for _, head := range figuresOf(rows[0]) {
 			page.Figures = append(page.Figures, strings.ToLower(head))
 		}
 	}
-	fmt.Fprint(stdout, humanize.Table(page.Rows))
+	fmt.Fprint(stdout, humanize.Table(rows))
 
 	for i, o := range all {
 		run := o.linked()
 		if page.Figures != nil {
-			run.Figures = figuresOf(page.Rows[i+1])
+			run.Figures = figuresOf(rows[i+1])
 		}
 		page.Runs = append(page.Runs, run)
 		page.Verdict = chaos.Worst(cmp.Or(page.Verdict, chaos.Nothing), o.Verdict)
@@ -45,7 +47,7 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 
 	page.Lead = shownBy(all)
 	fmt.Fprintf(stdout, "table   %s\nreports %s\n", filepath.Join(out, matrixMarkdown), filepath.Join(out, matrixHTML))
-	return page.write(out)
+	return errors.Join(page.write(out), saveSimulated(out, all))
 }
 
 // figuresOf returns a row of clusterRows without its scenario and its result.

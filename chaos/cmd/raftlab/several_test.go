@@ -82,7 +82,7 @@ func TestSeveralRunsEndWithATableAndTheWorstVerdict(t *testing.T) {
 		t.Errorf("the output must contain a table with ENVIRONMENT for both scenarios, and the reason for each:\n%s", got.stdout)
 	}
 	md, err := os.ReadFile(filepath.Join(out, "table.md"))
-	if err != nil || !strings.HasPrefix(string(md), "| SCENARIO | FAULTS |") || strings.Count(string(md), "| ENVIRONMENT |\n") != 2 {
+	if err != nil || !strings.HasPrefix(string(md), "| verdict | run | faults |") || strings.Count(string(md), "ENVIRONMENT") != 2 {
 		t.Errorf("table.md is missing or wrong: %v\n%s", err, md)
 	}
 }
