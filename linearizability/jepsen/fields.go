@@ -110,20 +110,27 @@ const (
 	versionHint
 	replyHint
 	foundHint
+	effectHint
+	remarkHint
 	keyHint
 	outcomeHint
 	incidentalHint // where, when or at what cost an operation was executed
 )
 
 var hintNames = [...]*regexp.Regexp{
-	conditionHint: wholeName(`(expect|expected|if|prev|old)(mod)?` + versionPattern + `|ifmatch`),
+	conditionHint: wholeName(`(expect|expected|if|prev|old|base|cas|match)(mod)?` + versionPattern + `|ifmatch|casindex`),
 	versionHint:   wholeName(`(mod|new|key|read|out|output|result)?` + versionPattern),
 	replyHint:     wholeName(`(prev|previous|old|actual|current|witness)(value|val)?`),
-	foundHint:     wholeName(`deleted|existed|removed`),
+	foundHint:     wholeName(`deleted(count)?|existed|removed|(rows)?affected(rows)?`),
+	effectHint:    wholeName(`applied|ack|acked|acknowledged|committed|stored|accepted`),
+	remarkHint:    wholeName(`metadata|notes?|comment`),
 	keyHint:       wholeName(`(bucket|namespace|table|tenant|db|database|collection|keyspace|prefix|queue|topic|column|field|subkey)(id|name)?`),
 	outcomeHint:   regexp.MustCompile(`err|fail|status|code|exit|^(rc|rv|res|state)$`),
 	incidentalHint: regexp.MustCompile(`node|serve[rd]|host|replica|peer|member|leader|addr|target|region|zone|trace|span|session|` +
-		`attempt|redirect|retr[iy]|elapsed|took|rtt|bytes|size|phase|^(term|conn|port|via|dc|url|len|length)$`),
+		`attempt|redirect|retr[iy]|elapsed|took|rtt|bytes|size|phase|latency|duration|goroutine|coordinator|nemesis|` +
+		`(log|raft|commit|applied|apply|read)(index|idx)$|term$|^(client|op|req|request)?seq(uence)?(no|num|number)?$|` +
+		`^(conn|connection|msg|rpc|correlation|client|worker|pod)(id|name)?$|^(lat|dur|wait)[mun]?s?$|` +
+		`^(ballot|role|try|tries|hops|dest|port|via|dc|url|len|length)$`),
 }
 
 func firstMatch(patterns []*regexp.Regexp, name string) int {

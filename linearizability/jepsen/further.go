@@ -29,12 +29,13 @@ func (o *operationReader) completeMapping() {
 			}
 		}
 		o.learnZeros(f)
+		o.doubtEffect(f)
 		o.CountsWrites = o.CountsWrites || f.role == versionRole || slices.Contains(slices.Collect(maps.Values(f.roleIn)), versionRole)
 	}
 
 	for _, f := range o.strangers() {
-		o.doubtKey(f)
 		o.doubtError(f)
+		o.doubtKey(f)
 	}
 }
 
@@ -178,6 +179,14 @@ func (o *operationReader) learnVersion(f *field, changing []string) {
 	}
 	o.doubt(f.rule(""), ignoredRole, mapping.Weaker, "may follow other rules than the version of a key")
 	o.Doubts[len(o.Doubts)-1].Usual = usual
+
+	// If each write has 0, that is Go's zero value, or each has meant to create its key. Only then does no read get beyond 1.
+	mayAllCreate := f.in == topLevel && f.hint == versionHint && countIn(writes, isSet) == 0 && reads.oneMore > 0 && reads.same+reads.other == 0
+	for _, function := range changing {
+		if mayAllCreate && isWrite(function) {
+			o.doubt(f.rule(function), expectedVersionRole, mapping.Stricter, "may be the version that a write expects")
+		}
+	}
 }
 
 // countsFromOne reports whether most keys begin with the version 1, and have versions in common. A revision of the whole store belongs
@@ -222,7 +231,41 @@ func (o *operationReader) learnReply(f *field, function string) {
 		shown := o.valueShownBy(f, function)
 		if shown != unknownRole {
 			f.setRole(function, shown)
+		} else if function == "cas" && (f.role == resultRole || f.hint == replyHint) {
+			o.doubtRefusals(f)
 		}
+	}
+}
+
+// doubtRefusals notes that a refused cas has returned a value of the history, although the field seems to be a flag or an echo.
+func (o *operationReader) doubtRefusals(f *field) {
+	for r, c := range o.sampled(f, only("cas")) {
+		if !r.seemsSuccessful() && !c.isZero() && o.written[c.word] && c.word != r.argument().word {
+			o.doubt(f.rule("cas"), previousRole, mapping.Stricter, "of a refused cas may show the value of its key")
+			return
+		}
+	}
+}
+
+// doubtEffect notes that a field may say with 1 or 0 whether a write has happened.
+func (o *operationReader) doubtEffect(f *field) {
+	if f.role != unknownRole || f.hint != effectHint && f.hint != foundHint {
+		return
+	}
+	for _, function := range []string{"put", "write", "append"} {
+		hasAcknowledged := countIn(o.sampled(f, only(function)), func(c cell) bool { return c.isTrue() && !c.isBoolean() }) > 0
+		if hasAcknowledged && !f.isDeclared(function) {
+			o.doubt(f.rule(function), okRole, mapping.Excuse, "may say whether a write has happened")
+		}
+	}
+}
+
+// doubtRemark notes that a free text, which is left out by its name, tells of an error.
+func (o *operationReader) doubtRemark(c cell) {
+	text := lower(c.word)
+	mentions := func(word string) bool { return strings.Contains(text, word) }
+	if !c.isDeclared("") && slices.ContainsFunc([]string{"error", "timeout", "timed out", "deadline"}, mentions) {
+		o.doubt(c.rule(""), errorRole, mapping.Excuse, "may report errors")
 	}
 }
 
@@ -360,8 +403,8 @@ func (s *spread) note(r *record, c cell) {
 	}
 }
 
-// nodeLike matches the name or the address of a node.
-var nodeLike = regexp.MustCompile(`(?i)^(n|node|server|replica)[-_]?\d+$|:\d{2,5}$|^\d+(\.\d+){3}$`)
+// nodeLike matches the name, the role or the address of a node.
+var nodeLike = regexp.MustCompile(`(?i)^(n|node|server|replica)[-_]?\d+$|^(leader|follower|candidate)$|:\d{2,5}$|^\d+(\.\d+){3}$`)
 
 // doubtKey notes that an unknown field may be a part of the key. Unless its name says so, the reads must agree with their writes on it.
 func (o *operationReader) doubtKey(f *field) {
@@ -380,8 +423,9 @@ func (o *operationReader) doubtKey(f *field) {
 // function have another. Many harmless numbers are like that, so a number also needs a fitting name.
 func (o *operationReader) doubtError(f *field) {
 	s := &f.spread
-	isText := f.hint == noHint && !nodeLike.MatchString(s.firstWord) && !numeral(s.firstWord)
-	if s.resultsDiffer || f.hint != outcomeHint && !isText || len(s.counts) == rememberedMax {
+	isText := f.hint == noHint && !numeral(s.firstWord)
+	namesNode := nodeLike.MatchString(s.firstWord) && !strings.Contains(s.firstWord, " ") // an error can end with an address
+	if s.resultsDiffer || namesNode || f.hint != outcomeHint && !isText || len(s.counts) == rememberedMax {
 		return
 	}
 	success := ""

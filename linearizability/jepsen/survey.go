@@ -45,6 +45,9 @@ func (o *operationReader) survey(r *record, at position) error {
 			r.unclear = cmp.Or(r.unclear, c.checkUnknown())
 			c.spread.note(r, c)
 		}
+		if c.hint == remarkHint && c.word != "" {
+			o.doubtRemark(c)
+		}
 	}
 	err := cmp.Or(o.checkCall(r), r.unclear)
 	if err != nil {

@@ -135,12 +135,16 @@ var (
 	unanswered = regexp.MustCompile(`(?i)timeout|timed out|deadline|\bEOF\b|conn(ection)? ?reset|context canceled`)
 	// noKey: the store has looked for the key.
 	noKey = regexp.MustCompile(`(?i)key.?(not.?found|does.?not.?exist)|no.?such.?key`)
-	// noSomething: the key was missing, or something else, such as the leader.
-	noSomething = regexp.MustCompile(`(?i)not.?found|n.t.?exist|no.?(such|key|value|node\b|rows|entry)|missing|unknown.?key|keyerror|enoent|: nil$|empty|\b404\b`)
+	// noSomething: the key was missing, or something else, such as the leader. 404 comes with a neighbour, because a rule for a
+	// number matches no part of a text. 5 is NOT_FOUND of gRPC, and 20 is key-does-not-exist of Maelstrom.
+	noSomething = regexp.MustCompile(`(?i)not.?(found|set\b|present)|n.t.?exist|no.?(such|key|value|node\b|rows|entry)|missing|unknown.?key|keyerror|enoent|: nil$|` +
+		`empty|absent|cache.?miss|\w*\W+404\b|^404\W+\w*|^(5|20)$`)
 	// noServer: that something was no key.
-	noServer = regexp.MustCompile(`(?i)leader|host|route|quorum|peer|member|session|reply|response`)
+	noServer = regexp.MustCompile(`(?i)leader|host|route|quorum|peer|member|session|shard.?not|\bdial |available|(empty|missing).?(reply|response|body)`)
+	// address: it says where the request went, and not what was missing.
+	address = regexp.MustCompile(`\S+(://|:\d)\S*`)
 	// noMatch: the store may have compared the key with what a write expects.
-	noMatch = regexp.MustCompile(`(?i)mismatch|precondition|compar|cas.?fail|(wrong|bad|stale).?version|version.?conflict|^refused$`)
+	noMatch = regexp.MustCompile(`(?i)mismatch|n.t.?match|(pre)?condition|compar|cas.?fail|(wrong|bad|stale).?version|version.?conflict|^(refused|conflict|409)$`)
 )
 
 // noError matches what programs write in the place of an error.
@@ -202,7 +206,7 @@ func (m *mapper) usualWord(c cell, f string) mapping.Rule {
 		return part(unanswered, pending)
 	case noKey.MatchString(c.word):
 		return part(noKey, notFound)
-	case noSomething.MatchString(c.word) && !noServer.MatchString(c.word) && !isWrite(f):
+	case noSomething.MatchString(c.word) && !noServer.MatchString(address.ReplaceAllString(c.word, "")) && !isWrite(f):
 		m.doubt(part(noSomething, erred), notFound, mapping.Stricter, "may say that the key was absent")
 		return part(noSomething, erred)
 	default:

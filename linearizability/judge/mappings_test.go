@@ -43,6 +43,9 @@ func TestWhatAReplyProvesIsUsed(t *testing.T) {
 		{inTurn("put a", "get a", "delete", `delete _ "status":"not_found"`, `delete _ "status":"?"`), "not_found", "ok", "FAIL"},
 		{inTurn("put a", "get a", `get _ "error":"? not found"`), "leader", "key", "FAIL"},
 		{inTurn("put a", "get a", `get _ "error":"?"`), "no leader", "x does not exist", "UNKNOWN"},
+		{inTurn("put a", "get a", `get _ "error":"?"`), "dial unix s: no such file", "no such file", "UNKNOWN"},
+		{inTurn("put a", "get a", `delete _ "rows_affected":?`), "1", "0", "FAIL"},
+		{inTurn(`put a "version":0`, `put b "version":0`, `get b "version":?`), "2", "1", "UNKNOWN"},
 		{inTurn("put a", "put b", `put c "prev":"?"`, "get c"), "b", "a", "UNKNOWN"},
 		{inTurn("append a", "append b", `append c "output":"?"`, "get abc"), "ab", "a", "UNKNOWN"},
 		{inTurn(`add 1 "output":1`, `add 1 "output":2`, `add 1 "output":?`, "read 3"), "3", "2", "UNKNOWN"},
@@ -75,6 +78,18 @@ func TestAVerdictThatDependsOnAFieldNamesBothOptions(t *testing.T) {
 		inTurn(`put a "version":0`, `put b "version":1`, `put c "version":1`, `get c "version":2`),
 		inTurn(`put a "ok":true`, `cas b "expected":"a","ok":false`, `get a "ok":true`),
 		inTurn("put a", "get a", `cas b "expected":"a","status":"refused"`),
+		inTurn("put a", "get a", `get _ "error":"HTTP 404"`),
+		inTurn("put a", "get a", `get _ "error":{"code":404}`),
+		inTurn("put a", "get a", `get _ "error":"bad response of http://localhost:80/x: Not Found"`),
+		inTurn("put a", "get a", `get _ "error":"key not present"`),
+		inTurn("put a", "get a", `get _ "error_code":5`),
+		inTurn("put a", "get a", `get _ "note":"timeout"`),
+		inTurn("put a", "get a", `cas b "expected":"a","error":"value does not match"`),
+		inTurn("put a", "get a", "put b", `cas c "expected":"a","swapped":false,"output":"a"`),
+		inTurn("put 1", "get 1", "put 2", `cas 3 "expected":"9","swapped":false,"output":"1"`),
+		inTurn(`put a "version":0`, `put b "version":0`, `get b "version":1`),
+		inTurn(`put a "base_version":0`, `put b "base_version":1`, `put c "base_version":1`, "get c"),
+		inTurn(`put a "applied":1`, `put b "applied":0`, "get a"),
 		inTurn("enq 5", "deq 5", "deq -1"),
 		strings.ReplaceAll(events, `"table":1`, `"table":0`),
 	} {
@@ -94,6 +109,8 @@ func TestAHarmlessFieldChangesNoVerdict(t *testing.T) {
 	for name, values := range map[string][3]any{
 		"replica": {1, 2, 1}, "latency_ms": {3, 4, 3}, "term": {1, 2, 1}, "asked": {"n1", "n2", "n1"}, "uuid": {"p", "q", "r"},
 		"version": {3, 3, 3}, "bucket": {"u", "u", "u"}, "number": {0, 1, 2}, "log_index": {1, 2, 2},
+		"commit_index": {1, 2, 1}, "raft_term": {1, 2, 1}, "try": {1, 2, 1}, "dur_ms": {3, 4, 3}, "goroutine": {1, 2, 1}, "msg_id": {1, 2, 1},
+		"state": {"leader", "follower", "leader"}, "applied": {1, 2, 1}, "note": {"", "the second", ""},
 	} {
 		for read, want := range map[string]string{"a": "FAIL", "b": "PASS"} {
 			with := func(op string, i int) string { return fmt.Sprintf("%s %q:%#v", op, name, values[i]) }
