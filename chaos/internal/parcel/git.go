@@ -16,6 +16,11 @@ func git(dir string, args ...string) string {
 	return strings.TrimSuffix(string(out), "\n")
 }
 
+// gitRefuses reports whether Git runs, but cannot read a repository, such as that of another user (safe.directory in git-config(1)).
+func gitRefuses(root string) bool {
+	return cloneOf(root) != "" && git(root, "rev-parse", "--git-dir") == "" && git(root, "version") != ""
+}
+
 // gitPaths returns the paths that a command lists.
 func gitPaths(root, command string, args ...string) map[string]bool {
 	paths := map[string]bool{}

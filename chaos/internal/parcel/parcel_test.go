@@ -176,3 +176,13 @@ func TestWithoutGitOnlyTheComposeFilesAndTheClientAreCopied(t *testing.T) {
 		t.Errorf("got\n%s", got)
 	}
 }
+
+func TestALinkInAUsedFolderSendsNoUntrackedFileOfAnother(t *testing.T) {
+	_, clone := sent(t, "ln -s ../notes.txt test/conf/notes")
+	shell(t, clone, "test ! -e finding/_files/test/notes.txt")
+}
+
+func TestNoFileIsCopiedFromARepositoryThatGitRefuses(t *testing.T) {
+	_, clone := sent(t, "echo more.yml >> .gitignore", "git config core.repositoryformatversion 99")
+	shell(t, clone, "test ! -e finding/_files; grep 'Git cannot read' finding/issue.md")
+}

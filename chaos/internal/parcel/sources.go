@@ -38,13 +38,15 @@ type Use struct {
 
 // Sources is what a clone lacks to repeat a run. Each used file that differs from the commit is either copied or named.
 type Sources struct {
-	project Project
-	root    string // of the clone; the other paths are relative to it
-	commit  string // empty without a repository
+	project   Project
+	root      string // of the clone; the other paths are relative to it
+	commit    string // empty without a repository
+	isRefused bool   // by Git, so that any file may be ignored
 
 	committed, changed, untracked, ignored, visited map[string]bool
 
 	files   map[string]file
+	linked  []string // see addLink
 	deleted []string
 	needed  map[string]string // the files that the receiver must supply, each with the reason
 	unseen  []string          // differ from the commit, and an opaque command may have read them
@@ -85,6 +87,7 @@ func Collect(p Project) (*Sources, error) {
 	}
 	s.root = cmp.Or(cloneOf(p.Dir), resolved(p.Dir))
 	s.commit = git(s.root, "rev-parse", "HEAD")
+	s.isRefused = gitRefuses(s.root)
 	s.committed = gitPaths(s.root, "ls-tree", "-r", "--name-only", "HEAD")
 	s.changed = gitPaths(s.root, "diff", "--name-only", "--no-renames", "HEAD", "--")
 	s.untracked = gitPaths(s.root, "ls-files", "--others", "--exclude-standard")
@@ -111,6 +114,9 @@ func Collect(p Project) (*Sources, error) {
 				s.addAll(use, r)
 			}
 		}
+	}
+	for _, path := range s.linked {
+		s.add(path, incidental)
 	}
 	s.noteOtherChanges()
 	return s, nil
@@ -155,7 +161,9 @@ func (s *Sources) addAll(use Use, r role) {
 				return nil
 			}
 		}
-		if isUsed {
+		if isUsed && entry.Type() == fs.ModeSymlink {
+			s.addLink(path, top)
+		} else if isUsed {
 			s.add(path, r)
 		}
 		if entry.IsDir() {
@@ -163,6 +171,14 @@ func (s *Sources) addAll(use Use, r role) {
 		}
 		return nil
 	})
+}
+
+// addLink adds a symbolic link in a used folder. A container cannot follow it out of that folder, so its target may be unused.
+func (s *Sources) addLink(path, folder string) {
+	s.noteLink(path)
+	if !projectcopy.Within(resolved(path), folder) {
+		s.linked = append(s.linked, path)
+	}
 }
 
 // systemDirs have the files of which each machine has its own.
@@ -187,6 +203,8 @@ func (s *Sources) add(path string, r role) {
 	case !inside:
 		name, _ = filepath.Rel(s.root, cmp.Or(cloneOf(path), resolved(path)))
 		why = "outside of the repository"
+	case s.isRefused:
+		why = "Git cannot read the repository, and may ignore it"
 	case s.isIgnored(name):
 		why = "Git ignores it"
 	case s.commit == "" && r != defining:
