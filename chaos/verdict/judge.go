@@ -47,8 +47,8 @@ type judge struct {
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished
 // checks of the history are UNKNOWN. Judge sets the fields of Summary that follow from the record.
 func Judge(ctx context.Context, r Record) Result {
-	var lateVotes []string
-	r.Observed.Findings, lateVotes = r.withoutLateVotes(withoutExplained(r.Observed.Findings, r.Faults))
+	var lostVotes []string
+	r.Observed.Findings, lostVotes = r.withoutExcusedVotes(withoutExplained(r.Observed.Findings, r.Faults))
 	hidden := r.NoMonitor != "" && !r.Observed.Inferred
 	j := &judge{Record: r.withoutInferred(), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
 	j.ends = r.judgedExits()
@@ -78,7 +78,7 @@ func Judge(ctx context.Context, r Record) Result {
 		} else {
 			j.checkAll(ctx)
 			j.warnOfExits()
-			s.Warnings = append(s.Warnings, lateVotes...)
+			s.Warnings = append(s.Warnings, lostVotes...)
 		}
 		j.dropAfterHalt()
 		j.excuseOverload()

@@ -106,6 +106,5 @@ func explains(f fault.Record, found harness.Finding) bool {
 	}
 
 	losesFiles := impact.Forgets || kind == fault.BitFlip || kind == fault.Wipe
-	mayRestoreBackup := kind == fault.Command
-	return (leaves || losesFiles || mayRestoreBackup) && lastedUntil(found.Since)
+	return (leaves || losesFiles) && lastedUntil(found.Since)
 }

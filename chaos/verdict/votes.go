@@ -11,7 +11,7 @@ import (
 	"raftlab/harness"
 )
 
-// A status may show a vote before it is on the disk. This file says when a fault of the disk excuses the loss of such a vote.
+// A status may show a vote before it is on the disk. This file says when a fault excuses the loss of a vote.
 
 const (
 	voteWriteMax = 3 * time.Second // in which a node must have written a vote, or have stopped
@@ -19,32 +19,42 @@ const (
 	syncsPerVote = 10              // the fsyncs for which the write of a vote may have to wait
 )
 
-// withoutLateVotes leaves out each forgotten vote that may still have been on its way to the disk, and returns a warning in its place.
-func (r Record) withoutLateVotes(findings []harness.Finding) (left []harness.Finding, warnings []string) {
-	faults := fault.Injections(r.Faults...)
+// withoutExcusedVotes leaves out each forgotten vote that a fault may explain, and returns a warning in its place.
+func (r Record) withoutExcusedVotes(findings []harness.Finding) (left []harness.Finding, warnings []string) {
 	for _, found := range findings {
-		i := slices.IndexFunc(faults, func(f fault.Record) bool { return r.delaysVote(f, found) })
-		if i < 0 {
+		excuse := r.excuseOfVote(found)
+		if excuse == "" {
 			left = append(left, found)
 		} else {
-			warnings = append(warnings, fmt.Sprintf("%s; this is excused, because the fault %s may have delayed the write of the vote",
-				found.Text, faults[i].Kind()))
+			warnings = append(warnings, found.Text+"; this is excused, because "+excuse)
 		}
 	}
 	return left, warnings
 }
 
+// excuseOfVote is empty if there is none, or if the finding is about another rule.
+func (r Record) excuseOfVote(found harness.Finding) string {
+	for _, f := range fault.Injections(r.Faults...) {
+		isAboutVote := found.Rule == harness.VotePersistent && slices.Contains(f.Nodes, found.Node)
+		meetsVote := f.From <= found.At && (f.HealedAt == 0 || found.Since <= f.HealedAt)
+		switch {
+		case !isAboutVote || !meetsVote:
+		case f.Fault.Kind == fault.Command:
+			return "the fault command may have restored a backup"
+		case r.delaysVote(f, found):
+			return fmt.Sprintf("the fault %s may have delayed the write of the vote", f.Kind())
+		}
+	}
+	return ""
+}
+
 // delaysVote reports whether a fault has met the write of a vote, and the node has not gone on without that write.
 func (r Record) delaysVote(f fault.Record, found harness.Finding) bool {
-	if found.Rule != harness.VotePersistent || !slices.Contains(f.Nodes, found.Node) {
-		return false
-	}
-
 	healed := f.HealedAt
 	if healed == 0 {
 		healed = found.At
 	}
-	meetsWrite := f.From <= min(found.At, found.Since+voteWriteMax) && found.Since <= healed
+	meetsWrite := f.From <= found.Since+voteWriteMax
 
 	met := max(f.From, found.Since)
 	due := met + voteWriteMax

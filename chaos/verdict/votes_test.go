@@ -26,9 +26,22 @@ func TestADiskErrorExcusesALateVoteButNoNodeThatGoesOn(t *testing.T) {
 			r.samples["n1"] = append(r.samples["n1"], harness.Sample{At: at, Status: status})
 		}
 
-		left, warnings := r.withoutLateVotes([]harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
+		left, warnings := r.withoutExcusedVotes([]harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
 		if (len(left) == 0) != c.isExcused || len(left)+len(warnings) != 1 {
 			t.Errorf("%s: got the findings %v and the warnings %q", name, left, warnings)
+		}
+	}
+}
+
+func TestACommandExcusesOnlyAVoteThatItHasMetAndWarns(t *testing.T) {
+	var r Record
+	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Command}, Nodes: []string{"n1"}, From: 2 * time.Second, HealedAt: 3 * time.Second}}
+
+	for voted, want := range map[time.Duration]int{time.Second: 1, 4 * time.Second: 0} {
+		lost := []harness.Finding{{Since: voted, At: time.Minute, Rule: harness.VotePersistent, Node: "n1"}}
+		left, warnings := r.withoutExcusedVotes(withoutExplained(lost, r.Faults))
+		if len(warnings) != want || len(left) != 1-want {
+			t.Errorf("a vote at %v: got the findings %v and the warnings %q", voted, left, warnings)
 		}
 	}
 }
