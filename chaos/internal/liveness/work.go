@@ -87,7 +87,10 @@ func (w Work) Flood(wait harness.Interval, bound time.Duration, node string, fau
 func calmUntil(wait harness.Interval, faults []fault.Record) time.Duration {
 	first := wait.To
 	for _, f := range faults {
-		first = min(first, f.From)
+		hasBegun := f.From > 0
+		if hasBegun {
+			first = min(first, f.From)
+		}
 	}
 
 	if first == wait.To {

@@ -29,7 +29,8 @@ func TestAFloodIsMeasuredAgainstTheSteadyRate(t *testing.T) {
 			work.Bursts = append(work.Bursts, burst)
 		}
 
-		flood, exceeds := work.Flood(wait, 10*time.Second, "", fault.Record{From: wait.From})
+		var notBegun fault.Record
+		flood, exceeds := work.Flood(wait, 10*time.Second, "", fault.Record{From: wait.From}, notBegun)
 		if exceeds != c.exceeds {
 			t.Errorf("%s: got %t, want %t: %v", name, exceeds, c.exceeds, flood)
 		}
