@@ -39,7 +39,9 @@ func (t Test) declaredExits() (d exits.Declarations, err error) {
 // recordExits precedes the warm-up, in which a node may still fail to join. The returned function follows it.
 func (p *run) recordExits(ctx context.Context) (joined func()) {
 	declared, _ := p.declaredExits() // checkOptions has reported the error
-	p.exits = exits.NewLog(ctx, exits.Config{Cluster: p.Cluster, Zero: p.zero, Declarations: declared, LastWords: diagnosis.LastWords})
+	p.exits = exits.NewLog(ctx, exits.Config{
+		Cluster: p.Cluster, Zero: p.zero, Began: p.began, Declarations: declared, LastWords: diagnosis.LastWords,
+	})
 	p.commands.SetExits(p.exits)
 	return p.exits.Begin(exits.Cause{Kind: exits.Joining})
 }

@@ -5,6 +5,7 @@ import (
 	"syscall"
 
 	"raftlab/chaos/internal/exits"
+	"raftlab/harness"
 )
 
 // This file tells the record of exits what a fault does to its nodes. Package exits decides what that excuses.
@@ -38,8 +39,8 @@ func (i *Injection) noteImpact() {
 	}
 
 	i.noteCause(exits.Cause{Kind: exits.AnyFault})
-	if impact.Members != Unchanged { // it drops nodes, also some that are not its targets
-		i.noteCause(exits.Cause{Kind: exits.Kill})
+	if impact.Members != Unchanged {
+		i.noteCause(exits.Cause{Kind: exits.Kill, Spares: i.neverDropped()})
 		return
 	}
 
@@ -56,6 +57,16 @@ func (i *Injection) noteImpact() {
 			i.noteCause(signalCause(node, syscall.SIGTERM))
 		}
 	}
+}
+
+// neverDropped returns the nodes whose processes a change of the members leaves alone. It may drop each node that it adds.
+func (i *Injection) neverDropped() []string {
+	present := harness.Names(i.Cluster)
+	keepsTargets := i.Fault.Kind == Add || i.Fault.Kind == Leave
+	if keepsTargets {
+		return present
+	}
+	return Except(present, i.Nodes)
 }
 
 func signalCause(node string, signal syscall.Signal) exits.Cause {

@@ -22,8 +22,8 @@ const ExitLogMax = 1 << 20
 
 // ExitRecorder is a cluster that sees each end of a process, whoever causes it, and whoever starts the next process.
 type ExitRecorder interface {
-	// TakeExits returns the exits since its last call, including each that a probe has shown. The first call begins the recording.
-	// After an error, exits may be missing. Only one goroutine at a time may call it.
+	// TakeExits returns the exits since its last call, including each that a probe has shown. The first call begins the recording;
+	// earlier exits may be missing, as may those after an error. Only one goroutine at a time may call it.
 	TakeExits(ctx context.Context) ([]Exit, error)
 }
 
@@ -34,11 +34,14 @@ type ExitQueue[T any] struct {
 	waiting  []T
 }
 
-// Add has no effect before the first Take.
+// earlyMax limits a queue before its first Take, which may never come.
+const earlyMax = 16
+
+// Add appends an exit.
 func (q *ExitQueue[T]) Add(exit T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.isWanted {
+	if q.isWanted || len(q.waiting) < earlyMax {
 		q.waiting = append(q.waiting, exit)
 	}
 }

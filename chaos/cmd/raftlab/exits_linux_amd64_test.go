@@ -35,3 +35,18 @@ func TestOnlyADeclarationLetsANodeExitBesideASlowDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangeOfTheMembersExplainsNoKillOfABystander(t *testing.T) {
+	testenv.Long(t)
+	const dies = `if *self == "n2" && os.Mkdir(*dataDir+"/once", 0o700) == nil {
+		time.AfterFunc(10*time.Second, func() { os.Exit(137) })
+	}
+	n.servePeers()`
+	enterEditedExample(t, [3]string{"server/main.go", "n.servePeers()", dies})
+	err := os.WriteFile("leave.txt", []byte("at 1s leave n3 for 12s\nend 14s\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	wantSaid(t, "run --system . --schedule leave.txt --seed 1 --rate 10", chaos.ExitUnknown, "n2 was ended by a signal")
+}

@@ -29,10 +29,11 @@ func (r *Record) Judge() (all []Judged) {
 		switch {
 		case j.Verdict == Excused && (e.matches(r.Deliberate) || e.matches(r.Expected)):
 			j.Verdict = Declared
-		case j.Verdict == Crashed && e.matches(r.Deliberate):
+		case !j.IsExplained() && e.matches(r.Deliberate): // a store may also end by sending itself a signal
+			j.Verdict = Declared
 			j.Loops = node.countsAsLoop(e)
-			if !j.Loops {
-				j.Verdict = Declared
+			if j.Loops {
+				j.Verdict = Crashed
 			}
 		}
 
@@ -58,7 +59,7 @@ type credit struct {
 func (r *Record) accountOf(node string) *account {
 	a := &account{}
 	for _, c := range r.Causes {
-		if c.Node == node || c.Node == "" {
+		if c.Node == node || c.Node == "" && !slices.Contains(c.Spares, node) {
 			a.causes = append(a.causes, &credit{Cause: c})
 		}
 	}

@@ -106,6 +106,8 @@ func TestADeclarationCoversItsWordsButNoLoopWithoutAFault(t *testing.T) {
 	const four = "declared declared declared declared "
 	for _, c := range []struct{ line, exits, want string }{
 		{"no entry", "1s:1 2s:7", "crashed declared"},
+		{"no entry", "1s:143", "signalled"},
+		{"isolated", "1s:143 2s:143 3s:143 4s:143 5s:143", four + "crashed"},
 		{"isolated", "11s:1 12s:1 13s:1 14s:1 15s:1", four + "declared"},
 		{"isolated", "21s:1 22s:1 23s:1 24s:1 25s:1", four + "crashed"},
 		{"isolated", "21s:1 22s:1 23s:1 24s:1 35s:1", four + "declared"},
@@ -153,5 +155,15 @@ func TestADeclarationDoesNotHideANodeThatLogsItsLineAndHangs(t *testing.T) {
 	got := verdicts(t, r, "no space", "12s:137")
 	if got != "killed" {
 		t.Error(got)
+	}
+}
+
+func TestAKillOfAllNodesExplainsNoneAtANodeThatItSpares(t *testing.T) {
+	for spared, want := range map[string]string{"n1": "signalled", "n2": "injected"} {
+		kill := Cause{Kind: Kill, To: time.Minute, Spares: []string{spared}}
+		got := verdicts(t, Record{Causes: []Cause{kill}}, "bye", "12s:137")
+		if got != want {
+			t.Errorf("%s is spared: got %s, want %s", spared, got, want)
+		}
 	}
 }

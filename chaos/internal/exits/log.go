@@ -16,6 +16,7 @@ import (
 type Config struct {
 	Cluster harness.Cluster
 	Zero    time.Time // of the history
+	Began   time.Time // of the run; the cluster may be older
 	Declarations
 	// LastWords finds Exit.Line and Exit.Reports in the log of one process.
 	LastWords func(log string) (line string, reports []string)
@@ -43,7 +44,7 @@ type noted struct {
 // askMax limits the questions to the backend in one call.
 const askMax = 30 * time.Second
 
-// NewLog begins to record.
+// NewLog begins to record, when the nodes are ready.
 func NewLog(ctx context.Context, config Config) *Log {
 	source, records := config.Cluster.(containers.ExitRecorder)
 	if !records {
@@ -51,6 +52,7 @@ func NewLog(ctx context.Context, config Config) *Log {
 	}
 
 	l := &Log{config: config, source: source, turn: make(chan struct{}, 1)}
+	l.NoteSince(config.Began.Sub(config.Zero), Cause{Kind: Starting})
 	l.collect(ctx)
 	return l
 }
@@ -225,7 +227,8 @@ func (l *Log) collect(ctx context.Context) {
 	l.incomplete = cmp.Or(l.incomplete, humanize.Error(err))
 
 	for _, seen := range taken {
-		if !slices.Contains(harness.NamesWithDropped(l.config.Cluster), seen.Node) {
+		isOfNode := slices.Contains(harness.NamesWithDropped(l.config.Cluster), seen.Node)
+		if !isOfNode || seen.At.Before(l.config.Began) {
 			continue
 		}
 

@@ -38,6 +38,8 @@ type Cause struct {
 	To   time.Duration `json:"to_ns"`
 	Code int           `json:"code,omitempty"` // of Stop: what the signal leaves as the exit code
 	Why  string        `json:"why,omitempty"`  // of Stuck: what the node has failed to do
+
+	Spares []string `json:"spares,omitempty"` // the exceptions from all nodes
 }
 
 // open is the end of a cause that still lasts.
@@ -58,6 +60,7 @@ const (
 	OldBuild  Kind = "old-build"  // the node has said that its build is too old
 	Removal   Kind = "removal"    // the lab has asked for the removal of the node, and has not seen it return
 	Joining   Kind = "joining"    // the node is no member yet
+	Starting  Kind = "starting"   // the load has not begun, and the node may miss its peers
 	AnyFault  Kind = "any-fault"  // it excuses no exit, but a declared one may repeat meanwhile
 )
 

@@ -43,6 +43,7 @@ var rules = []rule{
 
 	// A node that was away may apply its removal when it is a member again.
 	{kind: Removal, verdict: Excused, words: "after its removal", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax, fitsLate: Exit.isClean},
+	{kind: Starting, verdict: Excused, words: "while the cluster started", lasts: true, fits: anyExit},
 	{kind: Joining, verdict: Excused, words: "before it had joined", lasts: true, fits: Exit.couldNotJoin, grace: shutdownMax},
 	{kind: Stop, verdict: Excused, words: "after its stop signal", fits: Exit.mayBeChosen, grace: reportMax},
 }

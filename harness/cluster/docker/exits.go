@@ -31,6 +31,9 @@ type exitWatch struct {
 	broken error                // why the stream has ended
 }
 
+// lookBack is the time before the watch from which it wants the events that the engine still has: the start of the cluster.
+const lookBack = 5 * time.Minute
+
 // death is the event "die" of a node.
 type death struct {
 	node, container string
@@ -73,7 +76,7 @@ func (c *Containers) watchExits(ctx context.Context) {
 
 func (c *Containers) followDeaths(ctx context.Context, w *exitWatch) error {
 	filters := client.Filters{}.Add("type", "container").Add("event", "die")
-	stream := c.engine.api.Events(ctx, client.EventsListOptions{Since: timestamp(w.began), Filters: filters})
+	stream := c.engine.api.Events(ctx, client.EventsListOptions{Since: timestamp(w.began.Add(-lookBack)), Filters: filters})
 	for {
 		select {
 		case event := <-stream.Messages:

@@ -41,7 +41,13 @@ func (w *watch) put(p pod) {
 
 // TakeExits is for the lab's own record of exits.
 func (c *Cluster) TakeExits(ctx context.Context) (exits []containers.Exit, _ error) {
-	for _, d := range c.watch.deaths.Take() {
+	deaths := c.watch.deaths.Take()
+	if !c.watch.isRecording { // the pods are older than the run, and their earlier deaths have no exact time
+		c.watch.isRecording = true
+		return nil, nil
+	}
+
+	for _, d := range deaths {
 		n, err := c.node(d.Node)
 		if err == nil && n.container == d.name {
 			d.Log = c.lastOutput(ctx, d)

@@ -150,6 +150,8 @@ type watch struct {
 	failed  error           // error of the last watch; nil while a watch works
 	dead    map[string]bool // the ids of the containers that have ended
 	deaths  containers.ExitQueue[death]
+
+	isRecording bool // only for TakeExits
 }
 
 // watchPods starts a watch, and returns when it has listed the existing pods.

@@ -1,0 +1,36 @@
+package exits
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"raftlab/harness"
+	"raftlab/internal/containers"
+)
+
+type recordingCluster struct {
+	harness.Cluster
+	queue containers.ExitQueue[containers.Exit]
+}
+
+func (c *recordingCluster) Nodes() []harness.Node { return []harness.Node{{Name: "n1"}} }
+
+func (c *recordingCluster) TakeExits(context.Context) ([]containers.Exit, error) {
+	return c.queue.Take(), nil
+}
+
+func TestOnlyAnExitDuringTheStartOfThisRunIsExcused(t *testing.T) {
+	zero := time.Now()
+	c := &recordingCluster{}
+	for _, at := range []time.Duration{-time.Hour, -time.Second, time.Hour} {
+		c.queue.Add(containers.Exit{Node: "n1", At: zero.Add(at), Code: 1})
+	}
+
+	silent := func(string) (string, []string) { return "", nil }
+	log := NewLog(t.Context(), Config{Cluster: c, Zero: zero, Began: zero.Add(-time.Minute), LastWords: silent})
+	got := log.Record(t.Context()).Judge()
+	if len(got) != 2 || got[0].Verdict != Excused || got[1].Verdict != Crashed {
+		t.Errorf("got %v", got)
+	}
+}
