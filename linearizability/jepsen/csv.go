@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/source"
 )
 
@@ -20,12 +21,13 @@ const titleLinesMax = 10
 
 // sheet is a text in CSV. Its rows are operations or events.
 type sheet struct {
-	text      string // from the header on
-	above     int    // the lines before the header
-	separator rune
-	header    []string
-	names     []string // the header as JSON
-	events    bool
+	text        string // from the header on
+	above       int    // the lines before the header
+	separator   rune
+	header      []string
+	names       []string // the header as JSON
+	events      bool
+	keepsSpaces bool
 }
 
 // findSheet looks for a header with at least three known columns.
@@ -48,6 +50,7 @@ func (d declarations) findSheet(text string) (s sheet, found bool) {
 			isEDNComment := line[0] == ';' && s.separator != ';'
 			if len(known) >= 3 && !isEDNComment {
 				s.events = !known[callRole]
+				s.keepsSpaces = !s.isPadded() && s.hasAppends()
 				return s, true
 			}
 		}
@@ -57,11 +60,44 @@ func (d declarations) findSheet(text string) (s sheet, found bool) {
 	return s, false
 }
 
+// isPadded reports whether spaces align the columns: the header has one beside a separator, or the first row after most of them.
+func (s sheet) isPadded() bool {
+	header, rest, _ := strings.Cut(s.text, "\n")
+	first, _, _ := strings.Cut(rest, "\n")
+	spaces := func(line string) int {
+		return strings.Count(line, " "+string(s.separator)) + strings.Count(line, string(s.separator)+" ")
+	}
+	return spaces(header) > 0 || 2*spaces(first) > len(s.header)
+}
+
+// hasAppends reports whether a space at the end of one cell can be in the middle of another.
+func (s sheet) hasAppends() bool {
+	return slices.ContainsFunc([]string{"append", "Append", "APPEND"}, func(f string) bool {
+		return strings.Contains(s.text, f+string(s.separator)) || strings.Contains(s.text, `"`+f+`"`)
+	})
+}
+
+// checkTitle refuses a line above the header that has its columns and a function, as after sorting the file.
+func (s sheet) checkTitle(title string) error {
+	isFunction := func(cell string) bool {
+		name := plainName(cell)
+		return !numeral(name) && (slices.Contains(mapping.Functions, name) || synonyms[name] != "")
+	}
+	for i, line := range strings.Split(title, "\n") {
+		cells, _ := s.reader("", line).Read() // a line that is no CSV has no columns
+		isRow := len(cells) == len(s.header) && line[0] != '#' && slices.ContainsFunc(cells, isFunction)
+		if isRow {
+			return fmt.Errorf("line %d: an operation stands above the header; move line %d to the top", i+1, s.above+1)
+		}
+	}
+	return nil
+}
+
 func (s sheet) reader(above, text string) *csv.Reader {
 	r := csv.NewReader(io.MultiReader(strings.NewReader(above), strings.NewReader(text)))
 	r.Comma = s.separator
 	r.FieldsPerRecord = -1
-	r.TrimLeadingSpace = s.separator != '\t'
+	r.TrimLeadingSpace = s.separator != '\t' && !s.keepsSpaces
 	return r
 }
 
@@ -79,6 +115,10 @@ func (d declarations) fromCSV(text string) (string, error) {
 	s, found := d.findSheet(text)
 	if !found {
 		return text, nil
+	}
+	err := s.checkTitle(strings.TrimSuffix(text, s.text))
+	if err != nil {
+		return "", err
 	}
 
 	addedBytes := len("{,}") // to each row
@@ -145,7 +185,10 @@ func (s sheet) writeRow(out *strings.Builder, cells []string) error {
 
 	out.WriteByte('{')
 	for i, name := range s.header {
-		cell := strings.TrimSpace(cells[i])
+		cell := cells[i]
+		if !s.keepsSpaces {
+			cell = strings.TrimSpace(cell)
+		}
 		if strings.Contains(cell, "E+") && rounded.MatchString(cell) {
 			return fmt.Errorf("the column %s has %s, which a spreadsheet has rounded; use the original file", name, cell)
 		}
@@ -168,7 +211,7 @@ func (s sheet) writeCell(out *strings.Builder, cell string) {
 		out.WriteString(`""`)
 	case is("true") || is("false"):
 		out.WriteString(lower(cell))
-	case strings.ContainsAny(cell[:1], `-0123456789"[{`) && json.Valid([]byte(cell)):
+	case strings.ContainsAny(cell[:1], `-0123456789"[{`) && cell == strings.TrimSpace(cell) && json.Valid([]byte(cell)):
 		out.WriteString(strings.ReplaceAll(cell, "\n", " "))
 	case strings.ContainsAny(cell, "\"\\\n"):
 		out.WriteString(exporting.text(cell))

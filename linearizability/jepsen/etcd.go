@@ -108,17 +108,17 @@ func fromEtcd(text string) (string, error) {
 	}
 
 	var out strings.Builder
-	decoder := json.NewDecoder(strings.NewReader(text))
-	if strings.HasPrefix(strings.TrimSpace(text), "[") {
-		_, _ = decoder.Token() // the bracket
-	}
-	for line, counted := 1, 0; decoder.More(); {
-		begin := len(text) - len(strings.TrimLeft(text[decoder.InputOffset():], ", \t\r\n"))
-		lines := strings.Count(text[counted:begin], "\n")
-		out.WriteString(strings.Repeat("\n", lines))
-		line += lines
-		counted = begin
+	for line := 1; ; {
+		// The reader of the records checks the brackets between them.
+		rest := strings.TrimLeft(text, "[], \t\r\n")
+		between := text[:len(text)-len(rest)]
+		out.WriteString(between)
+		line += strings.Count(between, "\n")
+		if rest == "" {
+			return out.String(), nil
+		}
 
+		decoder := json.NewDecoder(strings.NewReader(rest))
 		var op etcdOperation
 		err := decoder.Decode(&op)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -128,10 +128,17 @@ func fromEtcd(text string) (string, error) {
 		if cmp.Or(err, unsupported) != nil {
 			return "", fmt.Errorf("line %d: %w", line, cmp.Or(err, unsupported))
 		}
+		if flat.Key == "" && (isRead(flat.Type) || changesKey(flat.Type)) {
+			return "", fmt.Errorf("line %d: the %s names no key in Range.Start, Put.Key or Delete.Key; the report may be of another version of etcd", line, flat.Type)
+		}
 		record, _ := json.Marshal(flat) // cannot fail for strings and numbers
 		out.Write(record)
+
+		lines := strings.Count(rest[:decoder.InputOffset()], "\n")
+		out.WriteString(strings.Repeat("\n", lines))
+		line += lines
+		text = rest[decoder.InputOffset():]
 	}
-	return out.String(), nil
 }
 
 // flatten keeps the name of a request that has no model but changes no key, so that the user can leave it out.

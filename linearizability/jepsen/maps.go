@@ -285,6 +285,7 @@ func (p *parser) atHistory(field string) bool {
 // place is where the text has the value of a field.
 type place struct {
 	found    bool
+	field    *field
 	from, to int
 }
 
@@ -307,8 +308,11 @@ func (r *mapReader) readEventFields(e *row, outer *field, history *place) error 
 		f = r.find(outer, f, name)
 		switch {
 		case f.inEvents == "history" || !history.found && p.atHistory(f.inEvents):
+			if history.found {
+				r.noteUnused(history.field.rule(""))
+			}
 			text, err := p.skip()
-			*history = place{found: true, from: p.at - len(text), to: p.at}
+			*history = place{found: true, field: f, from: p.at - len(text), to: p.at}
 			return err
 		case f.hasRulesIn && p.atMap():
 			return r.readEventFields(e, f, history)

@@ -19,13 +19,29 @@ func (o *operationReader) statedOutcome(r *record) (outcome, error) {
 			status.path, short(status.text), status.wordRule("").Choice("ok", "fail", "unknown"))
 	}
 
+	isConfirmed := end == succeeded || r.cells[okRole].isTrue()
 	for _, cause := range r.errors {
-		end = max(end, o.says(cause, r.f))
+		said := o.says(cause, r.f)
+		if isConfirmed && said == erred {
+			o.doubtMessage(cause, r.f)
+		}
+		end = max(end, said)
 	}
 	if r.cells[pendingRole].isTrue() {
 		return pending, nil
 	}
 	return end, nil
+}
+
+// doubtedMessagesMax limits the doubts about messages, because each costs a check of the whole history.
+const doubtedMessagesMax = 8
+
+// doubtMessage notes that a field which the user has declared as the error may also have texts for a success, such as "saved".
+func (m *mapper) doubtMessage(c cell, f string) {
+	_, isKnown := c.declaredWord(f)
+	if c.isDeclared("") && !isKnown && len(m.Doubts) < doubtedMessagesMax {
+		m.doubt(c.wordRule(erred.String()), succeeded, mapping.Stricter, "has a text although the operation has succeeded")
+	}
 }
 
 // outcome returns how the operation of a record has ended, if it has returned. It removes a result that is an outcome.

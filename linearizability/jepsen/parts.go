@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -95,8 +96,11 @@ func (r *mapReader) separateClients(parts []part) error {
 		}
 
 		s.rows = s.rows[:len(s.rows)-len(rows)]
+		writes := slices.ContainsFunc(s.rows, func(e row) bool { return e.is(Invoke) && e.process != nemesis && !isRead(t.names[e.f]) })
+		r.Files.HasReader = r.Files.HasReader || !writes
 		for _, earlier := range shares {
-			r.Files.SameClients = r.Files.SameClients || earlier.commonClients(s) > 0
+			isUnnamed := earlier.processes[0] || s.processes[0]
+			r.Files.SameClients = r.Files.SameClients || isUnnamed || earlier.commonClients(s) > 0
 			err := earlier.fits(s)
 			if err != nil && r.Files.Apart == nil {
 				r.Files.Apart = fmt.Errorf("%s and %s %w", earlier.file, s.file, err)

@@ -144,6 +144,9 @@ func (r *record) set(c cell, as role) error {
 		return fmt.Errorf("the field %s is %s, but must be true or false; use %s", c.path, short(c.text), c.choice("", ignoredRole, statusRole))
 	case differs && as == keyRole:
 		return fmt.Errorf("the fields %s and %s both seem to name the key; use %s", earlier.path, c.path, c.choice("", keyRole, ignoredRole))
+	case differs && as == statusRole && !c.isBoolean():
+		return fmt.Errorf("the fields %s and %s seem to mean the same, but differ; use %s or %s",
+			earlier.path, c.path, c.choice("", errorRole, ignoredRole), earlier.choice("", ignoredRole))
 	case differs:
 		return fmt.Errorf("the fields %s and %s seem to mean the same, but differ; use %s or %s",
 			earlier.path, c.path, c.choice("", ignoredRole), earlier.choice("", ignoredRole))

@@ -42,7 +42,7 @@ func (o *operationReader) survey(r *record, at position) error {
 	for _, c := range r.all {
 		c.isInRecords = true
 		if c.roleFor(r.f) == unknownRole {
-			r.unclear = cmp.Or(r.unclear, c.checkUnknown())
+			r.unclear = cmp.Or(r.unclear, r.checkUnknown(c))
 			c.spread.note(r, c)
 		}
 		if c.hint == remarkHint && c.word != "" {
@@ -66,7 +66,12 @@ func (o *operationReader) survey(r *record, at position) error {
 }
 
 // checkUnknown refuses an unknown field that seems to be an outcome, an argument or a result.
-func (c cell) checkUnknown() error {
+func (r *record) checkUnknown(c cell) error {
+	asOutcome := statusRole
+	if r.cells[statusRole].given() || r.cells[okRole].given() { // a record has one status, but any number of errors
+		asOutcome = errorRole
+	}
+
 	isVersion := (c.hint == versionHint || c.hint == conditionHint) && numeral(c.word)
 	var among []role
 	switch {
@@ -75,13 +80,13 @@ func (c cell) checkUnknown() error {
 	case c.isBoolean():
 		among = []role{ignoredRole, okRole, swappedRole}
 	case !numeral(c.word) && outcomeOf(c.word) > succeeded:
-		among = []role{statusRole, ignoredRole}
+		among = []role{asOutcome, ignoredRole}
 	case c.in == topLevel || c.isZero() || c.hint == incidentalHint || c.hint == replyHint:
 		return nil
 	case c.in == inInput:
 		among = []role{ignoredRole, keyRole, valueRole}
 	default:
-		among = []role{ignoredRole, resultRole, statusRole}
+		among = []role{ignoredRole, resultRole, asOutcome}
 	}
 	return fmt.Errorf("the field %s is not known, and may change what the operation means; use %s", short(c.path), c.choice("", among...))
 }

@@ -61,7 +61,8 @@ func parseTime(text string, numbers notation) (at instant, in notation, ok bool)
 		return instant{whole: time.Duration(n)}, numbers, true
 	}
 
-	x, err := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64)
+	decimal := strings.Replace(text, ",", ".", 1)
+	x, err := strconv.ParseFloat(decimal, 64)
 	switch {
 	case err != nil || math.IsNaN(x):
 		return parseDate(text)
@@ -70,8 +71,13 @@ func parseTime(text string, numbers notation) (at instant, in notation, ok bool)
 	case x <= -never:
 		return instant{whole: -never}, numbers, true
 	}
-	n := math.Floor(x)
-	fraction := x - n
+	n := int64(math.Floor(x))
+	fraction := x - math.Floor(x)
+	point := strings.IndexByte(decimal, '.')
+	if x > 0 && point > 0 && !strings.ContainsAny(decimal, "eExX_") { // a float64 has too few digits for a Unix time with nanoseconds
+		n, _ = strconv.ParseInt(decimal[:point], 10, 64) // ParseFloat has checked both parts
+		fraction, _ = strconv.ParseFloat(decimal[point:], 64)
+	}
 	return instant{time.Duration(n), uint32(min(math.Round(fraction*1e9), 1e9-1))}, numbers, true
 }
 

@@ -55,12 +55,16 @@ func (r Recorded) compareWithSeparateTests(ctx context.Context, joined *Result, 
 	if !files.SameClients || a[oneTest] {
 		return
 	}
+	verdicts := map[string]linearizability.Verdict{}
 	alone := func(path string) linearizability.Verdict {
 		if !isRegular(path) { // a pipe is empty now
 			return linearizability.Undecided
 		}
-		result, _ := File(ctx, path, o) // a file that is no history by itself has no verdict
-		return result.Verdict
+		if verdicts[path] == "" {
+			result, _ := File(ctx, path, o) // a file that is no history by itself has no verdict
+			verdicts[path] = result.Verdict
+		}
+		return verdicts[path]
 	}
 	withdraw := func(because string, separate linearizability.Verdict) {
 		joined.withdraw(fmt.Sprintf("the files do not name different clients, and %s: the verdict is %s with --assume %s, and %s with --assume %s",
@@ -69,7 +73,11 @@ func (r Recorded) compareWithSeparateTests(ctx context.Context, joined *Result, 
 
 	switch joined.Verdict {
 	case linearizability.Pass:
-		for _, path := range files.Closed {
+		suspects := files.Closed
+		if !files.HasReader {
+			suspects = append(soleDependent(r.paths, alone), suspects...)
+		}
+		for _, path := range suspects {
 			if alone(path) == linearizability.Fail {
 				withdraw(path+" alone has a violation", linearizability.Fail)
 				return
@@ -83,4 +91,18 @@ func (r Recorded) compareWithSeparateTests(ctx context.Context, joined *Result, 
 		}
 		withdraw("each alone is correct", linearizability.Pass)
 	}
+}
+
+// soleDependent returns the file that is no correct test by itself, if all others are. Two such files that are correct together are
+// evidence of one test. A single one may as well be a test that has failed.
+func soleDependent(paths []string, alone func(path string) linearizability.Verdict) (found []string) {
+	for _, path := range paths {
+		if alone(path) != linearizability.Pass {
+			found = append(found, path)
+		}
+		if len(found) > 1 {
+			return nil
+		}
+	}
+	return found
 }

@@ -206,6 +206,7 @@ func TestOperationsOfEtcdAreJudgedOrNamed(t *testing.T) {
 	then := func(last string) string {
 		return fmt.Sprintf("{%s,\"Call\":1,\"Return\":2}\n{%s,\n\"Call\":3,\"Return\":4}\n{%s,\"Call\":5,\"Return\":6}\n", put("x", 0, 2, false), get, last)
 	}
+	array := func(lines string) string { return "[" + strings.ReplaceAll(lines, "}\n{", "},\n{") + "]" }
 	list := then(strings.Replace(get, `"End":""`, `"End":"z"`, 1))
 
 	ask(t, map[string]question{
@@ -215,6 +216,9 @@ func TestOperationsOfEtcdAreJudgedOrNamed(t *testing.T) {
 		"created twice":   {then(put("x", 0, 3, false)), Options{}, "FAIL", "expected version 0"},
 		"revision reused": {then(put("y", 0, 2, false)), Options{}, "FAIL", "older revision"},
 		"cut off":         {then(get) + `{"Input":`, Options{}, "UNKNOWN", "cut off"},
+		"an open array":   {strings.TrimSuffix(array(then(get)), "]"), Options{}, "UNKNOWN", "not closed"},
+		"a second array":  {array(then(get)) + array("{"+put("x", 0, 3, false)+`,"Call":7,"Return":8}`), Options{}, "FAIL", "expected version 0"},
+		"no key":          {then(strings.Replace(get, "Start", "Key", 1)), Options{}, "REFUSED", "line 4: the get names no key"},
 		"a list":          {list, Options{}, "REFUSED", "--ignore range-of-keys"},
 		"without lists":   {list, Options{Ignore: "range-of-keys"}, "PASS", "calls of range-of-keys: 1"},
 		"a lease":         {then(`"Input":{"Type":"leaseRevoke"}`), Options{}, "REFUSED", "line 4: raftlab has no model for the operation leaseRevoke"},
@@ -225,11 +229,17 @@ func TestASecondTestNeitherHidesNorCausesAViolation(t *testing.T) {
 	stale := inTurn("put a", "put b", "get a")
 	late := fmt.Sprintf(flatRecord+flatRecord, 0, "put", "a", "", 26, 27, 0, "get", "", "a", 28, 29)
 	for name, c := range map[string]struct{ first, second, assume, want string }{
-		"hidden":            {stale, late, "", "UNKNOWN"},
-		"caused":            {inTurn("put a", "put b", "get b"), late, "", "UNKNOWN"},
-		"declared":          {stale, late, oneTest, "PASS"},
-		"different clients": {stale, strings.ReplaceAll(late, `"client":0`, `"client":1`), "", "PASS"},
-		"reads the other's": {inTurn("put c", "put b", "get a"), late, "", "PASS"},
+		"hidden":                         {stale, late, "", "UNKNOWN"},
+		"caused":                         {inTurn("put a", "put b", "get b"), late, "", "UNKNOWN"},
+		"declared":                       {stale, late, oneTest, "PASS"},
+		"different clients":              {stale, strings.ReplaceAll(late, `"client":0`, `"client":1`), "", "PASS"},
+		"reads the other's":              {inTurn("put c", "put b", "get a"), late, "", "UNKNOWN"},
+		"one names no client":            {stale, strings.ReplaceAll(late, `"client":0,`, ""), "", "UNKNOWN"},
+		"appends":                        {inTurn("append a", "append b", "get a", "append c", "get ac"), late, "", "UNKNOWN"},
+		"each reads the other's":         {inTurn("put a", "get a", "get b"), inTurn("get _", "get a", "put b"), "", "PASS"},
+		"each reads the other's appends": {inTurn("append a", "get a", "get ab"), inTurn("get _", "append b", "get ab"), "", "PASS"},
+		"one only reads":                 {inTurn("get _", "get _", "get a"), late, "", "PASS"},
+		"one only writes":                {inTurn("put c", "put b", "get a"), inTurn("put d", "put a"), "", "PASS"},
 	} {
 		r, err := Files(t.Context(), filesWith(t, c.first, c.second), Options{Assume: c.assume})
 		if string(r.Verdict) != c.want {
@@ -242,4 +252,19 @@ func TestASecondTestNeitherHidesNorCausesAViolation(t *testing.T) {
 	if !errors.Is(err, ErrSeparateTests) {
 		t.Errorf("for two files with the same clients, the error is %v, want ErrSeparateTests", err)
 	}
+}
+
+func TestAMessageBesideAStatusIsOfferedAsTheError(t *testing.T) {
+	const put = `put a "status":"ok"`
+	const get = `get a "status":"ok"`
+	const miss = `get _ "status":"error","message":"key not found"`
+	declared := Options{Map: "message=error"}
+	ask(t, map[string]question{
+		"a status": {inTurn(put, miss), Options{}, "REFUSED", "use --map message=error"},
+		"a flag":   {inTurn(`get _ "ok":false,"message":"timeout"`), Options{}, "REFUSED", "use --map message=error"},
+		"a code":   {inTurn(put, `get _ "status":"error","code":404`), Options{}, "REFUSED", "use --map code=error"},
+		"correct":  {inTurn(miss, put, `get _ "status":"error","message":"no leader"`, get), declared, "PASS", ""},
+		"lost":     {inTurn(put, miss), declared, "FAIL", ""},
+		"no error": {inTurn(put+`,"message":"saved"`, miss, get), declared, "UNKNOWN", "FAIL with --map message:saved=ok"},
+	})
 }

@@ -289,3 +289,30 @@ func TestAHistoryOfRaftlabKeepsItsVerdictAfterJq(t *testing.T) {
 		})
 	}
 }
+
+func TestSpacesInCSVBelongToAppendedTexts(t *testing.T) {
+	const text = "op,key,value,call,return\nappend,x,a ,1,2\nappend,x, b,3,4\nget,x,%s,5,6\n"
+	ask(t, map[string]question{
+		"kept":   {fmt.Sprintf(text, "a  b"), Options{}, "PASS", ""},
+		"lost":   {fmt.Sprintf(text, "ab"), Options{}, "FAIL", ""},
+		"padded": {strings.ReplaceAll(fmt.Sprintf(text, "ab"), ",", " , "), Options{}, "PASS", ""},
+	})
+}
+
+func TestARowAboveTheHeaderIsNoTitle(t *testing.T) {
+	const text = "op,key,value,call,return\nput,x,a,1,2\nget,x,a,5,6\n"
+	ask(t, map[string]question{
+		"a row":   {"put,x,b,3,4\n" + text, Options{}, "REFUSED", "line 1: an operation stands above the header"},
+		"a title": {"test,7,seed,3,\n" + text, Options{}, "PASS", ""},
+	})
+}
+
+func TestSecondsKeepTheirNanoseconds(t *testing.T) {
+	const text = "op,key,value,call,return\nput,x,a,#1,#2\nput,x,b,#3,#4\nget,x,a,#5,1797957301\n"
+	ask(t, map[string]question{"a stale read": {strings.ReplaceAll(text, "#", "1797957300.00000000"), Options{}, "FAIL", ""}})
+}
+
+func TestASecondListBesideTheHistoryIsNamed(t *testing.T) {
+	text := fmt.Sprintf(`{"ops":[%s],"history":[%s]}`, inTurn("get b"), inTurn("put a", "get a"))
+	ask(t, map[string]question{"before it": {text, Options{}, "PASS", "does not cover ops"}})
+}

@@ -35,11 +35,13 @@ const (
 type Files struct {
 	// Apart says why the files cannot be joined without the user's word.
 	Apart error
-	// SameClients means that two files have a client of the same name, or name no clients.
+	// SameClients means that two files have a client of the same name, or that one names no clients.
 	SameClients bool
 	// Closed are the files whose results have only values from their own calls, as the file of a whole test has.
 	// It is only set with Apart or SameClients.
 	Closed []string
+	// HasReader means that a file only reads, and so is no test by itself.
+	HasReader bool
 }
 
 // Reply is what a record proves beyond the outcome of its operation and the result of a read.
