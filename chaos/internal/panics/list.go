@@ -35,8 +35,9 @@ func row(word, pattern string, traits trait) phrase {
 func (p phrase) is(t trait) bool { return p.traits&t != 0 }
 
 // Stack is the pattern for the first line of a goroutine's own stack. Notes can follow the state, such as "locked to thread" or
-// "synctest bubble 1" (goroutineheader in Go's runtime/traceback.go).
-const Stack = `goroutine \d+ (?:gp=[^\[\n]*)?\[running[^\]\n]*\]`
+// "synctest bubble 1" (goroutineheader in Go's runtime/traceback.go). It leaves out the form with "gp=", in which the runtime answers the
+// SIGQUIT that the lab sends to a node in a busy loop.
+const Stack = `goroutine \d+ \[running[^\]\n]*\]`
 
 var list = []phrase{
 	row("panic", `panic: |panic serving |"panic":|\bpanic=`, ofGo),
