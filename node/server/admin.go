@@ -239,12 +239,17 @@ func (a *adminHandler) describeBackup(x *exchange, p parameters) *failure {
 }
 
 func backupFailed(err error) *failure {
+	const staleAdvice = "; if the majority is lost, GET " + backupPath + "?consistency=stale saves what this node has, which may lack the latest writes"
+
 	switch f := refusal(err); {
+	case f != nil && f.code == noLeader:
+		f.message += staleAdvice
+		return f
 	case f != nil:
 		return f
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return &failure{status: http.StatusServiceUnavailable, code: "timeout", retry: true,
-			message: "no majority confirmed in time that this node is up to date; start the nodes that are down, or try again"}
+			message: "no majority confirmed in time that this node is up to date; start the nodes that are down, or try again" + staleAdvice}
 	}
 	return unavailable("snapshot_failed", "this node could not write the snapshot for a backup: %v; free space on its disk, or ask another node", err)
 }

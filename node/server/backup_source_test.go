@@ -1,9 +1,11 @@
 package server
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"raftlab/node"
@@ -29,4 +31,13 @@ func TestABackupFromMemoryDoesNotOverlookAMemberWithAFullDisk(t *testing.T) {
 		return s
 	}
 	do(t, m, "GET", backupPath, "").wantError(t, 503, "backup_failed")
+}
+
+func TestOnlyABackupWithoutAMajorityPointsToAStaleOne(t *testing.T) {
+	for err, want := range map[error]bool{node.ErrNoLeader: true, context.DeadlineExceeded: true, node.ErrStopped: false} {
+		message := backupFailed(err).message
+		if strings.Contains(message, backupPath+"?consistency=stale") != want {
+			t.Errorf("%v: got %q", err, message)
+		}
+	}
 }
