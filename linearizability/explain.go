@@ -282,8 +282,10 @@ func (op *Operation) Gap(other *Operation) string {
 		return strings.Replace(d.Round(time.Millisecond).String(), "ms", " ms", 1)
 	case d >= time.Millisecond:
 		return strings.Replace(d.Round(100*time.Microsecond).String(), "ms", " ms", 1)
+	case d >= time.Microsecond:
+		return fmt.Sprintf("%d µs", d.Microseconds())
 	default:
-		return fmt.Sprintf("%d µs", max(1, d.Microseconds()))
+		return fmt.Sprintf("%d ns", max(0, d.Nanoseconds()))
 	}
 }
 

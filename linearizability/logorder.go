@@ -332,10 +332,10 @@ func (c *logOrder) report() LogOrderReport {
 func (c Claims) String() string {
 	parts := []string{fmt.Sprintf("%s and %s up to index %d", plural(c.Writes, "write"), plural(c.Reads, "read"), c.Highest)}
 	if c.Filled > 0 {
-		parts = append(parts, fmt.Sprintf("%d writes of unknown outcome with a known index", c.Filled))
+		parts = append(parts, plural(c.Filled, "write")+" of unknown outcome with a known index")
 	}
 	if c.Open > 0 {
-		parts = append(parts, fmt.Sprintf("%d writes without a known index", c.Open))
+		parts = append(parts, plural(c.Open, "write")+" without a known index")
 	}
 	if c.Gaps > 0 {
 		parts = append(parts, plural(c.Gaps, "read")+" not checked")

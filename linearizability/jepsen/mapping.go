@@ -25,7 +25,7 @@ func (h History) Reading() mapping.Reading {
 // eventFields are the fields of Jepsen's events, by their meanings in a mapping.
 var eventFields = map[string]string{
 	"client": "process", "status": "type", "op": "f", "key": "key", "value": "value", "error": "error", "node": "node",
-	"time": "time", "index": "index", "absent": "absent", "final": "final?",
+	"time": "time", "index": "index", "absent": "absent", "final": "final?", "swapped": "swapped",
 }
 
 // declarations are the rules that are certain before a text is read.

@@ -21,9 +21,10 @@ type mapReader struct {
 	line, counted int // the line of the byte with the position `counted`
 	lists         int // the lists of events so far
 
-	keys     []cell            // of the present event
-	keyLike  map[string]string // the first value of each field that may name a key
-	otherKey error             // describes the first such field that has a second value
+	keys      []cell            // of the present event
+	unswapped bool              // the present event has the field swapped, and it is false
+	keyLike   map[string]string // the first value of each field that may name a key
+	otherKey  error             // describes the first such field that has a second value
 
 	operations *operationReader
 
@@ -294,9 +295,16 @@ func (r *mapReader) readEvent(e *row) (history place, err error) {
 	r.p.spellings = 0
 	r.unknown = r.unknown[:0]
 	r.keys = r.keys[:0]
+	r.unswapped = false
 	err = r.readEventFields(e, &r.root, &history)
 	if len(r.keys) > 1 {
 		e.key = r.name(joinKeys(r.keys))
+	}
+
+	isRefused := r.unswapped && e.kind == kindOf(OK) && r.names[e.f] == "cas" // in other events, false is only Go's zero value
+	if isRefused {
+		e.kind = kindOf(Fail)
+		e.err = r.name("refused") // as in the exports of raftlab
 	}
 	return history, err
 }
@@ -385,7 +393,7 @@ func (r *mapReader) readEventField(e *row, f *field) (err error) {
 	}
 	seen := p.spellings // only those of keys and values count
 	switch field {
-	case "process", "type", "f", "error", "absent", "final?", "node", r.timeField, "index":
+	case "process", "type", "f", "error", "absent", "final?", "swapped", "node", r.timeField, "index":
 		if text, err = p.word(); err == nil && text != "" {
 			err = r.set(e, f, f.eventWord(text))
 		}
@@ -442,6 +450,8 @@ func (r *mapReader) set(e *row, f *field, text string) error {
 		e.absent = text == "true"
 	case "final?":
 		e.final = text == "true"
+	case "swapped":
+		r.unswapped = cell{word: text}.isFalse()
 	case "node":
 		e.node = r.name(text)
 	case "index":

@@ -268,3 +268,19 @@ func TestAMessageBesideAStatusIsOfferedAsTheError(t *testing.T) {
 		"no error": {inTurn(put+`,"message":"saved"`, miss, get), declared, "UNKNOWN", "FAIL with --map message:saved=ok"},
 	})
 }
+
+func TestACasEventThatIsOKButHasNotSwappedIsRefused(t *testing.T) {
+	const text = `{:process 0 :type :invoke :f :write :value 1} {:process 0 :type :ok :f :write :value 1 :swapped false}
+{:process 0 :type :invoke :f :cas :value [%d 2] :swapped false} {:process 0 :type :ok :f :cas :value [%[1]d 2] :swapped %t}
+{:process 0 :type :invoke :f :read :value nil} {:process 0 :type :ok :f :read :value %d :swapped false}`
+	ask(t, map[string]question{
+		"rightly refused": {fmt.Sprintf(text, 5, false, 1), Options{}, "PASS", ""},
+		"swapped":         {fmt.Sprintf(text, 1, true, 2), Options{}, "PASS", ""},
+		"wrongly refused": {fmt.Sprintf(text, 1, false, 1), Options{}, "FAIL", ""},
+		"written anyway":  {fmt.Sprintf(text, 5, false, 2), Options{}, "FAIL", ""},
+	})
+}
+
+func TestAGapBelowAMicrosecondIsNotRoundedUp(t *testing.T) {
+	ask(t, map[string]question{"stale": {inTurn("put a", "put b", "get a"), Options{}, "FAIL", "5 ns before"}})
+}
