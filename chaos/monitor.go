@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/inferred"
 	"raftlab/harness"
@@ -124,10 +125,7 @@ func inWords(f fault.Record) string {
 		return fmt.Sprintf("partitions that force %s in a row", humanize.Count(len(plan), "leader"))
 	}
 
-	var kinds []string
-	for _, part := range f.Fault.Planned() {
-		kinds = fault.Union(kinds, []string{string(part.Kind)})
-	}
+	kinds := flat.PlannedKinds(f.Fault)
 	if len(kinds) == 0 {
 		return "sequence of client operations"
 	}

@@ -49,6 +49,9 @@ func (a Availability) outage() time.Duration {
 	return max(a.During.Gap, a.After.Gap)
 }
 
+// electionLag is how long a leader may serve clients before a sample of its status shows it.
+const electionLag = 500 * time.Millisecond
+
 // Availability returns a row for each injected fault. During ends when its heal is complete. Before begins at the end of the previous
 // fault, and After ends at the start of the next fault.
 func (r Run) Availability() []Availability {
@@ -84,7 +87,8 @@ func (r Run) Availability() []Availability {
 		}
 
 		recovered := max(healed, a.During.GapFrom+a.During.Gap)
-		elected := func(e harness.Election) bool { return e.At >= f.From && e.At <= recovered && e.Term > f.Term }
+		seen := max(recovered, min(recovered+electionLag, after))
+		elected := func(e harness.Election) bool { return e.At >= f.From && e.At <= seen && e.Term > f.Term }
 		isBystander := f.IsPart() && !f.HitLeader && f.Fault.Kind != fault.Transfer // another fault of its plan causes the election
 		i := slices.IndexFunc(r.Observed.Elections, elected)
 		if i >= 0 && !isBystander {

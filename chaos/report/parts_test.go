@@ -240,3 +240,21 @@ func TestTheReportShowsTheTimeLimitsOfTheRun(t *testing.T) {
 	r.Options["bounds"], r.Options["pace"] = map[string]any{"leader_ns": 6e10}, map[string]any{"election_ns": 5e9, "no_failover": true}
 	contains(t, rendered(t, r), "<dt>leader within</dt><dd>1m0s</dd>", "<dt>election</dt><dd>5s</dd>", "<dt>no failover</dt><dd>true</dd>")
 }
+
+func TestALeaderThatTheLabSeesJustAfterTheRecoveryBelongsToTheFault(t *testing.T) {
+	var r Run
+	r.Faults = []fault.Record{{Text: "crash all", Number: 1, Nodes: []string{"n1"}, Term: 1, From: second, InForce: second, To: 2 * second}}
+	for _, at := range []time.Duration{900 * ms, 2010 * ms, 2100 * ms, 5 * second} {
+		write := linearizability.Operation{Kind: linearizability.Put, Call: at - ms, Return: at}
+		write.Outcome = linearizability.OK
+		r.History.Operations = append(r.History.Operations, write)
+	}
+
+	for seen, want := range map[time.Duration]string{2050 * ms: "n2", 4 * second: ""} {
+		r.Observed.Elections = []harness.Election{{At: seen, Term: 2, Node: "n2"}}
+		got := r.Availability()[0].Leader
+		if got != want {
+			t.Errorf("with an election at %v, got the new leader %q, want %q", seen, got, want)
+		}
+	}
+}

@@ -169,9 +169,8 @@ func (p *progress) lookedAt() string {
 	if p.NoMonitor == "" {
 		text += fmt.Sprintf("%v in which clients waited for a leader (bound %v), ", longest(liveness.NoLeader), humanize.Duration(b.Leader))
 	}
-	text += fmt.Sprintf("%v without a successful operation for one of %s (bound %v)",
-		longest(liveness.UnservedClient), humanize.Count(len(p.TryAll), "client"),
-		humanize.Duration(b.Client))
+	text += fmt.Sprintf("%v without a successful operation for a client that tries all nodes (bound %v)",
+		longest(liveness.UnservedClient), humanize.Duration(b.Client))
 	if stuck := longest(liveness.StuckFollower); stuck > 0 {
 		text += fmt.Sprintf(", %v until a follower advanced", stuck)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/mutants"
 	"raftlab/internal/sets"
@@ -94,7 +95,7 @@ func clusterRows(all []outcome) [][]string {
 		}
 		for _, f := range fault.Injections(o.Faults...) {
 			if f.Evidence.Outcome == fault.Verified {
-				kinds = fault.Union(kinds, []string{string(f.Fault.Kind)})
+				kinds = fault.Union(kinds, []string{flat.Kind(f)})
 			}
 		}
 

@@ -38,20 +38,44 @@ func End(f fault.Record) time.Duration { return max(f.To, f.HealedAt) }
 
 // Name is like fault.Record.Name, but calls the command of a plan by what it asks for, such as "remove n4".
 func Name(f fault.Record) string {
-	nodes := strings.Join(f.Nodes, " ")
-	word := f.Place.Word
-
-	switch {
-	case chain.Removals.Has(word):
-		return "remove " + nodes
-	case word == chain.Add, word == chain.Start, word == chain.Learner:
-		return string(word) + " " + nodes
+	name := command(f.Place.Word)
+	if name == "" {
+		return f.Name()
 	}
-	return f.Name()
+	return name + " " + strings.Join(f.Nodes, " ")
+}
+
+// command returns what a word of a plan asks for, or nothing if it does not change the members.
+func command(word chain.Word) string {
+	switch {
+	case chain.Removals.Has(word), word == chain.RemoveTwo:
+		return "remove"
+	case word == chain.Add, word == chain.Start, word == chain.Learner:
+		return string(word)
+	}
+	return ""
 }
 
 // Kind returns the first word of Name.
 func Kind(f fault.Record) string {
 	kind, _, _ := strings.Cut(Name(f), " ")
 	return kind
+}
+
+// PlannedKinds returns the kinds that the faults of a chain will have in the list.
+func PlannedKinds(f fault.Fault) (kinds []string) {
+	for _, part := range f.Planned() {
+		if part.Kind != fault.Leave && part.Kind != fault.Replace { // these stand for all commands
+			kinds = fault.Union(kinds, []string{string(part.Kind)})
+		}
+	}
+	for _, step := range f.Plan().Actions() {
+		switch {
+		case step.NamesType():
+			kinds = fault.Union(kinds, []string{string(step.Does)})
+		case command(step.Does) != "":
+			kinds = fault.Union(kinds, []string{command(step.Does)})
+		}
+	}
+	return kinds
 }
