@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -139,4 +140,15 @@ func TestTheSavedScheduleOfAFindingPassesOnlyAfterItsFixAndOnlyIfItComesAsFar(t 
 			t.Errorf("seed 1, %s: got %+v, want the exit code %d and %q", c.arguments, got, c.code, c.says)
 		}
 	}
+}
+
+func TestAnUnmetNeedIsNamedAlsoWithoutTheLineSeeds(t *testing.T) {
+	testenv.Long(t)
+	enterEditedExample(t)
+	err := os.WriteFile("needs.txt", []byte("seed 1\nneeds crash\nneeds pause\nat 1s crash one for 1s\nend 3s\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	wantSaid(t, "run --system . --schedule needs.txt --rate 10", chaos.ExitUnknown, "not met: `needs pause`")
 }

@@ -101,6 +101,9 @@ func (x *fixTest) judge(ctx context.Context, original *launch.Plan) error {
 		return err
 	}
 	x.inPlace = len(x.changes) == 0 || original.SameFolder(changed)
+	if changed.Exits != original.Exits {
+		fmt.Fprintf(x.stdout, "exits   now declared as %q; the run had %q\n", changed.Exits, original.Exits)
+	}
 
 	return x.withTests(func(tests []retest.Test) error {
 		isKept, err := launch.RestorePrograms(x.run.dir, filepath.Join(x.built, string(oldVersion)))
@@ -372,6 +375,9 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 func (x *fixTest) conclusion(test *retest.Test, interrupted bool) (chaos.Verdict, string) {
 	earlier, present, missed := test.Totals()
 	counts := fmt.Sprintf("failed %s before, %s now", earlier, present)
+	if earlier.Failed == 0 && present.Failed > 0 {
+		counts += "; the count before leaves out the failed run itself"
+	}
 	if missed > 0 {
 		counts += fmt.Sprintf("; %d more did not reach the situation", missed)
 	}

@@ -27,6 +27,7 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 	fmt.Fprintf(stdout, "%s guards against a finding, so %s must pass\n", humanize.Printable(p.ScheduleFile), humanize.Count(wanted, "seed"))
 
 	var shown chaos.Result
+	var unmet []string
 	passed, tried := 0, 0
 	for ; passed < wanted && tried < triesPerSeed*wanted; tried++ {
 		try := *p
@@ -48,6 +49,10 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 		}
 		fmt.Fprintf(stdout, "%sseed %d %s   %s\n", indent, try.Schedule.Seed, outcome, result.Dir)
 
+		for _, need := range retest.Unmet(result, p.Schedule.Needs) {
+			unmet = fault.Union(unmet, []string{"`" + need.String() + "`"})
+		}
+
 		warnings := fault.Union(shown.Warnings, result.Warnings)
 		if counts || passed == 0 {
 			shown = result
@@ -58,6 +63,9 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 	reason := fmt.Sprintf("%d of %s came as far as the failed run, and passed", passed, humanize.Count(tried, "seed"))
 	if p.Model != "" {
 		reason += " under the model " + p.Model
+	}
+	if passed < wanted && len(unmet) > 0 {
+		reason += "; not met: " + humanize.List(unmet)
 	}
 	if shown.Verdict != chaos.Pass {
 		reason += "; not reached: " + shown.Reason

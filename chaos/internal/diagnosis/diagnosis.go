@@ -156,6 +156,10 @@ func Explain(run Run, v Violation) Diagnosis {
 		d.Causes = causes
 		d.Hints = c.hints(len(causes) > 0)
 	}
+	if v.Exit != nil && v.Exit.mayBeDeliberate() && len(d.Causes) == 0 {
+		d.Hints = append(d.Hints, "If the node exits on purpose, declare its last line with --exits or the field exits of x-raftlab. "+
+			"A crash loop still fails.")
+	}
 	d.Story = c.story()
 	return d
 }

@@ -25,6 +25,12 @@ type Exit struct {
 	At time.Duration `json:"at_ns,omitempty"`
 }
 
+// mayBeDeliberate is false for a panic of Go, and for a signal, whose number a shell adds to 128.
+func (e Exit) mayBeDeliberate() bool {
+	bySignal := 128 < e.Code && e.Code < 128+32
+	return !bySignal && !panics.OfGo.MatchString(e.Line)
+}
+
 // fatal matches a line that says less: the level of a logger, or a signal.
 var fatal = regexp.MustCompile(`^F\d{4} \d|\b(FATAL|PANIC)\b|(?i:level\W{1,3}(fatal|panic)\b)|\bSIG(SEGV|BUS|FPE|ILL)\b|crashed by signal`)
 

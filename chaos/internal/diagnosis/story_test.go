@@ -98,3 +98,16 @@ func TestAStoryTellsEachPartitionOnceFromItsStart(t *testing.T) {
 	whole := Explain(run, Violation{At: 3000 * ms})
 	requireTold(t, whole, "0.100 s  a partition cuts off n2\n0.100 s  n1 leads with n3, and is cut off at 0.900 s\n2.000 s  n2 leads")
 }
+
+func TestOnlyAnExitThatMayBeDeliberateGetsTheHintToDeclareIt(t *testing.T) {
+	for exit, want := range map[Exit]bool{
+		{Node: "n1", Code: 3, Line: "lifetime is over"}:                         true,
+		{Node: "n1", Code: 139, Line: "elected"}:                                false,
+		{Node: "n1", Code: 2, Line: "panic: runtime error: index out of range"}: false,
+	} {
+		d := Explain(Run{}, Violation{Symptom: Crashed, Exit: &exit})
+		if strings.Contains(strings.Join(d.Hints, " "), "--exits") != want {
+			t.Errorf("%+v gets the hints %q", exit, d.Hints)
+		}
+	}
+}

@@ -192,3 +192,22 @@ func TestAnotherSpellingOfTheSameFolderKeepsTheProfileOfARun(t *testing.T) {
 		t.Errorf("the profile is %q, and the folder is the same: %v", other.Profile, original.SameFolder(other))
 	}
 }
+
+func TestTheTestOfAFixTakesTheDeclaredExitsFromTheFolderUnlessTheRunHadTheFlag(t *testing.T) {
+	dir := writeFolder(t, described+"\n  exits: new")
+	file := filepath.Join(folderWith(t, map[string]string{"schedule.txt": "end 1s\n"}), "schedule.txt")
+
+	for flag, want := range map[string]string{"": "new", " --exits old": "old"} {
+		original := planned(t, "no-faults --system "+dir+flag)
+		original.ScheduleFile = file
+		original.Exits = "old"
+
+		changed, err := original.With(map[string]string{"system": dir})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if changed.Exits != want {
+			t.Errorf("after a run with %q, got the exits %q, want %q", flag, changed.Exits, want)
+		}
+	}
+}

@@ -232,6 +232,9 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	if changes["system"] != "" && wholeName(a.name) != wholeName(p.System) {
 		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits")
 	}
+	if p.adapter.folder != nil && !p.ExitsTyped { // the change may be a declaration
+		built = append(built, "exits")
+	}
 	becomesFolder := a.folder != nil && p.adapter.folder == nil && !p.Virtual()
 	if becomesFolder || changes["binary"]+changes["image"] != "" {
 		built = append(built, "backend")

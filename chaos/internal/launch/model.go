@@ -17,16 +17,21 @@ func (p *Plan) findModel() (err error) {
 		return nil
 	}
 
+	source := "--model"
+	if p.Asked.Model == "" && p.ScheduleFile != "" {
+		source = "--schedule " + p.ScheduleFile + ": the line model"
+	}
+
 	for _, name := range names {
 		if known := runModels(); !slices.Contains(known, models.Name(name)) {
-			return usage("--model: no workload has the model %q; %s", name, suggest.Hint(name, known, ""))
+			return usage("%s: no workload has the model %q; %s", source, name, suggest.Hint(name, known, ""))
 		}
 	}
 
 	i := slices.IndexFunc(names, func(name string) bool { return models.Fits(name, p.Workload) })
 	chosen := p.ExactWorkload || p.Workload != workload.Registers.Name || p.Schedule.Workload != ""
 	if i < 0 && chosen {
-		return usage("--model %s cannot judge the workload %s; use --workload %s", p.Model, p.Workload, models.Workload(names[0]))
+		return usage("%s %s cannot judge the workload %s; use --workload %s", source, p.Model, p.Workload, models.Workload(names[0]))
 	}
 	if i < 0 {
 		i = 0
@@ -34,7 +39,7 @@ func (p *Plan) findModel() (err error) {
 		p.workload, _ = workload.Find(p.Workload) // runModels has found it
 	}
 	if p.workload, err = p.workload.JudgedBy(judge.Options{Model: names[i]}); err != nil {
-		return usage("--model %s: %w", names[i], err)
+		return usage("%s %s: %w", source, names[i], err)
 	}
 	return nil
 }

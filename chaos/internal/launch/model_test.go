@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -33,6 +34,19 @@ func TestAFolderNamesTheModelThatItsSystemPromises(t *testing.T) {
 	for args, want := range map[string]string{"--workload lists": "use --workload sets", "--model eventual-sets": "eventual-set?"} {
 		if got := dryRun(t, "partition-leader --system "+dir+" "+args); !strings.Contains(got, want) {
 			t.Errorf("%q: the output does not contain %q:\n%s", args, want, got)
+		}
+	}
+}
+
+func TestAnUnknownModelIsBlamedOnItsSource(t *testing.T) {
+	r := NewFlags().Request
+	r.ScheduleFile = filepath.Join(folderWith(t, map[string]string{"s.txt": "model registres\nend 1s\n"}), "s.txt")
+
+	for flag, want := range map[string]string{"": "s.txt: the line model: no workload", "stes": "--model: no workload"} {
+		r.Model = flag
+		_, err := Resolve(r)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("with --model %q, got %v, want %q", flag, err, want)
 		}
 	}
 }

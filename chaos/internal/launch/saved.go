@@ -31,6 +31,10 @@ func (p *Plan) parseSchedule(file io.Reader) (err error) {
 		s.Limit = max(s.Limit, swarm.LimitOf(s, 0))
 	}
 
+	if len(s.Needs) > 0 {
+		s.Seeds = cmp.Or(s.Seeds, 1)
+	}
+
 	p.Model = cmp.Or(p.Model, s.Model)
 	s.Model = ""
 	p.Schedule = s

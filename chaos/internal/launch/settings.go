@@ -61,6 +61,7 @@ type Settings struct {
 	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
 	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test
 	Exits       string `json:"exits,omitempty"`        // see chaos.Test
+	ExitsTyped  bool   `json:"exits-typed,omitempty"`  // the flag has replaced the field of a folder
 
 	KeepGoing        bool          `json:"keep-going,omitempty"`
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`

@@ -86,10 +86,14 @@ func provenParts(f fault.Record, until time.Duration) (kinds []fault.Kind) {
 // Meets reports whether the system was judged in a try, and each need came true.
 func Meets(try verdict.Result, needs []schedule.Need) bool {
 	isJudged := try.Verdict == verdict.Pass || try.Verdict == verdict.Fail || swarm.Partly(try)
-	isMissed := func(need schedule.Need) bool {
+	return isJudged && !try.Interrupted && len(Unmet(try, needs)) == 0
+}
+
+// Unmet returns the needs that did not come true in a try.
+func Unmet(try verdict.Result, needs []schedule.Need) []schedule.Need {
+	return sets.Filter(needs, func(need schedule.Need) bool {
 		return !slices.ContainsFunc(try.Faults, func(f fault.Record) bool { return fulfils(f, need) })
-	}
-	return isJudged && !try.Interrupted && !slices.ContainsFunc(needs, isMissed)
+	})
 }
 
 func fulfils(f fault.Record, need schedule.Need) bool {
