@@ -309,12 +309,15 @@ func stopServing(node *node.Node, handler *server.Server, http *http.Server, gra
 	handler.Drain()
 	began := time.Now()
 	handOver(node, logger)
+
+	repliesWithin := finishTimeout // a node that has failed needs its restart, and one silent client must not delay that
 	if graceful {
 		finishRequests(node, http, time.Since(began))
+		repliesWithin = shutdownTimeout
 	}
 	node.Stop()
 
-	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), repliesWithin)
 	defer cancel()
 	if err := http.Shutdown(ctx); err != nil {
 		logger.Warn("closed connections with unfinished requests", "error", err)
