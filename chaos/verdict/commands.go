@@ -88,16 +88,24 @@ func (j *judge) isCurrent(v operator.View, writes load) bool {
 // electionSeenWithin is two intervals of the monitor.
 const electionSeenWithin = 200 * time.Millisecond
 
+// reignAt returns the part of an interval that had the same leader as the time `at`.
+func (j *judge) reignAt(at time.Duration, reign harness.Interval) harness.Interval {
+	for _, e := range j.Observed.Elections {
+		if e.At > at {
+			reign.To = min(reign.To, e.At-electionSeenWithin)
+		} else {
+			reign.From = max(reign.From, e.At)
+		}
+	}
+	return reign
+}
+
 // wasUndoneOnPurpose reports whether only a later change can explain a view. The command was seen to work and was committed, the leader
 // shares the view, and not all nodes can have forgotten the command in a restart.
 func (j *judge) wasUndoneOnPurpose(c operator.Command, v operator.View, writes load) bool {
-	reign := harness.Interval{From: c.To, To: v.From}
-	for _, e := range j.Observed.Elections {
-		if e.At > c.From {
-			reign.To = min(reign.To, e.At-electionSeenWithin)
-		}
-	}
-	wasCommitted := c.Effect == operator.Seen && writes.succeeded(reign)
+	since := harness.Interval{From: c.To, To: v.From}
+	committedUnder := func(at time.Duration) bool { return at > 0 && writes.succeeded(j.reignAt(at, since)) }
+	wasCommitted := c.Effect == operator.Seen && (committedUnder(c.From) || committedUnder(c.Confirmed))
 
 	isOfLeader := slices.ContainsFunc(j.Commands.Views, func(other operator.View) bool {
 		return other.Leads && other.Node == v.Node && other.Votes == v.Votes && overlap(other.Interval, v.Interval)

@@ -203,3 +203,21 @@ func TestAnEarlierAddWithoutAnAnswerMayStillMakeItsNodeALearner(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangeThatALaterLeaderHasCommittedIsNotLost(t *testing.T) {
+	for confirmed, want := range map[time.Duration]Verdict{22 * time.Second: Fail, 25 * time.Second: Pass} {
+		add := commandAboutN3(harness.AddTask, linearizability.OK, 20, 22)
+		add.Effect = operator.Seen
+		add.Confirmed = confirmed
+
+		j := withCommands(add)
+		j.Nodes = five[:3]
+		j.Observed.Elections = []harness.Election{{At: 23 * time.Second, Term: 2, Node: "n2"}}
+		j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n2", Leads: true, Term: 2, Node: "n3"}}
+
+		j.addCommands()
+		if j.worst() != want {
+			t.Errorf("last confirmed at %v: got %+v, want %s", confirmed, j.result.Checks, want)
+		}
+	}
+}

@@ -37,6 +37,9 @@ func (l *Log) noteAnswer(witness, node string, votes bool, asked harness.Interva
 		}
 		if c.Acknowledged() && c.To <= asked.From && votes == (c.Name == harness.AddTask) {
 			l.record.Commands[i].Effect = Seen
+			if l.roster.Leads(witness) {
+				l.record.Commands[i].Confirmed = asked.From
+			}
 		}
 		return
 	}

@@ -41,6 +41,8 @@ type Command struct {
 
 	Before *harness.Status `json:"before,omitempty"` // of the node At, for a transfer or a snapshot
 	Effect Effect          `json:"effect,omitempty"`
+	// Confirmed is when a leader, which may be a later one, last showed this change of the members.
+	Confirmed time.Duration `json:"confirmed_ns,omitempty"`
 }
 
 // Effect is empty if the lab cannot tell it.

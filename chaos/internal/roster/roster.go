@@ -83,6 +83,13 @@ func (r *Roster) noteLeader(name string, status harness.Status) {
 	}
 }
 
+// Leads reports whether a node is the latest leader.
+func (r *Roster) Leads(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return name == r.leader
+}
+
 func (r *Roster) noteProgress(name string, status harness.Status) {
 	index := max(status.Commit, status.Applied)
 	r.node(name).index = index
