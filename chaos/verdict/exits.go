@@ -153,24 +153,29 @@ func (j *judge) countExits() string {
 	return fmt.Sprintf("%s (%s)", humanize.Count(len(j.ends), "exit"), strings.Join(parts, ", "))
 }
 
-// warnOfExits adds one warning for each kind of exit that the lab has excused, or has had to bring about.
+// warnOfExits adds a warning for each exit that the lab has excused, or has had to bring about. Exits of one kind share a warning if their
+// last lines differ only in numbers. A hunt groups them by their kind alone.
 func (j *judge) warnOfExits() {
 	kinds := map[string]string{}
 	seen := map[string]bool{}
 	for _, e := range j.ends {
 		warns := e.Verdict == exits.Excused || e.Verdict == exits.Killed
-		if !warns || seen[warningKind(e)] {
+		key := warningKind(e) + digits.ReplaceAllString(e.Line, "")
+		if !warns || seen[key] {
 			continue
 		}
 
-		seen[warningKind(e)] = true
+		seen[key] = true
 		kinds[e.String()] = warningKind(e)
 		j.result.Warnings = append(j.result.Warnings, e.String())
 		j.result.WarningKinds = kinds
 	}
 }
 
-var diskError = regexp.MustCompile(ioError + "|" + noSpace)
+var (
+	digits    = regexp.MustCompile(`\d+`)
+	diskError = regexp.MustCompile(ioError + "|" + noSpace)
+)
 
 // warningKind is equal for exits with one cause and one reason. The last line is seldom the reason of a kill or a clean exit, and a disk
 // error is one reason, whichever file it has met.
