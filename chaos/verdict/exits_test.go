@@ -111,14 +111,16 @@ func TestAStackFailsUnlessANodeHasEndedWithItOnPurpose(t *testing.T) {
 	}
 }
 
-func TestExcusedExitsGiveOneWarningForEachReason(t *testing.T) {
+func TestEachLastLineOfAnExcusedExitIsShownWithOneKindForEachReason(t *testing.T) {
 	r := Record{Ends: &exits.Record{Causes: []exits.Cause{{Kind: exits.NoRoom, To: time.Minute}}}}
 	for _, line := range []string{"write log: no space left on device", "open state: no space left on device", "wrong offset"} {
 		r.Ends.Exits = append(r.Ends.Exits, exits.Exit{Node: "n1", At: time.Second, Code: 1, Line: line})
 	}
 
-	got := Judge(t.Context(), r).Warnings
-	if len(got) != 2 || !strings.HasSuffix(got[1], "wrong offset") {
-		t.Errorf("got %q", got)
+	result := Judge(t.Context(), r)
+	got := result.Warnings
+	kinds := result.WarningKinds
+	if len(got) != 3 || kinds[got[0]] != kinds[got[1]] || kinds[got[1]] == kinds[got[2]] {
+		t.Errorf("got %q, of the kinds %q", got, kinds)
 	}
 }
