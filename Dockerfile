@@ -15,6 +15,7 @@ COPY harness/diskfault harness/diskfault
 COPY internal/plaintext internal/plaintext
 COPY internal/containers internal/containers
 COPY internal/mask internal/mask
+COPY internal/sleep internal/sleep
 COPY internal/blocks internal/blocks
 COPY internal/tapwire internal/tapwire
 COPY harness/wallclock harness/wallclock

@@ -111,19 +111,20 @@ func TestHarnessImportsNeitherDockerNorRaftd(t *testing.T) {
 	}
 }
 
-func TestDockerBuildsTheImageWithEveryPackageOfTheAgent(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", "-f", "{{if .Module}}{{if .Module.Main}}{{.ImportPath}}{{end}}{{end}}", "raftlab/chaos/agent").Output()
+func TestDockerBuildsTheImageWithEveryPackageOfItsPrograms(t *testing.T) {
+	out, err := exec.Command("go", "list", "-tags", "lab", "-deps", "-f", "{{if .Module}}{{if .Module.Main}}{{.ImportPath}}{{end}}{{end}}",
+		"raftlab/chaos/agent", "raftlab/node/cmd/raftd").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	dockerfile, ignored := readFile(t, "../Dockerfile"), readFile(t, "../.dockerignore")
 	for _, dependency := range strings.Fields(string(out)) {
 		folder := strings.TrimPrefix(dependency, "raftlab/")
-		if strings.HasPrefix(folder, "chaos/agent/") {
-			continue // copied with chaos/agent
+		if strings.HasPrefix(folder, "chaos/agent/") || strings.HasPrefix(folder, "node/") {
+			continue // copied with its parent
 		}
 		if !strings.Contains(dockerfile, "\nCOPY "+folder+" "+folder+"\n") || !strings.Contains(ignored, "\n!"+folder+"\n") {
-			t.Errorf("the agent imports %s, so the Dockerfile must copy this directory, and .dockerignore must allow it", folder)
+			t.Errorf("raftd or the agent imports %s, so the Dockerfile must copy this directory, and .dockerignore must allow it", folder)
 		}
 	}
 }
