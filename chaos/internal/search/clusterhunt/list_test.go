@@ -84,18 +84,17 @@ func statusesOf(s summary.Summary) map[string]ledger.Status {
 	return statuses
 }
 
-func TestAHuntUntilTheListRunsEachScenarioOnceAndPrintsItsRow(t *testing.T) {
+func TestAHuntUntilTheListRunsEachScenarioOnceAndGivesItARowOnThePage(t *testing.T) {
 	var runs []schedule.Schedule
-	s, dir, err := hunted(t, recording(&runs), withList)
+	s, _, err := hunted(t, recording(&runs), withList)
 	if err != nil || s.Verdict != verdict.Pass || len(runs) != 1+len(scenarios.All()) {
 		t.Fatalf("seed 1: %v, after %d runs:\n%s", err, len(runs), s.Page())
 	}
 
-	var said strings.Builder
-	s.Print(&said, dir)
+	page := s.Page()
 	for i, scenario := range scenarios.All() {
-		if scenarioOf(runs[i+1]) != scenario.Name || !regexp.MustCompile(scenario.Name+` +passed`).MatchString(said.String()) {
-			t.Errorf("seed 1: want %s as run %d, and passed in\n%s", scenario.Name, i+1, &said)
+		if scenarioOf(runs[i+1]) != scenario.Name || !strings.Contains(page, "| "+scenario.Name+" | passed |") {
+			t.Errorf("seed 1: want %s as run %d, and passed in\n%s", scenario.Name, i+1, page)
 		}
 	}
 }
@@ -211,8 +210,9 @@ func TestARowHasItsTimeWithoutAWriteAndItsWarningInEachResult(t *testing.T) {
 
 	var said strings.Builder
 	s.Print(&said, dir)
-	row := regexp.MustCompile(`leader-cannot-send.*passed.*12\.3 s.*warning: use PreVote`)
-	for _, text := range []string{said.String(), s.Page(), read(t, dir, summary.IndexFile)} {
+	ofSubject := regexp.MustCompile(`(?s)liveness +12\.3 s +\d+ passed \(4 with a warning\).*\nwarning [^\n]*use PreVote`)
+	ofScenario := regexp.MustCompile(`leader-cannot-send.*passed.*12\.3 s.*warning: use PreVote`)
+	for text, row := range map[string]*regexp.Regexp{said.String(): ofSubject, s.Page(): ofScenario, read(t, dir, summary.IndexFile): ofScenario} {
 		if !row.MatchString(text) || !strings.Contains(text, "; 1 warning") {
 			t.Errorf("seed 1: want %s, and one warning in the verdict:\n%s", row, text)
 		}

@@ -43,6 +43,17 @@ func (f *Finding) consoleLines() []string {
 	return slices.Concat(heading, labelled("", reasonLines), story, labelled("logs", log), rest)
 }
 
+// briefLines returns a further finding of a cluster: what it is, its likeliest cause, and its commands.
+func (f *Finding) briefLines() []string {
+	lines := []string{humanize.Printable(f.Heading())}
+	if causes := f.Diagnosis.Causes; len(causes) > 0 {
+		lines = append(lines, labelled("likely", []string{causes[0].String()})...)
+	} else {
+		lines = append(lines, labelled("", wrapped(f.Reason, noteLinesMax))...)
+	}
+	return slices.Concat(lines, labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
+}
+
 // FirstLines returns what a hunt prints as soon as it has the finding, before shrinking.
 func (f *Finding) FirstLines() []string {
 	return append(StoryLines(f.Title, f.Diagnosis), f.commandLines()...)

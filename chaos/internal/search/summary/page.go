@@ -96,15 +96,16 @@ func (f *Finding) test(name string) verdict.Check {
 func (s *Summary) Annotations() []string { return s.asRun("hunt").Annotations() }
 
 // outcomes explains the keys of Summary.Runs, in the order of the page.
-var outcomes = []struct{ word, means string }{
-	{string(verdict.Pass), "every check passed"},
-	{Partly, "no violation, but some fault has no evidence or met no client; the run alone would be UNKNOWN"},
-	{Slow, "no wrong answer, but the cluster or a follower stalled, which the system does not promise to avoid"},
-	{Accepted, "only violations that a known finding accepts"},
-	{string(verdict.Fail), "a violation"},
-	{string(verdict.Unknown), "a check could not decide, or a long wait has an excuse"},
-	{string(verdict.Environment), "could not be executed"},
-	{Stopped, "the hunt ended it before its verdict"},
+var outcomes = []struct{ word, onConsole, means string }{
+	{string(verdict.Pass), "passed", "every check passed"},
+	{Partly, "had no violation but too little evidence",
+		"no violation, but some fault has no evidence or met no client; the run alone would be UNKNOWN"},
+	{Slow, "stalled", "no wrong answer, but the cluster or a follower stalled, which the system does not promise to avoid"},
+	{Accepted, "showed only known findings", "only violations that a known finding accepts"},
+	{string(verdict.Fail), "failed", "a violation"},
+	{string(verdict.Unknown), "had no verdict", "a check could not decide, or a long wait has an excuse"},
+	{string(verdict.Environment), "could not be executed", "could not be executed"},
+	{Stopped, "ended early", "the hunt ended it before its verdict"},
 }
 
 // codeSpan matches code in backticks. It has no character of a tag or a link, because the text may come from the tested system.
@@ -323,13 +324,33 @@ func (f *Finding) fixCommand(run string) string {
 	return "raftlab replay " + humanize.Quoted(run) + " --system " + humanize.Quoted(cmp.Or(f.Folder, "FIXED"))
 }
 
+// faultCounts returns a text such as "crash 57, pause 4", which begins with the most frequent type.
 func (s *Summary) faultCounts() string {
+	kinds := s.kinds(func(n Injections) bool { return n.Proven > 0 })
+	slices.SortStableFunc(kinds, func(a, b string) int { return s.Faults[b].Proven - s.Faults[a].Proven })
+
 	var parts []string
-	for _, kind := range slices.Sorted(maps.Keys(s.Faults)) {
-		if n := s.Faults[kind]; n.Unproven > 0 {
-			parts = append(parts, fmt.Sprintf("%s %d of %d", kind, n.Proven, n.Proven+n.Unproven))
-		} else if n.Proven > 0 {
-			parts = append(parts, fmt.Sprintf("%s %d", kind, n.Proven))
+	for _, kind := range kinds {
+		parts = append(parts, kind+" "+humanize.Thousands(s.Faults[kind].Proven))
+	}
+	text := cmp.Or(strings.Join(parts, ", "), "none")
+
+	var all Injections
+	for _, n := range s.Faults {
+		all = all.Plus(n)
+	}
+	if all.Unproven > 0 {
+		text += "; not counted, for lack of evidence: " + humanize.Count(all.Unproven, "injection")
+	}
+	return text
+}
+
+// runCounts returns a text such as "47 passed, 1 failed".
+func (s *Summary) runCounts() string {
+	var parts []string
+	for _, o := range outcomes {
+		if s.Runs[o.word] > 0 {
+			parts = append(parts, humanize.Thousands(s.Runs[o.word])+" "+o.onConsole)
 		}
 	}
 	return cmp.Or(strings.Join(parts, ", "), "none")
@@ -382,6 +403,9 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	}
 
 	s.printWarnings(stdout)
+	if s.Table == nil {
+		s.printUntried(stdout)
+	}
 	for _, limit := range slices.Concat(s.Caveats(), s.Limits) {
 		paragraph(stdout, "limit", limit)
 	}
@@ -397,9 +421,15 @@ func paragraph(stdout io.Writer, label, text string) {
 	fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(lines, "\n"+Indent))
 }
 
+// printCluster prints the findings, and what the hunt has tried. Only the first finding has its story, so that the end fits one screen.
+// The hunt has printed the others' when it met them.
 func (s *Summary) printCluster(stdout io.Writer) {
-	for _, f := range s.Findings {
-		fmt.Fprintf(stdout, "\n%s\n", strings.Join(f.consoleLines(), "\n"))
+	for i, f := range s.Findings {
+		lines := f.briefLines()
+		if i == 0 {
+			lines = f.consoleLines()
+		}
+		fmt.Fprintf(stdout, "\n%s\n", strings.Join(lines, "\n"))
 	}
 
 	fmt.Fprintln(stdout)
@@ -410,7 +440,7 @@ func (s *Summary) printCluster(stdout io.Writer) {
 	if s.Storms.Executed > 0 {
 		paragraph(stdout, "storms", s.Storms.String())
 	}
-	paragraph(stdout, "runs", counted(s.Runs))
+	paragraph(stdout, "runs", s.runCounts())
 	paragraph(stdout, "faults", s.faultCounts())
 	if s.Code != nil {
 		paragraph(stdout, "code", "reached "+s.Code.counts())

@@ -1,11 +1,10 @@
 package summary
 
 import (
+	"cmp"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
@@ -111,17 +110,24 @@ func (l *Scenarios) unfitClause() string {
 		return ""
 	}
 
-	size := func(gap swarm.Gap) int { return len(strings.Split(gap.What, ", ")) }
 	all := 0
 	for _, gap := range l.Unfit {
-		all += size(gap)
+		all += len(namesOf(gap))
 	}
 
-	largest := slices.MaxFunc(l.Unfit, func(a, b swarm.Gap) int { return size(a) - size(b) })
-	if size(largest) == all {
+	largest := l.unfitBySize()[0]
+	if len(l.Unfit) == 1 {
 		return fmt.Sprintf("; %d unfit (%s)", all, largest.Why)
 	}
-	return fmt.Sprintf("; %d unfit (%d of them: %s)", all, size(largest), largest.Why)
+	return fmt.Sprintf("; %d unfit (%d of them: %s)", all, len(namesOf(largest)), largest.Why)
+}
+
+// namesOf returns the scenarios of a group in Unfit.
+func namesOf(gap swarm.Gap) []string { return strings.Split(gap.What, ", ") }
+
+// unfitBySize begins with the largest group.
+func (l *Scenarios) unfitBySize() []swarm.Gap {
+	return slices.SortedStableFunc(slices.Values(l.Unfit), func(a, b swarm.Gap) int { return len(namesOf(b)) - len(namesOf(a)) })
 }
 
 // occurred returns the number of known findings that have accepted a run.
@@ -138,16 +144,40 @@ func (l *Scenarios) Extent() string {
 		return ""
 	}
 
-	text := fmt.Sprintf("%d of %s passed", len(WithStatus(l.Cells, ledger.Passed)), l.size("scenario"))
-	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NotReached, ledger.NoResult, ledger.Untried} {
-		if n := len(WithStatus(l.Cells, status)); n > 0 {
-			text += fmt.Sprintf(", %d %s", n, status)
-		}
-	}
-	return text
+	passed := fmt.Sprintf("%d of %s passed", len(WithStatus(l.Cells, ledger.Passed)), l.size("scenario"))
+	return strings.Join(append([]string{passed}, countsBesidePassed(l.Cells)...), ", ")
 }
 
-// scenarioRow is a row of the table, in a terminal and on both pages.
+// countsBesidePassed returns a text such as "2 untried" for each other status that a cell has.
+func countsBesidePassed(cells []Cell) (counts []string) {
+	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NotReached, ledger.NoResult, ledger.Untried} {
+		if n := len(WithStatus(cells, status)); n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", n, status))
+		}
+	}
+	return counts
+}
+
+// subject is "other" for a scenario of another release.
+func (c Cell) subject() string {
+	scenario, _ := scenarios.Named(c.Name())
+	return cmp.Or(scenario.Subject, "other")
+}
+
+// subjects returns those of the list, in its order.
+func (l *Scenarios) subjects() (subjects []string) {
+	for _, c := range l.Cells {
+		subjects = fault.Union(subjects, []string{c.subject()})
+	}
+	return subjects
+}
+
+// about returns the scenarios of a subject.
+func (l *Scenarios) about(subject string) []Cell {
+	return sets.Filter(l.Cells, func(c Cell) bool { return c.subject() == subject })
+}
+
+// scenarioRow is a row of the table on both pages.
 type scenarioRow struct {
 	Subject, Name, WithoutWrite, Note string
 	Result                            gridCell
@@ -159,17 +189,13 @@ func (s *Summary) scenarioRows() (rows []scenarioRow) {
 		return nil
 	}
 
-	var subjects []string
-	for _, c := range s.Scenarios.Cells {
-		result := c.inGrid(s.Findings)
-		result.Text = string(c.Status)
-		scenario, _ := scenarios.Named(c.Name()) // one of another release has no subject
-		rows = append(rows, scenarioRow{Subject: scenario.Subject, Name: c.Name(), WithoutWrite: c.withoutWrite(), Note: c.note(), Result: result})
-		subjects = fault.Union(subjects, []string{scenario.Subject})
+	for _, subject := range s.Scenarios.subjects() {
+		for _, c := range s.Scenarios.about(subject) {
+			result := c.inGrid(s.Findings)
+			result.Text = string(c.Status)
+			rows = append(rows, scenarioRow{Subject: subject, Name: c.Name(), WithoutWrite: c.withoutWrite(), Note: c.note(), Result: result})
+		}
 	}
-	slices.SortStableFunc(rows, func(a, b scenarioRow) int {
-		return slices.Index(subjects, a.Subject) - slices.Index(subjects, b.Subject)
-	})
 	return rows
 }
 
@@ -188,7 +214,7 @@ func (l *Scenarios) unfitLines() (lines []string) {
 func (s *Summary) scenariosSection() string {
 	var b strings.Builder
 	if extent := s.Scenarios.Extent(); extent != "" {
-		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `raftlab list NAME` explains one.\n\n", markdown(extent))
+		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `raftlab list NAME` explains one, and %s has its whole evidence.\n\n", markdown(extent), IndexFile)
 		b.WriteString("| subject | scenario | result | longest outage | evidence |\n|---|---|---|--:|---|\n")
 	}
 	for _, row := range s.scenarioRows() {
@@ -196,34 +222,4 @@ func (s *Summary) scenariosSection() string {
 	}
 
 	return b.String() + markdownList("Scenarios that do not fit", s.Scenarios.unfitLines())
-}
-
-// printScenarios leaves out the table after a FAIL, where it would push the findings off the screen.
-func (s *Summary) printScenarios(stdout io.Writer) {
-	if s.Verdict == verdict.Fail {
-		if extent := s.Scenarios.Extent(); extent != "" {
-			paragraph(stdout, "list", extent)
-		}
-		return
-	}
-
-	var table strings.Builder
-	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
-	for i, row := range s.scenarioRows() {
-		if i == 0 {
-			fmt.Fprintln(w, "SUBJECT\tSCENARIO\tRESULT\t  OUTAGE\tEVIDENCE")
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%8s\t%s\n", row.Subject, row.Name, row.Result.Text, row.WithoutWrite, humanize.Printable(row.Note))
-	}
-	w.Flush()
-
-	for line := range strings.Lines(table.String()) {
-		fmt.Fprintln(stdout, humanize.Shorten(humanize.Printable(strings.TrimSpace(line)), humanize.LineMax))
-	}
-	if table.Len() > 0 {
-		fmt.Fprintln(stdout)
-	}
-	for _, line := range s.Scenarios.unfitLines() {
-		paragraph(stdout, "unfit", line)
-	}
 }

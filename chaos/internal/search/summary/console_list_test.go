@@ -1,0 +1,87 @@
+package summary
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/search/swarm"
+)
+
+// screenLines is the height of a terminal that fills the display of a laptop.
+const screenLines = 50
+
+// afterTheList returns a hunt in which each scenario has passed, and each type of fault has evidence.
+func afterTheList() *Summary {
+	s := &Summary{Runs: map[string]int{"PASS": 47, Partly: 3}, Faults: map[string]Injections{}, Scenarios: &Scenarios{}}
+	for _, scenario := range scenarios.All() {
+		s.Scenarios.Cells = append(s.Scenarios.Cells, Cell{Fault: scenario.Name, Listed: true, Status: ledger.Passed, Proven: 1, Evidence: "n1 led"})
+	}
+	for _, kind := range fault.Kinds() {
+		s.Faults[string(kind)] = Injections{Proven: 5, Unproven: 1}
+	}
+	return s
+}
+
+func endOf(s *Summary) string {
+	var said strings.Builder
+	s.Conclude()
+	s.Print(&said, "runs/1")
+	return said.String()
+}
+
+func TestTheEndOfAPassedHuntFitsOneScreenAndCutsNothingOff(t *testing.T) {
+	s := afterTheList()
+	for i := range 10 {
+		reason := strings.Repeat("no leader was elected ", 3+i/5) + strings.Repeat("x", i+1)
+		s.Scenarios.Cells[i].Status = ledger.NotReached
+		s.Scenarios.Cells[i].Evidence = reason
+		s.Scenarios.Unfit = append(s.Scenarios.Unfit, swarm.Gap{What: strings.Repeat("a-scenario, ", 30) + "the-last", Why: reason})
+	}
+
+	end := endOf(s)
+	if strings.Count(end, "\n") > screenLines || strings.Contains(end, "…") || !strings.Contains(end, "summary.md has 7 further reasons") {
+		t.Errorf("want at most %d whole lines, which count what they leave out:\n%s", screenLines, end)
+	}
+}
+
+func TestTheConsoleHasALineForEachSubjectAndNamesOnlyTheMissedScenario(t *testing.T) {
+	s := afterTheList()
+	missed := &s.Scenarios.Cells[slices.IndexFunc(s.Scenarios.Cells, func(c Cell) bool { return c.Name() == "paused-leader" })]
+	missed.Status = ledger.NotReached
+	missed.Evidence = "n1 never won"
+
+	end := strings.Join(strings.Fields(endOf(s)), " ")
+	for _, want := range []string{"reads – 2 passed, 1 not reached", "paused-leader: not reached: n1 never won", "What was not tried"} {
+		if !strings.Contains(end, want) || strings.Contains(end, "deposed-leader") {
+			t.Errorf("want %q, and no scenario that has passed, in\n%s", want, end)
+		}
+	}
+}
+
+func TestFaultsWithoutEvidenceAreCountedApart(t *testing.T) {
+	s := Summary{Faults: map[string]Injections{"crash": {Proven: 2}, "truncate": {Proven: 5, Unproven: 34}, "reset": {Unproven: 1}}}
+	if got, want := s.faultCounts(), "truncate 5, crash 2; not counted, for lack of evidence: 35 injections"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestThreeFindingsFitOneScreenWithTheirCommands(t *testing.T) {
+	s := afterTheList()
+	s.Faults = map[string]Injections{"crash": {Proven: 1}}
+	for i := range 3 {
+		f := &Finding{Number: i + 1, Safety: true, Reason: "a write was lost", Dir: fmt.Sprint("runs/", i), Send: "finding"}
+		f.Diagnosis.Story = slices.Repeat([]diagnosis.Line{{Text: "an event"}}, 11)
+		s.Findings = append(s.Findings, f)
+	}
+
+	end := endOf(s)
+	if strings.Count(end, "\n") > screenLines || strings.Count(end, "\ntry fix ") != 3 {
+		t.Errorf("want at most %d lines, with a command for each fix:\n%s", screenLines, end)
+	}
+}
