@@ -90,7 +90,7 @@ func fitted(test chaos.Test, space *swarm.Space, s schedule.Schedule) schedule.S
 	return s
 }
 
-func delaysDisk(f fault.Fault) bool { return f.Kind == fault.DiskSlow || f.Kind == fault.DiskHang }
+func delaysDisk(f fault.Fault) bool { return f.Kind.DiskHarm().DelaysSyncs() }
 
 // excused returns why a drawn run passes the test although its verdict is not PASS, or an empty string. All checks of what the system has
 // done under the faults must have passed, and some of the faults must have tested it.

@@ -44,7 +44,7 @@ func (i *Injection) noteImpact() {
 		return
 	}
 
-	endsProcess := (impact.Nodes == Ended || impact.Nodes == Restarting) && !kind.setsDisk()
+	endsProcess := (impact.Nodes == Ended || impact.Nodes == Restarting) && !kind.DiskHarm().StopsWrites()
 	hidesSignal := endsProcess && !kind.Type().has(signalParam.Name) && !i.Fault.BreaksDisk() && kind != NewAddress
 	for _, node := range i.Nodes {
 		if endsProcess || impact.Later {

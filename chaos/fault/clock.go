@@ -20,10 +20,10 @@ const (
 )
 
 func init() {
-	// The change of a clock and its evidence end with the process, so no fault may stop or restart the node.
+	// The change of a clock and its evidence end with the process, so no fault may stop or restart the node. Disk faults exclude
+	// clock faults themselves.
 	excludes := []Kind{
-		Crash, Rolling, Upgrade, Pause, Memory, PowerCut, PowerOff, DrainMachine,
-		DiskError, DiskFull, DiskFilled, DiskHang, BitFlip, CutTail, OldCopy,
+		Crash, Rolling, Upgrade, Pause, Memory, PowerOff, DrainMachine,
 		Remove, Replace, Wipe, Leave, ClockJump, ClockSkew, ClockRate,
 	}
 

@@ -23,10 +23,11 @@ var fileParam = Param{Name: "file", Unit: Text, Default: anyFile,
 	Means: "damage one of the files that match this pattern, such as *.wal or snap/db"}
 
 // registerDamage registers the faults that damage files.
-func registerDamage(excludes []Kind) {
+func registerDamage() {
 	register := func(t Type) {
-		t.Excludes, t.Timeout, t.Target, t.Check = excludes, restartMax, Follower, checkFiles
-		Register(t)
+		t.Impact.Disk = DamagedFiles
+		t.Timeout, t.Target, t.Check = restartMax, Follower, checkFiles
+		registerDiskFault(t)
 	}
 
 	register(Type{

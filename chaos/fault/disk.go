@@ -27,51 +27,61 @@ const (
 	BitFlip    Kind = "bit-flip"
 )
 
-var diskKinds = []Kind{PowerCut, DiskFull, DiskFilled, DiskHang, DiskSlow, DiskError, BitFlip, CutTail, OldCopy}
+// registerDiskFault registers a type that has an Impact.Disk, and derives from its Impact which other faults it excludes.
+func registerDiskFault(t Type) {
+	// These faults can stop the writes of a node, and a disk fault without writes has no effect.
+	t.Excludes = append(t.Excludes, Partition, Ring, Bridge, OneWay, Crash, Rolling, Pause, Remove, Replace, Wipe)
+	t.Excludes = append(t.Excludes, ClockSkew) // on Kubernetes, both faults need ptrace, and only one process can trace a thread
+
+	if t.Impact.Disk != SlowSyncs { // the node may end or never become ready, and these faults need its process
+		t.Excludes = append(t.Excludes, ClockJump, ClockRate, Upgrade)
+	}
+	if t.Impact.Nodes == Ended { // the exit could be that of either fault
+		t.Excludes = append(t.Excludes, Memory)
+	}
+	Register(t)
+}
 
 func init() {
-	// These faults can stop the writes of a node, and a disk fault without writes has no effect.
-	excludes := append([]Kind{Partition, Ring, Bridge, OneWay, Crash, Rolling, Pause, Remove, Replace, Wipe}, diskKinds...)
-	excludes = append(excludes, ClockSkew) // on Kubernetes, both faults need ptrace, and only one process can trace a thread
-
 	// broken registers the disk fault `t`. The function `disk` returns the settings of the simulated disk during the fault.
 	broken := func(t Type, disk func(Fault) harness.Disk) {
-		t.Excludes, t.Timeout = excludes, diskTimeout
+		t.Timeout = diskTimeout
 		if t.Uses == nil {
 			t.Uses = uses(harness.BreakDisks)
 		}
 		t.New = func() Action { return &brokenDisk{disk: disk} }
-		Register(t)
+		registerDiskFault(t)
 	}
 
 	broken(Type{
 		Kind: DiskFull, Does: "makes writes that need a new block return ENOSPC", Uses: uses(harness.SimulateDisks),
-		Impact: Impact{Nodes: Blocked}, Draws: []string{"disk-full follower", "disk-full leader"},
+		Impact: Impact{Nodes: Blocked, Disk: NoSpace}, Draws: []string{"disk-full follower", "disk-full leader"},
 	}, func(Fault) harness.Disk { return harness.Disk{Full: true} })
 
-	// DiskFilled has no Impact, because a node that has reserved disk blocks for its log can continue to write. Random schedules do not
+	// DiskFilled blocks no node, because one that has reserved disk blocks for its log can continue to write. Random schedules do not
 	// choose DiskFilled, because every node would then run on a small disk in memory for the whole run. The fault needs containers,
 	// because local processes share their disk with other programs.
 	broken(Type{
 		Kind: DiskFilled, Does: "fills the disk, a file system of 64 MiB, to the last byte; only with --backend docker",
-		Uses: uses(harness.FillDisks),
+		Uses: uses(harness.FillDisks), Impact: Impact{Disk: NoSpace, DiskSize: FilledSize},
 	}, func(Fault) harness.Disk { return harness.Disk{Filled: true} })
 
 	broken(Type{
 		Kind: DiskHang, Does: "blocks every fsync", Uses: uses(harness.DelaySyncs),
-		Impact: Impact{Nodes: Blocked}, Draws: []string{"disk-hang follower", "disk-hang leader"},
+		Impact: Impact{Nodes: Blocked, Disk: HeldSyncs}, Draws: []string{"disk-hang follower", "disk-hang leader"},
 	}, func(Fault) harness.Disk { return harness.Disk{SyncHang: true} })
 
 	broken(Type{
 		Kind: DiskSlow, Does: "delays each fsync", Uses: withSpread(uses(harness.DelaySyncs)),
 		Draws:  []string{"disk-slow minority", "disk-slow leader"},
-		Impact: Impact{SlowNodes: func(f Fault) bool { return longestDelay(f.Duration("delay"), f.spreads()) >= slow }},
+		Impact: Impact{Disk: SlowSyncs, SlowNodes: func(f Fault) bool { return longestDelay(f.Duration("delay"), f.spreads()) >= slow }},
 		Params: []Param{{Name: "delay", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1m", Means: "delay of each fsync"}, delaySpread},
 	}, func(f Fault) harness.Disk { return harness.Disk{SyncDelay: f.Duration("delay"), Spread: f.spreads()} })
 
 	broken(Type{
 		Kind: DiskError, Does: "makes fsync or write return EIO; if the node exits or stops working, it is restarted after the fault",
-		Impact: Impact{Nodes: Ended}, Draws: []string{"disk-error follower", "disk-error leader", "disk-error follower call=write"},
+		Impact: Impact{Nodes: Ended, Disk: IOErrors},
+		Draws:  []string{"disk-error follower", "disk-error leader", "disk-error follower call=write"},
 		Params: []Param{{Name: "call", Unit: Word, Default: "sync", Words: []string{"sync", "write"}, Means: "the call that fails"}},
 	}, func(f Fault) harness.Disk {
 		if f.Word("call") == "write" {
@@ -80,23 +90,23 @@ func init() {
 		return harness.Disk{SyncError: "EIO"}
 	})
 
-	Register(Type{
+	registerDiskFault(Type{
 		Kind: PowerCut, Does: "kills the process, and removes unsynced writes from its disk",
-		Impact: Impact{Nodes: Ended}, Timeout: diskTimeout, Params: slices.Concat(powerCutParams, callParams), Check: checkCall,
+		Impact: Impact{Nodes: Ended, Disk: LostWrites}, Timeout: diskTimeout, Params: slices.Concat(powerCutParams, callParams), Check: checkCall,
 		Uses: func(f Fault, _ harness.System) ([]harness.Ability, error) {
 			if f.atCall() {
 				return []harness.Ability{harness.StopAtCalls}, nil
 			}
 			return []harness.Ability{harness.SimulateDisks}, nil
 		},
-		Excludes: append(slices.Clone(excludes), Loss), // with packet loss, a node may have written nothing that the power cut can lose
+		Excludes: []Kind{Loss}, // with packet loss, a node may have written nothing that the power cut can lose
 		Draws: []string{"power-cut follower names=journal", "power-cut leader names=journal",
 			"power-cut all older=kept", "power-cut all keep=some older=kept",
 			"power-cut leader older=kept before=fsync"},
 		New: func() Action { return &powerCut{} },
 	})
 
-	registerDamage(excludes)
+	registerDamage()
 }
 
 const diskTimeout = 30 * time.Second
@@ -106,12 +116,12 @@ const FilledSize = 64 << 20
 
 // BreaksDisk reports whether the fault needs nodes that run on simulated disks.
 func (f Fault) BreaksDisk() bool {
-	breaks := func(part Fault) bool { return slices.Contains(diskKinds, part.Kind) || part.atCall() }
+	breaks := func(part Fault) bool { return part.Kind.DiskHarm() != IntactDisk || part.atCall() }
 	return slices.ContainsFunc(f.Planned(), breaks) || slices.ContainsFunc(f.Plan().Actions(), chain.Step.AtDisk)
 }
 
 // background reports whether the fault only sets the time of an fsync. It may last a whole run, and its heal starts no node.
-func (f Fault) background() bool { return f.Kind == DiskSlow && f.Duration("delay") < slow }
+func (f Fault) background() bool { return f.Kind.DiskHarm() == SlowSyncs && f.Duration("delay") < slow }
 
 type disks map[string]harness.DiskCounters
 
@@ -209,14 +219,14 @@ func (b *brokenDisk) noteCause(i *Injection, node string) {
 	cause := exits.Cause{Kind: exits.DiskError, Node: node}
 	calls := func(c harness.DiskCounters) uint64 { return uint64(c.Failed + c.Refused) }
 
-	switch kind := i.Fault.Kind; {
-	case kind == DiskFilled: // a write to a mapped file is no call
+	switch harm := i.Fault.Kind.DiskHarm(); {
+	case i.Fault.Kind == DiskFilled: // a write to a mapped file is no call
 		i.noteCause(exits.Cause{Kind: exits.NoRoom, Node: node})
 		return
-	case kind == DiskHang, i.Fault.canAlarmWatchdog():
+	case harm == HeldSyncs, i.Fault.canAlarmWatchdog():
 		cause.Kind = exits.HeldSync
 		calls = func(c harness.DiskCounters) uint64 { return uint64(c.Held) }
-	case kind == DiskSlow:
+	case harm == SlowSyncs:
 		return
 	}
 
@@ -228,7 +238,7 @@ func (b *brokenDisk) noteCause(i *Injection, node string) {
 }
 
 func (f Fault) canAlarmWatchdog() bool {
-	return f.Kind == DiskSlow && longestDelay(f.Duration("delay"), f.spreads()) >= watchdogMin
+	return f.Kind.DiskHarm() == SlowSyncs && longestDelay(f.Duration("delay"), f.spreads()) >= watchdogMin
 }
 
 // repairDisk tries again if the disk does not answer, because its node may be starting or ending. A new process gets a working disk.
@@ -253,7 +263,7 @@ func repairDisk(ctx context.Context, c harness.Cluster, node string) error {
 // endTime returns how long a node may need to end after an error of its disk. It is right to end, even if the disk works again by then.
 // After EIO, a leader such as raftd's first spends some seconds on a transfer. Most nodes outlive a full disk, so that wait is shorter.
 func endTime(kind Kind) time.Duration {
-	if kind == DiskError {
+	if kind.DiskHarm() == IOErrors {
 		return 5 * time.Second
 	}
 	return 2 * time.Second
@@ -262,7 +272,7 @@ func endTime(kind Kind) time.Duration {
 // awaitEnd waits until the nodes whose disks may have returned an error have ended, but at most endTime. It kills those that have only
 // stopped working.
 func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) (failed error) {
-	if i.Fault.Kind == DiskHang || i.Fault.Kind == DiskSlow {
+	if !i.Fault.Kind.DiskHarm().FailsCalls() {
 		return nil
 	}
 	last, _ := readDisks(ctx, i) // a call may have failed since Observe
@@ -308,7 +318,7 @@ func killIfStopped(ctx context.Context, i *Injection, node string) error {
 
 	stopped, known := i.operator().HasStopped(ctx, node)
 	if !known {
-		stopped = i.Fault.Kind == DiskError
+		stopped = i.Fault.Kind.DiskHarm() == IOErrors
 	}
 	if !stopped {
 		return nil

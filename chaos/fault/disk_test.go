@@ -82,7 +82,7 @@ func TestADiskFaultNeedsCountedDiskCallsAsEvidence(t *testing.T) {
 }
 
 func TestDiskFaultsDoNotOverlapWithClockSkew(t *testing.T) {
-	for _, k := range diskKinds {
+	for _, k := range []Kind{PowerCut, DiskFull, DiskFilled, DiskHang, DiskSlow, DiskError, BitFlip, CutTail, OldCopy} {
 		if !k.Excludes(ClockSkew) || !ClockSkew.Excludes(k) {
 			t.Errorf("%s and %s may overlap, want that they exclude each other", k, ClockSkew)
 		}
@@ -99,5 +99,26 @@ func TestAPowerCutOfSeveralNodesIsVerifiedIfOneOfThemLostData(t *testing.T) {
 	}
 	if e := i.Verify(); e.Outcome != Verified {
 		t.Errorf("the evidence is %+v, want the outcome %s", e, Verified)
+	}
+}
+
+func TestWhatADiskFaultExcludesFollowsFromItsImpact(t *testing.T) {
+	for _, c := range []struct {
+		disk, other Kind
+		want        bool
+	}{
+		{DiskSlow, DiskFilled, true},
+		{DiskSlow, ClockSkew, true},
+		{DiskSlow, ClockRate, false},
+		{DiskSlow, Upgrade, false},
+		{DiskFilled, ClockRate, true},
+		{DiskHang, Upgrade, true},
+		{DiskHang, Memory, false},
+		{DiskError, Memory, true},
+		{OldCopy, Memory, true},
+	} {
+		if c.disk.Excludes(c.other) != c.want || c.other.Excludes(c.disk) != c.want {
+			t.Errorf("%s and %s: want Excludes to be %v in both directions", c.disk, c.other, c.want)
+		}
 	}
 }

@@ -11,8 +11,7 @@ import (
 )
 
 // Impact describes how a fault affects the cluster while it is in force. The schedule, the availability check and the coverage
-// check depend on the Impact of a fault. The zero value of Impact means that all nodes and links continue to work, as with a slow
-// disk.
+// check depend on the Impact of a fault. The zero value of Impact means that all nodes and links continue to work.
 type Impact struct {
 	Nodes State
 	// Cut returns the links that the fault f cuts if its targets are `nodes`. Cut is nil if the fault type cuts no links.
@@ -21,6 +20,9 @@ type Impact struct {
 	Clients  bool // clients cannot reach the target nodes
 	Limits   bool // the kernel gives the target nodes less CPU time or memory
 	Members  Change
+	Disk     DiskHarm
+	// DiskSize is the size in bytes that the disk of each node must have for the fault. Zero means any size.
+	DiskSize int64
 	// Later is true if target nodes may end at any time during the fault. Its Action then adds them to Record.Effect and Record.Killed.
 	Later bool
 	// Forgets is true if target nodes may lose data that they have fsynced, such as votes and entries. Raft does not tolerate this,
@@ -64,6 +66,32 @@ const (
 	Leaves    Change = "leaves"  // the target nodes are no longer members after the fault
 	Rejoins   Change = "rejoins" // the target nodes join again as new members
 )
+
+// DiskHarm is what a fault does to the disks of its target nodes. Promises, excuses and the hunt read it, so a new disk fault needs no
+// entry in a list.
+type DiskHarm string
+
+const (
+	IntactDisk   DiskHarm = ""
+	SlowSyncs    DiskHarm = "slow-syncs"    // each fsync takes as long as the parameter `delay` says
+	HeldSyncs    DiskHarm = "held-syncs"    // no fsync returns
+	IOErrors     DiskHarm = "io-errors"     // calls return EIO
+	NoSpace      DiskHarm = "no-space"      // calls return ENOSPC
+	LostWrites   DiskHarm = "lost-writes"   // what was not fsynced may be gone
+	DamagedFiles DiskHarm = "damaged-files" // what was fsynced has changed
+)
+
+// FailsCalls reports whether the disk returns errors, after which a correct node may exit.
+func (h DiskHarm) FailsCalls() bool { return h == IOErrors || h == NoSpace }
+
+// DelaysSyncs reports whether an fsync succeeds, but late.
+func (h DiskHarm) DelaysSyncs() bool { return h == SlowSyncs || h == HeldSyncs }
+
+// StopsWrites reports whether a running node may be unable to persist anything.
+func (h DiskHarm) StopsWrites() bool { return h.FailsCalls() || h == HeldSyncs }
+
+// DiskHarm returns Impact.Disk of the type.
+func (k Kind) DiskHarm() DiskHarm { return types[k].Impact.Disk }
 
 // StopsProcess reports whether the fault may stop the processes of its target nodes.
 func (i Impact) StopsProcess() bool {

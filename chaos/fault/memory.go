@@ -23,7 +23,7 @@ func init() {
 		Uses: uses(harness.LimitMemory),
 		Params: []Param{{Name: "spare", Unit: Bytes, Default: "64KiB", Min: "4KiB", Max: "1GiB",
 			Means: "memory that the node may use in addition to its present use"}},
-		Excludes: []Kind{Crash, Rolling, Pause, PowerCut, DiskError, BitFlip, CutTail, OldCopy, Upgrade, Wipe, Remove, Replace},
+		Excludes: []Kind{Crash, Rolling, Pause, Upgrade, Wipe, Remove, Replace},
 		Impact:   Impact{Limits: true, Later: true},
 		Timeout:  restartMax,
 		New: func() Action {

@@ -62,7 +62,7 @@ func (s *stage) prepare(ctx context.Context, o chain.Order) (parts []*part, _ er
 		size = 1
 	}
 
-	displaces := impact.StopsProcess() || o.Timed && f.Kind.setsDisk()
+	displaces := impact.StopsProcess() || o.Timed && impact.Disk.StopsWrites()
 	for nodes := range slices.Chunk(o.Nodes, size) {
 		p := s.newPart(o, f, nodes)
 		for _, earlier := range s.inForce() {

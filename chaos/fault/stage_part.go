@@ -91,7 +91,7 @@ func (p *part) state(ctx context.Context) chain.State {
 		return chain.Working
 	case impact.Nodes == Restarting, impact.Members != Unchanged, failsOneCall && !p.ends(ctx):
 		return chain.Over
-	case impact.Nodes == Blocked, p.Fault.Kind == DiskFilled, p.Fault.Kind == DiskError && !failsOneCall:
+	case impact.Nodes == Blocked, impact.Disk.FailsCalls() && !failsOneCall:
 		return chain.Blocked
 	case impact.Nodes == Ended && p.ends(ctx):
 		return chain.Ended
@@ -118,12 +118,12 @@ func (p *part) ends(ctx context.Context) bool {
 // yieldTo precedes a fault that stops the process or sets its disk, and may take the evidence of p with it.
 func (p *part) yieldTo(ctx context.Context, next *part) error {
 	livesInProcess := p.order.NamesType() && !p.Fault.BreaksDisk() && next.Fault.Kind.Excludes(p.Fault.Kind)
-	replacesDisk := next.Fault.Kind.setsDisk() && next.order.Does != chain.Fail
+	replacesDisk := next.Fault.Kind.DiskHarm().StopsWrites() && next.order.Does != chain.Fail
 
 	switch {
 	case !p.Fault.Kind.isLocal(), p.Fault.HitsClients(), outlastsProcess(p.Cluster, p.order.Step):
 		return nil
-	case livesInProcess, p.Fault.Kind == Pause, p.Fault.Kind == DiskSlow && replacesDisk:
+	case livesInProcess, p.Fault.Kind == Pause, p.Fault.Kind.DiskHarm() == SlowSyncs && replacesDisk:
 		return p.heal(ctx)
 	}
 	return p.observe(ctx)

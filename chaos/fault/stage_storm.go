@@ -35,7 +35,7 @@ func (p *part) bars(step chain.Step) bool {
 		return p.Fault.Kind.asksNode() || next.Kind.asksNode()
 	case outlastsProcess(p.Cluster, p.order.Step) || outlastsProcess(p.Cluster, step): // it would spoil the measurement of another change of the clock
 		return p.Fault.Kind.setsClock() && next.Kind.setsClock()
-	case p.Fault.Kind == DiskSlow:
+	case p.Fault.Kind.DiskHarm() == SlowSyncs:
 		return false
 	}
 	return next.Kind.Excludes(p.Fault.Kind)
@@ -81,11 +81,6 @@ func (i *Injection) keepsRule(l harness.Link) bool {
 }
 
 func (k Kind) setsClock() bool { return k == ClockSkew || k.Type().Impact.Timers }
-
-// setsDisk reports whether a fault replaces the settings of a simulated disk.
-func (k Kind) setsDisk() bool {
-	return slices.Contains([]Kind{DiskFull, DiskFilled, DiskHang, DiskError}, k)
-}
 
 // needsCalm reports whether a fault is a procedure that waits for the help of the cluster, so that it cannot be a timed step.
 func (k Kind) needsCalm() bool {

@@ -32,7 +32,7 @@ type Type struct {
 	// Check returns an error for mistakes that the limits in Params cannot exclude, such as a jitter longer than the delay.
 	Check func(Fault) error
 	// Excludes lists faults that must not hit the same node at the same time as this fault, because one of the two would have no
-	// effect. Two faults that stop processes exclude each other without an entry here.
+	// effect. Two faults that stop processes exclude each other without an entry here, and so do two faults of a disk.
 	Excludes []Kind
 	// Timeout limits the duration of the injection. The heal has the same limit. Zero means one minute, because even a partition
 	// may have to start a container for its agent.
@@ -186,6 +186,7 @@ func (k Kind) Excludes(other Kind) bool {
 
 	listed := slices.Contains(a.Excludes, other) || slices.Contains(b.Excludes, k)
 	bothStop := a.Impact.StopsProcess() && b.Impact.StopsProcess()
+	bothAtDisk := a.Impact.Disk != IntactDisk && b.Impact.Disk != IntactDisk
 	hidesStaleLeader := func(clients, leader Impact) bool { return clients.Clients && leader.StaleLeader() }
-	return listed || bothStop || hidesStaleLeader(a.Impact, b.Impact) || hidesStaleLeader(b.Impact, a.Impact)
+	return listed || bothStop || bothAtDisk || hidesStaleLeader(a.Impact, b.Impact) || hidesStaleLeader(b.Impact, a.Impact)
 }

@@ -30,8 +30,7 @@ func init() {
 			{Name: "mixed", Unit: Duration, Default: "1s", Min: "0s", Max: "10m",
 				Means: "time between two restarts; clients then use a cluster with both builds"},
 		},
-		Excludes: []Kind{DiskFull, DiskFilled, DiskHang},
-		New:      func() Action { return &upgrade{} },
+		New: func() Action { return &upgrade{} },
 	})
 }
 

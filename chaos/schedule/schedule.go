@@ -449,11 +449,11 @@ func (s Schedule) plans(kind fault.Kind) bool {
 }
 
 // DiskSize returns the size in bytes that the disk of each node must have, or 0 if any size is sufficient.
-func (s Schedule) DiskSize() int64 {
-	if s.plans(fault.DiskFilled) {
-		return fault.FilledSize
+func (s Schedule) DiskSize() (size int64) {
+	for _, f := range s.Planned() {
+		size = max(size, f.Kind.Type().Impact.DiskSize)
 	}
-	return 0
+	return size
 }
 
 // BreaksDisks reports whether a fault of the schedule needs simulated disks.

@@ -90,7 +90,7 @@ func withoutEchoes(reports []panics.Report, dir, node string, faults []fault.Rec
 	faults = fault.Injections(faults...)
 	first := slices.IndexFunc(faults, func(f fault.Record) bool {
 		wasSpared := f.IsPart() && f.Evidence.Outcome == fault.Unmet // its disk has refused no call
-		return stopsFor[f.Fault.Kind] != nil && slices.Contains(f.Nodes, node) && !wasSpared
+		return f.Fault.Kind.DiskHarm().FailsCalls() && slices.Contains(f.Nodes, node) && !wasSpared
 	})
 	if first < 0 {
 		return reports, ""
@@ -127,11 +127,10 @@ const (
 	noSpace = `(?i:no space left on device|disk is full|\bENOSPC\b)`
 )
 
-// stopsFor matches, for each fault that lets a disk return an error, a panic of Go that names this error, up to the beginning of its stack.
-var stopsFor = map[fault.Kind]*regexp.Regexp{
-	fault.DiskError:  panicWith(ioError),
-	fault.DiskFull:   panicWith(noSpace),
-	fault.DiskFilled: panicWith(noSpace),
+// stopsFor matches, for each error that a disk can return, a panic of Go that names this error, up to the beginning of its stack.
+var stopsFor = map[fault.DiskHarm]*regexp.Regexp{
+	fault.IOErrors: panicWith(ioError),
+	fault.NoSpace:  panicWith(noSpace),
 }
 
 // stopForOneCall has both errors that the action fail can return.
@@ -141,7 +140,7 @@ func stopFor(f fault.Record) *regexp.Regexp {
 	if f.Place.Word == chain.Fail {
 		return stopForOneCall
 	}
-	return stopsFor[f.Fault.Kind]
+	return stopsFor[f.Fault.Kind.DiskHarm()]
 }
 
 // The method Panic of the logger zap writes the error only into its entry, and then panics with the bare message. Before the process ends,

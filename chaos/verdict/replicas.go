@@ -105,6 +105,6 @@ func explains(f fault.Record, found harness.Finding) bool {
 		return leaves && lastedUntil(found.At-rejoinWithin)
 	}
 
-	losesFiles := impact.Forgets || kind == fault.BitFlip || kind == fault.Wipe
+	losesFiles := impact.Forgets || impact.Disk == fault.DamagedFiles || kind == fault.Wipe
 	return (leaves || losesFiles) && lastedUntil(found.Since)
 }

@@ -183,7 +183,7 @@ func effects(faults []fault.Record) (all []fault.Record) {
 			continue
 		}
 
-		if f.Fault.Kind == fault.DiskFilled {
+		if f.Fault.Kind.DiskHarm() == fault.NoSpace {
 			f.Effect = f.Effect.And(fault.Effect{Down: f.Nodes})
 		}
 		if !f.Fault.Kind.Type().Impact.Later {

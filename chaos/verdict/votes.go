@@ -58,12 +58,12 @@ func (r Record) delaysVote(f fault.Record, found harness.Finding) bool {
 
 	met := max(f.From, found.Since)
 	due := met + voteWriteMax
-	switch f.Fault.Kind {
-	case fault.DiskHang, fault.Failpoint:
+	switch harm := f.Fault.Kind.DiskHarm(); {
+	case harm == fault.HeldSyncs, f.Fault.Kind == fault.Failpoint:
 		due = healed + voteWriteMax
-	case fault.DiskSlow:
+	case harm == fault.SlowSyncs:
 		due += syncsPerVote * f.Fault.Duration("delay")
-	case fault.DiskError, fault.DiskFull, fault.DiskFilled:
+	case harm.FailsCalls():
 		repaired := max(met, f.To)
 		if f.Place.Word == chain.Fail { // only one call has failed
 			repaired = met

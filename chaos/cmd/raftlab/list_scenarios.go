@@ -55,11 +55,12 @@ func subjectOfFault(kind fault.Kind) string {
 		return "clocks"
 	case fault.Add, fault.Remove, fault.Replace, fault.Wipe:
 		return "membership"
-	case fault.PowerCut, fault.BitFlip, fault.DiskError, fault.DiskFilled, fault.DiskFull, fault.DiskHang, fault.DiskSlow:
-		return "storage"
 	}
 
 	impact := kind.Type().Impact
+	if impact.Disk != fault.IntactDisk {
+		return "storage"
+	}
 	if impact.Cut != nil || impact.BadLinks || kind == fault.ClientCut {
 		return "network"
 	}

@@ -75,9 +75,6 @@ var faultClues = map[fault.Kind]clue{
 	fault.Rolling:    restarted,
 	fault.Upgrade:    restarted,
 	fault.NewAddress: restarted,
-	fault.BitFlip:    restarted,
-	fault.CutTail:    restarted,
-	fault.OldCopy:    restarted,
 	fault.PowerCut:   restarted | lostPower,
 	fault.PowerOff:   restarted | lostPower,
 
@@ -100,11 +97,16 @@ var faultClues = map[fault.Kind]clue{
 	fault.Wipe:    changedMembers,
 }
 
+// cluesOfKind adds to faultClues that the lab damages the files of a stopped node.
+func cluesOfKind(kind fault.Kind) clue {
+	return faultClues[kind] | restarted.given(kind.DiskHarm() == fault.DamagedFiles)
+}
+
 // never is the end of a fault that was not healed.
 const never = time.Duration(math.MaxInt64 / 2)
 
 func eventOf(f fault.Record) event {
-	e := event{nodes: f.Nodes, clues: faultClues[f.Fault.Kind], name: string(f.Fault.Kind)}
+	e := event{nodes: f.Nodes, clues: cluesOfKind(f.Fault.Kind), name: string(f.Fault.Kind)}
 	e.From = f.From
 	e.To = cmp.Or(f.To, never)
 	e.text, e.heal = sentencesOf(f)
@@ -172,7 +174,7 @@ func sentencesOf(f fault.Record) (start, heal string) {
 func momentOf(f fault.Record) string {
 	for _, side := range []string{"before", "after"} {
 		call := f.Fault.Params[side]
-		stopsAtCall := faultClues[f.Fault.Kind].has(restarted) && call != "" && call != "none"
+		stopsAtCall := cluesOfKind(f.Fault.Kind).has(restarted) && call != "" && call != "none"
 		if stopsAtCall && f.Place.When == "" && !f.Evidence.Unreached {
 			return side + " a call of " + call
 		}

@@ -71,7 +71,7 @@ func joined(injections []fault.Record) (all []fault.Record) {
 			isAlike := other.Place == f.Place && other.Evidence.Outcome == f.Evidence.Outcome
 			return coincides && isAlike && maps.Equal(other.Fault.Params, f.Fault.Params)
 		})
-		if twin < 0 || !f.IsPart() || faultClues[f.Fault.Kind] != 0 {
+		if twin < 0 || !f.IsPart() || cluesOfKind(f.Fault.Kind) != 0 {
 			all = append(all, f)
 			continue
 		}

@@ -37,8 +37,8 @@ var All = []Promise{
 	{Name: "durability", Covers: ofKind(fault.PowerCut, fault.PowerOff)},
 	{Name: Restarts, Covers: func(f fault.Fault, _ int) bool { return IsRestart(f) }},
 	{Name: MajorityRestarts, Covers: restartsMajority},
-	{Name: "damaged-files", Covers: ofKind(fault.BitFlip, fault.CutTail, fault.OldCopy)},
-	{Name: "disk-errors", Covers: ofKind(fault.DiskError, fault.DiskFull, fault.DiskFilled)},
+	{Name: "damaged-files", Covers: harmsDisk(fault.DamagedFiles)},
+	{Name: "disk-errors", Covers: harmsDisk(fault.IOErrors, fault.NoSpace)},
 	{Name: "clocks", Covers: ofKind(fault.ClockJump, fault.ClockRate, fault.ClockSkew)},
 	{Name: Availability, Covers: ofKind()},
 
@@ -51,6 +51,10 @@ var All = []Promise{
 
 func ofKind(kinds ...fault.Kind) func(fault.Fault, int) bool {
 	return func(f fault.Fault, _ int) bool { return slices.Contains(kinds, f.Kind) }
+}
+
+func harmsDisk(harms ...fault.DiskHarm) func(fault.Fault, int) bool {
+	return func(f fault.Fault, _ int) bool { return slices.Contains(harms, f.Kind.DiskHarm()) }
 }
 
 // IsRestart reports whether a node may lose its memory.
@@ -70,7 +74,7 @@ func isPartial(f fault.Fault, _ int) bool {
 }
 
 func stopsWrites(f fault.Fault, _ int) bool {
-	return f.Kind.Type().Impact.Nodes == fault.Blocked || f.Kind == fault.DiskFilled || f.Kind == fault.DiskError
+	return f.Kind.Type().Impact.Nodes == fault.Blocked || f.Kind.DiskHarm().StopsWrites()
 }
 
 // Names returns those of all promises.

@@ -26,7 +26,7 @@ func (d *draft) newEvent(f fault.Fault, at time.Duration) schedule.Event {
 		e.For = between(d.r, 300, 900)
 	case shortCut, f.Kind == fault.Pause && stopsCluster:
 		e.For = between(d.r, 200, 900)
-	case f.Kind == fault.DiskHang: // the node gives no sign of its failure, so timeouts follow each other
+	case f.Kind.DiskHarm() == fault.HeldSyncs: // the node gives no sign of its failure, so timeouts follow each other
 		e.For = between(d.r, 2000, 3500) << (quarter / 2)
 	case impact.Nodes == fault.Restarting:
 		e.For = d.rollingTime()

@@ -77,7 +77,7 @@ var promiseOfWord = map[chain.Word]string{
 // excludesFromPlans reports whether a fault may cost a node its memory, in a system that must recover from that before the next fault.
 // A plan waits for no recovery. A node may exit when its disk is full.
 func (e Exceptions) excludesFromPlans(f fault.Fault) bool {
-	mayEnd := restarts(f) || f.Kind == fault.DiskFull || f.Kind == fault.DiskFilled
+	mayEnd := restarts(f) || f.Kind.DiskHarm().FailsCalls()
 	return mayEnd && slices.Contains(e, majorityRestarts)
 }
 

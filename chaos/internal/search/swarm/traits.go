@@ -19,12 +19,12 @@ func kills(kind fault.Kind) bool { return kind.Type().Impact.Nodes == fault.Ende
 
 // slows reports whether a fault leaves its nodes running and connected, but late.
 func slows(kind fault.Kind) bool {
-	return slices.Contains([]fault.Kind{fault.Delay, fault.Hold, fault.DiskSlow, fault.DiskHang, fault.CPU}, kind)
+	return slices.Contains([]fault.Kind{fault.Delay, fault.Hold, fault.CPU}, kind) || kind.DiskHarm().DelaysSyncs()
 }
 
 // damages reports whether a fault changes or removes durable data.
 func damages(kind fault.Kind) bool {
-	return kind == fault.BitFlip || kind.Type().Impact.Forgets
+	return kind.DiskHarm() == fault.DamagedFiles || kind.Type().Impact.Forgets
 }
 
 func changesMembers(kind fault.Kind) bool {
@@ -61,7 +61,7 @@ func needsLeader(f fault.Fault) bool {
 // unlike after a kill, the lab does not keep the fault in force until the next election.
 func leavesNoLeader(f fault.Fault) bool {
 	takesMajority := f.Target == fault.Majority || f.Target == fault.All
-	if f.Kind == fault.DiskHang {
+	if f.Kind.DiskHarm() == fault.HeldSyncs {
 		return takesMajority || f.Target == fault.Leader
 	}
 	stopsNodes := hard(f.Kind) && f.Kind.Type().Impact.StopsProcess()
