@@ -144,6 +144,7 @@ func (p *run) describeRules(r *verdict.Record) {
 	r.Election = p.pace.longestElection()
 	r.Tolerated = p.tolerated()
 	r.Members = p.commands.Roster().Record()
+	r.Autopilot = p.Autopilot
 	r.NoFailover = p.pace.noFailover
 	if p.Cluster != nil {
 		r.Nodes = harness.Names(p.Cluster)

@@ -71,6 +71,9 @@ type Test struct {
 	// Exits is a regular expression for the last line of a node that exits on purpose, such as "no quorum for". The lab starts such a
 	// node again. Any other exit fails the run, or gives a warning if a fault explains it.
 	Exits string
+	// Autopilot declares that the store drops and adds voters by itself. The lab can miss such a change if no leader answers before the
+	// store undoes it. So a stall that lasts until an absent voter returns is a warning, and no FAIL.
+	Autopilot bool
 	// KeepGoing executes the whole schedule of a cluster, and waits for each bound, even if the run has already failed.
 	KeepGoing bool
 
@@ -282,6 +285,10 @@ func (t *Test) defaultScenario(ctx context.Context) string {
 
 // checkOptions returns an error if a field or the adapter has a wrong value, or if the system cannot run the workload.
 func (t *Test) checkOptions() error {
+	if t.Autopilot && isApplication(t.System) {
+		return fmt.Errorf("%w: autopilot has no effect on an application, only on the nodes of a cluster", harness.ErrOption)
+	}
+
 	pace := newPace(t.Pace, t.System).now()
 	if err := cmp.Or(
 		notNegative("Nodes", t.Nodes), notNegative("Clients", t.Clients), notNegative("Keys", t.Keys), notNegative("Rate", t.Rate), notNegative("AtLeader", t.AtLeader),

@@ -12,16 +12,48 @@ import (
 	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/sets"
+	"raftlab/linearizability"
 )
 
 // This file applies what the store has said about its members: who votes, and who is ready. It warns of each stall that this excuses.
 
-// shortOfVoters returns the times in which the faults left a majority of the nodes, but none of the voters that were ready.
-func (j *judge) shortOfVoters() (times []harness.Interval) {
+// shortOfVoters returns the times in which the faults left a majority of the nodes, but perhaps none of the voters that were ready.
+func (j *judge) shortOfVoters() []harness.Interval {
 	if j.ignoresMembers {
 		return nil
 	}
+	return merged(slices.Concat(j.saidToLackVoters(), j.votersUnknown()))
+}
 
+// votersUnknown returns the times in which a store with an autopilot may have had a configuration that the lab never saw. A leader can
+// drop a node, lose its majority, and have the node back before it can answer the command member again. So these times begin with the
+// last write that the connected nodes acknowledged, which proved their majority, and end when the absent voters return.
+func (j *judge) votersUnknown() (times []harness.Interval) {
+	if !j.Autopilot {
+		return nil
+	}
+
+	writes := loadOf(j.History.Operations).only(liveness.IsWrite)
+	for _, s := range timeline(j.withExits(), possible) {
+		if !s.quorum() || len(s.connected()) == len(s.members) {
+			continue
+		}
+
+		unproven := s.Interval
+		for _, op := range writes {
+			if op.Outcome == linearizability.OK && op.Return <= s.To {
+				unproven.From = max(unproven.From, op.Return)
+			}
+		}
+		if unproven.To-unproven.From > noticedWithin {
+			times = append(times, unproven)
+		}
+	}
+	return times
+}
+
+// saidToLackVoters returns the times in which the store's own statements left no majority.
+func (j *judge) saidToLackVoters() (times []harness.Interval) {
 	unready := j.unready()
 	var edges []time.Duration
 	for _, c := range j.Members {
@@ -46,7 +78,7 @@ func (j *judge) shortOfVoters() (times []harness.Interval) {
 			}
 		}
 	}
-	return merged(times)
+	return times
 }
 
 // lacksVoters reports whether a span has no majority after some changes, and without the nodes that are not ready. These count only if a
@@ -134,7 +166,7 @@ func (p *progress) warningsOfMembers(counted []liveness.Stall) (warnings []strin
 
 // excusedByMembers returns the first stall of each kind that would count if the store had said nothing about its members.
 func (p *progress) excusedByMembers(counted []liveness.Stall) (excused []liveness.Stall) {
-	if len(p.Members) == 0 && len(p.unready()) == 0 {
+	if len(p.Members) == 0 && len(p.unready()) == 0 && !p.Autopilot {
 		return nil
 	}
 
@@ -169,6 +201,10 @@ func (p *progress) statementsOn(s liveness.Stall) (statements []string) {
 
 	for _, node := range sets.Intersect(nodes, p.unready().during(s.Interval)) {
 		statements = append(statements, node+" said that it was not ready")
+	}
+
+	if len(statements) == 0 && p.Autopilot {
+		statements = append(statements, "the settings say autopilot, and no leader could tell whether "+humanize.List(s.Connected)+" were a majority of the voters")
 	}
 	return statements
 }

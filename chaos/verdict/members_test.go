@@ -26,6 +26,8 @@ func (c *cluster) notReady(nodes ...string) *cluster {
 	return c
 }
 
+func withAutopilot(r *Record) { r.Autopilot = true }
+
 func stalledWithoutN3(t *testing.T) *cluster { return healthy(t).inject("pause n3").refuseWrites() }
 
 func TestAStallThatTheMembersExplainIsAWarning(t *testing.T) {
@@ -35,6 +37,7 @@ func TestAStallThatTheMembersExplainIsAWarning(t *testing.T) {
 		"n1 said at 52s that n2 was no voter": healthy(t).chain(without("n3")).refuseWrites().says("n2", roster.Outside, 10, 52),
 		"n1 said at 14s that n2 was no voter": healthy(t).freeze("n2").says("n2", roster.Outside, 11, 14),
 		"n2 said that it was not ready":       stalledWithoutN3(t).notReady("n2"),
+		"the settings say autopilot":          stalledWithoutN3(t).with(withAutopilot),
 	} {
 		result, got := run.judged()
 		if got.Verdict != Pass || !strings.Contains(strings.Join(result.Warnings, "\n"), "does not count, because "+want) {
@@ -45,15 +48,17 @@ func TestAStallThatTheMembersExplainIsAWarning(t *testing.T) {
 
 func TestAStallJustBeyondWhatTheMembersExplainFails(t *testing.T) {
 	for name, run := range map[string]*cluster{
-		"the absent node has no vote":     stalledWithoutN3(t).says("n3", roster.Outside, 10, 51),
-		"the vote is lost afterwards":     stalledWithoutN3(t).says("n2", roster.Outside, 51, 55),
-		"the vote has returned":           stalledWithoutN3(t).says("n2", roster.Learner, 5, 5).says("n2", roster.Voter, 15, 15),
-		"the other voters are connected":  healthy(t).refuseWrites().says("n2", roster.Outside, 5, 5),
-		"a learner is stuck":              healthy(t).freeze("n2").says("n2", roster.Learner, 5, 5),
-		"another node is outside":         healthy(t).freeze("n2").says("n3", roster.Outside, 5, 5),
-		"no connected voter is ready":     stalledWithoutN3(t).notReady("n1", "n2"),
-		"two are unready without a fault": healthy(t).refuseWrites().notReady("n2", "n3"),
-		"an unready follower is stuck":    healthy(t).freeze("n2").notReady("n2"),
+		"the absent node has no vote":                  stalledWithoutN3(t).says("n3", roster.Outside, 10, 51),
+		"the vote is lost afterwards":                  stalledWithoutN3(t).says("n2", roster.Outside, 51, 55),
+		"the vote has returned":                        stalledWithoutN3(t).says("n2", roster.Learner, 5, 5).says("n2", roster.Voter, 15, 15),
+		"the other voters are connected":               healthy(t).refuseWrites().says("n2", roster.Outside, 5, 5),
+		"a learner is stuck":                           healthy(t).freeze("n2").says("n2", roster.Learner, 5, 5),
+		"another node is outside":                      healthy(t).freeze("n2").says("n3", roster.Outside, 5, 5),
+		"no connected voter is ready":                  stalledWithoutN3(t).notReady("n1", "n2"),
+		"two are unready without a fault":              healthy(t).refuseWrites().notReady("n2", "n3"),
+		"an unready follower is stuck":                 healthy(t).freeze("n2").notReady("n2"),
+		"an autopilot has all nodes":                   healthy(t).refuseWrites().with(withAutopilot),
+		"an autopilot commits beside a stuck follower": healthy(t).inject("pause n3").freeze("n2").with(withAutopilot),
 	} {
 		_, got := run.judged()
 		if got.Verdict != Fail {

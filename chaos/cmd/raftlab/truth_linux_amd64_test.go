@@ -71,7 +71,7 @@ func compareWithTruth(t *testing.T, store string, seed uint64, seen map[string]i
 		habits += ",crash"
 	}
 
-	code, said, dir := runWithHabits(t, store, habits, drawnStorms(t, seed), "--exits", "retires with code")
+	code, said, dir := runWithHabits(t, store, habits, drawnStorms(t, seed), "--exits", "retires with code", "--autopilot")
 	defer func() {
 		if t.Failed() {
 			t.Log(said)

@@ -135,6 +135,8 @@ func (f *Flags) registerLimits(s *pflag.FlagSet) {
 			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, none, or types of faults")
 	s.StringVar(&f.Exits, "exits", "",
 		"a regular expression, the `pattern` of the last line of a node that exits on purpose; the lab starts it again, and does not warn")
+	s.BoolVar(&f.Autopilot, "autopilot", false,
+		"the store drops and adds voters by itself, so a stall that lasts until an absent voter returns is only a warning")
 	s.BoolVar(&f.KeepGoing, "keep-going", false,
 		"do not end the run of a cluster early when it has failed; implied in a hunt with known findings, or without the promise availability")
 	s.DurationVar(&f.Bounds.Leader, "leader-within", 0,

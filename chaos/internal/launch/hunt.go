@@ -230,7 +230,7 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	a, _ := findAdapter(changes["system"]) // the new plan reports an error
 	built := []string{"mutant", "binary", "image", "baseline"}
 	if changes["system"] != "" && wholeName(a.name) != wholeName(p.System) {
-		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits")
+		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits", "autopilot")
 	}
 	if p.adapter.folder != nil && !p.ExitsTyped { // the change may be a declaration
 		built = append(built, "exits")

@@ -62,6 +62,7 @@ type Settings struct {
 	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test
 	Exits       string `json:"exits,omitempty"`        // see chaos.Test
 	ExitsTyped  bool   `json:"exits-typed,omitempty"`  // the flag has replaced the field of a folder
+	Autopilot   bool   `json:"autopilot,omitempty"`    // see chaos.Test
 
 	KeepGoing        bool          `json:"keep-going,omitempty"`
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
