@@ -30,17 +30,20 @@ func TestTheReferenceHasEachCheck(t *testing.T) {
 	}
 }
 
-// firstColumn returns the first cells of the table that has this head.
+// firstColumn returns the first cells of all tables that have this head.
 func firstColumn(t *testing.T, page []byte, head string) (cells string) {
 	t.Helper()
-	_, table, found := strings.Cut(string(page), head+"\n")
-	if !found {
+	tables := strings.Split(string(page), head+"\n")[1:]
+	if len(tables) == 0 {
 		t.Fatalf("checks.md has no table that begins with %s", head)
 	}
-	table, _, _ = strings.Cut(table, "\n\n")
-	for row := range strings.Lines(table) {
-		cell, _, _ := strings.Cut(row, " | ")
-		cells += cell
+
+	for _, table := range tables {
+		table, _, _ = strings.Cut(table, "\n\n")
+		for row := range strings.Lines(table) {
+			cell, _, _ := strings.Cut(row, " | ")
+			cells += cell
+		}
 	}
 	return cells
 }

@@ -68,43 +68,45 @@ const (
 
 // Steps are the words with which a step begins.
 var Steps = []Meaning{
-	{Cut, 0, "the node is cut off"},
+	{Cut, 0, "the node is cut off from all other nodes"},
 	{Deaf, 0, "the node can send, but not receive"},
 	{Mute, 0, "the node can receive, but not send"},
-	{Link, 0, "the node and the leader, or the node after an @, reach each other despite their cuts, until one of them is cut again"},
+	{Link, 0, "the node and the leader reach each other despite their cuts, until one of them is cut again; link:b@c connects b with c"},
 	{Kill, 0, "the node is killed"},
 	{Power, 0, "the node loses power"},
 	{Pause, 0, "the node is paused"},
 	{Restart, 0, "the node is killed, and starts again"},
 	{Fast, Messages, "the clocks of the node run four times as fast, until the end of the round"},
-	{Fail, Messages, "a write or an fsync of the node returns EIO; needs a moment at the disk"},
-	{Hang, Messages, "the fsyncs of the node block; needs a moment at the disk"},
-	{Throttle, Messages, "each connection buffers only 16 KiB, until the end of the chain; only with all"},
-	{Lose, Messages, "the messages from and to the node that wait at a cut are lost; otherwise they arrive at the heal"},
+	{Fail, Messages, "a write or an fsync of the node returns EIO; needs a moment, as in fail:b@vote-1"},
+	{Hang, Messages, "the fsyncs of the node block; needs a moment, as in hang:b@vote-1"},
+	{Throttle, Messages, "each connection buffers only 16 KiB, until the end of the last round; only as throttle:all"},
+	{Lose, Messages, "the node's messages that a cut holds back are dropped, in both directions; without lose, they arrive at the heal"},
 	{Heal, 0, "all faults of the node end, except a fast clock"},
 
-	{Write, 0, "when the healthy nodes have a leader, all clients but five write to the node"},
-	{Pile, 0, "these clients write to a node that cannot commit, and wait long for the answers"},
+	{Write, 0, "the lab waits until the healthy nodes have a leader; then all clients but five send a write to the node"},
+	{Pile, 0, "all clients but five send a write to a node that cannot commit, and wait long for the answers; its log gets uncommitted entries"},
 	{Read, 0, "a client reads the latest write at the node"},
-	{Load, 0, "in a storm, clients use the node, and read acknowledged writes at once at other nodes"},
-	{Fill, 0, "clients write until the next snapshot is nearly due; with the command snapshot, it always is"},
+	{Load, 0, "in a storm, clients send operations to the node, and read each acknowledged write at once at another node"},
+	{Fill, 0, "clients write until the next snapshot is nearly due; does nothing if the store has the command snapshot"},
 	{Compact, 0, "clients write until the node shows a new snapshot"},
-	{Wait, 0, "the time of an election passes"},
+	{Wait, 0, "the lab waits until the node begins an election, or for as long as one takes"},
 
-	{Start, Commands | NewNodes, "an empty node starts; only with new"},
+	{Start, Commands | NewNodes, "an empty node starts; only as start:new"},
 	{Add, Commands, "the leader is asked to make the node a voter"},
 	{Learner, Commands | Learners, "the leader is asked to make the node a learner"},
-	{Remove, Commands, "the leader is asked to remove the node, which lives on"},
+	{Remove, Commands, "the leader is asked to remove the node, whose process keeps running"},
 	{Transfer, 0, "the leader is asked to transfer the leadership to the node"},
 
 	{Serve, 0, "the healthy nodes must make progress, and clients then read at the node"},
 	{Depend, 0, "the node is healed, and followers are cut off until the majority needs it; this majority must make progress"},
-	{Lead, 0, "like need; the node then meets only voters with older logs, so that it must lead them; a second lead has the other voters"},
-	{Calm, 0, "all faults end, but only a bare majority is connected: the node, and first those that were faulty; it must make progress"},
+	{Lead, 0, "like need; then the node is connected only to the voters that were cut off, whose logs are older, so it must become their leader; " +
+		"a second lead connects it to the other voters"},
+	{Calm, 0, "all faults end, but only a bare majority is connected, and must make progress; it has the node, and preferably others that had a fault"},
 
 	{Behind, 0, "the round counts only if the node has applied less than the leader"},
-	{FarBehind, 0, "the round counts only if the node has applied less than the leader's snapshot has"},
-	{Longer, 0, "the round counts only if the node is far behind, but its log goes beyond the leader's snapshot; without last_index, its pile tells"},
+	{FarBehind, 0, "the round counts only if the node's applied index is below that of the leader's snapshot"},
+	{Longer, 0, "the round counts only if the node is far-behind, but its log goes beyond the leader's snapshot; " +
+		"if the status has no last_index, the lab estimates the log's length from the uncommitted writes"},
 	{Compacted, 0, "the round counts only if the log of the node ends at its own snapshot"},
 	{OlderTerm, 0, "the round counts only if the node has an older term than the leader"},
 	{NewerTerm, 0, "the round counts only if the node has a newer term than the leader"},
@@ -132,9 +134,9 @@ var Targets = []Meaning{
 	{"d", 0, "its third follower"},
 	{"e", 0, "its fourth follower"},
 	{TheLeader, 0, "the node that leads now, or has led last"},
-	{AFollower, 0, "a healthy voter that does not lead; of several, the one with the last letter"},
-	{TheFormer, 0, "the node that a storm has last hit as `leader`, with a fault or a change of its vote"},
-	{TheNewNode, 0, "the node of start:new"},
+	{AFollower, 0, "a healthy voter that does not lead; if there are several, the last of a to e"},
+	{TheFormer, 0, "a former leader: the node that a storm has last hit as `leader`, with a fault or a membership change"},
+	{TheNewNode, 0, "the node that start:new has started"},
 	{AllNodes, 0, "all nodes; only with a type of fault, kill, power, restart, fast, throttle, lose, heal, load, read and serve"},
 	{Followers, 0, "like all, but without the node that has led last"},
 }
@@ -149,12 +151,13 @@ const (
 
 // Moments are what a step brings about, to inject its fault in the middle of it.
 var Moments = []Meaning{
-	{Vote, Messages, "the node is healed, and the leader is cut off for one election: the Nth disk call of the node"},
-	{Snapshot, Messages, "the node is healed, and takes a snapshot: the Nth disk call, from the first that is no routine"},
-	{CatchUp, Messages, "the node is healed, and truncates its log, installs a snapshot or appends entries: the Nth disk call"},
-	{Receive, Messages, "the node is healed, has received N times 48 KiB, and has not yet caught up"},
-	{Call, Messages, "in a storm: the Nth next call with which the node changes a file"},
-	{Rare, Messages, "like call, but without those that the node keeps repeating, such as the appends to its log"},
+	{Vote, Messages, "the lab heals the node, and cuts the leader off to force an election; the fault comes at the Nth disk call of the node"},
+	{Snapshot, Messages, "the lab heals the node, and makes it take a snapshot; the fault comes at the Nth disk call, " +
+		"counted from the first call that ordinary writes do not make"},
+	{CatchUp, Messages, "the lab heals the node, which then truncates its log, installs a snapshot or appends entries; the fault comes at the Nth disk call"},
+	{Receive, Messages, "the lab heals the node; the fault comes when it has received N times 48 KiB, and has not caught up yet"},
+	{Call, Messages, "in a storm: the fault comes at the Nth call from now with which the node changes a file"},
+	{Rare, Messages, "like call, but does not count the calls that the node keeps repeating, such as the appends to its log"},
 }
 
 var (

@@ -80,14 +80,14 @@ var all = []Check{
 		FailsIf:  "the log positions that the system reports contradict what clients saw"},
 	{Name: string(harness.OneLeaderPerTerm), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoLeaders,
 		Headline: "Two nodes led in one term.",
-		FailsIf: "two nodes lead in one term: a split brain. [The status](client.md#the-rules-of-raft) says what this rule and the next " +
-			"four allow"},
+		FailsIf:  "two nodes lead in one term: a split brain"},
 	{Name: string(harness.CommitMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.CommitFell,
 		Headline: "The commit index of a node went back.",
 		FailsIf:  "the commit index of a node decreases without a restart"},
 	{Name: string(harness.TermMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TermFell,
 		Headline: "The term of a node went back.",
-		FailsIf:  "a node reports a lower term twice in a row, with no restart, failed request or fault `leave` since the higher one"},
+		FailsIf: "a node reports a lower term than before, twice in a row. A restart, a failed status request or the fault `leave` in " +
+			"between excuses this"},
 	{Name: string(harness.VotePersistent), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoVotes,
 		Headline: "A node forgot its vote.",
 		FailsIf: "a node has voted for the leader of a term, and later has no vote or another one in this term. Needs `vote` in the " +
@@ -101,19 +101,18 @@ var all = []Check{
 		FailsIf:  "two nodes have different states at one index"},
 	{Name: Copies, Class: Safety, Excuse: Converges, Symptom: diagnosis.Diverged,
 		Headline: "Two replicas have different data in the end.",
-		FailsIf:  "the own copies of two nodes, which the function `peek` reads, still differ when the time to agree has passed"},
+		FailsIf:  "the local copies of two nodes, as the function `peek` reads them, still differ when `--converge-within` has passed"},
 	{Name: Members, Class: Safety, Excuse: Wrong,
 		Headline: "A change of the members was lost, or the nodes disagree on it.",
-		FailsIf: "the leader, or a follower that keeps up, contradicts an acknowledged `add` or `remove` for 10 s while writes " +
-			"succeed, and no other [command](projects.md#commands) can explain it; or such a voter contradicts its leader. Needs a status"},
+		FailsIf: "the leader or an up-to-date follower denies an acknowledged `add` or `remove` for 10 s while writes succeed, and no " +
+			"other [command](projects.md#commands) explains this; or an up-to-date voter disagrees with its leader on the members"},
 	{Name: ServerErrors, Class: Safety, Excuse: Wrong,
 		Headline: "A node answered with an internal error.",
 		FailsIf:  "an answer reports an internal error"},
 	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: diagnosis.Crashed,
 		Headline: "A node reported a bug in its log.",
-		FailsIf: "the log of a node, or that of a service since the start of the load, contains a panic or a logged stack, a failed assertion, a data " +
-			"race, or an exception that has ended a thread: in Go, Rust, Java, Python, C or C++. One that names the error of a disk that " +
-			"the lab has broken does not count. Outside of Go, neither does an error of the network, and after a disk error each is a warning"},
+		FailsIf: "a log contains a panic, a stack trace, a failed assertion, a data race, or an exception that has ended a thread, and " +
+			"[no fault explains it](#panics-in-logs)"},
 	{Name: Assertions, Class: Safety, Excuse: Wrong,
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},
@@ -135,13 +134,13 @@ var all = []Check{
 			"serves](client.md#the-outcome)"},
 	{Name: Commands, Class: Recovery, Excuse: Converges,
 		Headline: "A command stopped working.",
-		FailsIf: "`transfer`, `snapshot`, `remove` or `learner` has worked, and then never again, although the lab repeats it for " +
-			"`--converge-within` without a fault"},
+		FailsIf: "the command `transfer`, `snapshot`, `remove` or `learner` has worked earlier in the run, but now fails for " +
+			"`--converge-within` while no fault is in force"},
 	{Name: Proven, Class: Testing,
-		FailsIf: "never; the verdict is UNKNOWN if a fault lacks an observation at one of its targets, or if the final reads did not " +
-			"succeed"},
+		FailsIf: "never; the verdict is UNKNOWN if a fault lacks evidence at one of its targets, or if the final reads did not succeed"},
 	{Name: WholeSchedule, Class: Testing,
-		FailsIf: "never; the verdict is UNKNOWN if the run has reached the `limit` of its schedule, or has ended early for a failure that no check confirms"},
+		FailsIf: "never; the verdict is UNKNOWN if the run has reached the `limit` of its schedule, or has ended early because of a " +
+			"failure that no check confirms in the end"},
 	{Name: Coverage, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if clients got too few answers to find a violation, or if an expected election is " +
 			"missing"},

@@ -13,7 +13,8 @@ import (
 
 const fieldsIntroduction = `# The fields of x-raftlab
 
-The section x-raftlab stands at the top level of a compose file. An application needs no field, and a cluster needs a client.
+The section x-raftlab describes the test of a project, and stands at the top level of its compose file. An application needs no field, and a cluster needs a client.
+[Compose projects](projects.md#x-raftlab) has an example.
 
 An editor can complete and check the section with its [JSON Schema](` + schemaFile + `). Copy this file into your project.
 If your editor uses the YAML language server, begin the compose file with this line:
@@ -26,8 +27,9 @@ The schema checks the names and the forms of these fields. It does not check the
 `
 
 const flagsIntroduction = "\n## Defaults of flags\n\n" +
-	"Each further field is the default of the flag of `raftlab run` with this name. The command line overrides it,\n" +
-	"in `node-env` for each variable by itself.\n" +
+	"Each further field is the default of the flag of `raftlab run` with the same name. With this section, you need not type `--backend virtual`:\n\n" +
+	"```yaml\nx-raftlab:\n  backend: virtual\n```\n\n" +
+	"A flag on the command line replaces the field. Only `--node-env` is merged: it replaces the variables that it names, and keeps the others.\n" +
 	"A hunt uses these fields too. There, `for` is the length of the hunt, and `faults` limits what it tries.\n" +
 	"`raftlab run --help-all`, `raftlab hunt --help-all` and the schema explain each field, with its default.\n"
 
