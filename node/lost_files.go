@@ -32,8 +32,8 @@ func (n *Node) leaveIfFilesLost() bool {
 	return true
 }
 
-// watchFile takes the latest snapshot again if its file disappears. The log lacks the entries before it, so the node could not restart.
-func (m *snapshotManager) watchFile() {
+// watchFiles writes the files in the directory of the snapshots again if they disappear.
+func (m *snapshotManager) watchFiles() {
 	every := time.NewTicker(filesCheckEvery)
 	defer every.Stop()
 
@@ -44,15 +44,38 @@ func (m *snapshotManager) watchFile() {
 			return
 		}
 
-		s, exists := m.store.Latest()
-		if !exists || m.node.lostFiles.Load() != nil {
-			continue
+		if m.node.lostFiles.Load() == nil {
+			m.replaceMissingSnapshot()
+			m.node.replaceMissingLineage()
 		}
-		file, _, err := m.store.Raw(s)
-		if err != nil {
-			m.replaceIfLost(s, err)
-			continue
-		}
-		_ = file.Close()
 	}
+}
+
+// replaceMissingSnapshot saves the next start, because the log lacks the entries before the snapshot.
+func (m *snapshotManager) replaceMissingSnapshot() {
+	s, exists := m.store.Latest()
+	if !exists {
+		return
+	}
+
+	file, _, err := m.store.Raw(s)
+	if err != nil {
+		m.replaceIfLost(s, err)
+		return
+	}
+	_ = file.Close()
+}
+
+// replaceMissingLineage saves the next start, at which the other members would take the directory for an older copy.
+func (n *Node) replaceMissingLineage() {
+	if n.lineage == nil || !n.lineage.IsMissing() {
+		return
+	}
+
+	err := n.lineage.Rewrite()
+	if err != nil {
+		n.logger.Error("the lineage file was deleted, and cannot be written again: after a restart, the other nodes would refuse this node", "error", err)
+		return
+	}
+	n.logger.Warn("the lineage file was deleted; it was written again from memory")
 }

@@ -55,6 +55,8 @@ type Node struct {
 	timer        timer        // tells followers how long this leader accepts their requests
 	leaderClocks leaderClocks // the timer of the leader to which this node forwards requests
 
+	formerLeaders formerLeaders
+
 	levels   driver.LevelKeeper     // may be nil
 	lineage  *lineage.Store         // may be nil
 	outdated atomic.Pointer[string] // reason why another member refuses this data directory, or nil
@@ -81,6 +83,7 @@ func Start(config Config) (*Node, error) {
 	n.snapshots = newSnapshotManager(n, &config)
 	n.diskSpace = newDiskSpace(n, config.DiskReserve)
 	n.requester, _ = config.Transport.(Requester)
+	n.formerLeaders = newFormerLeaders(&config)
 	if s, ok := config.Storage.(LineageKeeper); ok {
 		n.lineage = s.Lineage()
 	}
@@ -96,7 +99,7 @@ func Start(config Config) (*Node, error) {
 		n.done.Go(n.diskSpace.run)
 	}
 	n.done.Go(func() { n.snapshots.checkDaily(config.Raft.Seed) })
-	n.done.Go(n.snapshots.watchFile)
+	n.done.Go(n.snapshots.watchFiles)
 	if sized, ok := config.StateMachine.(SizedMachine); ok && config.Memory.State > 0 {
 		n.done.Go(func() { n.watchMemory(sized, config.Memory.State) })
 	}
@@ -239,6 +242,7 @@ func (n *Node) run(ticker clock.Ticker) {
 				if !n.waits.Load() {
 					n.driver.Tick()
 				}
+				n.formerLeaders.tick(n.driver.Raft().Leader())
 			}
 			n.peers = n.driver.Peers()
 		case <-n.inbox.wake:

@@ -34,6 +34,7 @@ type requester struct {
 	frameQueue
 	opened chan struct{} // closed when the handshake has ended
 	err    error         // error of the handshake; valid after opened is closed
+	end    context.CancelFunc
 
 	waiting map[uint64]*call // calls by number; guarded by frameQueue.mu
 	next    uint64
@@ -91,11 +92,23 @@ func (t *Transport) requester(key requestKey) (*requester, error) {
 	if peer == nil {
 		return nil, fmt.Errorf("transport: the address of %v is not known", key.to)
 	}
-	r := &requester{frameQueue: newFrameQueue(), opened: make(chan struct{}), waiting: map[uint64]*call{}}
+	ctx, end := context.WithCancel(t.context)
+	r := &requester{frameQueue: newFrameQueue(), opened: make(chan struct{}), end: end, waiting: map[uint64]*call{}}
 	t.requesters[key] = r
 	address := peer.stats().Address
-	t.running.Go(func() { r.run(t, key, address) })
+	t.running.Go(func() { r.run(ctx, t, key, address) })
 	return r, nil
+}
+
+// EndRequests closes the request streams to all members but one. Their waiting requests fail.
+func (t *Transport) EndRequests(except raft.ID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key, r := range t.requesters {
+		if key.to != except {
+			r.end()
+		}
+	}
 }
 
 // forget makes the next request open a new stream.
@@ -105,8 +118,9 @@ func (t *Transport) forget(key requestKey) {
 	delete(t.requesters, key)
 }
 
-func (r *requester) run(t *Transport, key requestKey, address string) {
-	opened, err := t.openRequests(t.context, key.to, address)
+func (r *requester) run(ctx context.Context, t *Transport, key requestKey, address string) {
+	defer r.end()
+	opened, err := t.openRequests(ctx, key.to, address)
 	if err != nil {
 		r.err = explain(err)
 		close(r.opened)
@@ -115,10 +129,10 @@ func (r *requester) run(t *Transport, key requestKey, address string) {
 	}
 	conn := opened.conn
 	if key.large {
-		conn = t.wrapBulk(t.context, key.to, conn, t.cfg.SnapshotStall)
+		conn = t.wrapBulk(ctx, key.to, conn, t.cfg.SnapshotStall)
 	}
 	close(r.opened)
-	stop := context.AfterFunc(t.context, func() { _ = conn.Close() })
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	var writing sync.WaitGroup
 	writing.Go(func() { r.write(conn) })

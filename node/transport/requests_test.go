@@ -159,6 +159,20 @@ func TestRequestThatTimesOutCountsAsSent(t *testing.T) {
 	})
 }
 
+func TestEndRequestsSparesOneMember(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		from, to := pair(t, func([]byte, func([]byte)) {}, nil)
+		time.AfterFunc(time.Second, func() { from.EndRequests(to.id) })
+		time.AfterFunc(2*time.Second, func() { from.EndRequests(from.id) })
+
+		began := time.Now()
+		_, sent, err := from.Request(limited(t), to.id, []byte("x"))
+		if took := time.Since(began); !sent || err == nil || took != 2*time.Second {
+			t.Errorf("the request ended after %v with sent = %t and the error %v, want an error after 2 s", took, sent, err)
+		}
+	})
+}
+
 // If a request times out in the queue, Request reports that it was not sent. The transport must then never send it.
 func TestWithdrawnRequestIsNeverSent(t *testing.T) {
 	var r requester

@@ -40,6 +40,7 @@ func TestANodeThatHasLostItsFilesAcknowledgesNothing(t *testing.T) {
 	for how, lose := range map[string]func(string) error{
 		"all is deleted":            os.RemoveAll,
 		"the log is deleted":        func(data string) error { return os.Remove(filepath.Join(data, log)) },
+		"the log is emptied":        func(data string) error { return os.Truncate(filepath.Join(data, log), 0) },
 		"the snapshots are deleted": func(data string) error { return os.RemoveAll(filepath.Join(data, "snapshots")) },
 		"a copy replaces the log": func(data string) error {
 			err := os.CopyFS(data+".copy", os.DirFS(data))
@@ -123,4 +124,25 @@ func TestADeletedSnapshotIsWrittenAgain(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+func TestANodeRestartsAfterItsLineageFileWasDeleted(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	m := cluster(t, 2)[1]
+	file := filepath.Join(m.data, "snapshots", "lineage.json")
+	err := os.Remove(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	await(t, func() string {
+		_, err := os.Stat(file)
+		if err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+	m.stop()
+	start(t, m.address, m.data).put("k", "v")
 }

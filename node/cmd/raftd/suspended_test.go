@@ -7,6 +7,7 @@ import (
 	"net"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -46,6 +47,20 @@ func TestASuspendedNodeDropsTheRequestsThatAProxyHasSentElsewhere(t *testing.T) 
 		drop(nodes[1], fmt.Sprint("follower", i))
 	}
 	drop(nodes[0], "leader")
+}
+
+// The Go client gives a large value the longest timeout, and stays with a node for as long as the value may be on its way.
+func TestAForwardedWriteDoesNotWaitForASuspendedLeaderUntilItsTimeout(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	nodes := cluster(t, 3)
+	nodes[1].put("k", "v")
+	nodes[0].suspend()
+
+	_, reply := nodes[1].request("PUT", "/k?timeout=60s", "w")
+	if strings.Contains(reply, `"timeout"`) {
+		t.Errorf("the write has waited for a minute: %s", reply)
+	}
 }
 
 // A proxy can keep the connection open. The timeout of a request then includes the time in which the node could not read it.

@@ -107,6 +107,35 @@ func (s *Store) SaveStart() error {
 	return s.save(s.record)
 }
 
+// IsMissing reports whether another program has deleted the lineage file.
+func (s *Store) IsMissing() bool {
+	if s.Undurable() != nil {
+		return false // SaveStart writes it
+	}
+
+	f, err := s.fs.Open(filepath.Join(s.dir, fileName))
+	if err == nil {
+		_ = f.Close()
+	}
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// Rewrite writes all files of the Store from memory. The lineage file comes last, so that IsMissing stays true after a failure.
+func (s *Store) Rewrite() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	err := WriteLevel(s.fs, s.dir, s.level)
+	if err != nil {
+		return err
+	}
+	err = s.Predecessor().Write(s.fs, s.dir)
+	if err != nil {
+		return err
+	}
+	return s.write(s.record)
+}
+
 // Announceable returns nil if this node may connect to other members. It first records in the file that they may know the newest start id.
 func (s *Store) Announceable() error {
 	if s.announced.Load() != nil {

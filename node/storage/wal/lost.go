@@ -3,13 +3,14 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 
 	"raftlab/node/storage/vfs"
 )
 
-// ErrLost means that another program has deleted, moved or replaced files of an open log. A restart would not find what the log writes.
+// ErrLost means that another program has deleted, emptied, moved or replaced files of an open log. A restart would not find what the log writes.
 var ErrLost = errors.New("wal: the data directory has lost files while the node ran; if other nodes have lost theirs too, " +
 	"save the data with raftd backup before you stop any node; otherwise replace this node")
 
@@ -29,12 +30,25 @@ func (l *Log) CheckFiles() error {
 		}
 
 		replaced := needed.number == l.head.number && differ(file, l.file)
+		emptied := wasEmptied(file)
 		_ = file.Close()
-		if replaced {
+
+		switch {
+		case replaced:
 			return fmt.Errorf("%w: %s is another file now", ErrLost, name)
+		case emptied:
+			return fmt.Errorf("%w: %s was emptied", ErrLost, name)
 		}
 	}
 	return nil
+}
+
+// wasEmptied reports whether a file has certainly lost its first record, whose length and type are never zero. The size does not tell, because a
+// write behind the end of a truncated file leaves a gap of zeros (lseek(2)).
+func wasEmptied(file vfs.File) bool {
+	var start [8]byte
+	_, err := file.ReadAt(start[:], 0)
+	return errors.Is(err, io.EOF) || err == nil && start == [8]byte{}
 }
 
 // differ reports whether two open files are known to be different files.

@@ -2,6 +2,8 @@ package wal
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -39,5 +41,24 @@ func TestAShortageOfDescriptorsDelaysTheCheckOfFilesOnlyOnce(t *testing.T) {
 	err = l.CheckFiles()
 	if err != nil || disk.opens != 1 {
 		t.Errorf("CheckFiles tried %d files and returned %v, want one file and no error", disk.opens, err)
+	}
+}
+
+func TestAnEmptiedFileIsLostAlsoAfterTheNextWrite(t *testing.T) {
+	dir := t.TempDir()
+	l, err := Create(vfs.OS{}, dir, Identity{ID: 1, Address: "n1:8000"}, Sizes{Chunk: 4096})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+
+	err = errors.Join(l.CheckFiles(), os.Truncate(filepath.Join(dir, segmentName(1)), 0), l.Append(&raft.HardState{Term: 1}, nil), l.Sync())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	err = l.CheckFiles()
+	if !errors.Is(err, ErrLost) {
+		t.Errorf("CheckFiles returned %v, want ErrLost", err)
 	}
 }
