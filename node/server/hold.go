@@ -103,9 +103,11 @@ func isHandover(err error) bool {
 	return refused && !errors.Is(err, node.ErrUnknown)
 }
 
-// expectsLeader tells a handover from an outage, in which clients should try another node at once. A handover has no PreVote.
+// expectsLeader tells a handover from an outage, in which clients should try another node at once. A handover has no PreVote, except
+// after the removal of the leader, which steps down without a successor.
 func (h holdingNode) expectsLeader() bool {
 	status := h.Status()
 	hasLeft := status.Removed || status.Outdated != "" || hasLostFiles(status)
-	return !hasLeft && status.Role != raft.PreCandidate && h.serving.succeededWithin(holdMax)
+	missesLeader := status.Role == raft.PreCandidate && !status.HasRemoved(h.serving.lastLeader())
+	return !hasLeft && !missesLeader && h.serving.succeededWithin(holdMax)
 }

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/node"
 	"raftlab/node/storage/wal"
+	"raftlab/raft"
 )
 
 // A node can serve if a probe has lately taken the path of a request; see node.Node.Probe. Readiness, stale reads and held requests all
@@ -33,19 +34,21 @@ type serving struct {
 type probeResult struct {
 	err       error
 	succeeded time.Time // the end of the latest successful probe
+	leader    raft.ID   // at that time
 }
 
 // run probes the node until ctx ends.
 func (s *serving) run(ctx context.Context, n Node) {
-	var succeeded time.Time
+	var result probeResult
 	for {
 		delay := probeRetryDelay
-		err := probeNode(ctx, n)
-		if err == nil {
-			delay, succeeded = probeEvery, time.Now()
+		result.err = probeNode(ctx, n)
+		if result.err == nil {
+			delay = probeEvery
+			result.succeeded, result.leader = time.Now(), n.Status().Leader
 			s.caughtUp.Store(true)
 		}
-		s.latest.Store(&probeResult{err, succeeded})
+		s.latest.Store(new(result))
 
 		if !sleep(ctx, delay) {
 			return
@@ -68,6 +71,15 @@ func probeNode(ctx context.Context, n Node) error {
 func (s *serving) succeededWithin(age time.Duration) bool {
 	latest := s.latest.Load()
 	return latest != nil && time.Since(latest.succeeded) <= age
+}
+
+// lastLeader returns the leader of the latest successful probe, or zero.
+func (s *serving) lastLeader() raft.ID {
+	latest := s.latest.Load()
+	if latest == nil {
+		return 0
+	}
+	return latest.leader
 }
 
 // problem explains why a request would fail now, or returns an empty string.
