@@ -18,9 +18,13 @@ import (
 )
 
 // Clients and other nodes connect to the same port. Idle clients must not use up the file descriptors that the log and the other nodes
-// need. The node therefore keeps at most Config.ConnectionsMax connections to clients. At this limit, a new connection replaces an idle
-// one. If none is idle for long enough, the node still accepts a few connections, because only the first request shows whether another
-// node has sent it. On such a connection, clients get 503 for their requests.
+// need. The node therefore has at most Config.ConnectionsMax connections to clients.
+//
+// Three quarters of them may stay open between requests. Beyond that, a new connection replaces an idle one. If none is idle for long enough,
+// it serves one request and closes, so that any number of clients with rare requests, such as holders of locks, can share the last quarter.
+//
+// At the limit, the node still accepts a few connections, because only the first request shows whether another node has sent it. On such a
+// connection, clients get 503 for their requests.
 
 const (
 	// crowdMax is the number of connections above the limit. When they are in use too, further ones wait in the kernel.
@@ -44,6 +48,7 @@ type connection struct {
 	readDeadline readDeadline
 
 	all     *connections
+	brief   bool         // accepted above persistentMax, so it closes after its first reply
 	over    bool         // accepted above the limit
 	used    atomic.Bool  // a request has arrived
 	limited atomic.Bool  // limitUnsent was called
@@ -76,6 +81,9 @@ type connections struct {
 
 // load returns the number that `max` limits. The caller must hold the lock.
 func (c *connections) load() int { return len(c.open) + (len(c.streams)+c.streamsPer-1)/c.streamsPer }
+
+// persistentMax is the load up to which a new connection may stay open between requests.
+func (c *connections) persistentMax() int { return c.max - c.max/4 }
 
 func newConnections(most int, log *slog.Logger) *connections {
 	return &connections{max: most, log: log, open: map[*connection]bool{}, streams: map[*connection]bool{}, streamsPer: 1}
@@ -124,6 +132,7 @@ func (c *connections) add(tcp *net.TCPConn) (net.Conn, error) {
 	conn.quiet.Store(time.Now().UnixNano())
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	conn.brief = c.max > 0 && c.load() >= c.persistentMax()
 	if c.max > 0 && c.load() >= c.max {
 		conn.over = true
 		c.crowded.Add(1)
@@ -142,10 +151,10 @@ func (c *connections) remove(conn *connection) {
 	delete(c.open, conn)
 }
 
-// hasRoom closes idle connections if the limit is reached, and reports whether the node may accept another connection.
+// hasRoom closes idle connections if persistentMax is reached, and reports whether the node may accept another connection.
 func (c *connections) hasRoom() bool {
 	c.mu.Lock()
-	full := c.max > 0 && c.load() >= c.max
+	full := c.max > 0 && c.load() >= c.persistentMax()
 	var idle []*connection
 	if now := time.Now(); full {
 		for conn := range c.open {
@@ -168,7 +177,7 @@ func (c *connections) hasRoom() bool {
 		}
 		return cmp.Compare(a.quiet.Load(), b.quiet.Load())
 	})
-	idle = idle[:min(len(idle), n-c.max+1+n/64)] // several at once, because each search takes time
+	idle = idle[:min(len(idle), n-c.persistentMax()+1+n/64)] // several at once, because each search takes time
 	for _, conn := range idle {
 		conn.Close()
 	}
@@ -238,6 +247,14 @@ func withConnection(ctx context.Context, conn net.Conn) context.Context {
 		return context.WithValue(client.watchClient(ctx), connectionKey{}, client)
 	}
 	return ctx
+}
+
+// limitKeepAlive ends a connection with the reply if other clients need its place, or if the node is about to stop. A client is not told of
+// the end of an idle connection, so its next write could have an unknown outcome (RFC 9112 §9.5).
+func (s *Server) limitKeepAlive(x *exchange) {
+	if s.stopping.Load() || x.conn != nil && x.conn.brief {
+		x.Header()["Connection"] = []string{"close"}
+	}
 }
 
 // refuseCrowd refuses a request that came on a connection above the limit. Probes and the administration still work.

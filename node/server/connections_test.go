@@ -57,6 +57,40 @@ func TestAConnectionAboveTheLimitServesNoData(t *testing.T) {
 	}
 }
 
+// Each holder of a lock may be a process of its own, which keeps its connection for the next renewal.
+func TestMoreClientsThanConnectionsAreServedIfTheirRequestsAreRare(t *testing.T) {
+	const connectionsMax = 8
+	m := startOne(t, func(c *Config) { c.ConnectionsMax = connectionsMax })
+	all := m.server.connections
+
+	kept := 0
+	for i := range 5 * connectionsMax {
+		own := &http.Transport{}
+		defer own.CloseIdleConnections()
+		reply, err := (&http.Client{Transport: own}).Head("http://" + m.address + keysPath)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reply.Body.Close()
+		if reply.StatusCode != http.StatusOK {
+			t.Fatalf("client %d gets %s", i, reply.Status)
+		}
+		if !reply.Close {
+			kept++
+		}
+
+		eventually(t, "the node has room for the next client", func() bool {
+			all.mu.Lock()
+			defer all.mu.Unlock()
+			return all.load() < connectionsMax
+		})
+	}
+
+	if kept < connectionsMax*3/4 {
+		t.Errorf("only %d clients could keep their connections", kept)
+	}
+}
+
 // failingListener returns each error once, and then the errors of a closed listener.
 type failingListener struct {
 	net.Listener

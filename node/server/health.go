@@ -76,7 +76,7 @@ func (s *shared) checks(status node.Status) []check {
 		{name: "disk", ok: status.DiskErr == nil, detail: cmp.Or(disk, "writable"), limited: disk != ""},
 		{name: "data", ok: status.Outdated == "", detail: data},
 		{name: "requests", ok: requests == "", detail: cmp.Or(requests, "the leader answers this node, and commits")},
-		{name: "running", ok: !s.draining.Load(), detail: "this check fails only during a shutdown"},
+		{name: "running", ok: !s.stopping.Load(), detail: "this check fails only during a shutdown"},
 	}
 }
 
@@ -138,7 +138,7 @@ func (h *healthHandler) serveReady(x *exchange) *failure {
 // readyLeader replies 200 only on a leader that is ready, so that a load balancer can send writes to the leader.
 func (h *healthHandler) readyLeader(x *exchange) *failure {
 	status := h.node.Status()
-	if status.Role != raft.Leader || h.draining.Load() {
+	if status.Role != raft.Leader || h.stopping.Load() {
 		x.Header().Set("Retry-After", "1")
 		h.text(x, http.StatusServiceUnavailable, "[-]leader failed: this node is "+status.Role.String()+"\nnot ready\n")
 		return nil

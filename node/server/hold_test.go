@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/node"
+	"raftlab/raft"
 )
 
 func TestAHandoverFailsNoRequest(t *testing.T) {
@@ -37,6 +38,45 @@ func TestAHandoverFailsNoRequest(t *testing.T) {
 			c.call(1, "PUT", "/k").want(t, 200)
 		}
 	})
+}
+
+// A removed leader steps down without a successor, so the other nodes wait for an election timeout, and then make a PreVote.
+func TestTheRemovalOfTheLeaderFailsNoRequestAtTheOtherNodes(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startServing(t, 1, nil)
+		leader := c.member(c.member(1).node.Status().Leader)
+		c.call(leader.id, "DELETE", peerPrefix+leader.address).want(t, 200)
+
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		for range 2000 {
+			for _, id := range []raft.ID{leader.id%3 + 1, (leader.id+1)%3 + 1} {
+				clients.Go(func() {
+					r := c.call(id, "DELETE", "/k")
+					if r.code != 200 {
+						t.Errorf("%s at %v: %d %s", r.what, id, r.code, r.body)
+					}
+				})
+			}
+			time.Sleep(linkDelay)
+			if next := c.member(leader.id%3 + 1).node.Status().Leader; next != 0 && next != leader.id {
+				return
+			}
+		}
+		t.Error("the other nodes have elected no leader")
+	})
+}
+
+func TestANodeThatIsAboutToStopIsNotReadyButServesAndEndsItsConnections(t *testing.T) {
+	m := startOne(t, nil)
+	m.server.AnnounceStop()
+
+	callHandler(m.server, "GET", "/readyz", "").want(t, 503)
+	callHandler(m.server, "GET", "/readyz/leader", "").want(t, 503)
+	connection := callHandler(m.server, "PUT", "/k", "v").want(t, 200).h.Get("Connection")
+	if connection != "close" {
+		t.Errorf("the reply has Connection: %q, want close", connection)
+	}
 }
 
 func TestARequestIsHeldOnlyIfItHadNoEffectAndOnlyForAShortTime(t *testing.T) {

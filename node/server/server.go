@@ -148,6 +148,7 @@ type shared struct {
 	tokens      *Tokens
 
 	cluster  atomic.Pointer[[]string] // see clusterName
+	stopping atomic.Bool              // see AnnounceStop
 	draining atomic.Bool
 	drained  chan struct{} // closed by Drain
 }
@@ -250,9 +251,14 @@ func (s *Server) Listener(l net.Listener) net.Listener {
 	return s.tls.Listener(l)
 }
 
+// AnnounceStop makes the node report that it is not ready, while it still serves. Call it before the node hands its leadership over: until
+// they know the next leader, the other nodes redirect their clients to this node.
+func (s *Server) AnnounceStop() { s.stopping.Store(true) }
+
 // Drain prepares the shutdown: the node reports that it is not ready, refuses new requests for keys with 503, and ends the
 // event streams and watches. Call Drain before http.Server.Shutdown.
 func (s *Server) Drain() {
+	s.AnnounceStop()
 	if !s.draining.Swap(true) {
 		close(s.drained)
 		s.hub.End("shutting_down")
@@ -290,6 +296,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := s.newExchange(w, r)
 	x.rights = rights
 	defer s.finish(x, began)
+	s.limitKeepAlive(x)
 	if f := s.refuseOtherCluster(r); f != nil { // first, because the token of another cluster is not wrong
 		s.fail(x, f)
 		return

@@ -111,20 +111,21 @@ func TestNoCommandOfTheOperatorsGuideStartsANodeWithoutJoin(t *testing.T) {
 }
 
 // curlLoad reads and writes at all nodes until the file `done` exists. Each client writes its replies into a file. After a failure, it waits
-// until its node is ready.
+// until its node is ready. The third client of a node follows redirects to the leader.
 const curlLoad = `
 work() {
-	set +x; url=http://127.0.0.1:$1; out=$1.$2; shift 2
+	set +x; url=http://127.0.0.1:$1; out=$1.$2; query=$3; shift 3
 	until [ -e done ]; do
-		curl -s --fail-early --fail-with-body -w 'status=%{http_code};' "$@" "$url/greeting?timeout=[20-59]s" >>replies.$out ||
+		curl -s --fail-early --fail-with-body -w 'status=%{http_code};' "$@" "$url/greeting?timeout=[20-59]s$query" >>replies.$out ||
 			until curl -fs $url/readyz >/dev/null; do sleep 0.2; done
 	done
 }
 clients=
 for port in 8001 8002 8003; do
-	work $port get & clients="$clients $!"
-	work $port put -X PUT -d hello & clients="$clients $!"
-	until [ -s replies.$port.get ] && [ -s replies.$port.put ]; do sleep 0.1; done
+	work $port get '' & clients="$clients $!"
+	work $port put '' -X PUT -d hello & clients="$clients $!"
+	work $port redirect '&redirect' -L -X PUT -d hello & clients="$clients $!"
+	for kind in get put redirect; do until [ -s replies.$port.$kind ]; do sleep 0.1; done; done
 done
 `
 
@@ -139,8 +140,8 @@ func TestARollingRestartByTheGuideFailsNoRequestAtTheOtherNodes(t *testing.T) {
 	dir := runPage(t, []byte(page), "touch done; wait $clients\n")
 
 	files, _ := filepath.Glob(filepath.Join(dir, "replies.*"))
-	if len(files) != 6 {
-		t.Fatalf("the clients have written the files %v, want six", files)
+	if len(files) != 9 {
+		t.Fatalf("the clients have written the files %v, want nine", files)
 	}
 	for _, file := range files {
 		succeeded, stops := 0, 0

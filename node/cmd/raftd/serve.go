@@ -32,8 +32,8 @@ const (
 	// A stopping node waits for finishTimeout until its requests have results, and for shutdownTimeout until their replies are sent.
 	finishTimeout   = time.Second
 	shutdownTimeout = 5 * time.Second
-	// forwardedWritesWait is the shortest time for which a stopping node still answers forwarded writes.
-	forwardedWritesWait = 200 * time.Millisecond
+	// lingerMin is the shortest time for which a stopping node still serves when another node leads.
+	lingerMin = 200 * time.Millisecond
 )
 
 // runNode runs a node until ctx ends or the node fails. runNode opens the port before it creates files. If the port is in use,
@@ -306,14 +306,13 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 
 // stopServing transfers leadership to another node, answers all waiting requests, and stops the HTTP server.
 func stopServing(node *node.Node, handler *server.Server, http *http.Server, graceful bool, logger *slog.Logger) {
-	handler.Drain()
-	began := time.Now()
-	handOver(node, logger)
-
-	repliesWithin := finishTimeout // a node that has failed needs its restart, and one silent client must not delay that
+	repliesWithin := shutdownTimeout
 	if graceful {
-		finishRequests(node, http, time.Since(began))
-		repliesWithin = shutdownTimeout
+		finishRequests(node, handler, http, logger)
+	} else {
+		handler.Drain()
+		handOver(node, logger)
+		repliesWithin = finishTimeout // a node that has failed needs its restart, and one silent client must not delay that
 	}
 	node.Stop()
 
@@ -326,19 +325,24 @@ func stopServing(node *node.Node, handler *server.Server, http *http.Server, gra
 	handler.Close()
 }
 
-// finishRequests lets the requests end that are under way. Node.Stop would leave their outcome unknown.
+// finishRequests hands the leadership over, and lets the requests end that are under way. Node.Stop would leave their outcome unknown.
 //
-// Until a follower hears of the new leader, it forwards writes to this node, and can repeat them only after a refusal. These messages
-// need less time than the handover, which has several round trips.
-func finishRequests(node *node.Node, http *http.Server, handover time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
-	defer cancel()
+// Until a follower hears of the new leader, it forwards writes and redirects clients to this node, which therefore serves a little longer.
+// That news needs less time than the handover, which has several round trips.
+func finishRequests(node *node.Node, handler *server.Server, http *http.Server, logger *slog.Logger) {
+	handler.AnnounceStop()
+	began := time.Now()
+	handOver(node, logger)
 
 	status := node.Status()
 	hasOtherLeader := status.Leader != 0 && status.Leader != status.ID
 	if hasOtherLeader || status.Removed {
-		time.Sleep(min(forwardedWritesWait+handover, finishTimeout))
+		time.Sleep(min(lingerMin+time.Since(began), finishTimeout))
 	}
+
+	handler.Drain()
+	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
+	defer cancel()
 	_ = http.Shutdown(ctx) // Node.Stop answers the remaining requests
 }
 
