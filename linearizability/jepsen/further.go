@@ -29,7 +29,10 @@ func (o *operationReader) completeMapping() {
 			}
 		}
 		o.learnZeros(f)
+		o.learnFoundOfReads(f)
 		o.doubtEffect(f)
+		o.doubtFailedSwaps(f)
+		o.doubtOnlyKey(f)
 		o.CountsWrites = o.CountsWrites || f.role == versionRole || slices.Contains(slices.Collect(maps.Values(f.roleIn)), versionRole)
 	}
 
@@ -46,6 +49,31 @@ func (o *operationReader) learnZeros(f *field) {
 		if !c.isZero() && r.seemsSuccessful() {
 			f.versionsIn[r.f] = true
 			f.isSetBySwaps = f.isSetBySwaps || r.f == "cas" && (c.word == r.argument().word || c.word == r.cells[expectedRole].word)
+		}
+	}
+}
+
+// learnFoundOfReads examines the reads that have a value of the history, and yet say that they have found nothing. If no read says
+// otherwise, the flag is Go's zero value of a field for another function.
+func (o *operationReader) learnFoundOfReads(f *field) {
+	isOfHistory := func(c cell) bool { return !c.isZero() && c.in != inInput && o.hasWritten(c.word) }
+	for _, function := range []string{"get", "read", "dequeue"} {
+		if f.role != foundRole || f.isDeclared(function) {
+			continue
+		}
+		reads := o.sampled(f, only(function))
+		hasContradiction := false
+		for r, c := range reads {
+			hasValue := slices.ContainsFunc([]cell{r.result(), r.cells[valueRole]}, isOfHistory)
+			hasContradiction = hasContradiction || c.isFalse() && hasValue && r.seemsSuccessful()
+		}
+
+		switch {
+		case !hasContradiction:
+		case countIn(reads, cell.isTrue) == 0:
+			f.setRole(function, ignoredRole)
+		default:
+			o.doubt(f.rule(function), ignoredRole, mapping.Stricter, "is false in a read that has returned a value")
 		}
 	}
 }
@@ -220,7 +248,7 @@ func (o *operationReader) countsFromOne(f *field) bool {
 func (o *operationReader) learnReply(f *field, function string) {
 	isUnknown := f.role == unknownRole && f.hint != incidentalHint
 	mayHaveValue := f.role == resultRole || isUnknown || f.role == expectedRole && function != "cas"
-	mayBeFlag := f.role == resultRole || f.role == foundRole || isUnknown && f.hint == foundHint
+	mayBeFlag := f.role == resultRole || f.role == foundRole || isUnknown && (f.hint == foundHint || function == "delete" && o.isOnlyForDeletes(f))
 
 	switch {
 	case mayBeFlag && o.tellsExistence(f, function):
@@ -234,6 +262,38 @@ func (o *operationReader) learnReply(f *field, function string) {
 		} else if function == "cas" && (f.role == resultRole || f.hint == replyHint) {
 			o.doubtRefusals(f)
 		}
+	}
+}
+
+// isOnlyForDeletes reports whether a field has a value only in some of the deletes, as a count of the removed keys has.
+func (o *operationReader) isOnlyForDeletes(f *field) bool {
+	others := o.sampled(f, func(function string) bool { return function != "delete" })
+	return countIn(others, func(c cell) bool { return !c.isZero() }) == 0 && countIn(o.sampled(f, only("delete")), cell.isZero) > 0
+}
+
+// failedSwapsMin is the number of failed cas from which it is no longer chance that nothing else has failed.
+const failedSwapsMin = 3
+
+// doubtFailedSwaps notes that a word such as "fail" may be the answer of a cas. No other function has it, and the file has no other
+// way to say that the value was not as expected.
+func (o *operationReader) doubtFailedSwaps(f *field) {
+	if f.role != statusRole && f.role != resultRole {
+		return
+	}
+	var failures []cell
+	for r, c := range o.sampled(f, anyFunction) {
+		said := outcomeOf(c.word)
+		_, isDeclared := c.declaredWord(r.f)
+		switch {
+		case said == refused || r.swapped().isTrue() || said == failed && (r.f != "cas" || isDeclared):
+			return
+		case said == failed && r.cells[errorRole].isZero():
+			failures = append(failures, c)
+		}
+	}
+
+	if len(failures) >= failedSwapsMin {
+		o.doubt(failures[0].wordRule(failed.String()), refused, mapping.Stricter, "may say that the key was not as a write expected")
 	}
 }
 
@@ -260,11 +320,13 @@ func (o *operationReader) doubtEffect(f *field) {
 	}
 }
 
+var errorWords = []string{"err", "timeout", "timed out", "deadline", "fail", "reject", "refused", "not leader", "unavailable"}
+
 // doubtRemark notes that a free text, which is left out by its name, tells of an error.
 func (o *operationReader) doubtRemark(c cell) {
 	text := lower(c.word)
 	mentions := func(word string) bool { return strings.Contains(text, word) }
-	if !c.isDeclared("") && slices.ContainsFunc([]string{"error", "timeout", "timed out", "deadline"}, mentions) {
+	if !c.isDeclared("") && slices.ContainsFunc(errorWords, mentions) {
 		o.doubt(c.rule(""), errorRole, mapping.Excuse, "may report errors")
 	}
 }
@@ -280,13 +342,24 @@ func (o *operationReader) tellsExistence(f *field, function string) bool {
 	case yes+no == 0 || yes+no < countIn(cells, func(c cell) bool { return !c.namesOutcome(function) }):
 		return false
 	case function != "delete":
-		return function == "cas" && f.role == foundRole && yes > 0 && no > 0
+		isFlag := f.role == foundRole || f.hint == foundHint && countIn(cells, cell.isBoolean) > 0
+		return isFlag && yes > 0 && o.isDeniedInSuccess(f, function)
 	case f.role == resultRole && (no == 0 || countIn(puts, cell.isTrue) > 0):
 		return false
 	case yes == 0:
 		return countIn(puts, func(c cell) bool { return c.isFalse() || numeral(c.word) }) == 0
 	}
 	return no > 0 || countIn(puts, cell.isTrue) == 0
+}
+
+// isDeniedInSuccess reports whether a flag is false in an operation that was answered. An error leaves it false in any case.
+func (o *operationReader) isDeniedInSuccess(f *field, function string) bool {
+	for r, c := range o.sampled(f, only(function)) {
+		if c.isFalse() && (function == "cas" || r.seemsSuccessful()) {
+			return true
+		}
+	}
+	return false
 }
 
 // valueShownBy returns previousRole or currentRole if most words of a field are values of the history.
@@ -323,7 +396,7 @@ func (o *operationReader) valueShownBy(f *field, function string) role {
 		return unknownRole
 	case isStep(function) && zeros == 0, function == "cas" && swappedOwn > swappedExpected:
 		return currentRole
-	case isWrite(function) && 2*own > all, function == "append" && 2*endsWithOwn > all:
+	case isWrite(function) && 4*own >= 3*all, function == "append" && 2*endsWithOwn > all:
 		return currentRole
 	}
 	return previousRole
@@ -416,6 +489,21 @@ func (o *operationReader) doubtKey(f *field) {
 		o.doubt(f.rule(""), keyRole, mapping.Any, place)
 	case f.spread.splitsKeys && reads.same >= 4*(reads.oneMore+reads.other) && !nodeLike.MatchString(f.spread.firstWord):
 		o.doubt(f.rule(""), keyRole, mapping.Excuse, place)
+	}
+}
+
+// objectName matches the fields that usually name a request or a node, but can name an object.
+var objectName = wholeName(`id|endpoint|target|url|addr(ess)?|session(id)?`)
+
+// doubtOnlyKey notes that such a field may be the key of a file that has none, because the reads agree with their writes on it.
+func (o *operationReader) doubtOnlyKey(f *field) {
+	if o.keys || f.role.isUsed() || f.isDeclared("") || !objectName.MatchString(plainName(f.name)) {
+		return
+	}
+	reads := o.agreementOf(f)
+	nodes := countIn(o.sampled(f, anyFunction), func(c cell) bool { return nodeLike.MatchString(c.word) })
+	if reads.same > 0 && reads.same >= 4*(reads.oneMore+reads.other) && nodes == 0 {
+		o.doubt(f.rule(""), keyRole, mapping.Excuse, "may be the key")
 	}
 }
 

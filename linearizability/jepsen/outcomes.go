@@ -13,7 +13,7 @@ import (
 // statedOutcome returns what the status, the errors and a field such as "unknown" say.
 func (o *operationReader) statedOutcome(r *record) (outcome, error) {
 	status := r.cells[statusRole]
-	end := o.says(status, r.f)
+	end := o.says(status, r)
 	if end == unsaid && status.word != "" {
 		return end, fmt.Errorf("the field %s is %s, which is not known; use %s, or the meaning absent or refused",
 			status.path, short(status.text), status.wordRule("").Choice("ok", "fail", "unknown"))
@@ -21,7 +21,10 @@ func (o *operationReader) statedOutcome(r *record) (outcome, error) {
 
 	isConfirmed := end == succeeded || r.cells[okRole].isTrue()
 	for _, cause := range r.errors {
-		said := o.says(cause, r.f)
+		said := o.says(cause, r)
+		if said == notFound && isRead(r.f) { // some recorders call the outcome of each error unknown
+			return notFound, nil
+		}
 		if isConfirmed && said == erred {
 			o.doubtMessage(cause, r.f)
 		}
@@ -57,7 +60,7 @@ func (o *operationReader) outcome(r *record) (outcome, error) {
 	switch {
 	case result.word == "" || isRead(f) && o.written[result.word]:
 	case result.namesOutcome(f):
-		end = max(end, o.says(result, f))
+		end = max(end, o.says(result, r))
 		r.cells[resultRole] = cell{}
 	case isWrite(f) && end == unsaid && !ok.given() && !result.isZero() && !o.written[result.word] && !result.isDeclared(f):
 		return end, fmt.Errorf("the field %s of a %s is %s, which may be an error; use %s or %s",
@@ -72,6 +75,9 @@ func (o *operationReader) outcome(r *record) (outcome, error) {
 		return end, nil
 	case isRead(f):
 		read := o.outcomeOfRead(r, end, isDenied)
+		if read == unsaid && o.appends && !o.lists {
+			return o.outcomeOfUnclearText(r), nil
+		}
 		if read != succeeded {
 			return read, nil
 		}
@@ -145,6 +151,15 @@ func (h *habits) outcomeOfRead(r *record, stated outcome, isDenied bool) outcome
 	return succeeded
 }
 
+// outcomeOfUnclearText decides a read of a text that has either failed or found nothing. For other objects, package judge tries both.
+func (o *operationReader) outcomeOfUnclearText(r *record) outcome {
+	flag := slices.IndexFunc(o.fields, func(f *field) bool { return f.role == okRole })
+	if flag >= 0 && !o.fields[flag].isDeclared(r.f) {
+		o.doubt(o.fields[flag].rule(r.f), foundRole, mapping.Stricter, "of a read may say whether the key existed")
+	}
+	return erred
+}
+
 // These patterns match a result that no write has written.
 var (
 	// errorLike: several words, a name such as ECONNREFUSED or ErrWrongLeader, and the usual words of errors.
@@ -163,7 +178,7 @@ func (o *operationReader) outcomeOfResult(r *record, isConfirmed bool) (outcome,
 	}
 	_, isDeclared := result.declaredWord(r.f)
 	if isDeclared {
-		return max(succeeded, o.says(result, r.f)), nil
+		return max(succeeded, o.says(result, r)), nil
 	}
 	if strings.ContainsAny(result.text[:1], "[({#") || o.hasWritten(result.word) {
 		return succeeded, nil
@@ -185,7 +200,9 @@ func (o *operationReader) outcomeOfResult(r *record, isConfirmed bool) (outcome,
 		return unsaid, fmt.Errorf("the field %s of a read is %s, which no write has written, and may be an error; use %s",
 			result.path, short(result.text), result.wordRule("").Choice("error", "absent", "value"))
 	case canBeAbsent && placeholder.MatchString(result.word) && !o.doubtsPlaceholder():
-		o.doubt(result.wordRule(unsaid.String()), notFound, mapping.Excuse, "has a result that no write has written, and that may stand for nothing")
+		usual := result.wordRule(unsaid.String())
+		usual.Function = r.f // in the reply of a write, it may be Go's zero value
+		o.doubt(usual, notFound, mapping.Excuse, "has a result that no write has written, and that may stand for nothing")
 	}
 	return succeeded, nil
 }

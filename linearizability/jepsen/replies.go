@@ -120,6 +120,9 @@ func (o *operationReader) replyOf(r *record, end outcome) (reply mapping.Reply, 
 		reply.Previous, reply.HasPrevious = o.shownValue(r, previousRole, end)
 		reply.Current, reply.HasCurrent = o.shownValue(r, currentRole, end)
 	}
+	if isRead(r.f) && r.result().word == "" {
+		o.addExistenceOfEmpty(&reply, r)
+	}
 
 	version := cmp.Or(r.cells[versionRole], r.cells[revisionRole])
 	showsKey := end == succeeded || isRead(r.f) || reply.HasPrevious || reply.HasCurrent // a bare refusal may repeat its request
@@ -137,9 +140,23 @@ func (o *operationReader) addExistence(reply *mapping.Reply, r *record, end outc
 	reply.Existed = found.isTrue() && !reply.Absent
 	o.missesKeys = o.missesKeys || r.f == "delete" && end == notFound
 
-	isPlain := found.word == "" || r.f == "delete" && found.role != resultRole
+	isPlain := found.word == "" || r.f == "delete" && (found.role == foundRole || found.hint == foundHint)
 	if !isPlain && !found.isDeclared(r.f) {
 		o.doubtReply(found.field, r.f)
+	}
+}
+
+// addExistenceOfEmpty enters whether a read without a value has found its key, if the file tells an empty value from an absent key.
+func (o *operationReader) addExistenceOfEmpty(reply *mapping.Reply, r *record) {
+	found := r.cells[foundRole]
+	if !o.findsEmpty || !o.findsNothing || found.word == "" || r.f == "dequeue" {
+		return
+	}
+
+	reply.Existed = found.isTrue()
+	reply.Absent = found.isFalse()
+	if !found.isDeclared(r.f) {
+		o.doubt(found.rule(r.f), ignoredRole, mapping.Weaker, "may not tell an empty value from an absent key")
 	}
 }
 

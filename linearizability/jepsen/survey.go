@@ -17,6 +17,8 @@ type habits struct {
 	confirmsWrites bool            // put is one of them
 	deniesWrites   bool            // it is false in a put that has no other sign of an error
 	confirmsSwaps  bool            // a field of its own says that a cas has swapped
+	findsEmpty     bool            // a read has found a key with an empty value
+	findsNothing   bool            // the field "found" of a read is false
 	written        map[string]bool
 	noReturn       map[string]bool // the times 0 and -1, if they stand for a missing reply
 	valueBytes     int             // enough for the values of all events
@@ -162,6 +164,8 @@ func (h *habits) note(r *record, json bool) {
 		h.valueBytes += max(len(result.text), len("null"))
 		h.resultFields = h.resultFields || result.given() || r.cells[foundRole].given() || r.cells[statusRole].given() || len(r.errors) > 0
 		h.results = h.results || !result.isZero()
+		h.findsEmpty = h.findsEmpty || result.word == "" && r.cells[foundRole].isTrue()
+		h.findsNothing = h.findsNothing || r.cells[foundRole].isFalse()
 		h.lists = h.lists || strings.HasPrefix(result.text, "[")
 		return
 	}
@@ -170,7 +174,9 @@ func (h *habits) note(r *record, json bool) {
 	h.valueBytes += 2 * (len(argument.text) + len(r.cells[expectedRole].text) + len("[null,]"))
 	h.writes = h.writes || isWrite(f)
 	h.writtenValues = h.writtenValues || argument.word != ""
-	h.written[argument.word] = true
+	if f != "delete" { // its value is Go's zero value, which a read may return for an absent key
+		h.written[argument.word] = true
+	}
 	if f == "cas" && strings.HasPrefix(argument.text, "[") {
 		pair := parser{text: argument.text, at: 1, json: json}
 		_, _ = pair.skip() // the model reports a wrong pair

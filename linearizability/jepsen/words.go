@@ -132,13 +132,14 @@ func (c cell) namesOutcome(f string) bool {
 // These patterns match a part of an error.
 var (
 	// unanswered: the request may still have arrived.
-	unanswered = regexp.MustCompile(`(?i)timeout|timed out|deadline|\bEOF\b|conn(ection)? ?reset|context canceled`)
+	unanswered = regexp.MustCompile(`(?i)timeout|timed out|deadline|\bEOF\b|conn(ection)? ?(reset|closed|lost|aborted)|context canceled|` +
+		`broken pipe|closed network|is closing|hang up|disconnected|leadership.?lost|leader.?changed`)
 	// noKey: the store has looked for the key.
 	noKey = regexp.MustCompile(`(?i)key.?(not.?found|does.?not.?exist)|no.?such.?key`)
 	// noSomething: the key was missing, or something else, such as the leader. 404 comes with a neighbour, because a rule for a
 	// number matches no part of a text. 5 is NOT_FOUND of gRPC, and 20 is key-does-not-exist of Maelstrom.
 	noSomething = regexp.MustCompile(`(?i)not.?(found|set\b|present)|n.t.?exist|no.?(such|key|value|node\b|rows|entry)|missing|unknown.?key|keyerror|enoent|: nil$|` +
-		`empty|absent|cache.?miss|\w*\W+404\b|^404\W+\w*|^(5|20)$`)
+		`nil returned|empty|absent|cache.?miss|\w*\W+404\b|^404\W+\w*|^(5|20)$`)
 	// noServer: that something was no key.
 	noServer = regexp.MustCompile(`(?i)leader|host|route|quorum|peer|member|session|shard.?not|\bdial |available|(empty|missing).?(reply|response|body)`)
 	// address: it says where the request went, and not what was missing.
@@ -146,6 +147,14 @@ var (
 	// noMatch: the store may have compared the key with what a write expects.
 	noMatch = regexp.MustCompile(`(?i)mismatch|n.t.?match|(pre)?condition|compar|cas.?fail|(wrong|bad|stale).?version|version.?conflict|^(refused|conflict|409)$`)
 )
+
+// missesServer reports whether an error speaks of a server. Its address does not count, nor does a key such as session:1.
+func missesServer(message, key string) bool {
+	if noServer.MatchString(key) {
+		message = strings.ReplaceAll(message, key, "")
+	}
+	return noServer.MatchString(address.ReplaceAllString(message, ""))
+}
 
 // noError matches what programs write in the place of an error.
 var noError = regexp.MustCompile(`(?i)^(<nil>|nil|none|null|no.?error|0|-)$`)
@@ -156,7 +165,8 @@ type wordOfFunction struct{ f, word string }
 const rememberedMax = 1000
 
 // says returns the outcome that a status, an error or a result names, and enters it into the mapping.
-func (m *mapper) says(c cell, f string) outcome {
+func (m *mapper) says(c cell, r *record) outcome {
+	f := r.f
 	if c.word == "" {
 		return unsaid
 	}
@@ -167,7 +177,7 @@ func (m *mapper) says(c cell, f string) outcome {
 
 	rule, isDeclared := c.declaredWord(f)
 	if !isDeclared {
-		rule = m.usualWord(c, f)
+		rule = m.usualWord(c, r)
 	}
 	said = outcome(max(0, slices.Index(outcomeWords[:], rule.Meaning)))
 	if said != unsaid {
@@ -184,7 +194,8 @@ func (m *mapper) says(c cell, f string) outcome {
 }
 
 // usualWord returns the rule for a word that the user has not declared.
-func (m *mapper) usualWord(c cell, f string) mapping.Rule {
+func (m *mapper) usualWord(c cell, r *record) mapping.Rule {
+	f := r.f
 	said := outcomeOf(c.word)
 	isError := c.roleFor(f) == errorRole
 	isResult := c.role == resultRole
@@ -202,11 +213,11 @@ func (m *mapper) usualWord(c cell, f string) mapping.Rule {
 	case isResult && f == "delete" && (lower(c.word) == "nil" || lower(c.word) == "absent"): // no error, or the state afterwards
 		return mapping.Rule{Function: f, Field: c.path, Word: c.word, Meaning: succeeded.String()}
 	case said != unsaid || !isError && !isResult:
-	case unanswered.MatchString(c.word): // some recorders call each error a failure
-		return part(unanswered, pending)
 	case noKey.MatchString(c.word):
 		return part(noKey, notFound)
-	case noSomething.MatchString(c.word) && !noServer.MatchString(address.ReplaceAllString(c.word, "")) && !isWrite(f):
+	case unanswered.MatchString(c.word): // some recorders call each error a failure
+		return part(unanswered, pending)
+	case noSomething.MatchString(c.word) && !missesServer(c.word, r.cells[keyRole].word) && !isWrite(f):
 		m.doubt(part(noSomething, erred), notFound, mapping.Stricter, "may say that the key was absent")
 		return part(noSomething, erred)
 	default:

@@ -93,6 +93,22 @@ var forms = map[string]form{
 			"cas": {"ok": out.isDone}, "delete": {"ok": true, "deleted": either(out.found, 1, 0)},
 		})
 	}},
+	"found in each reply": {"get put cas delete", func(in request, out response) object {
+		found := object{"found": out.found}
+		return flat(in, out, map[string]object{
+			"get": {"found": out.found, "output": either(out.found, out.previous, "")}, "put": found, "delete": found, "cas": {"swapped": out.isDone},
+		})
+	}},
+	"zero values of Go": {"get put delete", func(in request, out response) object {
+		return flat(in, out, map[string]object{
+			"get": {"found": false, "output": out.previous}, "put": {"found": false, "output": ""}, "delete": {"found": out.found, "output": ""},
+		})
+	}},
+	"only ok and fail": {"get put cas", func(in request, out response) object {
+		return flat(in, out, map[string]object{
+			"get": {"status": "ok", "value": out.previous}, "put": {"status": "ok"}, "cas": {"status": either(out.isDone, "ok", "fail")},
+		})
+	}},
 	"previous values": {"get put cas delete", func(in request, out response) object {
 		previous := object{"status": "ok", "output": out.previous}
 		return flat(in, out, map[string]object{
@@ -258,7 +274,7 @@ func nestedJSON(record object) string {
 func TestNoFormOfAHistoryGetsTheOppositeOfPorcupinesVerdict(t *testing.T) {
 	for name, f := range forms {
 		t.Run(name, func(t *testing.T) {
-			seeds := either[uint64](shorttest.Shortened(t), 15, 400)
+			seeds := either[uint64](shorttest.Shortened(t), 12, 400)
 			tally := map[string]uint64{}
 			for seed := range seeds {
 				r := rand.New(rand.NewPCG(seed, 2))
