@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 
 	"raftlab/linearizability"
 	"raftlab/linearizability/internal/mapping"
@@ -22,6 +25,16 @@ func Files(ctx context.Context, paths []string, o Options) (Result, error) {
 		return Result{}, err
 	}
 	return r.Judge(ctx, o)
+}
+
+// etcdClients returns the files with the operations in a report of etcd's robustness tests; see persistClientReports in their
+// report/client.go. It returns nil for any other path.
+func etcdClients(report string) (paths []string) {
+	names, _ := fs.Glob(os.DirFS(report), "client-*/operations.json") // the pattern is valid
+	for _, name := range names {
+		paths = append(paths, filepath.Join(report, name))
+	}
+	return paths
 }
 
 func (o Options) scanFiles(paths []string) (Recorded, error) {

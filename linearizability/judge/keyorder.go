@@ -2,6 +2,7 @@ package judge
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -31,6 +32,32 @@ func (m keyModel) passesByVersions(ops []operation) bool {
 		}
 	}
 	return true
+}
+
+// sharedVersion finds two acknowledged writes that have expected the same version. Only a delete can bring a version back. On a long or
+// busy key, the search would not end in time, because it must try each order before it fails.
+func (m keyModel) sharedVersion(ops []operation) (_ linearizability.Finding, found bool) {
+	if slices.ContainsFunc(ops, func(op operation) bool { return op.Origin.Function == "delete" }) {
+		return linearizability.Finding{}, false
+	}
+
+	winners := map[uint64]*operation{}
+	for i := range ops {
+		op := &ops[i]
+		reply := m.of(op)
+		if !reply.Conditional || reply.Refused || reply.Compared || !wrote(op) {
+			continue
+		}
+		earlier := winners[reply.Expected]
+		if earlier != nil {
+			return linearizability.Finding{
+				Verdict: linearizability.Fail, Operations: []int64{op.ID, earlier.ID}, CheckedBy: "checked by raftlab's own checker",
+				Reason: fmt.Sprintf("%s and %s have both replaced one version", earlier.Name(), op.Name()),
+			}, true
+		}
+		winners[reply.Expected] = op
+	}
+	return linearizability.Finding{}, false
 }
 
 // atVersion is an operation with the version that its key had afterwards.

@@ -3,6 +3,8 @@ package judge
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
@@ -44,6 +46,17 @@ func TestWhatAReplyProvesIsUsed(t *testing.T) {
 		{inTurn("put a", "get a", `get _ "error":"? not found"`), "leader", "key", "FAIL"},
 		{inTurn("put a", "get a", `get _ "error":"?"`), "no leader", "x does not exist", "UNKNOWN"},
 		{inTurn("put a", "get a", `get _ "error":"?"`), "dial unix s: no such file", "no such file", "UNKNOWN"},
+		{inTurn("put a", "get a", `get _ "status":"unknown","error":"?"`), "no leader", "key not found", "FAIL"},
+		{inTurn("put a", "get a", `get _ "error":"?: timeout"`), "no leader", "key not found", "FAIL"},
+		{strings.ReplaceAll(inTurn("put a", "get a", `get _ "error":"? not found"`), `"x"`, `"session:1"`), "leader", "session:1", "UNKNOWN"},
+		{inTurn(`put a "status":"ok"`, `put b "status":"failed","error":"?"`, `get b "status":"ok"`), "write: broken pipe", "not leader", "FAIL"},
+		{inTurn(`put a "status":"ok"`, `put b "status":"failed","error":"?"`, `get b "status":"ok"`), "leadership lost", "disk full", "FAIL"},
+		{inTurn(`get _ "found":false`, "put a", `get a "found":true`, "delete", `get _ "found":?`), "false", "true", "UNKNOWN"},
+		{inTurn("put a", `get a "found":true`, "delete", `get ? "found":false`), "", "a", "UNKNOWN"},
+		{inTurn("put a", `get a "found":true`, `get a "found":?`), "true", "false", "FAIL"},
+		{inTurn("put a", "put b", `get ? "found":false`, `delete _ "found":true`), "b", "a", "FAIL"},
+		{inTurn(`put a "existed":false`, "get a", `put b "existed":true`, `put c "existed":?`), "true", "false", "UNKNOWN"},
+		{inTurn("put a", "get a", `delete _ "count":?`), "1", "0", "UNKNOWN"},
 		{inTurn("put a", "get a", `delete _ "rows_affected":?`), "1", "0", "FAIL"},
 		{inTurn(`put a "version":0`, `put b "version":0`, `get b "version":?`), "2", "1", "UNKNOWN"},
 		{inTurn("put a", "put b", `put c "prev":"?"`, "get c"), "b", "a", "UNKNOWN"},
@@ -91,6 +104,11 @@ func TestAVerdictThatDependsOnAFieldNamesBothOptions(t *testing.T) {
 		inTurn(`put a "base_version":0`, `put b "base_version":1`, `put c "base_version":1`, "get c"),
 		inTurn(`put a "applied":1`, `put b "applied":0`, "get a"),
 		inTurn("enq 5", "deq 5", "deq -1"),
+		"op,key,value,output,call,return\nget,x,0,0,1,2\nput,x,5,0,3,4\nget,x,0,5,5,6\ndelete,x,0,0,7,8\nget,x,0,0,9,10\n",
+		inTurn(`put a "ok":true`, `append b "ok":true`, `get _ "ok":false`, `get ab "ok":true`),
+		inTurn("put a", `put b "Metadata":{"Err":"not leader"}`, "get a"),
+		inTurn("put a", "get a", `cas b "expected":"y","status":"fail"`, `cas c "expected":"z","status":"fail"`, `cas d "expected":"a","status":"fail"`),
+		strings.ReplaceAll(inTurn(`put a "url":"/p"`, `put b "url":"/q"`, `get a "url":"/p"`), `"key":"x",`, ""),
 		strings.ReplaceAll(events, `"table":1`, `"table":0`),
 	} {
 		verdict, says := answer(t, text, Options{})
@@ -118,6 +136,33 @@ func TestAHarmlessFieldChangesNoVerdict(t *testing.T) {
 			ask(t, map[string]question{text: {text, Options{}, want, "does not cover " + name}})
 		}
 	}
+}
+
+func TestANodeOrARequestIsNotTheKeyOfAFileWithoutOne(t *testing.T) {
+	for _, text := range []string{
+		inTurn(`put a "target":"n1"`, `put b "target":"n2"`, `get a "target":"n1"`),
+		inTurn(`put a "id":1`, `put b "id":2`, `get a "id":3`),
+	} {
+		ask(t, map[string]question{text: {strings.ReplaceAll(text, `"key":"x",`, ""), Options{}, "FAIL", ""}})
+	}
+}
+
+func TestAFailedCasHasNoEffectIfOtherFunctionsFailToo(t *testing.T) {
+	const cas = `cas b "expected":"a","status":"fail"`
+	text := inTurn("put a", `put z "status":"fail"`, cas, cas, cas, "get a")
+	ask(t, map[string]question{"not executed": {text, Options{}, "PASS", ""}})
+}
+
+func TestTwoWritesThatWinOneVersionNeedNoSearch(t *testing.T) {
+	const first = `put a "if_version":0`
+	const second = `put b "if_version":0`
+	declared := Options{Map: "if_version=expected-version"}
+	ask(t, map[string]question{
+		"both have won":  {inTurn(first, "get a", second), declared, "FAIL", "put a (line 1) and put b (line 3) have both replaced one version"},
+		"after a delete": {inTurn(first, "get a", "delete", second), declared, "PASS", ""},
+		"refused":        {inTurn(first, "get a", second+`,"status":"mismatch"`), declared, "PASS", ""},
+		"unknown":        {inTurn(first, "get a", second+`,"error":"EOF"`), declared, "PASS", ""},
+	})
 }
 
 func TestVersionsInTheRightOrderNeedNoSearch(t *testing.T) {
@@ -223,6 +268,26 @@ func TestOperationsOfEtcdAreJudgedOrNamed(t *testing.T) {
 		"without lists":   {list, Options{Ignore: "range-of-keys"}, "PASS", "calls of range-of-keys: 1"},
 		"a lease":         {then(`"Input":{"Type":"leaseRevoke"}`), Options{}, "REFUSED", "line 4: raftlab has no model for the operation leaseRevoke"},
 	})
+}
+
+func TestAReportOfEtcdIsReadFromItsDirectory(t *testing.T) {
+	report := t.TempDir()
+	for client, text := range map[string]string{
+		"client-1": `{"ClientId":1,"Call":1,"Return":2,"Output":{"Revision":2},` +
+			`"Input":{"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"x","Value":{"Value":"a"}}}]}}}`,
+		"client-2": `{"ClientId":2,"Call":3,"Return":4,"Output":{"Range":{"KVs":[]},"Revision":1},"Input":{"Type":"range","Range":{"Start":"x"}}}`,
+	} {
+		dir := filepath.Join(report, client)
+		err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "operations.json"), []byte(text), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	r, err := File(t.Context(), report, Options{})
+	if err != nil || r.Verdict != "FAIL" {
+		t.Errorf("got %s with %q and the error %v, want FAIL for the lost write", r.Verdict, r.Reason, err)
+	}
 }
 
 func TestASecondTestNeitherHidesNorCausesAViolation(t *testing.T) {

@@ -53,6 +53,11 @@ func (o Options) Scan(paths ...string) (r Recorded, err error) {
 		return o.scanFiles(paths)
 	}
 	path := paths[0]
+	clients := etcdClients(path)
+	if clients != nil {
+		return o.scanFiles(clients)
+	}
+
 	r = Recorded{scanned: new(jepsen.History), paths: paths, mapping: o.Map}
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		err = r.scan(o)

@@ -151,7 +151,10 @@ func (m keyModel) check(ctx context.Context, ops []operation, limits linearizabi
 		}
 
 		searched++
-		f := linearizability.CheckModel(ctx, answered, m.porcupine(), limits)
+		f, isObvious := m.sharedVersion(answered)
+		if !isObvious {
+			f = linearizability.CheckModel(ctx, answered, m.porcupine(), limits)
+		}
 		f.Reason = key + ": " + f.Reason
 		if f.Verdict == linearizability.Fail {
 			return f
