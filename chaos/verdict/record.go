@@ -67,7 +67,7 @@ type Record struct {
 	// Ends has the exits of the nodes. It is nil for an application, and in runs of 4b77d795 and earlier.
 	Ends *exits.Record `json:"exits,omitempty"`
 	// Members has what the store has said about its voters. It is empty in runs of 4b77d795 and earlier.
-	Members   roster.Record `json:"members,omitempty"`
+	Members   roster.Record `json:"roster,omitempty"`
 	Autopilot bool          `json:"autopilot,omitempty"` // the system declares that it changes its own voters
 	Unjoined  []string      `json:"unjoined,omitempty"`  // nodes that had not joined when the faults began
 	Unchecked []string      `json:"unchecked,omitempty"` // nodes that the last looks have left out, because they were no members
