@@ -68,7 +68,10 @@ func (p *run) watchExits(ctx context.Context) (stop func()) {
 
 // reviveExcused starts each node whose exit is excused or declared, unless a fault does that.
 func (p *run) reviveExcused(ctx context.Context) {
-	mayBeDue := func(node string) bool { return p.exits.Last(ctx, node).IsAllowed() && !p.belongsToFault(node) }
+	mayBeDue := func(node string) bool {
+		exit := p.exits.Last(ctx, node)
+		return exit.IsAllowed() && !p.belongsToFault(exit)
+	}
 	excusable := sets.Filter(harness.Names(p.Cluster), mayBeDue)
 	if len(excusable) == 0 {
 		return
@@ -96,11 +99,21 @@ func (p *run) reviveExcused(ctx context.Context) {
 	}
 }
 
-// belongsToFault reports whether a fault in force decides when a node runs. A node that it has added is none of its members.
-func (p *run) belongsToFault(node string) bool {
+// belongsToFault reports whether a fault in force decides when the node of an exit runs again. The lab starts each other node at once,
+// because the judge counts it as up.
+func (p *run) belongsToFault(exit exits.Judged) bool {
 	return slices.ContainsFunc(p.active.now(), func(f fault.Record) bool {
-		hasBegun := f.From > 0
-		restarts := f.Fault.MayRestart() && slices.Contains(f.Nodes, node)
-		return hasBegun && (restarts || !slices.Contains(f.Members, node))
+		isTarget := slices.Contains(f.Nodes, exit.Node)
+		isNew := !slices.Contains(f.Members, exit.Node)
+
+		switch {
+		case f.From == 0: // it has not begun
+			return false
+		case isNew: // a chain looks after all nodes, and any other fault only while it adds or removes one
+			return f.Fault.Directs() || p.exits.IsOutside(exit.Node)
+		case f.Fault.Kind.Type().Impact.Nodes == fault.Restarting: // until its heal, it starts only a node that it has stopped
+			return isTarget && (exit.Cause.Kind == exits.Stop || exit.Cause.Kind == exits.OldBuild)
+		}
+		return isTarget && f.Fault.MayRestart()
 	})
 }

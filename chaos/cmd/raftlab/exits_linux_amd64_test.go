@@ -50,3 +50,24 @@ func TestAChangeOfTheMembersExplainsNoKillOfABystander(t *testing.T) {
 
 	wantSaid(t, "run --system . --schedule leave.txt --seed 1 --rate 10", chaos.ExitUnknown, "n2 was ended by a signal")
 }
+
+// A new node exits once after it has joined, and so do n1 and n2 after a restart. No majority is left until the lab starts them.
+func TestTheLabStartsANodeAfterADeclaredExitBesideAFaultThatWouldNot(t *testing.T) {
+	testenv.Long(t)
+	const retires = `isFirst := os.Mkdir(*dataDir+"/first", 0o700) == nil
+	if (!isFirst || *self == "s1") && *self != "n3" && os.Mkdir(*dataDir+"/once", 0o700) == nil {
+		time.AfterFunc(3*time.Second, func() { log.Fatal("retires") })
+	}
+	n.servePeers()`
+	const spare = `  s1: {<<: *node, command: [-id, s1], volumes: [/data], profiles: [raftlab-spare]}
+  n4: {`
+	enterEditedExample(t, [3]string{"server/main.go", "n.servePeers()", retires}, [3]string{"docker-compose.yml", "  n4: {", spare})
+
+	for _, faults := range []string{"at 1s rolling all for 20s", "at 1s add all for 22s\nat 3s crash n3 for 19s"} {
+		err := os.WriteFile("faults.txt", []byte(faults+"\nend 24s\n"), 0o644)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --rate 10 --exits retires", chaos.ExitPass, "the lab starts it again")
+	}
+}

@@ -104,7 +104,8 @@ func (a *account) charge(c *credit, r rule, e Exit) bool {
 	}
 
 	isPrompt := e.At <= c.To+r.grace && r.fits(e)
-	isLate := !c.isUsed && r.fitsLate != nil && r.fitsLate(e)
+	mayHaveMet := r.isLogged || a.lastExit <= c.To
+	isLate := mayHaveMet && !c.isUsed && r.fitsLate != nil && r.fitsLate(e)
 	if !isPrompt && !isLate {
 		return false
 	}
@@ -116,7 +117,10 @@ func (a *account) charge(c *credit, r rule, e Exit) bool {
 
 // countsAsLoop counts a declared exit without a cause, and reports whether the node is in a crash loop.
 func (a *account) countsAsLoop(e Exit) bool {
-	isUnderFault := slices.ContainsFunc(a.causes, func(c *credit) bool { return c.Kind == AnyFault && c.From <= e.At && e.At <= c.To })
+	isUnderFault := slices.ContainsFunc(a.causes, func(c *credit) bool {
+		awaitsAdd := c.Kind == Joining && c.Node == e.Node
+		return (c.Kind == AnyFault || awaitsAdd) && c.From <= e.At && e.At <= c.To
+	})
 	switch {
 	case isUnderFault:
 		a.streak = 0

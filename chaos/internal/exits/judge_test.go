@@ -57,6 +57,8 @@ func TestEachCauseExplainsItsExitAndNoneJustBeyondIt(t *testing.T) {
 		{DiskError, "60s:1 61s:1", "excused crashed"},
 		{DiskError, "60s:139", "crashed"},
 		{NoRoom, "12s:1 13s:1 21s:1 22s:1", "excused excused excused crashed"},
+		{NoRoom, "60s:1 61s:1", "excused crashed"},
+		{Starting, "12s:139 13s:1 21s:1", "excused excused crashed"},
 		{HeldSync, "12s:1 13s:1", "excused crashed"},
 		{HeldSync, "26s:1", "crashed"},
 		{NoMemory, "12s:1 21s:1", "excused crashed"},
@@ -88,6 +90,26 @@ func TestACauseExcusesNoOtherNode(t *testing.T) {
 func TestADiskErrorEndsWithTheProcessThatTheLabKills(t *testing.T) {
 	got := verdicts(t, Record{Causes: []Cause{cause(DiskError), cause(Kill)}}, "bye", "12s:137 13s:1")
 	if got != "injected crashed" {
+		t.Error(got)
+	}
+}
+
+func TestOnlyARemovalExcusesAProcessThatBeganAfterItsEnd(t *testing.T) {
+	kill := Cause{Kind: Kill, Node: "n1", From: 30 * time.Second, To: 31 * time.Second}
+	for kind, want := range map[Kind]string{NoRoom: "injected crashed", Removal: "injected excused"} {
+		got := verdicts(t, Record{Causes: []Cause{cause(kind), kill}}, "bye", "30s:137 60s:0")
+		if got != want {
+			t.Errorf("%s: got %s, want %s", kind, got, want)
+		}
+	}
+}
+
+func TestADeclaredExitMayRepeatUntilANewcomerIsAdded(t *testing.T) {
+	r := Record{Causes: []Cause{cause(Joining)}}
+	r.Deliberate = regexp.MustCompile("no members")
+
+	got := verdicts(t, r, "no members", "15s:1 16s:1 17s:1 18s:1 19s:1 21s:1 22s:1 23s:1 24s:1 25s:1")
+	if got != strings.Repeat("declared ", 9)+"crashed" {
 		t.Error(got)
 	}
 }

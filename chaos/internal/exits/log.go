@@ -157,6 +157,16 @@ func (l *Log) NoteMember(nodes ...string) {
 	l.judged = nil
 }
 
+// IsOutside reports whether one of these two causes lasts at a node.
+func (l *Log) IsOutside(node string) bool {
+	if l == nil {
+		return false
+	}
+
+	defer l.lock()()
+	return slices.ContainsFunc(l.causes, func(n *noted) bool { return n.IsOfMembership() && n.Node == node && n.To == open })
+}
+
 // IsOfMembership reports whether the cause is that the node is no member.
 func (c Cause) IsOfMembership() bool { return c.Kind == Removal || c.Kind == Joining }
 

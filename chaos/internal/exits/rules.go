@@ -21,6 +21,8 @@ type rule struct {
 	grace time.Duration
 	// fitsLate accepts a later one, if the cause has explained none yet. It may be nil.
 	fitsLate func(Exit) bool
+	// isLogged means that the cause is an entry of Raft's log, which also a process that begins after its end may apply.
+	isLogged bool
 }
 
 const (
@@ -42,7 +44,8 @@ var rules = []rule{
 	{kind: OldBuild, verdict: Excused, words: "with the old build", lasts: true, fits: Exit.hasOwnCode},
 
 	// A node that was away may apply its removal when it is a member again.
-	{kind: Removal, verdict: Excused, words: "after its removal", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax, fitsLate: Exit.isClean},
+	{kind: Removal, verdict: Excused, words: "after its removal", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax,
+		fitsLate: Exit.isClean, isLogged: true},
 	{kind: Starting, verdict: Excused, words: "while the cluster started", lasts: true, fits: anyExit},
 	{kind: Joining, verdict: Excused, words: "before it had joined", lasts: true, fits: Exit.couldNotJoin, grace: shutdownMax},
 	{kind: Stop, verdict: Excused, words: "after its stop signal", fits: Exit.mayBeChosen, grace: reportMax},
