@@ -193,6 +193,9 @@ func (p *progress) lookedAt() string {
 	if directed > 0 {
 		text += fmt.Sprintf("; %v do not count, because the lab was staging a sequence of faults", humanize.Duration(directed))
 	}
+	if bursts := len(p.bursts()); bursts > 0 {
+		text += fmt.Sprintf("; the waits began anew at %s that came before the store could recover", humanize.Count(bursts, "fault"))
+	}
 	if lost := total(p.interrupted()); lost > 0 {
 		text += fmt.Sprintf("; %v do not count, because the lab did not forward the connections of clients", humanize.Duration(lost))
 	}

@@ -1,14 +1,18 @@
 package verdict
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/panics"
 	"raftlab/linearizability"
 )
@@ -38,10 +42,43 @@ func TestAPanicOfRustFailsUnlessTheLabHasBrokenTheDiskOfItsNode(t *testing.T) {
 		faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{broken}}}
 		logs := readNodeLogs(dir, []string{"n1"}, nil, faults)
 		got := checkPanics(logs, "")
-		warns := logs[0].excused != ""
+		warns := logs[0].excused != bugReports{}
 		if got.Verdict != want || warns != (want == Pass) {
 			t.Errorf("with a disk error at %s, got %+v", broken, got)
 		}
+	}
+}
+
+// The disk fails from 10 s to 12 s, and the process that has met it ends at 20 s.
+func TestADiskErrorExcusesOnlyThePanicsOfTheProcessThatHasMetIt(t *testing.T) {
+	faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}, From: 10 * time.Second, To: 12 * time.Second}}
+	end := exits.Judged{Exit: exits.Exit{Node: "n1", At: 20 * time.Second}, Verdict: exits.Injected}
+
+	for seconds, want := range map[[2]time.Duration]Verdict{{11, 20}: Pass, {9, 11}: Fail, {11, 21}: Fail} {
+		dir := t.TempDir()
+		times := fmt.Appendf(nil, "0 %d\n%d %d\n", seconds[0]*time.Second, len(rustPanic), seconds[1]*time.Second)
+		err := os.CopyFS(dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(rustPanic + rustPanic)}, "nodes/n1/log-times": {Data: times}})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := checkPanics(readNodeLogs(dir, []string{"n1"}, nil, faults, end), "")
+		if got.Verdict != want {
+			t.Errorf("with panics in the seconds %d, got %+v", seconds, got)
+		}
+	}
+}
+
+func TestEachKindOfExcusedPanicIsAWarning(t *testing.T) {
+	other := strings.Replace(rustPanic, "no entry", "wrong offset", 1)
+	j := &judge{}
+	for _, node := range []string{"n1", "n2"} {
+		j.NodeLogs = append(j.NodeLogs, NodeLog{Node: node, excused: firstOfEachKind(panics.Find(rustPanic + other))})
+	}
+
+	got := j.excusedReports()
+	if len(got) != 2 || !strings.Contains(got[0], "no entry") || !strings.Contains(got[1], "wrong offset") {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -41,6 +42,13 @@ func TestAStoreIsBlamedOnlyForWaitsInWhichItHadTimeAndWork(t *testing.T) {
 		if got := outage(c.kind, c.unsettled, c.until); got.Verdict != c.want {
 			t.Errorf("%s: got %+v, want %s", c.name, got, c.want)
 		}
+	}
+}
+
+func TestTheCheckSaysThatABurstOfFaultsHasExcusedAWait(t *testing.T) {
+	got := outage(fault.Crash, true, 31*time.Second)
+	if !strings.Contains(got.Looked, "the waits began anew at 19 faults") {
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -34,7 +34,8 @@ func (j *judge) addCommands() {
 func (j *judge) checkMembers(writes load) Check {
 	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Views), "answer") + " of the command member"}
 
-	var warning string
+	var warnings []string
+	warned := map[string]bool{}
 	for _, v := range j.Commands.Views {
 		if v.Against != "" && j.isCurrent(v, writes) {
 			return j.failMembers(check, v, fmt.Sprintf("%s, and the leader %s said the opposite", statementOf(v), v.Against))
@@ -45,31 +46,33 @@ func (j *judge) checkMembers(writes load) Check {
 			continue
 		}
 
-		sentence := lossOf(command, v)
-		if v.Votes && command.Name == harness.LearnerTask {
-			warning = sentence + "; this is a bug unless the store promotes a learner by itself"
-			continue
+		excuse := j.excuseOfView(v, command, writes)
+		if excuse == "" {
+			return j.failMembers(check, v, lossOf(command, v))
 		}
-		if j.mayHaveSeemedDone(command) {
-			warning = sentence + "; this is a bug unless a node acknowledges a change that its own, stale configuration has already"
-			continue
+		if !warned[excuse] {
+			warnings = append(warnings, lossOf(command, v)+"; "+excuse)
 		}
-		if v.Votes && j.mayHaveJoined(v, command) {
-			warning = sentence + "; this is a bug unless a node joins by itself when it starts"
-			continue
-		}
-		if j.wasUndoneOnPurpose(command, v, writes) {
-			warning = sentence + "; the change had taken effect, so this is a bug unless the store changes its members by itself"
-			continue
-		}
-
-		return j.failMembers(check, v, sentence)
+		warned[excuse] = true
 	}
 
-	if warning != "" {
-		j.result.Warnings = append(j.result.Warnings, warning)
-	}
+	j.result.Warnings = append(j.result.Warnings, warnings...)
 	return check
+}
+
+// excuseOfView says how a correct store can contradict a command. It is empty if none can.
+func (j *judge) excuseOfView(v operator.View, command operator.Command, writes load) string {
+	switch {
+	case v.Votes && command.Name == harness.LearnerTask:
+		return "this is a bug unless the store promotes a learner by itself"
+	case j.mayHaveSeemedDone(command):
+		return "this is a bug unless a node acknowledges a change that its own, stale configuration has already"
+	case v.Votes && j.mayHaveJoined(v, command):
+		return "this is a bug unless a node joins by itself when it starts; to decide, restart only the other nodes"
+	case j.wasUndoneOnPurpose(command, v, writes):
+		return "the change had taken effect, so this is a bug unless the store changes its members by itself"
+	}
+	return ""
 }
 
 func (j *judge) failMembers(check Check, v operator.View, sentence string) Check {

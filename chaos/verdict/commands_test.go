@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -79,6 +80,22 @@ func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
 		if j.worst() != c.want {
 			t.Errorf("%s: got %+v, want %s", name, j.result.Checks, c.want)
 		}
+	}
+}
+
+func TestEachExcuseOfAContradictedCommandIsAWarning(t *testing.T) {
+	demotion := commandAboutN3(harness.LearnerTask, linearizability.OK, 50, 52)
+	j := withCommands(commandAboutN3(harness.RemoveTask, linearizability.OK, 20, 22), demotion)
+	j.Commands.Views = []operator.View{
+		{Interval: fromSecond(30, 41), Witness: "n2", Term: 2, Node: "n3", Votes: true, Started: 25 * time.Second},
+		{Interval: fromSecond(60, 71), Witness: "n2", Term: 2, Node: "n3", Votes: true},
+		{Interval: fromSecond(60, 71), Witness: "n1", Term: 2, Node: "n3", Votes: true},
+	}
+
+	j.addCommands()
+	got := j.result.Warnings
+	if len(got) != 2 || !strings.Contains(got[0], "joins by itself") || !strings.Contains(got[1], "promotes a learner") {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -206,17 +206,25 @@ func (j *judge) withExits() []fault.Record {
 	return all
 }
 
-// excusedReport warns of a report that fails no check, because the lab had broken the disk of its node, and that no exit stands for.
-func (j *judge) excusedReport() string {
+// excusedReports warns of each kind of report that fails no check, because the lab had broken the disk of its node, and that no exit
+// stands for.
+func (j *judge) excusedReports() (warnings []string) {
 	if len(j.result.Exits) > 0 {
-		return "" // the run fails, and quotes the reason
+		return nil // the run fails, and quotes the reason
 	}
 
+	seen := map[string]bool{}
 	for _, log := range j.NodeLogs {
-		if log.Bug == "" && log.excused != "" {
-			return fmt.Sprintf("%s failed an assertion or panicked; this is a bug unless it stops that way after a fault of its disk: %s",
-				log.Node, diagnosis.ExitOf(log.Node, log.excused).Line)
+		for _, report := range log.excused {
+			if report.line == "" || seen[report.kind] {
+				continue
+			}
+
+			seen[report.kind] = true
+			warnings = append(warnings, fmt.Sprintf(
+				"%s failed an assertion or panicked; this is a bug unless it stops that way after a fault of its disk: %s",
+				log.Node, diagnosis.ExitOf(log.Node, report.line).Line))
 		}
 	}
-	return ""
+	return warnings
 }

@@ -3,7 +3,6 @@ package verdict
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -39,7 +38,7 @@ type NodeLog struct {
 
 	text    string
 	reports bugReports
-	excused string        // the first report that a disk error excuses, and that is not the last words of an exit
+	excused bugReports    // those that a disk error excuses, and that are not the last words of an exit
 	bugAt   time.Duration // when the node wrote the line Bug; zero if unknown
 }
 
@@ -53,7 +52,8 @@ func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fa
 		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err), text: string(text)}
 		reports := panics.Find(string(withoutRefusals(text, node, faults)))
 		reports = withoutLastWords(reports, node, ends)
-		reports, log.excused = withoutEchoes(reports, dir, node, faults)
+		reports, echoes := withoutEchoes(reports, dir, node, afterDiskErrors(node, faults, ends))
+		log.excused = firstOfEachKind(echoes)
 		if len(reports) > 0 {
 			log.Bug = mask.Plain(quoted(reports[0].Text))
 			log.reports = firstOfEachKind(reports)
@@ -84,30 +84,49 @@ func withoutLastWords(reports []panics.Report, node string, ends []exits.Judged)
 	return reports
 }
 
-// withoutEchoes leaves out the reports that may follow from an earlier disk error, and returns the first of them. Outside of Go, an
-// assertion cannot name that error, and one failed thread takes others with it.
-func withoutEchoes(reports []panics.Report, dir, node string, faults []fault.Record) (left []panics.Report, echo string) {
-	faults = fault.Injections(faults...)
-	first := slices.IndexFunc(faults, func(f fault.Record) bool {
+// afterDiskErrors returns the times in which a process of a node may have met an error of its disk. The next process gets a working disk.
+func afterDiskErrors(node string, faults []fault.Record, ends []exits.Judged) (times []harness.Interval) {
+	for _, f := range fault.Injections(faults...) {
 		wasSpared := f.IsPart() && f.Evidence.Outcome == fault.Unmet // its disk has refused no call
-		return f.Fault.Kind.DiskHarm().FailsCalls() && slices.Contains(f.Nodes, node) && !wasSpared
-	})
-	if first < 0 {
-		return reports, ""
+		if !f.Fault.Kind.DiskHarm().FailsCalls() || !slices.Contains(f.Nodes, node) || wasSpared {
+			continue
+		}
+
+		met := harness.Interval{From: f.From, To: always.To}
+		next := slices.IndexFunc(ends, func(e exits.Judged) bool { return e.Node == node && e.At > f.From })
+		if next >= 0 && f.To > 0 {
+			met.To = max(f.To, ends[next].At)
+		}
+		times = append(times, met)
+	}
+	return times
+}
+
+// withoutEchoes sets the reports apart that may follow from a disk error in one of these times. Outside of Go, an assertion cannot name
+// that error, and one failed thread takes others with it. If the backend knows no times of the log, each such report may follow from it.
+func withoutEchoes(reports []panics.Report, dir, node string, times []harness.Interval) (left, echoes []panics.Report) {
+	if len(times) == 0 || len(reports) == 0 {
+		return reports, nil
 	}
 
-	isEarlier := func(r panics.Report) bool {
-		at := writtenAt(dir, node, r)
-		return 0 < at && at < faults[first].From
-	}
-	for _, r := range reports {
-		if r.OfGo || echo == "" && isEarlier(r) {
-			left = append(left, r)
-		} else {
-			echo = cmp.Or(echo, r.Text)
+	var unharmed strings.Builder
+	for _, line := range records.TimedLog(dir, node, time.Time{}) {
+		if !slices.ContainsFunc(times, func(i harness.Interval) bool { return i.From <= line.At && line.At <= i.To }) {
+			unharmed.WriteString(line.Text + "\n")
 		}
 	}
-	return left, echo
+	unexcused := panics.Find(unharmed.String())
+
+	for _, r := range reports {
+		first := strings.TrimSpace(mask.Plain(r.First))
+		isSame := func(other panics.Report) bool { return other.First == first }
+		if r.OfGo || slices.ContainsFunc(unexcused, isSame) {
+			left = append(left, r)
+		} else {
+			echoes = append(echoes, r)
+		}
+	}
+	return left, echoes
 }
 
 // writtenAt returns the time of the first line of such a report since the start of the load, if the lab has recorded it.

@@ -290,10 +290,10 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 			}
 		},
 		"Assertion `a != b' failed": func(r *Record) {
-			r.NodeLogs = []NodeLog{{Node: "n3", excused: "server: log.c:89: insert: Assertion `a != b' failed."}}
+			r.NodeLogs = []NodeLog{{Node: "n3", excused: bugReports{{line: "server: log.c:89: insert: Assertion `a != b' failed."}}}}
 		},
 		"Assertion failed: a != b": func(r *Record) { // src/exit/assert.c of musl
-			r.NodeLogs = []NodeLog{{Node: "n3", excused: "Assertion failed: a != b (log.c: insert: 89)\n"}}
+			r.NodeLogs = []NodeLog{{Node: "n3", excused: bugReports{{line: "Assertion failed: a != b (log.c: insert: 89)\n"}}}}
 		},
 		"their median was 300ms, and 1ms before": func(r *Record) {
 			for i, op := range r.History.Operations {

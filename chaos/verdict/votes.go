@@ -8,6 +8,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 )
 
@@ -68,6 +70,9 @@ func (r Record) delaysVote(f fault.Record, found harness.Finding) bool {
 		if f.Place.Word == chain.Fail { // only one call has failed
 			repaired = met
 		}
+		if r.claimsToWork(found, repaired+voteWriteMax) {
+			return false
+		}
 		due = min(due, repaired+voteRetryMax)
 	default:
 		return false
@@ -75,22 +80,45 @@ func (r Record) delaysVote(f fault.Record, found harness.Finding) bool {
 	return meetsWrite && r.lastProgress(found) <= due
 }
 
-// lastProgress returns when a node last applied or committed entries while it showed the vote that it has then forgotten.
-func (r Record) lastProgress(found harness.Finding) (at time.Duration) {
-	var before *harness.Status
+// whileVoted returns the statuses with which a node has shown the vote that it has then forgotten.
+func (r Record) whileVoted(found harness.Finding) (samples []harness.Sample) {
 	for _, s := range r.samples[found.Node] {
-		now := s.Status
-		if s.At < found.Since || s.At > found.At || now == nil || now.Vote == nil {
+		if s.At < found.Since || s.At > found.At || s.Status == nil || s.Status.Vote == nil {
 			continue
 		}
-		if before != nil && *now.Vote != *before.Vote {
+		if len(samples) > 0 && *s.Status.Vote != *samples[0].Status.Vote {
 			break
 		}
+		samples = append(samples, s)
+	}
+	return samples
+}
 
-		if before != nil && cmp.Or(now.Applied, now.Commit) > cmp.Or(before.Applied, before.Commit) {
-			at = s.At
+// lastProgress returns when a node last applied or committed entries while it showed that vote.
+func (r Record) lastProgress(found harness.Finding) (at time.Duration) {
+	index := func(s harness.Sample) uint64 { return cmp.Or(s.Status.Applied, s.Status.Commit) }
+
+	samples := r.whileVoted(found)
+	for i := 1; i < len(samples); i++ {
+		if index(samples[i]) > index(samples[i-1]) {
+			at = samples[i].At
 		}
-		before = now
 	}
 	return at
+}
+
+// claimsToWork reports whether a node still showed that vote after a time, was ready in a role of Raft, and was not about to exit. So a
+// node also goes on if no client writes.
+func (r Record) claimsToWork(found harness.Finding, after time.Duration) bool {
+	if r.Ends == nil { // the run does not tell its exits
+		return false
+	}
+
+	exitsMeanwhile := slices.ContainsFunc(r.Ends.Judge(), func(e exits.Judged) bool {
+		return e.Node == found.Node && e.IsAllowed() && found.Since <= e.At && e.At <= found.At
+	})
+	works := func(s harness.Sample) bool {
+		return s.At > after && !s.Status.Unready && roster.IsOfRaft(s.Status.Role)
+	}
+	return !exitsMeanwhile && slices.ContainsFunc(r.whileVoted(found), works)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/exits"
 	"raftlab/harness"
 )
 
@@ -29,6 +30,42 @@ func TestADiskErrorExcusesALateVoteButNoNodeThatGoesOn(t *testing.T) {
 		left, warnings := r.withoutExcusedVotes([]harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
 		if (len(left) == 0) != c.isExcused || len(left)+len(warnings) != 1 {
 			t.Errorf("%s: got the findings %v and the warnings %q", name, left, warnings)
+		}
+	}
+}
+
+// The disk fails from 1 s to 2 s, and no client writes.
+func TestADiskErrorExcusesNoIdleNodeThatClaimsToWork(t *testing.T) {
+	const s = time.Second
+	noExit := &exits.Record{}
+	slowExit := &exits.Record{
+		Causes: []exits.Cause{{Kind: exits.DiskError, Node: "n1", From: s, To: 2 * s}},
+		Exits:  []exits.Exit{{Node: "n1", At: 7 * s, Code: 1}},
+	}
+
+	for name, c := range map[string]struct {
+		status    harness.Status
+		until     time.Duration
+		ends      *exits.Record
+		isExcused bool
+	}{
+		"it goes on":           {harness.Status{Role: "follower"}, 6 * s, noExit, false},
+		"it is killed in time": {harness.Status{Role: "follower"}, 5 * s, noExit, true},
+		"it exits slowly":      {harness.Status{Role: "follower"}, 6 * s, slowExit, true},
+		"it may have exited":   {harness.Status{Role: "follower"}, 6 * s, nil, true},
+		"it is not ready":      {harness.Status{Role: "follower", Unready: true}, 6 * s, noExit, true},
+		"it has stopped":       {harness.Status{Role: "error"}, 6 * s, noExit, true},
+	} {
+		r := Record{Ends: c.ends, samples: map[string][]harness.Sample{}}
+		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}, From: s, To: 2 * s, HealedAt: 2 * s}}
+		c.status.Vote = new("n2")
+		for at := s; at <= c.until; at += s {
+			r.samples["n1"] = append(r.samples["n1"], harness.Sample{At: at, Status: &c.status})
+		}
+
+		left, _ := r.withoutExcusedVotes([]harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
+		if (len(left) == 0) != c.isExcused {
+			t.Errorf("%s: got the findings %v", name, left)
 		}
 	}
 }

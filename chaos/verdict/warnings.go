@@ -30,12 +30,12 @@ func (p *progress) warn() {
 				"so set --election to demand it, or --no-failover", humanize.Duration(owed)))
 	}
 
-	for _, text := range []string{p.stallInStorm(), p.raisedBound(), p.electionStorm(), p.slowWrites(), p.excusedReport()} {
+	for _, text := range []string{p.stallInStorm(), p.raisedBound(), p.electionStorm(), p.slowWrites()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}
 	}
-	p.result.Warnings = slices.Concat(p.result.Warnings, p.warningsOfMembers(stalls), p.failingCommands(), p.abnormalities(), p.leaks())
+	p.result.Warnings = slices.Concat(p.result.Warnings, p.excusedReports(), p.warningsOfMembers(stalls), p.failingCommands(), p.abnormalities(), p.leaks())
 }
 
 // failuresMin is how often a command must fail. A single failure can follow from an election.

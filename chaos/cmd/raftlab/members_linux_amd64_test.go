@@ -59,3 +59,19 @@ func TestAStoreThatChoosesItsOwnMembersPassesAndEachExcuseIsShown(t *testing.T) 
 		})
 	}
 }
+
+func TestAStoreThatForgetsItsMembersFailsUnlessTheRemovedNodeMayHaveJoinedAgain(t *testing.T) {
+	testenv.Long(t)
+	store := changedStore(t, "n.restoreSnapshot()\n\tlog", "n.snapshot.Members = []string{\"n1\", \"n2\", \"n3\"}\n\tn.restoreSnapshot()\n\tlog")
+
+	const removed = "remove:b,serve:leader,load:all+every=10ms+at=0s+for=2s,"
+	for restarts, want := range map[string]int{
+		"kill:a+at=2s+for=200ms,kill:c+at=2s+for=200ms": chaos.ExitFail,
+		"kill:all+at=2s+for=200ms":                      chaos.ExitPass,
+	} {
+		code, said := runPlan(t, removed+restarts+",serve:all", "--system", store, "--node-args", "-snapshot-every 20")
+		if code != want || !strings.Contains(said, "acknowledged the command remove") {
+			t.Errorf("seed 1, %s: got the exit code %d, want %d and the lost removal: %s", restarts, code, want, said)
+		}
+	}
+}

@@ -100,7 +100,7 @@ func (r *Roster) noteProgress(name string, status harness.Status) {
 func (r *Roster) noteRole(name, role string, at time.Duration) {
 	n := r.node(name)
 	isLearner := role == "learner"
-	if n.index < n.statedIndex || !isOfRaft(role) {
+	if n.index < n.statedIndex || !IsOfRaft(role) {
 		return
 	}
 
@@ -207,10 +207,10 @@ func (r *Roster) NoteWorkingRole(role string) {
 func (r *Roster) IsWorkingRole(role string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return isOfRaft(role) || slices.Contains(r.workingRoles, role)
+	return IsOfRaft(role) || slices.Contains(r.workingRoles, role)
 }
 
-// isOfRaft reports whether the protocol of the status defines a role.
-func isOfRaft(role string) bool {
+// IsOfRaft reports whether the protocol of the status defines a role.
+func IsOfRaft(role string) bool {
 	return role == "leader" || role == "follower" || role == "learner" || strings.Contains(role, "candidate")
 }
