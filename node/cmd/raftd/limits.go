@@ -49,8 +49,14 @@ func (o *options) limits(disk int64) limits {
 	l.snapshotMin, l.entriesMin = min(l.snapshot, cmp.Or(o.snapshotBytes, l.snapshot))/4, o.snapshotEntries
 
 	l.logReserve = max(int64(l.uncommitted)+2*l.log.Segment, int64(part(8, 8, 20)))
+	if o.lab {
+		l.log = labLogSizes
+	}
 	return l
 }
+
+// labLogSizes are so small that a node begins and deletes log files even in a short run of raftlab.
+var labLogSizes = wal.Sizes{Segment: 64 << 10, Chunk: 32 << 10}
 
 // space returns the size and the free space of the disk for the data directory. The data directory may not exist yet.
 func (o *options) space() (vfs.Space, error) {

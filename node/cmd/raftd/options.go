@@ -169,7 +169,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.StringVar(&o.tlsCA, "tls-ca", "", "PEM `file` with the CA of all nodes; turns on client certificates between nodes")
 	flags.BoolVar(&o.tlsOptional, "tls-optional", false, "also accept connections without TLS, and connect without TLS to nodes that do not use it yet; only while you switch TLS on or off in a running cluster")
 	flags.StringVar(&o.notLeader, "not-leader", "forward", "what a follower does with a write: `forward` it to the leader, or redirect the client")
-	flags.BoolVar(&o.lab, "lab", false, "let raftlab change the clock and read all writes under /__pyraft/lab/; only in builds with the tag lab")
+	flags.BoolVar(&o.lab, "lab", false, "let raftlab change the clock and read all writes under /__pyraft/lab/, and keep log files small; only in builds with the tag lab")
 	flags.StringVar(&o.peerProxy, "peer-proxy", "", "`host:port` of an HTTP CONNECT proxy for connections to other nodes")
 	flags.StringVar(&o.logFormat, "log", "text", "`format` of the log: text or json")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "lowest `level` that is logged: debug, info, warn or error")
