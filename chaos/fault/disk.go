@@ -92,7 +92,7 @@ func init() {
 
 	registerDiskFault(Type{
 		Kind: PowerCut, Does: "kills the process, and removes unsynced writes from its disk",
-		Impact: Impact{Nodes: Ended, Disk: LostWrites}, Timeout: diskTimeout, Params: slices.Concat(powerCutParams, callParams), Check: checkCall,
+		Impact: Impact{Nodes: Ended, Disk: LostWrites}, Timeout: diskTimeout, Params: slices.Concat(powerCutParams, []Param{ifParam}, callParams), Check: checkCall,
 		Uses: func(f Fault, _ harness.System) ([]harness.Ability, error) {
 			if f.atCall() {
 				return []harness.Ability{harness.StopAtCalls}, nil

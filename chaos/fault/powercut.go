@@ -120,7 +120,8 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 		return
 	}
 
-	if i.order.Does == chain.Power { // the chain has chosen the moment
+	showsDisks := i.Fault.Word(ifParam.Name) == "recovered" // a correct store may have nothing to lose then
+	if i.order.Does == chain.Power || showsDisks {          // the plan has chosen the moment
 		f.Say("the disk of %s counted the power cut", i.Nodes[0])
 		return
 	}

@@ -11,7 +11,9 @@ import (
 )
 
 // A node can work from its memory long after its files are ruined. So a run ends with a restart of all nodes, and its final reads show what
-// is on the disks. But a restart also frees a node that is stuck, before clients have waited long enough for a violation. So some runs
+// is on the disks. Where the system promises durability, that restart is a power cut, because the page cache outlives a kill.
+//
+// But a restart also frees a node that is stuck, before clients have waited long enough for a violation. So some runs
 // first leave the cluster alone for longer than that. The others restart as soon as all nodes have caught up, before later writes can repair
 // the files.
 //
@@ -51,7 +53,20 @@ func (d *draft) addClosingRestart() bool {
 	}
 	restart.When = schedule.At(at)
 	restart.Fault.Params = map[string]string{"if": "recovered"} // both types kill by default
+	if restart.Fault.Kind == fault.Crash && d.add(d.withPowerCut(restart)) {
+		return true
+	}
 	return d.add(restart)
+}
+
+// withPowerCut returns the closing restart as a power cut if the run can have one. In real time, that needs simulated disks for the
+// whole run, which are slow. So only a run that has them anyway gets it.
+func (d *draft) withPowerCut(restart schedule.Event) schedule.Event {
+	cut := fault.Fault{Kind: fault.PowerCut, Target: fault.All, Params: map[string]string{"if": "recovered", "names": "journal"}}
+	if d.possible(cut) && (d.Virtual || d.plan.BreaksDisks()) {
+		restart.Fault = cut
+	}
+	return restart
 }
 
 // endsWithRestart reports whether the last strike kills all nodes, and no other fault outlasts it.
@@ -99,4 +114,12 @@ func (r Run) WithoutClosingRestart() schedule.Schedule {
 		plan.Events = slices.Clone(plan.Events[:len(plan.Events)-1])
 	}
 	return plan
+}
+
+// closingRestart returns the action after a storm that shows what is on the disks.
+func (d *stormDraft) closingRestart() string {
+	if d.Virtual && d.allowsInStorm("power:all") {
+		return "power:all"
+	}
+	return "restart:all"
 }

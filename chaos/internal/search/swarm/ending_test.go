@@ -40,6 +40,24 @@ func TestEachRunEndsWithARestartOfAllNodes(t *testing.T) {
 	}
 }
 
+func TestTheClosingRestartIsAPowerCutIfDurabilityIsPromised(t *testing.T) {
+	for want, notPromised := range map[fault.Kind]Exceptions{fault.PowerCut: nil, fault.Crash: {"durability"}} {
+		closing := 0
+		for _, run := range firstRuns(briefSpace(t, Subject{Virtual: true, NotPromised: notPromised}), 30) {
+			last := run.Schedule.Events[len(run.Schedule.Events)-1].Fault
+			if IsClosingRestart(last) {
+				closing++
+			}
+			if IsClosingRestart(last) && last.Kind != want {
+				t.Errorf("no %s ends\n%s", want, run.Schedule)
+			}
+		}
+		if closing == 0 {
+			t.Errorf("%s: none of the seeds 0 to 29 has a closing restart", want)
+		}
+	}
+}
+
 func TestNoRunEndsWithARestartThatIsNotPromisedPossibleOrWanted(t *testing.T) {
 	cannotRestart := func(f fault.Fault) error {
 		if restarts(f) {

@@ -201,7 +201,7 @@ func (d *stormDraft) drawCalm() (items []string) {
 	mayBeInDoubt := len(d.voteless) > 0 || d.victim == chain.TheNewNode // so that the first majority was not free to change
 	switch {
 	case oneIn(d.r, 6) && d.allowsInStorm("kill:all"):
-		items = append(items, "restart:all", calm(d.anyLetter()))
+		items = append(items, d.closingRestart(), calm(d.anyLetter()))
 	case oneIn(d.r, 3), mayBeInDoubt && oneIn(d.r, 2):
 		items = append(items, calm(chain.AFollower, chain.AFollower, d.anyLetter())) // mostly without the leader
 	}
