@@ -22,6 +22,7 @@ func (i *Injection) armTrap() (err error) {
 		Fault: trapFaults[i.Fault.Kind], Nth: i.order.Nth, Seed: i.Random.Uint64(), Journal: fromCompose(i.Cluster),
 		AnyCall:      i.order.At == chain.Call || i.order.At == chain.Rare,
 		SkipsRoutine: i.order.At == chain.Snapshot || i.order.At == chain.Rare,
+		Staged:       i.order.AwaitsDue(),
 	}
 	i.trap, err = i.Cluster.(containers.Simulated).Arm(i.Nodes[0], trap)
 	return err

@@ -40,6 +40,7 @@ func (p *part) injectByTrap(ctx context.Context) (*chain.Injection, error) {
 
 	p.order.Meanwhile(func() bool { return p.trap.Sprung().Name != "" })
 	spared.Calls = p.trap.Disarm()
+	spared.Seen = p.trap.Seen()
 	call := p.trap.Sprung()
 	if call.Name == "" {
 		p.endCauses()
@@ -51,12 +52,13 @@ func (p *part) injectByTrap(ctx context.Context) (*chain.Injection, error) {
 	p.InForce = p.From
 	p.Brief = false // the fault has met its call, so the disk must have counted it
 	p.Place.When = fmt.Sprintf("at disk call %d of its %s (%s of %s)", p.order.Nth, p.order.At, call.Name, call.File)
-	if p.order.Timed {
+	if p.order.Timed || p.order.AwaitsDue() {
 		p.Place.When = fmt.Sprintf("at the %s of %s", call.Name, call.File)
 	}
 
 	answer := p.answer(ctx)
 	answer.File = call.File
+	answer.Seen = spared.Seen
 	return answer, p.observe(ctx)
 }
 

@@ -26,6 +26,9 @@ type Trap struct {
 	// it skips the later appends too, because clients may write all the time.
 	SkipsRoutine bool
 	Journal      bool // see harness.PowerCut
+	// Staged means that the lab lets the program do one thing while the trap waits, and wants to know its calls. SkipsRoutine then skips
+	// only the calls before that thing, and each power cut keeps some unsynced sectors.
+	Staged bool
 }
 
 // TrapFault is what happens at the call.
@@ -44,7 +47,18 @@ type ArmedTrap interface {
 	Sprung() TrappedCall
 	// Disarm returns how many calls the trap has counted.
 	Disarm() (calls int)
+	// Seen returns the first calls that a Staged trap has seen, up to the one at which it has sprung. A Hang sees more than it counts.
+	Seen() []DiskCall
 }
+
+// DiskCall is a call with which a program changes a file or a folder, such as the fsync of data/log.
+type DiskCall struct {
+	Name string `json:"name"`
+	File string `json:"file"`
+}
+
+// SeenMax limits the calls that a trap remembers.
+const SeenMax = 1000
 
 // TrappedCall is the call at which a trap has sprung.
 type TrappedCall struct {

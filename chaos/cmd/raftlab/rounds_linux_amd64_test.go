@@ -33,6 +33,12 @@ func TestACorrectStorePassesEachKindOfStepWithEvidence(t *testing.T) {
 		"remove:b,serve:all,remove:c,restart:a,need:a": "was needed for the majority",
 		"cut:a,remove:b,link:b@a,read:all":             "could reach each other",
 
+		"kill:b@call-1,need:b":                    "was killed at the write of data/log",
+		"cut:a,power:b@call-3,need:b":             "lost power at the fsync of data/state.new",
+		"kill:b,fail:b@call-1,need:b":             "got a disk error at the create of data/log.new",
+		"fill:b,hang:b@rare-1,power:b,need:b":     "hung at the fsync of data/snapshot.new",
+		"cut:b,serve:leader,kill:b@call-2,need:b": "was killed at the fsync of data/log",
+
 		"throttle:all,cut:b,compact:leader,far-behind:b,lose:all,kill:b@receive-1,need:b": "was killed after the first",
 	} {
 		code, said := runPlan(t, plan, "--system", storeWithClassicBugs)

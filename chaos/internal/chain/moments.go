@@ -17,13 +17,13 @@ const receivedUnit = 48 << 10
 
 // injectAtMoment reports whether the round can go on.
 func (c *Chain) injectAtMoment(ctx context.Context, s Step, node string) bool {
+	if s.AwaitsDue() {
+		return c.injectInDueWork(ctx, s, node)
+	}
+
 	if s.At == Snapshot {
-		c.inject(ctx, Heal, []string{node})
-		if !c.serveHealthy(ctx, nil) {
+		if !c.showRoutine(ctx, node) {
 			return false
-		}
-		for range routineWrites {
-			c.writeAll(ctx, c.leader, 1)
 		}
 	} else if slices.Contains(c.killed(), node) { // the calls of its start must not count
 		c.cut(ctx, stepwise, []string{node})
@@ -37,7 +37,7 @@ func (c *Chain) injectAtMoment(ctx context.Context, s Step, node string) bool {
 	if s.At == Receive {
 		c.injectInData(ctx, s, node)
 	} else {
-		c.injectAtDisk(ctx, s, node)
+		c.injectAtDisk(ctx, s, node, func(sprung func() bool) bool { return c.bringAbout(ctx, s.At, node, sprung) })
 	}
 	return true
 }
@@ -45,27 +45,47 @@ func (c *Chain) injectAtMoment(ctx context.Context, s Step, node string) bool {
 // routineWrites show the disk which calls belong to each write.
 const routineWrites = 6
 
-func (c *Chain) injectAtDisk(ctx context.Context, s Step, node string) {
+// showRoutine heals a node, and reports whether it has then stored some single writes.
+func (c *Chain) showRoutine(ctx context.Context, node string) bool {
+	c.inject(ctx, Heal, []string{node})
+	if !c.serveHealthy(ctx, nil) {
+		return false
+	}
+
+	for range routineWrites {
+		c.writeAll(ctx, c.leader, 1)
+	}
+	return true
+}
+
+// work returns when a node is through a moment, or has met its fault. It reports false if neither has happened.
+type work func(sprung func() bool) bool
+
+func (c *Chain) injectAtDisk(ctx context.Context, s Step, node string, do work) {
 	nodes := []string{node}
 	c.end(ctx, hitting(c.inState(Blocked), nodes)) // a disk has one fault at a time
 	if c.ended(ctx, node) {
-		c.miss("%s did not run for its %s", node, s.At)
+		c.miss("%s did not run for its %s", node, s.occasion())
 		return
 	}
 
 	came := false
 	bringAbout := func(struck func() bool) {
-		came = c.bringAbout(ctx, s.At, node, struck)
+		came = do(struck)
 		sleep.For(ctx, reaction)
 	}
 
 	for _, f := range c.order(ctx, Order{Step: s, Nodes: nodes, Meanwhile: bringAbout}) {
-		if f.When != "" {
+		isHit := f.When != ""
+		if s.AwaitsDue() && (isHit || came) {
+			c.round().Traces = append(c.round().Traces, Trace{Item: len(c.round().Met) - 1, Calls: f.Seen, Hit: isHit})
+		}
+		if isHit {
 			c.note(Event{What: s.Does, Node: node, File: f.File, Count: s.Nth, When: f.When})
 			continue
 		}
 
-		c.miss("%s made only %s for its %s", node, humanize.Count(f.Calls, "disk call"), s.At)
+		c.miss("%s made only %s for its %s", node, humanize.Count(f.Calls, "disk call"), s.occasion())
 		if came {
 			c.note(Event{What: Spared, Node: node, Count: f.Calls})
 		}
@@ -73,7 +93,15 @@ func (c *Chain) injectAtDisk(ctx context.Context, s Step, node string) {
 	c.end(ctx, c.inState(Over))
 }
 
-// bringAbout returns when the node is through the moment, or has met its fault. It reports false if neither has happened.
+// occasion completes "for its".
+func (s Step) occasion() string {
+	if s.AwaitsDue() {
+		return "work"
+	}
+	return string(s.At)
+}
+
+// bringAbout is the work of the moments Snapshot, CatchUp and Vote.
 func (c *Chain) bringAbout(ctx context.Context, moment Word, node string, sprung func() bool) bool {
 	switch moment {
 	case Snapshot:
@@ -95,9 +123,11 @@ func (c *Chain) bringAbout(ctx context.Context, moment Word, node string, sprung
 	c.inject(ctx, Cut, []string{deposed})
 	defer c.inject(ctx, Heal, []string{deposed})
 	c.inject(ctx, Heal, []string{node})
+	return c.awaitVote(ctx, without(c.healthy(ctx), deposed), sprung)
+}
 
-	others := without(c.healthy(ctx), deposed)
-	return poll(ctx, c.elections(3), func() bool { return sprung() || c.statuses(ctx, others).leader(others) != "" })
+func (c *Chain) awaitVote(ctx context.Context, voters []string, sprung func() bool) bool {
+	return poll(ctx, c.elections(3), func() bool { return sprung() || c.statuses(ctx, voters).leader(voters) != "" })
 }
 
 // injectInData passes messages until the node has a part of what it lacks.

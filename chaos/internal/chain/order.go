@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/containers"
 )
 
 // This file has all that passes between a chain and package fault.
@@ -49,8 +50,9 @@ type Injection struct {
 	// What a fault at a disk call has met.
 	File  string // empty if the call did not come
 	Calls int
-	When  string // see Event.When
-	Torn  bool   // the disk has kept only a part of a write
+	Seen  []containers.DiskCall // see Trace
+	When  string                // see Event.When
+	Torn  bool                  // the disk has kept only a part of a write
 }
 
 // State is what a fault does to its nodes.

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/containers"
 )
 
 // Record is what a chain has done and seen. Its times are on the clock of the history.
@@ -64,6 +65,15 @@ type Round struct {
 	Openings []Opening `json:"openings,omitempty"`
 	// Answers has the result of each command that no fault could block.
 	Answers []Answer `json:"answers,omitempty"`
+	// Traces has one for each step that AwaitsDue, if its node has done the work or met the fault.
+	Traces []Trace `json:"disk_traces,omitempty"`
+}
+
+// Trace has the disk calls that a node has made while a fault waited.
+type Trace struct {
+	Item  int                   `json:"item"` // of the plan, from 0
+	Calls []containers.DiskCall `json:"calls"`
+	Hit   bool                  `json:"hit,omitempty"` // the fault has met the last call
 }
 
 // Opening is what a storm inherits from the actions before it. It calls the nodes by their letters, and lacks those without one.

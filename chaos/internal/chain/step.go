@@ -156,7 +156,8 @@ var Moments = []Meaning{
 		"counted from the first call that ordinary writes do not make"},
 	{CatchUp, Messages, "the lab heals the node, which then truncates its log, installs a snapshot or appends entries; the fault comes at the Nth disk call"},
 	{Receive, Messages, "the lab heals the node; the fault comes when it has received N times 48 KiB, and has not caught up yet"},
-	{Call, Messages, "in a storm: the fault comes at the Nth call from now with which the node changes a file"},
+	{Call, Messages, "the fault comes at the Nth call from now with which the node changes a file; " +
+		"outside of a storm, the actions before it decide what the node does"},
 	{Rare, Messages, "like call, but does not count the calls that the node keeps repeating, such as the appends to its log"},
 }
 
@@ -195,6 +196,9 @@ func (s Step) NamesType() bool {
 
 // AtDisk reports whether the fault of the step waits for a disk call.
 func (s Step) AtDisk() bool { return s.Nth > 0 && s.At != Receive }
+
+// AwaitsDue reports whether the fault waits for a disk call of what the steps before it have made due, such as a start or an election.
+func (s Step) AwaitsDue() bool { return !s.Timed && s.Nth > 0 && timedCalls.Has(s.At) }
 
 func (s Step) check() error {
 	if err := checkWord(string(s.Node), Targets); err != nil {

@@ -111,7 +111,7 @@ func (s Step) checkTiming() error {
 		}
 	}
 
-	needsTime := s.Timing != Timing{} || s.Does == Load || timedCalls.Has(s.At)
+	needsTime := s.Timing != Timing{} || s.Does == Load
 	switch {
 	case !s.Timed && needsTime:
 		return errors.New("this action belongs to a storm, so it needs a time, such as +at=0s")

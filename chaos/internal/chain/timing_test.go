@@ -30,7 +30,7 @@ func TestAWrongStormIsRefusedWithItsCause(t *testing.T) {
 		"cut:b@b+at=0s":            "two different nodes",
 		"cut:b+at=0s,calm":         "as in calm:b",
 		"cut:b+for=1s":             "needs a time, such as +at=0s",
-		"kill:b@call-1":            "needs a time, such as +at=0s",
+		"kill:b+for=1s":            "needs a time, such as +at=0s",
 		"kill:b@vote-1+at=0s":      "cannot bring about the moment vote",
 		"cut:b+count=2+at=0s":      "count needs the action write or read",
 		"serve:all+at=0s":          "serve cannot have a time",

@@ -60,9 +60,9 @@ func (r recentCalls) isFrequent(call fileCall) bool {
 }
 
 // justRepeated returns the routine of a program whose clients have just written.
-func (r recentCalls) justRepeated() (routine []fileCall) {
-	basic := slices.DeleteFunc(slices.Clone(r), func(call fileCall) bool { return !slices.Contains(basicCalls, call.name) })
-	latest := basic[max(0, len(basic)-latestMax):]
+func (r recentCalls) justRepeated(counts func(fileCall) bool) (routine []fileCall) {
+	counted := slices.DeleteFunc(slices.Clone(r), func(call fileCall) bool { return !counts(call) })
+	latest := counted[max(0, len(counted)-latestMax):]
 
 	for i, call := range latest {
 		if slices.Contains(latest[:i], call) {

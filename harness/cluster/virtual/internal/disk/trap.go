@@ -27,12 +27,19 @@ type trap struct {
 	stop   diskfault.Stop
 	caught fileCall // zero until its call has begun; a slow fsync ends later
 	sprung containers.TrappedCall
+	seen   []containers.DiskCall
 }
 
 func (t *trap) fails() bool { return t.Fault == containers.ReturnError }
 
 // stops reports whether the trap ends the process or lets it hang.
 func (t *trap) stops() bool { return !t.fails() }
+
+// skipsAllRoutine is for a storm, in which clients write all the time.
+func (t *trap) skipsAllRoutine() bool { return t.SkipsRoutine && t.AnyCall && !t.Staged }
+
+// knows reports whether a call can begin or end the routine.
+func (t *trap) knows(call fileCall) bool { return t.AnyCall || slices.Contains(basicCalls, call.name) }
 
 // Arm implements containers.Simulated.
 func (d *Disk) Arm(wanted containers.Trap) containers.ArmedTrap {
@@ -52,15 +59,15 @@ func (d *Disk) Arm(wanted containers.Trap) containers.ArmedTrap {
 		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "all"}, ended: make(chan struct{})}
 	case containers.CutPowerAfter:
 		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "none", Journal: t.Journal}, ended: make(chan struct{})}
-		if t.AnyCall && t.random.IntN(2) == 0 {
+		if t.Staged || t.AnyCall && t.random.IntN(2) == 0 {
 			t.cut.Keep = "some"
 		}
 	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if t.SkipsRoutine && !t.AnyCall {
-		t.routine = d.recent.justRepeated()
+	if t.SkipsRoutine && !t.skipsAllRoutine() {
+		t.routine = d.recent.justRepeated(t.knows)
 	}
 	d.traps = append(d.traps, t)
 	return t
@@ -77,6 +84,12 @@ func (t *trap) Disarm() (calls int) {
 	defer t.disk.mu.Unlock()
 	t.disk.remove(t)
 	return t.stop.Calls
+}
+
+func (t *trap) Seen() []containers.DiskCall {
+	t.disk.mu.Lock()
+	defer t.disk.mu.Unlock()
+	return slices.Clone(t.seen)
 }
 
 // remove reports whether the trap was still armed. The caller holds d.mu.
@@ -182,10 +195,18 @@ func (d *Disk) count(call fileCall, isOfKind func(*trap) bool) *trap {
 
 	file := strings.TrimPrefix(call.file, "/")
 	for _, t := range d.traps {
-		if slices.Contains(basicCalls, call.name) && !slices.Contains(t.routine, call) {
+		if t.knows(call) && !slices.Contains(t.routine, call) {
 			t.routine = nil
 		}
-		if !isOfKind(t) || !t.waitsFor(call) || !diskfault.Matches(t.files, file) {
+		if !isOfKind(t) || t.isRoutine(call) {
+			continue
+		}
+
+		if t.Staged && t.caught.name == "" && len(t.seen) < containers.SeenMax {
+			t.seen = append(t.seen, containers.DiskCall{Name: call.name, File: file})
+		}
+		counts := t.names == nil || slices.Contains(t.names, call.name)
+		if !counts || !diskfault.Matches(t.files, file) {
 			continue
 		}
 
@@ -199,7 +220,6 @@ func (d *Disk) count(call fileCall, isOfKind func(*trap) bool) *trap {
 	return nil
 }
 
-func (t *trap) waitsFor(call fileCall) bool {
-	isRoutine := t.routine != nil || t.SkipsRoutine && t.AnyCall && t.disk.recent.isFrequent(call)
-	return !isRoutine && (t.names == nil || slices.Contains(t.names, call.name))
+func (t *trap) isRoutine(call fileCall) bool {
+	return t.routine != nil || t.skipsAllRoutine() && t.disk.recent.isFrequent(call)
 }

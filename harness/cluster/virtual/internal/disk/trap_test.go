@@ -2,6 +2,7 @@ package disk
 
 import (
 	"errors"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -104,6 +105,24 @@ func TestATrapForRareCallsSkipsTheAppendsBetweenThem(t *testing.T) {
 
 	if got := trap.Sprung(); got.Name != "create" || got.File != "second" || p.disk.owner != nil {
 		t.Errorf("the trap has sprung at %+v", got)
+	}
+}
+
+func TestAStagedTrapSeesEachCallFromTheFirstRareOneToItsOwn(t *testing.T) {
+	p := newProgram(t)
+	appendOne := func() { must(t, errors.Join(p.writeLog(0, 1), p.syncLog())) }
+	appendOne()
+	appendOne()
+
+	trap := p.disk.Arm(containers.Trap{Fault: containers.KillAfter, Nth: 3, AnyCall: true, SkipsRoutine: true, Staged: true})
+	appendOne()
+	must(t, p.create(1, "/snapshot"))
+	appendOne()
+	appendOne()
+
+	want := []containers.DiskCall{{Name: "create", File: "snapshot"}, {Name: "write", File: "log"}, {Name: "fsync", File: "log"}}
+	if got := trap.Seen(); !slices.Equal(got, want) || trap.Sprung().Name != "fsync" {
+		t.Errorf("the trap has seen %v, and sprung at %+v", got, trap.Sprung())
 	}
 }
 
