@@ -67,6 +67,9 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 	if generator := space.Rounds(h.Shard.HasName, nil); generator != nil {
 		head = append(head, "generated rounds: "+humanize.Count(generator.Coverage().Pairs, "pair")+" of situations fit")
 	}
+	if space.Sweep(h.Shard.HasName, nil) != nil {
+		head = append(head, "disk: the hunt learns the calls of the store, and tries faults at each")
+	}
 	if space.DrawsStorms() {
 		head = append(head, "The storms below are examples. A hunt scales them to the failover that it measures, and aims them at unproven faults.")
 	}

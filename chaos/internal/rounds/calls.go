@@ -1,88 +1,78 @@
 package rounds
 
 import (
-	"math/rand/v2"
-	"slices"
+	"regexp"
+	"strings"
 
 	"raftlab/chaos/internal/chain"
+	"raftlab/internal/containers"
 )
 
-// calls learns how many disk calls a store makes at each moment, and goes through them.
-type calls map[occasion]*sequence
+// This file tells the disk calls of a store apart.
 
-// occasion is what decides which calls a fault counts.
-type occasion struct{ moment, blow, tail, log *Value }
-
-func occasionOf(c choice) occasion {
-	o := occasion{moment: c[ofMoment], blow: c[ofBlow]}
-	if o.moment.Name == "in a catch-up" { // it may append, truncate or install
-		o.tail = c[ofTail]
-		o.log = c[ofLog]
-	}
-	return o
+// call is a place in the code of a store, as far as its disk can tell. The call before it separates the two fsyncs of one folder,
+// and makes one call of all the writes of a loop.
+type call struct {
+	containers.DiskCall
+	after containers.DiskCall
 }
 
-type sequence struct {
-	length   int  // the most calls that rounds have seen
-	complete bool // a round has seen the end of the calls
-	tried    []int
-	swept    bool // rounds have tried each call, or sweepMax of them
+func (c call) String() string {
+	text := describe(c.DiskCall)
+	if c.after.Name != "" {
+		text += " after " + describe(c.after)
+	}
+	return text
 }
 
-// callsAhead is how far a round looks beyond the known calls. To replace a file takes four: write, fsync, rename, and an fsync of the folder.
-const callsAhead = 4
+func describe(c containers.DiskCall) string { return c.Name + " of /" + c.File }
 
-// piecesMax is the last part of a transfer that a run with large values surely has.
-const piecesMax = 3
+// admits reports whether a fault can happen at the call.
+func (c call) admits(fault chain.Word) bool { return fault != chain.Hang || c.Name == "fsync" }
 
-// next returns each number once before it repeats one.
-func (all calls) next(random *rand.Rand, c choice) int {
-	o := occasionOf(c)
-	switch {
-	case all[o] != nil:
-	case o.moment.Name == "in a snapshot's transfer":
-		all[o] = &sequence{length: piecesMax, complete: true}
-	default:
-		all[o] = &sequence{}
-	}
+var (
+	alphanumeric = regexp.MustCompile(`[[:alnum:]]+`)
+	// A number, a hash, or a random suffix as from mkstemp(3).
+	variable = regexp.MustCompile(`[0-9]|[a-z][A-Z]|[A-Z]{2}[a-z]`)
+	// The word in a name such as snapshot12.
+	leadingWord = regexp.MustCompile(`^[a-z]{2,}[g-z][a-z]*`)
+)
 
-	untried := all[o].untried()
-	return untried[random.IntN(len(untried))]
+// patternOf returns the name of a file with a star for each part that changes from one file of its kind to the next.
+func patternOf(file string) string {
+	return alphanumeric.ReplaceAllStringFunc(strings.TrimSuffix(file, "/"), func(part string) string {
+		if !variable.MatchString(part) {
+			return part
+		}
+		return leadingWord.FindString(part) + "*"
+	})
 }
 
-func (s *sequence) untried() (numbers []int) {
-	last := max(1, s.length)
-	if !s.complete {
-		last = max(callsAhead, s.length) + callsAhead
-	}
+// trace has the calls of one execution of a phase, in their order.
+type trace struct {
+	calls     []call
+	isWhole   bool // no fault has cut it short
+	valueSize int
+}
 
-	for nth := 1; nth <= last; nth++ {
-		if !slices.Contains(s.tried, nth) {
-			numbers = append(numbers, nth)
+func newTrace(recorded chain.Trace, valueSize int) trace {
+	t := trace{isWhole: !recorded.Hit || len(recorded.Calls) == containers.SeenMax, valueSize: valueSize}
+
+	var previous containers.DiskCall
+	for _, seen := range recorded.Calls {
+		seen.File = patternOf(seen.File)
+		t.calls = append(t.calls, call{seen, previous})
+		previous = seen
+	}
+	return t
+}
+
+// countedBy returns the calls that the number in the step of a fault counts.
+func (t trace) countedBy(fault chain.Word) (calls []call) {
+	for _, c := range t.calls {
+		if c.admits(fault) {
+			calls = append(calls, c)
 		}
 	}
-	return numbers
-}
-
-// sweepMax leaves the further calls of a store that makes very many to later rounds.
-const sweepMax = 16
-
-// learn reports whether the round has come to its moment.
-func (s *sequence) learn(nth int, executed chain.Round) bool {
-	countsCalls := func(e chain.Event) bool { return (e.When != "" || e.What == chain.Spared) && e.Count > 0 }
-	n := slices.IndexFunc(executed.Steps, countsCalls)
-	if n < 0 {
-		return false
-	}
-
-	s.length = max(s.length, executed.Steps[n].Count)
-	s.complete = s.complete || executed.Steps[n].What == chain.Spared
-	s.tried = append(s.tried, nth)
-
-	isThrough := len(s.untried()) == 0
-	s.swept = s.swept || isThrough || len(s.tried) >= sweepMax
-	if isThrough {
-		s.tried = nil
-	}
-	return true
+	return calls
 }

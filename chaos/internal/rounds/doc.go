@@ -9,5 +9,13 @@
 // covers them, as combinatorial testing does: first each value in a few short rounds, then each feasible pair, and then triples. A value counts only if the
 // record shows that the conditions of its steps came true.
 //
+// A [Sweep] draws the rounds that aim at the disk. It learns the calls that the store makes in each phase (calls.go), and tries a kill,
+// a power cut, an error and a hang at each before it repeats one (aim.go), as SQLite's tests and ALICE (Pillai et al., OSDI 2014) do.
+// The rest of the plan shows the damage (phases.go):
+//
+//	cut:follower,fail:b@call-2,lose:all,calm:b,power:b,lose:all,calm:b
+//
+// Here an fsync of a follower fails. The follower must serve with one node, loses power, and must then serve with the other node.
+//
 // Package chain executes the plans, and the usual checks judge them. No value names a system or a bug.
 package rounds

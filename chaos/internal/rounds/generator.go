@@ -27,7 +27,7 @@ type Cluster struct {
 type Generator struct {
 	Cluster
 	space
-	calls calls
+	pieces map[*Value]int // the number of short rounds with each fault in a transfer
 
 	singles, pairs []tuple        // the feasible ones
 	others         map[tuple]bool // those of other shards and of earlier hunts
@@ -37,7 +37,7 @@ type Generator struct {
 	earlier        map[string]bool
 
 	short   queue // the short rounds that have not begun
-	again   queue // those of earlier hunts, with a further disk call, or with a second chance
+	again   queue // those of earlier hunts, with a further part of a transfer, or with a second chance
 	retried queue
 
 	executed    int
@@ -47,7 +47,7 @@ type Generator struct {
 // New returns a generator that aims at the pairs for which `isOwn` is true, except the `earlier` ones. It is nil if no own pair fits.
 func New(c Cluster, isOwn func(name string) bool, earlier []string) *Generator {
 	g := &Generator{
-		Cluster: c, calls: calls{}, others: map[tuple]bool{},
+		Cluster: c, pieces: map[*Value]int{}, others: map[tuple]bool{},
 		tries: map[tuple]int{}, pending: map[tuple]int{}, reached: map[tuple]bool{}, earlier: map[string]bool{},
 	}
 	for _, name := range earlier {
@@ -88,14 +88,12 @@ func (g *Generator) fits(v *Value) bool {
 	}
 
 	steps := v.Steps
-	if steps == "cut" {
+	if v.dimension == ofBlow {
 		steps += ":X@receive-N"
-	} else if v.dimension == ofBlow {
-		steps += ":X@snapshot-N"
 	}
 	return slices.ContainsFunc(Dimensions[ofBlow].Values[1:], func(blow *Value) bool {
 		plan, err := chain.Parse(strings.NewReplacer("X", "b", "FAULT", blow.Steps, "N", "1").Replace(steps))
-		return err == nil && g.Allows(plan) && plan.Newcomers(!g.Rejoins) <= g.Spares // not each fault can wait for each moment
+		return err == nil && g.Allows(plan) && plan.Newcomers(!g.Rejoins) <= g.Spares
 	})
 }
 
@@ -128,7 +126,7 @@ func (g *Generator) Next(random *rand.Rand, rounds int) (run Run) {
 			break
 		}
 
-		r := newRound(values, g.calls.next(random, values), g.drawReigns(random))
+		r := newRound(values, g.nextPiece(random, values), g.drawReigns(random))
 		newcomers := r.Plan.Newcomers(!g.Rejoins)
 		if newcomers > spares && len(run.Rounds) > 0 {
 			continue
@@ -249,7 +247,7 @@ func (g *Generator) Add(run Run, records []*chain.Record) {
 
 		executed := records[n].Rounds[0]
 		g.executed++
-		g.sweep(r, executed)
+		g.repeatInTransfer(r)
 		r.shown(executed).each(func(t tuple) { g.reached[t] = true })
 		g.noSnapshots = g.noSnapshots || records[n].NoSnapshots
 	}

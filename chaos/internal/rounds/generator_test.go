@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -131,51 +132,25 @@ func TestARemovedNodeReturnsOnlyIfTheStoreAllowsIt(t *testing.T) {
 	}
 }
 
-func TestTheFaultsOfAMomentGoThroughTheCallsThatTheStoreMakes(t *testing.T) {
-	const made = 11
-	random := rand.New(rand.NewPCG(seed, 0))
-	values := newSpace(anything, true).plainest(named["in a vote"])
-	all := calls{}
-
-	hit := map[int]bool{}
-	inVain := 0
-	for range 4 * made {
-		nth := all.next(random, values)
-		event := chain.Event{What: chain.Kill, Count: nth, When: "at a call"}
-		if nth > made {
-			event = chain.Event{What: chain.Spared, Count: made}
-			inVain++
-		}
-		hit[min(nth, made+1)] = true
-		all[occasionOf(values)].learn(nth, chain.Round{Steps: []chain.Event{event}})
-	}
-
-	if len(hit) != made+1 || inVain != 1 {
-		t.Errorf("seed %d: of %d calls, the faults tried %v, and %d came too late", seed, made, hit, inVain)
-	}
-}
-
-func TestAShortRoundIsRepeatedForEachDiskCall(t *testing.T) {
-	const made = 10
+func TestTheShortRoundsHaveEachFaultInEachPartOfATransfer(t *testing.T) {
 	g := New(ableCluster(), anything, nil)
-	vote := g.plainest(named["in a vote"], named["leads"])
-	g.short = queue{vote}
+	g.short = slices.DeleteFunc(g.short, func(c choice) bool { return c[ofMoment].absent })
 
-	random := rand.New(rand.NewPCG(seed, 0))
-	hit := map[int]bool{}
+	var all string
 	for len(g.short) > 0 {
-		run := g.Next(random, 1)
-		event := chain.Event{What: chain.Spared, Count: made}
-		if nth := run.Rounds[0].nth; nth <= made {
-			event = chain.Event{What: chain.Kill, Count: nth, When: "at a call"}
-			hit[nth] = true
+		for _, r := range execute(g, 1, anything)[0].Rounds {
+			all += r.Plan.String()
 		}
-		g.Add(run, []*chain.Record{{Rounds: []chain.Round{{Met: []bool{true}, Steps: []chain.Event{event}}}}})
-		g.short = slices.Clone(g.again) // so that no other round comes between
+		g.short = slices.Concat(g.short, g.again) // so that no other round comes between
+		g.again = nil
 	}
 
-	if len(hit) != made {
-		t.Errorf("seed %d: of %d calls, the repetitions tried %v", seed, made, hit)
+	for _, fault := range []string{"kill", "power", "cut"} {
+		for piece := range piecesMax {
+			if step := fmt.Sprintf("%s:b@receive-%d", fault, piece+1); !strings.Contains(all, step) {
+				t.Errorf("seed %d: no short round has %s", seed, step)
+			}
+		}
 	}
 }
 

@@ -15,14 +15,15 @@ type Round struct {
 
 	values  choice
 	owners  []*Value // of each item of the plan
-	nth     int      // of its moment
 	isShort bool
+
+	injections []injection // only a trial of the sweep has them, and it has no values
 }
 
-// newRound writes the plan. `reigns` is for a round that ends with a chain of leaders.
-func newRound(values choice, nth int, reigns string) Round {
-	r := Round{values: values, nth: nth}
-	fill := strings.NewReplacer("X", nodeOf(values[ofNode]), "FAULT", values[ofBlow].Steps, "N", strconv.Itoa(nth))
+// newRound writes the plan. `piece` is for a fault in a transfer, and `reigns` for a round that ends with a chain of leaders.
+func newRound(values choice, piece int, reigns string) Round {
+	r := Round{values: values}
+	fill := strings.NewReplacer("X", nodeOf(values[ofNode]), "FAULT", values[ofBlow].Steps, "N", strconv.Itoa(piece))
 
 	var items []string
 	add := func(v *Value, steps string) {
@@ -59,8 +60,8 @@ func newRound(values choice, nth int, reigns string) Round {
 	return r
 }
 
-// afterBlow has what makes a fault at a moment matter: a delay must last, and a cut must end the transfer.
-var afterBlow = map[string]string{"hang": "wait:X", "cut": "lose:X"}
+// afterBlow has what makes a fault at a moment matter: a cut must end the transfer.
+var afterBlow = map[string]string{"cut": "lose:X"}
 
 func nodeOf(v *Value) string {
 	switch v.Name {
@@ -94,9 +95,6 @@ func (r Round) shown(executed chain.Round) choice {
 	}
 	if shown[ofMoment] == nil {
 		shown[ofBlow] = nil
-	}
-	if shown[ofBlow] == nil && shown[ofEnd] == named[overtaken] {
-		shown[ofEnd] = nil
 	}
 	return shown
 }

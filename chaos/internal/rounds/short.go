@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"raftlab/chaos/internal/chain"
 	"raftlab/internal/sets"
 )
 
@@ -30,24 +29,18 @@ var (
 	// The node hears of a command only through a snapshot.
 	insideSnapshot = setting{"a later snapshot", "leads", "lost"}
 
-	// A node votes, takes a snapshot, truncates its log, receives a snapshot, or installs it.
-	moments = []setting{
-		{"in a vote", "leads"},
-		{"in a snapshot", overtaken, "leads"},
-		{"in a catch-up", "conflicting", "lost", "leads"},
-		{"in a snapshot's transfer", "leads"},
-		{"in a catch-up", "behind the snapshot", "lost", overtaken, "leads"},
-	}
+	// A fault meets the node while it receives a snapshot.
+	inTransfer = setting{"in a snapshot's transfer", "leads"}
 )
 
 func settingsOf(v *Value) []setting {
-	isInOtherSettings := v.dimension == ofMessages || v.dimension == ofMoment || v.Name == overtaken
+	isInOtherSettings := v.dimension == ofMessages || v.dimension == ofMoment
 
 	switch {
 	case isInOtherSettings, v.Name == leaderChain: // a chain is never short
 		return nil
 	case v.dimension == ofBlow:
-		return moments
+		return []setting{inTransfer}
 	case v.dimension == ofEnd:
 		return []setting{afterSnapshot}
 	}
@@ -109,7 +102,7 @@ func (g *Generator) dequeue(unwanted func(choice) bool) {
 	g.again = slices.DeleteFunc(g.again, unwanted)
 }
 
-// retry gives a short round that has missed its verdict or its moment a second chance. Another round of its run may have broken the cluster.
+// retry gives a short round that has missed its verdict a second chance. Another round of its run may have broken the cluster.
 func (g *Generator) retry(r Round) {
 	if r.isShort && !g.retried.has(r.values) {
 		g.retried = append(g.retried, r.values)
@@ -117,17 +110,21 @@ func (g *Generator) retry(r Round) {
 	}
 }
 
-// sweep repeats a short round until its fault has met each disk call or piece of its moment.
-func (g *Generator) sweep(r Round, executed chain.Round) {
-	if r.values[ofMoment].absent {
-		return
-	}
+// piecesMax is the last part of a transfer that a run with large values surely has.
+const piecesMax = 3
 
-	calls := g.calls[occasionOf(r.values)]
-	switch {
-	case !calls.learn(r.nth, executed):
-		g.retry(r)
-	case r.isShort && !calls.swept:
+// nextPiece gives the short rounds of each fault the parts of a transfer in turn.
+func (g *Generator) nextPiece(random *rand.Rand, c choice) int {
+	if !g.short.has(c) && !g.again.has(c) {
+		return 1 + random.IntN(piecesMax)
+	}
+	g.pieces[c[ofBlow]]++
+	return 1 + (g.pieces[c[ofBlow]]-1)%piecesMax
+}
+
+// repeatInTransfer repeats a short round until its fault has had each part of the transfer.
+func (g *Generator) repeatInTransfer(r Round) {
+	if r.isShort && !r.values[ofMoment].absent && g.pieces[r.values[ofBlow]] < piecesMax {
 		g.again = append(g.again, r.values)
 	}
 }

@@ -45,8 +45,6 @@ const (
 	ofCluster   = 0
 	ofSize      = 1
 	ofNode      = 2
-	ofTail      = 6
-	ofLog       = 7
 	ofMeanwhile = 9
 	ofMessages  = 11
 	ofMoment    = 12
@@ -60,7 +58,6 @@ const (
 	newLearner  = "new learner"
 	withLeader  = "cut off with the leader"
 	meetsLeader = "meets the old leader first"
-	overtaken   = "is overtaken"
 	largeValues = "large values"
 	longBacklog = "long backlog"
 	leaderChain = "chain of leaders"
@@ -75,7 +72,6 @@ var (
 	holdsMessages = []string{"cut", "cannot send", "cannot receive", "leader cut", "leader cannot receive", withLeader}
 	atLeader      = []string{"leader cut", "leader cannot receive", withLeader}
 	lagging       = []string{"behind", "behind the snapshot", "longer than the snapshot"}
-	atDisk        = []string{"in a vote", "in a snapshot", "in a catch-up"}
 
 	// After these, the others may be no majority without the leader.
 	shrinks = []string{"leader removed", "down to one node"}
@@ -175,9 +171,6 @@ var Dimensions = []Dimension{
 	}},
 	{"the moment", []*Value{
 		{Name: "no moment", weight: 14, absent: true, only: []string{"no second fault"}},
-		{Name: "in a vote", weight: 1, Steps: "FAULT:X@vote-N", only: voters, not: atLeader},
-		{Name: "in a snapshot", weight: 1, Steps: "FAULT:X@snapshot-N", not: slices.Concat(nonMembers, atLeader)},
-		{Name: "in a catch-up", weight: 4, Steps: "FAULT:X@catch-up-N", only: lagging},
 		{Name: "in a snapshot's transfer", weight: 5, Steps: "FAULT:X@receive-N", only: []string{"behind the snapshot", largeValues},
 			not: []string{"delivered"}}, // their bytes would pass for the snapshot
 	}},
@@ -185,9 +178,7 @@ var Dimensions = []Dimension{
 		{Name: "no second fault", weight: 1, absent: true, only: []string{"no moment"}},
 		{Name: "killed then", weight: 3, Steps: "kill"},
 		{Name: "power cut then", weight: 3, Steps: "power"},
-		{Name: "disk error then", weight: 2, Steps: "fail", only: atDisk},
-		{Name: "disk delay then", weight: 2, Steps: "hang", only: atDisk},
-		{Name: "cut then", weight: 2, Steps: "cut", only: []string{"in a snapshot's transfer"}},
+		{Name: "cut then", weight: 2, Steps: "cut"},
 	}},
 	{"the end", []*Value{
 		{Name: "all heals", weight: 5},
@@ -197,8 +188,6 @@ var Dimensions = []Dimension{
 		{Name: "is needed", weight: 3, Steps: "need:X", vote: needsVote},
 		{Name: "is needed for an election", weight: 5, Steps: "cut:leader,need:X", not: shrinks, vote: needsVote},
 		{Name: "leads", weight: 3, Steps: "lead:X,lead:X", not: shrinks, vote: needsVote},
-		{Name: overtaken, weight: 6, Steps: "restart:leader,compact:leader,need:X,restart:X,lead:X",
-			only: []string{"disk delay then", "follower", "nothing"}},
 		{Name: "restarts", weight: 2, Steps: "need:X,cut:leader,restart:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
 		{Name: "loses power", weight: 1, Steps: "need:X,cut:leader,power:X,heal:followers,serve:all", not: shrinks, vote: needsVote},
 		{Name: leaderChain, weight: 3, not: shrinks, vote: needsVote},

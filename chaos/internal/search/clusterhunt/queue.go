@@ -46,6 +46,8 @@ func (s *searcher) nextRun(left time.Duration) (swarm.Run, bool) {
 			run = s.list.begin(scenario)
 		case source == swarm.Rounds && longest > shortest:
 			run = s.generating.next()
+		case source == swarm.Sweep:
+			run = s.sweeping.next()
 		case source != swarm.Rounds && s.drawing.fits(left):
 			run = s.drawing.next(source, left)
 		default:
@@ -69,6 +71,8 @@ func (s *searcher) isOpen(source swarm.Source, scenariosWait bool) bool {
 		return source == swarm.Timed && s.needsSpare()
 	case source == swarm.Rounds:
 		return s.generating.generator != nil && !s.Space.NoElections && isAfter(scenariosBeforeRounds)
+	case source == swarm.Sweep:
+		return s.sweeping.sweep != nil && !s.Space.NoElections && isAfter(scenariosBeforeRounds)
 	case source == swarm.Storms:
 		return s.Space.DrawsStorms() && isAfter(scenariosBeforeStorms)
 	}
@@ -102,6 +106,8 @@ func (s *searcher) endTurn(o *hunt.Outcome) {
 	case swarm.Rounds:
 		s.storming.measure(o)
 		hasTested = s.generating.add(o)
+	case swarm.Sweep:
+		hasTested = s.sweeping.add(o)
 	case swarm.Storms:
 		hasTested = s.storming.add(o)
 	}

@@ -53,6 +53,14 @@ func (g *generating) add(o *hunt.Outcome) bool {
 	drawn := g.running[o.Run.Seed]
 	delete(g.running, o.Run.Seed)
 
+	before := g.Summary.Rounds.Rounds
+	g.generator.Add(drawn, recordsOf(drawn, o))
+	g.Summary.Rounds = g.generator.Coverage()
+	return g.Summary.Rounds.Rounds > before
+}
+
+// recordsOf returns the record of each round that was executed and judged, and nil for the others.
+func recordsOf(drawn rounds.Run, o *hunt.Outcome) []*chain.Record {
 	records := make([]*chain.Record, len(drawn.Rounds))
 	for _, f := range o.Faults {
 		wasExecuted := f.Evidence.Outcome == fault.Verified || f.Evidence.Outcome == fault.Unmet
@@ -60,9 +68,5 @@ func (g *generating) add(o *hunt.Outcome) bool {
 			records[f.Number-1] = f.Chain
 		}
 	}
-
-	before := g.Summary.Rounds.Rounds
-	g.generator.Add(drawn, records)
-	g.Summary.Rounds = g.generator.Coverage()
-	return g.Summary.Rounds.Rounds > before
+	return records
 }

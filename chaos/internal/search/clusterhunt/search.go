@@ -19,6 +19,7 @@ type searcher struct {
 	list       *list       // nil during the first run
 	drawing    *drawing    // the same
 	generating *generating // the same
+	sweeping   *sweeping   // the same
 	storming   *storming   // the same
 
 	queue swarm.Queue
@@ -79,6 +80,7 @@ func (s *searcher) begin(ctx context.Context) error {
 	s.drawing = newDrawing(s.State, o)
 	last := s.lastHunt()
 	s.generating = newGenerating(s.State)
+	s.sweeping = newSweeping(s.State, last)
 	s.storming = newStorming(s.State, last)
 	s.drawing.add(o)
 	s.count(o)

@@ -235,6 +235,7 @@ func (s *Summary) tail() string {
 	b.WriteString(s.scenariosSection())
 	b.WriteString(s.triedSection())
 	b.WriteString(s.roundsSection())
+	b.WriteString(s.diskSection())
 	b.WriteString(s.Storms.section())
 
 	b.WriteString("\n## What was not tried\n\n")
@@ -436,6 +437,9 @@ func (s *Summary) printCluster(stdout io.Writer) {
 	s.printScenarios(stdout)
 	if s.HasRounds() {
 		paragraph(stdout, "rounds", s.Rounds.String())
+	}
+	if s.HasDisk() {
+		paragraph(stdout, "disk", s.Disk.String())
 	}
 	if s.Storms.Executed > 0 {
 		paragraph(stdout, "storms", s.Storms.String())

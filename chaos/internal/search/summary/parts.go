@@ -102,6 +102,8 @@ func (s *Summary) leaveOut() bool {
 	switch {
 	case s.Rounds != nil && len(s.Rounds.Done())+len(s.Rounds.Missing) > 0:
 		s.Rounds = s.Rounds.WithoutNames()
+	case s.Disk != nil && len(s.Disk.List) > 0:
+		s.Disk = s.Disk.WithoutNames()
 	case len(s.States) > 0:
 		s.States = nil
 	case len(s.Undecided) > 0:
@@ -147,6 +149,7 @@ func Join(sum Summary, packed [][]byte, dir string, command func(file string) st
 	sum.Workloads = map[string]int{}
 	sum.States = States{}
 	sum.Rounds = nil
+	sum.Disk = nil
 	sum.Storms = Storms{}
 
 	for _, data := range packed {
@@ -196,6 +199,7 @@ func (s *Summary) join(part Summary) {
 	s.States.join(part.States)
 	s.Storms = s.Storms.plus(part.Storms)
 	s.Rounds = s.Rounds.Join(part.Rounds)
+	s.Disk = s.Disk.Join(part.Disk)
 
 	s.Unstarted = cmp.Or(s.Unstarted, part.Unstarted)
 	s.GaveUp = s.GaveUp || part.GaveUp

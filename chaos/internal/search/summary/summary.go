@@ -42,6 +42,7 @@ type Summary struct {
 	States    States                `json:"states,omitempty"`
 	Storms    Storms                `json:"storms,omitzero"`
 	Rounds    *rounds.Coverage      `json:"rounds,omitempty"` // nil if no generated round fits
+	Disk      *rounds.DiskCoverage  `json:"disk,omitempty"`   // nil if no fault can wait for a disk call
 	Pace      Pace                  `json:"pace,omitzero"`
 	Undecided []Undecided           `json:"undecided,omitempty"`
 

@@ -3,8 +3,9 @@
 //	space, err := swarm.New(subject)
 //	run := space.Draw(seed)
 //
-// A [Queue] divides a hunt among four sources of runs: scenarios, generated rounds, storms and timed runs. The random runs of a store
-// that elects a leader are storms. Timed runs serve all other stores, and have what storms lack, such as damaged files (aims.go).
+// A [Queue] divides a hunt among five sources of runs: scenarios, generated rounds, the sweep of the disk calls, storms and timed runs.
+// The random runs of a store that elects a leader are storms. Timed runs serve all other stores, and
+// have what storms lack, such as damaged files (aims.go).
 //
 // # Timed runs
 //

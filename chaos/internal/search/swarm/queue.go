@@ -17,6 +17,7 @@ const (
 	Rounds
 	Storms
 	Timed // see DrawTimed
+	Sweep // see rounds.Sweep
 
 	sources
 )
@@ -32,8 +33,28 @@ var (
 	withoutStorms = Shares{Rounds: 45, Timed: 55}
 )
 
+// The sweep comes on top of these shares, which add up to about 100. It gets a third of the first CPU minute.
+const (
+	sweepDuringList = 50
+	sweepAfterList  = 65
+	sweepOnceSwept  = 15
+)
+
 // Shares returns those for the time in which scenarios wait, or for the time after it.
 func (s *Space) Shares(scenariosWait bool) Shares {
+	shares := maps.Clone(s.sharesBesideSweep(scenariosWait))
+	switch {
+	case s.Swept:
+		shares[Sweep] = sweepOnceSwept
+	case scenariosWait:
+		shares[Sweep] = sweepDuringList
+	default:
+		shares[Sweep] = sweepAfterList
+	}
+	return shares
+}
+
+func (s *Space) sharesBesideSweep(scenariosWait bool) Shares {
 	switch {
 	case scenariosWait:
 		return duringList
@@ -117,6 +138,10 @@ func (s *Space) Sample(seed uint64) Run {
 		if g := s.Rounds(func(string) bool { return true }, nil); g != nil {
 			run, _ := s.RoundsRun(g, seed)
 			return run
+		}
+	case Sweep:
+		if sweep := s.Sweep(func(string) bool { return true }, nil); sweep != nil {
+			return s.runOfSweep(sweep.Guess(schedule.Random(seed, runStream), roundsInVirtualTime), seed)
 		}
 	case Timed:
 		return s.DrawTimed(seed)

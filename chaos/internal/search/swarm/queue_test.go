@@ -63,13 +63,15 @@ func TestASourceRegainsItsShareWithItsFirstVerdict(t *testing.T) {
 }
 
 func TestTheSeedsOfATestHaveAllSources(t *testing.T) {
-	s := space(t, Subject{Leader: true, Only: []string{"partition", "pause"}})
+	s := space(t, Subject{Leader: true, Virtual: true, Only: []string{"partition", "pause", "crash"}})
 
 	seen := map[Source]bool{}
-	for seed := range uint64(30) {
+	for seed := range uint64(45) {
 		switch about := s.Sample(seed).About; {
 		case strings.Contains(about, " storm"):
 			seen[Storms] = true
+		case strings.Contains(about, " disk calls"):
+			seen[Sweep] = true
 		case strings.Contains(about, " round"):
 			seen[Rounds] = true
 		case strings.Contains(about, ": "):
@@ -79,7 +81,7 @@ func TestTheSeedsOfATestHaveAllSources(t *testing.T) {
 		}
 	}
 	if len(seen) != int(sources) {
-		t.Errorf("the seeds 0 to 29 have only the sources %v", seen)
+		t.Errorf("the seeds 0 to 44 have only the sources %v", seen)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos/schedule"
 )
 
-// This file fits the generated rounds to a subject.
+// This file fits the generated rounds and the sweep to a subject.
 
 const (
 	// The rounds of a run outweigh the start of its cluster. More would leave the checker long histories.
@@ -24,12 +24,29 @@ const (
 
 // Rounds returns nil if no round fits the subject. See rounds.New for the arguments.
 func (s *Space) Rounds(isOwn func(pair string) bool, earlier []string) *rounds.Generator {
-	clusters := s.clustersFor(scenarios.OfPlans("serve:all"))
-	if len(clusters) == 0 {
+	c, fits := s.forRounds()
+	if !fits {
 		return nil
 	}
+	return rounds.New(c, isOwn, earlier)
+}
 
-	c := rounds.Cluster{Rejoins: s.describe(clusters[0]).Has(fault.Leave), Spares: cmp.Or(s.Spares, newNodesMax)}
+// Sweep returns nil if no fault can wait for a disk call of the subject. See rounds.NewSweep for the arguments.
+func (s *Space) Sweep(isOwn func(target string) bool, earlier *rounds.DiskCoverage) *rounds.Sweep {
+	c, fits := s.forRounds()
+	if !fits {
+		return nil
+	}
+	return rounds.NewSweep(c, isOwn, earlier)
+}
+
+func (s *Space) forRounds() (c rounds.Cluster, fits bool) {
+	clusters := s.clustersFor(scenarios.OfPlans("serve:all"))
+	if len(clusters) == 0 {
+		return c, false
+	}
+
+	c = rounds.Cluster{Rejoins: s.describe(clusters[0]).Has(fault.Leave), Spares: cmp.Or(s.Spares, newNodesMax)}
 	for _, nodes := range clusters {
 		c.Sizes = append(c.Sizes, len(nodes))
 	}
@@ -49,7 +66,7 @@ func (s *Space) Rounds(isOwn func(pair string) bool, earlier []string) *rounds.G
 		}
 		return fitted.Clients == load.Clients
 	}
-	return rounds.New(c, isOwn, earlier)
+	return c, true
 }
 
 // RoundsSeed returns the seed for the nth run with rounds in a hunt: see ScenarioSeed.
@@ -62,7 +79,23 @@ func (s *Space) RoundsRun(g *rounds.Generator, seed uint64) (Run, rounds.Run) {
 		count = roundsInVirtualTime
 	}
 	drawn := g.Next(schedule.Random(seed, runStream), count)
+	return s.runOfRounds(drawn, seed, humanize.Count(len(drawn.Rounds), "generated round")), drawn
+}
 
+// SweepSeed is like RoundsSeed.
+func SweepSeed(first uint64, nth int) uint64 { return first + 6_000_000 + uint64(nth) }
+
+// SweepRun is like RoundsRun.
+func (s *Space) SweepRun(sweep *rounds.Sweep, seed uint64) (Run, rounds.Run) {
+	drawn := sweep.Next(schedule.Random(seed, runStream), roundsInVirtualTime)
+	return s.runOfSweep(drawn, seed), drawn
+}
+
+func (s *Space) runOfSweep(drawn rounds.Run, seed uint64) Run {
+	return s.runOfRounds(drawn, seed, humanize.Count(len(drawn.Rounds), "round")+" at disk calls")
+}
+
+func (s *Space) runOfRounds(drawn rounds.Run, seed uint64, about string) Run {
 	var plans []string
 	for _, r := range drawn.Rounds {
 		plans = append(plans, r.Plan.String())
@@ -71,7 +104,7 @@ func (s *Space) RoundsRun(g *rounds.Generator, seed uint64) (Run, rounds.Run) {
 	nodes := s.Clusters[slices.IndexFunc(s.Clusters, func(nodes []string) bool { return len(nodes) == drawn.Nodes })]
 
 	run := s.runOf(scenario, seed, nodes)
-	run.About = humanize.Count(len(drawn.Rounds), "generated round")
+	run.About = about
 	run.Schedule.Settings = s.drawSettings(seed)
-	return run, drawn
+	return run
 }

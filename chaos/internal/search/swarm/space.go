@@ -85,6 +85,8 @@ type Space struct {
 	Age int
 	// Costly means that a run of storms has exceeded its share of the hunt.
 	Costly bool
+	// Swept means that the sweep of the disk calls has had its large share.
+	Swept bool
 	// NoElections means that chains have waited in vain for a new leader, as each round and each storm would.
 	NoElections bool
 	// ShowsSnapshots means that a status has reported a snapshot.
