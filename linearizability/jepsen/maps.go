@@ -104,7 +104,7 @@ func (r *mapReader) arrange(parts []part) error {
 		r.describeEvents(r.timeField)
 		r.forgetUnknownTimes()
 	}
-	if err := r.commas.check(); err != nil {
+	if err := cmp.Or(r.comma.check("comma"), r.point.check("point")); err != nil {
 		return err
 	}
 	r.scale()

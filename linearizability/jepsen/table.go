@@ -23,10 +23,10 @@ type table struct {
 	reading mapping.Reading
 	replies []rowReply
 
-	commas    commas
-	timeField string // the name of the field with the time of an event
-	notation  notation
-	sorted    bool // by the times, because the order of the lines says nothing
+	comma, point decimalMark
+	timeField    string // the name of the field with the time of an event
+	notation     notation
+	sorted       bool // by the times, because the order of the lines says nothing
 
 	spellings   spellings // of the values of clients
 	spelledIn   [3]int32  // for each bit of spellings, the first line that has it

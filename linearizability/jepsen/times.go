@@ -122,7 +122,8 @@ func (t *table) readTime(field, text string, numbers notation) (instant, error) 
 		return at, nil
 	}
 
-	t.commas.note(text)
+	t.comma.note(text, ",")
+	t.point.note(text, ".")
 	t.notation = cmp.Or(t.notation, in)
 	if in != t.notation {
 		return at, fmt.Errorf("the field %s is %s, but an earlier time is %s; write all times alike", field, in.name, t.notation.name)
@@ -130,29 +131,29 @@ func (t *table) readTime(field, text string, numbers notation) (instant, error) 
 	return at, nil
 }
 
-// commas tells a decimal comma from one that separates thousands. If each time has a comma, both give the same order.
-type commas struct {
+// decimalMark tells a decimal comma or point from one that separates thousands. If each time has the mark, both give the same order.
+type decimalMark struct {
 	ambiguous        string // the first time such as 1,234
 	decimal, missing bool
 }
 
-var thousands = regexp.MustCompile(`^\s*[1-9]\d{0,2},\d{3}\s*$`)
+var thousands = regexp.MustCompile(`^\s*[1-9]\d{0,2}[,.]\d{3}\s*$`)
 
-func (c *commas) note(time string) {
+func (m *decimalMark) note(time, mark string) {
 	switch {
-	case c.decimal:
-	case !strings.Contains(time, ","):
-		c.missing = true
+	case m.decimal:
+	case !strings.Contains(time, mark):
+		m.missing = m.missing || mark == "," || len(time) >= len("100") // a 2 beside 1.001 is a whole second
 	case !thousands.MatchString(time):
-		c.decimal = true
-	case c.ambiguous == "":
-		c.ambiguous = strings.Clone(time)
+		m.decimal = true
+	case m.ambiguous == "":
+		m.ambiguous = strings.Clone(time)
 	}
 }
 
-func (c *commas) check() error {
-	if c.ambiguous != "" && c.missing && !c.decimal {
-		return fmt.Errorf("the comma in the time %s can separate thousands or a fraction; write the times without it, or with a point", c.ambiguous)
+func (m *decimalMark) check(name string) error {
+	if m.ambiguous != "" && m.missing && !m.decimal {
+		return fmt.Errorf("the %s in the time %s can separate thousands or a fraction; write each time without it, or each with it", name, m.ambiguous)
 	}
 	return nil
 }

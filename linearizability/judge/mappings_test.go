@@ -228,6 +228,15 @@ func TestACommaThatMaySeparateThousandsIsRefused(t *testing.T) {
 	})
 }
 
+func TestAPointThatMaySeparateThousandsIsRefused(t *testing.T) {
+	const text = "op;value;call;return\nput;a;1;2\nput;b;%s\nget;a;%s"
+	ask(t, map[string]question{
+		"ambiguous":     {fmt.Sprintf(text, "900;950", "1.100;1.200"), Options{}, "REFUSED", "can separate thousands"},
+		"decimal":       {fmt.Sprintf(text, "900;950", "1.100;1.25"), Options{}, "PASS", ""},
+		"whole seconds": {fmt.Sprintf(text, "3;4", "4.001;4.002"), Options{}, "FAIL", ""},
+	})
+}
+
 func TestErrMaybeOfMITTakesEffectIfTheVersionMatches(t *testing.T) {
 	const text = `{"Input":{"Op":1,"Key":"k","Value":"a","Version":0},"Output":{"Value":"","Version":0,"Err":"OK"},"Call":1,"Return":2}
 {"Input":{"Op":1,"Key":"k","Value":%q,"Version":%d},"Output":{"Value":"","Version":0,"Err":"ErrMaybe"},"Call":3,"Return":4}
