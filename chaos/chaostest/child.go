@@ -87,8 +87,8 @@ func (c child) unknown() bool {
 	return len(unexpected) > 0 && !slices.ContainsFunc(unexpected, func(r chaos.Result) bool { return r.Verdict != chaos.Unknown })
 }
 
-// violated returns what has failed, and the directory of the run. They are empty unless the verdict is an unexpected FAIL.
-func (c child) violated() (_ failure.Failure, dir string) {
+// violated returns what has failed, and its run. They are empty unless the verdict is an unexpected FAIL.
+func (c child) violated() (failure.Failure, chaos.Result) {
 	for _, r := range c.results {
 		all := failure.Of(r)
 		if c.want == chaos.Fail || len(all) == 0 {
@@ -97,9 +97,9 @@ func (c child) violated() (_ failure.Failure, dir string) {
 		if rest := all.Without([]string{leftBehind}); len(rest) > 0 { // a node that does not return must not stand for a graver failure
 			all = rest
 		}
-		return all, r.Dir
+		return all, r
 	}
-	return nil, ""
+	return nil, chaos.Result{}
 }
 
 // sightings are the violations that the runs of one search have shown.
@@ -110,13 +110,13 @@ type sightings struct {
 
 // add returns the directory of the run if it shows nothing new, and is no longer needed.
 func (s *sightings) add(run child) (needless string) {
-	all, dir := run.violated()
+	all, result := run.violated()
 	novel := all.Without(append([]string{leftBehind}, s.names...)) // see excused
 	if len(novel) == 0 {
 		return run.out
 	}
 	s.names = append(s.names, novel.Names()...)
 	s.others = append(s.others, fmt.Sprintf("a run with the seed %d has another violation: %s\nreport: %s", run.seed, novel[0].Reason,
-		filepath.Join(dir, "report.html")))
+		filepath.Join(result.Dir, "report.html")))
 	return ""
 }

@@ -21,6 +21,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/shrinking"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/virtual/bubble"
 )
@@ -246,7 +247,8 @@ const shrinkingMax = 2 * time.Minute
 func (s *search) shrink(ctx context.Context, t *testing.T) string {
 	failure := s.failure
 	none := func(err error) string { return fmt.Sprintf("no smaller schedule: %v", err) }
-	violated, dir := failure.violated()
+	violated, result := failure.violated()
+	dir := result.Dir
 	ctx, cancel := context.WithTimeout(ctx, shrinkingMax)
 	defer cancel()
 
@@ -260,18 +262,25 @@ func (s *search) shrink(ctx context.Context, t *testing.T) string {
 	}
 
 	path := filepath.Join(dir, "shrunk.txt")
-	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Try: func(ctx context.Context, c schedule.Candidate) (bool, error) {
+	original := schedule.Candidate{Schedule: begin, Clients: begin.Load.Or(schedule.DefaultLoad).Clients}
+	original.Schedule.Seed = failure.seed
+	driver := shrinking.New(original, chaos.Result{}, violated) // the failed run has named its targets only while it ran
+	driver.Exact = true
+	driver.Execute = func(ctx context.Context, c schedule.Candidate) (shrinking.Run, error) {
 		candidate := filepath.Join(dir, "candidate.txt")
 		if err := os.WriteFile(candidate, []byte(c.Loaded().String()), 0o644); err != nil {
-			return false, err
+			return shrinking.Run{}, err
 		}
 		defer os.Remove(candidate)
-		run, err := runChild(ctx, t, failure.out, failure.want, failure.seed, candidate)
-		failed, _ := run.violated()
-		return violated.Recurs(failed), errors.Join(err, os.RemoveAll(s.seen.add(run)))
-	}}
 
-	small, err := shrinker.Shrink(ctx, schedule.Candidate{Schedule: begin, Clients: begin.Load.Or(schedule.DefaultLoad).Clients})
+		run, err := runChild(ctx, t, failure.out, failure.want, c.Schedule.Seed, candidate)
+		failed, result := run.violated()
+		tried := shrinking.Run{Result: result, Shown: driver.Kept(failed), Passed: err == nil && !run.failed}
+		return tried, errors.Join(err, os.RemoveAll(s.seen.add(run)))
+	}
+
+	err = driver.Shrink(ctx)
+	small := driver.Smallest
 	if errors.Is(err, schedule.ErrNotReproduced) {
 		return none(errors.New("the run fails only with its original schedule"))
 	}
@@ -286,5 +295,5 @@ func (s *search) shrink(ctx context.Context, t *testing.T) string {
 	if ctx.Err() != nil {
 		what = "the search was not finished; so far, " + what
 	}
-	return fmt.Sprintf("%s has %s:\n%srepeat: %s", what, small, small.Loaded(), again(t, failure.seed, path))
+	return fmt.Sprintf("%s has %s:\n%srepeat: %s", what, small, small.Loaded(), again(t, small.Schedule.Seed, path))
 }

@@ -317,7 +317,7 @@ func TestAFailingSeedIsShrunkAndRepeatable(t *testing.T) {
 	t.Parallel()
 	output, out := again(t, "default seed", "-seeds=4")
 	_, command, found := strings.Cut(output, "repeat: RAFTLAB_SCHEDULE=")
-	if !found || !strings.Contains(output, "the smallest schedule that still fails has 1 fault") || !strings.Contains(output, "in 3 of 3 repetitions") {
+	if !found || !strings.Contains(output, "the smallest schedule that still fails has 0 faults") || !strings.Contains(output, "in 3 of 3 repetitions") {
 		t.Fatalf("the output does not contain a smaller schedule:\n%s", output)
 	}
 	if reports, _ := filepath.Glob(filepath.Join(out, "*", "2*", "report.html")); len(reports) != 1 {

@@ -37,6 +37,7 @@ type NodeLog struct {
 	Error string // why the log cannot be read
 
 	text    string
+	times   string // see records.LogTimes
 	reports bugReports
 	excused bugReports    // those that a disk error excuses, and that are not the last words of an exit
 	bugAt   time.Duration // when the node wrote the line Bug; zero if unknown
@@ -50,6 +51,7 @@ func readNodeLogs(dir string, nodes []string, before map[string]int, faults []fa
 		}
 
 		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err), text: string(text)}
+		log.times = string(records.LogTimes(dir, node))
 		reports := panics.Find(string(withoutRefusals(text, node, faults)))
 		reports = withoutLastWords(reports, node, ends)
 		reports, echoes := withoutEchoes(reports, dir, node, afterDiskErrors(node, faults, ends))

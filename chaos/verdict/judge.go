@@ -88,6 +88,7 @@ func Judge(ctx context.Context, r Record) Result {
 
 	if s.Verdict != Pass && r.Application == nil {
 		s.Exceptions = diagnosis.Exceptions(j.logTexts())
+		j.identify()
 	}
 
 	s.Failure = failure(s.Checks)

@@ -81,8 +81,9 @@ func explainedPlan(text string) ([][]string, error) {
 // symptomRows says what findings.md and liveness.md say, which a test checks.
 var symptomRows = [][]string{
 	{"SYMPTOM", "OF THE CHECK", "THE RECORD SHOWS"},
+	{"stale-read", "linearizable", "a read missed a write that was not lost"},
 	{"stale-read-at-deposed-leader", "linearizable", "the leader of an old term missed a write of a later term"},
-	{"stale-read-at-new-leader", "linearizable", "before the first write of a term, a read missed a write that its leader had"},
+	{"stale-read-at-new-leader", "linearizable", "a read around an election missed a write that the next leader had"},
 	{"stale-read-at-leader", "linearizable", "the leader missed a write of its own term, and returned it later"},
 	{"stale-read-at-follower", "linearizable", "a follower missed a write, and returned it later"},
 	{"lost-write-at-deposed-leader", "linearizable", "a leader acknowledged a write as it learned of its successor, and no read ever returned it"},
@@ -125,6 +126,9 @@ var orderOfCycle = regexp.MustCompile(`^(G.+)-(process|realtime)$`)
 func splitSymptoms(names []string) (split []string) {
 	for _, name := range names {
 		for i, part := range strings.SplitN(strings.TrimSuffix(name, ":"), ": ", 2) {
+			if i > 0 && strings.HasPrefix(name, checklist.Availability+": ") { // the error or the state of a stall follows its kind
+				part, _, _ = strings.Cut(strings.ReplaceAll(part, ":", " "), " ")
+			}
 			isMessageOfNode := i > 0 && strings.Contains(part, " ")
 			if !isMessageOfNode {
 				split = append(split, listedAs(part))

@@ -2,11 +2,9 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -14,14 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
-	"raftlab/harness/scratch"
 )
 
 // former describes an earlier run, with data from its run directory.
@@ -180,160 +176,5 @@ For other runs, it tries the other system and then the original, and exits with 
 	c.Flags().String("image", "", "compare with this image of a node")
 	c.Flags().BoolVar(&untilFail, "until-fail", false, "stop at the first try that fails")
 	c.Flags().StringVar(&out, "out", "runs", "directory in which the run directories are made")
-	return c
-}
-
-func shrinkCommand(stdout io.Writer) *cobra.Command {
-	var tries, runs int
-	var rate float64
-	var out string
-	c := &cobra.Command{
-		Use:   "shrink RUN",
-		Short: "Find a smaller schedule that makes a failed run fail again",
-		Long: `Repeats a failed run with fewer faults, nodes and clients, and in less time. Each smaller schedule runs up to --tries times. It
-is accepted if enough of these runs (--rate) show the gravest violation of RUN. The smallest accepted schedule is written to
-RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change. A storm also gets other seeds.`,
-		Args: oneRun,
-		RunE: func(_ *cobra.Command, args []string) error {
-			f, err := readFormer(args[0])
-			if err != nil {
-				return err
-			}
-			if len(f.failure) == 0 {
-				return usage("cannot shrink %s: its verdict is %s, and none of its checks failed", f.dir, f.verdict)
-			}
-			err = cmp.Or(within("tries", tries, 1, launch.CountMax), within("runs", runs, 0, launch.CountMax),
-				within("rate", rate, 0.01, 1))
-			if err != nil {
-				return err
-			}
-
-			ctx, stop := interruptible()
-			defer stop()
-			if f.settings.Virtual() { // each try would be the same
-				tries = 1
-			}
-			return shrink(ctx, stdout, f, schedule.Shrinker{Tries: tries, Rate: rate, Runs: runs}, out)
-		},
-	}
-
-	c.Flags().IntVar(&tries, "tries", 3, "largest number of runs of each smaller schedule")
-	c.Flags().Float64Var(&rate, "rate", 0.6, "accept a smaller schedule if at least this share of its runs fails, from 0.01 to 1")
-	c.Flags().IntVar(&runs, "runs", 0, "stop after this many runs, and keep the smallest schedule found so far (0: no limit)")
-	c.Flags().StringVar(&out, "out", "runs", "directory in which the run directories are made")
-	return c
-}
-
-func shrink(ctx context.Context, stdout io.Writer, f former, s schedule.Shrinker, out string) error {
-	temp, err := scratch.Make()
-	if err != nil {
-		return err
-	}
-	defer temp.Close()
-
-	plan := func(c schedule.Candidate) (*launch.Plan, error) {
-		path := filepath.Join(temp.Path(), "candidate.txt")
-		if err := os.WriteFile(path, []byte(c.Schedule.String()), 0o600); err != nil {
-			return nil, err
-		}
-		return launch.Resolve(f.request(path, c.Nodes, c.Clients, out))
-	}
-
-	n := 0
-	seen := f.failure.Names()
-	gravest := f.failure[0].Name()
-	known := map[string]bool{}
-	var latest schedule.Candidate
-	var executed []fault.Record
-	s.Cut = func() (schedule.Candidate, []fault.Record) { return latest, executed }
-	s.Say = func(line string) { fmt.Fprintf(stdout, "%4d  %s\n", n, line) }
-	s.Try = func(ctx context.Context, c schedule.Candidate) (bool, error) {
-		if ctx.Err() != nil {
-			return false, exit{code: chaos.ExitInterrupted}
-		}
-		text := c.String() + c.Schedule.String()
-		if failed, tried := known[text]; tried && f.settings.Virtual() { // it would be the same run
-			return failed, nil
-		}
-
-		n++
-		p, err := plan(c)
-		if err != nil {
-			return false, err
-		}
-		result, err := execute(ctx, io.Discard, p)
-		if result.ExitCode == chaos.ExitInterrupted {
-			err = exit{code: chaos.ExitInterrupted}
-		} else if result.Dir != "" {
-			err = nil // the run has a directory, so the cluster did not start; then this schedule counts as not failed
-		}
-
-		shown := failure.Of(result)
-		if other := shown.Without(seen); len(other) > 0 {
-			seen = append(seen, other.Names()...)
-			fmt.Fprintf(stdout, "%4d  another violation: %s   %s\n", n, other[0].Reason, result.Dir)
-		}
-		known[text] = f.failure.Recurs(shown)
-		if known[text] {
-			latest = untilViolation(c, result, shown.Only([]string{gravest}))
-			executed = result.Faults
-		}
-		return known[text], err
-	}
-
-	begin := schedule.Candidate{Schedule: f.schedule, Nodes: f.settings.Nodes, Clients: f.settings.Clients}
-	if record := f.judged.Application; record != nil && record.StepsChanged { // its schedule names the steps of another version
-		begin.Schedule.Events = application.AtAllSteps(f.schedule.Events)
-	}
-	fmt.Fprintf(stdout, "shrink %s: %s; %s\n", f.dir, gravest, begin)
-	at := f.failure.CutAt(f.judged.Faults)
-	s.Commands = failure.Commands(f.judged.Faults, at)
-	small, err := s.Shrink(ctx, f.cut(ctx, s, begin))
-	if errors.Is(err, schedule.ErrNotReproduced) {
-		return exit{chaos.ExitUnknown, err}
-	}
-
-	if small.Equal(begin) { // keep the result of an earlier search
-		if err == nil {
-			fmt.Fprintln(stdout, "found no smaller schedule that fails the same check")
-		}
-		return err
-	}
-
-	path := filepath.Join(f.dir, "shrunk.txt")
-	p, unplanned := plan(small)
-	if unplanned != nil {
-		return errors.Join(err, unplanned)
-	}
-	small.Schedule = p.LoadedSchedule()
-	p.ScheduleFile = path
-	text := fmt.Sprintf("# %s\n# from %s to %s, which fails the same check: %s\n%s", p.Command(), begin, small, gravest, small.Schedule)
-	if written := harness.ReplaceFile(f.dir, "shrunk.txt", []byte(text)); written != nil {
-		return errors.Join(err, fmt.Errorf("%w", written))
-	}
-
-	fmt.Fprintf(stdout, "from    %s\nto      %s\n%sfile    %s\n", begin, small, small.Schedule, path)
-	return err
-}
-
-// cut returns a run in virtual time without what follows its violation, if it then still fails.
-func (f former) cut(ctx context.Context, s schedule.Shrinker, whole schedule.Candidate) schedule.Candidate {
-	part := untilViolation(whole, f.judged, f.failure)
-	if part.Equal(whole) || !f.settings.Virtual() {
-		return whole
-	}
-	failed, _ := s.Try(ctx, part) // the next try has the same error
-	if !failed {
-		return whole
-	}
-	s.Say(fmt.Sprintf("%s: still fails", part))
-	return part
-}
-
-// untilViolation returns the whole candidate if the symptoms of its run have no time.
-func untilViolation(c schedule.Candidate, run chaos.Result, symptoms failure.Failure) schedule.Candidate {
-	if at := symptoms.EndIn(run); at > 0 {
-		c.Schedule = c.Schedule.Cut(run.Faults, run.ScheduleFrom, at)
-	}
 	return c
 }

@@ -347,27 +347,26 @@ func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemV
 // tell prints the story of each symptom at its first appearance, and reports whether the finding is among them.
 func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 	symptoms := failure.Of(result)
-	var accepted []string
+	isOther := failure.AnyOf(x.others)
 	for _, s := range symptoms {
-		isOther := func(name string) bool { return failure.Accepts(name, s.Name()) }
-		isKnown := func(f known.Finding) bool {
-			return !f.Expired(time.Now()) && f.Lists(known.Random) && f.Covers(s, result)
-		}
-
-		switch {
-		case s.Name() == test.Symptom, test.IsShownBy(s) && !slices.ContainsFunc(x.others, isOther):
+		if failure.Compare(test.Symptom, s) == failure.Same || test.IsShownBy(s) && !isOther(s) {
 			printStory(x.stdout, result.Dir, failure.Failure{s})
 			return true
-		case slices.ContainsFunc(x.others, isOther), slices.ContainsFunc(x.known, isKnown):
-			accepted = append(accepted, s.Name())
 		}
 	}
 
-	further := symptoms.Without(symptoms.Accepted(accepted).Names())
+	accepted := symptoms.Accepted(func(s failure.Symptom) bool {
+		return isOther(s) || slices.ContainsFunc(x.known, func(f known.Finding) bool {
+			return !f.Expired(time.Now()) && f.Lists(known.Random) && f.Covers(s, result)
+		})
+	})
+	further := symptoms.Primary().Without(accepted.Names())
 	if len(further) > 0 {
-		printOtherSymptom(x.stdout, further[0].Name(), test.Symptom)
+		printOtherSymptom(x.stdout, further[0].Identity(), test.Symptom)
 		printStory(x.stdout, result.Dir, further)
-		x.others = append(x.others, fault.Except(further.Names(), x.others)...)
+	}
+	for _, s := range further {
+		x.others = fault.Union(x.others, []string{s.Identity()})
 	}
 	return false
 }

@@ -152,7 +152,7 @@ func TestAnInterruptedShrinkKeepsTheResultOfAnEarlierOne(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	var said strings.Builder
-	err = shrink(ctx, &said, former{dir: dir, failure: failure.Failure{{Check: chaos.Check{Name: "linearizable"}}}, schedule: s, settings: launch.Settings{Nodes: 3, Clients: 5}}, schedule.Shrinker{Tries: 1, Rate: 1}, dir)
+	err = shrink(ctx, &said, former{dir: dir, failure: failure.Failure{{Check: chaos.Check{Name: "linearizable"}}}, schedule: s, settings: launch.Settings{Nodes: 3, Clients: 5}}, shrinkOptions{tries: 1, rate: 1, out: dir})
 	if text, unread := os.ReadFile(file); exitFor(err).code != chaos.ExitInterrupted || string(text) != "earlier" {
 		t.Errorf("shrink returned the exit code %d, want %d; shrunk.txt contains %q, want the earlier text; %v", exitFor(err).code, chaos.ExitInterrupted, text, unread)
 	}

@@ -88,7 +88,7 @@ func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *l
 
 	symptoms := failure.Of(result)
 	if f.testsFix() && len(symptoms) > 0 && !f.failure.Recurs(symptoms) {
-		printOtherSymptom(stdout, symptoms[0].Name(), f.failure[0].Name())
+		printOtherSymptom(stdout, symptoms[0].Identity(), f.failure[0].Identity())
 	}
 	printStory(stdout, result.Dir, symptoms)
 

@@ -45,7 +45,7 @@ func (r Run) lastSample(node string, before time.Duration) time.Duration {
 func (c *incident) reasonInLog(since time.Duration) records.LogLine {
 	log := c.Logs[c.Exit.Node]
 	for _, line := range log {
-		if line.At >= since && since > 0 && quote(line.Text) == c.Exit.Line {
+		if line.At >= since && since > 0 && quoteReason(line.Text) == c.Exit.Line {
 			return line
 		}
 	}
@@ -103,7 +103,7 @@ func (c *incident) describeExit() {
 
 	switch {
 	case c.Exit.Line == "":
-	case quote(reason.Text) == c.Exit.Line: // which may lack its end
+	case quoteReason(reason.Text) == c.Exit.Line: // which may lack its end
 		c.title += ": " + gist(reason.Text)
 	default:
 		c.title += ": " + gist(c.Exit.Line)

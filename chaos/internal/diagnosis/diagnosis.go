@@ -47,6 +47,7 @@ type Symptom string
 
 // The symptoms of a history. Separate also returns the patterns of values that no successful write explains.
 const (
+	StaleRead     Symptom = Symptom(linearizability.StaleRead) // the class of the next four
 	DeposedRead   Symptom = "stale-read-at-deposed-leader"
 	NewLeaderRead Symptom = "stale-read-at-new-leader"
 	LeaderRead    Symptom = "stale-read-at-leader"
@@ -71,10 +72,19 @@ const (
 	Stalled    Symptom = "stalled"
 )
 
-// Independent reports whether the symptom has a bug of its own, whatever else its run shows.
-func (s Symptom) Independent() bool {
-	return s == DeposedRead || s == NewLeaderRead || s == LeaderRead || s == FollowerRead || s == DeposedWrite
+// Class returns what the history proves. The rest of a symptom rests on sampled roles, which differ between the runs of one bug.
+func (s Symptom) Class() Symptom {
+	switch s {
+	case DeposedRead, NewLeaderRead, LeaderRead, FollowerRead:
+		return StaleRead
+	case DeposedWrite:
+		return LostWrite
+	}
+	return s
 }
+
+// Independent reports whether the symptom has a bug of its own, whatever else its run shows.
+func (s Symptom) Independent() bool { return s.Class() == StaleRead || s == DeposedWrite }
 
 // Loses reports whether a write is gone for good.
 func (s Symptom) Loses() bool { return s == LostWrite || s == DeposedWrite }

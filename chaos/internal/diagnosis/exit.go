@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"raftlab/chaos/internal/panics"
+	"raftlab/internal/sets"
 )
 
 // reportLinesMax is how far before the end of a log the report of a crash may begin. Dumps are long, and buffered output can follow them.
@@ -21,6 +22,8 @@ type Exit struct {
 	// Graceful means the exit code 0. The last message is then seldom the reason.
 	Graceful bool `json:"graceful,omitempty"`
 	Code     int  `json:"code,omitempty"`
+	// Routine means that nodes have logged such a line without ending, so that it is not the reason.
+	Routine bool `json:"routine,omitempty"`
 	// At is zero in runs of 4b77d795 and earlier, which recorded no exits.
 	At time.Duration `json:"at_ns,omitempty"`
 }
@@ -37,7 +40,7 @@ var fatal = regexp.MustCompile(`^F\d{4} \d|\b(FATAL|PANIC)\b|(?i:level\W{1,3}(fa
 // ExitOf returns the exit of a node with this log.
 func ExitOf(node, log string) Exit {
 	reason := reasonIn(lastProcess(linesOf(log)))
-	return Exit{Node: node, Line: quote(reason)}
+	return Exit{Node: node, Line: quoteReason(reason)}
 }
 
 // lastProcess returns the end of a log. A log has no mark for a restart, but a program begins with the same line each time. A line that
@@ -93,12 +96,23 @@ var wordOrComparison = regexp.MustCompile(`[\pL\pN]+|[<>=!]=| [<>] `)
 // Kind is equal for two nodes that have ended for the same reason. It has no number, so that it outlasts an edit of the program. Of an
 // assertion it has all words and comparisons, because a long path or signature can come before the condition.
 func (e Exit) Kind() string {
-	ownName := regexp.MustCompile(`\b` + regexp.QuoteMeta(e.Node) + `\b`)
-	line := ownName.ReplaceAllString(e.Line, "")
-	if !panics.GivesUp.MatchString(line) {
-		return shape(line)
+	message := messageOf(e.Line)
+	if !panics.GivesUp.MatchString(message) {
+		return cmp.Or(wordsOf(e.Node, e.Line), shape(withoutName(e.Node, e.Line)))
 	}
+	return assertionIn(withoutName(e.Node, withoutStamps(message)))
+}
 
+// FormerKinds returns the kinds under which 4b77d795 and earlier releases have written the exit into known.yml.
+func (e Exit) FormerKinds() []string {
+	line := withoutName(e.Node, e.Line)
+	if !panics.GivesUp.MatchString(line) {
+		return []string{firstWords(line, shapeWordsMax)}
+	}
+	return []string{assertionIn(line), firstWords(line, shapeWordsMax)}
+}
+
+func assertionIn(line string) string {
 	hasDigit := func(word string) bool { return strings.ContainsFunc(word, unicode.IsDigit) }
 	words := slices.DeleteFunc(wordOrComparison.FindAllString(line, -1), hasDigit)
 	return strings.Join(strings.Fields(strings.Join(words, " ")), " ")
@@ -112,5 +126,21 @@ func (e Exit) HasReason(node, line string) bool {
 	return e.Line != "" && (strings.Contains(line, e.Line) || ExitOf(node, line).Kind() == e.Kind())
 }
 
-// ShortKind returns the first words of a kind, under which earlier releases have written it into known.yml.
-func ShortKind(kind string) string { return shape(kind) }
+// WithRoutine returns the exits of a run with these logs, and sets their field Routine. `all` has the last line of each exit of the run.
+func WithRoutine(exits []Exit, all []string, logs map[string]string) []Exit {
+	exits = slices.Clone(exits)
+	for i, e := range exits {
+		if e.Line == "" || isError(e.Line) || panics.GivesUp.MatchString(e.Line) || fatal.MatchString(e.Line) {
+			continue
+		}
+
+		words := shape(e.Line)
+		isAlike := func(line string) bool { return shape(quote(line)) == words }
+		logged := 0
+		for _, log := range logs {
+			logged += len(sets.Filter(linesOf(log), isAlike))
+		}
+		exits[i].Routine = logged > max(len(exits), len(sets.Filter(all, isAlike)))
+	}
+	return exits
+}

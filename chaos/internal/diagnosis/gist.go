@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"encoding/json"
 	"regexp"
 	"strings"
 
@@ -34,9 +33,18 @@ var (
 	smallNumber = regexp.MustCompile(`^\d{1,3} [a-z]+ `)
 )
 
-// gist returns a line of a log for a title: without the times and process ids, which differ in each run.
+// gist returns a line of a log for a title.
 func gist(line string) string {
-	line = messageOfJSON(strings.ToValidUTF8(mask.Plain(line), "\uFFFD"))
+	text := []rune(withoutStamps(line))
+	if len(text) <= gistHead+gistTail {
+		return string(text)
+	}
+	return string(text[:gistHead]) + "…" + string(text[len(text)-gistTail:])
+}
+
+// withoutStamps returns the message of a line, without the times and process ids, which differ in each run.
+func withoutStamps(line string) string {
+	line = messageOf(strings.ToValidUTF8(mask.Plain(line), "\uFFFD"))
 	words := strings.Fields(stampField.ReplaceAllString(line, "$3"))
 	for len(words) > 1 && stamp.MatchString(words[0]) {
 		if smallNumber.MatchString(strings.Join(words, " ")) { // as in "3 entries are missing"
@@ -44,30 +52,20 @@ func gist(line string) string {
 		}
 		words = words[1:]
 	}
-
-	text := []rune(humanize.Printable(strings.Join(words, " ")))
-	if len(text) <= gistHead+gistTail {
-		return string(text)
-	}
-	return string(text[:gistHead]) + "…" + string(text[len(text)-gistTail:])
+	return humanize.Printable(strings.Join(words, " "))
 }
 
-// messageOfJSON returns the message and the error of a structured line, and any other line as it is.
-func messageOfJSON(line string) string {
-	var fields map[string]any
-	if json.Unmarshal([]byte(line), &fields) != nil {
-		return line
-	}
+// reasonWordsMax leaves room for the end of a wrapped error.
+const reasonWordsMax = 24
 
-	var parts []string
-	for _, name := range []string{"msg", "message", "@message", "err", "error"} {
-		text, _ := fields[name].(string)
-		if text != "" {
-			parts = append(parts, text)
-		}
-	}
-	if len(parts) == 0 {
+// wordsOf returns the words of a node's line that are the same on each node, in each run, and after an edit of the program.
+func wordsOf(node, line string) string {
+	return firstWords(withoutName(node, withoutStamps(line)), reasonWordsMax)
+}
+
+func withoutName(node, line string) string {
+	if !strings.Contains(line, node) {
 		return line
 	}
-	return strings.Join(parts, ": ")
+	return regexp.MustCompile(`\b`+regexp.QuoteMeta(node)+`\b`).ReplaceAllString(line, "")
 }

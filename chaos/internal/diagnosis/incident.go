@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
@@ -54,6 +55,9 @@ func newIncident(t *timeline, v Violation) *incident {
 		c.describeStall()
 	}
 
+	if _, report, isLogged := strings.Cut(v.Sentence, ": "); isLogged && v.Symptom == Crashed && v.Exit == nil {
+		c.title = "A node reported a bug in its log: " + gist(report)
+	}
 	if len(c.proofs) == 0 {
 		c.describeOther()
 	}

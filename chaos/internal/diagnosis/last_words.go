@@ -24,7 +24,7 @@ func LastWords(log string) (line string, reports []string) {
 		}
 		break
 	}
-	return quote(reason), reports
+	return quoteReason(reason), reports
 }
 
 func reasonIn(lines []string) string {

@@ -24,14 +24,17 @@ const (
 	bystanderLinesMax = 3
 )
 
-// shape returns the first words of a line that have no digit, so that it is equal for two lines from one place in a program.
-func shape(line string) string {
+// shape is equal for two lines from one place in a program.
+func shape(line string) string { return firstWords(messageOf(line), shapeWordsMax) }
+
+// firstWords returns so many words of a line that have no digit.
+func firstWords(line string, count int) string {
 	var words []string
 	for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
 		if !strings.ContainsFunc(word, unicode.IsDigit) {
 			words = append(words, word)
 		}
-		if len(words) == shapeWordsMax {
+		if len(words) == count {
 			break
 		}
 	}
@@ -196,7 +199,7 @@ func lastMessage(lines []string) string {
 // logLines returns the reason of a dead node, the exceptions, and the rarest lines of the story's time.
 func (c *incident) logLines() (lines []Line) {
 	if c.Exit != nil && c.Exit.Line != "" {
-		lines = append(lines, Line{Text: c.Exit.Node + ": " + c.Exit.Line})
+		lines = append(lines, Line{Text: c.Exit.Node + ": " + readable(c.Exit.Line)})
 	}
 
 	var expected []Line
@@ -239,7 +242,7 @@ func (c *incident) rareLines() (lines []Line) {
 		full := taken[l.node] == rareLinesMax || bystander(l) && taken[l.node] == bystanderLinesMax
 		if !full {
 			taken[l.node]++
-			lines = append(lines, Line{At: l.At, Text: l.node + "  " + quote(l.Text)})
+			lines = append(lines, Line{At: l.At, Text: l.node + "  " + readable(l.Text)})
 		}
 	}
 	return lines
@@ -259,7 +262,7 @@ func (c *incident) linesDuring(node string) (lines []rareLine) {
 			lines[i] = l
 			continue
 		}
-		if c.Exit == nil || quote(line.Text) != c.Exit.Line {
+		if c.Exit == nil || quoteReason(line.Text) != c.Exit.Line {
 			positions[l.shape] = len(lines)
 			lines = append(lines, l)
 		}

@@ -241,7 +241,9 @@ func (s *separation) result() []Violation {
 
 	return slices.DeleteFunc(slices.Clone(s.named), func(v Violation) bool {
 		switch v.Symptom {
-		case DeposedRead, NewLeaderRead: // a store that reads at any node also reads at these
+		case DeposedRead:
+			return s.has(LostWrite) && s.followsFromDamage(v)
+		case NewLeaderRead: // its node may be a follower
 			return s.has(FollowerRead) || s.has(LostWrite) && s.followsFromDamage(v)
 		case FollowerRead: // the follower may have asked the leader
 			return s.has(LeaderRead)

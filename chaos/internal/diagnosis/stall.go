@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/records"
 	"raftlab/harness"
 )
 
@@ -45,12 +46,16 @@ func (c *incident) describeStall() {
 		if name, _, _ := strings.Cut(s.Command, " "); name != "" {
 			c.title = fmt.Sprintf("The command %s never succeeded", name)
 		}
+		if s.Error != "" {
+			c.title += " after the error: " + s.Error
+		}
 
 		c.prove(s.From, s.Follower, "from now on: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
 		c.beginWithRound(c.stalledUntil(), s.From-lookBack/2)
 		if line, count := c.mostRepeated(); count >= repeatedMin {
 			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), gist(line.Text))
 		}
+		c.proveError()
 		if s.Symptom == liveness.NoCommit {
 			c.proveRefusal()
 		}
@@ -59,6 +64,28 @@ func (c *incident) describeStall() {
 
 	if e, stuck := c.stuckAt(); stuck {
 		c.title = fmt.Sprintf("The cluster stalled, and %s logged %s", e.Node, gist(e.Line))
+	}
+}
+
+// proveError tells the error by which the stall is known, unless the story has it as the most repeated line.
+func (c *incident) proveError() {
+	if c.Stall.Error == "" {
+		return
+	}
+	if repeated, _ := c.mostRepeated(); wordsOf(repeated.node, repeated.Text) == c.Stall.Error {
+		return
+	}
+
+	var last rareLine
+	for _, node := range slices.Sorted(maps.Keys(c.Logs)) {
+		for _, line := range c.Logs[node] {
+			if last.At < line.At && line.At <= c.Stall.To && c.isStalled(node) && errorIn(node, line) == c.Stall.Error {
+				last = rareLine{Line: Line(line), node: node}
+			}
+		}
+	}
+	if last.At > 0 {
+		c.prove(last.At, last.node, "%s logs: %s", last.node, gist(last.Text))
 	}
 }
 
@@ -89,11 +116,17 @@ func (c *incident) proveRefusal() {
 // stuckAt returns an exception that may have stalled the cluster.
 func (c *incident) stuckAt() (Exception, bool) {
 	for _, e := range c.Exceptions {
-		if e.MayStall() {
+		if e.MayStall() && !c.followsStall(e) {
 			return e, true
 		}
 	}
 	return Exception{}, false
+}
+
+// followsStall reports whether a node has logged an exception only after the stall.
+func (c *incident) followsStall(e Exception) bool {
+	first := slices.IndexFunc(c.Logs[e.Node], func(line records.LogLine) bool { return quote(line.Text) == e.Line })
+	return c.Stall != nil && first >= 0 && c.Logs[e.Node][first].At > c.stalledUntil()
 }
 
 // stalledUntil returns the last time at which a status surely belongs to the stall.
@@ -136,7 +169,7 @@ func (c *incident) isStalled(node string) bool {
 
 func statusText(s harness.Status) string {
 	if s.Role == "" {
-		return "no status"
+		return noStatus
 	}
 
 	text := fmt.Sprintf("%s in term %d", s.Role, s.Term)

@@ -37,9 +37,19 @@ type LogLine struct {
 
 // TimedLog returns the lines of a log whose times are known. Without the times of the lab, it takes those that the lines show, and counts
 // them from `zero`, unless that is zero. A line without a time belongs to the line before it.
-func TimedLog(run, node string, zero time.Time) (lines []LogLine) {
+func TimedLog(run, node string, zero time.Time) []LogLine {
 	log, _ := harness.ReadFile(run, filepath.Join("nodes", node, "log")) // the check of the logs reports an error
-	stored, unstored := harness.ReadFile(run, filepath.Join("nodes", node, timesFile))
+	return WithTimes(log, LogTimes(run, node), zero)
+}
+
+// LogTimes returns the times that the lab has stored for a log, or nothing.
+func LogTimes(run, node string) []byte {
+	stored, _ := harness.ReadFile(run, filepath.Join("nodes", node, timesFile))
+	return stored
+}
+
+// WithTimes is like TimedLog for a log and its LogTimes.
+func WithTimes(log, stored []byte, zero time.Time) (lines []LogLine) {
 	marks := bytes.NewReader(stored)
 	var at, nextAt time.Duration
 	var known bool
@@ -50,7 +60,7 @@ func TimedLog(run, node string, zero time.Time) (lines []LogLine) {
 			at, known = nextAt, true
 			_, end = fmt.Fscanln(marks, &next, &nextAt)
 		}
-		if unstored != nil && !zero.IsZero() {
+		if len(stored) == 0 && !zero.IsZero() {
 			if shown, ok := timeIn(line); ok {
 				at, known = shown.Sub(zero), true
 			}

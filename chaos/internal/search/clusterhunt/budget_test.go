@@ -153,7 +153,7 @@ func TestAnExpensiveFindingLeavesTimeToShrinkALaterStorm(t *testing.T) {
 
 		v := &Variant{Finding: summary.Finding{StormActions: c.actions}, cpu: c.own * time.Second}
 		s.found.Findings = []*variantGroup{{Variants: []*Variant{v}}}
-		if got := s.affordsSmaller(v, time.Second); got != c.want {
+		if got := s.affordsSmaller(v, cost{cpu: time.Second, clock: time.Second}); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

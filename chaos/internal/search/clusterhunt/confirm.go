@@ -104,7 +104,7 @@ func (s *searcher) creditLesser(o *hunt.Outcome, examined *Variant) {
 // retryExcused executes a run again alone if its verdict has excused a failed check that no finding has. A violation of the second run is
 // filed as any other. If that run excuses the check too, the cause is a fault and not this machine.
 func (s *searcher) retryExcused(ctx context.Context, first *hunt.Outcome) {
-	excused := failure.Excused(first.Result).Without(first.Symptoms.Names())
+	excused := failure.Excused(first.Result).Without(slices.Concat(first.Symptoms, first.Accepted).Names())
 	if slices.Contains(s.Space.NotPromised, swarm.Availability) {
 		excused = excused.Of(verdict.Safety)
 	}

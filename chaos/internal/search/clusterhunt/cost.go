@@ -1,8 +1,10 @@
 package clusterhunt
 
 import (
+	"cmp"
 	"time"
 
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/schedule"
 )
 
@@ -10,8 +12,19 @@ import (
 // finding is refused, count for that part, but can go beyond it. The budget of the hunt ends all of them.
 const examiningParts = 7
 
-// affords reports whether the hunt has time for a further run that examines a finding and takes so long.
-func (s *searcher) affords(run time.Duration) bool {
+// cost is what a run takes. CPU time counts against the CPU budget, and the time on the clock against the deadline. On a busy machine, the
+// clock runs several times as fast.
+type cost struct{ cpu, clock time.Duration }
+
+// costOf takes the time on the clock for a run whose CPU time was not measured.
+func costOf(o *hunt.Outcome) cost { return cost{cpu: cmp.Or(o.CPU, o.Elapsed), clock: o.Elapsed} }
+
+func (c cost) times(factor float64) cost {
+	return cost{cpu: time.Duration(factor * float64(c.cpu)), clock: time.Duration(factor * float64(c.clock))}
+}
+
+// affords reports whether the hunt has time for a further run that examines a finding.
+func (s *searcher) affords(run cost) bool {
 	s.Lock()
 	defer s.Unlock()
 	return s.UntilFail || s.fitsShare(run, s.CPU, s.Deadline) // no search follows the finding of UntilFail
@@ -20,18 +33,20 @@ func (s *searcher) affords(run time.Duration) bool {
 // What a variant uses beyond variantCPU in virtual time, it must also leave for later findings. Each run of a livelock can cost as much.
 const variantCPU = 20 * time.Second
 
-// reserve returns the time that a variant must leave.
-func (s *searcher) reserve(v *Variant) time.Duration {
+// withReserve adds the time that a variant must leave.
+func (s *searcher) withReserve(v *Variant, run cost) cost {
 	if !s.Space.Virtual {
-		return 0
+		return run
 	}
-	return max(0, v.cpu-variantCPU)
+
+	reserve := max(0, v.cpu-variantCPU)
+	return cost{cpu: run.cpu + reserve, clock: run.clock + reserve}
 }
 
 // affordsSmaller is like affords for a run that shrinks a variant. An example with storms may use a second part of the hunt, because it
 // explains nothing until it is shrunk, and earlier findings may have used up the first.
-func (s *searcher) affordsSmaller(v *Variant, run time.Duration) bool {
-	run += s.reserve(v)
+func (s *searcher) affordsSmaller(v *Variant, run cost) bool {
+	run = s.withReserve(v, run)
 	if s.affords(run) {
 		return true
 	}
@@ -56,7 +71,7 @@ func (s *searcher) exceedsCount(run schedule.Schedule) bool {
 
 // affordsVariant is like affords for a variant that is not the example. It gets only a part of the time that has passed, so that the rest
 // stays for the findings that come later. The caller holds the lock.
-func (s *searcher) affordsVariant(run time.Duration, searchEnded bool) bool {
+func (s *searcher) affordsVariant(run cost, searchEnded bool) bool {
 	if searchEnded {
 		return s.fitsShare(run, s.CPU, s.Deadline)
 	}
@@ -64,11 +79,11 @@ func (s *searcher) affordsVariant(run time.Duration, searchEnded bool) bool {
 }
 
 // fitsShare reports whether examining stays within its part of a hunt with these limits after a further run. Zero CPU time means no limit.
-func (s *searcher) fitsShare(run, cpu time.Duration, end time.Time) bool {
-	if cpu > 0 && s.Summary.CPU.Examining+run > cpu/examiningParts {
+func (s *searcher) fitsShare(run cost, cpu time.Duration, end time.Time) bool {
+	if cpu > 0 && s.Summary.CPU.Examining+run.cpu > cpu/examiningParts {
 		return false
 	}
 
 	all := (end.Sub(s.Began) - s.Summary.Pace.First) * time.Duration(s.Workers)
-	return s.Summary.ExaminingTook+run <= all/examiningParts
+	return s.Summary.ExaminingTook+run.clock <= all/examiningParts
 }

@@ -7,10 +7,10 @@
 // goes through searcher.file, which asks three separate questions:
 //
 //   - What has failed? Package failure names the symptoms.
-//   - Which finding is it? Package findings has the rule: one symptom is one finding, with its variants below it (filing.go).
+//   - Which finding is it? Package findings has the rule: one identity is one finding, with its variants below it (filing.go).
 //   - Does it count against the system? A wrong answer does at once, and a long wait only if it repeats (confirm.go).
 //
 // A new finding is examined in stages (examine.go). First come the cheap tries, which no finding is refused: a
 // repetition, a cut at the violation, and a run without faults. Then comes the long search for a smaller run, as far as the time allows
-// (shrink.go, cost.go). A title names only the faults and settings that these runs have shown to be needed.
+// (package shrinking, shrink.go, cost.go). A title names only the faults and settings that these runs have shown to be needed.
 package clusterhunt

@@ -45,14 +45,21 @@ func (s *searcher) nextToExamine(searchEnded bool) *Variant {
 		return nil
 	}
 
+	slices.SortStableFunc(idle, longestFirst)
 	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !s.awaitsSearch(v, searchEnded) }
-	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(v.shown.Elapsed, searchEnded) }
+	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(costOf(v.shown), searchEnded) }
 	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
 		if i := slices.IndexFunc(idle, wanted); i >= 0 {
 			return idle[i]
 		}
 	}
 	return nil
+}
+
+// longestFirst gives the time for shrinking to the schedules that explain least as they are.
+func longestFirst(a, b *Variant) int {
+	size := func(v *Variant) int { return len(v.shown.Run.Events) + v.shown.Run.StormActions() }
+	return size(b) - size(a)
 }
 
 // isUrgent reports whether a variant gets its cheap tries whatever they cost.
@@ -96,7 +103,7 @@ func (s *searcher) examine(ctx context.Context, v *Variant) {
 // tryCheaply finds out whether a variant repeats, and whether it needs its faults at all. It returns the next stage.
 func (s *searcher) tryCheaply(ctx context.Context, v *Variant) stage {
 	s.Lock()
-	v.search = s.newShrinking(v)
+	v.search = s.newReduction(v)
 	decides := s.mayDecide(v)
 	if s.isExample(v) {
 		s.Tell(s.nameOf(v) + " is now repeated and shrunk; after Ctrl-C, the summary still has it")
@@ -105,13 +112,13 @@ func (s *searcher) tryCheaply(ctx context.Context, v *Variant) stage {
 
 	proven := s.provesRepeat(v)
 	stopsOthers := v.needsQuietMachine() && !s.Space.Virtual
-	if !proven && (decides || !stopsOthers && s.affords(v.first.Elapsed)) {
+	if !proven && (decides || !stopsOthers && s.affords(costOf(v.first))) {
 		s.repeat(ctx, v)
 	}
 
 	s.Lock()
 	repeats := proven || v.Repeated > 0
-	canShrink := len(v.first.Run.Events) > 0 || len(v.first.Run.Settings) > 0
+	canShrink := len(v.first.Run.Events) > 0 || len(v.first.Run.Settings) > 0 || v.first.Run.Load.ValueSize > 0
 	shrinks := v.Confirmed() && canShrink && !v.OnlyOrdinary && !v.merged
 	s.Unlock()
 	if !shrinks {
@@ -127,7 +134,7 @@ func (s *searcher) provesRepeat(v *Variant) bool {
 }
 
 func (s *searcher) tryLast(ctx context.Context, v *Variant) {
-	if s.provesRepeat(v) && s.affords(v.first.Elapsed) {
+	if s.provesRepeat(v) && s.affords(costOf(v.first)) {
 		s.repeat(ctx, v)
 	}
 

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/shrinking"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -55,7 +56,7 @@ func TestATitleNamesFaultsOnlyAfterShrinkingHasShownThatTheyAreNeeded(t *testing
 
 func TestAFindingThatOnlyNeedsTimeBlamesNoFault(t *testing.T) {
 	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
-		if run.End > faultlessMax {
+		if run.End > shrinking.FaultlessMax {
 			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
 		}
 		return c

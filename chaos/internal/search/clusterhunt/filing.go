@@ -25,8 +25,9 @@ type (
 // shrinking the run belongs to, or nil.
 func (s *searcher) file(o *hunt.Outcome, symptoms failure.Failure, examined *Variant) (lines []string) {
 	batches := []failure.Failure{symptoms}
-	if o.Excuse != "" { // a wrong answer must not confirm the excused waits of its run
-		batches = []failure.Failure{symptoms.Of(verdict.Safety), symptoms.Of(verdict.Waiting, verdict.Recovery)}
+	if o.Excuse != "" { // a wrong answer must not confirm the excused waits of its run, unless they follow from it
+		wrong := symptoms.Accepted(func(symptom failure.Symptom) bool { return symptom.Check.Is(verdict.Safety) })
+		batches = []failure.Failure{wrong, symptoms.Without(wrong.Names())}
 	}
 
 	for _, batch := range batches {

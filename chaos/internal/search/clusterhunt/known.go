@@ -5,44 +5,121 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/shrinking"
+	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
-	"raftlab/internal/sets"
 )
 
-// setAsideKnown takes the symptoms that the team has accepted out of a run, before it is filed. So a known finding is never examined, and
-// no other symptom can count as its consequence. The caller holds the lock.
-func (s *searcher) setAsideKnown(o *hunt.Outcome) {
-	var names []string
-	listed := s.Summary.Scenarios.Known
-	for i, f := range listed {
-		accepted := failure.Failure(sets.Filter(o.Symptoms, func(symptom failure.Symptom) bool { return f.Covers(symptom, o.Result) }))
-		if len(accepted) == 0 || !f.Accepts(s.list.entryOf(o)) {
+// acceptors returns the positions of the known findings that stand for a symptom of a run. The caller holds the lock.
+func (s *searcher) acceptors(o *hunt.Outcome, symptom failure.Symptom) (positions []int) {
+	for i, f := range s.Summary.Scenarios.Known {
+		if !f.Accepts(s.list.entryOf(o)) || !f.Covers(symptom, o.Result) {
 			continue
 		}
 
-		names = append(names, accepted.Names()...)
-		if o.Searches() {
-			listed[i].Runs++
+		suspected := known.SuspectedOf(symptom, o.Result)
+		if !slices.ContainsFunc(s.refuted[i], func(faults known.Faults) bool { return faults.Within(suspected) }) {
+			positions = append(positions, i)
 		}
 	}
+	return positions
+}
 
-	o.Accepted = o.Symptoms.Accepted(names)
-	isSilent := func(exit diagnosis.Exit) bool { return exit.Kind() == "" } // no kind stands for it, so only the whole check does
-	if slices.ContainsFunc(o.Exits, isSilent) && !slices.Contains(names, verdict.HealedCheck) {
-		o.Accepted = o.Accepted.Without([]string{verdict.HealedCheck})
-	}
+// setAsideKnown takes the symptoms that the team has accepted out of a run before it is filed, with those that follow from them. So a known
+// finding is never examined. The caller holds the lock.
+func (s *searcher) setAsideKnown(o *hunt.Outcome) {
+	isKnown := func(symptom failure.Symptom) bool { return len(s.acceptors(o, symptom)) > 0 }
+	o.Accepted = o.Symptoms.Accepted(isKnown)
 	if len(o.Accepted) == 0 {
 		return
 	}
+
+	var positions []int
+	for _, symptom := range o.Accepted {
+		positions = fault.Union(positions, s.acceptors(o, symptom))
+	}
+	consequences := slices.DeleteFunc(slices.Clone(o.Accepted), isKnown)
+	weaker := s.weakerForKnown(o)
+
+	for _, i := range positions {
+		f := &s.Summary.Scenarios.Known[i]
+		if o.Searches() {
+			f.Runs++
+		}
+		s.faultless[i] = s.faultless[i] || len(o.Faults) == 0
+		f.Consequences = fault.Union(f.Consequences, fault.Except(consequences.Names(), []string{verdict.HealedCheck, verdict.PanicsCheck}))
+		if weaker != "" {
+			f.Weaker = weaker
+		}
+	}
+
 	o.Symptoms = o.Symptoms.Without(o.Accepted.Names())
 	if len(o.Symptoms.Of(verdict.Waiting, verdict.Recovery)) == 0 {
 		o.Excuse = ""
 	}
-	s.knownModels = fault.Union(s.knownModels, []string{s.accepting(o, o.Accepted)})
+}
+
+// doubtKnown looks for a second bug behind an accepted symptom. If the run has special faults that its known findings do not name, and it
+// needs them, then these findings accept no run with such faults any more.
+func (s *searcher) doubtKnown(ctx context.Context, first *hunt.Outcome) {
+	if !s.Space.Virtual || isCrowded(first.Run) {
+		return
+	}
+
+	for _, symptom := range first.Symptoms.Primary() {
+		s.Lock()
+		positions := s.acceptors(first, symptom)
+		unnamed := known.SuspectedOf(symptom, first.Result).Special()
+		for _, i := range positions {
+			unnamed = s.Summary.Scenarios.Known[i].Unnamed(unnamed)
+		}
+		comesAnyway := slices.ContainsFunc(positions, func(i int) bool { return s.faultless[i] })
+		isScenario := s.list.entryOf(first) != known.Random
+		s.Unlock()
+		if len(positions) == 0 || len(unnamed) == 0 || comesAnyway {
+			continue
+		}
+
+		if (isScenario || s.affords(costOf(first))) && s.needs(ctx, first, symptom, unnamed) {
+			s.Lock()
+			for _, i := range positions {
+				s.refuted[i] = append(s.refuted[i], unnamed)
+			}
+			s.Tell("a run needs " + humanize.List(humanize.Strings(unnamed)) + " to show " + symptom.Identity() + ", so it is not the known finding")
+			s.Unlock()
+		}
+		return // the further symptoms of a run seldom have a third bug
+	}
+}
+
+// needs reports whether a symptom of a run needs some of these faults.
+func (s *searcher) needs(ctx context.Context, first *hunt.Outcome, symptom failure.Symptom, faults known.Faults) bool {
+	failed := first.Run
+	milder := shrinking.WithoutKinds(failed, faults)
+	if milder.String() == failed.String() || milder.Validate() != nil {
+		return false
+	}
+
+	needed, _ := shrinking.Needs(failed, milder, func(run schedule.Schedule) (bool, error) { // after an interrupt, the finding stays known
+		s.Lock()
+		if r := s.list.rowOf[failed.Seed]; r != nil {
+			s.list.rowOf[run.Seed] = r
+		}
+		s.Unlock()
+		o := s.execute(ctx, hunt.Outcome{Run: run, Model: first.Model, Examines: true})
+
+		s.Lock()
+		defer s.Unlock()
+		s.examined(o, nil)
+		return slices.ContainsFunc(slices.Concat(o.Symptoms, o.Accepted), func(other failure.Symptom) bool {
+			return failure.Compare(symptom.Identity(), other) != failure.Different
+		}), ctx.Err()
+	})
+	return needed
 }
 
 // retryKnown executes storms again without the faults of the known findings that have accepted their symptoms. Storms have these faults
@@ -54,15 +131,15 @@ func (s *searcher) retryKnown(ctx context.Context, first *hunt.Outcome) {
 
 	s.Lock()
 	var named known.Faults
-	for _, f := range s.Summary.Scenarios.Known {
-		if slices.ContainsFunc(first.Accepted, func(symptom failure.Symptom) bool { return f.Covers(symptom, first.Result) }) {
-			named = fault.Union(named, f.Faults)
+	for _, symptom := range first.Accepted {
+		for _, i := range s.acceptors(first, symptom) {
+			named = fault.Union(named, s.Summary.Scenarios.Known[i].Faults)
 		}
 	}
-	isAfforded := s.affordsVariant(first.Elapsed, false)
+	isAfforded := s.affordsVariant(costOf(first), false)
 	s.Unlock()
 
-	run := withoutActionsOf(first.Run, named)
+	run := shrinking.WithoutActionsOf(first.Run, named)
 	isSmaller := 0 < run.StormActions() && run.StormActions() < first.Run.StormActions()
 	if !isSmaller || !isAfforded || run.Validate() != nil {
 		return
@@ -74,10 +151,20 @@ func (s *searcher) retryKnown(ctx context.Context, first *hunt.Outcome) {
 	s.examined(o, nil)
 }
 
-// noteFaults keeps under which faults a run has shown symptoms of the variant, for the known.yml of the hunt.
+// noteFaults keeps what a team must accept of the variant, and under which special faults a run has shown it. A wrong answer keeps the
+// role of its node, because a team may have accepted only some roles.
 func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
-	for _, symptom := range symptoms {
+	for _, symptom := range symptoms.Primary() {
+		name := symptom.Identity()
+		switch {
+		case symptom.Diagnosed() != "":
+			name = symptom.Name()
+		case failure.Compare(v.Symptom, symptom) == failure.Same:
+			name = v.Symptom
+		}
+
 		v.ExactNeeds = true
-		v.Needs = v.Needs.With(symptom.Name(), known.Suspected(o.Faults, failure.Failure{symptom}.TimeIn(o.Result)))
+		v.ProvesNeeds = true
+		v.Needs = v.Needs.With(name, known.SuspectedOf(symptom, o.Result).Special())
 	}
 }

@@ -127,3 +127,57 @@ func TestAKnownFindingThatAcceptsEveryLossGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func inVirtualTime(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+	subject.Virtual = true
+}
+
+func TestTheFileNamesNoFaultThatOnlyCausesElections(t *testing.T) {
+	_, dir, _ := hunted(t, failsUnder(fault.Partition, "linearizable"))
+	s, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), knownOf(t, dir))
+
+	if s.Verdict != verdict.Pass || !strings.Contains(s.Reason, "second bug with the same symptom") {
+		t.Errorf("seed 1: got %s %s, with:\n%s", s.Verdict, s.Reason, read(t, dir, known.FileName))
+	}
+}
+
+func TestAKnownSymptomIsNewIfItNeedsAFaultThatTheFileDoesNotName(t *testing.T) {
+	accepted := knowing(known.Finding{Check: "linearizable", Complete: true, Entries: []string{known.All}})
+	everyRestart := func(run schedule.Schedule) verdict.Check {
+		if has(run, fault.Crash) {
+			return staleReads(run)
+		}
+		return failsUnder(fault.PowerCut, "linearizable")(run)
+	}
+
+	for want, bug := range map[verdict.Verdict]system{verdict.Fail: failsUnder(fault.PowerCut, "linearizable"), verdict.Pass: everyRestart} {
+		s, dir, _ := hunted(t, bug, inVirtualTime, accepted)
+		namesPowerCut := strings.Contains(read(t, dir, known.FileName), "faults: [power-cut]")
+		if s.Verdict != want || namesPowerCut != (want == verdict.Fail) {
+			t.Errorf("seed 1: want %s:\n%s\n%s", want, s.Page(), read(t, dir, known.FileName))
+		}
+	}
+}
+
+func TestWhatFollowsFromAKnownExitIsAcceptedButNotWithoutIt(t *testing.T) {
+	dies := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		execute := h.Execute
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, within)
+			if r.Verdict == verdict.Fail {
+				r.Checks = append(r.Checks, verdict.Check{Name: verdict.HealedCheck, Verdict: verdict.Fail})
+				r.Exits = []diagnosis.Exit{{Node: "n1", Line: "the log is torn"}}
+			}
+			return r, err
+		}
+	}
+	behind := inFigure8(100, verdict.Check{Name: "converged", Verdict: verdict.Fail})
+	_, dir, _ := hunted(t, behind, withList, dies)
+
+	if s, _, _ := hunted(t, behind, withList, dies, knownOf(t, dir)); s.Verdict != verdict.Pass || !strings.Contains(s.KnownLines()[0], "converged") {
+		t.Errorf("seed 1: want a PASS that names the consequence:\n%s", s.Page())
+	}
+	if s, _, _ := hunted(t, behind, withList, knownOf(t, dir)); s.Verdict != verdict.Fail {
+		t.Errorf("seed 1: this file accepts a wait without an exit:\n%s", read(t, dir, known.FileName))
+	}
+}

@@ -44,6 +44,7 @@ type row struct {
 
 	failures []failedCheck
 	accepted []string // the names of symptoms
+	weaker   string   // the model that has judged a run in place of that of the system
 }
 
 // failedCheck is a symptom in the run with this seed.
@@ -137,6 +138,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 		r.warning = o.Warnings[0]
 	}
 
+	r.weaker = cmp.Or(r.weaker, o.Model)
 	r.accepted = fault.Union(r.accepted, o.Accepted.Names())
 	for _, symptom := range o.Symptoms {
 		r.failures = append(r.failures, failedCheck{symptom.Name(), symptom.Check.Is(verdict.Safety), seed})
@@ -248,6 +250,10 @@ func (l *list) update(variants []*Variant) {
 		lacksResult := c.Status == ledger.Untried || c.Status == ledger.NoResult
 		if lacksResult && (c.Unproven > 0 || r.skipped) {
 			c.Status = ledger.NotReached
+		}
+		if c.Status == ledger.Passed && r.weaker != "" {
+			c.Status = ledger.NoResult
+			c.Evidence = "no violation of the weaker model " + r.weaker
 		}
 	}
 	l.SetStatus(table.Extent())

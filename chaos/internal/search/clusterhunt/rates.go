@@ -27,7 +27,7 @@ func (s *searcher) measure(ctx context.Context, v *Variant) {
 	test := s.testOf(v)
 	runs := map[string]*hunt.Outcome{v.Dir: v.shown, v.FirstDir: v.first}
 	s.Unlock()
-	if !due || s.exceedsCount(v.shown.Run) || !s.affords(measuresMin*v.shown.Elapsed+s.reserve(v)) {
+	if !due || s.exceedsCount(v.shown.Run) || !s.affords(s.withReserve(v, costOf(v.shown).times(measuresMin))) {
 		return
 	}
 
@@ -58,7 +58,7 @@ func (s *searcher) trySeeds(ctx context.Context, v *Variant, test *retest.Test, 
 	for n := 1; test.NextBefore() != nil && ctx.Err() == nil; n++ {
 		situation := test.NextBefore()
 		failed := runs[situation.Run]
-		if n > measuresMin && !s.affords(failed.Elapsed+s.reserve(v)) {
+		if n > measuresMin && !s.affords(s.withReserve(v, costOf(failed))) {
 			return
 		}
 
@@ -78,13 +78,13 @@ func (s *searcher) trySeeds(ctx context.Context, v *Variant, test *retest.Test, 
 // comes to the scenario that aims at it.
 func (s *searcher) measureOtherScenario(ctx context.Context, v *Variant, symptom string) []retest.Situation {
 	for _, run := range s.otherScenarios(v) {
-		if ctx.Err() != nil || !s.affords(measuresMin*v.first.Elapsed+s.reserve(v)) {
+		if ctx.Err() != nil || !s.affords(s.withReserve(v, costOf(v.first).times(measuresMin))) {
 			break
 		}
 
 		o := s.execute(ctx, hunt.Outcome{Run: run, Model: s.modelFor(run), Examines: true})
 		v.cpu += o.CPU
-		shows := slices.Contains(o.Symptoms.Names(), symptom)
+		shows := len(o.Symptoms.Like(symptom)) > 0
 		s.Lock()
 		o.Kept = shows
 		s.examined(o, v)
@@ -133,8 +133,8 @@ func (s *searcher) testOf(v *Variant) retest.Test {
 	}
 
 	test := retest.Test{Symptom: v.Symptom, Situations: []retest.Situation{first}}
-	if !slices.Contains(v.failure.Names(), v.Symptom) {
-		test.Symptom = v.failure[0].Name()
+	if len(v.failure.Like(v.Symptom)) == 0 {
+		test.Symptom = v.failure[0].Identity()
 	}
 	if v.Dir != v.FirstDir {
 		test.Situations = []retest.Situation{{Run: v.Dir}, first}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
@@ -25,8 +26,11 @@ type searcher struct {
 	queue swarm.Queue
 	turns map[runKey]swarm.Turn // of the runs that execute now
 
-	listDone    bool
-	knownModels []string // like Finding.Model, for the known findings that have occurred
+	listDone bool
+
+	// By the position of a known finding:
+	refuted   map[int][]known.Faults // under which its symptom is that of another bug
+	faultless map[int]bool           // it has occurred without a fault
 
 	failedBefore []swarm.Run // of the last hunt, which this one has not begun yet
 
@@ -42,7 +46,7 @@ type searcher struct {
 // Run searches until the deadline or the end of ctx, and writes the summary. It returns an error if the search could not begin.
 func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) {
 	return h.Conduct(ctx, func(ctx context.Context, shared *hunt.State) error {
-		s := &searcher{State: shared, turns: map[runKey]swarm.Turn{}}
+		s := &searcher{State: shared, turns: map[runKey]swarm.Turn{}, refuted: map[int][]known.Faults{}, faultless: map[int]bool{}}
 		if err := s.begin(ctx); err != nil {
 			return err
 		}
@@ -105,6 +109,9 @@ func (s *searcher) execute(ctx context.Context, planned hunt.Outcome) *hunt.Outc
 	planned.Run = planned.Run.Tolerant(s.Space.Named()...)
 	planned.Prepare = s.drawing.bound
 	o := s.State.Run(ctx, planned)
+	if o.Searches() {
+		s.doubtKnown(ctx, o)
+	}
 
 	s.Lock()
 	defer s.Unlock()

@@ -121,7 +121,9 @@ func TestShrinkingLeavesMostOfTheTimeToTheSearch(t *testing.T) {
 			c = verdict.Check{Name: run.String(), Verdict: verdict.Fail}
 		}
 		return c
-	}, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Virtual = true })
+	}, inVirtualTime, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		subject.Only = []string{"crash", "partition", "pause"} // a power cut has a further cheap try
+	})
 
 	share := func(d time.Duration) float64 { return 100 * d.Seconds() / (2 * s.Took.Seconds()) }
 	all := share(s.ExaminingTook)
@@ -225,22 +227,6 @@ func scheduleOf(t *testing.T, lines ...string) schedule.Schedule {
 	return run
 }
 
-func TestARunThatAlsoLacksARepetitionDoesNotShowThatAFaultIsNeeded(t *testing.T) {
-	const first, cut, second = "at 1s pause n1 for 1s", "at 3s partition n2 for 1s", "at 5s pause n1 for 1s"
-	whole := scheduleOf(t, first, cut, second)
-	best := &hunt.Outcome{Run: whole}
-	for i, e := range whole.Events {
-		best.Faults = append(best.Faults, fault.Record{Number: i + 1, Fault: e.Fault})
-	}
-
-	for want, passed := range map[bool]schedule.Schedule{true: scheduleOf(t, first, second), false: scheduleOf(t, second)} {
-		s := shrinking{smallest: schedule.Candidate{Schedule: whole}, best: best, passed: []schedule.Schedule{passed}}
-		if got := s.needs("partition"); got != want {
-			t.Errorf("the partition is needed: %v, after a PASS of\n%s", got, passed)
-		}
-	}
-}
-
 func TestARunInWhichOnlyTheClosingRestartHadAnEffectIsNoTry(t *testing.T) {
 	o := &hunt.Outcome{Run: scheduleOf(t, "at 1s pause n1 for 1s", "at 5s crash all if=recovered for 1s")}
 	o.Verdict = verdict.Unknown
@@ -255,18 +241,6 @@ func TestARunInWhichOnlyTheClosingRestartHadAnEffectIsNoTry(t *testing.T) {
 		if got := o.Tests(nil); got != want {
 			t.Errorf("with a strike that is %s, the run is a try: %v", strike, got)
 		}
-	}
-}
-
-func TestAKillReplacesThePowerCutsOfAPlanToo(t *testing.T) {
-	planned := func(plan string) schedule.Schedule {
-		return scheduleOf(t, "seed 1", "at 1s chain all plan="+plan+" for 1s")
-	}
-	original := planned("write+tear+stay,write+power,power:b@vote-2")
-
-	got := withCrashes(original).String()
-	if got != planned("write+restart+stay,write+restart,kill:b@vote-2").String() || got == original.String() {
-		t.Errorf("got:\n%s\nfrom:\n%s", got, original)
 	}
 }
 
@@ -289,5 +263,14 @@ func TestShrinkingDoesNotTurnALostWriteIntoAMissedOne(t *testing.T) {
 
 	if len(s.Findings) != 1 || strings.Count(s.Findings[0].Schedule, " crash ") < 3 {
 		t.Errorf("seed 1: want one finding with the three crashes that lose a write:\n%s", s.Page())
+	}
+}
+
+func TestABusyMachineTakesNothingFromTheCPUTimeForShrinking(t *testing.T) {
+	s := &searcher{State: &hunt.State{Hunt: hunt.Hunt{CPU: 70 * time.Second, Deadline: time.Now().Add(time.Hour)}, Began: time.Now(), Workers: 1}}
+	for cpu, want := range map[time.Duration]bool{5 * time.Second: true, 15 * time.Second: false} {
+		if got := s.affords(costOf(&hunt.Outcome{CPU: cpu, Elapsed: 40 * time.Second})); got != want {
+			t.Errorf("the hunt affords a run with %v of CPU time: %t", cpu, got)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/retest"
+	"raftlab/chaos/internal/search/shrinking"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
@@ -38,7 +39,7 @@ type Variant struct {
 
 	stage  stage
 	merged bool // another variant stands for it
-	search *shrinking
+	search *reduction
 }
 
 func (v *Variant) showsIn(o *hunt.Outcome) bool { return o.Shows(&v.Finding, v.failure) }
@@ -82,9 +83,10 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.Faults = hunt.FaultsOf(run)
 	v.Background = len(v.Faults) == 0 && len(o.Run.Events) > 0
 	v.Settings = run.Settings
-	v.With = slices.Concat(commandsOf(run), settingsOf(run))
+	v.With = slices.Concat(commandsOf(run), shrinking.Settings(run))
 	v.Unproven = slices.Concat(v.Faults, v.With)
 	v.Promise = hunt.PromiseOf(run, len(o.Nodes))
+	v.ValueSize = run.Load.ValueSize
 	v.StormActions = run.StormActions()
 	v.describeRound(o, symptoms.TimeIn(o.Result))
 

@@ -86,7 +86,7 @@ func TestAKnownPanicNeedsNoFaultThatCameAfterIt(t *testing.T) {
 	var v Variant
 	v.noteFaults(&o, failure.Of(o.Result))
 	got := v.Needs[verdict.PanicsCheck+": panic boom"]
-	if len(got) != 1 || !slices.Equal(got[0], known.Faults{fault.Partition}) {
+	if len(got) != 1 || slices.Contains(got[0], fault.PowerCut) {
 		t.Errorf("got %v", v.Needs)
 	}
 }

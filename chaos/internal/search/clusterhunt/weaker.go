@@ -6,12 +6,18 @@ import (
 
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/schedule"
+	"raftlab/harness/workload"
 	"raftlab/internal/models"
+	"raftlab/linearizability/judge"
 )
 
 // Stale reads without a fault would fail every run, and hide what faults do. So they are one finding, and from then on the search judges
-// its runs by the model that accepts them. The runs that examine a finding keep the model of its first run.
+// its runs by the model that accepts them. The runs that examine a finding keep the model of its first run. No scenario passes under such
+// a model.
+//
+// A known finding needs no weaker model if package diagnosis can set its replies aside, and check the rest.
 
 // accepting returns the value of --model that accepts these symptoms of a run, or nothing. If the usual workload has stale reads, the
 // others have them too.
@@ -34,6 +40,32 @@ func (s *searcher) accepting(o *hunt.Outcome, symptoms failure.Failure) string {
 	return strings.Join(list, ",")
 }
 
+// weakerForKnown returns the value of --model with which the hunt goes on after the accepted symptoms of a run, or nothing. A file that
+// names a check of the weaker model was written under it.
+func (s *searcher) weakerForKnown(o *hunt.Outcome) string {
+	weaker := s.accepting(o, o.Accepted)
+	if weaker == "" || s.ExecuteAs == nil {
+		return ""
+	}
+
+	isSetAside := slices.ContainsFunc(o.Accepted, func(symptom failure.Symptom) bool { return symptom.Diagnosed() != "" })
+	namesWeakerCheck := slices.ContainsFunc(s.Known, func(f known.Finding) bool { return hasCheck(o.Weaker, f.Check) })
+	if isSetAside && !namesWeakerCheck {
+		return ""
+	}
+	return weaker
+}
+
+// hasCheck reports whether a symptom belongs to a checker of a model.
+func hasCheck(model, symptom string) bool {
+	w, err := workload.Find(models.Workload(model))
+	if err == nil {
+		w, err = w.JudgedBy(judge.Options{Model: model})
+	}
+	check, _, _ := strings.Cut(symptom, ": ")
+	return err == nil && slices.ContainsFunc(w.Checkers, func(c workload.Checker) bool { return c.Name == check })
+}
+
 // modelFor returns the model for a new run of the search. It is empty unless a finding has shown that the workload needs a weaker one.
 func (s *searcher) modelFor(run schedule.Schedule) string {
 	s.Lock()
@@ -42,7 +74,10 @@ func (s *searcher) modelFor(run schedule.Schedule) string {
 		return ""
 	}
 
-	lists := slices.Clone(s.knownModels)
+	var lists []string
+	for _, f := range s.Summary.Scenarios.Known {
+		lists = append(lists, f.Weaker)
+	}
 	for _, v := range s.variants() {
 		lists = append(lists, v.Model)
 	}

@@ -8,6 +8,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -47,6 +49,31 @@ func TestStaleReadsWithoutAFaultAreOneFindingAndHideNoLostWrite(t *testing.T) {
 		if err != nil || accepted != 1 || lost == 0 || len(s.Findings) != 1+lost || !strings.Contains(page,
 			"set model: eventual-registers,eventual-set") {
 			t.Errorf("%s stale reads: the error is %v, and the summary:\n%s", name, err, page)
+		}
+	}
+}
+
+func TestAKnownFindingWeakensTheModelOnlyIfItsRepliesCannotBeSetAside(t *testing.T) {
+	for kind, weakens := range map[string]bool{"": true, "stale-read-at-follower": false} {
+		accepted := knowing(known.Finding{Check: strings.TrimSuffix("linearizable: "+kind, ": "), Entries: []string{known.All}})
+		s, _, _ := hunted(t, staleReads, withList, accepted, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			execute := h.Execute
+			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := execute(ctx, file, out, within)
+				r.Weaker = "eventual-registers"
+				r.Moments = []verdict.Moment{{Check: "linearizable", Kind: kind}}
+				return r, err
+			}
+			h.ExecuteAs = func(ctx context.Context, _, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := execute(ctx, file, out, within)
+				r.Verdict, r.Checks = verdict.Pass, nil
+				return r, err
+			}
+		})
+
+		namesModel := strings.Contains(s.Reason, "eventual-registers")
+		if s.Verdict != verdict.Pass || namesModel != weakens || statusesOf(s)[figure8] == ledger.Passed {
+			t.Errorf("seed 1, with the kind %q:\n%s", kind, s.Page())
 		}
 	}
 }

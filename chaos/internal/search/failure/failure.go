@@ -1,12 +1,14 @@
-// Package failure says what has failed in a run, and whether another run has failed in the same way. A hunt, `raftlab shrink` and
-// -seeds all ask here:
+// Package failure says what has failed in a run, and whether another run has failed in the same way. The grouping of a hunt, shrinking,
+// known.yml and the test of a fix all ask Compare:
 //
-//	first := failure.Of(result)
-//	if first.Recurs(failure.Of(repetition)) { ... }
+//	identity := failure.Of(result)[0].Identity()
+//	for _, symptom := range failure.Of(repetition) {
+//		if failure.Compare(identity, symptom) == failure.Same { ... }
+//	}
 //
 // A verdict has checks, but one check can fail in ways that have nothing to do with each other: a stream may miss an event, or repeat one.
-// So the unit here is the symptom, which is a check or one kind of violation within it. Its name is the same in each run, and has no
-// node, key or time. Package findings groups the runs of a hunt by these names.
+// So the unit here is the symptom, which is a check or one kind of violation within it. Its identity has only what the store has shown,
+// and no fault, node, key or time (identity.go). Within one run, some symptoms follow from others (consequence.go).
 package failure
 
 import (
@@ -34,11 +36,12 @@ type Symptom struct {
 	Reason string
 	Title  string         // says what has failed, in the same words in each run; only the checks of an application have one
 	Moment verdict.Moment // zero if the run does not show when it began
-	// Incidental means that Kind tells no bugs apart: it is the last message of a node that has exited with the code 0.
-	Incidental bool
+
+	Stall *liveness.Stall // nil unless the rule of progress has a record of the wait
+	Exit  *diagnosis.Exit // nil unless a node has ended by itself with this kind, or without a word
 }
 
-// Name is equal for the same symptom in two runs.
+// Name tells the symptoms of one run apart. Up to 4b77d795, it was also the identity.
 func (s Symptom) Name() string {
 	if s.Kind == "" {
 		return s.Check.Name
@@ -60,22 +63,6 @@ func Diagnosed(name string) diagnosis.Symptom {
 
 // Diagnosed returns the kind of a violation in a history of registers, or nothing.
 func (s Symptom) Diagnosed() diagnosis.Symptom { return Diagnosed(s.Name()) }
-
-// Accepts reports whether a team that knows one symptom has accepted another. "linearizable: stale-read" stands for each kind of stale
-// read, and "availability" for each kind of stall. A known bug also stands for the vague symptoms that it explains.
-func Accepts(known, name string) bool {
-	kind := Diagnosed(name)
-	isStaleRead := Diagnosed(known) == diagnosis.Symptom(linearizability.StaleRead) && kind.Independent() && !kind.Loses()
-
-	const ofExits = verdict.HealedCheck + ": "
-	reason, isExit := strings.CutPrefix(name, ofExits)
-	isSameExit := isExit && known == ofExits+diagnosis.ShortKind(reason)
-
-	isStall := known == "availability" && strings.HasPrefix(name, known+": ")
-	isNoCommit := known == "availability: "+string(liveness.NoCommit) && name == "availability: "+liveness.RefusedWrites
-
-	return known == name || isStall || isNoCommit || isSameExit || isStaleRead || Diagnosed(known).Explains(kind)
-}
 
 // Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.
 func (s Symptom) Coincides(other Symptom) bool {
@@ -144,9 +131,11 @@ func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
 	case c.Name == verdict.ServerErrorsCheck:
 		return withMessages(whole, r.ServerErrors)
 	case c.Name == verdict.HealedCheck:
-		return append(exitsOf(c, r.Exits), whole)
+		return exitsOf(whole, r.Exits)
 	case c.Name == checklist.Availability:
 		return stallsOf(whole, r)
+	case c.Name == checklist.Converged:
+		whole.Stall = stallsOf(whole, r)[0].Stall
 	case len(separated) > 0:
 		return separated
 	case hasEvidence && len(r.Evidence.Sentences) > 0:
@@ -184,21 +173,21 @@ func separatedOf(c verdict.Check, r verdict.Result) Failure {
 	return append(losses, others...)
 }
 
-// exitsOf returns a kind for each reason of dead nodes. A panic of Go has a check of its own.
-func exitsOf(c verdict.Check, exits []diagnosis.Exit) Failure {
-	reasons := map[string]string{}
-	for _, exit := range slices.Backward(exits) {
-		if exit.IsSymptom() {
-			reasons[exit.Kind()] = c.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line
+// exitsOf returns a kind for each reason of dead nodes, and then the whole check. A panic of Go has a check of its own.
+func exitsOf(whole Symptom, exits []diagnosis.Exit) (kinds Failure) {
+	for _, exit := range exits {
+		s := Symptom{Check: whole.Check, Kind: humanize.Printable(exit.Kind()), Exit: &exit}
+		s.Reason = humanize.Printable(s.Check.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line)
+		s.Moment = verdict.Moment{Check: s.Check.Name, Kind: s.Kind, At: exit.At}
+
+		switch {
+		case exit.Kind() == "":
+			whole.Exit = cmp.Or(whole.Exit, &exit)
+		case exit.IsSymptom() && !slices.Contains(kinds.Names(), s.Name()):
+			kinds = append(kinds, s)
 		}
 	}
-
-	kinds := kindsOf(c, reasons)
-	hasCrash := slices.ContainsFunc(exits, func(e diagnosis.Exit) bool { return !e.Graceful })
-	for i := range kinds {
-		kinds[i].Incidental = !hasCrash
-	}
-	return kinds
+	return append(kinds, whole)
 }
 
 // failsByExit reports whether the reason of a dead node is a symptom of the run.
@@ -211,7 +200,7 @@ func failsByExit(r verdict.Result) bool {
 func stallsOf(whole Symptom, r verdict.Result) (kinds Failure) {
 	for _, s := range r.Stalls {
 		if s.Check == whole.Check.Name {
-			kinds = append(kinds, Symptom{Check: whole.Check, Kind: s.Kind(), Reason: s.Check + ": " + s.Sentence})
+			kinds = append(kinds, Symptom{Check: whole.Check, Kind: s.Kind(), Reason: s.Check + ": " + s.Sentence, Stall: &s})
 		}
 	}
 	if len(kinds) == 0 {
@@ -268,10 +257,8 @@ func (f Failure) TimeIn(r verdict.Result) time.Duration {
 	}
 
 	first := f[0]
-	for _, s := range r.Stalls {
-		if s.Check == first.Check.Name && (first.Kind == "" || first.Kind == s.Kind()) {
-			return (s.From + s.To) / 2
-		}
+	if s := first.Stall; s != nil {
+		return (s.From + s.To) / 2
 	}
 
 	others := sets.Filter(Of(r), func(s Symptom) bool { return s.Check.Name == first.Check.Name && s.Kind != first.Kind })
@@ -306,21 +293,6 @@ func Commands(faults []fault.Record, until time.Duration) (names []string) {
 	return names
 }
 
-// Recurs reports whether another run has failed in the same way: it has the gravest symptom of f. The lesser symptoms of one bug differ
-// from run to run, because a replica that has lost a write may or may not be read.
-func (f Failure) Recurs(other Failure) bool {
-	return len(f) > 0 && slices.ContainsFunc(other, f[0].recursAs)
-}
-
-func (s Symptom) recursAs(other Symptom) bool {
-	// The runs of db393ea3 and earlier have no classes, and count an old gap as a repeated event.
-	renamed := s.Check.Class == "" && s.Kind == "repeated-event" && other.Kind == "old-gap"
-	// Those of b8737008 and earlier do not tell refused writes apart.
-	renamed = renamed || s.Kind == string(liveness.NoCommit) && other.Kind == liveness.RefusedWrites
-
-	return s.Check.Name == other.Check.Name && (s.Kind == "" || s.Kind == other.Kind || renamed || s.Diagnosed().Vague())
-}
-
 // Excused returns the checks of a run that have failed, but whose verdict is not FAIL because the lab or a fault may be to blame.
 func Excused(r verdict.Result) (symptoms Failure) {
 	for _, c := range r.Checks {
@@ -349,18 +321,6 @@ func (f Failure) Without(names []string) Failure {
 // Only returns the symptoms that have one of the names.
 func (f Failure) Only(names []string) Failure {
 	return slices.DeleteFunc(slices.Clone(f), func(s Symptom) bool { return !slices.Contains(names, s.Name()) })
-}
-
-// Accepted returns the symptoms with these names. If the run tells the kinds of a check's violations, these decide about the whole check.
-func (f Failure) Accepted(names []string) Failure {
-	return sets.Filter(f, func(symptom Symptom) bool {
-		isKind := func(other Symptom) bool { return other.Check.Name == symptom.Check.Name && other.Kind != "" }
-		kinds := Failure(sets.Filter(f, isKind))
-		if symptom.Kind == "" && len(kinds) > 0 {
-			return len(kinds.Without(names)) == 0
-		}
-		return slices.Contains(names, symptom.Name())
-	})
 }
 
 // Names returns the name of each symptom.

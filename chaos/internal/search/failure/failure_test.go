@@ -69,7 +69,7 @@ func TestAcceptedStaleReadsLeaveEachLossOfTheSameRun(t *testing.T) {
 	atDeposedLeader.Moments = append(r.Moments, verdict.Moment{Check: "linearizable", Kind: "lost-write-at-deposed-leader"})
 
 	for i, run := range []verdict.Result{r, inFinalReads, atDeposedLeader} {
-		left := slices.DeleteFunc(Of(run).Names(), func(name string) bool { return Accepts("linearizable: stale-read", name) })
+		left := slices.DeleteFunc(Of(run), AnyOf([]string{"linearizable: stale-read"})).Names()
 		if len(left) != min(i, 1) {
 			t.Errorf("of %q, %q are not accepted, want only the losses", Of(run).Names(), left)
 		}
@@ -94,10 +94,10 @@ func TestRefusedWritesAreASymptomOfTheirOwnThatNoCommitIncludes(t *testing.T) {
 	}
 	general, special := stalled(false), stalled(true)
 
-	if !general.Recurs(special) || !Accepts(general[0].Name(), special[0].Name()) {
+	if !general.Recurs(special) || Compare(general[0].Name(), special[0]) != Same {
 		t.Errorf("%q does not include %q", general.Names(), special.Names())
 	}
-	if special.Recurs(general) || Accepts(special[0].Name(), general[0].Name()) {
+	if special.Recurs(general) || Compare(special[0].Name(), general[0]) != Different {
 		t.Errorf("%q includes %q", special.Names(), general.Names())
 	}
 }

@@ -3,13 +3,14 @@ package findings
 import (
 	"slices"
 
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
 
-// This file knows which symptoms explain others within one run.
+// This file names the damage that a run shows.
 
 // ReplicasDiffer names the finding of all checks that compare replicas. Which of them a run fails depends on whether two replicas report
 // the same position.
@@ -52,17 +53,10 @@ func replicaSigns(symptoms failure.Failure) failure.Failure {
 	}
 
 	nodeIsDown := len(symptoms.Only([]string{finalReads, healed})) > 0
-	if nodeIsDown || !slices.ContainsFunc(symptoms, isWrongAnswer) {
+	if nodeIsDown || !slices.ContainsFunc(symptoms, failure.Symptom.IsWrongAnswer) {
 		return nil
 	}
 	return signs
-}
-
-// isWrongAnswer reports whether operations of clients contradict each other, as they may after any damage. An error that a server
-// returns is no such answer.
-func isWrongAnswer(s failure.Symptom) bool {
-	contradicts := s.Check.Is(verdict.Safety) && len(s.Moment.Operations) > 0 && s.Check.Name != verdict.ServerErrorsCheck
-	return contradicts && !s.Diagnosed().Independent()
 }
 
 func isPanic(s failure.Symptom) bool { return s.Check.Name == verdict.PanicsCheck }
@@ -70,30 +64,18 @@ func isPanic(s failure.Symptom) bool { return s.Check.Name == verdict.PanicsChec
 // isExit reports whether the symptom is the reason of a dead node.
 func isExit(s failure.Symptom) bool { return s.Check.Name == healed && s.Kind != "" }
 
-// fatalCause returns the panic or the exit that explains a symptom: it has left a node down, so that clients have waited.
-func fatalCause(symptom failure.Symptom, all failure.Failure) (cause failure.Symptom, found bool) {
-	isDowntime := symptom.Name() == healed || symptom.Check.Is(verdict.Waiting, verdict.Recovery)
-	nodeIsDown := slices.Contains(all.Names(), healed)
-
-	i := slices.IndexFunc(all, func(s failure.Symptom) bool { return isPanic(s) || isExit(s) })
-	if !isDowntime || !nodeIsDown || i < 0 {
-		return cause, false
-	}
-	return all[i], true
-}
-
 // OnlyComparesReplicas reports whether all symptoms of the part come from checks that compare replicas.
 func (p Part) OnlyComparesReplicas() bool { return len(p.Symptoms.Without(replicaChecks)) == 0 }
 
 // OnlyWrongAnswers reports whether damaged data would explain all symptoms of the part.
 func (p Part) OnlyWrongAnswers() bool {
-	return !slices.ContainsFunc(p.Symptoms, func(s failure.Symptom) bool { return !isWrongAnswer(s) })
+	return !slices.ContainsFunc(p.Symptoms, func(s failure.Symptom) bool { return !s.IsWrongAnswer() })
 }
 
 // MayBreakLog reports whether the first symptom is a violation of safety that any bug of elections or replication can cause. A stale read
 // and the last words of a node name a bug of their own.
 func MayBreakLog(symptoms failure.Failure) bool {
-	isStaleRead := func(s failure.Symptom) bool { return s.Diagnosed().Independent() && !s.Diagnosed().Loses() }
+	isStaleRead := func(s failure.Symptom) bool { return s.Diagnosed().Class() == diagnosis.StaleRead }
 	first := symptoms[0]
 	endsNode := isPanic(first) || first.Check.Name == healed
 

@@ -2,11 +2,12 @@
 //
 // The rule is this:
 //
-//  1. One symptom is one finding, and the runs that show it under other faults, settings or workloads are its variants.
-//  2. A symptom without a finding is a consequence if damaged data or a panic in its run explains it, or if the first run of another
-//     finding had both. A stall that has a finding explains failed final reads.
+//  1. One identity is one finding: see failure.Compare. The runs that show it under other faults, settings or workloads, or at a node in
+//     another role, are its variants.
+//  2. A wait is a consequence if it follows from another symptom of its run: see failure.Failure.CauseOf. So is a symptom without a
+//     finding if damaged data explains it, or if the first run of another finding had both.
 //  3. The other symptoms of a run begin one new finding together, but a panic never shares one with another violation of safety.
-//  4. A symptom that names its bug, such as a read at a deposed leader or the assertion of a dead node, is never a consequence.
+//  4. A symptom that names its bug, such as a stale read or the assertion of a dead node, is never a consequence.
 //  5. A vague symptom of a history counts for a confirmed finding with a precise one, if there is any.
 //  6. Different replicas count for a lost write whose run has them too, with the same faults and a common likely cause.
 //

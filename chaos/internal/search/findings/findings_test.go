@@ -28,6 +28,7 @@ const (
 	lost   = "linearizable: lost-write"
 	stale  = "linearizable: stale-read-at-deposed-leader"
 	reused = "linearizable: lost-write-at-deposed-leader"
+	stales = "linearizable: stale-read"
 	vague  = "linearizable: missed-write"
 	exitA  = healed + ": a"
 	exitB  = healed + ": b"
@@ -81,10 +82,11 @@ func TestEachSymptomIsAFindingUnlessItIsAConsequence(t *testing.T) {
 		"different replicas hide no loss":   {runs{{hash}, {lost, "linearizable", hash}}, []string{ReplicasDiffer, lost}},
 		"frequent stale reads hide no loss": {runs{{"linearizable"}, {lost, "linearizable"}}, []string{"linearizable", lost}},
 
-		"three bugs in one run": {runs{{stale, reused, hash}}, []string{stale, reused, ReplicasDiffer}},
-		"a vague symptom":       {runs{{stale}, {vague}}, []string{stale}},
-		"and another bug":       {runs{{stale}, {vague, "assertions: sorted"}}, []string{stale, "assertions: sorted"}},
-		"two reasons to exit":   {runs{{exitA, exitB, healed, finalReads}, {exitB, healed, converged}}, []string{exitA, exitB}},
+		"three bugs in one run":  {runs{{stale, reused, hash}}, []string{stales, lost, ReplicasDiffer}},
+		"one class in two roles": {runs{{stale}, {"linearizable: stale-read-at-new-leader"}, {reused}, {lost}}, []string{stales, lost}},
+		"a vague symptom":        {runs{{stale}, {vague}}, []string{stales}},
+		"and another bug":        {runs{{stale}, {vague, "assertions: sorted"}}, []string{stales, "assertions: sorted"}},
+		"two reasons to exit":    {runs{{exitA, exitB, healed, finalReads}, {exitB, healed, converged}}, []string{exitA, exitB}},
 
 		"a panic beside damage":        {runs{{hash, panics, panicA}}, []string{ReplicasDiffer, panicA}},
 		"a second panic":               {runs{{panics, panicA}, {panics, panicA, panicB}}, []string{panicA, panicB}},

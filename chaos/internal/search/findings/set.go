@@ -187,7 +187,7 @@ func (s *Set[V]) Transfer(f *Finding[V], variant V, own, again failure.Failure) 
 // This is another finding if the variant was shrunk by a wrong answer, and its replicas do not differ any more. That answer then comes from
 // a frequent bug, which has only met the damage.
 func (s *Set[V]) Narrow(f *Finding[V], variant V, symptoms failure.Failure) *Finding[V] {
-	f.consequences = sets.Intersect(f.consequences, symptoms.Names())
+	f.consequences = sets.Filter(f.consequences, func(name string) bool { return len(symptoms.Like(name)) > 0 })
 	if f.Symptom != ReplicasDiffer || len(symptoms.Only(replicaChecks)) > 0 {
 		return f
 	}

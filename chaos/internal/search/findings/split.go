@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 )
@@ -22,12 +21,13 @@ func (p Part) isSafety() bool { return len(p.Symptoms.Of(verdict.Safety)) > 0 }
 func (p Part) isPanic() bool { return isPanic(p.Symptoms[0]) }
 
 // standsAlone reports whether the part counts for a symptom that names its bug so well that it shares no finding with another violation.
+// A stall that follows from another symptom has no part of its own.
 func (s *Set[V]) standsAlone(p Part) bool {
-	symptom := p.Symptom
-	if precise := s.explaining(symptom); precise != nil {
-		symptom = precise.Symptom
+	first := p.Symptoms[0]
+	if precise := s.explaining(p.Symptom); precise != nil {
+		return failure.Diagnosed(precise.Symptom).Independent()
 	}
-	return failure.Diagnosed(symptom).Independent() || isExit(p.Symptoms[0])
+	return first.Diagnosed().Independent() || isExit(first) || first.Stall != nil
 }
 
 // Split divides the symptoms of a run among the findings. The parts for new findings come last. Of equally grave new symptoms, the first
@@ -124,7 +124,7 @@ func (s *Set[V]) byName(symptoms failure.Failure, damage damage) (parts []Part) 
 
 // causeFirst moves the check of the symptom that names the part to the front. The name ReplicasDiffer is of no check, and moves nothing.
 func (p Part) causeFirst() failure.Failure {
-	checks := p.Symptoms.Only([]string{p.Symptom}).Checks()
+	checks := p.Symptoms.Like(p.Symptom).Checks()
 	cause := slices.DeleteFunc(slices.Clone(p.Symptoms), func(s failure.Symptom) bool { return !slices.Contains(checks, s.Check.Name) })
 	return append(cause, p.Symptoms.Without(cause.Names())...)
 }
@@ -134,7 +134,7 @@ func (p Part) causeFirst() failure.Failure {
 func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage damage) (name string, named bool) {
 	var ofKinds []string
 	for _, other := range all {
-		isKindOfWhole := symptom.Kind == "" && other.Kind != "" && other.Check.Name == symptom.Check.Name
+		isKindOfWhole := symptom.Kind == "" && symptom.Exit == nil && other.Kind != "" && other.Check.Name == symptom.Check.Name
 		if isKindOfWhole {
 			name, _ := s.nameOf(other, all, damage)
 			ofKinds = fault.Union(ofKinds, []string{name})
@@ -147,27 +147,33 @@ func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage dam
 		return "", false
 	case len(ofKinds) > 0: // the check goes with its gravest kind
 		return ofKinds[0], true
-	case symptom.Incidental:
-		return symptom.Check.Name, true
 	case slices.Contains(damage.signs, symptom.Name()): // it shows the damage itself
 		return damage.name, true
-	case exists(symptom.Name()): // an earlier run has shown it without the damage
-		return symptom.Name(), true
-	case damage.name != "" && isWrongAnswer(symptom): // the damage explains it
-		return damage.name, true
 	}
 
-	if cause, found := fatalCause(symptom, all); found {
-		if name, named := s.nameOf(cause, all, damage); named {
-			return name, true
+	cause, follows := all.CauseOf(symptom)
+	if follows && symptom.IsWait() {
+		return s.nameOf(cause, all, damage)
+	}
+
+	// An earlier run has shown it without the damage.
+	for _, f := range s.Findings {
+		if failure.Compare(f.Symptom, symptom) == failure.Same {
+			return f.Symptom, true
 		}
 	}
+	if damage.name != "" && symptom.IsWrongAnswer() {
+		return damage.name, true
+	}
+	return nameInRun(symptom, all), true
+}
 
-	isFiledStall := func(other failure.Symptom) bool {
-		return other.Check.Name == checklist.Availability && exists(other.Name())
+// nameInRun returns the identity of the first symptom of a run that is the same. One error in the log can come with several kinds of stalls.
+func nameInRun(symptom failure.Symptom, all failure.Failure) string {
+	for _, first := range all {
+		if first.Stall != nil && failure.Compare(first.Identity(), symptom) == failure.Same {
+			return first.Identity()
+		}
 	}
-	if i := slices.IndexFunc(all, isFiledStall); i >= 0 && symptom.Name() == finalReads {
-		return all[i].Name(), true
-	}
-	return symptom.Name(), true
+	return symptom.Identity()
 }

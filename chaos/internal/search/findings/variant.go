@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/internal/sets"
 )
 
@@ -69,7 +70,13 @@ func (t Traits) standsFor(other Traits) bool {
 	lessExact := t.Inexact && !other.Inexact
 	harsher := t.Harsh && !other.Harsh
 
-	return t.decides(other) && t.Within(other.Conditions) && t.explainsStorm(other) && !lessExact && !harsher
+	return t.decides(other) && t.Within(other.Conditions) && t.explainsStorm(other) && t.hasRoleOf(other) && !lessExact && !harsher
+}
+
+// hasRoleOf is false if the other variant has its wrong answer at a node in another role, and no likely cause in common.
+func (t Traits) hasRoleOf(other Traits) bool {
+	isOtherRole := func(name string) bool { return failure.Widened(name) != name && !slices.Contains(t.Symptoms, name) }
+	return !slices.ContainsFunc(other.Symptoms, isOtherRole) || t.hasCauseOf(other) || len(t.Faults) == 0
 }
 
 // explainsStorm is true unless one of two variants has a storm, and may have another bug than the other. A crowded storm has the faults

@@ -16,7 +16,9 @@ import (
 
 // word returns the outcome of a run.
 func (o *Outcome) word() string {
-	open := func(c verdict.Check) bool { return undecided(c) && !c.Is(verdict.Waiting) }
+	open := func(c verdict.Check) bool {
+		return undecided(c) && !c.Is(verdict.Waiting) && !slices.Contains(o.Accepted.Checks(), c.Name)
+	}
 	unexcused := len(o.Symptoms) > 0 && o.Excuse == ""
 
 	switch {

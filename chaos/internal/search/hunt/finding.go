@@ -93,7 +93,7 @@ func (o *Outcome) CountAsOrdinary(f *summary.Finding, symptoms failure.Failure) 
 func Narrate(f *summary.Finding, symptoms failure.Failure) {
 	otherCheck := func(s failure.Symptom) bool { return s.Check.Name != symptoms[0].Check.Name }
 	first := slices.DeleteFunc(symptoms.ByTime(), otherCheck)[0]
-	if named := symptoms.Only([]string{f.Symptom}); len(named) > 0 && named[0].Diagnosed().Loses() {
+	if named := symptoms.Like(f.Symptom); len(named) > 0 && named[0].Diagnosed().Loses() {
 		first = named[0]
 	}
 

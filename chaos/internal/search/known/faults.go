@@ -34,6 +34,31 @@ func Suspected(records []fault.Record, at time.Duration) Faults {
 	})
 }
 
+// SuspectedOf is Suspected for a symptom of a run.
+func SuspectedOf(s failure.Symptom, run verdict.Result) Faults {
+	return Suspected(run.Faults, failure.Failure{s}.TimeIn(run))
+}
+
+// Special leaves out the faults that only separate, delay or restart nodes, or move the leadership. Each of them causes elections and lets
+// followers lag, so a bug that one has shown comes again under the others.
+func (f Faults) Special() Faults {
+	return f.telling().without(
+		fault.Partition, fault.OneWay, fault.Bridge, fault.Ring, fault.Hold, fault.ClientCut,
+		fault.Loss, fault.Reorder, fault.Duplicate, fault.Bandwidth, fault.Reset, fault.Truncate,
+		fault.Pause, fault.CPU, fault.DiskHang, fault.Burst,
+		fault.Crash, fault.Rolling, fault.DrainMachine, fault.Transfer, fault.Command, fault.Chain,
+	)
+}
+
+// Unnamed returns those faults of a run that would tell another bug from the finding, if the run needs them. A message names its bug under
+// any fault, and so did a finding without faults before version 3.
+func (f Finding) Unnamed(faults Faults) Faults {
+	if failure.HasMessage(f.Check) || !f.Complete && len(f.Faults) == 0 {
+		return nil
+	}
+	return faults.without(f.Faults...)
+}
+
 // includes has for a type of fault the simpler ones whose effect it has too.
 var includes = map[fault.Kind]Faults{
 	fault.PowerCut: {fault.Crash},
@@ -62,7 +87,8 @@ func (f Faults) telling() Faults { return f.without(fault.Delay, fault.DiskSlow,
 // Covers reports whether the finding of a cluster stands for a symptom of a run. Most runs with generated rounds have an earlier power cut,
 // so the damage of earlier rounds counts only for a finding that names all faults of the failed round too.
 func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
-	if f.OnlyHit() || !failure.Accepts(f.Check, s.Name()) {
+	isFormerlyApart := !f.Complete && s.Diagnosed() == diagnosis.DeposedWrite && f.Check != s.Name() // from other lost writes
+	if f.OnlyHit() || failure.Compare(f.Check, s) < failure.Vaguer || isFormerlyApart {
 		return false
 	}
 

@@ -21,8 +21,6 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
-
-	"raftlab/internal/sets"
 )
 
 // FileName is the name under which a hunt writes its findings.
@@ -45,6 +43,8 @@ type Finding struct {
 
 	// Exact means that Faults has only what was injected. The version of its file tells.
 	Exact bool `yaml:"-" json:"exact,omitempty"`
+	// Complete means that Faults has each special type that the bug needs, also if it is empty. The version of its file tells.
+	Complete bool `yaml:"-" json:"complete,omitempty"`
 }
 
 // Hit limits a finding to the requests that a fault has hit.
@@ -109,15 +109,14 @@ const head = `# Findings that the team has accepted for now. Name this file with
 #   reason   why it is accepted
 #   until    its last day, such as 2027-03-31
 #   requests with the value hit, only the requests that a fault hits may be wrong; earlier and later ones must be right
-#   faults   in a cluster, the types of faults that the bug needs; the same symptom without one of them is new
+#   faults   in a cluster, the types of faults that the bug needs; the same symptom without one of them is new, and so is one that needs more
 #   entries  a star stands for any text, as in "* at worker → db*"; in a cluster, they are scenarios, or random
 `
 
-// Text returns the content of a file. It has no version while one finding is inexact, which a version would narrow.
+// Text returns the content of a file. Its version is that of its oldest finding, which a later version would narrow.
 func Text(findings []Finding) ([]byte, error) {
 	text := bytes.NewBufferString(head)
-	withFaults := sets.Filter(findings, func(f Finding) bool { return len(f.Faults) > 0 })
-	if len(withFaults) > 0 && !slices.ContainsFunc(withFaults, func(f Finding) bool { return !f.Exact }) {
+	if version := versionOf(findings); version > 1 {
 		fmt.Fprintf(text, "version: %d\n", version)
 	}
 

@@ -148,8 +148,9 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 	}
 
 	exact := !isNull(fields["version"])
-	if exact && fields["version"].Value != strconv.Itoa(version) {
-		return nil, refuse(fields["version"], "this raftlab reads files with version: %d, or without a version", version)
+	complete := exact && fields["version"].Value == strconv.Itoa(completeVersion)
+	if exact && !complete && fields["version"].Value != strconv.Itoa(exactVersion) {
+		return nil, refuse(fields["version"], "this raftlab reads files with version: %d or %d, or without a version", exactVersion, completeVersion)
 	}
 
 	entries := 0
@@ -159,6 +160,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 			return nil, err
 		}
 		f.Exact = exact && len(f.Faults) > 0
+		f.Complete = complete
 		entries += len(f.Entries)
 		if entries > entriesMax {
 			return nil, refuse(item, "the file has more than %d entries; a star can stand for many", entriesMax)

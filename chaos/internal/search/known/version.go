@@ -7,10 +7,26 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
+	"raftlab/internal/sets"
 )
 
-// version is that of a file whose faults are exact. Up to b8737008, a file had none. Version 2 begins with 4c2df3b7.
-const version = 2
+// The versions of a file. Up to b8737008, it had none.
+const (
+	exactVersion    = 2 // see Finding.Exact; it begins with 4c2df3b7
+	completeVersion = 3 // see Finding.Complete; it begins with the first commit that has failure.Compare
+)
+
+// versionOf returns 1 for findings that need no version.
+func versionOf(findings []Finding) int {
+	withFaults := sets.Filter(findings, func(f Finding) bool { return len(f.Faults) > 0 })
+	switch {
+	case len(findings) > 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return !f.Complete }):
+		return completeVersion
+	case len(withFaults) > 0 && !slices.ContainsFunc(withFaults, func(f Finding) bool { return !f.Exact }):
+		return exactVersion
+	}
+	return 1
+}
 
 // asInVersion1 gives each chain the parts that a file without a version names for it: a partition, and all that its plan had asked for,
 // whether it happened or not.

@@ -33,8 +33,18 @@ func TestOnlyAFileWithoutAVersionTakesEachChainForAPartition(t *testing.T) {
 }
 
 func TestAFileOfALaterVersionIsRefused(t *testing.T) {
-	_, err := parse([]byte("version: 3\nfindings: []"))
+	_, err := parse([]byte("version: 4\nfindings: []"))
 	if err == nil || !strings.Contains(err.Error(), "version: 2") {
 		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestOnlyVersion3TakesAllLostWritesForOneClass(t *testing.T) {
+	symptom := failure.Symptom{Check: verdict.Check{Name: "linearizable"}, Kind: "lost-write-at-deposed-leader"}
+	for version, want := range map[string]bool{"2": false, "3": true} {
+		read, err := parse([]byte("version: " + version + "\nfindings: [{check: 'linearizable: lost-write', entries: ['*']}]"))
+		if err != nil || read[0].Covers(symptom, verdict.Result{}) != want {
+			t.Errorf("version %s: got %+v and %v", version, read, err)
+		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 // Reaches reports whether a try could have shown the symptom of a failed run: its check has a result, and it meets the needs of that run.
 func (t *Test) Reaches(try, failed verdict.Result) bool {
-	symptoms := failure.Of(failed).Only([]string{t.Symptom})
+	symptoms := failure.Of(failed).Like(t.Symptom)
 	for _, c := range try.Checks {
 		if slices.Contains(symptoms.Checks(), c.Name) && c.Verdict != verdict.Pass && c.Verdict != verdict.Fail {
 			return false
@@ -30,7 +30,7 @@ func (t *Test) Reaches(try, failed verdict.Result) bool {
 
 // NeedsOf returns what a run had achieved when it showed a symptom. Of many generated rounds, only the failed one counts.
 func NeedsOf(failed verdict.Result, symptom string) (needs []schedule.Need) {
-	at := failure.Of(failed).Only([]string{symptom}).TimeIn(failed)
+	at := failure.Of(failed).Like(symptom).TimeIn(failed)
 	add := func(need schedule.Need) {
 		if !slices.ContainsFunc(needs, func(other schedule.Need) bool { return other.String() == need.String() }) {
 			needs = append(needs, need)

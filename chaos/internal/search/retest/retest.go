@@ -85,14 +85,13 @@ func (s *Situation) passChance(passes int) float64 {
 
 // Test has the situations of one finding: the shrunk one, the first one, and for a rare finding another scenario.
 type Test struct {
-	Symptom    string      `json:"symptom"` // see failure.Symptom.Name
+	Symptom    string      `json:"symptom"` // see failure.Symptom.Identity
 	Situations []Situation `json:"situations"`
 }
 
 // IsShownBy reports whether a symptom is that of the finding, or may be, because one of the two is vague.
 func (t *Test) IsShownBy(s failure.Symptom) bool {
-	bothVague := s.Diagnosed().Vague() && failure.Diagnosed(t.Symptom).Vague()
-	return bothVague || failure.Accepts(t.Symptom, s.Name()) || failure.Accepts(s.Name(), t.Symptom)
+	return failure.Compare(failure.Widened(t.Symptom), s) != failure.Different
 }
 
 // Totals adds up all situations.
@@ -226,7 +225,7 @@ func Write(dir string, tests []Test) error {
 func Read(dir string, symptoms failure.Failure) (tests []Test, _ error) {
 	text, err := harness.ReadFile(dir, FileName)
 	if errors.Is(err, fs.ErrNotExist) {
-		return []Test{{Symptom: symptoms[0].Name(), Situations: []Situation{{Run: ".", Before: Tally{Failed: 1, Tries: 1}}}}}, nil
+		return []Test{{Symptom: symptoms[0].Identity(), Situations: []Situation{{Run: ".", Before: Tally{Failed: 1, Tries: 1}}}}}, nil
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &tests)

@@ -85,7 +85,7 @@ type Sweep struct {
 
 // Sweeps returns one for each number that a failed run had used, and one for all of them. Of many rounds, only the failed one counts.
 func (t *Test) Sweeps(run schedule.Schedule, failed verdict.Result) (sweeps []Sweep) {
-	at := failure.Of(failed).Only([]string{t.Symptom}).TimeIn(failed)
+	at := failure.Of(failed).Like(t.Symptom).TimeIn(failed)
 	records := diagnosis.WithoutOtherRounds(failed.Faults, at)
 
 	var all []moment

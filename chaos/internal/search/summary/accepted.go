@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,6 +14,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/retest"
@@ -30,13 +32,45 @@ type KnownFinding struct {
 	known.Finding
 	Expired bool `json:"expired,omitempty"` // it accepts nothing any more
 	Runs    int  `json:"runs,omitempty"`    // of the search in a cluster, whose failure it has accepted
+
+	Consequences []string `json:"consequences,omitempty"` // the symptoms of these runs that it has accepted because they follow
+	Weaker       string   `json:"weaker_model,omitempty"` // by which the hunt has judged its runs since the finding occurred
+}
+
+// limit says what the acceptance of a cluster's finding may have hidden.
+func (f KnownFinding) limit() string {
+	text := "; a second bug with this symptom would count as known too"
+	if failure.HasMessage(f.Check) {
+		text = "; a second bug with this message would count as known too"
+	}
+	if len(f.Consequences) > 0 {
+		text += "; accepted because it followed: " + listSymptoms(f.Consequences)
+	}
+	if f.Weaker != "" {
+		text += "; later runs were judged by the weaker model " + f.Weaker
+	}
+	return text
+}
+
+// knownClause ends the reason of a PASS with the limits of the known findings that have occurred.
+func (l *Scenarios) knownClause() string {
+	var weaker []string
+	for _, f := range l.Known {
+		weaker = fault.Union(weaker, strings.FieldsFunc(f.Weaker, func(r rune) bool { return r == ',' }))
+	}
+
+	text := "; the hunt cannot tell a known finding from a second bug with the same symptom"
+	if len(weaker) > 0 {
+		text += ", and has checked only the weaker model " + humanize.List(weaker)
+	}
+	return text
 }
 
 // Accepts reports whether its check may fail under an entry.
 func (f KnownFinding) Accepts(entry string) bool { return !f.Expired && f.Lists(entry) }
 
 func (f KnownFinding) acceptsEachLoss() bool {
-	return strings.HasSuffix(f.Check, ": "+string(linearizability.LostWrite)) && len(f.Faults) == 0 && f.Accepts(known.Random)
+	return strings.HasSuffix(f.Check, ": "+string(linearizability.LostWrite)) && len(f.Faults) == 0 && !f.Complete && f.Accepts(known.Random)
 }
 
 // fate counts the entries of a known finding: all that the list has, those under which it has failed, and those that have passed.
@@ -113,6 +147,9 @@ func (s *Summary) KnownLines() (lines []string) {
 		if len(f.Faults) > 0 {
 			text = "under " + humanize.List(humanize.Strings(f.Faults)) + " " + text
 		}
+		if ofCluster && f.Runs > 0 {
+			text += f.limit()
+		}
 		if ofCluster && f.acceptsEachLoss() {
 			text += "; warning: it accepts every lost write, also that of a new bug, so name what it needs, such as faults: [power-cut]"
 		}
@@ -169,37 +206,81 @@ func (f *Finding) acceptingInCluster(listed []known.Finding) (added []known.Find
 	exact := !slices.ContainsFunc(f.AllVariants(), (*Finding).hasInexactNeeds)
 	for _, symptom := range f.confirmedSymptoms() {
 		for _, faults := range f.faultsFor(symptom) {
+			k := known.Finding{Check: nameBeside(listed, symptom), Faults: faults, Entries: []string{known.All}}
+			k.Exact = exact && len(faults) > 0
+			k.Complete = f.ProvesNeeds
+
 			hasIt := func(other known.Finding) bool {
-				return other.Check == symptom && other.Lists(known.Random) && !other.OnlyHit() && other.Faults.Within(faults)
+				hasFaults := other.Faults.Within(faults) && len(other.Unnamed(faults.Special())) == 0
+				return other.Check == k.Check && other.Lists(known.Random) && !other.OnlyHit() && hasFaults
 			}
-			if !slices.ContainsFunc(listed, hasIt) {
-				added = append(added, known.Finding{Check: symptom, Faults: faults, Exact: exact && len(faults) > 0, Entries: []string{known.All}})
+			if !slices.ContainsFunc(slices.Concat(listed, added), hasIt) {
+				added = append(added, k)
 			}
 		}
 	}
 	return added
 }
 
-func (f *Finding) hasInexactNeeds() bool { return len(f.Needs) > 0 && !f.ExactNeeds }
-
-// faultsFor returns the smallest sets of faults under which a symptom has appeared. The hunts of earlier releases have not kept them.
-func (f *Finding) faultsFor(symptom string) []known.Faults {
-	var needs known.Needs
-	for _, v := range sets.Filter(f.AllVariants(), (*Finding).Confirmed) {
-		needs = needs.With(symptom, v.Needs[symptom]...)
+// nameBeside returns the identity of a symptom. The role of its node stays if the team has accepted its class only in another role, or if
+// the file is too old to know that all lost writes are one class.
+func nameBeside(listed []known.Finding, symptom string) string {
+	class := failure.Widened(symptom)
+	narrows := func(other known.Finding) bool {
+		return other.Check != class && failure.Widened(other.Check) == class || !other.Complete && failure.Diagnosed(symptom).Loses()
 	}
-	if len(needs[symptom]) == 0 {
-		return []known.Faults{nil}
+	if slices.ContainsFunc(listed, narrows) {
+		return symptom
 	}
-	return needs[symptom]
+	return class
 }
 
-// confirmedSymptoms leaves out the whole check if the finding is one kind of its violations.
+func (f *Finding) hasInexactNeeds() bool { return len(f.Needs) > 0 && !f.ExactNeeds }
+
+// faultsFor returns the sets of faults that a symptom needs: of the smallest sets under which runs have shown it, the faults without which
+// a run has passed. The hunts of earlier releases have no such proof, and the oldest have no sets.
+func (f *Finding) faultsFor(symptom string) (all []known.Faults) {
+	variants := sets.Filter(f.AllVariants(), (*Finding).Confirmed)
+	var needs known.Needs
+	var proven known.Faults
+	for _, v := range variants {
+		needs = needs.With(symptom, v.Needs[symptom]...)
+		proven = fault.Union(proven, v.ProvenFaults)
+	}
+	if len(needs[symptom]) == 0 || f.ProvesNeeds && failure.HasMessage(symptom) {
+		return []known.Faults{nil}
+	}
+	if !f.ProvesNeeds {
+		return needs[symptom]
+	}
+
+	for _, faults := range needs[symptom] {
+		all = append(all, sets.Intersect(faults, proven))
+	}
+	for _, v := range variants { // a variant may be a second bug, which needs more than the first
+		if len(v.Needs[symptom]) > 0 && len(v.ProvenFaults) > 0 && slices.ContainsFunc(v.Needs[symptom], v.ProvenFaults.Within) {
+			all = append(all, v.ProvenFaults)
+		}
+	}
+	return all
+}
+
+// confirmedSymptoms returns what a team must accept. A vague symptom needs no line beside one that explains it.
 func (f *Finding) confirmedSymptoms() (names []string) {
 	for _, v := range sets.Filter(f.AllVariants(), (*Finding).Confirmed) {
-		names = fault.Union(names, v.AllSymptoms())
+		if v.ProvesNeeds {
+			names = fault.Union(names, slices.Sorted(maps.Keys(v.Needs)))
+		} else {
+			names = fault.Union(names, v.AllSymptoms())
+		}
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(f.Symptom, name+": ") })
+
+	all := slices.Clone(names)
+	return slices.DeleteFunc(names, func(name string) bool {
+		isWholeCheck := !f.ProvesNeeds && strings.HasPrefix(f.Symptom, name+": ")
+		explains := func(other string) bool { return failure.Diagnosed(other).Explains(failure.Diagnosed(name)) }
+		return isWholeCheck || slices.ContainsFunc(all, explains)
+	})
 }
 
 // printKnown says what became of the known findings, and how to accept the new ones.

@@ -121,7 +121,7 @@ func (s *Summary) passed(tried string) string {
 	}
 
 	if known := s.Scenarios.occurred(); known > 0 {
-		return fmt.Sprintf("no new finding, %d known, in %s", known, tried)
+		return fmt.Sprintf("no new finding, %d known, in %s", known, tried) + s.Scenarios.knownClause()
 	}
 	return "no finding in " + tried
 }

@@ -50,10 +50,16 @@ type Finding struct {
 	RoundFaults []string `json:"round_faults,omitempty"`
 	// StormActions is the size of the storms of the smallest schedule, until the violation.
 	StormActions int `json:"storm_actions,omitempty"`
+	// ValueSize is the padding of the values in its run, and NeedsValues means that the run passes without it.
+	ValueSize   int  `json:"value_size,omitempty"`
+	NeedsValues bool `json:"needs_values,omitempty"`
 	// SurvivesKill means that a run has passed that had a kill in place of each power cut.
 	SurvivesKill bool `json:"survives_kill,omitempty"`
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
+	// ProvenFaults has the special types of faults without which a run has passed. ProvesNeeds is false in the hunts of 4b77d795 and earlier.
+	ProvenFaults known.Faults `json:"proven_faults,omitempty"`
+	ProvesNeeds  bool         `json:"proves_needs,omitempty"`
 	// ExactNeeds is false in the hunts of earlier releases: see known.Finding.Exact.
 	ExactNeeds bool `json:"exact_needs,omitempty"`
 

@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -176,10 +177,12 @@ func (l *List) join(shard List) {
 
 	for _, f := range shard.Known {
 		same := func(other KnownFinding) bool {
-			return other.Check == f.Check && other.Requests == f.Requests && slices.Equal(other.Entries, f.Entries)
+			return other.Check == f.Check && other.Requests == f.Requests && slices.Equal(other.Entries, f.Entries) && slices.Equal(other.Faults, f.Faults)
 		}
 		if i := slices.IndexFunc(l.Known, same); i >= 0 {
 			l.Known[i].Runs += f.Runs
+			l.Known[i].Consequences = fault.Union(l.Known[i].Consequences, f.Consequences)
+			l.Known[i].Weaker = cmp.Or(l.Known[i].Weaker, f.Weaker)
 		} else {
 			l.Known = append(l.Known, f)
 		}

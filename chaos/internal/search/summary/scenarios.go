@@ -27,7 +27,7 @@ func (c Cell) isScenario() bool { return c.Target == "" }
 func (c Cell) findingBySymptom(findings []*Finding) (found *Finding) {
 	shares := func(v *Finding) bool { return len(sets.Intersect(v.AllSymptoms(), c.Failed)) > 0 }
 	for _, f := range sets.Filter(findings, (*Finding).Confirmed) {
-		if slices.Contains(c.Failed, f.Symptom) {
+		if slices.Contains(c.Failed, f.Symptom) || len(f.Symptoms) > 0 && slices.Contains(c.Failed, f.Symptoms[0]) {
 			return f
 		}
 		if found == nil && slices.ContainsFunc(f.AllVariants(), shares) {

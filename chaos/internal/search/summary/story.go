@@ -52,8 +52,13 @@ func (f *Finding) Subject() string {
 	case len(with) > 0:
 		parts = append(parts, "with "+humanize.List(with))
 	}
+	if f.NeedsValues {
+		parts = append(parts, "with "+f.values())
+	}
 	return strings.Join(parts, ", ")
 }
+
+func (f *Finding) values() string { return "values of " + humanize.Size(uint64(f.ValueSize)) }
 
 func (f *Finding) faultsText() string {
 	switch {
@@ -192,6 +197,9 @@ func (f *Finding) advice() (sentences []string) {
 	if f.SurvivesKill {
 		sentences = append(sentences, "It fails with a power cut, and not with a kill (1 try).")
 	}
+	if f.ValueSize > 0 && !f.NeedsValues {
+		sentences = append(sentences, "Its run has "+f.values()+", and shrinking has not shown whether it needs them.")
+	}
 	if f.Model != "" {
 		sentences = append(sentences, "If the system promises less, set model: "+f.Model+".",
 			"Unless you name a model, the hunt goes on with this one.")
@@ -215,7 +223,10 @@ func (f *Finding) advice() (sentences []string) {
 // of its own, such as a read at a new leader: the fault has only caused an election.
 func (f *Finding) needsPromise() bool {
 	showsWithout := func(v *Finding) bool { return v.Confirmed() && v.Promise != f.Promise }
-	onlyElection := failure.Diagnosed(f.Symptom).Independent() && f.Promise != "clocks"
+	isIndependent := func(name string) bool {
+		return failure.Widened(name) == f.Symptom && failure.Diagnosed(name).Independent()
+	}
+	onlyElection := (failure.Diagnosed(f.Symptom).Independent() || slices.ContainsFunc(f.Symptoms, isIndependent)) && f.Promise != "clocks"
 
 	return f.Promise != "" && !onlyElection && !slices.ContainsFunc(f.Variants, showsWithout)
 }

@@ -1,0 +1,235 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/shrinking"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+	"raftlab/harness/scratch"
+)
+
+// shrinkOptions are the flags of the command.
+type shrinkOptions struct {
+	tries, runs int
+	rate        float64
+	cpu         time.Duration
+	out         string
+}
+
+func shrinkCommand(stdout io.Writer) *cobra.Command {
+	var o shrinkOptions
+	c := &cobra.Command{
+		Use:   "shrink RUN",
+		Short: "Find a smaller schedule that makes a failed run fail again",
+		Long: `Repeats a failed run with fewer faults, nodes and clients, smaller values, and in less time. Each smaller schedule runs up to
+--tries times. It is accepted if enough of these runs (--rate) show the gravest violation of RUN. The smallest accepted schedule is
+written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change. A storm also gets other seeds.`,
+		Args: oneRun,
+		RunE: func(_ *cobra.Command, args []string) error {
+			f, err := readFormer(args[0])
+			if err != nil {
+				return err
+			}
+			if len(f.failure) == 0 {
+				return usage("cannot shrink %s: its verdict is %s, and none of its checks failed", f.dir, f.verdict)
+			}
+			err = cmp.Or(within("tries", o.tries, 1, launch.CountMax), within("runs", o.runs, 0, launch.CountMax),
+				within("rate", o.rate, 0.01, 1), within("cpu", o.cpu, 0, 30*24*time.Hour))
+			if err == nil && o.cpu > 0 && !f.settings.Virtual() {
+				err = usage("--cpu needs a run with --backend virtual, because the lab cannot count the CPU time of other nodes")
+			}
+			if err != nil {
+				return err
+			}
+
+			ctx, stop := interruptible()
+			defer stop()
+			if f.settings.Virtual() { // each try would be the same
+				o.tries = 1
+			}
+			return shrink(ctx, stdout, f, o)
+		},
+	}
+
+	c.Flags().IntVar(&o.tries, "tries", 3, "largest number of runs of each smaller schedule")
+	c.Flags().Float64Var(&o.rate, "rate", 0.6, "accept a smaller schedule if at least this share of its runs fails, from 0.01 to 1")
+	c.Flags().IntVar(&o.runs, "runs", 0, "stop after this many runs, and keep the smallest schedule found so far (0: no limit)")
+	c.Flags().DurationVar(&o.cpu, "cpu", 0, "in virtual time, stop when the runs have used this much CPU time (0: no limit)")
+	c.Flags().StringVar(&o.out, "out", "runs", "directory in which the run directories are made")
+	return c
+}
+
+// shrinkJob executes the candidates of a search.
+type shrinkJob struct {
+	shrinkOptions
+	stdout io.Writer
+	run    former
+	search *shrinking.Search
+	temp   string // the folder of the present candidate
+
+	executed int
+	spent    time.Duration // CPU time
+	seen     []string      // the identities of all violations so far
+}
+
+func shrink(ctx context.Context, stdout io.Writer, f former, o shrinkOptions) error {
+	temp, err := scratch.Make()
+	if err != nil {
+		return err
+	}
+	defer temp.Close()
+
+	begin := schedule.Candidate{Schedule: f.schedule, Nodes: f.settings.Nodes, Clients: f.settings.Clients}
+	begin.Schedule.Load.ValueSize = f.settings.ValueSize
+	if record := f.judged.Application; record != nil && record.StepsChanged { // its schedule names the steps of another version
+		begin.Schedule.Events = application.AtAllSteps(f.schedule.Events)
+	}
+
+	search := shrinking.New(begin, f.judged, f.failure)
+	job := &shrinkJob{shrinkOptions: o, stdout: stdout, run: f, search: search, temp: temp.Path()}
+	search.Execute = job.tryEnough
+	search.Say = job.say
+	search.Exact = f.settings.Virtual()
+	search.Application = f.judged.Application != nil
+	for _, s := range f.failure {
+		job.seen = append(job.seen, s.Identity())
+	}
+
+	fmt.Fprintf(stdout, "shrink %s: %s; %s\n", f.dir, f.failure[0].Identity(), begin)
+	err = search.Shrink(ctx)
+	switch {
+	case ctx.Err() != nil:
+		err = exit{code: chaos.ExitInterrupted}
+	case errors.Is(err, schedule.ErrNotReproduced):
+		return exit{chaos.ExitUnknown, fmt.Errorf("%w: less than %.0f%% of %s failed", err, 100*o.rate, humanize.Count(o.tries, "try"))}
+	case errors.Is(err, shrinking.ErrSpent):
+		fmt.Fprintln(stdout, "stopped at the limit of --runs or --cpu")
+		err = nil
+	}
+
+	if search.Smallest.Equal(begin) { // keep the result of an earlier search
+		if err == nil {
+			fmt.Fprintln(stdout, "found no smaller schedule that fails the same check")
+		}
+		return err
+	}
+	return errors.Join(err, job.write(begin))
+}
+
+func (j *shrinkJob) write(begin schedule.Candidate) error {
+	small := j.search.Smallest
+	p, err := j.plan(small)
+	if err != nil {
+		return err
+	}
+
+	small.Schedule = p.LoadedSchedule()
+	p.ScheduleFile = filepath.Join(j.run.dir, "shrunk.txt")
+	text := fmt.Sprintf("# %s\n# from %s to %s, which fails the same check: %s\n%s",
+		p.Command(), begin, small, j.run.failure[0].Identity(), small.Schedule)
+	if err := harness.ReplaceFile(j.run.dir, "shrunk.txt", []byte(text)); err != nil {
+		return err
+	}
+
+	fmt.Fprintf(j.stdout, "from    %s\nto      %s\n%sfile    %s\n", begin, small, small.Schedule, p.ScheduleFile)
+	if j.search.NeedsValues {
+		fmt.Fprintf(j.stdout, "needs   values of %s; with plain values, it passes\n", humanize.Size(uint64(small.Schedule.Load.ValueSize)))
+	}
+	return nil
+}
+
+func (j *shrinkJob) plan(c schedule.Candidate) (*launch.Plan, error) {
+	path := filepath.Join(j.temp, "candidate.txt")
+	if err := os.WriteFile(path, []byte(c.Schedule.String()), 0o600); err != nil {
+		return nil, err
+	}
+
+	request := j.run.request(path, c.Nodes, c.Clients, j.out)
+	request.ValueSize = c.Schedule.Load.ValueSize
+	return launch.Resolve(request)
+}
+
+func (j *shrinkJob) say(c schedule.Candidate, fails bool) {
+	outcome := "does not fail in this way"
+	if fails {
+		outcome = "still fails"
+	}
+	fmt.Fprintf(j.stdout, "%4d  %s: %s\n", j.executed, c, outcome)
+}
+
+// tryEnough executes a candidate until it is certain whether enough of its tries fail, and returns the last run that agrees with this.
+func (j *shrinkJob) tryEnough(ctx context.Context, c schedule.Candidate) (shrinking.Run, error) {
+	needed := max(int(math.Ceil(j.rate*float64(j.tries))), 1)
+	for failed, passed := 0, 0; ; {
+		run, err := j.try(ctx, c)
+		if len(run.Shown) > 0 {
+			failed++
+		} else {
+			passed++
+		}
+
+		switch {
+		case err != nil:
+			return shrinking.Run{}, err
+		case failed == needed:
+			return run, nil
+		case j.tries-passed < needed:
+			run.Passed = run.Passed && failed == 0
+			return run, nil
+		}
+	}
+}
+
+func (j *shrinkJob) try(ctx context.Context, c schedule.Candidate) (shrinking.Run, error) {
+	if j.runs > 0 && j.executed >= j.runs || j.cpu > 0 && j.spent >= j.cpu {
+		return shrinking.Run{}, shrinking.ErrSpent
+	}
+	p, err := j.plan(c)
+	if err != nil {
+		return shrinking.Run{}, err
+	}
+
+	j.executed++
+	result, err := execute(ctx, io.Discard, p)
+	if result.ExitCode == chaos.ExitInterrupted {
+		err = exit{code: chaos.ExitInterrupted}
+	} else if result.Dir != "" {
+		err = nil // the run has a directory, so the cluster did not start; then this schedule counts as not failed
+	}
+	if result.Speed != nil {
+		j.spent += result.Speed.CPU
+	}
+
+	symptoms := failure.Of(result)
+	j.tellOthers(symptoms, result.Dir)
+	return shrinking.Run{Result: result, Shown: j.search.Kept(symptoms), Passed: result.Verdict == chaos.Pass}, err
+}
+
+// tellOthers prints each further violation at its first appearance.
+func (j *shrinkJob) tellOthers(symptoms failure.Failure, dir string) {
+	others := symptoms.Without(symptoms.Accepted(failure.AnyOf(j.seen)).Names())
+	if len(others) == 0 {
+		return
+	}
+
+	for _, s := range others {
+		j.seen = append(j.seen, s.Identity())
+	}
+	fmt.Fprintf(j.stdout, "%4d  another violation: %s   %s\n", j.executed, others[0].Reason, dir)
+}

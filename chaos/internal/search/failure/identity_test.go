@@ -1,0 +1,104 @@
+package failure
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+)
+
+func stall(kind liveness.Symptom, from, to time.Duration, state string, errors ...string) liveness.Stall {
+	s := liveness.Stall{Check: "availability", Symptom: kind, State: state, Errors: errors}
+	s.Interval = harness.Interval{From: from * time.Second, To: to * time.Second}
+	if len(errors) > 0 {
+		s.Error = errors[0]
+	}
+	return s
+}
+
+func stalled(stalls ...liveness.Stall) Failure {
+	r := failing("availability")
+	r.Stalls = stalls
+	return Of(r)
+}
+
+func TestStallsAreTheSameByTheirErrorOrElseByTheirState(t *testing.T) {
+	const follower, leader = liveness.StuckFollower, liveness.NoCommit
+	for name, c := range map[string]struct {
+		first, second liveness.Stall
+		want          Likeness
+	}{
+		"one error in two kinds": {stall(follower, 1, 20, "follower", "a"), stall(leader, 1, 20, "leader", "b", "a"), Same},
+		"two errors":             {stall(follower, 1, 20, "follower", "a"), stall(follower, 1, 20, "follower", "b"), Different},
+		"an error, and none":     {stall(follower, 1, 20, "follower", "a"), stall(follower, 1, 20, "follower"), Different},
+		"none, and an error":     {stall(follower, 1, 20, "follower"), stall(follower, 1, 20, "follower", "a"), Different},
+		"one state":              {stall(follower, 1, 20, "follower"), stall(follower, 5, 40, "follower"), Same},
+		"two states":             {stall(follower, 1, 20, "follower"), stall(follower, 1, 20, "candidate"), Different},
+		"an earlier release":     {stall(follower, 1, 20, ""), stall(follower, 1, 20, "follower", "a"), Same},
+	} {
+		if got := Compare(stalled(c.first)[0].Identity(), stalled(c.second)[0]); got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestAnAssertionIsTheSameWhetherOrNotItsNodeHasEnded(t *testing.T) {
+	ended, logged := failing(verdict.HealedCheck), failing(verdict.PanicsCheck)
+	ended.Exits = []diagnosis.Exit{{Node: "n1", Line: "server: node.c:88: step: Assertion `refs == 0' failed."}}
+	logged.Bugs = map[string]string{"Assertion refs failed": "", "Assertion timer failed": ""}
+
+	want := []string{verdict.PanicsCheck + ": Assertion refs failed"}
+	if got := Of(logged).Like(Of(ended)[0].Identity()).Names(); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAnAcceptedExitExplainsOnlyTheWaitsThatFollowIt(t *testing.T) {
+	const stuck = "availability: stuck-follower"
+	for name, c := range map[string]struct {
+		stall liveness.Stall
+		left  []string
+	}{
+		"a later stall":       {stall(liveness.StuckFollower, 31, 50, "follower"), nil},
+		"an earlier stall":    {stall(liveness.StuckFollower, 5, 20, "follower"), []string{stuck}},
+		"one that has begun":  {stall(liveness.StuckFollower, 5, 90, "follower"), []string{stuck}},
+		"one with its reason": {stall(liveness.StuckFollower, 31, 50, "follower", "a"), []string{stuck}},
+	} {
+		r := failing(verdict.HealedCheck, "availability", "converged", "final reads")
+		r.Exits = []diagnosis.Exit{{Node: "n1", Line: "the log is torn", At: 30 * time.Second}}
+		r.Stalls = []liveness.Stall{c.stall}
+
+		all := Of(r)
+		accepted := all.Accepted(AnyOf([]string{verdict.HealedCheck + ": the log is torn"}))
+		if left := all.Without(accepted.Names()).Names(); !slices.Equal(left, c.left) {
+			t.Errorf("%s: %q are left, want %q", name, left, c.left)
+		}
+		if primary := all.Primary(); len(primary) != 1+len(c.left) {
+			t.Errorf("%s: a team must accept %q", name, primary.Names())
+		}
+	}
+}
+
+func TestAnAcceptedStallThatHasEndedExplainsNoLaterOne(t *testing.T) {
+	for from, want := range map[time.Duration]int{15: 2, 60: 1} {
+		all := stalled(stall(liveness.StuckFollower, 1, 20, "follower", "a"), stall(liveness.NoCommit, from, 90, "leader"))
+		if got := all.Accepted(AnyOf([]string{all[0].Identity()})); len(got) != want {
+			t.Errorf("with a second stall from %d s on, %q are accepted", from, got.Names())
+		}
+	}
+}
+
+func TestAnAcceptedLossExplainsDifferentReplicasButNoStaleRead(t *testing.T) {
+	r := failing("linearizable", string(harness.EqualStateHash), "converged")
+	r.Moments = []verdict.Moment{{Check: "linearizable", Kind: "lost-write"}, {Check: "linearizable", Kind: "stale-read-at-deposed-leader"}}
+
+	all := Of(r)
+	left := all.Without(all.Accepted(AnyOf([]string{"linearizable: lost-write"})).Names()).Names()
+	if !slices.Equal(left, []string{"linearizable: stale-read-at-deposed-leader"}) {
+		t.Errorf("%q are left", left)
+	}
+}
