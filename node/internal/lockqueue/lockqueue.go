@@ -52,7 +52,7 @@ func storedToken(value []byte) (token uint64, found bool) {
 	if bytes.HasPrefix(value, firstWrite) {
 		return 0, true
 	}
-	if !mentionsToken(value) {
+	if !mayHaveToken(value) {
 		return 0, false
 	}
 
@@ -64,12 +64,15 @@ func storedToken(value []byte) (token uint64, found bool) {
 	return *stored.Token, true
 }
 
-// mentionsToken ignores case, as package json does for the names of fields.
-func mentionsToken(value []byte) bool {
-	for word := range bytes.SplitSeq(value, []byte(`"`)) {
-		if bytes.EqualFold(word, []byte("token")) {
+// mayHaveToken looks for "token" before a number, since other data, such as a session, often has a text of this name. It ignores case, as
+// package json does for the names of fields.
+func mayHaveToken(value []byte) bool {
+	afterName := false
+	for part := range bytes.SplitSeq(value, []byte(`"`)) {
+		if afterName && bytes.ContainsAny(part, "0123456789") {
 			return true
 		}
+		afterName = bytes.EqualFold(part, []byte("token"))
 	}
 	return false
 }
