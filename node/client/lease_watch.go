@@ -42,6 +42,7 @@ func (l *Lease) endIfRemoved(ctx context.Context, delay time.Duration) {
 	for wait := delay; sleep.For(ctx, wait); wait = min(2*wait, watchBackoffMax*delay) {
 		for event, err := range c.watch(ctx, WatchOptions{Key: l.key}, int(c.next.Load()), true) {
 			if err != nil || isCrowded(event.Down) {
+				sleep.For(ctx, l.ttl) // so that thousands of refused holders send fewer watches than renewals
 				wait = watchBackoffMax * delay
 				break
 			}

@@ -73,6 +73,24 @@ func TestIdleHoldersSendFewRequestsWhateverBecomesOfTheirWatches(t *testing.T) {
 	}
 }
 
+func TestAHolderRepeatsARefusedWatchLessOftenThanItRenews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := &queueNode{watch: replying(http.StatusTooManyRequests)}
+		c, _ := listing(t, client.Config{}, node)
+		lease, err := c.Lock(t.Context(), "job", time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer lease.Release(t.Context())
+
+		node.requests.Store(0)
+		time.Sleep(15 * time.Minute) // of virtual time
+		if sent := node.requests.Load(); sent > 1 {
+			t.Errorf("the holder has sent %d requests before its first renewal, want one watch", sent)
+		}
+	})
+}
+
 func TestRenewalsThatAreDueTogetherTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &queueNode{watch: replying(http.StatusTooManyRequests)}
