@@ -217,7 +217,7 @@ func TestAValueCannotBreakTheLineOfAVerdictOrAddMarkup(t *testing.T) {
 	}
 	run := serialRun(t, w, false)
 	var printed strings.Builder
-	_ = new(checkFlags).print(&printed, judge.Result{Verdict: chaos.Fail, Checks: []judge.Check{{Reason: value}}}, []string{"history"}) // the error is the exit code
+	_ = new(checkFlags).print(&printed, judgement{Result: judge.Result{Verdict: chaos.Fail, Checks: []judge.Check{{Reason: value}}}}, []string{"history"}) // the error is the exit code
 	first := strings.Split(run.Text(), "\n\n")[1]
 	if !strings.Contains(run.Reason, `a\nPASS\x1b`) || strings.Contains(printed.String(), "\nPASS") || strings.Contains(printed.String()+run.Text(), "\x1b") ||
 		strings.Contains(first, "<") || strings.Contains(first, "![") {

@@ -222,17 +222,29 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 }
 
 // judged judges a run, or only a history. For a history of raftlab, it also checks that the records are complete, and the log positions.
-func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, error) {
+func judged(ctx context.Context, args []string, o judge.Options) (judgement, error) {
 	asRecorded := o.Model == "" && o.Initial == nil && o.Assume+o.Ignore+o.Map == ""
 	if asRecorded && len(args) == 1 && args[0] != standardInput {
 		record, err := verdict.ReadRecord(directory(args))
 		if err == nil && len(record.History.Operations) > 0 {
 			return judgedRun(ctx, record, directory(args), o)
 		} else if err != nil && !errors.Is(err, verdict.ErrNoRecord) {
-			return judge.Result{}, usage("%w", err)
+			return judgement{}, usage("%w", err)
 		}
 	}
 
+	result, err := judgedHistory(ctx, args, o)
+	return judgement{Result: result}, err
+}
+
+// judgement is what `raftlab check` says about one history or run.
+type judgement struct {
+	judge.Result
+	Warnings []string `json:"warnings,omitempty"` // of a run
+}
+
+// judgedHistory checks only the history, also if it is that of a run.
+func judgedHistory(ctx context.Context, args []string, o judge.Options) (judge.Result, error) {
 	if len(args) > 1 || foreign(args) {
 		history, err := o.Scan(args...)
 		if err != nil {
@@ -270,10 +282,10 @@ func judged(ctx context.Context, args []string, o judge.Options) (judge.Result, 
 }
 
 // judgedRun repeats all checks of a run: of the history, the faults, and the states and logs of the nodes.
-func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.Options) (judge.Result, error) {
+func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.Options) (judgement, error) {
 	run, err := verdict.JudgeAgain(ctx, record, dir, o)
 	if err != nil {
-		return judge.Result{}, usage("check: %w", err)
+		return judgement{}, usage("check: %w", err)
 	}
 
 	r := run.Evidence
@@ -292,7 +304,7 @@ func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.O
 	for _, c := range run.Checks {
 		r.Checks = append(r.Checks, judge.Check{Name: c.Name, Verdict: c.Verdict, Reason: cmp.Or(c.Reason, c.Looked), CheckedBy: c.CheckedBy})
 	}
-	return r, nil
+	return judgement{Result: r, Warnings: run.Warnings}, nil
 }
 
 func logOrder(model string, history linearizability.History) judge.Check {

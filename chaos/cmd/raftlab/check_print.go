@@ -14,13 +14,13 @@ import (
 )
 
 // print shows how the history was read, each check, and last the verdict.
-func (f *checkFlags) print(stdout io.Writer, result judge.Result, paths []string) error {
+func (f *checkFlags) print(stdout io.Writer, result judgement, paths []string) error {
 	end := exit{code: chaos.ExitCode(result.Verdict)}
 	if f.json {
 		return printJSON(stdout, result, end)
 	}
 
-	printMapping(stdout, result)
+	printMapping(stdout, result.Result)
 	if result.Counts.Operations > 0 {
 		printList(stdout, "outcomes", []string{countsInWords(result.Counts)})
 	}
@@ -36,9 +36,16 @@ func (f *checkFlags) print(stdout io.Writer, result judge.Result, paths []string
 		}
 	}
 
-	f.printHowToDraw(stdout, result, paths)
+	printWarnings(stdout, result.Warnings)
+	f.printHowToDraw(stdout, result.Result, paths)
 	fmt.Fprintln(stdout, result.Verdict)
 	return end
+}
+
+func printWarnings(stdout io.Writer, warnings []string) {
+	for _, text := range warnings {
+		fmt.Fprintln(stdout, "warning", humanize.Printable(text))
+	}
 }
 
 func printJSON(stdout io.Writer, result any, end exit) error {

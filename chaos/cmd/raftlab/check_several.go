@@ -24,7 +24,7 @@ type checkedSeveral struct {
 
 type checkedHistory struct {
 	Path string `json:"path"`
-	judge.Result
+	judgement
 }
 
 // isWhole reports whether a path cannot be the file of one client: it is a directory, or raftlab has recorded it.
@@ -112,11 +112,12 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 			says = countsInWords(result.Counts)
 		}
 		fmt.Fprintf(console, "%-11s  %s\n", result.Verdict, humanize.Printable(path+": "+says))
-		printMapping(console, result)
+		printMapping(console, result.Result)
 		if result.Mapping != nil {
 			printList(console, "not used", result.Mapping.Unused)
 		}
-		f.printHowToDraw(console, result, []string{path})
+		printWarnings(console, result.Warnings)
+		f.printHowToDraw(console, result.Result, []string{path})
 	}
 
 	fmt.Fprintln(console, all.Verdict)
@@ -128,7 +129,7 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 
 // judgedAmongOthers returns UNKNOWN for a path that cannot be judged. A hunt keeps its verdict, because most of its runs are deleted.
 // So does the simulator.
-func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (result judge.Result, end exit) {
+func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (result judgement, end exit) {
 	simulated, isSimulated := savedSimulation(path)
 	err := refuseHunt(path)
 	hunted, unreadable := summary.Read(path)
@@ -145,7 +146,7 @@ func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (resul
 	}
 
 	if err != nil {
-		return judge.Result{Verdict: chaos.Unknown, Reason: oneLine(err)}, exitFor(err)
+		return judgement{Result: judge.Result{Verdict: chaos.Unknown, Reason: oneLine(err)}}, exitFor(err)
 	}
 	return result, exit{code: chaos.ExitCode(result.Verdict)}
 }

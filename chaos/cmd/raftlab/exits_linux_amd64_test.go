@@ -71,3 +71,19 @@ func TestTheLabStartsANodeAfterADeclaredExitBesideAFaultThatWouldNot(t *testing.
 		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --rate 10 --exits retires", chaos.ExitPass, "the lab starts it again")
 	}
 }
+
+func TestCheckShowsTheWarningsOfARun(t *testing.T) {
+	testenv.Long(t)
+	enterEditedExample(t, [3]string{"server/disk.go", "log.Fatal(err)", `log.Fatal("no offsets")`})
+	err := os.WriteFile("faults.txt", []byte("at 1s disk-error follower for 1s\nend 3s\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, line := range []string{
+		"run --system . --schedule faults.txt --seed 1 --rate 10 --out runs", "check runs/latest", "check runs/latest --json",
+		"check runs/latest runs/latest",
+	} {
+		wantSaid(t, line, chaos.ExitPass, "its last line: no offsets")
+	}
+}
