@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/workload"
@@ -92,9 +93,23 @@ func fitted(test chaos.Test, space *swarm.Space, s schedule.Schedule) schedule.S
 
 func delaysDisk(f fault.Fault) bool { return f.Kind.DiskHarm().DelaysSyncs() }
 
+// isOnlyDeadlocked reports whether a chain has ended in a stall that a correct store may have, and no other check doubts the system.
+func isOnlyDeadlocked(result chaos.Result) bool {
+	isDeadlocked := func(f fault.Record) bool { return f.Chain != nil && len(f.Chain.Deadlocks) > 0 }
+	doubtsSystem := func(c chaos.Check) bool {
+		isExcusedWait := c.Excused && !c.Is(verdict.Safety)
+		return c.Verdict != chaos.Pass && c.Verdict != verdict.Nothing && !isExcusedWait && !c.Is(verdict.Testing)
+	}
+	return result.Verdict == chaos.Unknown && slices.ContainsFunc(result.Faults, isDeadlocked) && !slices.ContainsFunc(result.Checks, doubtsSystem)
+}
+
 // excused returns why a drawn run passes the test although its verdict is not PASS, or an empty string. All checks of what the system has
 // done under the faults must have passed, and some of the faults must have tested it.
 func excused(result chaos.Result) (why string) {
+	if isOnlyDeadlocked(result) {
+		return "a storm met a change between two voters and one, after which a correct store may stop"
+	}
+
 	// A search asks what clients see. A real process would be killed, and heavy faults leave a deadlock in the shutdown of many libraries.
 	if result.Backend == "virtual" && slices.Equal(failedChecks(result), []string{leftBehind}) {
 		result.Checks = slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool { return c.Name == leftBehind })

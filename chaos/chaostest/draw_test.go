@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/httpkv"
 )
@@ -36,6 +37,18 @@ func TestOnlyMissingEvidenceOrAStuckShutdownIsExcusedInADrawnRun(t *testing.T) {
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Pause}, Evidence: fault.Evidence{Outcome: c.outcome}}}
 		if why := excused(r); (why != "") != c.want {
 			t.Errorf("%v: %q", c, why)
+		}
+	}
+}
+
+func TestADeadlockPassesADrawnRunOnlyIfItExcusesEachCheck(t *testing.T) {
+	deadlocked := fault.Record{Chain: &chain.Record{Deadlocks: []chain.Deadlock{{Command: "remove n2"}}}}
+	for other, want := range map[string]bool{"coverage": true, "linearizable": false} {
+		r := chaos.Result{Checks: []chaos.Check{{Name: "converged", Verdict: chaos.Unknown, Excused: true}, {Name: other, Verdict: chaos.Unknown}}}
+		r.Verdict = chaos.Unknown
+		r.Faults = []fault.Record{deadlocked}
+		if why := excused(r); (why != "") != want {
+			t.Errorf("%s is unknown too: %q", other, why)
 		}
 	}
 }

@@ -30,6 +30,7 @@ func init() {
 				Means: "whether a removed node is added again with its data, or an empty node takes its place; raftd always gets an empty one"},
 			{Name: "clients", Unit: Word, Default: "directed", Words: []string{"directed", mixedClients},
 				Means: "whether the clients send only what the plan needs, or a third of them keeps working throughout"},
+			namesParam,
 		},
 		Check: func(f Fault) error {
 			if f.Target != All {

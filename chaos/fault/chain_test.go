@@ -98,3 +98,16 @@ func TestOnlyACutThatThePlanGaveNoTimeNeedsNoMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestThePowerCutsOfAChainHaveItsDiskUnlessTheyNameOne(t *testing.T) {
+	f, err := ParseFault("chain all names=posix plan=power:b,power:b@call-1+at=0s,power-cut:b+keep=some,power-cut:b+names=journal")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for n, want := range []string{"posix", "posix", "posix", "journal"} {
+		if got := f.Planned()[n].Word("names"); got != want {
+			t.Errorf("action %d has names=%s, want %s", n+1, got, want)
+		}
+	}
+}

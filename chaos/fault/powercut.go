@@ -14,9 +14,29 @@ var powerCutParams = []Param{
 		Means: "none: the disk loses all unsynced writes; some: it keeps some of their sectors"},
 	{Name: "older", Unit: Word, Default: "lost", Words: []string{"lost", "kept"},
 		Means: "unsynced writes that are older than 0.4 s: lost like the newer ones, or kept, as if the kernel had written them back"},
-	{Name: "names", Unit: Word, Default: "auto", Words: []string{"auto", "posix", "journal"},
-		Means: "posix: a new file needs an fsync of its directory; journal: its own fsync suffices, as on ext4; " +
-			"auto: journal in a compose project, otherwise posix"},
+	namesParam,
+}
+
+// PosixNames is the value of the parameter `names` for a disk that keeps no name without an fsync of its directory.
+const PosixNames = "posix"
+
+var namesParam = Param{Name: "names", Unit: Word, Default: "auto", Words: []string{"auto", PosixNames, "journal"},
+	Means: "posix: after a power cut, a new file needs an fsync of its directory; journal: its own fsync suffices, as on ext4; " +
+		"auto: journal in a compose project, otherwise posix"}
+
+// WithNames returns a power cut or a chain with this value of the parameter `names`. An empty value is the default.
+func (f Fault) WithNames(names string) Fault {
+	f = f.with(namesParam.Name, names)
+	if names == "" {
+		delete(f.Params, namesParam.Name)
+	}
+	return f
+}
+
+// journalsNames returns harness.PowerCut.Journal.
+func (i *Injection) journalsNames() bool {
+	names := i.Fault.Params[namesParam.Name]
+	return names == "journal" || names != PosixNames && fromCompose(i.Cluster)
 }
 
 type powerCut struct {
@@ -35,12 +55,7 @@ const gatherFor = 300 * time.Millisecond
 
 func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
 	cut := harness.PowerCut{Keep: i.Fault.Word("keep"), WriteBack: i.Fault.Word("older") == "kept", Seed: i.Random.Uint64()}
-	switch i.Fault.Word("names") {
-	case "journal":
-		cut.Journal = true
-	case "auto":
-		cut.Journal = fromCompose(i.Cluster)
-	}
+	cut.Journal = i.journalsNames()
 
 	if i.Fault.atCall() {
 		err = p.stop.apply(ctx, i, cut)

@@ -19,7 +19,7 @@ var trapFaults = map[Kind]containers.TrapFault{
 // armTrap lets the disk of the target apply the fault at one of its next calls.
 func (i *Injection) armTrap() (err error) {
 	trap := containers.Trap{
-		Fault: trapFaults[i.Fault.Kind], Nth: i.order.Nth, Seed: i.Random.Uint64(), Journal: fromCompose(i.Cluster),
+		Fault: trapFaults[i.Fault.Kind], Nth: i.order.Nth, Seed: i.Random.Uint64(), Journal: i.journalsNames(),
 		AnyCall:      i.order.At == chain.Call || i.order.At == chain.Rare,
 		SkipsRoutine: i.order.At == chain.Snapshot || i.order.At == chain.Rare,
 		Staged:       i.order.AwaitsDue(),

@@ -71,7 +71,7 @@ func (f Fault) Planned() (all []Fault) {
 func (f Fault) faultOf(s chain.Step) (part Fault, disturbs bool) {
 	if s.NamesType() {
 		part, err := namedBy(s) // Check reports the error
-		return part, err == nil
+		return f.passNames(part), err == nil
 	}
 
 	part, disturbs = faultOfWord[s.Does]
@@ -82,7 +82,15 @@ func (f Fault) faultOf(s chain.Step) (part Fault, disturbs bool) {
 	if part.Kind == Leave && f.Word("removed") == byNewNode {
 		part.Kind = Replace
 	}
-	return part, disturbs
+	return f.passNames(part), disturbs
+}
+
+// passNames gives the parameter `names` of a chain to a power cut that has none.
+func (f Fault) passNames(part Fault) Fault {
+	if part.Kind != PowerCut || part.Params[namesParam.Name] != "" {
+		return part
+	}
+	return part.WithNames(f.Params[namesParam.Name])
 }
 
 // namedBy returns the fault of a step that names a type.

@@ -32,6 +32,7 @@ type excuse struct {
 var excuses = [...]excuse{
 	{"no node could lead", (*judge).leaderless, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},
 	{"the store said that too few of the connected nodes voted or were ready, or it has an autopilot and could not say", (*judge).shortOfVoters, byFailure{Fail, Pass, Unknown, Fail, Fail, Fail}},
+	{"a storm met a change between two voters and one, and no write has succeeded since", (*judge).deadlocked, byFailure{Fail, Pass, Unknown, Unknown, Unknown, Fail}},
 	{"the lab did not forward the connections of clients", (*judge).interrupted, byFailure{Fail, Pass, Fail, Environment, Environment, Fail}},
 	{"the schedule stopped the clients", (*judge).idle, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},
 	{"a fault began before the store could recover from another", (*judge).bursts, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},

@@ -30,7 +30,7 @@ func (p *progress) warn() {
 				"so set --election to demand it, or --no-failover", humanize.Duration(owed)))
 	}
 
-	for _, text := range []string{p.stallInStorm(), p.raisedBound(), p.electionStorm(), p.slowWrites()} {
+	for _, text := range []string{p.stallInStorm(), p.warningOfDeadlock(), p.raisedBound(), p.electionStorm(), p.slowWrites()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}

@@ -179,6 +179,8 @@ func promiseRows() [][]string {
 		switch {
 		case p.Extra:
 			meaning = "with --promised, the cluster also serves under " + faults
+		case p.Name == promise.PosixDisks:
+			meaning = "with --promised, a compose project also survives power-cut names=posix"
 		case p.Name == promise.Availability:
 			meaning = "a connected majority serves clients in time"
 		case p.Name == promise.Restarts:

@@ -26,9 +26,11 @@ const (
 type command struct {
 	task     harness.Task
 	at, node string
-	part     int                   // see operator.Request.Part
-	isRaced  bool                  // a contrary command was still open when it began
-	result   atomic.Pointer[error] // nil while the command runs
+	part     int  // see operator.Request.Part
+	isRaced  bool // a contrary command was still open when it began
+	// needsBothNodes is true for a command of a storm that may explain a Deadlock.
+	needsBothNodes bool
+	result         atomic.Pointer[error] // nil while the command runs
 }
 
 func (c *command) ended() bool { return c.result.Load() != nil }

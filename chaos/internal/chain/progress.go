@@ -114,9 +114,12 @@ func (c *Chain) awaitDemand(ctx context.Context, t *pending.Tracker, d pending.D
 }
 
 // awaitService reports whether a leader of the group has served clients.
-func (c *Chain) awaitService(ctx context.Context, group []string, services ...pending.Lack) bool {
+func (c *Chain) awaitService(ctx context.Context, group []string, services ...pending.Lack) (served bool) {
 	limit := c.patience()
-	if !c.hasQuorum(group) {
+	if c.hasQuorum(group) {
+		from := c.now()
+		defer func() { c.noteService(harness.Interval{From: from, To: c.now()}, served) }()
+	} else {
 		limit = min(limit, c.elections(4))
 	}
 

@@ -31,6 +31,8 @@ type Record struct {
 	// Spans tell the rule of progress who was connected. They are in order and apart. Between them, the chain passed single messages
 	// or changed the cluster, so that it may itself have kept the store from serving.
 	Spans []Span `json:"spans,omitempty"`
+	// Deadlocks are the stalls that a correct store may have. They are in order and apart.
+	Deadlocks []Deadlock `json:"deadlocks,omitempty"`
 }
 
 // Span is a time in which the chain left all nodes and links as they were.

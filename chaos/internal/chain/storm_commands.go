@@ -9,10 +9,6 @@ import (
 
 // This file sends the commands of a storm. None waits for its answer.
 
-// sureVotersMin spares a storm the change from two voters to one. A correct store may stop for good if a fault meets it: see
-// "Implementation notes" in the README of etcd's raft.
-const sureVotersMin = 2
-
 // isSensible is false for a change that could only put its node in doubt.
 func (s *storm) isSensible(step Step, at, node string) bool {
 	_, leads := s.claims()[at]
@@ -25,7 +21,7 @@ func (s *storm) isSensible(step Step, at, node string) bool {
 	case step.Does == Add:
 		return s.members.of(node) != voter
 	}
-	return len(without(s.voters(), node)) >= sureVotersMin
+	return true
 }
 
 func (s *storm) giveCommand(ctx context.Context, step Step, node string) bool {
@@ -39,8 +35,10 @@ func (s *storm) giveCommand(ctx context.Context, step Step, node string) bool {
 		s.revive(ctx, node)
 	}
 
-	event := s.noteCommand(step.Does, at, node)
-	s.launch(ctx, s.announce(event, node))
+	needsBothNodes := s.needsBothNodes(step.Does, node)
+	cmd := s.announce(s.noteCommand(step.Does, at, node), node)
+	cmd.needsBothNodes = needsBothNodes
+	s.launch(ctx, cmd)
 	sleep.For(ctx, apart)
 	return true
 }

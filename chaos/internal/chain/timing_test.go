@@ -50,12 +50,3 @@ func TestAnActionWithoutATimeSeparatesTwoStorms(t *testing.T) {
 		t.Errorf("got the first storm %v, and the error %v", plan.leadingStorm(), err)
 	}
 }
-
-func TestAStormLeavesTwoSureVoters(t *testing.T) {
-	s := &storm{Chain: &Chain{Config: Config{Nodes: []string{"n1", "n2", "n3"}}, latest: statuses{"n1": {Role: "leader"}}}}
-	s.members.changes = map[string]bool{"n3": true}
-
-	if s.isSensible(Step{Does: Remove}, "n1", "n2") || !s.isSensible(Step{Does: Remove}, "n1", "n3") {
-		t.Error("want only the removal of the node that is in doubt already")
-	}
-}

@@ -132,7 +132,8 @@ func (f *Flags) registerNodes(s *pflag.FlagSet) {
 func (f *Flags) registerLimits(s *pflag.FlagSet) {
 	s.StringVar(&f.Promised, "promised", "",
 		"where an outage is a FAIL and no warning, although plain Raft need not serve: "+
-			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, none, or types of faults")
+			strings.Join(humanize.Strings(liveness.Promises), ", ")+", all, none, or types of faults; "+
+			promise.PosixDisks+" also turns the warning of a hunt about a missing fsync of a directory into a FAIL")
 	s.StringVar(&f.Exits, "exits", "",
 		"a regular expression, the `pattern` of the last line of a node that exits on purpose; the lab starts it again, and does not warn")
 	s.BoolVar(&f.Autopilot, "autopilot", false,

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/promise"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -96,6 +97,8 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		s.Only = humanize.SplitList(only, fault.NodeName)
 	}
 
+	s.JournalsNames = p.backend.name() == "compose" || p.lab != nil && len(p.lab.Machines) > 0
+	s.PromisesPosixDisks = slices.Contains(strings.Fields(strings.ReplaceAll(p.Promised, ",", " ")), promise.PosixDisks)
 	s.Spares = p.spares().nodes
 	s.NoFailover = p.Pace.NoFailover
 	s.Commands = harness.Commands(system)

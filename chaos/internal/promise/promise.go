@@ -15,6 +15,8 @@ type Promise struct {
 	Name string
 	// Extra means that plain Raft need not serve under these faults. All other promises hold until the user takes them back.
 	Extra bool
+	// ByName means that a failure under these faults is a warning, unless --promised has this very name. The word all is about serving.
+	ByName bool
 	// Covers reports whether a fault belongs to the promise, in a cluster of this size.
 	Covers func(f fault.Fault, nodes int) bool
 }
@@ -30,6 +32,8 @@ const (
 	FastClocks           = "fast-clocks"
 	BadDisks             = "bad-disks"
 	RemovedNodes         = "removed-nodes"
+
+	PosixDisks = "posix-disks" // the store fsyncs a directory before it relies on a name in it
 )
 
 // All is the table.
@@ -47,6 +51,8 @@ var All = []Promise{
 	{Name: FastClocks, Extra: true, Covers: func(f fault.Fault, _ int) bool { return f.Kind.Type().Impact.Timers }},
 	{Name: BadDisks, Extra: true, Covers: stopsWrites},
 	{Name: RemovedNodes, Extra: true, Covers: func(f fault.Fault, _ int) bool { return f.Kind.Type().Impact.Nodes == fault.Removed }},
+
+	{Name: PosixDisks, ByName: true, Covers: func(f fault.Fault, _ int) bool { return NeedsPosixDisk(f) }},
 }
 
 func ofKind(kinds ...fault.Kind) func(fault.Fault, int) bool {
@@ -55,6 +61,11 @@ func ofKind(kinds ...fault.Kind) func(fault.Fault, int) bool {
 
 func harmsDisk(harms ...fault.DiskHarm) func(fault.Fault, int) bool {
 	return func(f fault.Fault, _ int) bool { return slices.Contains(harms, f.Kind.DiskHarm()) }
+}
+
+// NeedsPosixDisk reports whether a power cut asks for a disk that keeps no name without an fsync of its directory.
+func NeedsPosixDisk(f fault.Fault) bool {
+	return f.Kind == fault.PowerCut && f.Params["names"] == fault.PosixNames
 }
 
 // IsRestart reports whether a node may lose its memory.

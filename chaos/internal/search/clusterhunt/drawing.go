@@ -21,11 +21,12 @@ type drawing struct {
 	restarts restartTimes
 	aimed    map[aim]int // number of runs
 
-	storms    int         // number of runs with storms
-	fresh     int         // number of seeds that timed runs have used or skipped
-	heavy     int         // number of runs with a heavy load that execute now
-	deferred  []swarm.Run // runs with a heavy load for which there was no room
-	recurring int         // number of drawn runs that would probably show a finding again
+	storms    int                 // number of runs with storms
+	extremes  map[uint64][]string // by seed: swarm.Run.Extremes of each run that has some
+	fresh     int                 // number of seeds that timed runs have used or skipped
+	heavy     int                 // number of runs with a heavy load that execute now
+	deferred  []swarm.Run         // runs with a heavy load for which there was no room
+	recurring int                 // number of drawn runs that would probably show a finding again
 }
 
 func newDrawing(s *hunt.State, calm *hunt.Outcome) *drawing {
@@ -34,7 +35,12 @@ func newDrawing(s *hunt.State, calm *hunt.Outcome) *drawing {
 		s.Summary.Expect(fault.Fault{Kind: kind}.Planned()...)
 	}
 
-	return &drawing{State: s, calm: calm.Took, aimed: map[aim]int{}}
+	s.Summary.Extremes = map[string]int{}
+	for _, name := range s.Space.Extremes() {
+		s.Summary.Extremes[name] = 0
+	}
+
+	return &drawing{State: s, calm: calm.Took, aimed: map[aim]int{}, extremes: map[uint64][]string{}}
 }
 
 // shortest is the shortest planned time of a run that is worth starting a cluster.
@@ -52,15 +58,18 @@ func (s *drawing) fits(left time.Duration) bool {
 	return s.lengthWithin(left) >= shortest || s.Drawn == 0
 }
 
-// next returns a run with storms, or a timed one.
+// next returns a run with storms or extremes, or a timed one.
 func (s *drawing) next(source swarm.Source, left time.Duration) (run swarm.Run) {
 	space := *s.Space
 	space.Length = s.lengthWithin(left)
 	space.Unproven = s.unproven(source)
 
-	if source == swarm.Storms {
+	switch source {
+	case swarm.Storms:
 		run = s.nextStorms(space)
-	} else {
+	case swarm.Extremes:
+		run = s.nextExtremes(space)
+	default:
 		run = s.nextTimed(space)
 	}
 
@@ -78,6 +87,13 @@ func (s *drawing) nextStorms(space swarm.Space) swarm.Run {
 	}
 	s.storms++
 	return space.Draw(seed)
+}
+
+func (s *drawing) nextExtremes(space swarm.Space) swarm.Run {
+	nth := len(s.extremes)
+	run := space.DrawExtremes(swarm.ExtremesSeed(s.Seed+s.Shard.FirstSeed(), nth), nth)
+	s.extremes[run.Schedule.Seed] = run.Extremes
+	return run
 }
 
 func (s *drawing) nextTimed(space swarm.Space) (run swarm.Run) {
@@ -158,6 +174,14 @@ func (s *drawing) add(o *hunt.Outcome) {
 func (s *drawing) addDrawn(o *hunt.Outcome) {
 	if name, _ := o.Options["workload"].(string); name != "" {
 		s.Summary.Workloads[name]++
+	}
+
+	names := s.extremes[o.Run.Seed]
+	for _, f := range o.Faults {
+		isExecuted := f.Chain != nil && len(f.Chain.Rounds) > 0 && len(f.Chain.Rounds[0].Met) == len(f.Fault.Plan())
+		if isExecuted && f.Number <= len(names) && names[f.Number-1] != "" {
+			s.Summary.Extremes[names[f.Number-1]]++
+		}
 	}
 
 	var allProven []fault.Record

@@ -73,7 +73,7 @@ func (s *searcher) isOpen(source swarm.Source, scenariosWait bool) bool {
 		return s.generating.generator != nil && !s.Space.NoElections && isAfter(scenariosBeforeRounds)
 	case source == swarm.Sweep:
 		return s.sweeping.sweep != nil && !s.Space.NoElections && isAfter(scenariosBeforeRounds)
-	case source == swarm.Storms:
+	case source == swarm.Storms, source == swarm.Extremes:
 		return s.Space.DrawsStorms() && isAfter(scenariosBeforeStorms)
 	}
 	return true
@@ -110,6 +110,8 @@ func (s *searcher) endTurn(o *hunt.Outcome) {
 		hasTested = s.sweeping.add(o)
 	case swarm.Storms:
 		hasTested = s.storming.add(o)
+	case swarm.Extremes:
+		hasTested = o.Judged()
 	}
 	s.queue.End(turn, s.costOf(o), hasTested)
 }

@@ -141,6 +141,7 @@ func (s *searcher) work(ctx context.Context) bool {
 		s.examine(ctx, variant)
 	case ok:
 		o := s.execute(ctx, hunt.Outcome{Run: run.Schedule, Label: run.About, Model: s.modelFor(run.Schedule)})
+		o = s.compareDisks(ctx, o)
 		s.count(o)
 		s.adaptToMachine(ctx, o, number)
 		s.retryExcused(ctx, o)

@@ -87,6 +87,7 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.Unproven = slices.Concat(v.Faults, v.With)
 	v.Promise = hunt.PromiseOf(run, len(o.Nodes))
 	v.ValueSize = run.Load.ValueSize
+	v.PosixDisk = swarm.HasPosixDisk(run)
 	v.StormActions = run.StormActions()
 	v.describeRound(o, symptoms.TimeIn(o.Result))
 

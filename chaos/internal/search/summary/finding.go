@@ -53,6 +53,8 @@ type Finding struct {
 	// ValueSize is the padding of the values in its run, and NeedsValues means that the run passes without it.
 	ValueSize   int  `json:"value_size,omitempty"`
 	NeedsValues bool `json:"needs_values,omitempty"`
+	// PosixDisk means that its power cuts hit a disk that keeps no name without an fsync of its directory.
+	PosixDisk bool `json:"posix_disk,omitempty"`
 	// SurvivesKill means that a run has passed that had a kill in place of each power cut.
 	SurvivesKill bool `json:"survives_kill,omitempty"`
 

@@ -237,6 +237,7 @@ func (s *Summary) tail() string {
 	b.WriteString(s.roundsSection())
 	b.WriteString(s.diskSection())
 	b.WriteString(s.Storms.section())
+	b.WriteString(s.Extremes.section())
 
 	b.WriteString("\n## What was not tried\n\n")
 	for _, line := range s.notTried() {
@@ -382,6 +383,9 @@ func (s *Summary) notTried() (lines []string) {
 
 	for _, gap := range s.Gaps {
 		lines = append(lines, gap.What+": "+gap.Why)
+	}
+	if s.Table == nil {
+		lines = append(lines, s.Extremes.notTried()...)
 	}
 	for _, check := range s.NotChecked {
 		lines = append(lines, "Not checked: "+check)

@@ -151,6 +151,7 @@ func Join(sum Summary, packed [][]byte, dir string, command func(file string) st
 	sum.Rounds = nil
 	sum.Disk = nil
 	sum.Storms = Storms{}
+	sum.Extremes = nil
 
 	for _, data := range packed {
 		var part Summary
@@ -198,6 +199,7 @@ func (s *Summary) join(part Summary) {
 	s.Pace.Join(part.Pace)
 	s.States.join(part.States)
 	s.Storms = s.Storms.plus(part.Storms)
+	s.Extremes = s.Extremes.plus(part.Extremes)
 	s.Rounds = s.Rounds.Join(part.Rounds)
 	s.Disk = s.Disk.Join(part.Disk)
 

@@ -200,6 +200,9 @@ func (f *Finding) advice() (sentences []string) {
 	if f.ValueSize > 0 && !f.NeedsValues {
 		sentences = append(sentences, "Its run has "+f.values()+", and shrinking has not shown whether it needs them.")
 	}
+	if f.PosixDisk {
+		sentences = append(sentences, "Its power cuts hit a disk that keeps no name without an fsync of its directory (names=posix).")
+	}
 	if f.Model != "" {
 		sentences = append(sentences, "If the system promises less, set model: "+f.Model+".",
 			"Unless you name a model, the hunt goes on with this one.")

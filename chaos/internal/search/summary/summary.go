@@ -41,6 +41,7 @@ type Summary struct {
 	Workloads map[string]int        `json:"workloads"` // number of judged runs, for each that fits
 	States    States                `json:"states,omitempty"`
 	Storms    Storms                `json:"storms,omitzero"`
+	Extremes  Extremes              `json:"extremes,omitempty"`
 	Rounds    *rounds.Coverage      `json:"rounds,omitempty"` // nil if no generated round fits
 	Disk      *rounds.DiskCoverage  `json:"disk,omitempty"`   // nil if no fault can wait for a disk call
 	Pace      Pace                  `json:"pace,omitzero"`

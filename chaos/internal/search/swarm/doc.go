@@ -3,9 +3,10 @@
 //	space, err := swarm.New(subject)
 //	run := space.Draw(seed)
 //
-// A [Queue] divides a hunt among five sources of runs: scenarios, generated rounds, the sweep of the disk calls, storms and timed runs.
-// The random runs of a store that elects a leader are storms. Timed runs serve all other stores, and
-// have what storms lack, such as damaged files (aims.go).
+// A [Queue] divides a hunt among its sources of runs: scenarios, generated rounds, the sweep of the disk calls, storms, extremes and
+// timed runs. The random runs of a store that elects a leader are storms. Extremes are short storms under a condition that chance does
+// not produce, such as a cluster with one voter (storm_extremes.go). Timed runs serve all other stores, and have what storms lack, such
+// as damaged files (aims.go).
 //
 // # Timed runs
 //

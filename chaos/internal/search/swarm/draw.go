@@ -16,6 +16,7 @@ type Run struct {
 	Schedule schedule.Schedule
 	About    string       // its title, such as "catching up (pause): crash, command"
 	Aims     []fault.Kind // the types that a random run was drawn to have
+	Extremes []string     // of a run that DrawExtremes has drawn: one for each line, which may be empty
 
 	closes bool // the last event is the closing restart
 }

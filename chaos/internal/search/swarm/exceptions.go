@@ -85,7 +85,7 @@ func (e Exceptions) excludesFromPlans(f fault.Fault) bool {
 func PromiseOf(faults []fault.Fault, nodes int) string {
 	for _, p := range promise.All {
 		needs := func(part fault.Fault) bool { return p.Covers(part, nodes) }
-		if !p.Extra && p.Name != promise.Restarts && p.Name != majorityRestarts && slices.ContainsFunc(faults, needs) {
+		if !p.Extra && !p.ByName && p.Name != promise.Restarts && p.Name != majorityRestarts && slices.ContainsFunc(faults, needs) {
 			return p.Name
 		}
 	}

@@ -16,8 +16,9 @@ const (
 	Scenarios Source = iota
 	Rounds
 	Storms
-	Timed // see DrawTimed
-	Sweep // see rounds.Sweep
+	Extremes // see DrawExtremes
+	Timed    // see DrawTimed
+	Sweep    // see rounds.Sweep
 
 	sources
 )
@@ -26,10 +27,10 @@ const (
 type Shares map[Source]int
 
 var (
-	duringList = Shares{Scenarios: 60, Storms: 25, Rounds: 15}
-	afterList  = Shares{Storms: 50, Rounds: 50, Timed: 8}
+	duringList = Shares{Scenarios: 60, Storms: 20, Extremes: 15, Rounds: 15}
+	afterList  = Shares{Storms: 45, Extremes: 20, Rounds: 45, Timed: 8}
 	// Only timed runs end a node inside one of the store's own commands, or let the cluster recover after each restart.
-	mostlyTimed   = Shares{Storms: 30, Rounds: 15, Timed: 55}
+	mostlyTimed   = Shares{Storms: 25, Extremes: 15, Rounds: 15, Timed: 55}
 	withoutStorms = Shares{Rounds: 45, Timed: 55}
 )
 
@@ -143,6 +144,10 @@ func (s *Space) Sample(seed uint64) Run {
 		if sweep := s.Sweep(func(string) bool { return true }, nil); sweep != nil {
 			return s.runOfSweep(sweep.Guess(schedule.Random(seed, runStream), roundsInVirtualTime), seed)
 		}
+	case Extremes:
+		withoutBacklog := *s // a test cannot learn that its store refuses large values
+		withoutBacklog.SmallBacklog = true
+		return withoutBacklog.DrawExtremes(seed, schedule.Random(seed, varietyStream).IntN(len(allExtremes())*len(extremeRuns)))
 	case Timed:
 		return s.DrawTimed(seed)
 	}

@@ -68,6 +68,8 @@ func TestTheSeedsOfATestHaveAllSources(t *testing.T) {
 	seen := map[Source]bool{}
 	for seed := range uint64(45) {
 		switch about := s.Sample(seed).About; {
+		case strings.Contains(about, " extreme"):
+			seen[Extremes] = true
 		case strings.Contains(about, " storm"):
 			seen[Storms] = true
 		case strings.Contains(about, " disk calls"):

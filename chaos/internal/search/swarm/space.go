@@ -44,6 +44,10 @@ type Subject struct {
 	SmallValues   bool // runs must not pad their values
 	SlowClients   bool // runs must have at most FewClients clients
 	OnlyKills     bool // runs must not send SIGTERM
+	SmallBacklog  bool // runs must not have values of BacklogValueSize
+	// JournalsNames is true if a power cut keeps names as ext4 does, unless its schedule asks for the disk of POSIX.
+	JournalsNames      bool
+	PromisesPosixDisks bool // a failure that needs the disk of POSIX is a finding
 	// Application is what a run without faults has shown of an application. It is nil for a cluster.
 	Application *application.Record
 	// Unseen is true if no run was executed yet, so that Application has only what the compose file says.
@@ -91,6 +95,8 @@ type Space struct {
 	NoElections bool
 	// ShowsSnapshots means that a status has reported a snapshot.
 	ShowsSnapshots bool
+	// NeedsJournal means that a run has failed only on the disk of POSIX, so that further ones would tell nothing new.
+	NeedsJournal bool
 	// Unproven has the types of faults at which random runs aim first.
 	Unproven []fault.Kind
 
@@ -137,6 +143,7 @@ func New(subject Subject) (*Space, error) {
 	if len(s.clusters) == 0 {
 		return nil, s.nothing()
 	}
+	s.Gaps = append(s.Gaps, s.extremeGaps()...)
 	return s, nil
 }
 

@@ -29,8 +29,8 @@ type storm struct {
 // paces are the units of storms, in failovers. In the fastest, faults come and go between two heartbeats.
 var paces = []float64{0.05, 0.2, 0.2, 0.5, 1, 1, 1, 1, 1, 2}
 
-// drawStorm returns timed actions in their order. It has each of the ingredients `due` at least once.
-func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
+// drawStorm returns timed actions in their order.
+func (d *stormDraft) drawStorm() []string {
 	s := &storm{stormDraft: d, keepsMajority: pick(d.r, []float64{0.5, 0.9, 1}), changesLeft: pick(d.r, []int{1, 1, 2, 4, stepsMax})}
 	pace := pick(d.r, paces)
 	hasAbsence := oneIn(d.r, 4) && len(d.chosen[outage]) > 0
@@ -44,7 +44,7 @@ func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
 	for _, text := range d.chosen[weather] {
 		s.add(text, d.target(), 0, s.length)
 	}
-	for _, i := range due {
+	for _, i := range d.due {
 		s.addOf(i.role, pick(d.r, i.spellings), d.target(), s.units(0.1, 1))
 	}
 
@@ -60,12 +60,20 @@ func (d *stormDraft) drawStorm(due []ingredient) []*chain.Step {
 	if hasAbsence {
 		s.addAbsence()
 	}
+	return s.finish()
+}
+
+// finish adds what follows the outages, and returns the actions in their order.
+func (s *storm) finish() (items []string) {
 	for _, o := range s.outages {
 		s.addAftermath(o)
 	}
 
 	slices.SortStableFunc(s.steps, byTime)
-	return s.steps[:min(len(s.steps), stepsMax)]
+	for _, step := range s.steps[:min(len(s.steps), stepsMax)] {
+		items = append(items, step.String())
+	}
+	return items
 }
 
 // These limits keep three storms within those of a plan.

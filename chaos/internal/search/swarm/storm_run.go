@@ -24,12 +24,14 @@ type stormDraft struct {
 	allowed  map[string]bool // by spelling
 	failover time.Duration
 	workload string
+	load     schedule.Load
 	spares   int  // the new nodes that are left
 	rejoins  bool // a removed node may return with its data
 	storms   int
 
 	// The state of one round.
 	chosen  map[stormRole][]string // spellings, each as often as its weight says
+	due     []ingredient           // each storm has them at least once
 	victim  chain.Word             // gets more than its share, so that harm adds up at one node
 	changed []chain.Word           // the nodes that may have lost their vote
 
@@ -51,14 +53,22 @@ func (s *Space) stormClusters() []cluster {
 	return fitting
 }
 
-// drawStorms returns a run that has the aimed types, as far as they fit. It needs HasStorms.
-func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
-	d := &stormDraft{
+func (s *Space) newStormDraft(seed uint64) *stormDraft {
+	return &stormDraft{
 		Space: s, r: schedule.Random(seed, runStream), allowed: map[string]bool{},
 		failover: cmp.Or(s.Failover, time.Second), spares: cmp.Or(s.Spares, newNodesMax),
 	}
-	d.cluster = d.chooseCluster(aimed)
-	d.rejoins = s.describe(d.nodes).Has(fault.Leave)
+}
+
+func (d *stormDraft) useCluster(c cluster) {
+	d.cluster = c
+	d.rejoins = d.describe(d.nodes).Has(fault.Leave)
+}
+
+// drawStorms returns a run that has the aimed types, as far as they fit. It needs HasStorms.
+func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
+	d := s.newStormDraft(seed)
+	d.useCluster(d.chooseCluster(aimed))
 	d.workload = d.chooseWorkload(seed)
 
 	rounds := 1 // in containers, it takes about all the time that a run has for faults
@@ -73,13 +83,19 @@ func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
 		plans = append(plans, d.drawRound(fitting, own))
 	}
 
-	run := s.runOf(scenarios.OfPlans(plans...).WithLoad(d.drawLoad()), seed, d.nodes)
-	run.Schedule.Workload = d.workload
-	run.Schedule.Settings = s.drawSettings(seed)
+	d.load = d.drawLoad()
+	run := d.runOfPlans(plans, seed)
 	run.About = humanize.Count(d.storms, "storm")
 	if slices.Index(s.Workloads, d.workload) > 0 {
 		run.About += "; " + d.workload
 	}
+	return run
+}
+
+func (d *stormDraft) runOfPlans(plans []string, seed uint64) Run {
+	run := d.runOf(scenarios.OfPlans(plans...).WithLoad(d.load), seed, d.nodes)
+	run.Schedule.Workload = d.workload
+	run.Schedule.Settings = d.drawSettings(seed)
 	return run
 }
 
@@ -132,23 +148,26 @@ func (d *stormDraft) drawLoad() schedule.Load {
 	return load
 }
 
-// drawRound returns a plan with a few storms.
-func (d *stormDraft) drawRound(fitting []ingredient, aimed []fault.Kind) string {
+// beginRound draws the state of a round.
+func (d *stormDraft) beginRound(fitting []ingredient, aimed []fault.Kind) {
 	d.victim = d.anyLetter()
 	d.restartsSoon = oneIn(d.r, 3)
 	d.changed = nil
 	d.voteless = map[chain.Word]bool{}
 	d.compacts = oneIn(d.r, 3)
-	due := d.chooseIngredients(fitting, aimed)
+	d.due = d.chooseIngredients(fitting, aimed)
+}
+
+// drawRound returns a plan with a few storms.
+func (d *stormDraft) drawRound(fitting []ingredient, aimed []fault.Kind) string {
+	d.beginRound(fitting, aimed)
 
 	items := d.drawMembers()
 	for n := range 1 + d.r.IntN(3) {
 		if n > 0 && !oneIn(d.r, 5) { // otherwise, the storm meets the bare majority
 			items = append(items, "heal:all")
 		}
-		for _, step := range d.drawStorm(due) {
-			items = append(items, step.String())
-		}
+		items = append(items, d.drawStorm()...)
 		items = append(items, d.drawCalm()...)
 		d.storms++
 	}

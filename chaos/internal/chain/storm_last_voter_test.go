@@ -1,0 +1,54 @@
+package chain
+
+import (
+	"slices"
+	"testing"
+
+	"raftlab/chaos/internal/roster"
+	"raftlab/harness"
+)
+
+func TestOnlyAChangeBetweenTwoVotersAndOneNeedsBothNodes(t *testing.T) {
+	for _, test := range []struct {
+		second, third roster.Standing
+		word          Word // for the second node
+		want          bool
+	}{
+		{voter, outside, Remove, true},
+		{voter, learner, Learner, true},
+		{outside, outside, Add, true},
+		{voter, voter, Remove, false},
+		{outside, voter, Add, false},
+		{learner, outside, Remove, false},
+		{learner, outside, Add, false},
+		{voter, outside, Transfer, false},
+	} {
+		c := Chain{Config: Config{Nodes: []string{"n1", "n2", "n3"}}}
+		c.members = newMembers(&roster.Roster{}, c.Nodes, nil)
+		c.members.roster.NoteCommand("n1", "n2", test.second, 0)
+		c.members.roster.NoteCommand("n1", "n3", test.third, 0)
+		if c.needsBothNodes(test.word, "n2") != test.want {
+			t.Errorf("%+v: got the opposite", test)
+		}
+	}
+}
+
+func TestADeadlockLastsFromAStallBesideAnOpenChangeUntilTheNextService(t *testing.T) {
+	var c Chain
+	c.members.commands = []*command{{task: harness.RemoveTask, node: "n3"}}
+	c.noteService(harness.Interval{From: 1, To: 2}, false)
+
+	c.members.commands = []*command{{task: harness.RemoveTask, node: "n2", needsBothNodes: true}}
+	c.noteService(harness.Interval{From: 3, To: 4}, true)
+	c.noteService(harness.Interval{From: 5, To: 6}, false)
+	c.noteService(harness.Interval{From: 7, To: 8}, false)
+	c.noteService(harness.Interval{From: 9, To: 10}, true)
+
+	c.members.commands = nil // settled
+	c.noteService(harness.Interval{From: 11, To: 12}, false)
+
+	want := []Deadlock{{Interval: harness.Interval{From: 5, To: 10}, Command: "remove n2"}}
+	if !slices.Equal(c.record.Deadlocks, want) {
+		t.Errorf("got %v, want %v", c.record.Deadlocks, want)
+	}
+}

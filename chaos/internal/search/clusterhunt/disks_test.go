@@ -1,0 +1,69 @@
+package clusterhunt
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
+)
+
+func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T) {
+	var strictSeed uint64
+	needsStrictDisk := func(run schedule.Schedule) bool { return swarm.HasPosixDisk(run) }
+	failsOnBothDisks := func(run schedule.Schedule) bool {
+		if swarm.HasPosixDisk(run) {
+			strictSeed = run.Seed
+		}
+		return strictSeed != 0 && run.Seed == strictSeed
+	}
+
+	for _, c := range []struct {
+		name           string
+		fails          func(schedule.Schedule) bool
+		promised       bool
+		want           verdict.Verdict
+		warns, namesIt bool
+	}{
+		{"not promised", needsStrictDisk, false, verdict.Pass, true, false},
+		{"promised", needsStrictDisk, true, verdict.Fail, false, true},
+		{"fails on both disks", failsOnBothDisks, false, verdict.Fail, false, false},
+	} {
+		store := func(run schedule.Schedule) (failed verdict.Check) {
+			if c.fails(run) {
+				failed = verdict.Check{Name: "linearizable", Verdict: verdict.Fail, Reason: "a write was lost"}
+			}
+			return failed
+		}
+		s, dir, err := hunted(t, store, withList, withRounds(40), func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+			h.UntilFail = true
+			subject.Only = []string{"power-cut"}
+			subject.Virtual = true
+			subject.JournalsNames = true
+			subject.PromisesPosixDisks = c.promised
+		})
+
+		warns := slices.ContainsFunc(s.Warnings, func(w summary.Warning) bool { return w.Kind == promise.PosixDisks })
+		namesIt := strings.Contains(read(t, dir, "summary.md"), "(names=posix)")
+		if err != nil || s.Verdict != c.want || warns != c.warns || namesIt != c.namesIt {
+			t.Errorf("seed 1, %s: %v: %s: %s; a warning: %v; the finding names the disk: %v", c.name, err, s.Verdict, s.Reason, warns, namesIt)
+		}
+	}
+}
+
+func TestAShortHuntNamesTheExtremesAsNotTried(t *testing.T) {
+	_, dir, _ := hunted(t, healthy, withList, withRounds(1))
+
+	_, notTried, _ := strings.Cut(read(t, dir, "summary.md"), "## What was not tried")
+	for _, want := range []string{"in no judged run of this hunt: SIGTERM with open writes", "shrunk to one voter", "No hunt draws"} {
+		if !strings.Contains(notTried, want) {
+			t.Errorf("seed 1: the section lacks %q:%s", want, notTried)
+		}
+	}
+}

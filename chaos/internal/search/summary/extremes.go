@@ -1,0 +1,46 @@
+package summary
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/internal/sets"
+)
+
+// Extremes counts, by name, the complete rounds of judged runs for each extreme that fits the system: see swarm.Space.Extremes.
+type Extremes map[string]int
+
+func (e Extremes) plus(other Extremes) Extremes {
+	sum := maps.Collect(maps.All(e))
+	for name, rounds := range other {
+		sum[name] += rounds
+	}
+	return sum
+}
+
+func (e Extremes) names(tried bool) []string {
+	return sets.Filter(slices.Sorted(maps.Keys(e)), func(name string) bool { return e[name] > 0 == tried })
+}
+
+// section returns a paragraph of the page.
+func (e Extremes) section() string {
+	var counts []string
+	for _, name := range e.names(true) {
+		counts = append(counts, fmt.Sprintf("%s (%d)", name, e[name]))
+	}
+	if len(counts) == 0 {
+		return ""
+	}
+	return "\nRounds under extreme conditions: " + markdown(strings.Join(counts, "; ")) + ".\n"
+}
+
+// notTried is for the hunt of a cluster.
+func (e Extremes) notTried() (lines []string) {
+	if names := e.names(false); len(names) > 0 {
+		lines = append(lines, "Possible, but in no judged run of this hunt: "+strings.Join(names, "; "))
+	}
+	return append(lines, "No hunt draws: "+swarm.NeverDrawn)
+}
