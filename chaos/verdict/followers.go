@@ -25,9 +25,10 @@ func (p *progress) followerWaits() (waits []wait) {
 		return nil
 	}
 
+	exempt := merged(slices.Concat(p.afterEnd(), p.votersUnknown()))
 	for _, lag := range p.lags() {
 		bound := max(p.Bounds.Converge, p.Bounds.Client, min(p.absence(lag), reconnectMax))
-		w := wait{Interval: lag.Interval, lack: liveness.StuckFollower, bound: bound, exempt: p.afterEnd(), lag: lag}
+		w := wait{Interval: lag.Interval, lack: liveness.StuckFollower, bound: bound, exempt: exempt, lag: lag}
 		if c := p.Converged; c != nil && c.Error != "" {
 			w.isFinal = w.From < middle(c.Interval) && w.To > c.To-pending.UnseenMax
 		}

@@ -29,7 +29,7 @@ func (j *judge) shortOfVoters() []harness.Interval {
 // drop a node, lose its majority, and have the node back before it can answer the command member again. So these times begin with the
 // last write that the connected nodes acknowledged, which proved their majority, and end when the absent voters return.
 func (j *judge) votersUnknown() (times []harness.Interval) {
-	if !j.Autopilot {
+	if !j.Autopilot || j.ignoresMembers {
 		return nil
 	}
 
