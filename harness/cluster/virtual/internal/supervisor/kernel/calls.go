@@ -83,7 +83,6 @@ var missingCalls = map[uint64]string{
 	unix.SYS_PTRACE: "ptrace", unix.SYS_SECCOMP: "seccomp", unix.SYS_BPF: "bpf", unix.SYS_TEE: "tee",
 	unix.SYS_MSGGET: "msgget", unix.SYS_MQ_OPEN: "mq_open", unix.SYS_KEYCTL: "keyctl", unix.SYS_PERF_EVENT_OPEN: "perf_event_open",
 	unix.SYS_USERFAULTFD: "userfaultfd", unix.SYS_CLOCK_SETTIME: "clock_settime", unix.SYS_SETHOSTNAME: "sethostname",
-	unix.SYS_IO_SETUP: "io_setup (Linux AIO)",
 }
 
 func describeCall(number uint64) string {

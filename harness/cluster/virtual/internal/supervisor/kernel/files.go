@@ -252,7 +252,7 @@ func (t *thread) syncWritten(c protocol.FileCall, written outcome) outcome {
 	return cmp.Or(t.beginSync(c), written)
 }
 
-// record executes a Write, in parts that fit into a message.
+// record executes a Write. If the file is on the lab's disk, it tells that disk, in parts that fit into a message.
 func (k *kernel) record(c protocol.FileCall, data []byte, flags int) (written outcome) {
 	fd := c.FD
 	if flags&(unix.O_DSYNC|unix.O_DIRECT) != 0 { // the real disk need not wait, and the buffer is not aligned
@@ -260,6 +260,10 @@ func (k *kernel) record(c protocol.FileCall, data []byte, flags int) (written ou
 		tracee.Check("open "+c.Path, err)
 		defer tracee.Close(plain)
 		fd = plain
+	}
+
+	if !k.isRecorded(c.Path) {
+		return resultOf(unix.Pwrite(fd, data, c.Offset))
 	}
 
 	for len(data) > 0 {

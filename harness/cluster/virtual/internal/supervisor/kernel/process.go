@@ -27,7 +27,8 @@ type process struct {
 	alarm     *timer
 	timers    map[int32]*signalTimer
 	timerIDs  int32
-	shared    []mapping // nil if unknown
+	shared    []mapping               // nil if unknown
+	aio       map[pointer]*aioContext // by id; neither a child nor a new program has them
 }
 
 // adopt makes a new thread ready. The parent is nil for a command.

@@ -44,6 +44,7 @@ func (t *thread) executed() {
 	t.p.deleteTimers()
 	t.k.wakeJoiners()
 	t.p.shared = nil
+	t.p.aio = nil
 	t.idWord = 0
 	t.number = 0
 

@@ -40,6 +40,7 @@ type files struct {
 	writers    map[inode]int  // how often a named pipe was opened for writing
 	assertions inode
 	syncs      int
+	afterSync  map[int]func(unix.Errno) // by id: the fsyncs for which no thread waits
 
 	watchesShared bool              // see watchFile
 	syncedOutside bool              // see noteOutside
@@ -50,7 +51,7 @@ func (k *kernel) openFiles() {
 	k.files = files{
 		started: wire.FileTime(k.wall()), numbers: map[inode]uint64{}, removed: map[inode]uint64{},
 		bound: map[inode]bool{}, writers: map[inode]int{}, otherNames: map[uint64]string{},
-		times: map[inode]fileTimes{}, removedTimes: map[inode]fileTimes{},
+		times: map[inode]fileTimes{}, removedTimes: map[inode]fileTimes{}, afterSync: map[int]func(unix.Errno){},
 	}
 
 	var s unix.Stat_t

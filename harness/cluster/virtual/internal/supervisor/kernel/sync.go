@@ -19,23 +19,31 @@ type syncWait struct {
 }
 
 func (t *thread) beginSync(c protocol.FileCall) outcome {
-	k := t.k
+	id, err := t.k.startSync(c)
+	if id == 0 {
+		return failure(err)
+	}
+
+	t.sync.id = id
+	return t.wait()
+}
+
+// startSync returns the id with which synced will be called, or zero if the fsync is already over.
+func (k *kernel) startSync(c protocol.FileCall) (id int, _ unix.Errno) {
 	k.files.syncs++
-	id := k.files.syncs
+	id = k.files.syncs
 
 	includesDisk := c.Kind == protocol.SyncAll && k.hasDisk
 	if k.isRecorded(c.Path) || includesDisk {
 		begun, err := k.recorder.Sync(id, &c)
 		if !begun {
-			return failure(err)
+			return 0, err
 		}
 	} else {
 		k.noteOutside(c)
 		k.after(int64(protocol.SyncTime(k.random)), func() { k.synced(id, 0) })
 	}
-
-	t.sync.id = id
-	return t.wait()
+	return id, 0
 }
 
 // noteOutside names the first directory in which a service with a disk syncs a file of its layer. The lab knows about the other mounts.
@@ -62,6 +70,12 @@ func (t *thread) awaitSync() outcome {
 }
 
 func (k *kernel) synced(id int, err unix.Errno) {
+	if end, isAsynchronous := k.files.afterSync[id]; isAsynchronous {
+		delete(k.files.afterSync, id)
+		end(err)
+		return
+	}
+
 	for _, p := range k.processes {
 		for _, t := range p.threads {
 			if t.sync.id == id {

@@ -244,6 +244,16 @@ func init() {
 		unix.SYS_SPLICE:          optional("splice", unix.EINVAL),
 		unix.SYS_COPY_FILE_RANGE: optional("copy_file_range", unix.ENOSYS),
 
+		// Linux AIO.
+		unix.SYS_IO_SETUP: partial("io_setup", ioSetup, silent("the ring of events in memory stays empty, and fs.aio-max-nr is no limit of the sum")),
+		unix.SYS_IO_SUBMIT: partial("io_submit", ioSubmit,
+			named("a poll fails, and so does a transfer with something that is no regular file"),
+			silent("O_DIRECT needs no alignment, and RWF_NOWAIT never fails")),
+		unix.SYS_IO_GETEVENTS:  whole("io_getevents", ioGetevents),
+		unix.SYS_IO_PGETEVENTS: optional("io_pgetevents", unix.ENOSYS),
+		unix.SYS_IO_CANCEL:     whole("io_cancel", ioCancel),
+		unix.SYS_IO_DESTROY:    whole("io_destroy", ioDestroy),
+
 		// Sockets.
 		unix.SYS_SOCKETPAIR: whole("socketpair", unhindered),
 		unix.SYS_SOCKET: partial("socket", socket,

@@ -309,9 +309,11 @@ static void optional(void) {
 	HOLDS(CALL(get_mempolicy, 0, 0, 0, 0, -1) < 0), HOLDS(CALL(set_mempolicy, -1) < 0), HOLDS(CALL(mbind, 0, 0, -1) < 0);
 	HOLDS(CALL(setxattr, 0) < 0), HOLDS(CALL(lsetxattr, 0) < 0), HOLDS(CALL(fsetxattr, -1) < 0), HOLDS(CALL(removexattr, 0) < 0);
 	HOLDS(CALL(lremovexattr, 0) < 0), HOLDS(CALL(fremovexattr, -1) < 0), HOLDS(CALL(io_uring_setup, 0) < 0);
+	HOLDS(CALL(io_pgetevents, 0) < 0);
 }
 
 #include "cases.c"
+#include "aio.c"
 
 static void compare(void) {
 	clocks(), timers(), signals(), processes(), pipes(), tcp(), udp(), files(), machine(), optional();
@@ -327,6 +329,7 @@ static void compare(void) {
 	ownTime();
 	deadlock();
 	besideGaps();
+	aio();
 	directory("many");
 }
 
