@@ -35,7 +35,7 @@ const (
 
 var (
 	youngCluster = extreme{"faults in a cluster with only a few entries", nil, (*stormDraft).drawYouth}
-	openWrites   = extreme{"SIGTERM with open writes", [][]string{{gracefulStop}}, (*stormDraft).drawStop}
+	openWrites   = extreme{"SIGTERM with open writes", [][]string{{gracefulStop}}, (*stormDraft).drawStops}
 	twoSnapshots = extreme{"a node that takes a snapshot while it receives one",
 		[][]string{{"cut:X"}, {"link:X"}, {unevenSyncs}, {"kill:X"}}, (*stormDraft).drawSnapshotRace}
 	mildSlowness = extreme{"slow links or disks while the cluster must serve", [][]string{slowness}, (*stormDraft).drawSlowness}
@@ -126,14 +126,25 @@ func (d *stormDraft) drawYouth() []string {
 	return slices.Concat(s.finish(), []string{"heal:all"}, d.restarted(pick(d.r, []chain.Word{d.victim, chain.AllNodes})), d.drawCalm())
 }
 
-// drawStop stops a node whose writes are on their way, and may still commit. Most stores stop too quickly to have any by chance.
-func (d *stormDraft) drawStop() []string {
-	s := d.newQuietStorm(0.5, 1.5)
-	node := pick(d.r, []chain.Word{"a", "a", "a", "a", "a", "b"})
-	stop := s.soon() + s.soon()
+// drawStops stops nodes whose writes are on their way. Most stores stop too quickly to have any by chance. The first node is a leader
+// that cannot hear its followers, so that its writes commit although it never learns of that.
+func (d *stormDraft) drawStops() []string {
+	items := d.drawStop("a", cmp.Or(d.anyOf("deaf:X"), "cut:X"))
+	if oneIn(d.r, 2) {
+		return items
+	}
 
-	s.addAny([]string{"deaf:X", "deaf:X", "deaf:X", "cut:X", "delay:X+delay=LONG+direction=in", "disk-slow:all+delay=LONG"}, node, 0, 0)
-	s.addWrites(node, 6+d.r.IntN(10), stop/4)
+	obstacle := d.anyOf("deaf:X", "cut:X", "delay:X+delay=LONG+direction=in", "disk-slow:all+delay=LONG")
+	node := pick(d.r, []chain.Word{chain.TheLeader, d.anyLetter()})
+	return slices.Concat(items, []string{"heal:all", "serve:all"}, d.drawStop(node, cmp.Or(obstacle, "cut:X")))
+}
+
+func (d *stormDraft) drawStop(node chain.Word, obstacle string) []string {
+	s := d.newQuietStorm(0.5, 1.5)
+	stop := 4*time.Millisecond + s.soon()
+
+	s.addAny([]string{obstacle}, node, 0, 0)
+	s.addWrites(node, 8+d.r.IntN(8), (stop / 4).Round(time.Millisecond))
 	s.add(gracefulStop, node, stop, 0)
 	return append(s.finish(), d.drawCalm()...)
 }
