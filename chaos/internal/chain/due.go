@@ -34,7 +34,8 @@ func (c *Chain) injectInDueWork(ctx context.Context, s Step, node string) bool {
 		came := do(sprung)
 		await(ctx, sampling, sprung) // many stores finish in the background
 
-		if s.Does == Hang && sprung() { // the node gets the chance to promise what is not durable
+		mayLiveOn := s.Does == Hang || s.Does == Fail
+		if mayLiveOn && sprung() { // the node gets the chance to acknowledge what it has not stored well
 			c.write(ctx, c.leader, smallBatch)
 			sleep.For(ctx, sampling)
 		}

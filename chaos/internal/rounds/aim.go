@@ -39,11 +39,16 @@ type class struct {
 func (t target) alone() class { return class{phase: t.phase, call: t.call, fault: t.fault} }
 
 // classes returns those in which one try makes a second one less likely to find a bug.
-func (t target) classes() [3]class {
+func (t target) classes() [4]class {
+	similar := t.fault
+	if similar == chain.Power {
+		similar = chain.Kill
+	}
 	return [...]class{
 		{phase: t.phase, call: t.call},
+		{phase: t.phase, fault: similar},
 		{code: t.phase.code, call: t.call, fault: t.fault},
-		{code: t.phase.code, kind: t.call.DiskCall, fault: t.fault},
+		{code: t.phase.code, kind: t.call.DiskCall, fault: similar},
 	}
 }
 
@@ -74,13 +79,23 @@ func (s *Sweep) worth(t target) float64 {
 	for _, c := range t.classes() {
 		worth += 1 / float64(1+3*s.tries[c])
 	}
-	if t.phase.code == appending { // only here does the fault meet writes that clients are waiting for
-		worth *= 2
+	return worth * t.weight()
+}
+
+// weight says how much data is at stake.
+func (t target) weight() float64 {
+	weight := 1.0
+	if t.phase.code == appending { // only here does the fault meet writes for which clients wait
+		weight = 3
 	}
-	if t.call.Name == "fsync" && (t.fault == chain.Kill || t.fault == chain.Power) { // a crash before it has more to lose
-		worth /= 2
+
+	switch {
+	case t.call.Name != "fsync":
+		return weight
+	case t.fault == chain.Kill, t.fault == chain.Power: // a crash before the fsync has more to lose
+		return weight / 2
 	}
-	return worth
+	return weight * 1.5 // the store decides here that its data is durable
 }
 
 // tracesFor returns the traces of a phase with values of this size, or else all of them.

@@ -22,17 +22,18 @@ type phase struct {
 	code    code
 
 	// lags means that the victim catches up in the phase, so that it holds no write that the other nodes lack.
-	lags           bool
-	needsSnapshots bool
+	lags bool
 }
 
 // code is the part of a store that a phase runs. Equal calls in one part are probably the same lines.
 type code int
 
 const (
-	maintaining code = iota // its log and its snapshots
-	appending
+	appending  code = iota + 1
+	keepingLog      // beyond plain appends
 	voting
+	snapshotting
+	installing
 	starting
 )
 
@@ -46,25 +47,33 @@ var (
 const returns = ",lose:all,MINORITY"
 
 var phases = []*phase{
-	{name: "append", victims: leaderOrFollower, setups: []string{"MINORITY"}, moment: chain.Call, code: appending},
-	{name: "log rotation", victims: leaderOrFollower, setups: []string{"MINORITY"}, moment: chain.Rare},
-	{name: "vote", victims: onlyFollower, setups: []string{"cut:a"}, moment: chain.Call, code: voting},
-	{name: "catch-up", victims: onlyFollower, setups: []string{"cut:X,serve:leader" + returns}, moment: chain.Call, lags: true},
-	{name: "truncation", victims: onlyLeader, setups: []string{"cut:X,pile:X,serve:leader" + returns}, moment: chain.Call, lags: true},
-	{name: "snapshot", victims: leaderOrFollower, setups: []string{"MINORITY,write:leader,fill:X"}, moment: chain.Rare, needsSnapshots: true},
-	{name: "install", victims: onlyFollower, setups: []string{"cut:X,compact:leader,far-behind:X" + returns},
-		moment: chain.Call, lags: true, needsSnapshots: true},
-	{name: "install over a conflict", victims: onlyLeader, setups: []string{"fill:X,cut:X,pile:X,compact:leader,longer:X" + returns},
-		moment: chain.Call, lags: true, needsSnapshots: true},
+	{name: "append", code: appending, victims: leaderOrFollower, moment: chain.Call, setups: []string{"MINORITY"}},
+	{name: "log rotation", code: keepingLog, victims: leaderOrFollower, moment: chain.Rare, setups: []string{"MINORITY"}},
+	{name: "vote", code: voting, victims: onlyFollower, moment: chain.Call, setups: []string{"cut:a"}},
+
+	{name: "catch-up", code: keepingLog, victims: onlyFollower, moment: chain.Call, lags: true,
+		setups: []string{"cut:X,serve:leader" + returns}},
+	{name: "truncation", code: keepingLog, victims: onlyLeader, moment: chain.Call, lags: true,
+		setups: []string{"cut:X,pile:X,serve:leader" + returns}},
+
+	{name: "snapshot", code: snapshotting, victims: leaderOrFollower, moment: chain.Rare,
+		setups: []string{"MINORITY,write:leader,fill:X"}},
+	{name: "install", code: installing, victims: onlyFollower, moment: chain.Call, lags: true,
+		setups: []string{"cut:X,compact:leader,far-behind:X" + returns}},
+	{name: "install over a conflict", code: installing, victims: onlyLeader, moment: chain.Call, lags: true,
+		setups: []string{"fill:X,cut:X,pile:X,compact:leader,longer:X" + returns}},
+
 	// The leader has no majority, so the change waits for the victim.
-	{name: "change of members", victims: onlyFollower, setups: []string{"cut:X,MINORITY,remove:c", "cut:X,MINORITY,learner:c"},
-		moment: chain.Call, lags: true},
+	{name: "change of members", code: keepingLog, victims: onlyFollower, moment: chain.Call, lags: true,
+		setups: []string{"cut:X,MINORITY,remove:c", "cut:X,MINORITY,learner:c"}},
 	// The start finds a write that only the page cache has.
-	{name: "recovery", victims: leaderOrFollower, setups: []string{"MINORITY,kill:X@call-1"}, moment: chain.Call, code: starting},
+	{name: "recovery", code: starting, victims: leaderOrFollower, moment: chain.Call, setups: []string{"MINORITY,kill:X@call-1"}},
 }
 
+func (p *phase) needsSnapshots() bool { return p.code == snapshotting || p.code == installing }
+
 // repair is the start after the fault of another phase, so it has no trials of its own. The kill is for a node that has survived.
-var repair = &phase{name: "recovery from another fault", victims: onlyFollower, setups: []string{"kill:X"}, moment: chain.Call, code: starting}
+var repair = &phase{name: "recovery from another fault", code: starting, moment: chain.Call, setups: []string{"kill:X"}}
 
 // faults are tried at each call. Only an fsync can hang.
 var faults = []chain.Word{chain.Kill, chain.Power, chain.Fail, chain.Hang}
@@ -113,7 +122,7 @@ func (s script) afterHang(random *rand.Rand, p *phase) string {
 	}
 
 	switch draw := random.IntN(8); {
-	case draw == 0 && p.needsSnapshots && slices.Equal(p.victims, onlyFollower):
+	case draw == 0 && p.needsSnapshots() && slices.Equal(p.victims, onlyFollower):
 		return s.first(wait+others+",restart:leader,compact:leader", wait)
 	case draw <= 1:
 		return wait

@@ -99,7 +99,7 @@ func (s *Sweep) Add(run Run, records []*chain.Record) {
 		}
 
 		if records[n] != nil && records[n].NoSnapshots {
-			s.giveUp(func(p *phase) bool { return p.needsSnapshots })
+			s.giveUp((*phase).needsSnapshots)
 		}
 	}
 }

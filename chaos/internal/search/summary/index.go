@@ -167,6 +167,9 @@ func (page *index) addRuns() {
 	if len(page.Workloads) > 0 {
 		add("workloads", counted(page.Workloads))
 	}
+	if page.HasDisk() {
+		add("disk", page.Disk.String())
+	}
 	if page.Storms.Executed > 0 {
 		add("storms", page.Storms.String())
 	}

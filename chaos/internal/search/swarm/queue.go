@@ -36,8 +36,8 @@ var (
 
 // The sweep comes on top of these shares, which add up to about 100. It gets a third of the first CPU minute.
 const (
-	sweepDuringList = 50
-	sweepAfterList  = 65
+	sweepDuringList = 55
+	sweepAfterList  = 75
 	sweepOnceSwept  = 15
 )
 
