@@ -242,7 +242,10 @@ func (d *stormDraft) drawJoin() []string {
 func (d *stormDraft) drawTwoChanges() []string {
 	s := d.newQuietStorm(2, 3)
 	trip := s.units(0.05, 0.1)
-	cut := trip + pick(d.r, []time.Duration{trip / 2, 3 * trip / 2, 3 * trip / 2, 3 * trip / 2})
+	cut := 2*trip + trip/2
+	if oneIn(d.r, 6) { // the scenario overlapping-changes has the early cut too
+		cut -= trip
+	}
 
 	s.addAny([]string{"delay:X+direction=in+delay=" + trip.String()}, "a", 0, cut+2*trip)
 	if d.directsClients() {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos/internal/promise"
 	"raftlab/chaos/internal/search/hunt"
@@ -65,5 +66,26 @@ func TestAShortHuntNamesTheExtremesAsNotTried(t *testing.T) {
 		if !strings.Contains(notTried, want) {
 			t.Errorf("seed 1: the section lacks %q:%s", want, notTried)
 		}
+	}
+}
+
+func TestAClientThatCannotTakeTheValuesOfTheBacklogCostsOnlyTheBacklog(t *testing.T) {
+	refused := 0
+	s, _, _ := hunted(t, healthy, withList, withRounds(30), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		execute := h.Execute
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, within)
+			if strings.Contains(read(t, "", file), "value-size=64KiB") {
+				refused++
+				r.Faults = nil
+				r.Obstacle = verdict.ClientProgram
+			}
+			return r, err
+		}
+	}, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Virtual = true })
+
+	page := s.Page()
+	if refused != 1 || !strings.Contains(page, "values of 64 KiB: ") || strings.Contains(page, "many clients") {
+		t.Errorf("seed 1: %d runs had such values:\n%s", refused, page)
 	}
 }
