@@ -65,6 +65,8 @@ type Round struct {
 	Storms []harness.Interval `json:"storms,omitempty"`
 	// Openings has the situation in which each of them began.
 	Openings []Opening `json:"openings,omitempty"`
+	// Hit has, by the position of an action in a storm, the letter of the node that its role stood for.
+	Hit map[int]Word `json:"hit,omitempty"`
 	// Answers has the result of each command that no fault could block.
 	Answers []Answer `json:"answers,omitempty"`
 	// Traces has one for each step that AwaitsDue, if its node has done the work or met the fault.

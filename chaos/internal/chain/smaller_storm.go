@@ -71,6 +71,20 @@ func (p Plan) Until(r Round, at time.Duration) (executed Plan) {
 	return executed
 }
 
+// Pinned returns the plan in which each fault and command names the node that it has hit in a round, in place of its role. In a part of
+// a storm, another node may have that role. Clients still go to the leader.
+func (p Plan) Pinned(r Round) Plan {
+	pinned := slices.Clone(p)
+	for n := range p {
+		step := p.action(n)
+		if letter := r.Hit[n]; letter != "" && !(Item{Load, Write, Read}).Has(step.Does) && step.At != letter {
+			step.Node = letter
+			pinned[n] = step.Item()
+		}
+	}
+	return pinned
+}
+
 // Ending returns so many last actions of the last storm, with those that still last when they begin, and with what follows the storm.
 // It is nil unless the storm has twice as many.
 func (p Plan) Ending(count int) (ending Plan) {

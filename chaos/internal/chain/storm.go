@@ -174,6 +174,7 @@ func (s *storm) begin(ctx context.Context, step Step) bool {
 		return false
 	}
 
+	s.noteHit(step.Node, nodes[0])
 	if step.Node == TheLeader && !(Item{Load, Write, Read, Compact}).Has(step.Does) {
 		s.named[TheFormer] = s.leader
 	}
@@ -201,6 +202,19 @@ func (s *storm) begin(ctx context.Context, step Step) bool {
 		return true
 	}
 	return s.beginFault(ctx, step, nodes)
+}
+
+// noteHit keeps which node a role has stood for, if that has a letter.
+func (s *storm) noteHit(role Word, node string) {
+	i := slices.IndexFunc(letters, func(letter Word) bool { return s.named[letter] == node })
+	if i < 0 || !(Item{TheLeader, TheFormer, AFollower}).Has(role) {
+		return
+	}
+
+	if s.round().Hit == nil {
+		s.round().Hit = map[int]Word{}
+	}
+	s.round().Hit[s.item()] = letters[i]
 }
 
 // counterpart returns the node after the @ of a step, or else the leader. It is empty if the cluster has no such node.

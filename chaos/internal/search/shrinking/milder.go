@@ -81,6 +81,18 @@ func WithoutKinds(run schedule.Schedule, kinds known.Faults) schedule.Schedule {
 	return run
 }
 
+// withHitNodes returns the schedule of a run with these faults, in which storms have nodes in place of roles.
+func withHitNodes(run schedule.Schedule, faults []fault.Record) schedule.Schedule {
+	run.Events = slices.Clone(run.Events)
+	for _, f := range faults {
+		if f.Chain != nil && len(f.Chain.Rounds) == 1 && 0 < f.Number && f.Number <= len(run.Events) {
+			e := &run.Events[f.Number-1]
+			e.Fault = withPlan(e.Fault, e.Fault.Plan().Pinned(f.Chain.Rounds[0]))
+		}
+	}
+	return run
+}
+
 func withPlan(f fault.Fault, plan chain.Plan) fault.Fault {
 	f.Params = maps.Collect(maps.All(f.Params))
 	f.Params["plan"] = plan.String()

@@ -30,9 +30,10 @@ import (
 const FaultlessMax = 6 * time.Second
 
 const (
-	commandsMax = 2 // number of commands that a quick search tries by name
-	firstStorms = 3 // tries of a part of the last storm before the whole run is cut
-	killSeeds   = 6 // for a shrunk storm with a kill in place of each power cut
+	commandsMax  = 2 // number of commands that a quick search tries by name
+	firstStorms  = 3 // tries of a part of the last storm before the whole run is cut
+	pinnedStorms = 4 // such tries with the nodes that its actions have hit
+	killSeeds    = 6 // for a shrunk storm with a kill in place of each power cut
 )
 
 // ErrSpent ends a search whose budget is used up.
@@ -125,7 +126,7 @@ func (s *Search) confirm(ctx context.Context) error {
 // no smaller run with faults is likely to show it.
 func (s *Search) Begin(ctx context.Context, repeats bool) (err error) {
 	if repeats && s.Exact && IsCrowded(s.Smallest.Schedule) {
-		err = s.reduce(ctx, s.run, firstStorms)
+		err = s.reduce(ctx, s.run, firstStorms, s.untilViolation)
 	}
 	if repeats && err == nil {
 		err = s.cut(ctx)
@@ -146,8 +147,11 @@ func (s *Search) Reduce(ctx context.Context) error {
 	if err == nil {
 		err = s.dropLastRestart(ctx)
 	}
+	if err == nil && s.Exact && IsCrowded(s.Smallest.Schedule) {
+		err = s.reduce(ctx, s.try, pinnedStorms, s.pinnedUntilViolation)
+	}
 	if err == nil {
-		err = s.reduce(ctx, s.try, 0)
+		err = s.reduce(ctx, s.try, 0, s.untilViolation)
 	}
 	if err == nil && s.Smallest.Schedule.StormActions() > 0 {
 		err = s.keepPower(ctx, s.try)
@@ -172,6 +176,13 @@ func (s *Search) untilViolation() (schedule.Candidate, time.Duration) {
 		c.Schedule = c.Schedule.Cut(s.Best.Faults, s.Best.ScheduleFrom, at)
 	}
 	return c, at
+}
+
+// pinnedUntilViolation is like untilViolation, but the actions of storms name the nodes that they have hit.
+func (s *Search) pinnedUntilViolation() (schedule.Candidate, time.Duration) {
+	pinned := *s
+	pinned.Smallest.Schedule = withHitNodes(s.Smallest.Schedule, s.Best.Faults)
+	return pinned.untilViolation()
 }
 
 // cut ends the run at its violation. The lab looks a little ahead in a schedule, so a run without its later lines can differ. If a seed
@@ -269,9 +280,9 @@ func (s *Search) dropLastRestart(ctx context.Context) error {
 	return err
 }
 
-// reduce tries so many candidates of a Shrinker, or all if that is zero.
-func (s *Search) reduce(ctx context.Context, try attempt, most int) error {
-	_, at := s.untilViolation()
+// reduce tries so many candidates of a Shrinker, or all if that is zero. Those of a storm are parts of what `base` returns.
+func (s *Search) reduce(ctx context.Context, try attempt, most int, base func() (schedule.Candidate, time.Duration)) error {
+	_, at := base()
 	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Quick: s.Quick, Commands: failure.Commands(s.Best.Faults, at), Try: try}
 	if s.Quick {
 		shrinker.Commands = shrinker.Commands[:min(len(shrinker.Commands), commandsMax)]
@@ -280,7 +291,7 @@ func (s *Search) reduce(ctx context.Context, try attempt, most int) error {
 		shrinker.Runs = 1 + most // the first is the smallest run itself
 	}
 	shrinker.Cut = func() (schedule.Candidate, []fault.Record) {
-		cut, _ := s.untilViolation()
+		cut, _ := base()
 		return cut, s.Best.Faults
 	}
 

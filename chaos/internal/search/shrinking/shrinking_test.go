@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/schedule"
@@ -164,5 +165,22 @@ func TestASearchEndsWithItsBudget(t *testing.T) {
 	s.Affords = func(schedule.Candidate) bool { return false }
 	if err := s.Reduce(t.Context()); !errors.Is(err, ErrSpent) || s.Tried() > 0 {
 		t.Errorf("got %v after %d runs", err, s.Tried())
+	}
+}
+
+func TestAStormIsTriedAloneWithTheNodesThatItHasHit(t *testing.T) {
+	filler := strings.Repeat("write:leader+at=0s,", 20)
+	run := scheduleOf(t, "at 100ms chain all plan="+filler+"calm:a,mute:former+at=0s,transfer:b+at=1s,calm:a for 100ms")
+	s := searchIn(run, func(other schedule.Schedule) string {
+		if text := other.String(); text == run.String() || strings.Contains(text, "mute:b") && strings.Contains(text, "transfer:b") {
+			return "lost-write"
+		}
+		return ""
+	})
+	s.Quick = true
+	s.Best.Faults[0].Chain = &chain.Record{Rounds: []chain.Round{{Hit: map[int]chain.Word{21: "b"}}}}
+
+	if err := s.Reduce(t.Context()); err != nil || IsCrowded(s.Smallest.Schedule) {
+		t.Errorf("got %v and\n%s", err, s.Smallest.Schedule)
 	}
 }
