@@ -13,8 +13,8 @@ import (
 
 // This file knows which symptoms follow from others within one run:
 //
-//   - A wait follows from an earlier exit, from earlier damage, and from an earlier stall that has not ended. A stall with an error of its
-//     own in the log follows from nothing.
+//   - A wait follows from an earlier exit, from a panic just before it, from earlier damage, and from an earlier stall that has not ended.
+//     A stall with an error of its own in the log follows from nothing.
 //   - Wrong answers follow from lost writes and from replicas that differ, except those that name a bug of their own, such as stale reads.
 //   - Such damage follows from an earlier breach of the rules for elections or for the log.
 
@@ -59,6 +59,11 @@ func (s Symptom) precedes(later Symptom) bool {
 	return later.Moment.At == 0 || s.Moment.At <= later.Moment.At
 }
 
+// mayHang reports whether a panic that its process has survived came just before a stall. A handler that panics may keep its lock for good.
+func (s Symptom) mayHang(wait Symptom) bool {
+	return s.Check.Name == checklist.Panics && s.Moment.At > 0 && wait.Stall != nil && wait.Stall.From-s.Moment.At <= 2*settling
+}
+
 // explains reports whether one symptom of the run follows from another.
 func (f Failure) explains(cause, s Symptom) bool {
 	isExit := cause.Check.Name == checklist.Healed && !cause.IsWait()
@@ -76,7 +81,7 @@ func (f Failure) explains(cause, s Symptom) bool {
 		return f.lastsUntil(cause, s)
 	case s.IsWait():
 		hasOwnError := s.Stall != nil && s.Stall.Error != ""
-		return !hasOwnError && (endsNode || cause.isDamage()) && cause.precedes(s)
+		return !hasOwnError && (endsNode || cause.isDamage() || cause.mayHang(s)) && cause.precedes(s)
 	case s.losesEntry():
 		return slices.Contains(logRules, cause.Name()) && cause.precedes(s)
 	case s.isDamage():

@@ -102,3 +102,16 @@ func TestAnAcceptedLossExplainsDifferentReplicasButNoStaleRead(t *testing.T) {
 		t.Errorf("%q are left", left)
 	}
 }
+
+func TestARecoveredPanicExplainsOnlyAStallThatBeginsSoon(t *testing.T) {
+	for from, want := range map[time.Duration]int{1: 2, 33: 1, 60: 2} {
+		r := failing(verdict.PanicsCheck, "availability")
+		r.Bugs = map[string]string{"panic serving boom": ""}
+		r.Moments = []verdict.Moment{{Check: verdict.PanicsCheck, At: 30 * time.Second}}
+		r.Stalls = []liveness.Stall{stall(liveness.NoCommit, from, from+20, "leader")}
+
+		if got := Of(r).Primary(); len(got) != want {
+			t.Errorf("with a stall from %d s on, a team must accept %q", from, got.Names())
+		}
+	}
+}
