@@ -93,9 +93,12 @@ func (d *draft) addTrial() {
 	d.begin(first.phase)
 	d.strike(first)
 
+	// A second fault would drop what the first has left in the page cache. After an append, that is the very damage, and the phase
+	// recovery interrupts such a start anyway.
+	keepsCache := first.phase.code == appending
 	stillHangs := slices.Contains(d.items, "wait:"+d.victim)
 	switch {
-	case stillHangs || d.setupOf(repair) == "":
+	case keepsCache, stillHangs, d.setupOf(repair) == "":
 	case d.surveysRepair:
 		d.surveysRepair = false
 		d.inject(d.survey(repair))
