@@ -1,0 +1,47 @@
+package clusterhunt
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/verdict"
+	"raftlab/internal/containers"
+)
+
+// withOneDiskCall follows withRounds. The store makes one fsync in each phase, which a fault meets if it waits for the first call.
+func withOneDiskCall(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+	subject.Virtual = true
+	calls := []containers.DiskCall{{Name: "fsync", File: "log"}}
+
+	execute := h.Execute
+	h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+		r, err := execute(ctx, file, out, within)
+		for _, f := range r.Faults {
+			for n, item := range f.Fault.Plan() {
+				if step, _ := item.Step(); step.AwaitsDue() {
+					round := &f.Chain.Rounds[0]
+					round.Traces = append(round.Traces, chain.Trace{Item: n, Calls: calls, Hit: step.Nth == 1})
+				}
+			}
+		}
+		return r, err
+	}
+}
+
+func TestTheNextHuntInheritsTheTriedDiskCalls(t *testing.T) {
+	first, dir, _ := hunted(t, healthy, withList, withRounds(2*scenariosBeforeRounds), withOneDiskCall)
+	if !strings.Contains(first.Page(), "1 of 1 call tried") {
+		t.Fatalf("seed 1:\n%s", first.Page())
+	}
+
+	continues := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Earlier = []string{dir} }
+	next, _, _ := hunted(t, healthy, withList, withRounds(1), withOneDiskCall, continues)
+	if next.Disk.Trials > 0 || next.Disk.FaultsTried != first.Disk.FaultsTried {
+		t.Errorf("seed 1: after %v, the next hunt has %v", first.Disk, next.Disk)
+	}
+}
