@@ -36,6 +36,9 @@ func WithCrashes(run schedule.Schedule) schedule.Schedule {
 	for i, e := range run.Events {
 		if e.Fault.Kind == fault.PowerCut {
 			run.Events[i].Fault = fault.Fault{Kind: fault.Crash, Target: e.Fault.Target}
+			if condition := e.Fault.Params["if"]; condition != "" { // a closing restart must still repair nothing
+				run.Events[i].Fault.Params = map[string]string{"if": condition}
+			}
 		}
 
 		plan := e.Fault.Plan()

@@ -53,6 +53,13 @@ func TestAKillReplacesThePowerCutsOfAPlanToo(t *testing.T) {
 	}
 }
 
+func TestAClosingPowerCutBecomesAClosingCrash(t *testing.T) {
+	got := WithCrashes(scheduleOf(t, "seed 1", "at 1s power-cut all names=journal if=recovered for 1s")).String()
+	if want := scheduleOf(t, "seed 1", "at 1s crash all if=recovered for 1s").String(); got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
 func wrongAnswer(kind string) failure.Failure {
 	return failure.Failure{{Check: verdict.Check{Name: "linearizable"}, Kind: kind}}
 }
