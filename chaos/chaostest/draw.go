@@ -95,12 +95,11 @@ func delaysDisk(f fault.Fault) bool { return f.Kind.DiskHarm().DelaysSyncs() }
 
 // isOnlyDeadlocked reports whether a chain has ended in a stall that a correct store may have, and no other check doubts the system.
 func isOnlyDeadlocked(result chaos.Result) bool {
-	isDeadlocked := func(f fault.Record) bool { return f.Chain != nil && len(f.Chain.Deadlocks) > 0 }
 	doubtsSystem := func(c chaos.Check) bool {
 		isExcusedWait := c.Excused && !c.Is(verdict.Safety)
 		return c.Verdict != chaos.Pass && c.Verdict != verdict.Nothing && !isExcusedWait && !c.Is(verdict.Testing)
 	}
-	return result.Verdict == chaos.Unknown && slices.ContainsFunc(result.Faults, isDeadlocked) && !slices.ContainsFunc(result.Checks, doubtsSystem)
+	return result.Verdict == chaos.Unknown && swarm.IsDeadlocked(result) && !slices.ContainsFunc(result.Checks, doubtsSystem)
 }
 
 // excused returns why a drawn run passes the test although its verdict is not PASS, or an empty string. All checks of what the system has

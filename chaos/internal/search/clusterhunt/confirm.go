@@ -105,7 +105,7 @@ func (s *searcher) creditLesser(o *hunt.Outcome, examined *Variant) {
 // filed as any other. If that run excuses the check too, the cause is a fault and not this machine.
 func (s *searcher) retryExcused(ctx context.Context, first *hunt.Outcome) {
 	excused := failure.Excused(first.Result).Without(slices.Concat(first.Symptoms, first.Accepted).Names())
-	if slices.Contains(s.Space.NotPromised, swarm.Availability) {
+	if slices.Contains(s.Space.NotPromised, swarm.Availability) || swarm.IsDeadlocked(first.Result) {
 		excused = excused.Of(verdict.Safety)
 	}
 	if len(excused) == 0 {

@@ -2,11 +2,13 @@ package clusterhunt
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/promise"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
@@ -87,5 +89,30 @@ func TestAClientThatCannotTakeTheValuesOfTheBacklogCostsOnlyTheBacklog(t *testin
 	page := s.Page()
 	if refused != 1 || !strings.Contains(page, "values of 64 KiB: ") || strings.Contains(page, "many clients") {
 		t.Errorf("seed 1: %d runs had such values:\n%s", refused, page)
+	}
+}
+
+func TestAHuntPassesAfterARunThatHasNotRecoveredOnlyIfADeadlockExplainsIt(t *testing.T) {
+	for _, isDeadlock := range []bool{true, false} {
+		s, _, _ := hunted(t, healthy, withList, withRounds(12), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			execute := h.Execute
+			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := execute(ctx, file, out, within)
+				if !strings.Contains(read(t, "", file), fmt.Sprint("seed ", swarm.ExtremesSeed(h.Seed, 0))) || len(r.Faults) == 0 {
+					return r, err
+				}
+
+				r.Verdict = verdict.Unknown
+				r.Checks = []verdict.Check{{Name: "converged", Verdict: verdict.Unknown, Excused: true}}
+				if isDeadlock {
+					r.Faults[0].Chain.Deadlocks = []chain.Deadlock{{Command: "remove n2"}}
+				}
+				return r, err
+			}
+		})
+
+		if passes := s.Verdict == verdict.Pass; passes != isDeadlock || isDeadlock && s.Excused != 1 {
+			t.Errorf("seed 1, with a deadlock %v: %s, with %d excused runs: %s", isDeadlock, s.Verdict, s.Excused, s.Reason)
+		}
 	}
 }

@@ -154,6 +154,7 @@ func (s *State) weigh(o *Outcome) {
 	waited := len(o.Symptoms.Of(verdict.Waiting, verdict.Recovery)) > 0
 	excusedRecovery := failure.Excused(o.Result).Of(verdict.Recovery)
 	switch {
+	case !waited && swarm.IsDeadlocked(o.Result): // the cause is known, so a repetition would settle nothing
 	case !waited && len(excusedRecovery) > 0:
 		o.Symptoms = append(o.Symptoms, excusedRecovery...)
 		o.Excuse = summary.LabsDoubt

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
@@ -21,6 +22,12 @@ func Partly(r verdict.Result) bool {
 	served := r.Counts.OK > 0 || r.Application != nil
 	onlyTestInDoubt := slices.ContainsFunc(r.Checks, aboutTest) && !slices.ContainsFunc(r.Checks, doubtsSystem)
 	return r.Verdict == verdict.Unknown && complete && served && onlyTestInDoubt
+}
+
+// IsDeadlocked reports whether a run has ended in the stall that a correct store may have after a change between two voters and one.
+func IsDeadlocked(r verdict.Result) bool {
+	lasts := func(d chain.Deadlock) bool { return d.To == 0 }
+	return slices.ContainsFunc(r.Faults, func(f fault.Record) bool { return f.Chain != nil && slices.ContainsFunc(f.Chain.Deadlocks, lasts) })
 }
 
 // LimitOf returns the limit of a run in virtual time. It leaves room for elections and recoveries, and for a wait above the bound.
