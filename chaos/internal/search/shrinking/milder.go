@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 )
 
@@ -24,7 +25,7 @@ func withoutLastRestart(run schedule.Schedule) schedule.Schedule {
 	shorter.Events = run.Events[:len(run.Events)-1]
 
 	restartsAll := (last.Kind == fault.Crash || last.Kind == fault.Rolling) && last.Target == fault.All
-	if !restartsAll || len(hunt.KindsOf(shorter)) == 0 {
+	if !restartsAll && !swarm.IsClosingRestart(last) || len(hunt.KindsOf(shorter)) == 0 {
 		return run
 	}
 	return shorter

@@ -60,6 +60,13 @@ func TestAClosingPowerCutBecomesAClosingCrash(t *testing.T) {
 	}
 }
 
+func TestAClosingPowerCutIsALastRestart(t *testing.T) {
+	run := scheduleOf(t, "seed 1", "at 1s pause leader for 1s", "at 3s power-cut all if=recovered for 1s")
+	if got := withoutLastRestart(run); len(got.Events) != 1 {
+		t.Errorf("got:\n%s", got)
+	}
+}
+
 func wrongAnswer(kind string) failure.Failure {
 	return failure.Failure{{Check: verdict.Check{Name: "linearizable"}, Kind: kind}}
 }
