@@ -315,7 +315,9 @@ func diverging(differ bool) change {
 }
 
 func TestABugThatLetsReplicasDifferIsOneFindingWithARunOfEachKind(t *testing.T) {
-	s, _, _ := hunted(t, failsUnder(fault.Pause, "versions"), diverging(true))
+	s, _, _ := hunted(t, failsUnder(fault.Pause, "versions"), diverging(true), func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		subject.Only = []string{"pause"} // a further variant would keep some of the runs
+	})
 	unnamed := func(kind string) bool {
 		shows := func(run summary.OtherRun) bool { return strings.Contains(run.Reason, kind) }
 		return !shows(summary.OtherRun{Reason: s.Findings[0].Reason}) && !slices.ContainsFunc(s.Findings[0].Below, shows)

@@ -211,6 +211,7 @@ func TestTwoBugsThatFailTheSameCheckAreVariantsOfOneFinding(t *testing.T) {
 	}, func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		h.Deadline = time.Now().Add(time.Hour)
 		subject.Virtual = true // in real time, luck decides whether the few tries of shrinking suffice
+		subject.Only = []string{"crash", "partition", "pause"}
 	})
 
 	want := []string{"linearizable under partition", "linearizable under pause"}

@@ -96,6 +96,19 @@ func (s *searcher) doubtKnown(ctx context.Context, first *hunt.Outcome) {
 	}
 }
 
+// refutedBy returns the faults of a run that doubtKnown has proven its symptom to need. The caller holds the lock.
+func (s *searcher) refutedBy(o *hunt.Outcome, symptom failure.Symptom) (proven known.Faults) {
+	for i, all := range s.refuted {
+		for _, faults := range all {
+			if s.Summary.Scenarios.Known[i].Covers(symptom, o.Result) && faults.Within(known.SuspectedOf(symptom, o.Result)) {
+				proven = fault.Union(proven, faults)
+			}
+		}
+	}
+	slices.Sort(proven)
+	return proven
+}
+
 // needs reports whether a symptom of a run needs some of these faults.
 func (s *searcher) needs(ctx context.Context, first *hunt.Outcome, symptom failure.Symptom, faults known.Faults) bool {
 	failed := first.Run

@@ -257,7 +257,7 @@ func (s *reduction) commit() {
 	v.Unproven = s.unproven()
 	hasPowerCut := shrinking.WithCrashes(s.driver.Smallest.Schedule).String() != s.driver.Smallest.Schedule.String()
 	v.SurvivesKill = s.driver.SurvivesKill && hasPowerCut
-	v.ProvenFaults = s.driver.ProvenFaults()
+	v.ProvenFaults = fault.Union(s.driver.ProvenFaults(), s.refutedBy(v.shown, v.failure[0]))
 	v.NeedsValues = s.driver.NeedsValues
 
 	for _, o := range slices.Backward(s.accepted) {

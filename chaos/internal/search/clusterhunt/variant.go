@@ -58,6 +58,7 @@ func (s *searcher) newVariant(o *hunt.Outcome, part findings.Part) *Variant {
 		OnlyOrdinary: o.Replayed != "",
 	}
 	s.show(v, o, part.Symptoms)
+	v.ProvenFaults = s.refutedBy(o, part.Symptoms[0])
 
 	if !v.Safety {
 		v.Excuse = o.Excuse
