@@ -13,7 +13,7 @@ import (
 // The versions of a file. Up to b8737008, it had none.
 const (
 	exactVersion    = 2 // see Finding.Exact; it begins with 4c2df3b7
-	completeVersion = 3 // see Finding.Complete; it begins with the first commit that has failure.Compare
+	completeVersion = 3 // see Finding.Complete; it begins with 53ff2cc6
 )
 
 // versionOf returns 1 for findings that need no version.
