@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"slices"
 
+	"raftlab/chaos/fault"
 	"raftlab/harness"
 )
 
@@ -20,6 +21,8 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 			hints = append(hints, "The field vote in the status would show whether a node has voted twice.")
 		}
 	case hasCause:
+	case c.Stall != nil && len(c.reports) > 0 && slices.ContainsFunc(c.Stall.Connected, c.isSilentSinceRestart):
+		hints = append(hints, "A node has given no status since its restart. If it only starts slowly, declare that time with --recovery.")
 	case c.Symptom == RefusedWrite:
 		hints = append(hints, "A client may report failed only if the write can never take effect; otherwise the outcome is unknown.")
 	case c.missed != nil && c.refusalExplains(*c.missed):
@@ -33,4 +36,14 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 		hints = append(hints, "The fields commit and last_index in the status would show whether a log loses a committed entry.")
 	}
 	return hints
+}
+
+// isSilentSinceRestart reports whether the last status of a node in a stall is older than a restart. A node that opens its port before
+// it replays its log looks like one that hangs.
+func (c *incident) isSilentSinceRestart(node string) bool {
+	_, reported := c.lastReport(node, c.stalledUntil())
+	return slices.ContainsFunc(fault.Injections(c.Faults...), func(f fault.Record) bool {
+		hasEnded := f.Fault.Kind.Type().Impact.Nodes == fault.Ended && slices.Contains(f.Nodes, node)
+		return hasEnded && reported <= f.To && f.To < c.stalledUntil()
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/chaos/internal/records"
 	"raftlab/chaos/internal/traffic"
@@ -125,5 +126,21 @@ func TestWithoutAStatusTheTitleOfAStallClaimsNoLeader(t *testing.T) {
 	title := stalledRun{Stall: liveness.Stall{Symptom: liveness.NoCommit}}.explain().Title
 	if title != "A connected majority acknowledged no write" {
 		t.Errorf("got %q", title)
+	}
+}
+
+func TestOnlyANodeThatIsSilentSinceItsRestartMayStartSlowly(t *testing.T) {
+	stall := liveness.Stall{Symptom: liveness.NoLeader, Connected: []string{"n1"}}
+	stall.Interval = harness.Interval{From: 10 * time.Second, To: 30 * time.Second}
+	crash := fault.Record{Fault: fault.Fault{Kind: fault.Crash}, Nodes: []string{"n1"}, From: 5 * time.Second, To: 6 * time.Second}
+
+	for lastStatus, want := range map[time.Duration]bool{4 * time.Second: true, 8 * time.Second: false} {
+		sample := harness.Sample{At: lastStatus, Node: "n1", Status: &harness.Status{Role: "follower"}}
+		run := Run{System: "raft", Faults: []fault.Record{crash}, Samples: map[string][]harness.Sample{"n1": {sample}}}
+
+		hints := Explain(run, Violation{Symptom: Stalled, Stall: &stall}).Hints
+		if strings.Contains(fmt.Sprint(hints), "--recovery") != want {
+			t.Errorf("with a last status at %v: got the hints %q", lastStatus, hints)
+		}
 	}
 }
