@@ -187,8 +187,9 @@ func (s *System) complete(op linearizability.Operation, reply *http.Response, re
 func (s *System) Pace() harness.Pace { return harness.Pace{Election: 2 * time.Second} }
 
 // ExpectedExits matches the errors with which raftd ends on purpose. Such an exit gives no warning, but still needs a fault as its cause.
+// If closing the log fails too, that error is a second line.
 func (s *System) ExpectedExits() *regexp.Regexp {
-	return regexp.MustCompile(`^code 1: raftd: .*(input/output error|no space left|disk is full|damaged|older copy|excluded|removed|format|version)`)
+	return regexp.MustCompile(`^code 1: (raftd|wal): .*(input/output error|no space left|disk is full|damaged|older copy|excluded|removed|format|version)`)
 }
 
 // Promised adds to chaos.Test.Promised: raftd serves whenever a majority is connected.
