@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,6 +61,7 @@ func TestEveryRouteAndFieldOfTheHTTPAPIStillExists(t *testing.T) {
 func (c *cluster) examples(release string, examples [][]string) (replies []map[string]bool) {
 	all := []string{"localhost:8000", "localhost:8001", "127.0.0.1:8001", "127.0.0.1:8003"}
 	for _, e := range examples {
+		c.deposeLastNode()
 		parts := map[string]bool{}
 		addresses := strings.NewReplacer(all[0], c.addresses[0], all[1], c.addresses[1], all[2], c.addresses[1], all[3], c.addresses[3])
 		if status := c.curl(addresses.Replace(e[1]), parts); status != e[2] {
@@ -75,6 +77,21 @@ func (c *cluster) examples(release string, examples [][]string) (replies []map[s
 		replies = append(replies, parts)
 	}
 	return replies
+}
+
+// deposeLastNode moves the leadership to one of the first three nodes. The examples ask only these for the fields of a leader, and they
+// remove the last node, whose successor no reply can name yet.
+func (c *cluster) deposeLastNode() {
+	last := len(c.addresses) - 1
+	leads := func() bool {
+		var status struct{ Role string }
+		r, err := c.ask(last, http.MethodGet, "/__pyraft/status", nil, nil)
+		return err == nil && json.Unmarshal(r.Body, &status) == nil && status.Role == "leader"
+	}
+
+	for deadline := time.Now().Add(time.Minute); leads() && time.Now().Before(deadline); {
+		c.curl("-X POST "+c.addresses[last]+"/__pyraft/leader", map[string]bool{})
+	}
 }
 
 // isStream reports whether an example has the flag that marks a reply without an end.
