@@ -45,7 +45,8 @@ func (s *serving) run(ctx context.Context, n Node) {
 		result.err = probeNode(ctx, n)
 		if result.err == nil {
 			delay = probeEvery
-			result.succeeded, result.leader = time.Now(), n.Status().Leader
+			result.succeeded = time.Now()
+			result.leader = n.Status().Leader
 			s.caughtUp.Store(true)
 		}
 		s.latest.Store(new(result))
