@@ -39,11 +39,16 @@ func asDiagnosed(e exits.Judged) diagnosis.Exit {
 	return diagnosis.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At}
 }
 
-// firstExits returns the first exit with this verdict for each node and reason.
+// firstExits returns the first exit with this verdict for each node, reason and exit code.
 func (j *judge) firstExits(verdict exits.Verdict) (firsts []exits.Judged) {
-	seen := map[[2]string]bool{}
+	type ending struct {
+		node, kind string
+		code       int
+	}
+
+	seen := map[ending]bool{}
 	for _, e := range sets.Filter(j.ends, func(e exits.Judged) bool { return e.Verdict == verdict }) {
-		key := [2]string{e.Node, asDiagnosed(e).Kind()}
+		key := ending{e.Node, asDiagnosed(e).Kind(), e.Code}
 		if !seen[key] {
 			firsts = append(firsts, e)
 		}

@@ -124,3 +124,12 @@ func TestEachLastLineOfAnExcusedExitIsShownWithOneKindForEachReason(t *testing.T
 		t.Errorf("got %q, of the kinds %q", got, kinds)
 	}
 }
+
+func TestTwoCrashesOfANodeWithoutAWordDifferByTheirCodes(t *testing.T) {
+	r := Record{Healed: &Healed{}}
+	r.Ends = &exits.Record{Exits: []exits.Exit{{Node: "n1", At: time.Second, Code: 1}, {Node: "n1", At: time.Minute, Code: 139}}}
+
+	if got := Judge(t.Context(), r).Exits; len(got) != 2 {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -38,7 +38,7 @@ type Symptom struct {
 	Moment verdict.Moment // zero if the run does not show when it began
 
 	Stall *liveness.Stall // nil unless the rule of progress has a record of the wait
-	Exit  *diagnosis.Exit // nil unless a node has ended by itself with this kind, or without a word
+	Exit  *diagnosis.Exit // nil unless a node has ended by itself with this kind, or without a reason
 }
 
 // Name tells the symptoms of one run apart. Up to 4b77d795, it was also the identity.
@@ -173,17 +173,27 @@ func separatedOf(c verdict.Check, r verdict.Result) Failure {
 	return append(losses, others...)
 }
 
-// exitsOf returns a kind for each reason of dead nodes, and then the whole check. A panic of Go has a check of its own.
+// exitsOf returns a kind for each reason of dead nodes, and then the whole check, which stands for the first exit without a word. A panic
+// of Go has a check of its own.
 func exitsOf(whole Symptom, exits []diagnosis.Exit) (kinds Failure) {
 	for _, exit := range exits {
 		s := Symptom{Check: whole.Check, Kind: humanize.Printable(exit.Kind()), Exit: &exit}
 		s.Reason = humanize.Printable(s.Check.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line)
 		s.Moment = verdict.Moment{Check: s.Check.Name, Kind: s.Kind, At: exit.At}
 
+		all := append(slices.Clone(kinds), whole)
+		hasNewName := !slices.Contains(all.Names(), s.Name())
+		hasNewCode := s.isWordless() && len(all.Like(s.Identity())) == 0
+
 		switch {
-		case exit.Kind() == "":
-			whole.Exit = cmp.Or(whole.Exit, &exit)
-		case exit.IsSymptom() && !slices.Contains(kinds.Names(), s.Name()):
+		case exit.Kind() == "" && whole.Exit == nil:
+			whole.Exit = &exit
+			whole.Moment = s.Moment
+		case exit.IsSymptom() && hasNewName:
+			kinds = append(kinds, s)
+		case hasNewCode && !hasNewName: // the name must tell it from the earlier exit
+			s.Kind = codeOf(exit)
+			s.Reason = humanize.Printable(s.Check.Name + ": " + exit.Node + " ended by itself with " + s.Kind)
 			kinds = append(kinds, s)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/liveness"
 	"raftlab/internal/sets"
 )
@@ -23,7 +24,7 @@ func (s Symptom) Identity() string {
 	case s.Diagnosed() != "":
 		return ofRegisters + string(s.Diagnosed().Class())
 	case s.isWordless():
-		return fmt.Sprintf("%s: exit code %d", s.Check.Name, s.Exit.Code)
+		return ofExits + codeOf(*s.Exit)
 	case s.Stall != nil && s.Stall.Error != "":
 		return ofStalls + s.Stall.Kind() + ": " + s.Stall.Error
 	case s.Stall != nil && s.Stall.State != "":
@@ -39,9 +40,11 @@ const (
 	ofPanics = checklist.Panics + ": "
 )
 
+func codeOf(exit diagnosis.Exit) string { return fmt.Sprintf("exit code %d", exit.Code) }
+
 // isWordless reports whether a node has ended without giving a reason.
 func (s Symptom) isWordless() bool {
-	return s.Exit != nil && (s.Kind == "" || s.Exit.Graceful || s.Exit.Routine)
+	return s.Exit != nil && (s.Exit.Kind() == "" || s.Exit.Graceful || s.Exit.Routine)
 }
 
 // HasMessage reports whether an identity has words of the store. These name a bug, whichever faults have led to it.
@@ -95,8 +98,13 @@ func (s Symptom) formerNames() []string {
 	if s.Kind == liveness.RefusedWrites { // b8737008 and earlier do not tell these apart
 		names = append(names, ofStalls+string(liveness.NoCommit))
 	}
-	if s.Exit != nil && s.Kind != "" {
-		for _, kind := range s.Exit.FormerKinds() {
+
+	switch {
+	case s.Exit == nil:
+	case s.Exit.Kind() == "":
+		names = append(names, s.Check.Name)
+	default:
+		for _, kind := range append(s.Exit.FormerKinds(), humanize.Printable(s.Exit.Kind())) {
 			names = append(names, ofExits+kind)
 		}
 	}

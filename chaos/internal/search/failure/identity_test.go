@@ -115,3 +115,40 @@ func TestARecoveredPanicExplainsOnlyAStallThatBeginsSoon(t *testing.T) {
 		}
 	}
 }
+
+func TestAnExitWithoutAWordExplainsNoEarlierStall(t *testing.T) {
+	r := failing(verdict.HealedCheck, "availability")
+	r.Exits = []diagnosis.Exit{{Node: "n1", Code: 139, At: 30 * time.Second}}
+	r.Stalls = []liveness.Stall{stall(liveness.StuckFollower, 5, 20, "follower")}
+
+	accepted := Of(r).Accepted(AnyOf([]string{verdict.HealedCheck + ": exit code 139"})).Names()
+	if !slices.Equal(accepted, []string{verdict.HealedCheck}) {
+		t.Errorf("%q are accepted, want only the exit", accepted)
+	}
+}
+
+// twoCodes returns a run in which two nodes end after the same routine line, or after none.
+func twoCodes(line string) Failure {
+	r := failing(verdict.HealedCheck)
+	r.Exits = []diagnosis.Exit{{Node: "n1", Line: line, Routine: true, Code: 1}, {Node: "n2", Line: line, Routine: true, Code: 139}}
+	return Of(r)
+}
+
+func TestAnAcceptedExitCodeHidesNoOtherOne(t *testing.T) {
+	for _, line := range []string{"", "became a follower"} {
+		all := twoCodes(line)
+		left := all.Without(all.Accepted(AnyOf([]string{verdict.HealedCheck + ": exit code 1"})).Names())
+		if len(left) == 0 || left[0].Identity() != verdict.HealedCheck+": exit code 139" {
+			t.Errorf("after the line %q, %q are left", line, left.Names())
+		}
+	}
+}
+
+func TestTheFormerNameOfAnExitAcceptsEachCode(t *testing.T) {
+	for line, name := range map[string]string{"": verdict.HealedCheck, "became a follower": verdict.HealedCheck + ": became a follower"} {
+		all := twoCodes(line)
+		if accepted := all.Accepted(AnyOf([]string{name})); len(accepted) < len(all) {
+			t.Errorf("%q accepts only %q of %q", name, accepted.Names(), all.Names())
+		}
+	}
+}
