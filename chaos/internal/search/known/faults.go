@@ -84,8 +84,7 @@ func (f Faults) without(kinds ...fault.Kind) Faults {
 // telling leaves out latency and idle clients, which are in most runs, and so tell no bugs apart.
 func (f Faults) telling() Faults { return f.without(fault.Delay, fault.DiskSlow, fault.Idle) }
 
-// Covers reports whether the finding of a cluster stands for a symptom of a run. Most runs with generated rounds have an earlier power cut,
-// so the damage of earlier rounds counts only for a finding that names all faults of the failed round too.
+// Covers reports whether the finding of a cluster stands for a symptom of a run.
 func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 	isFormerlyApart := !f.Complete && s.Diagnosed() == diagnosis.DeposedWrite && f.Check != s.Name() // from other lost writes
 	if f.OnlyHit() || failure.Compare(f.Check, s) < failure.Vaguer || isFormerlyApart {
@@ -97,9 +96,16 @@ func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 		run.Faults = asInVersion1(run.Faults)
 	}
 
-	recent := Injected(diagnosis.WithoutOtherRounds(run.Faults, at), at)
+	mayNameLaterFaults := !f.Complete && s.Exit != nil // exits had no time before version 3
+	return f.hasFaultsIn(run.Faults, at) || mayNameLaterFaults && f.hasFaultsIn(run.Faults, 0)
+}
+
+// hasFaultsIn reports whether a run has had the faults of the finding until a time; zero means the whole run. Most runs with generated
+// rounds have an earlier power cut, so the damage of earlier rounds counts only for a finding that names all faults of the failed round too.
+func (f Finding) hasFaultsIn(records []fault.Record, at time.Duration) bool {
+	recent := Injected(diagnosis.WithoutOtherRounds(records, at), at)
 	if recent.telling().Within(f.Faults) {
-		return f.Faults.Within(Suspected(run.Faults, at))
+		return f.Faults.Within(Suspected(records, at))
 	}
 	return f.Faults.Within(recent)
 }

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 )
@@ -45,6 +46,25 @@ func TestOnlyVersion3TakesAllLostWritesForOneClass(t *testing.T) {
 		read, err := parse([]byte("version: " + version + "\nfindings: [{check: 'linearizable: lost-write', entries: ['*']}]"))
 		if err != nil || read[0].Covers(symptom, verdict.Result{}) != want {
 			t.Errorf("version %s: got %+v and %v", version, read, err)
+		}
+	}
+}
+
+func TestOnlyAnOlderFileCountsTheFaultsAfterAnExit(t *testing.T) {
+	var run verdict.Result
+	run.Verdict = verdict.Fail
+	run.Checks = []verdict.Check{{Name: verdict.HealedCheck, Verdict: verdict.Fail}}
+	run.Exits = []diagnosis.Exit{{Node: "n1", Line: "the log is torn", At: 2 * time.Second}}
+	run.Faults = []fault.Record{
+		{Fault: fault.Fault{Kind: fault.Crash}, From: time.Second},
+		{Fault: fault.Fault{Kind: fault.Pause}, From: 3 * time.Second},
+	}
+
+	const findings = "findings: [{check: 'everything healed: the log is torn', faults: [crash, pause], entries: ['*']}]"
+	for version, want := range map[string]bool{"": true, "version: 2\n": true, "version: 3\n": false} {
+		read, err := parse([]byte(version + findings))
+		if err != nil || read[0].Covers(failure.Of(run)[0], run) != want {
+			t.Errorf("with %q, want %t: got %+v and %v", version, want, read, err)
 		}
 	}
 }
