@@ -20,6 +20,11 @@ import (
 // Reaches reports whether a try could have shown the symptom of a failed run: its check has a result, and it meets the needs of that run.
 func (t *Test) Reaches(try, failed verdict.Result) bool {
 	symptoms := failure.Of(failed).Like(t.Symptom)
+	hasSkippedWaits := try.Decided != nil
+	if hasSkippedWaits && slices.ContainsFunc(symptoms, failure.Symptom.IsWait) {
+		return false
+	}
+
 	for _, c := range try.Checks {
 		if slices.Contains(symptoms.Checks(), c.Name) && c.Verdict != verdict.Pass && c.Verdict != verdict.Fail {
 			return false

@@ -144,3 +144,19 @@ func TestAGuardHasTheModelOfItsWorkloadAndTheNeedsOfItsRun(t *testing.T) {
 		t.Errorf("got\n%s", got)
 	}
 }
+
+func TestATryThatAnotherFailureHasEndedCountsForNoWait(t *testing.T) {
+	for check, want := range map[string]bool{"availability": false, "linearizable": true} {
+		var failed, try verdict.Result
+		failed.Verdict = verdict.Fail
+		failed.Checks = []verdict.Check{{Name: check, Verdict: verdict.Fail}}
+		try.Verdict = verdict.Fail
+		try.Checks = []verdict.Check{{Name: check, Verdict: verdict.Pass}, {Name: "one leader per term", Verdict: verdict.Fail}}
+		try.Decided = &verdict.Decision{Check: "one leader per term"}
+
+		test := Test{Symptom: check}
+		if test.Reaches(try, failed) != want {
+			t.Errorf("the try counts for %s: %t", check, !want)
+		}
+	}
+}
