@@ -7,18 +7,23 @@ import (
 	"strings"
 )
 
+func gitCommand(dir string, args ...string) *exec.Cmd {
+	return exec.Command("git", append([]string{"--no-optional-locks", "-C", dir}, args...)...)
+}
+
 // git returns nothing if Git or the repository is missing.
 func git(dir string, args ...string) string {
-	out, err := exec.Command("git", append([]string{"--no-optional-locks", "-C", dir}, args...)...).Output()
+	out, err := gitCommand(dir, args...).Output()
 	if err != nil {
 		return ""
 	}
 	return strings.TrimSuffix(string(out), "\n")
 }
 
-// gitRefuses reports whether Git runs, but cannot read a repository, such as that of another user (safe.directory in git-config(1)).
+// gitRefuses reports whether Git runs, but cannot list the files of a repository. Its index may be broken, or it may belong to another
+// user (safe.directory in git-config(1)).
 func gitRefuses(root string) bool {
-	return cloneOf(root) != "" && git(root, "rev-parse", "--git-dir") == "" && git(root, "version") != ""
+	return cloneOf(root) != "" && gitCommand(root, "ls-files").Run() != nil && git(root, "version") != ""
 }
 
 // gitPaths returns the paths that a command lists.

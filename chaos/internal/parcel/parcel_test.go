@@ -186,3 +186,8 @@ func TestNoFileIsCopiedFromARepositoryThatGitRefuses(t *testing.T) {
 	_, clone := sent(t, "echo more.yml >> .gitignore", "git config core.repositoryformatversion 99")
 	shell(t, clone, "test ! -e finding/_files; grep 'Git cannot read' finding/issue.md")
 }
+
+func TestNoFileIsCopiedIfGitCannotListTheIgnoredOnes(t *testing.T) {
+	_, clone := sent(t, "echo broken > .git/index")
+	shell(t, clone, "test ! -e finding/_files/test/kubeconfig; grep 'Git cannot read' finding/issue.md")
+}
