@@ -1,9 +1,11 @@
 package parcel
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -50,6 +52,9 @@ func (s *Sources) addCompose(path, dir string) {
 			delete(services, idle)
 		}
 	}
+
+	// The parser has copied each anchor to the places that use it.
+	maps.DeleteFunc(content, func(key string, _ any) bool { return strings.HasPrefix(key, "x-") && key != "x-raftlab" })
 	used := template.ExtractVariables(content, nil)
 	for name, variable := range all {
 		_, isUsed := used[name]
@@ -106,7 +111,7 @@ func (s *Sources) addVariable(name string, isPrivate bool) {
 	isTracked := isOfDotEnv && s.changed[dotEnv] && !s.isIgnored(dotEnv)
 	switch {
 	case isOfDotEnv && s.isInClone(dotEnv):
-	case !isPrivate && (isOfShell || isTracked):
+	case !isPrivate && !hasPrivateKey(value) && (isOfShell || isTracked):
 		s.variables[name] = value
 	default:
 		delete(s.variables, name)

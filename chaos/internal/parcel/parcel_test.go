@@ -68,6 +68,7 @@ func sent(t *testing.T, commands ...string) (store, clone string) {
 	}
 
 	variables := map[string]string{"MODE": "it's $(touch hit)", "OTHER": "unrelated-variable", "CLOUD": "unrelated-cloud", "DB_PASSWORD": "sesame"}
+	variables["NODE_PEM"] = "-----BEGIN PRIVATE KEY-----\nmade-up\n-----END PRIVATE KEY-----"
 	for name, value := range variables {
 		t.Setenv(name, value)
 	}
@@ -190,4 +191,24 @@ func TestNoFileIsCopiedFromARepositoryThatGitRefuses(t *testing.T) {
 func TestNoFileIsCopiedIfGitCannotListTheIgnoredOnes(t *testing.T) {
 	_, clone := sent(t, "echo broken > .git/index")
 	shell(t, clone, "test ! -e finding/_files/test/kubeconfig; grep 'Git cannot read' finding/issue.md")
+}
+
+func TestAPrivateKeyInAVariableOfTheShellIsOnlyNamed(t *testing.T) {
+	_, clone := sent(t, `echo 'services: {n2: {environment: [NODE_PEM]}}' > test/more.yml`)
+	script := shell(t, clone, "cat finding/repeat.sh")
+	if strings.Contains(script, "PRIVATE KEY") || !strings.Contains(script, "supply_variable NODE_PEM") {
+		t.Errorf("got\n%s", script)
+	}
+}
+
+func TestAVariableOfAnAnchorIsSentOnlyIfItsServiceHasRun(t *testing.T) {
+	for service, want := range map[string]bool{"n2": true, "deploy": false} {
+		t.Run(service, func(t *testing.T) {
+			_, clone := sent(t, `printf '%s\n' 'x-job: &job {command: "$CLOUD"}' 'services: {`+service+`: {<<: *job}}' > test/more.yml`)
+			script := shell(t, clone, "cat finding/repeat.sh")
+			if strings.Contains(script, "export CLOUD=") != want {
+				t.Errorf("got\n%s", script)
+			}
+		})
+	}
 }

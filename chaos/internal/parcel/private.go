@@ -25,6 +25,8 @@ var (
 	settingsFiles = []string{".yml", ".yaml", ".conf", ".cfg", ".ini", ".properties", ".env", ".sh"}
 )
 
+func hasPrivateKey(text string) bool { return strings.Contains(text, "PRIVATE KEY-----") }
+
 func isEnvFile(name string) bool { return strings.Contains(filepath.Base(name), ".env") }
 
 // learnSecrets adds those that package mask has not got from the compose project: of the files, and of the command line.

@@ -209,7 +209,7 @@ func (s *Sources) add(path string, r role) {
 		why = "Git ignores it"
 	case s.commit == "" && r != defining:
 		why = "without Git, it may be private"
-	case r == private || strings.Contains(text, "PRIVATE KEY-----"):
+	case r == private || hasPrivateKey(text):
 		why = "it may hold a secret"
 	case !isTracked && (r == incidental || r == input && isHidden):
 		why = "Git does not track it"
