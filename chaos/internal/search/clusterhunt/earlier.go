@@ -33,7 +33,8 @@ func (s *searcher) earlierFailures(last summary.Summary) (runs []swarm.Run) {
 	for _, f := range last.FindingsBesideList() {
 		run, err := schedule.ParseSchedule(strings.NewReader(f.Schedule))
 		if err == nil && len(run.Events) > 0 && s.Space.Admits(run) && !s.list.mayUse(run.Seed) {
-			runs = append(runs, swarm.Run{Schedule: run, About: fmt.Sprintf("finding %d of the last hunt", f.Number)})
+			about := fmt.Sprintf("finding %d of the last hunt", f.Number)
+			runs = append(runs, swarm.Run{Schedule: s.Space.OnPromisedDisk(run), About: about})
 		}
 	}
 	return runs

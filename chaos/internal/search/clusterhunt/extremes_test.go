@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/promise"
 	"raftlab/chaos/internal/search/hunt"
@@ -57,6 +58,26 @@ func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T
 		if err != nil || s.Verdict != c.want || warns != c.warns || namesIt != c.namesIt {
 			t.Errorf("seed 1, %s: %v: %s: %s; a warning: %v; the finding names the disk: %v", c.name, err, s.Verdict, s.Reason, warns, namesIt)
 		}
+	}
+}
+
+func TestASystemThatDoesNotPromiseTheStrictDiskNeverGetsIt(t *testing.T) {
+	isStrictByDefault := func(f fault.Fault) bool { return f.Kind == fault.PowerCut && f.Params["names"] != "journal" }
+	store := func(run schedule.Schedule) (failed verdict.Check) {
+		if slices.ContainsFunc(run.Planned(), isStrictByDefault) {
+			failed = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
+		}
+		return failed
+	}
+	onlyPowerCuts := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = []string{"power-cut"} }
+	notPromised := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		subject.NotPromised = swarm.Exceptions{promise.PosixDisks}
+	}
+
+	first, dir, _ := hunted(t, store, onlyPowerCuts, runsAfter(1))
+	next, _, _ := hunted(t, store, onlyPowerCuts, notPromised, withList, withRounds(20), runsAfter(20, dir))
+	if first.Verdict != verdict.Fail || next.Verdict != verdict.Pass {
+		t.Errorf("seed 1: %s with the promise, and %s without it: %s", first.Verdict, next.Verdict, next.Reason)
 	}
 }
 

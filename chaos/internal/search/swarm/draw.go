@@ -192,7 +192,7 @@ func (d *draft) finish() Run {
 	if d.plan.Workload == "lease" {
 		d.plan.End += leasesEnd
 	}
-	return Run{Schedule: d.plan, About: title, closes: closes}
+	return Run{Schedule: d.OnPromisedDisk(d.plan), About: title, closes: closes}
 }
 
 // title names the state, the type of its setup, the strikes, and an unusual workload. It names no fault that the plan lacks.

@@ -133,7 +133,7 @@ func (s *Space) ScenarioRun(scenario scenarios.Scenario, seed uint64, varied boo
 }
 
 func (s *Space) runOf(scenario scenarios.Scenario, seed uint64, nodes []string) Run {
-	run := Run{Schedule: s.scheduleOf(scenario, seed, nodes), About: scenario.Name}
+	run := Run{Schedule: s.OnPromisedDisk(s.scheduleOf(scenario, seed, nodes)), About: scenario.Name}
 	plan := &run.Schedule
 	plan.Load = s.withFixedValues(s.bearable(plan.Load))
 	if s.Load.Rate != 0 {

@@ -106,7 +106,7 @@ func (d *stormDraft) lacks(e extreme) string {
 		return "needs the workload registers, whose values can be large"
 	case e.is(backlog) && (d.SmallBacklog || d.withFixedValues(d.bearable(backlogLoad)).ValueSize < BacklogValueSize):
 		return "needs values of 64 KiB"
-	case e.is(posixDisk) && d.JournalsNames && slices.Contains(d.NotPromised, promise.PosixDisks):
+	case e.is(posixDisk) && slices.Contains(d.NotPromised, promise.PosixDisks):
 		return notPromised + promise.PosixDisks
 	case e.is(posixDisk) && d.JournalsNames && !d.Virtual && !d.PromisesPosixDisks:
 		return "only virtual time can tell whether a failure needs this disk; to try it all the same, use --promised " + promise.PosixDisks
@@ -176,6 +176,23 @@ func OnDisk(run schedule.Schedule, names string) schedule.Schedule {
 	for i, e := range run.Events {
 		if e.Fault.Kind == fault.Chain {
 			run.Events[i].Fault = e.Fault.WithNames(names)
+		}
+	}
+	return run
+}
+
+// OnPromisedDisk returns the schedule with a disk like ext4, if its power cuts would get the disk of POSIX by default, and the system
+// does not promise to survive that.
+func (s *Space) OnPromisedDisk(run schedule.Schedule) schedule.Schedule {
+	if s.JournalsNames || !slices.Contains(s.NotPromised, promise.PosixDisks) {
+		return run
+	}
+
+	cutsPower := func(f fault.Fault) bool { return f.Kind == fault.PowerCut }
+	run.Events = slices.Clone(run.Events)
+	for i, e := range run.Events {
+		if slices.ContainsFunc(e.Fault.Planned(), cutsPower) {
+			run.Events[i].Fault = e.Fault.WithNames("journal")
 		}
 	}
 	return run
