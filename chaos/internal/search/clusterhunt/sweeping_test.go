@@ -45,3 +45,23 @@ func TestTheNextHuntInheritsTheTriedDiskCalls(t *testing.T) {
 		t.Errorf("seed 1: after %v, the next hunt has %v", first.Disk, next.Disk)
 	}
 }
+
+func TestWhatTheSweepHasLeftOutIsNamedAsNotTried(t *testing.T) {
+	inRealTime := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Virtual = false }
+
+	for _, c := range []struct {
+		runs    int
+		backend change
+		want    string
+	}{
+		{1, inRealTime, "The sweep of the disk calls: needs virtual time"},
+		{1, withOneDiskCall, "in no judged run of this hunt: the sweep of the disk calls"},
+		{scenariosBeforeRounds + 10, withOneDiskCall, "Not reached by the sweep of the disk calls: "},
+	} {
+		s, _, _ := hunted(t, healthy, withList, withRounds(c.runs), c.backend)
+		_, notTried, _ := strings.Cut(s.Page(), "## What was not tried")
+		if !strings.Contains(notTried, c.want) {
+			t.Errorf("seed 1, after %d runs: the section lacks %q:%s", c.runs, c.want, notTried)
+		}
+	}
+}

@@ -385,7 +385,7 @@ func (s *Summary) notTried() (lines []string) {
 		lines = append(lines, gap.What+": "+gap.Why)
 	}
 	if s.Table == nil {
-		lines = append(lines, s.Extremes.notTried()...)
+		lines = slices.Concat(lines, s.diskNotTried(), s.Extremes.notTried())
 	}
 	for _, check := range s.NotChecked {
 		lines = append(lines, "Not checked: "+check)

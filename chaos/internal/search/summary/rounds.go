@@ -3,6 +3,8 @@ package summary
 import (
 	"fmt"
 	"strings"
+
+	"raftlab/chaos/internal/humanize"
 )
 
 // HasRounds reports whether the hunt has judged a generated round.
@@ -29,10 +31,26 @@ func (s *Summary) diskSection() string {
 	if !s.HasDisk() {
 		return ""
 	}
+	return fmt.Sprintf("\nFaults at the disk: %s.\n", s.Disk)
+}
 
-	text := fmt.Sprintf("\nFaults at the disk: %s.", s.Disk)
-	if len(s.Disk.Missing) > 0 {
-		text += fmt.Sprintf(" No round has shown a disk call in these phases: %s.", strings.Join(s.Disk.Missing, "; "))
+// diskNotTried returns what the sweep has left out in the hunt of a cluster.
+func (s *Summary) diskNotTried() (lines []string) {
+	const sweep = "sweep of the disk calls"
+	switch {
+	case s.Disk == nil:
+		return []string{"The " + sweep + ": needs virtual time, three to five nodes that can have generated rounds, " +
+			"and a kill, a power cut, a disk error or a hanging disk among the faults"}
+	case !s.HasDisk():
+		return []string{"Possible, but in no judged run of this hunt: the " + sweep}
 	}
-	return text + "\n"
+
+	if untried := s.Disk.Faults - s.Disk.FaultsTried; untried > 0 {
+		lines = append(lines, fmt.Sprintf("Not reached by the %s: %s of a fault, a call and a phase; the next hunt goes on with the rest",
+			sweep, humanize.Count(untried, "combination")))
+	}
+	if len(s.Disk.Missing) > 0 {
+		lines = append(lines, "Phases in which no round has shown a disk call: "+strings.Join(s.Disk.Missing, "; "))
+	}
+	return lines
 }
