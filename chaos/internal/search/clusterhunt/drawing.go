@@ -178,8 +178,7 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 
 	names := s.extremes[o.Run.Seed]
 	for _, f := range o.Faults {
-		isExecuted := f.Chain != nil && len(f.Chain.Rounds) > 0 && len(f.Chain.Rounds[0].Met) == len(f.Fault.Plan())
-		if isExecuted && f.Number <= len(names) && names[f.Number-1] != "" {
+		if hasReachedExtreme(f) && f.Number <= len(names) && names[f.Number-1] != "" {
 			s.Summary.Extremes[names[f.Number-1]]++
 		}
 	}
@@ -206,6 +205,26 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 		s.Summary.Faults[string(f.Fault.Kind)] = n
 	}
 	s.Summary.States.Add(allProven)
+}
+
+// hasReachedExtreme reports whether a round has run to its end, and the actions before its storm have brought its condition about.
+// A store may refuse to shrink, for example. In a storm, it is usual that some actions find their node dead or busy.
+func hasReachedExtreme(f fault.Record) bool {
+	plan := f.Fault.Plan()
+	isComplete := f.Chain != nil && len(f.Chain.Rounds) > 0 && len(f.Chain.Rounds[0].Met) == len(plan)
+	if !isComplete {
+		return false
+	}
+
+	for n, item := range plan {
+		if step, _ := item.Step(); step.Timed {
+			break
+		}
+		if !f.Chain.Rounds[0].Met[n] {
+			return false
+		}
+	}
+	return true
 }
 
 // frequentRuns is the number of runs after which the search has seen a variant often enough.

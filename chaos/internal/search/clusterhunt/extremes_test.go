@@ -92,6 +92,33 @@ func TestAShortHuntNamesTheExtremesAsNotTried(t *testing.T) {
 	}
 }
 
+func TestAClusterThatRefusesToShrinkHasNotBeenTriedWithOneVoter(t *testing.T) {
+	const oneVoter = "faults in a cluster that has shrunk to one voter"
+
+	for _, shrinks := range []bool{true, false} {
+		s, _, _ := hunted(t, healthy, withList, withRounds(30), func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+			subject.Only = []string{"leave"}
+			subject.Virtual = true
+
+			execute := h.Execute
+			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := execute(ctx, file, out, within)
+				for _, f := range r.Faults {
+					for n, item := range f.Fault.Plan() {
+						step, _ := item.Step()
+						f.Chain.Rounds[0].Met[n] = shrinks || step.Does != chain.Remove
+					}
+				}
+				return r, err
+			}
+		})
+
+		if isTried := s.Extremes[oneVoter] > 0; isTried != shrinks {
+			t.Errorf("seed 1, with a cluster that shrinks %v: %v", shrinks, s.Extremes)
+		}
+	}
+}
+
 func TestAClientThatCannotTakeTheValuesOfTheBacklogCostsOnlyTheBacklog(t *testing.T) {
 	refused := 0
 	s, _, _ := hunted(t, healthy, withList, withRounds(30), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
