@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
@@ -14,10 +15,15 @@ import (
 
 // lastHunt returns the summary of the last hunt that has searched this system. It is zero if there is none.
 func (s *searcher) lastHunt() summary.Summary {
+	return lastHuntWith(s.State, func(last summary.Summary) bool { return last.Scenarios != nil && last.Unstarted == "" })
+}
+
+// lastHuntWith returns the latest summary of this system that has what the caller continues. It is zero if there is none.
+func lastHuntWith(s *hunt.State, hasIt func(summary.Summary) bool) summary.Summary {
 	for _, dir := range s.Earlier {
 		last, err := summary.Read(dir)
 		isSame := err == nil && last.System == s.Summary.System && last.Backend == s.Summary.Backend
-		if isSame && last.Scenarios != nil && last.Unstarted == "" {
+		if isSame && hasIt(last) {
 			return last
 		}
 	}

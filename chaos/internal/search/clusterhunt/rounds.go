@@ -28,14 +28,11 @@ func newGenerating(s *hunt.State) *generating {
 
 // earlierPairs returns those that the last hunt of this system and shard has reached or inherited.
 func (g *generating) earlierPairs() []string {
-	for _, dir := range g.Earlier {
-		last, err := summary.Read(dir)
-		isSame := err == nil && last.System == g.Summary.System && last.Backend == g.Summary.Backend
-		if isSame && last.Rounds != nil {
-			return last.Rounds.Done()
-		}
+	last := lastHuntWith(g.State, func(last summary.Summary) bool { return last.Rounds != nil })
+	if last.Rounds == nil {
+		return nil
 	}
-	return nil
+	return last.Rounds.Done()
 }
 
 func (g *generating) next() swarm.Run {

@@ -84,7 +84,7 @@ func (s *searcher) begin(ctx context.Context) error {
 	s.drawing = newDrawing(s.State, o)
 	last := s.lastHunt()
 	s.generating = newGenerating(s.State)
-	s.sweeping = newSweeping(s.State, last)
+	s.sweeping = newSweeping(s.State)
 	s.storming = newStorming(s.State, last)
 	s.drawing.add(o)
 	s.count(o)

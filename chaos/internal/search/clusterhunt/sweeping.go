@@ -15,7 +15,8 @@ type sweeping struct {
 	begun   int
 }
 
-func newSweeping(s *hunt.State, last summary.Summary) *sweeping {
+func newSweeping(s *hunt.State) *sweeping {
+	last := lastHuntWith(s, func(last summary.Summary) bool { return last.Disk != nil })
 	sweep := s.Space.Sweep(s.Shard.HasName, last.Disk)
 	if sweep != nil {
 		s.Summary.Disk = sweep.Coverage()

@@ -46,6 +46,17 @@ func TestTheNextHuntInheritsTheTriedDiskCalls(t *testing.T) {
 	}
 }
 
+func TestAHuntWithoutASweepDoesNotLoseTheTriedDiskCalls(t *testing.T) {
+	onlyPauses := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = []string{"pause"} }
+
+	first, firstDir, _ := hunted(t, healthy, withList, withRounds(2*scenariosBeforeRounds), withOneDiskCall)
+	_, secondDir, _ := hunted(t, healthy, withList, withRounds(1), withOneDiskCall, onlyPauses, runsAfter(1, firstDir))
+	third, _, _ := hunted(t, healthy, withList, withRounds(1), withOneDiskCall, runsAfter(1, secondDir, firstDir))
+	if third.Disk.FaultsTried == 0 || third.Disk.FaultsTried != first.Disk.FaultsTried {
+		t.Errorf("seed 1: after %v, the third hunt has %v", first.Disk, third.Disk)
+	}
+}
+
 func TestWhatTheSweepHasLeftOutIsNamedAsNotTried(t *testing.T) {
 	inRealTime := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Virtual = false }
 
