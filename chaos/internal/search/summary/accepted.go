@@ -13,6 +13,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/known"
@@ -42,6 +43,9 @@ func (f KnownFinding) limit() string {
 	text := "; a second bug with this symptom would count as known too"
 	if failure.HasMessage(f.Check) {
 		text = "; a second bug with this message would count as known too"
+	}
+	if strings.HasPrefix(f.Check, checklist.Availability+": ") {
+		text += ", and so would another stall near this one, or a later one of this kind in the same run"
 	}
 	if len(f.Consequences) > 0 {
 		text += "; accepted because it followed: " + listSymptoms(f.Consequences)
