@@ -114,7 +114,7 @@ func (u *usedFiles) add(paths ...string) {
 
 func (u *usedFiles) addGo(ctx context.Context, pkg string, isClient bool) {
 	main, others, err := overlay.Sources(ctx, overlay.Program{Package: pkg, Dir: u.Dir})
-	if err != nil { // containers need no Go that fits virtual time
+	if err != nil { // containers need no Go
 		u.Opaque = true
 		main, _ = filepath.Glob(filepath.Join(pkg, "*.go"))
 		if filepath.Ext(pkg) == ".go" {

@@ -105,34 +105,47 @@ func Packages(ctx context.Context, p Program) (map[string]string, error) {
 
 // locate returns the Go for a program, and the program as that Go finds it.
 func locate(ctx context.Context, p Program) (*toolchain, Program, error) {
-	if build.IsLocalImport(p.Package) || filepath.IsAbs(p.Package) { // the directory may belong to another module, with another Go
-		dir := p.Package
-		if !filepath.IsAbs(dir) {
-			dir = filepath.Join(p.Dir, dir)
-		}
-		switch info, err := os.Stat(dir); {
-		case err == nil && info.IsDir():
-			p.name = p.Package
-			p.Dir = dir
-			p.Package = "."
-		case err == nil && filepath.Ext(dir) == ".go" && !p.Cover:
-			p.name = p.Package
-			p.Dir = filepath.Dir(dir)
-			p.Package = filepath.Base(dir)
-			p.file = true
-		default:
-			return nil, p, fmt.Errorf("cannot build %s for virtual time: %s is not a directory", p.Package, dir)
-		}
+	p, err := p.inItsFolder()
+	if err != nil {
+		return nil, p, err
 	}
 
 	t, err := open(ctx, p.Dir)
-	if err == nil && !p.file && strings.Contains(p.Package, "@") {
+	if err == nil && p.isRelease() {
 		if p, err = t.released(ctx, p); err != nil {
 			err = p.failed(err)
 		}
 	}
 	return t, p, err
 }
+
+// inItsFolder returns a program that has a path as the go command finds it there. The folder may belong to another module, with another Go.
+func (p Program) inItsFolder() (Program, error) {
+	if !build.IsLocalImport(p.Package) && !filepath.IsAbs(p.Package) {
+		return p, nil
+	}
+
+	dir := p.Package
+	if !filepath.IsAbs(dir) {
+		dir = filepath.Join(p.Dir, dir)
+	}
+	switch info, err := os.Stat(dir); {
+	case err == nil && info.IsDir():
+		p.name = p.Package
+		p.Dir = dir
+		p.Package = "."
+	case err == nil && filepath.Ext(dir) == ".go" && !p.Cover:
+		p.name = p.Package
+		p.Dir = filepath.Dir(dir)
+		p.Package = filepath.Base(dir)
+		p.file = true
+	default:
+		return p, fmt.Errorf("cannot build %s for virtual time: %s is not a directory", p.Package, dir)
+	}
+	return p, nil
+}
+
+func (p Program) isRelease() bool { return !p.file && strings.Contains(p.Package, "@") }
 
 // toolchain is the Go that builds the programs of a directory, with its overlay.
 type toolchain struct {

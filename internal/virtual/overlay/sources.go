@@ -3,6 +3,7 @@ package overlay
 import (
 	"context"
 	"encoding/json"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,13 +23,21 @@ type listedModule struct {
 }
 
 // Sources returns the files of the user from which Go builds a program: those of its main package, and the others. Some may not exist.
+// A release has no such files. Any Go can list them, so a project in containers does not wait for the overlay.
 func Sources(ctx context.Context, p Program) (main, others []string, _ error) {
-	t, p, err := locate(ctx, p)
-	if err != nil {
+	p, err := p.inItsFolder()
+	if err != nil || p.isRelease() {
 		return nil, nil, err
 	}
+
+	ask := func(args ...string) (string, error) {
+		c := exec.CommandContext(ctx, "go", args...)
+		c.Dir = p.Dir
+		c.Env = append(c.Environ(), "CGO_ENABLED=0", "GOOS=linux")
+		return output(c)
+	}
 	const fields = "-json=Dir,Module,GoFiles,CgoFiles,CFiles,CXXFiles,HFiles,SFiles,SysoFiles,EmbedFiles"
-	text, err := output(t.command(ctx, p.Dir, slices.Concat([]string{"list", "-e", "-deps", fields}, p.Flags, []string{"--", p.Package})))
+	text, err := ask(slices.Concat([]string{"list", "-e", "-deps", fields}, p.Flags, []string{"--", p.Package})...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -55,7 +64,7 @@ func Sources(ctx context.Context, p Program) (main, others []string, _ error) {
 		}
 	}
 
-	text, err = output(t.command(ctx, p.Dir, []string{"env", "GOMOD", "GOWORK"}))
+	text, err = ask("env", "GOMOD", "GOWORK")
 	goMod, goWork, _ := strings.Cut(text, "\n")
 	if filepath.IsAbs(goWork) {
 		others = append(others, goWork, goWork+".sum")
