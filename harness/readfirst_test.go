@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
@@ -64,6 +65,7 @@ func (c volatileClient) Do(ctx context.Context, op linearizability.Operation) li
 }
 
 func TestAStoreThatLosesAllDataAtARestartIsAlwaysCaught(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) { checkRestart(t, seed, 500*time.Millisecond, false) })
 		synctest.Test(t, func(t *testing.T) { checkRestart(t, seed, 12*time.Second, true) })

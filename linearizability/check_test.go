@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"raftlab/harness/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -194,6 +196,7 @@ func TestTheMemoryLimitOfASearchDoesNotDependOnTheNumberOfCPUs(t *testing.T) {
 // During a search, the heap (including garbage) must stay below the memory limit. The search must also use at least a quarter
 // of its share. If it stopped earlier, some histories would get the verdict UNKNOWN without need.
 func TestMemoryOfASearchIsBounded(t *testing.T) {
+	testenv.Slow(t)
 	const limit = 64 << 20
 	for _, n := range []int{43, 400} {
 		ops := hard()

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftlab/harness/testenv"
 )
 
 // The source of porcupine contains 102 etcd histories that Jepsen recorded in 2014, with the correct verdicts.
 func TestEveryEtcdHistoryOfPorcupineGetsItsKnownVerdict(t *testing.T) {
+	testenv.Slow(t)
 	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
 	dir := strings.TrimSpace(string(out))
 	if err != nil || dir == "" {

@@ -9,9 +9,12 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"raftlab/harness/testenv"
 )
 
 func TestTheCheckersAgreeWithABruteForceSearch(t *testing.T) {
+	testenv.Slow(t)
 	const histories = 12000
 	var legals, illegals, explained int
 	for seed := range uint64(histories) {

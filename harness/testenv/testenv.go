@@ -17,7 +17,7 @@ func Long(t testing.TB) {
 	}
 }
 
-// Slow marks a test that starts real clusters or compiles much, but needs no containers. `make test` skips slow
+// Slow marks a test that costs half a CPU second or more, but needs no containers. `make test` skips slow
 // tests, unless RAFTLAB_SLOW_TESTS is set. Without -short they always run.
 func Slow(t testing.TB) {
 	t.Helper()

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/harness/testenv"
 	"raftlab/node/transport"
 )
 
@@ -24,6 +25,7 @@ func apiPage(t *testing.T) string {
 
 // The test runs each example of API.md with curl against three nodes, in the order of the page.
 func TestEveryExampleOfTheAPIPageWorks(t *testing.T) {
+	testenv.Slow(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 	"raftlab/node/driver"
 	"raftlab/node/format"
@@ -329,6 +330,7 @@ func beforeEachProgressCheck(violate func(*world)) func(*world) {
 }
 
 func TestEachCheckFindsItsViolation(t *testing.T) {
+	testenv.Slow(t)
 	for _, v := range slices.Concat(ledgerViolations, membershipViolations, messageViolations, diskViolations, historyViolations, livenessViolations, keyViolations) {
 		t.Run(v.name, func(t *testing.T) {
 			w := smallWorld(t)

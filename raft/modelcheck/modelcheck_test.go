@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"raftlab/harness/testenv"
 )
 
 // The flags set the bounds of TestTheBound.
@@ -27,6 +29,7 @@ func init() {
 var ciBound = Bounds{Members: 3, Terms: 2, Crashes: 1, Heartbeats: 1}
 
 func TestTheBound(t *testing.T) {
+	testenv.Slow(t)
 	how := map[string]Order{"breadth": BreadthFirst, "depth": DepthFirst, "walks": Walks}
 	o, known := how[*order]
 	if !known {
@@ -69,6 +72,7 @@ var smallBounds = []Bounds{
 }
 
 func TestSearchesWithSmallBoundsComplete(t *testing.T) {
+	testenv.Slow(t)
 	for _, b := range smallBounds {
 		result, err := Search(Options{Bounds: b, For: time.Minute})
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
+	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 	"raftlab/internal/calls"
 	"raftlab/linearizability"
@@ -139,6 +140,7 @@ func mustAgree(t *testing.T, run chaos.Result, dir, level string) {
 }
 
 func TestRunAndCheckAgreeForEveryWorkloadAndLevel(t *testing.T) {
+	testenv.Slow(t)
 	levels := []string{"strict-serializable", "monotonic-atomic-view"}
 	for _, order := range []string{"", "strong-session-", "strong-"} {
 		for _, isolation := range []string{"read-uncommitted", "read-committed", "consistent-view", "snapshot-isolation", "serializable"} {

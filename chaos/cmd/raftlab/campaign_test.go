@@ -13,6 +13,7 @@ import (
 )
 
 func TestACampaignRunsEverySeedOnce(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	ran := invoke(t, nil, "campaign", "sim", "--seeds", "19", "--seed", "7", "--parallel", "1") // each part runs 2 seeds, except the last one, which runs 1
 	for _, says := range []string{"the simulator  19    0", "seeds       from 7", "never seen: ", "core hours", "PASS"} {

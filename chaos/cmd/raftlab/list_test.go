@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"raftlab/harness/testenv"
 )
 
 // listed returns the output of `raftlab list` in one line, with single spaces.
@@ -47,6 +49,7 @@ func TestListExplainsTheWordsOfAFinding(t *testing.T) {
 }
 
 func TestListExplainsEachSymptomAsTheManualDoes(t *testing.T) {
+	testenv.Slow(t)
 	for _, path := range []string{"../../../harness/docs/reference/findings.md", "../../../harness/docs/background/liveness.md"} {
 		page, err := os.ReadFile(path)
 		table := regexp.MustCompile(`(?m)^\| symptom.*\n.*\n((?:\|.*\n)+)`).FindSubmatch(page)

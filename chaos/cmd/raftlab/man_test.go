@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"raftlab/harness/testenv"
 )
 
 func TestTheManPageAndTheCompletionOfTheNodeHaveEachFlagOfEachCommand(t *testing.T) {
+	testenv.Slow(t)
 	share := t.TempDir()
 	if got := invoke(t, nil, "man", share, filepath.Join(filepath.Dir(lab), "raftd-lab")); got.code != 0 {
 		t.Fatalf("raftlab man ended with exit code %d:\n%s", got.code, got.stderr)

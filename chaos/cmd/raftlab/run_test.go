@@ -45,6 +45,7 @@ func wantEffects(t *testing.T, got invoked) {
 }
 
 func TestWithoutDockerTheBackendAutoUsesLocalProcesses(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Linux(t)
 	t.Parallel()
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "run", "--schedule", briefSchedule(t), "--nodes", "3")
@@ -165,6 +166,7 @@ func TestTheErrorForAMissingImageSaysHowToGetIt(t *testing.T) {
 }
 
 func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
+	testenv.Slow(t)
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "doctor")
 	if got.code != chaos.ExitEnvironment || got.stderr != "" {
 		t.Errorf("raftlab doctor without Docker: exit code %d, want %d; stderr %q, want none", got.code, chaos.ExitEnvironment, got.stderr)

@@ -65,6 +65,7 @@ x-raftlab:
 }
 
 func TestNoResultContainsAPlantedPassword(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	_, err := docker.FindImage(t.Context(), launch.NodeImage)
 	testenv.Require(t, err)

@@ -39,6 +39,7 @@ func (oneServer) Log(_ context.Context, _ string, w io.Writer) error {
 }
 
 func TestInitWaitsForANodeThatGivesNoAnswerAndKeepsItsLog(t *testing.T) {
+	testenv.Slow(t)
 	_, err := exec.LookPath("python3")
 	testenv.Require(t, err)
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))

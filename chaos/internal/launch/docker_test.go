@@ -87,6 +87,7 @@ func TestTheLabAsksOnlyOnceWhetherDockerAnswers(t *testing.T) {
 }
 
 func TestParallelRunsBuildAMissingImageOnce(t *testing.T) {
+	testenv.Slow(t)
 	var built atomic.Int32
 	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Api-Version", "1.41")

@@ -16,6 +16,7 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/folder"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/harness/testenv"
 )
 
 // writeFolder creates a folder that describes a system for the flag --system. The command `prepare` in the description creates
@@ -176,6 +177,7 @@ func (unstartable) Start(context.Context, harness.System, int, *harness.RunDir) 
 }
 
 func TestAnotherSpellingOfTheSameFolderKeepsTheProfileOfARun(t *testing.T) {
+	testenv.Slow(t)
 	dir := folderWith(t, map[string]string{
 		"compose.yaml": "services: {api: {image: x}, db: {image: y}, worker: {image: z, profiles: [jobs]}}",
 		"schedule.txt": "end 1s\n",

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"raftlab/harness/testenv"
 )
 
 func folderWith(t *testing.T, files map[string]string) string {
@@ -21,6 +23,7 @@ func folderWith(t *testing.T, files map[string]string) string {
 }
 
 func TestAStoredRequestHasNoSecretOfAFieldAndGetsItBack(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	dir := folderWith(t, map[string]string{
 		".env":         "DB_PASSWORD=in-a-field",

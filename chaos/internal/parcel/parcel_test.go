@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"raftlab/harness/testenv"
 )
 
 func shell(t *testing.T, dir, script string) string {
@@ -118,6 +120,7 @@ func TestTheWordsOfTheSystemStayTextInTheIssue(t *testing.T) {
 }
 
 func TestTheScriptMakesACloneLikeTheTestedProject(t *testing.T) {
+	testenv.Slow(t)
 	_, clone := sent(t)
 	got := shell(t, clone, `grep ^export finding/repeat.sh; RAFTLAB=echo sh finding/repeat.sh
 		test ! -e gone.c; test ! -e hit; cat server.c test/*.* test/conf/*`)

@@ -13,6 +13,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/scratch"
+	"raftlab/harness/testenv"
 )
 
 // fake is a shell script that replaces kubectl. fake prints the files that a test has prepared. It appends its arguments to the
@@ -106,6 +107,7 @@ func TestTheAddressOfAPodIsItsNameInTheHeadlessService(t *testing.T) {
 }
 
 func TestStartFailsWithoutChangesIfFaultsAreImpossible(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct{ file, text, says string }{
 		"missing permission": {"forbidden", "create pods --subresource exec", "you have no permission to create pods/exec in namespace shop"},
 		"Pod Security":       {"refused", `violates PodSecurity "baseline:latest": non-default capabilities`, "NET_ADMIN"},
@@ -132,6 +134,7 @@ func TestStartFailsWithoutChangesIfFaultsAreImpossible(t *testing.T) {
 }
 
 func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
+	testenv.Slow(t)
 	inMemory := strings.Replace(pods, `"subdomain"`, `"volumes": [{"emptyDir": {}}], "subdomain"`, 1)
 	for name, c := range map[string]struct {
 		ability          harness.Ability

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/harness/testenv"
 )
 
 // restart restarts the node db-0. Its pod has the state `after` once the lab has killed the node. The fake never replaces or starts a
@@ -64,6 +65,7 @@ func temporary(pods string) string {
 
 // A new pod would lose the data in an emptyDir, so the lab must wait for the kubelet.
 func TestTheStoreIsNotBlamedIfTheKubeletDelaysItsRestart(t *testing.T) {
+	testenv.Slow(t)
 	delayed := func(exit int) string {
 		return temporary(podWith("first", fmt.Sprintf(`"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": {"terminated": {"exitCode": %d}`, exit)))
 	}

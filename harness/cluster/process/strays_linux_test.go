@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/harness/testenv"
 )
 
 // If a node starts a daemon, the daemon survives the kill of the node. Probe must then not return the state exited, and
 // Leftovers must name the daemon.
 func TestANodeWithARunningDaemonHasNotEnded(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	log, ready := filepath.Join(dir, "log"), filepath.Join(dir, "ready")
 	p, err := startProcess(harness.Spec{Binary: "/bin/sh", Args: []string{"-c", "setsid sh -c 'echo > " + ready + "; sleep 100' & wait"}}, nil, log, func(int) {})

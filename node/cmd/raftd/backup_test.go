@@ -197,6 +197,7 @@ func TestADirectoryOfTheFirstVersionIsRecovered(t *testing.T) {
 }
 
 func TestBackupCommandsExplainBadInput(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	running := start(t, "", t.TempDir(), "--token", "open-sesame")
 	dir := t.TempDir()

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftlab/harness/testenv"
 )
 
 // asClient returns a command of raftd that finds the nodes in a variable.
@@ -24,6 +26,7 @@ func asClient(t *testing.T, nodes []*member, args ...string) *exec.Cmd {
 }
 
 func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
+	testenv.Slow(t)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "read"), []byte("only-reads"), 0o600); err != nil {
 		t.Fatal(err)

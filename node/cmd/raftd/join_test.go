@@ -246,6 +246,7 @@ func TestNodesFormTheSameClusterAtNewAddresses(t *testing.T) {
 // --join names the nodes alias.example:PORT, and --advertise names them 127.0.0.1:PORT, so no node recognises its own address in
 // --join.
 func TestNodesWithEqualFlagsStartOneCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	release := make(chan struct{})
 	close(release)

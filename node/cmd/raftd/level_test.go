@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"raftlab/harness/testenv"
 )
 
 // The second node never sees the transaction, because it joins after a snapshot has replaced the entry.
@@ -37,6 +39,7 @@ func TestTransactionsWorkAfterARestartWhileAMemberIsDown(t *testing.T) {
 }
 
 func TestTheFirstRenewalWorksAfterARestartWhileAMemberIsDown(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	nodes[0].ask(200, "PUT", "/k?ttl=1h", "v")

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"raftlab/harness/testenv"
 )
 
 // atTerminal runs a script of sh in a session with a new terminal (pts(4)), and returns its keyboard. In the script, $0 is raftd. Its
@@ -86,6 +88,7 @@ func TestASignalEndsACommandThatIsStopped(t *testing.T) {
 }
 
 func TestCtrlCEndsTheScriptAroundACommandOfRaftd(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	nodes := cluster(t, 1)
 	const job = `sh -c 'echo ready; exec sleep 600'`

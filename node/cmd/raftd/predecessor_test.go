@@ -38,6 +38,7 @@ func TestNodesWithOldDataLeaveServiceWhenTheyMeetTheRestoredCluster(t *testing.T
 }
 
 func TestARestoredOrRecoveredNodeDoesNotStartBesideTheOldCluster(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	address := nodes[0].address

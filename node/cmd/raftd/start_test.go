@@ -265,6 +265,7 @@ func TestANodeStoresTheNodesThatItHadFoundBeforeItAgrees(t *testing.T) {
 
 // The only node of a cluster moves to another disk. At the same time, the operator adds two nodes, and gives all the same flags.
 func TestEmptyNodesJoinANodeThatReturnsOnACopy(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	first := start(t, "", t.TempDir())
 	first.put("k", "v")

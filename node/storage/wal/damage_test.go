@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"raftlab/harness/testenv"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -105,6 +106,7 @@ func writeStory(t testing.TB, o Sizes) (disk, Recovered) {
 // After any damage, Open must return either all synced data or ErrCorrupt. It must never lose or change an entry without an
 // error.
 func TestDamageToSyncedBytesIsReported(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name  string
 		write func(testing.TB, Sizes) (disk, Recovered)

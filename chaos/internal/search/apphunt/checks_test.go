@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 )
 
 func wantNotHeld(t *testing.T, s summary.Summary, why string) {
@@ -55,6 +56,7 @@ func TestAnInvariantBehindAKnownFindingMustBeAcceptedByItself(t *testing.T) {
 }
 
 func TestAKnownFailureInACopyThatIsCutShortDecidesNoEntry(t *testing.T) {
+	testenv.Slow(t)
 	a := newApp().failing(after(killOfDB), workerWorks)
 	cutsFailures := func(h *hunt.Hunt, _ *swarm.Subject) {
 		h.Guided = func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error) {

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 )
 
 // burning gives a hunt in virtual time 100 CPU seconds. The run with this number computes until it is interrupted, or if it is deaf until
@@ -41,6 +42,7 @@ func burning(first, last int, deaf bool) func(*hunt.Hunt, *swarm.Subject, contex
 }
 
 func TestAHuntExceedsItsCPUTimeByAtMostATenth(t *testing.T) {
+	testenv.Slow(t)
 	for name, store := range map[string]system{"search": healthy, "examining": failsUnder(fault.PowerCut, "availability")} {
 		for _, deaf := range []bool{false, true} {
 			s, _, err := hunted(t, store, withList, burning(3, 1000, deaf))

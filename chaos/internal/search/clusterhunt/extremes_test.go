@@ -16,9 +16,11 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 )
 
 func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T) {
+	testenv.Slow(t)
 	var strictSeed uint64
 	needsStrictDisk := func(run schedule.Schedule) bool { return swarm.HasPosixDisk(run) }
 	failsOnBothDisks := func(run schedule.Schedule) bool {
@@ -120,6 +122,7 @@ func TestAClusterThatRefusesToShrinkHasNotBeenTriedWithOneVoter(t *testing.T) {
 }
 
 func TestAClientThatCannotTakeTheValuesOfTheBacklogCostsOnlyTheBacklog(t *testing.T) {
+	testenv.Slow(t)
 	refused := 0
 	s, _, _ := hunted(t, healthy, withList, withRounds(30), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		execute := h.Execute
@@ -141,6 +144,7 @@ func TestAClientThatCannotTakeTheValuesOfTheBacklogCostsOnlyTheBacklog(t *testin
 }
 
 func TestAHuntPassesAfterARunThatHasNotRecoveredOnlyIfADeadlockExplainsIt(t *testing.T) {
+	testenv.Slow(t)
 	for _, isDeadlock := range []bool{true, false} {
 		s, _, _ := hunted(t, healthy, withList, withRounds(12), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 			execute := h.Execute

@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 )
 
@@ -51,6 +52,7 @@ func panics(schedule.Schedule) verdict.Check {
 }
 
 func TestAPanicInEachRunHidesNeitherAWrongAnswerNorALongWait(t *testing.T) {
+	testenv.Slow(t)
 	for _, check := range []string{"linearizable", "final reads"} {
 		s, _, _ := hunted(t, failsUnder(fault.Pause, check), alsoFailing(panics))
 		if got, want := titles(s), []string{check + " under pause", "no panic in any log under "}; !slices.Equal(got, want) {
@@ -60,6 +62,7 @@ func TestAPanicInEachRunHidesNeitherAWrongAnswerNorALongWait(t *testing.T) {
 }
 
 func TestTheSearchStillTriesTheFaultsOfAFrequentFinding(t *testing.T) {
+	testenv.Slow(t)
 	late := func(run schedule.Schedule) (c verdict.Check) {
 		if run.Seed > 30 {
 			c = failsUnder(fault.Pause, "linearizable")(run)
@@ -91,6 +94,7 @@ func stallsFirst(again verdict.Check) system {
 }
 
 func TestALongWaitIsDismissedOnlyByRepetitionsThatPass(t *testing.T) {
+	testenv.Slow(t)
 	for again, want := range map[verdict.Check]verdict.Verdict{
 		{}: verdict.Pass,
 		{Name: "linearizable", Verdict: verdict.Fail}:    verdict.Fail,

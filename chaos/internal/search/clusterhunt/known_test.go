@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 )
 
 func knowing(findings ...known.Finding) change {
@@ -66,6 +67,7 @@ func TestKnownStaleReadsHideNoLostWrite(t *testing.T) {
 }
 
 func TestAKnownFindingAcceptsOnlyItsScenariosUntilItsLastDay(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		entry, until string
 		want         verdict.Verdict
@@ -97,6 +99,7 @@ func exiting(exits ...diagnosis.Exit) change {
 }
 
 func TestAKnownExitHidesNoNodeThatEndsWithoutAWord(t *testing.T) {
+	testenv.Slow(t)
 	torn := diagnosis.Exit{Node: "n1", Line: "the log is torn"}
 	accepted := knowing(known.Finding{Check: verdict.HealedCheck + ": " + torn.Kind(), Entries: []string{known.All}})
 
@@ -109,6 +112,7 @@ func TestAKnownExitHidesNoNodeThatEndsWithoutAWord(t *testing.T) {
 }
 
 func TestAKnownFindingIsNewWithoutTheFaultsThatItNeeds(t *testing.T) {
+	testenv.Slow(t)
 	_, dir, _ := hunted(t, failsUnder(fault.PowerCut, "linearizable"))
 
 	for kind, want := range map[fault.Kind]verdict.Verdict{fault.PowerCut: verdict.Pass, fault.Partition: verdict.Fail} {
@@ -160,6 +164,7 @@ func TestAKnownSymptomIsNewIfItNeedsAFaultThatTheFileDoesNotName(t *testing.T) {
 }
 
 func TestWhatFollowsFromAKnownExitIsAcceptedButNotWithoutIt(t *testing.T) {
+	testenv.Slow(t)
 	dies := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		execute := h.Execute
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {

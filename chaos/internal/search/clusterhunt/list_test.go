@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 )
 
 // withList lets all scenarios fit, and runs one at a time until the list is done.
@@ -100,6 +101,7 @@ func TestAHuntUntilTheListRunsEachScenarioOnceAndGivesItARowOnThePage(t *testing
 }
 
 func TestAScenarioThatIsNotReachedGetsASecondTryAfterTheOthers(t *testing.T) {
+	testenv.Slow(t)
 	for misses, want := range map[int]ledger.Status{1: ledger.Passed, 2: ledger.NotReached} {
 		var runs []schedule.Schedule
 		s, _, _ := hunted(t, recording(&runs), withList, missingFigure8(t, misses))
@@ -113,6 +115,7 @@ func TestAScenarioThatIsNotReachedGetsASecondTryAfterTheOthers(t *testing.T) {
 }
 
 func TestTheRowOfAScenarioFollowsWhatBecameOfItsRuns(t *testing.T) {
+	testenv.Slow(t)
 	const always = -1
 	wait := verdict.Check{Name: "availability", Verdict: verdict.Fail}
 	for name, c := range map[string]struct {
@@ -159,6 +162,7 @@ func shardsOf(t *testing.T, s system, count int) (dirs []string) {
 }
 
 func TestMergedShardsEqualOneHunt(t *testing.T) {
+	testenv.Slow(t)
 	broken := failsUnder(fault.Chain, "linearizable")
 	whole, _, _ := hunted(t, broken, withList)
 

@@ -13,9 +13,11 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 )
 
 func TestTheSummarySaysWhetherAFindingAppearedWithOrdinaryBuilds(t *testing.T) {
+	testenv.Slow(t)
 	failing := func(check string) verdict.Result {
 		return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Fail, Reason: "it broke", Failure: safety}, Checks: []verdict.Check{{Name: check, Verdict: verdict.Fail}}}
 	}

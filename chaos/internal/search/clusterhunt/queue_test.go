@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/harness/testenv"
 )
 
 func isStormy(run schedule.Schedule) bool {
@@ -30,6 +31,7 @@ func TestStormsBeginAfterTheFirstScenarios(t *testing.T) {
 }
 
 func TestSoonAfterTheListEachTypeOfFaultHasBeenInjected(t *testing.T) {
+	testenv.Slow(t)
 	likeTheExample := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		subject.NotPromised = swarm.Exceptions{"add", "remove", "replace", "wipe", "upgrade", "drain", "memory", "power-off", "bit-flip"}
 	}

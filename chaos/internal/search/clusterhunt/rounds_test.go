@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/harness/testenv"
 )
 
 // withRounds lets a hunt go on for so many runs, in which each item of each chain meets its condition.
@@ -50,6 +51,7 @@ func asPlanned(f fault.Record) fault.Record {
 }
 
 func TestRoundsBeginBeforeTheListEnds(t *testing.T) {
+	testenv.Slow(t)
 	s, _, _ := hunted(t, healthy, withList, withRounds(2*scenariosBeforeRounds))
 	if !s.HasRounds() || len(s.Rounds.Reached) == 0 {
 		t.Errorf("seed 1: %v", s.Rounds)
@@ -57,6 +59,7 @@ func TestRoundsBeginBeforeTheListEnds(t *testing.T) {
 }
 
 func TestTheNextHuntInheritsTheReachedPairs(t *testing.T) {
+	testenv.Slow(t)
 	first, dir, _ := hunted(t, healthy, withList, withRounds(2*scenariosBeforeRounds))
 	next, _, _ := hunted(t, healthy, withList, withRounds(1), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Earlier = []string{dir} })
 

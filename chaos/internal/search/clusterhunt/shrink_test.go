@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 )
 
@@ -112,6 +113,7 @@ func TestAHuntThatEndsWithItsFindingMaySpendItsTimeOnShrinking(t *testing.T) {
 }
 
 func TestShrinkingLeavesMostOfTheTimeToTheSearch(t *testing.T) {
+	testenv.Slow(t)
 	// Each drawn run has a violation of its own, which no smaller run shows. So each gets the run without faults, which is never refused.
 	var faultless atomic.Int64
 	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {

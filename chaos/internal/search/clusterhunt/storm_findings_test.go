@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 )
 
 func failsInStorms(check string) system {
@@ -42,6 +43,7 @@ func TestAStallInAStormIsAFindingWithoutTimeToExamineIt(t *testing.T) {
 }
 
 func TestTheShrinkingOfAStormBeginsNoFindingForEachCheck(t *testing.T) {
+	testenv.Slow(t)
 	check := "one leader per term"
 	onlyAtFirst := func(run schedule.Schedule) verdict.Check {
 		c := failsInStorms(check)(run)
@@ -59,6 +61,7 @@ func TestTheShrinkingOfAStormBeginsNoFindingForEachCheck(t *testing.T) {
 }
 
 func TestACountLimitsTheTriesForAStormThatDoesNotShrink(t *testing.T) {
+	testenv.Slow(t)
 	var failed string
 	onlyThisStorm := func(run schedule.Schedule) verdict.Check {
 		if failed == "" && isCrowded(run) {
@@ -80,6 +83,7 @@ func TestACountLimitsTheTriesForAStormThatDoesNotShrink(t *testing.T) {
 }
 
 func TestTheRetriesOfAKnownFindingLeaveANewStormItsTries(t *testing.T) {
+	testenv.Slow(t)
 	isCrash := func(f fault.Fault) bool { return f.Kind == fault.Crash }
 	knownRuns := 0
 	newBugComesLate := func(run schedule.Schedule) verdict.Check {
@@ -106,6 +110,7 @@ func TestTheRetriesOfAKnownFindingLeaveANewStormItsTries(t *testing.T) {
 }
 
 func TestAKnownFindingHidesNoStormThatFailsWithoutItsFaults(t *testing.T) {
+	testenv.Slow(t)
 	isCrash := func(f fault.Fault) bool { return f.Kind == fault.Crash }
 
 	for needsCrash, want := range map[bool]verdict.Verdict{true: verdict.Pass, false: verdict.Fail} {

@@ -13,9 +13,11 @@ import (
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness/testenv"
 )
 
 func TestStaleReadsWithoutAFaultAreOneFindingAndHideNoLostWrite(t *testing.T) {
+	testenv.Slow(t)
 	// A run without faults is too short to show rare stale reads, so only shrinking tells that they need no fault.
 	for name, from := range map[string]time.Duration{"frequent": 0, "rare": 2 * time.Second} {
 		stale := system(func(run schedule.Schedule) (c verdict.Check) {

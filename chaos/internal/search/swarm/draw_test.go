@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/harness/testenv"
 )
 
 // briefSpace is that of a hunt in virtual time. Most of its runs have one or two attempts.
@@ -20,6 +21,7 @@ func briefSpace(t *testing.T, subject Subject) *Space {
 }
 
 func TestARunHasItsAimedStrikeAndAllThatItsTitleNames(t *testing.T) {
+	testenv.Slow(t)
 	for _, subject := range []Subject{{}, {Nameless: true}, {NotPromised: Exceptions{majorityRestarts}}} {
 		s := briefSpace(t, subject)
 		for seed := range uint64(200) {

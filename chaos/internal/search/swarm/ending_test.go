@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/harness/testenv"
 )
 
 func firstRuns(s *Space, count uint64) (runs []Run) {
@@ -102,6 +103,7 @@ func TestAHuntWithoutKillsSaysThatNoStartReadsTheDisks(t *testing.T) {
 }
 
 func TestARunThatIsCalledDamagedHasADamagedFile(t *testing.T) {
+	testenv.Slow(t)
 	s := briefSpace(t, Subject{NotPromised: Exceptions{majorityRestarts}})
 	for seed := range uint64(2000) {
 		run := s.Draw(seed)

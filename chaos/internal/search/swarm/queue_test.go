@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/harness/testenv"
 )
 
 // turnsOf takes so many turns, and counts those of each source.
@@ -63,6 +64,7 @@ func TestASourceRegainsItsShareWithItsFirstVerdict(t *testing.T) {
 }
 
 func TestTheSeedsOfATestHaveAllSources(t *testing.T) {
+	testenv.Slow(t)
 	s := space(t, Subject{Leader: true, Virtual: true, Only: []string{"partition", "pause", "crash"}})
 
 	seen := map[Source]bool{}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/harness/testenv"
 )
 
 // drawn returns the runs of the first seeds for a system that has everything.
@@ -58,6 +59,7 @@ var formerPatterns = map[string]func(a, b, c schedule.Event) bool{
 }
 
 func TestEachFormerPatternIsACaseOfAStateAndItsStrikes(t *testing.T) {
+	testenv.Slow(t)
 	runs := drawn(t, 600)
 	for name, matches := range formerPatterns {
 		count := 0
@@ -77,6 +79,7 @@ func TestEachFormerPatternIsACaseOfAStateAndItsStrikes(t *testing.T) {
 }
 
 func TestInOneRunOfAHundredANodeMissesFiveThousandOperationsAndIsThenStruck(t *testing.T) {
+	testenv.Slow(t)
 	count := 0
 	for _, run := range drawn(t, 1000) {
 		away := run.Schedule.Events[0]
@@ -91,6 +94,7 @@ func TestInOneRunOfAHundredANodeMissesFiveThousandOperationsAndIsThenStruck(t *t
 }
 
 func TestARandomRunHasATypeWithoutProof(t *testing.T) {
+	testenv.Slow(t)
 	s := space(t, Subject{Leader: true, Virtual: true})
 	for seed, kind := range s.Kinds() {
 		s.Unproven = []fault.Kind{kind}
@@ -120,6 +124,7 @@ func TestDamageStaysAtOneNodeOfARun(t *testing.T) {
 }
 
 func TestARunWithAFixedNodeDamagesNoOther(t *testing.T) {
+	testenv.Slow(t)
 	for _, run := range drawn(t, 600) {
 		var damaged []fault.Target
 		for _, e := range run.Schedule.Events {

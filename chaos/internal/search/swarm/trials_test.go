@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/steps"
 	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/harness/testenv"
 	"raftlab/internal/sets"
 )
 
@@ -105,6 +106,7 @@ func TestTheListGrowsOnlyWithWritesToADatabase(t *testing.T) {
 }
 
 func TestEachFaultHasOneNameInTheListAndInTheSettings(t *testing.T) {
+	testenv.Slow(t)
 	read := query("SELECT FROM items", "57014")
 	all := listWithSteps(t, Subject{}, read...).Faults()
 	if len(all) != len(ListedFaults) {

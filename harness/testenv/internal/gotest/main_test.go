@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"raftlab/harness/testenv"
 )
 
 // commandTest is a test that passes if a shell command has succeeded before m.Run, where Go's cache sees nothing.
@@ -93,6 +95,7 @@ func (m module) wantFailure() string {
 }
 
 func TestAPlantedBugFailsATestThatHasPassed(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ name, folder, command, file, good, bad string }{
 		{"compiled program", "node", "go run ./cmd", "node/cmd/main.go", "package main\nfunc main() {}", "package main\nfunc main() { panic(1) }"},
 		{"script of the lab", "chaos", "sh ./script", "chaos/script", "true", "false"},
@@ -112,6 +115,7 @@ func TestAPlantedBugFailsATestThatHasPassed(t *testing.T) {
 }
 
 func TestANewSettingRepeatsATest(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", `[ -z "$RAFTLAB_MISTAKE" ]`)
 	m.wantPass()
@@ -121,6 +125,7 @@ func TestANewSettingRepeatsATest(t *testing.T) {
 }
 
 func TestAChangeOfTheLabRepeatsNoTestOfTheNode(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", "true")
 	m.wantPass()
@@ -133,6 +138,7 @@ func TestAChangeOfTheLabRepeatsNoTestOfTheNode(t *testing.T) {
 }
 
 func TestTheLabIsTestedAfterAFailureOfTheNode(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", "false")
 	m.addTest("chaos", "true")
@@ -159,6 +165,7 @@ func TestArgumentsThatWouldHideTestsAreRefused(t *testing.T) {
 }
 
 func TestAPassAndItsSkipsHoldInAnotherClone(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", "true")
 	wantText(t, m.wantPass(), "needs a unicorn")
@@ -176,6 +183,7 @@ func TestAPassAndItsSkipsHoldInAnotherClone(t *testing.T) {
 }
 
 func TestOnlyTheFailedPackageRunsAgain(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", "false")
 	m.addTest("chaos", "true")
@@ -185,6 +193,7 @@ func TestOnlyTheFailedPackageRunsAgain(t *testing.T) {
 }
 
 func TestCountLeavesNothingOut(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", "true")
 
@@ -193,6 +202,7 @@ func TestCountLeavesNothingOut(t *testing.T) {
 }
 
 func TestAPassIsNotKeptIfAnInputWasWrittenMeanwhile(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", "echo good >data; touch -t 200001010000 data")
 
@@ -203,6 +213,7 @@ func TestAPassIsNotKeptIfAnInputWasWrittenMeanwhile(t *testing.T) {
 }
 
 func TestThePassOfSomeTestsIsNoPassOfTheOthers(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", "false")
 	m.write("bin/only", "example/node TestSkipped\n")
@@ -212,6 +223,7 @@ func TestThePassOfSomeTestsIsNoPassOfTheOthers(t *testing.T) {
 }
 
 func TestASelectedTestThatDoesNotRunIsAnError(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.addTest("node", "true")
 	m.write("bin/only", "example/node TestGone\n")
@@ -221,6 +233,7 @@ func TestASelectedTestThatDoesNotRunIsAnError(t *testing.T) {
 }
 
 func TestACompileErrorAndACrashAreShown(t *testing.T) {
+	testenv.Slow(t)
 	m := newModule(t)
 	m.write("broken/p.go", "package p\nvar _ = missing")
 	m.write("crash/p_test.go", `package p; import "testing"; func TestCrash(*testing.T) { go panic("boom"); select {} }`)
