@@ -123,7 +123,7 @@ lint: ## check the format, and run go vet and staticcheck
 # Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. GOGC saves
 # a third of the CPU time of tests with much garbage. GOTEST is `go test` with a cache that goes by the contents of files.
 test: ## run the short tests that a change can reach; after `go clean -testcache`, all of them
-	@echo "The short tests take about 5 minutes on two cores. Later runs repeat only those that a change can reach."
+	@echo "The short tests take 3 to 4 minutes on two cores. Later runs repeat only those that a change can reach."
 	@echo "Left out: most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
 	GOGC=400 $(GOTEST) -short -vet=off -timeout 20m -p 6 -parallel 8 $(TESTFLAGS) -- ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
 
