@@ -48,7 +48,7 @@ func TestAWriteTakesEffectOnlyAsItsStatusAndItsTimeoutAllow(t *testing.T) {
 				})
 			}
 			clients.Wait()
-			c.flying.Wait()
+			c.drain()
 			synctest.Wait()
 			for _, w := range writes {
 				applied := c.applied[w.key]
@@ -132,6 +132,15 @@ func startLateCluster(t *testing.T, seed uint64) *lateCluster {
 		t.Cleanup(c.servers[i].Close)
 	}
 	return c
+}
+
+// drain waits for the requests on their way. It first closes the servers, whose probes would send further ones.
+func (c *lateCluster) drain() {
+	for _, s := range c.servers {
+		s.Close()
+	}
+	synctest.Wait()
+	c.flying.Wait()
 }
 
 // timedStore records when the first node applies a write.
