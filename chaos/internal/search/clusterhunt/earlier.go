@@ -30,13 +30,18 @@ func lastHuntWith(s *hunt.State, hasIt func(summary.Summary) bool) summary.Summa
 	return summary.Summary{}
 }
 
-// earlierFailures returns the runs of the last hunt's findings that no scenario has shown, as far as they fit this hunt.
+// earlierFailures returns the runs of the last hunt's findings that no scenario has shown, as far as they fit this hunt. It leaves out
+// those that the team has accepted since: they cannot change the verdict, and a few long ones would use up the budget.
 func (s *searcher) earlierFailures(last summary.Summary) (runs []swarm.Run) {
 	if last.Scenarios == nil {
 		return nil
 	}
 
 	for _, f := range last.FindingsBesideList() {
+		if s.Summary.Scenarios.HasAccepted(f) {
+			continue
+		}
+
 		run, err := schedule.ParseSchedule(strings.NewReader(f.Schedule))
 		if err == nil && len(run.Events) > 0 && s.Space.Admits(run) && !s.list.mayUse(run.Seed) {
 			about := fmt.Sprintf("finding %d of the last hunt", f.Number)

@@ -43,3 +43,18 @@ func TestTheNextHuntBeginsWithAFailedRandomRunIfItsFaultsAreStillPromised(t *tes
 		}
 	}
 }
+
+func TestTheNextHuntRepeatsAnAcceptedFailureOnlyAfterItsLastDay(t *testing.T) {
+	s, first, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), runsAfter(10))
+
+	for _, until := range []string{"", "1999-01-01"} {
+		var runs []schedule.Schedule
+		hunted(t, recording(&runs), runsAfter(1, first), knownOf(t, first), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			h.Seed++
+			h.Known[0].Until = until
+		})
+		if repeats := runs[1].String() == s.Findings[0].Schedule; repeats != (until != "") {
+			t.Errorf("seed 2, accepted until %q: the hunt began with\n%s", until, runs[1])
+		}
+	}
+}

@@ -226,6 +226,17 @@ func (f *Finding) acceptingInCluster(listed []known.Finding) (added []known.Find
 	return added
 }
 
+// HasAccepted reports whether the known findings of a cluster stand for all that a finding has shown.
+func (l *Scenarios) HasAccepted(f *Finding) bool {
+	var valid []known.Finding
+	for _, k := range l.Known {
+		if !k.Expired {
+			valid = append(valid, k.Finding)
+		}
+	}
+	return len(f.acceptingInCluster(valid)) == 0
+}
+
 // nameBeside returns the identity of a symptom. The role of its node stays if the team has accepted its class only in another role, or if
 // the file is too old to know that all lost writes are one class.
 func nameBeside(listed []known.Finding, symptom string) string {
