@@ -10,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"raftlab/gallery/client"
@@ -161,6 +162,16 @@ func status(ctx context.Context, endpoint string) client.Answer {
 	if err := conn.call(ctx, "cluster/status", []string{"lab"}, &text); err != nil {
 		return client.Failed(err)
 	}
+	return statusOf(text)
+}
+
+// statusOf reads the output of cluster/status. After a disk error, a server stops its Raft, but keeps its last role and term: see
+// raft_unixctl_status in ovsdb/raft.c.
+func statusOf(text string) client.Answer {
+	if strings.Contains(text, "\nStatus: failed\n") {
+		return client.Failed(errors.New("the server has stopped its Raft"))
+	}
+
 	found := roleAndTerm.FindStringSubmatch(text)
 	if found == nil {
 		return client.Failed(fmt.Errorf("the server has not joined the cluster: %s", text))
