@@ -3,9 +3,11 @@ package clusterhunt
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
@@ -24,9 +26,11 @@ func (s *searcher) compareDisks(ctx context.Context, strict *hunt.Outcome) *hunt
 
 	s.Lock()
 	defer s.Unlock()
-	failsAnyway := len(usual.Symptoms) > 0
+	failsAnyway := slices.ContainsFunc(usual.Symptoms, func(other failure.Symptom) bool {
+		return failure.Compare(strict.Symptoms[0].Identity(), other) != failure.Different
+	})
 	if s.Space.PromisesPosixDisks && !failsAnyway {
-		s.Release(usual)
+		s.examined(usual, nil)
 		return strict
 	}
 
@@ -43,8 +47,11 @@ func isDrawnStrict(o *hunt.Outcome) bool { return !swarm.HasPosixDisk(swarm.OnDi
 
 func strictWarning(strict, usual *hunt.Outcome) string {
 	comparison := "and not on one like ext4 (1 try)"
-	if usual.Interrupted || usual.Err != nil {
+	switch {
+	case usual.Interrupted || usual.Err != nil:
 		comparison = "and its repetition on one like ext4 had no verdict"
+	case len(usual.Symptoms) > 0:
+		comparison = "and in another way on one like ext4"
 	}
 	return fmt.Sprintf("a run failed on a disk that keeps no name without an fsync of its directory, %s: %s; with --promised %s, this fails",
 		comparison, humanize.Shorten(reasonOf(strict, strict.Symptoms), summary.LineMax), promise.PosixDisks)

@@ -63,6 +63,34 @@ func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T
 	}
 }
 
+func TestAnotherFailureOnTheUsualDiskDoesNotHideThatOfTheStrictDisk(t *testing.T) {
+	testenv.Slow(t)
+	for _, promised := range []bool{false, true} {
+		var strictSeed uint64
+		store := func(run schedule.Schedule) (failed verdict.Check) {
+			switch {
+			case swarm.HasPosixDisk(run):
+				strictSeed = run.Seed
+				failed = verdict.Check{Name: "linearizable", Verdict: verdict.Fail, Reason: "a write was lost"}
+			case strictSeed != 0 && run.Seed == strictSeed:
+				failed = verdict.Check{Name: verdict.PanicsCheck, Verdict: verdict.Fail, Reason: "a node has panicked"}
+			}
+			return failed
+		}
+		s, _, _ := hunted(t, store, withList, withRounds(40), func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+			h.UntilFail = true
+			subject.Only = []string{"power-cut"}
+			subject.Virtual = true
+			subject.JournalsNames = true
+			subject.PromisesPosixDisks = promised
+		})
+
+		if page := s.Page(); !strings.Contains(page, "a write was lost") || !strings.Contains(page, "a node has panicked") {
+			t.Errorf("seed 1, promised: %v; the page lacks one of the two failures:\n%s", promised, page)
+		}
+	}
+}
+
 func TestASystemThatDoesNotPromiseTheStrictDiskNeverGetsIt(t *testing.T) {
 	isStrictByDefault := func(f fault.Fault) bool { return f.Kind == fault.PowerCut && f.Params["names"] != "journal" }
 	store := func(run schedule.Schedule) (failed verdict.Check) {
