@@ -42,6 +42,7 @@ type fixTest struct {
 	remarks    []string                     // of the last try
 	known      []known.Finding
 	others     []string // the further symptoms that have appeared
+	similar    string   // the symptom that has counted for the finding, if it is not certain that both are the same
 	moved      string   // the moment at which a sweep has found the present finding
 	inPlace    bool     // the user has changed the folder of the run, so only its kept programs are the original
 	built      string   // the folder in which the tries share their programs
@@ -114,6 +115,7 @@ func (x *fixTest) judge(ctx context.Context, original *launch.Plan) error {
 		worst := chaos.Pass
 		for _, test := range tests {
 			x.moved = ""
+			x.similar = ""
 			err := x.tryChanged(ctx, &test, isKept || !x.inPlace)
 			if err == nil {
 				err = x.sweep(ctx, &test)
@@ -350,6 +352,9 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 	isOther := failure.AnyOf(x.others)
 	for _, s := range symptoms {
 		if failure.Compare(test.Symptom, s) == failure.Same || test.IsShownBy(s) && !isOther(s) {
+			if failure.Compare(failure.Widened(test.Symptom), s) != failure.Same {
+				x.similar = s.Identity()
+			}
 			printStory(x.stdout, result.Dir, failure.Failure{s})
 			return true
 		}
@@ -400,6 +405,9 @@ func (x *fixTest) conclusion(test *retest.Test, interrupted bool) (chaos.Verdict
 		text += fmt.Sprintf("; this can be luck, so give a larger --count: %d tries must pass", test.PassesNeeded())
 	}
 
+	if x.similar != "" {
+		text += fmt.Sprintf("; a try has shown %q, which counts because it may be this bug", x.similar)
+	}
 	if len(x.others) > 0 {
 		return chaos.Fail, text + "; another symptom has appeared, of this or another bug: " + humanize.List(x.others)
 	}

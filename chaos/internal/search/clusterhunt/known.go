@@ -40,7 +40,12 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 
 	var positions []int
 	for _, symptom := range o.Accepted {
-		positions = fault.Union(positions, s.acceptors(o, symptom))
+		for _, i := range s.acceptors(o, symptom) {
+			positions = fault.Union(positions, []int{i})
+			if f := &s.Summary.Scenarios.Known[i]; failure.Compare(f.Check, symptom) == failure.Vaguer {
+				f.Vaguer = fault.Union(f.Vaguer, []string{symptom.Identity()})
+			}
+		}
 	}
 	consequences := slices.DeleteFunc(slices.Clone(o.Accepted), isKnown)
 	weaker := s.weakerForKnown(o)

@@ -66,6 +66,23 @@ func TestKnownStaleReadsHideNoLostWrite(t *testing.T) {
 	}
 }
 
+func TestAKnownFindingNamesTheVagueSymptomThatItHasAccepted(t *testing.T) {
+	missingWrites := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+		execute := h.Execute
+		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+			r, err := execute(ctx, file, out, within)
+			r.Moments = []verdict.Moment{{Check: "linearizable", Kind: string(diagnosis.MissedWrite)}}
+			return r, err
+		}
+	}
+	lostWrites := knowing(known.Finding{Check: "linearizable: lost-write", Entries: []string{known.All}})
+
+	s, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), runsAfter(10), missingWrites, lostWrites)
+	if _, named, _ := strings.Cut(s.KnownLines()[0], "may be this bug"); !strings.Contains(named, "missed-write") {
+		t.Errorf("seed 1: got %q", s.KnownLines())
+	}
+}
+
 func TestAKnownFindingAcceptsOnlyItsScenariosUntilItsLastDay(t *testing.T) {
 	testenv.Slow(t)
 	for _, c := range []struct {

@@ -35,6 +35,7 @@ type KnownFinding struct {
 	Runs    int  `json:"runs,omitempty"`    // of the search in a cluster, whose failure it has accepted
 
 	Consequences []string `json:"consequences,omitempty"` // the symptoms of these runs that it has accepted because they follow
+	Vaguer       []string `json:"vaguer,omitempty"`       // those that it has accepted because they show too little to tell them from it
 	Weaker       string   `json:"weaker_model,omitempty"` // by which the hunt has judged its runs since the finding occurred
 }
 
@@ -49,6 +50,9 @@ func (f KnownFinding) limit() string {
 	}
 	if len(f.Consequences) > 0 {
 		text += "; accepted because it followed: " + listSymptoms(f.Consequences)
+	}
+	if len(f.Vaguer) > 0 {
+		text += "; accepted because it may be this bug: " + listSymptoms(f.Vaguer)
 	}
 	if f.Weaker != "" {
 		text += "; later runs were judged by the weaker model " + f.Weaker

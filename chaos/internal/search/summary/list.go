@@ -182,6 +182,7 @@ func (l *List) join(shard List) {
 		if i := slices.IndexFunc(l.Known, same); i >= 0 {
 			l.Known[i].Runs += f.Runs
 			l.Known[i].Consequences = fault.Union(l.Known[i].Consequences, f.Consequences)
+			l.Known[i].Vaguer = fault.Union(l.Known[i].Vaguer, f.Vaguer)
 			l.Known[i].Weaker = cmp.Or(l.Known[i].Weaker, f.Weaker)
 		} else {
 			l.Known = append(l.Known, f)
