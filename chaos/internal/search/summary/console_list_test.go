@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/rounds"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/swarm"
@@ -83,5 +84,23 @@ func TestThreeFindingsFitOneScreenWithTheirCommands(t *testing.T) {
 	end := endOf(s)
 	if strings.Count(end, "\n") > screenLines || strings.Count(end, "\ntry fix ") != 3 {
 		t.Errorf("want at most %d lines, with a command for each fix:\n%s", screenLines, end)
+	}
+}
+
+func TestWhatWasNotTriedHasEachScenarioAndSituationWithoutAVerdict(t *testing.T) {
+	s := afterTheList()
+	s.Scenarios.Unfit = []swarm.Gap{{What: "an-unfit-one", Why: "it needs five nodes"}}
+	s.Rounds = &rounds.Coverage{Rounds: 1, Missing: []string{"a rare situation"}}
+	wanted := []string{"an-unfit-one", "a rare situation"}
+	for i, status := range []ledger.Status{ledger.Untried, ledger.NotReached, ledger.NoResult} {
+		s.Scenarios.Cells[i].Status = status
+		wanted = append(wanted, s.Scenarios.Cells[i].Name())
+	}
+
+	_, section, _ := strings.Cut(s.Page(), "What was not tried")
+	for _, want := range wanted {
+		if !strings.Contains(section, want) {
+			t.Errorf("the section lacks %q:\n%s", want, section)
+		}
 	}
 }

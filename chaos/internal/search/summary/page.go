@@ -167,7 +167,7 @@ func (s *Summary) head() string {
 	text := fmt.Sprintf("# %s: hunt in %s\n\n%s. The hunt took %v, with the backend %s, %s at a time, and the seed %d.\n",
 		s.Verdict, markdown(humanize.System(s.System)), markdown(s.Reason), s.Took.Round(time.Second), s.Backend, humanize.Count(s.Parallel, "run"), s.Seed)
 	if s.Interrupted {
-		text += "It was interrupted.\n"
+		text += "It was interrupted, or still runs.\n"
 	}
 
 	for _, w := range s.Warnings {
@@ -385,7 +385,7 @@ func (s *Summary) notTried() (lines []string) {
 		lines = append(lines, gap.What+": "+gap.Why)
 	}
 	if s.Table == nil {
-		lines = slices.Concat(lines, s.diskNotTried(), s.Extremes.notTried())
+		lines = slices.Concat(lines, s.Scenarios.notTried(), s.roundsNotTried(), s.diskNotTried(), s.Extremes.notTried())
 	}
 	for _, check := range s.NotChecked {
 		lines = append(lines, "Not checked: "+check)

@@ -94,6 +94,8 @@ func (s *Summary) compressed() ([]byte, error) {
 	return packed.Bytes(), err
 }
 
+const limitsLeftOut = "the summary of a pod was too large to say what it has not tried or checked"
+
 // leaveOut removes what the sum of the parts will miss least. It reports whether there was anything to remove.
 func (s *Summary) leaveOut() bool {
 	withVariants := slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return len(f.Variants) == 0 })
@@ -108,8 +110,11 @@ func (s *Summary) leaveOut() bool {
 		s.States = nil
 	case len(s.Undecided) > 0:
 		s.Undecided = s.Undecided[:len(s.Undecided)-1]
-	case len(s.Gaps)+len(s.NotChecked)+len(s.Limits)+len(s.Unreached) > 0:
-		s.Gaps, s.NotChecked, s.Limits, s.Unreached = nil, nil, nil, nil
+	case len(s.Gaps)+len(s.NotChecked)+len(fault.Except(s.Limits, []string{limitsLeftOut}))+len(s.Unreached) > 0:
+		s.Gaps = nil
+		s.NotChecked = nil
+		s.Unreached = nil
+		s.Limits = []string{limitsLeftOut}
 	case s.Scenarios != nil: // the other parts list its scenarios as untried
 		s.Scenarios = nil
 	case len(s.Warnings) > 0:

@@ -15,12 +15,15 @@ func (s *Summary) roundsSection() string {
 	if !s.HasRounds() {
 		return ""
 	}
+	return fmt.Sprintf("\nGenerated rounds: %s.\n", s.Rounds)
+}
 
-	text := fmt.Sprintf("\nGenerated rounds: %s.", s.Rounds)
-	if len(s.Rounds.Missing) > 0 {
-		text += fmt.Sprintf(" No round has evidence for these situations: %s.", strings.Join(s.Rounds.Missing, "; "))
+// roundsNotTried returns what the generated rounds have not brought about.
+func (s *Summary) roundsNotTried() []string {
+	if !s.HasRounds() || len(s.Rounds.Missing) == 0 {
+		return nil
 	}
-	return text + "\n"
+	return []string{"No round has evidence for these situations: " + strings.Join(s.Rounds.Missing, "; ")}
 }
 
 // HasDisk reports whether the hunt has judged a trial of the sweep.

@@ -48,7 +48,7 @@ func (c Cell) note() string {
 		return "a long wait is neither confirmed nor dismissed"
 	}
 	if c.Status == ledger.Passed && c.Warning != "" {
-		return "warning: " + c.Warning
+		return strings.TrimPrefix(c.Evidence+"; warning: "+c.Warning, "; ")
 	}
 	return c.Evidence
 }
@@ -197,6 +197,32 @@ func (s *Summary) scenarioRows() (rows []scenarioRow) {
 		}
 	}
 	return rows
+}
+
+// notTried names the scenarios that have no verdict. The section on the scenarios has the reasons.
+func (l *Scenarios) notTried() (lines []string) {
+	if l == nil {
+		return nil
+	}
+
+	for _, status := range []ledger.Status{ledger.Untried, ledger.NotReached, ledger.NoResult} {
+		var names []string
+		for _, c := range WithStatus(l.Cells, status) {
+			names = append(names, c.Name())
+		}
+		if len(names) > 0 {
+			lines = append(lines, fmt.Sprintf("Scenarios, %s: %s", status, strings.Join(names, ", ")))
+		}
+	}
+
+	var unfit []string
+	for _, gap := range l.Unfit {
+		unfit = append(unfit, namesOf(gap)...)
+	}
+	if len(unfit) > 0 {
+		lines = append(lines, "Scenarios that do not fit: "+strings.Join(unfit, ", "))
+	}
+	return lines
 }
 
 // unfitLines returns a sentence for each reason that keeps scenarios out of the list.
