@@ -53,8 +53,14 @@ func TestAFailedRunCanBeReplayedAndShrunk(t *testing.T) {
 	if text := run(chaos.ExitFail, "replay", first, "--out", out); !strings.Contains(text, "the same run, with the fingerprint") {
 		t.Errorf("raftlab replay does not report that the run failed again:\n%s", text)
 	}
-	text2 := run(chaos.ExitPass, "shrink", first, "--tries", "1", "--rate", "1", "--out", out)
-	shrunk, err := os.ReadFile(filepath.Join(first, "shrunk.txt"))
+
+	link := filepath.Join(out, "latest") // which each try moves
+	replayed, err := filepath.EvalSymlinks(link)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text2 := run(chaos.ExitPass, "shrink", link, "--tries", "1", "--rate", "1", "--out", out)
+	shrunk, err := os.ReadFile(filepath.Join(replayed, "shrunk.txt"))
 	if err != nil || !strings.Contains(string(shrunk), "crash") || strings.Contains(string(shrunk), "pause") {
 		t.Errorf("the shrunk schedule must contain the crash, but not the pause: %v\n%s\noutput:\n%s", err, shrunk, text2)
 	}

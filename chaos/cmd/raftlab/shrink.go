@@ -42,7 +42,11 @@ func shrinkCommand(stdout io.Writer) *cobra.Command {
 written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change. A storm also gets other seeds.`,
 		Args: oneRun,
 		RunE: func(_ *cobra.Command, args []string) error {
-			f, err := readFormer(args[0])
+			dir := args[0]
+			if resolved, err := filepath.EvalSymlinks(dir); err == nil { // each try moves the links runs/latest and runs/latest-fail
+				dir = resolved
+			}
+			f, err := readFormer(dir)
 			if err != nil {
 				return err
 			}
