@@ -111,7 +111,7 @@ func (a *activeFaults) disturbed(except int) bool {
 }
 
 func disturbs(f fault.Record) bool {
-	delays := f.Fault.Kind == fault.Delay || f.Fault.Kind == fault.DiskSlow
+	delays := f.Fault.Kind == fault.Delay || f.Fault.Kind.DiskHarm() == fault.SlowSyncs
 	return !delays || hushes(f)
 }
 

@@ -346,7 +346,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	if injected == nil {
 		p.hold(ctx, t)
 	}
-	if t.Fault.Kind == fault.DiskSlow {
+	if t.Fault.Kind.DiskHarm() == fault.SlowSyncs {
 		p.active.awaitUnshared(ctx, t.Record)
 	}
 	calm()

@@ -21,7 +21,7 @@ func (p *run) slowAgain(ctx context.Context, healed fault.Record) error {
 
 	var failed error
 	for _, slow := range p.active.now() {
-		if slow.Fault.Kind != fault.DiskSlow || slow.Number == healed.Number {
+		if slow.Fault.Kind.DiskHarm() != fault.SlowSyncs || slow.Number == healed.Number {
 			continue
 		}
 		disk := harness.Disk{SyncDelay: slow.Fault.Duration("delay"), Spread: slow.Fault.Word("spread") == "random"}

@@ -170,7 +170,7 @@ func usesLinks(abilities ...harness.Ability) Uses {
 // Bars reports whether a fault of the type `next` must not begin at a node while f is in force there. This is Kind.Excludes, except that
 // a disk that is only a little slow is the background for other faults.
 func (f Fault) Bars(next Kind) bool {
-	if f.background() && next != DiskSlow && next != ClockSkew {
+	if f.background() && next.DiskHarm() != SlowSyncs && next != ClockSkew {
 		if next == BitFlip || next.Type().Impact.Members == Unchanged {
 			return false
 		}

@@ -17,7 +17,7 @@ const (
 
 // inBackground reports whether an event is a property of the whole run, such as its latency.
 func (e Event) inBackground() bool {
-	return e.When == At(0) && (e.Fault.Kind == fault.Delay || e.Fault.Kind == fault.DiskSlow)
+	return e.When == At(0) && (e.Fault.Kind == fault.Delay || e.Fault.Kind.DiskHarm() == fault.SlowSyncs)
 }
 
 // aimed returns the positions of the events that are neither background nor idle times.

@@ -30,7 +30,8 @@ func Injected(records []fault.Record, until time.Duration) (kinds Faults) {
 func Suspected(records []fault.Record, at time.Duration) Faults {
 	recent := Injected(diagnosis.WithoutOtherRounds(records, at), at)
 	return slices.DeleteFunc(Injected(records, at), func(kind fault.Kind) bool {
-		return !slices.Contains(recent, kind) && kind != fault.PowerCut && kind != fault.DiskError
+		leavesDamage := kind.DiskHarm() == fault.LostWrites || kind.DiskHarm() == fault.IOErrors
+		return !slices.Contains(recent, kind) && !leavesDamage
 	})
 }
 
@@ -42,10 +43,11 @@ func SuspectedOf(s failure.Symptom, run verdict.Result) Faults {
 // Special leaves out the faults that only separate, delay or restart nodes, or move the leadership. Each of them causes elections and lets
 // followers lag, so a bug that one has shown comes again under the others.
 func (f Faults) Special() Faults {
-	return f.telling().without(
+	delaysSyncs := func(kind fault.Kind) bool { return kind.DiskHarm().DelaysSyncs() }
+	return slices.DeleteFunc(f.telling(), delaysSyncs).without(
 		fault.Partition, fault.OneWay, fault.Bridge, fault.Ring, fault.Hold, fault.ClientCut,
 		fault.Loss, fault.Reorder, fault.Duplicate, fault.Bandwidth, fault.Reset, fault.Truncate,
-		fault.Pause, fault.CPU, fault.DiskHang, fault.Burst,
+		fault.Pause, fault.CPU, fault.Burst,
 		fault.Crash, fault.Rolling, fault.DrainMachine, fault.Transfer, fault.Command, fault.Chain,
 	)
 }
@@ -82,7 +84,10 @@ func (f Faults) without(kinds ...fault.Kind) Faults {
 }
 
 // telling leaves out latency and idle clients, which are in most runs, and so tell no bugs apart.
-func (f Faults) telling() Faults { return f.without(fault.Delay, fault.DiskSlow, fault.Idle) }
+func (f Faults) telling() Faults {
+	slowsSyncs := func(kind fault.Kind) bool { return kind.DiskHarm() == fault.SlowSyncs }
+	return slices.DeleteFunc(f.without(fault.Delay, fault.Idle), slowsSyncs)
+}
 
 // Covers reports whether the finding of a cluster stands for a symptom of a run.
 func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {

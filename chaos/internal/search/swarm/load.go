@@ -151,7 +151,7 @@ func (d *draft) addLatency(percent int, kind fault.Kind, delays ...string) {
 
 // Background reports whether an event is a property of the run, such as its latency, and no fault that the search has aimed.
 func Background(e schedule.Event) bool {
-	isLatency := e.Fault.Kind == fault.Delay || e.Fault.Kind == fault.DiskSlow
+	isLatency := e.Fault.Kind == fault.Delay || e.Fault.Kind.DiskHarm() == fault.SlowSyncs
 	fromTheStart := e.When == schedule.At(0)
 	return e.Fault.Kind == fault.Idle || isLatency && fromTheStart
 }
