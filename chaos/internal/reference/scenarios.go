@@ -22,8 +22,8 @@ A scenario passes only with evidence that its situation arose. For deposed-leade
 
 Without such evidence, the scenario is [not reached](#if-a-scenario-is-not-reached), and the result says why. A single run is then UNKNOWN.
 
-- Most scenarios are [plans](schedules.md#plans). These, and the scenarios of liveness, need three or more nodes, and a [status](client.md#the-status) with the role and the term.
-- Some scenarios have several plans. Only the first must be reached, because the others are impossible in some correct stores.
+- Most scenarios are [plans](schedules.md#plans). Plans and the scenarios of liveness need three or more nodes, and a [status](client.md#the-status) with the role and the term.
+- Some scenarios have several plans. Such a scenario counts as reached if its first plan is, because the other plans are impossible in some correct stores.
 - A scenario with † needs virtual time.
 
 ## The list
@@ -33,7 +33,7 @@ Each table has the scenarios of one subject. A *bare majority* is a quorum witho
 `
 
 const scenariosLimits = `
-Each Raft must serve in the first six scenarios of liveness. In the others, plain Raft may stall, which is [only a warning](../background/liveness.md#what-a-store-must-survive) unless you promise more.
+In the first six scenarios of liveness, each implementation of Raft must keep serving clients, and a stall is a FAIL. In the others, plain Raft may stall, which is [only a warning](../background/liveness.md#what-a-store-must-survive) unless you promise more.
 While the store stalls, the lab keeps the fault in force.
 
 The command raftlab list scenarios also has longer schedules for single runs, such as kill-leader.

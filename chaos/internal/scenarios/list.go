@@ -97,7 +97,7 @@ var classic = []Scenario{
 		Does: "a leader that is cut off is asked for a second change before the first is committed",
 		plan: "write+remove-two,write", rounds: 2},
 	{Name: "early-change", Subject: "membership", Source: "Ongaro, \"bug in single-server membership changes\", raft-dev, 2015",
-		Does: "a new leader is asked for a change before its first commit, while the last one has another; harmful only with four nodes",
+		Does: "a new leader is asked for a change before its first commit, while the former leader has another change pending; harmful only with four nodes",
 		plan: "elected+remove,write+remove-early+narrow", rounds: 3},
 	{Name: "overwritten-change", Subject: "membership", Source: thesis + "§4.1",
 		Does: "an uncommitted change is overwritten, and its node takes part in the next majorities",
@@ -133,7 +133,7 @@ var rarer = []Scenario{
 		Does: "a follower is killed while it installs a snapshot, and must then carry the next majority",
 		plan: "snapshot,elected+interrupt+stay,write+restart,write", rounds: 1, load: largeState},
 	{Name: "snapshot-positions", Subject: "snapshots", Source: paper + "§7, Figure 13",
-		Does: "a bare majority needs a node whose log ends before the leader's snapshot, at its own, or in a conflict just after its own",
+		Does: "a bare majority needs a node whose log ends before the leader's snapshot, at its own snapshot, or in a conflict just after that",
 		plan: "cut:b,compact:leader,far-behind:b,cut:leader,need:b", rounds: 1, load: longPile,
 		sequels: []string{
 			"compact:b,compacted:b,cut:a,pile:a,write:leader,need:a",
@@ -157,7 +157,7 @@ var rarer = []Scenario{
 		Does: "each leader is cut off after a few messages, so that the logs differ in many terms",
 		plan: "append,append,append+restart,append,commit,append,append+restart,write", rounds: 2},
 	{Name: "isolated-node", Subject: "elections", Source: paper + "§5.2",
-		Does: "the leader is cut off until the others can elect a new one; without a status, random nodes are",
+		Does: "the leader is cut off until the others can elect a new one; without a status, random nodes are cut off",
 		load: schedule.Load{Clients: 20, Keys: 4, Rate: 100, AtLeader: 8}, lines: `
 			at 400ms partition leader for 2s
 			at 3s partition leader for 2s
