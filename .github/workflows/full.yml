@@ -32,4 +32,4 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with: {go-version: 1.26.8}
-      - run: make build test
+      - run: make build test RAFTLAB_SLOW_TESTS=1
