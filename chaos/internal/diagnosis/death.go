@@ -66,7 +66,8 @@ func (c *incident) failedRestart(seen time.Duration) (event, bool) {
 
 	for _, e := range c.events {
 		ranUntilThen := e.overlaps(from, seen+time.Second) && (len(unanswered) == 0 || unanswered[0].At+sampleLag >= e.From)
-		if e.clues.has(restarted) && slices.Contains(e.nodes, c.Exit.Node) && ranUntilThen && e.To != never && e.From <= cmp.Or(c.Exit.At, never) {
+		wasStoppedBefore := max(e.From, e.downAt) <= cmp.Or(c.Exit.At, never)
+		if e.clues.has(restarted) && slices.Contains(e.nodes, c.Exit.Node) && ranUntilThen && e.To != never && wasStoppedBefore {
 			return e, true
 		}
 	}

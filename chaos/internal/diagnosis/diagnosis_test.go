@@ -281,6 +281,21 @@ func TestATitleBlamesARestartOnlyIfTheNodeNeverAnsweredAfterIt(t *testing.T) {
 	}
 }
 
+func TestATitleBlamesNoRestartForACrashDuringTheStop(t *testing.T) {
+	stop := injected(fault.Crash, "n3", 2050, 2500)
+	stop.InForce = 2100 * ms
+	run := failover()
+	run.Samples["n3"] = run.Samples["n3"][:20]
+	run.Faults = []fault.Record{stop}
+
+	for at, want := range map[time.Duration]string{2060 * ms: "n3 ended by itself: bad log", 2510 * ms: "n3 does not restart: bad log"} {
+		d := Explain(run, Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "bad log", At: at}})
+		if d.Title != want {
+			t.Errorf("an exit at %v: got %q, want %q", at, d.Title, want)
+		}
+	}
+}
+
 func TestEachCauseFitsIntoTheLinesOfAConsole(t *testing.T) {
 	const width = 92
 	for _, r := range rules {

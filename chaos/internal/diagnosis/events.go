@@ -24,6 +24,7 @@ type event struct {
 	heal  string // the text for its end; empty if the end needs no line of its own
 	name  string // of its fault or command; empty for the work of clients
 
+	downAt    time.Duration           // of a crash: when its node had ended, which takes a while after a stop signal
 	answer    linearizability.Outcome // of a command, if the record has it
 	partition *reignPartition         // nil unless the event is the reign of a leader
 }
@@ -126,6 +127,9 @@ func eventOf(f fault.Record) event {
 	}
 	if f.Fault.Params["keep"] == "some" {
 		e.text += "; the write may be torn"
+	}
+	if f.Fault.Kind == fault.Crash {
+		e.downAt = f.InForce
 	}
 	if f.Evidence.Outcome != fault.Verified {
 		e.text += " (not proven)"
