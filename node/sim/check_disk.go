@@ -248,6 +248,17 @@ func (w *world) checkLatestSnapshot(m *simNode) {
 	m.newest = latest.Index
 }
 
+// expectSnapshots takes in the log that a starting node has found. If that log was never written, the node has acknowledged nothing and
+// may still join another cluster, so it must start without a snapshot: see storage.Join.
+func (m *simNode) expectSnapshots(found wal.Recovered) {
+	log := imageOf(found.HardState, found.Base, found.Entries)
+	neverWritten := found.Identity.Cluster == 0 && log.equal(&image{})
+	if neverWritten {
+		m.newest = 0
+		m.accepted = 0
+	}
+}
+
 // checkStart checks that the snapshot and the log of a starting node have the same term for the last entry of the snapshot.
 func (w *world) checkStart(m *simNode, s raft.Snapshot, log image) {
 	w.mark("start-checked")

@@ -92,6 +92,7 @@ func (w *world) open(m *simNode) (raft.PersistentState, error) {
 	if is := imageOf(found.HardState, found.Base, found.Entries); !m.logModel.allows(is) {
 		w.fail("disk", "%v found a log that no crash can leave: last entry %d of term %d, hard state %+v", m.id, is.last(), is.term(is.last()), is.hard)
 	}
+	m.expectSnapshots(found)
 	directory, err := storage.Join(log, found, m.fs, dataDir)
 	if err != nil {
 		return raft.PersistentState{}, err

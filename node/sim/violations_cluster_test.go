@@ -213,6 +213,20 @@ var diskViolations = []violation{
 		m.newest = 1000
 		w.checkLatestSnapshot(m)
 	})},
+	{"a node whose log has only a term starts without its snapshot", "disk", "had a newer one", duringRun(func(w *world, m *simNode) {
+		m.newest = 1000
+		m.expectSnapshots(wal.Recovered{HardState: raft.HardState{Term: 1}})
+		w.checkLatestSnapshot(m)
+	})},
+	{"a node whose log was never written keeps a snapshot", "disk", "took or accepted only", duringRun(func(w *world, m *simNode) {
+		s, _ := m.raft().SnapshotAt(m.raft().Applied())
+		m.accepted = s.Index
+		if err := m.snaps.Take(s, func(io.Writer) error { return nil }); err != nil {
+			panic(err)
+		}
+		m.expectSnapshots(wal.Recovered{})
+		w.checkLatestSnapshot(m)
+	})},
 	{"a node has a snapshot that Raft has not accepted", "disk", "took or accepted only", duringRun(func(w *world, m *simNode) {
 		s, _ := m.raft().SnapshotAt(m.raft().Applied())
 		if err := m.snaps.Take(s, func(io.Writer) error { return nil }); err != nil {
