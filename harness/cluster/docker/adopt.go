@@ -133,16 +133,15 @@ func (a Adoption) Select(services []string) (map[string]bool, error) {
 }
 
 func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
-	filters := client.Filters{}.Add("label", composeProject+"="+a.Project)
-	list, err := c.engine.api.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
+	containers, err := c.engine.containersOf(ctx, a.Project)
 	if err != nil {
-		return fmt.Errorf("docker: list containers: %w", err)
+		return err
 	}
 	// A dev container may be a service of the project, and no fault must hit the lab.
-	list.Items = slices.DeleteFunc(list.Items, func(found container.Summary) bool { return found.ID == c.self.container })
+	containers = slices.DeleteFunc(containers, func(found container.Summary) bool { return found.ID == c.self.container })
 
 	count := map[string]int{} // number of containers of each service
-	for _, found := range list.Items {
+	for _, found := range containers {
 		if isReplica(found.Labels) {
 			count[found.Labels[composeService]]++
 		}
@@ -158,9 +157,9 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 	}
 
 	hasImage := func(found container.Summary) bool { return a.Image != "" && strings.HasPrefix(found.Image, a.Image) }
-	allNodes := !slices.ContainsFunc(list.Items, hasImage)
+	allNodes := !slices.ContainsFunc(containers, hasImage)
 	ids, isNode := map[string]string{}, map[string]bool{} // by name of the node or service
-	for _, found := range list.Items {
+	for _, found := range containers {
 		service := found.Labels[composeService]
 		if !isReplica(found.Labels) {
 			continue

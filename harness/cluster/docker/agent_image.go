@@ -118,16 +118,15 @@ func (e *engine) agentImageOf(ctx context.Context, a Adoption) (string, error) {
 		return a.AgentImage, absent
 	}
 
-	filters := client.Filters{}.Add("label", composeProject+"="+a.Project)
-	list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
+	containers, err := e.containersOf(ctx, a.Project)
 	if err != nil {
-		return "", fmt.Errorf("docker: list containers: %w", err)
+		return "", err
 	}
-	if len(list.Items) == 0 {
+	if len(containers) == 0 {
 		return "", missing(a.Project)
 	}
 
-	for _, found := range list.Items {
+	for _, found := range containers {
 		if strings.HasPrefix(found.Image, "raftlab/node:") {
 			return found.ImageID, nil
 		}

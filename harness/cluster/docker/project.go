@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
@@ -26,18 +27,47 @@ func checkNetwork(found container.InspectResponse) error {
 	return nil
 }
 
+// containersOf lists the containers of a compose project, also those that do not run.
+func (e *engine) containersOf(ctx context.Context, project string) ([]container.Summary, error) {
+	return e.containersWith(ctx, composeProject+"="+project)
+}
+
+// containersWith lists the containers with a label. Each has the name of the image with which it was created. The engine lists only the
+// id of the image once a build or a pull has moved that name (moby, refreshImage in daemon/list.go).
+func (e *engine) containersWith(ctx context.Context, label string) ([]container.Summary, error) {
+	list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", label)})
+	if err != nil {
+		return nil, fmt.Errorf("docker: list containers: %w", late(err))
+	}
+
+	var containers []container.Summary
+	for _, found := range list.Items {
+		if found.Image == found.ImageID {
+			inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
+			if errdefs.IsNotFound(err) { // it was removed meanwhile
+				continue
+			}
+			if err != nil {
+				return nil, fmt.Errorf("docker: inspect a container: %w", late(err))
+			}
+			found.Image = inspected.Container.Config.Image
+		}
+		containers = append(containers, found)
+	}
+	return containers, nil
+}
+
 // ProjectServices returns the names of the services of a compose project that have containers.
 func ProjectServices(ctx context.Context, project string) ([]string, error) {
 	return withEngine(ctx, func(e *engine) (names []string, err error) {
-		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true,
-			Filters: client.Filters{}.Add("label", composeProject+"="+project)})
+		containers, err := e.containersOf(ctx, project)
 		if err != nil {
-			return nil, fmt.Errorf("docker: list containers: %w", late(err))
+			return nil, err
 		}
-		if len(list.Items) == 0 {
+		if len(containers) == 0 {
 			return nil, missing(project)
 		}
-		for _, found := range list.Items {
+		for _, found := range containers {
 			if isReplica(found.Labels) {
 				names = append(names, found.Labels[composeService])
 			}
@@ -54,13 +84,12 @@ func missing(project string) error {
 // Projects returns the names of the compose projects with a container whose image name begins with imagePrefix.
 func Projects(ctx context.Context, imagePrefix string) ([]string, error) {
 	return withEngine(ctx, func(e *engine) ([]string, error) {
-		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true,
-			Filters: client.Filters{}.Add("label", composeProject)})
+		containers, err := e.containersWith(ctx, composeProject)
 		if err != nil {
-			return nil, fmt.Errorf("docker: list containers: %w", err)
+			return nil, err
 		}
 		var names []string
-		for _, found := range list.Items {
+		for _, found := range containers {
 			if strings.HasPrefix(found.Image, imagePrefix) {
 				names = append(names, found.Labels[composeProject])
 			}
@@ -83,12 +112,11 @@ func CheckData(ctx context.Context, project string) error { return CheckProject(
 // created.
 func CheckProject(ctx context.Context, project string) error {
 	_, err := withEngine(ctx, func(e *engine) (any, error) {
-		list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true,
-			Filters: client.Filters{}.Add("label", composeProject+"="+project)})
+		containers, err := e.containersOf(ctx, project)
 		if err != nil {
-			return nil, fmt.Errorf("docker: list containers: %w", late(err))
+			return nil, err
 		}
-		for _, found := range list.Items {
+		for _, found := range containers {
 			inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
 			if err == nil {
 				err = e.checkContainer(ctx, project, inspected.Container)

@@ -86,13 +86,12 @@ func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
 
 // created returns the containers of a project.
 func (e *engine) created(ctx context.Context, a Adoption) (nodes, others []container.InspectResponse, err error) {
-	list, err := e.api.ContainerList(ctx, client.ContainerListOptions{All: true,
-		Filters: client.Filters{}.Add("label", composeProject+"="+a.Project)})
+	containers, err := e.containersOf(ctx, a.Project)
 	if err != nil {
-		return nil, nil, fmt.Errorf("docker: list containers: %w", late(err))
+		return nil, nil, err
 	}
 	a.partial = true // Adopt reports a wrong name
-	for _, found := range list.Items {
+	for _, found := range containers {
 		inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
 		if err != nil {
 			return nil, nil, fmt.Errorf("docker: %s: %w", found.Labels[composeService], late(err))
