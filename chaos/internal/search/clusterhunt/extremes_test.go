@@ -19,6 +19,17 @@ import (
 	"raftlab/harness/testenv"
 )
 
+// withBothDisks hunts with power cuts on the usual and on the strict disk, until the first finding.
+func withBothDisks(promisesStrict bool) func(*hunt.Hunt, *swarm.Subject, context.CancelFunc) {
+	return func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		h.UntilFail = true
+		subject.Only = []string{"power-cut"}
+		subject.Virtual = true
+		subject.JournalsNames = true
+		subject.PromisesPosixDisks = promisesStrict
+	}
+}
+
 func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T) {
 	testenv.Slow(t)
 	var strictSeed uint64
@@ -47,13 +58,7 @@ func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T
 			}
 			return failed
 		}
-		s, dir, err := hunted(t, store, withList, withRounds(40), func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
-			h.UntilFail = true
-			subject.Only = []string{"power-cut"}
-			subject.Virtual = true
-			subject.JournalsNames = true
-			subject.PromisesPosixDisks = c.promised
-		})
+		s, dir, err := hunted(t, store, withList, withRounds(40), withBothDisks(c.promised))
 
 		warns := slices.ContainsFunc(s.Warnings, func(w summary.Warning) bool { return w.Kind == promise.PosixDisks })
 		namesIt := strings.Contains(read(t, dir, "summary.md"), "(names=posix)")
@@ -77,13 +82,7 @@ func TestAnotherFailureOnTheUsualDiskDoesNotHideThatOfTheStrictDisk(t *testing.T
 			}
 			return failed
 		}
-		s, _, _ := hunted(t, store, withList, withRounds(40), func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
-			h.UntilFail = true
-			subject.Only = []string{"power-cut"}
-			subject.Virtual = true
-			subject.JournalsNames = true
-			subject.PromisesPosixDisks = promised
-		})
+		s, _, _ := hunted(t, store, withList, withRounds(40), withBothDisks(promised))
 
 		if page := s.Page(); !strings.Contains(page, "a write was lost") || !strings.Contains(page, "a node has panicked") {
 			t.Errorf("seed 1, promised: %v; the page lacks one of the two failures:\n%s", promised, page)
