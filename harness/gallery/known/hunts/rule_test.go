@@ -62,6 +62,20 @@ func TestAFindingIsAHitOnlyIfItFitsTheRuleOfABugOfItsRelease(t *testing.T) {
 	}
 }
 
+func TestAMovedEventIsTheBugOfDefragmentationOnlyAfterThatCommand(t *testing.T) {
+	all, err := readBugs("../bugs.tsv")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for command, want := range map[string]map[string]int{"defragment": {"etcd-14685": 0}, "compact": nil} {
+		f := finding{Symptoms: []string{"moved-event"}, Schedule: "at 1s crash n1 for 1s\n", Run: runWith(t, command), Safety: true}
+		h, err := summary{Findings: []finding{f}}.judge("known/etcd:3.5.5", 1, all)
+		if err != nil || !maps.Equal(h.Hits, want) {
+			t.Errorf("after %s: got %v and the error %v, want %v", command, h.Hits, err, want)
+		}
+	}
+}
+
 func TestEachVariantCanBeAHitAndHasItsOwnTime(t *testing.T) {
 	all, err := readBugs("../bugs.tsv")
 	if err != nil {
