@@ -126,6 +126,7 @@ test: ## run the short tests that a change can reach; after `go clean -testcache
 	@echo "The short tests take 3 to 4 minutes on two cores. Later runs repeat only those that a change can reach."
 	@echo "Left out: tests of half a CPU second or more, most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
 	GOGC=400 $(GOTEST) -short -vet=off -timeout 20m -p 6 -parallel 8 $(TESTFLAGS) -- ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
+	@echo "PASS    the short tests"
 
 test-all: lint build image-if-docker ## run every test, then the short and the slow ones with the race detector
 	go test -count=1 -vet=off -timeout 30m ./...
