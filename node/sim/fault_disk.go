@@ -333,9 +333,7 @@ func (w *world) handshake(m *simNode, f *flight) bool {
 		return f.life > from.lastBeforeRestore
 	}
 	var err error
-	w.act(m, func() {
-		err = m.lineage.Admit(from.id, from.announced, func() error { return m.driver.MemberStarted(from.id, from.announced) })
-	})
+	w.act(m, func() { err = m.admit(from) })
 	if !m.up || w.failure != nil {
 		return false
 	}
@@ -346,6 +344,17 @@ func (w *world) handshake(m *simNode, f *flight) bool {
 	m.met[f.from] = f.life
 	return true
 }
+
+// admit checks the disk of another node. Meanwhile the lineage is locked, and the driver may send messages.
+func (m *simNode) admit(from *simNode) error {
+	m.admitting = true
+	defer func() { m.admitting = false }() // also after a power failure
+	return m.lineage.Admit(from.id, from.announced, func() error { return m.driver.MemberStarted(from.id, from.announced) })
+}
+
+// awaitsLineage reports whether the first connection of a node must wait for the end of admit. In raftd, another goroutine connects. The
+// simulator has only one, which would wait for itself.
+func (m *simNode) awaitsLineage() bool { return m.admitting && m.announced.Count == 0 }
 
 // excludeOlderCopy excludes the node m from the cluster, after the node `by` has refused m because of its older disk. After a
 // delay, the operator replaces this disk, as the log message of m advises.

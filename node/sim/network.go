@@ -89,6 +89,8 @@ func (w *world) send(from *simNode, message *raft.Message) {
 	case n.cut[from.slot][to.slot] > 0:
 		w.mark("message-cut")
 		w.drop(from, to, message, "the link is cut")
+	case from.awaitsLineage():
+		w.drop(from, to, message, "no connection: the sender is still admitting another node")
 	case !w.announce(from):
 		w.drop(from, to, message, "no connection: the sender cannot write the id of its start")
 	case tooOld(from, to):

@@ -82,6 +82,7 @@ type simNode struct {
 
 	announced lineage.Announcement // what the node sends when it connects to other nodes; empty before its first connection
 	met       [slotsMax]uint32     // by slot: the value of `life` of another node when this node last accepted a connection from it
+	admitting bool                 // the node is in the handshake of another node
 	excluded  bool                 // other nodes refuse this node, because its disk is an older copy
 
 	paused       bool
