@@ -53,7 +53,10 @@ func Open(dir string, founding Founding) (*Directory, error) {
 		log, err = wal.Create(vfs.OS{}, dir, wal.Identity{ID: founding.ID, Address: self.Address}, wal.Sizes{})
 	}
 	if err == nil && ok && found.HardState.Term == 0 { // the log has no data yet
-		found, err = Bootstrap(log, founding.Cluster, founding.Members...)
+		_, err = openSnapshots(found, vfs.OS{}, dir) // after Bootstrap, nothing would tell that a snapshot is foreign
+		if err == nil {
+			found, err = Bootstrap(log, founding.Cluster, founding.Members...)
+		}
 	}
 	if err != nil {
 		if log != nil {
@@ -73,13 +76,7 @@ func Open(dir string, founding Founding) (*Directory, error) {
 
 // Join combines an open log with the snapshots in the same data directory.
 func Join(log *wal.Log, found wal.Recovered, fsys vfs.FS, dir string) (*Directory, error) {
-	if found.Identity.Cluster == 0 && found.HardState.Term == 0 && found.Base.Index == 0 && len(found.Entries) == 0 {
-		// The node crashed after it had received its first snapshot, and before it wrote to its log. It may join another cluster now.
-		if err := snapshot.Empty(fsys, filepath.Join(dir, wal.SnapshotDir)); err != nil {
-			return nil, fmt.Errorf("storage: remove the snapshot of a cluster that this node has not joined: %w", err)
-		}
-	}
-	snapshots, err := snapshot.Open(fsys, filepath.Join(dir, wal.SnapshotDir))
+	snapshots, err := openSnapshots(found, fsys, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +98,19 @@ func Join(log *wal.Log, found wal.Recovered, fsys vfs.FS, dir string) (*Director
 		}
 	}
 	return d, nil
+}
+
+// openSnapshots opens the snapshots beside a log. If the log was never written, it removes them durably: the node crashed between its
+// first snapshot and its first write to the log, and may join or found another cluster now.
+func openSnapshots(found wal.Recovered, fsys vfs.FS, dir string) (*snapshot.Store, error) {
+	snapshotDir := filepath.Join(dir, wal.SnapshotDir)
+	neverWritten := found.Identity.Cluster == 0 && found.HardState.Term == 0 && found.Base.Index == 0 && len(found.Entries) == 0
+	if neverWritten {
+		if err := snapshot.Empty(fsys, snapshotDir); err != nil {
+			return nil, fmt.Errorf("storage: remove the snapshot of a cluster that this node has not joined: %w", err)
+		}
+	}
+	return snapshot.Open(fsys, snapshotDir) // it fsyncs the directory
 }
 
 // Begin records a start of the node. `start` must be a new random number, so that other members can recognise an older copy of

@@ -3,6 +3,7 @@ package storage
 import (
 	"testing"
 
+	"raftlab/node/kv"
 	"raftlab/node/storage/vfs"
 	"raftlab/node/storage/wal"
 	"raftlab/raft"
@@ -50,5 +51,22 @@ func TestANodeWithoutAClusterStartsWithoutASnapshot(t *testing.T) {
 	must(t, err)
 	if got := directory.PersistentState().Snapshot.Index; got != 0 {
 		t.Errorf("the node starts with the state at entry %d of a cluster that it has not joined, want no state", got)
+	}
+}
+
+// The same node is then opened as the founder of a cluster of its own.
+func TestAFounderStartsWithoutTheSnapshotOfAClusterThatItHasNotJoined(t *testing.T) {
+	path := t.TempDir()
+	joiner, err := Open(path, Founding{ID: 4})
+	must(t, err)
+	foreign := raft.Snapshot{Index: 3, Term: 1, Configuration: old, ConfigurationIndex: 1}
+	must(t, joiner.Take(foreign, kv.New().Freeze()))
+	must(t, joiner.Close())
+
+	directory, err := Open(path, Founding{ID: 4, Cluster: 7, Members: []raft.Member{{ID: 4, Address: "a4"}}})
+	must(t, err)
+	defer directory.Close()
+	if got := directory.PersistentState().Snapshot.Index; got != 0 {
+		t.Errorf("the founder starts with the state at entry %d of another cluster, want no state", got)
 	}
 }
