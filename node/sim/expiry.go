@@ -74,7 +74,7 @@ func (w *world) beginUpkeep(m *simNode) {
 		},
 	}
 	var waitsTill time.Duration
-	var quietLooks int
+	var quiet quietLooks
 	var look func()
 	look = func() {
 		w.laterFor(m, upkeep.Every, look)
@@ -86,9 +86,9 @@ func (w *world) beginUpkeep(m *simNode) {
 		}
 		command, _ := keeper.Next()
 		if timers := m.store.Timers(); command != nil || timers.Keys == 0 || timers.At.Term != keeper.Leadership().Term {
-			quietLooks = 0
-		} else if quietLooks++; quietLooks > quietLooksMax {
-			w.fail("expiry", "%v leads and has keys with a TTL, but has not told the time for %v", m.id, time.Duration(quietLooks)*upkeep.Every)
+			quiet = quietLooks{}
+		} else {
+			w.checkQuietLook(m, &quiet, timers.At.Term)
 		}
 		if command != nil {
 			waitsTill = w.now + tickPatience
@@ -96,6 +96,24 @@ func (w *world) beginUpkeep(m *simNode) {
 		}
 	}
 	w.laterFor(m, upkeep.Every, look)
+}
+
+// quietLooks counts how often in a row the leader of a term has looked at keys with a TTL without a tick.
+type quietLooks struct {
+	term  raft.Term
+	count int
+}
+
+// checkQuietLook counts a further look. A node can be deposed and elected again between two looks, and its clock then begins anew.
+func (w *world) checkQuietLook(m *simNode, quiet *quietLooks, term raft.Term) {
+	if quiet.term != term {
+		*quiet = quietLooks{term: term}
+	}
+
+	quiet.count++
+	if quiet.count > quietLooksMax {
+		w.fail("expiry", "%v leads and has keys with a TTL, but has not told the time for %v", m.id, time.Duration(quiet.count)*upkeep.Every)
+	}
 }
 
 var forgetAll, _ = kv.Forget{}.AppendBinary(nil)

@@ -43,6 +43,12 @@ var keyViolations = []violation{
 	{"a key outlives its time", "expiry", "still exists", tickAfter(func(_ *world, key string) lifetime {
 		return lifetime{key: key, ttl: time.Second, counted: time.Second}
 	})},
+	{"a leader does not tell the time within one term", "expiry", "has not told the time", duringRun(func(w *world, m *simNode) {
+		var quiet quietLooks
+		for range quietLooksMax + 1 {
+			w.checkQuietLook(m, &quiet, m.term)
+		}
+	})},
 	{"a watch goes back", "watch", "back in time", watcherGets("progress", 5, true)},
 	{"a progress overtakes a change", "watch", "was told", watcherGets("progress", 1, false)},
 	{"a watch skips a change", "watch", "got a later change", watcherGets("change", 1, false)},
