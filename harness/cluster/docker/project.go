@@ -42,7 +42,7 @@ func (e *engine) containersWith(ctx context.Context, label string) ([]container.
 
 	var containers []container.Summary
 	for _, found := range list.Items {
-		if found.Image == found.ImageID {
+		if hasOnlyID := strings.HasPrefix(found.Image, "sha256:"); hasOnlyID {
 			inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
 			if errdefs.IsNotFound(err) { // it was removed meanwhile
 				continue
