@@ -316,7 +316,8 @@ func (w *world) announce(m *simNode) bool {
 func (w *world) confirmed(m *simNode, now lineage.LogEnd) {
 	w.mark("older-copy-caught-up")
 	if m.lineage.Confirm(now) == nil {
-		m.announced, m.forgot = lineage.Announcement{}, false
+		m.announced = lineage.Announcement{}
+		m.forgot = m.wasRefused // as in raftd, if the node has restarted before it could record the refusal
 		w.announce(m)
 	}
 }
@@ -369,6 +370,7 @@ func (w *world) excludeOlderCopy(by, m *simNode, err error) {
 	w.mark("older-copy-refused")
 	w.tell("%v refuses %v: %v", by.id, m.id, err)
 	m.excluded = true
+	m.wasRefused = true
 	m.driver.Exclude()
 	w.live.core = slices.DeleteFunc(w.live.core, func(healed *simNode) bool { return healed == m })
 	life := m.life

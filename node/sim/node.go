@@ -30,6 +30,7 @@ type simNode struct {
 	lost bool // the data on the disk is damaged or lost
 
 	forgot            bool   // the node runs on an older copy of its disk, so other nodes may refuse it
+	wasRefused        bool   // another node has refused this copy, and does so for ever: see lineage.Known.Lossy
 	lastBeforeRestore uint32 // value of `life` when an older copy replaced the disk
 
 	logLost   bool         // the log is lost, but the snapshots are intact
@@ -117,6 +118,7 @@ func (w *world) newDisk(m *simNode) {
 	m.lost, m.stopped, m.founders, m.members, m.since = false, false, nil, raft.Configuration{}, 0
 	m.logModel, m.newest, m.accepted = logModel{}, 0, 0
 	m.forgot, m.lastBeforeRestore = false, m.life
+	m.wasRefused = false
 }
 
 func (m *simNode) raft() *raft.Raft { return m.driver.Raft() }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
@@ -233,6 +234,12 @@ var diskViolations = []violation{
 			panic(err)
 		}
 		w.checkLatestSnapshot(m)
+	})},
+	{"a node is first refused as an older copy after it has caught up", "lineage", "lost nothing", duringRun(func(w *world, m *simNode) {
+		other := w.other(m)
+		other.forgot = true
+		w.confirmed(other, lineage.LogEnd{})
+		w.excludeOlderCopy(m, other, lineage.ErrOutdated)
 	})},
 	{"a log keeps a file that it does not need", "disk", "needs only its last file", duringRun(func(w *world, m *simNode) {
 		t := w.copyLog(m)
