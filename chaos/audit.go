@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sleep"

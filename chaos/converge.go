@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/models"

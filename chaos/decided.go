@@ -10,8 +10,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/sets"

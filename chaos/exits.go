@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"

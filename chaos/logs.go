@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 )
 

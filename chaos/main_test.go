@@ -13,7 +13,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
-	"raftlab/chaos/internal/overload"
+	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
 )

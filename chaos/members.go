@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness/pending"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/operator"
-	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"

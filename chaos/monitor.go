@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/inferred"
+	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/harness"
 )
 

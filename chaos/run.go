@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/exits"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/traffic"
 	"raftlab/chaos/schedule"

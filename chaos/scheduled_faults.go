@@ -15,7 +15,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/sleep"

@@ -7,9 +7,9 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/liveness/pending"
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/liveness/pending"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 	"raftlab/internal/refusal"
 	"raftlab/internal/sets"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/exits"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/overload"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

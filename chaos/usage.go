@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"

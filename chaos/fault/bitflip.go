@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"syscall"
 
-	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
 	"raftlab/internal/sleep"

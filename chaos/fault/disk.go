@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )

@@ -12,7 +12,7 @@ import (
 
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 )

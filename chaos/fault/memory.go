@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 )
 

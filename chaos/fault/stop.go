@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 )
 

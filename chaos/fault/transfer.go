@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/operator"
-	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )

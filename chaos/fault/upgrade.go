@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/panics"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )

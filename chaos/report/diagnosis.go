@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/verdict"
 	"raftlab/linearizability"
 )

@@ -5,7 +5,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 )
 
 // Tolerant returns the schedule as one whose faults the lab has chosen, except for those that the user has named: see Schedule.Tolerated.

@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/panics"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/linearizability"
 )
 

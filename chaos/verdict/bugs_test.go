@@ -12,8 +12,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/exits"
-	"raftlab/chaos/internal/panics"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/linearizability"
 )
 

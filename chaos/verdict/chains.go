@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/flat"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

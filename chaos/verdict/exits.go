@@ -11,8 +11,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

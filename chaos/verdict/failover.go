@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/inferred"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/inferred"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

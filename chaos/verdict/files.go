@@ -19,10 +19,10 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/panics"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/panics"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 	"raftlab/internal/mask"
 	"raftlab/internal/sets"

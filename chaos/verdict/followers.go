@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"

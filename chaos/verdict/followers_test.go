@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/records"
 )
 
 // identify adds to the exits and the stalls of a failed run what tells their bugs from others.

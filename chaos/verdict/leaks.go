@@ -3,7 +3,7 @@ package verdict
 import (
 	"fmt"
 
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/internal/containers"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/operator"
-	"raftlab/chaos/internal/roster"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

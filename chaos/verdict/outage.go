@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/overload"
+	"raftlab/chaos/internal/observe/overload"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

@@ -9,8 +9,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

@@ -10,7 +10,7 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

@@ -10,7 +10,7 @@ import (
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/inferred"
+	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

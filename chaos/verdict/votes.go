@@ -8,8 +8,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/exits"
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 )
 

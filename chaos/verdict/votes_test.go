@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"

@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

@@ -21,7 +21,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"

@@ -25,7 +25,7 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/overload"
+	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/internal/search/apphunt"
 	"raftlab/chaos/internal/search/clusterhunt"
 	"raftlab/chaos/internal/search/hunt"

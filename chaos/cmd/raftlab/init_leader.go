@@ -14,9 +14,9 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/inferred"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
+	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
 )

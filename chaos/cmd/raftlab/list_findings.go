@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/linearizability/transactions"
 )
 

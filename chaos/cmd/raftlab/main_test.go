@@ -14,7 +14,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/overload"
+	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"

@@ -20,7 +20,7 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/overload"
+	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/internal/search/summary"

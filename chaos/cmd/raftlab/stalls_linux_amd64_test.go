@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/testenv"

@@ -14,8 +14,8 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/exits"
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

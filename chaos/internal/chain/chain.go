@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/containers"

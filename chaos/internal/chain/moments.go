@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"raftlab/chaos/internal/exits"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/records"
 )
 
 // This file dates the exit of a node, and tells its story.

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/operator"
-	"raftlab/chaos/internal/records"
 	"raftlab/chaos/internal/sequence"
 	"raftlab/chaos/internal/traffic"
 	"raftlab/harness"

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"raftlab/chaos/internal/panics"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/sets"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/panics"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/mask"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/panics"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/mask"
 )
 

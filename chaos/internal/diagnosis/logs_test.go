@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/records"
 )
 
 const traceback = "Traceback (most recent call last):\n  File \"store.py\", line 7, in apply\n    raise KeyError\n"

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/liveness/pending"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/liveness/pending"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"

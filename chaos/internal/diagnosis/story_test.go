@@ -6,8 +6,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/records"
 )
 
 // This file reads from a stall what tells its bug from others: who was stuck in which state, and which error the store has logged.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/records"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 )
 

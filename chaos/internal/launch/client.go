@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/inferred"
+	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/harness/workload"
 )
 

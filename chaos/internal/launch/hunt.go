@@ -15,7 +15,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"

@@ -18,10 +18,10 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"

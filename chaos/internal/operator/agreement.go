@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/chaos/internal/liveness/pending"
+	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

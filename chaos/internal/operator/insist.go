@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/internal/exits"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

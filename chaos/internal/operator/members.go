@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/chaos/internal/roster"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 )
 
 // tally counts the messages of each link, and keeps the bursts. Its times count from 1970.

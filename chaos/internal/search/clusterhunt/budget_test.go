@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/child"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"

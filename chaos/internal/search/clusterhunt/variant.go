@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/hunt"

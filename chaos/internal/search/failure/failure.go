@@ -23,7 +23,7 @@ import (
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"

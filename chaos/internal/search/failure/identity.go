@@ -8,7 +8,7 @@ import (
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/internal/sets"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/liveness"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )

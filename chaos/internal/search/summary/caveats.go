@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/inferred"
+	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/verdict"

@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/promise"
 )
 
 // Exceptions lists what a system does not promise. Each word is the name of a promise, a type of faults, or a ListedFault.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/promise"
 )
 
 func TestTheWordNonePromisesEverything(t *testing.T) {

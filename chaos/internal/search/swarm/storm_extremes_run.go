@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/schedule"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/schedule"
 )

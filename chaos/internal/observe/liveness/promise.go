@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/promise"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/harness"
 )
 
