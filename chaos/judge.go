@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/scratch"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 )

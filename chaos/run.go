@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/operator"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 )

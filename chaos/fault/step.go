@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness"
 )
 

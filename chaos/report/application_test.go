@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/linearizability"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"

@@ -18,7 +18,7 @@ import (
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/operator"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"

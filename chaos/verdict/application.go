@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

@@ -5,7 +5,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // checkSecondCopies follows the other checks of an application, because it may turn their failures into a suspicion.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 func TestDroppedRequestsFailOnlyAPromisedReplicaBehindAnotherService(t *testing.T) {

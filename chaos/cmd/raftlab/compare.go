@@ -17,7 +17,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/swarm"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 )

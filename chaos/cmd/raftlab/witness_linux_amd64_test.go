@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/suggest"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // BaselineFile is the file in the directory of a run that has the baseline with which the run began.

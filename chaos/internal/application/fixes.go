@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file has the usual fixes, and the table that says which one fits a failure. The lab does not read the code, so a fix is only a hint.

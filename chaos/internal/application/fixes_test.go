@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 func TestThePageOfFixesHasASectionForEachFixAndNoOther(t *testing.T) {

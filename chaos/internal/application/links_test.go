@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/containers"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file says what the fault second-copy has shown: a failure, or only a suspicion.

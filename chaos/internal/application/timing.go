@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 )
 

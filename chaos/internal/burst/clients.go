@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // clients executes requests without waiting for their answers.

@@ -21,7 +21,7 @@ import (
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/sequence"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 )
 

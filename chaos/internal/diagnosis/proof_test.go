@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

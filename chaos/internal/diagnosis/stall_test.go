@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

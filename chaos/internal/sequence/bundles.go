@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 )
 

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 )
 
 // This file gives the rows of a cluster their places. The arrows are at the left and their words at the right, so that a row is one line.

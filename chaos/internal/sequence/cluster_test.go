@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file gives the rows their places. All lengths are in pixels.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/chaos/internal/traffic"
+	"raftlab/chaos/internal/wire/traffic"
 )
 
 // This file finds what the messages show of the logs. A node has an entry if it sends it, or if it accepts a request with it.

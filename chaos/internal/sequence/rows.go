@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file chooses the lines that a diagram shows.

@@ -16,7 +16,7 @@ import (
 	"text/tabwriter"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 func call(sender, message string, id int64) steps.Line {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps/tap"
+	"raftlab/chaos/internal/wire/tap"
 	"raftlab/internal/containers"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps/tap"
+	"raftlab/chaos/internal/wire/tap"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sleep"

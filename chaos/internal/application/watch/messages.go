@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file records the messages of each container, and adds those of the idle project to the baseline. asks.go judges them.

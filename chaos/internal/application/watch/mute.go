@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file judges a client that has not given up a connection under the fault `mute`. The connection stays silent during the wait for the

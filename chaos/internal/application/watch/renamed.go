@@ -7,7 +7,7 @@ import (
 	"unicode"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/wire/protocol"
 )
 
 // The name or the shape of an ask may change although the work goes on. A consumer subscribes to replies:kqzvwm in place of replies:xbkdpq,

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/tap"
+	"raftlab/chaos/internal/wire/steps"
+	"raftlab/chaos/internal/wire/tap"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // trialLog has the faults at steps that a run has tried. Watch.mu guards it.

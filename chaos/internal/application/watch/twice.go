@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/tap"
+	"raftlab/chaos/internal/wire/steps"
+	"raftlab/chaos/internal/wire/tap"
 	"raftlab/internal/sleep"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/tap"
+	"raftlab/chaos/internal/wire/steps"
+	"raftlab/chaos/internal/wire/tap"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )

@@ -20,7 +20,7 @@ import (
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"

@@ -16,7 +16,7 @@ import (
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/verdict"
 )
 

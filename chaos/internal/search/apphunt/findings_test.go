@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/internal/search/swarm"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/verdict"
 )
 

@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )

@@ -17,7 +17,7 @@ import (
 	"raftlab/chaos/internal/labtest/browser"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/swarm"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/verdict"
 )
 

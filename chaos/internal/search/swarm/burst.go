@@ -7,7 +7,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/burst"
 	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 const (

@@ -3,8 +3,8 @@ package swarm
 import (
 	"slices"
 
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file divides the faults at steps into classes that an application cannot tell apart: they leave the same data, and give the same

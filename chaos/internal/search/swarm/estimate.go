@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file estimates how long an entry takes, from the starts, the rhythms and the load that the baseline has measured.

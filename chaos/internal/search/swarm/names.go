@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // ListedFault is a fault in the list of an application. Its name is the same in the results, the manual, --faults and --not-promised.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file chooses the error replies of a hunt. A single error shows what a retry does, and a row shows what follows the last retry.

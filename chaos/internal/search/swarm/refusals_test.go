@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 func TestEachWriteToAStoreGetsEachErrorWhileReadsShareOne(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/containers"
 )
 

@@ -3,7 +3,7 @@ package swarm
 import (
 	"slices"
 
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file chooses the kills during a start. Each costs two starts, and a lock is among the first writes.

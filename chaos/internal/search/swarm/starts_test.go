@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/steps"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 func TestAStartIsKilledAfterEachWriteButTheLast(t *testing.T) {

@@ -1,8 +1,8 @@
 package swarm
 
 import (
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file finds the writes inside a transaction by their verbs, because they are not durable.

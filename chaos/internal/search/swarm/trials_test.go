@@ -9,8 +9,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness/testenv"
 	"raftlab/internal/sets"
 )

@@ -3,8 +3,8 @@ package swarm
 import (
 	"slices"
 
-	"raftlab/chaos/internal/steps"
-	"raftlab/chaos/internal/steps/protocol"
+	"raftlab/chaos/internal/wire/protocol"
+	"raftlab/chaos/internal/wire/steps"
 )
 
 // This file chooses the replies that a hunt cuts off. A client may take the first rows for all, or put the broken connection into its pool.
