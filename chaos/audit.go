@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )

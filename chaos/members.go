@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"

@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/httpkv"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness"
 )
 

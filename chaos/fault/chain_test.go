@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 func chainOf(t *testing.T, plan string) Fault {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 )
 

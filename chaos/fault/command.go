@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
 	"raftlab/internal/sets"

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 )
 

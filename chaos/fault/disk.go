@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 // partsFromEvents converts a chain of b8737008 or earlier, which has only notes of its faults and commands.

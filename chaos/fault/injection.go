@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/internal/containers"

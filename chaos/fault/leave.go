@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 // Injections returns the faults that a run has injected, in the order of their starts. A chain is replaced by its parts, and a

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 )

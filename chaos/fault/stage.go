@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/internal/sets"
 	"raftlab/internal/virtual/bubble"
 )

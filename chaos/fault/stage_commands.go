@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 // part is one fault of a chain.

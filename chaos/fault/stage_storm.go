@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness"
 )
 

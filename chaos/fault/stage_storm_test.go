@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 )

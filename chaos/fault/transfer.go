@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 )

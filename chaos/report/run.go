@@ -14,10 +14,10 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/flat"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
-	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 // This file makes a run with storms smaller. It has hundreds of actions, of which a handful matter. Any deletion changes the timing of all

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 func scheduleOfPlans(t *testing.T, seed int, plans ...string) Schedule {

@@ -8,9 +8,9 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/chaos/internal/chain"
 	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 func TestARunThatEndedEarlyWithoutAFailureIsUnknown(t *testing.T) {

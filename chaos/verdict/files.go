@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"

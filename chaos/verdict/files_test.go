@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 func TestOnlyAPanicWithWhichANodeRefusesDamagedFilesIsNoBug(t *testing.T) {

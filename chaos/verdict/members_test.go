@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

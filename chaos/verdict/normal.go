@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/linearizability"

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"

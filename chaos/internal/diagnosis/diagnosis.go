@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
-	"raftlab/chaos/internal/operator"
 	"raftlab/chaos/internal/sequence"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

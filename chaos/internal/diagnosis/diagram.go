@@ -3,7 +3,7 @@ package diagnosis
 import (
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/sequence"
 	"raftlab/harness"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/sets"

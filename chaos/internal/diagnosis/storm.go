@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"

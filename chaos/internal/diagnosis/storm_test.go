@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 // Faults is like fault.Injections, but keeps the order of the records, and the lines that the lab has skipped.

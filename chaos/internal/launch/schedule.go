@@ -11,7 +11,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/swarm"

@@ -1,6 +1,6 @@
 package reference
 
-import "raftlab/chaos/internal/chain"
+import "raftlab/chaos/internal/execute/chain"
 
 const wordsIntroduction = `### The words of a plan
 

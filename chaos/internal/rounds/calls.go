@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/internal/containers"
 )
 

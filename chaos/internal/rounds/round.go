@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 // Round is a generated plan.

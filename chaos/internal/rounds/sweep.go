@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/internal/sets"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/internal/containers"
 )
 

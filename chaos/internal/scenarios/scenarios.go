@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"

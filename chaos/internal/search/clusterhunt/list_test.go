@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/ledger"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"

@@ -2,7 +2,7 @@ package clusterhunt
 
 import (
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/rounds"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"

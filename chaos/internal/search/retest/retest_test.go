@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/swarm"

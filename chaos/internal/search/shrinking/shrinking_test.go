@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/schedule"

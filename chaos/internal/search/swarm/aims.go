@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 )
 
 // This file divides the random search between storms and timed runs, and aims both at the types of faults without proof.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/observe/promise"
 )
 

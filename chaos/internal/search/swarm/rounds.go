@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/rounds"
 	"raftlab/chaos/internal/scenarios"

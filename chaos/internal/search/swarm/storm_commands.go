@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 // This file draws the commands of a storm.

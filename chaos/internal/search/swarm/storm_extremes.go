@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 )
 
 // This file draws the rounds for the extremes: conditions that real clusters meet, but that independent faults hardly ever produce.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/chain"
+	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/testenv"
 )

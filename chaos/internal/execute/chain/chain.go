@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sets"

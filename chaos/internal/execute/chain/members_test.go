@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

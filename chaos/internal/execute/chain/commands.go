@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/chaos/internal/operator"
 	"raftlab/harness"
 	"raftlab/internal/containers"
 	"raftlab/internal/sets"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"raftlab/chaos/internal/operator"
+	"raftlab/chaos/internal/execute/operator"
 )
 
 // Requests for the status are a fifth of the cost of a run in virtual time. This file spares those whose answers the lab knows.
