@@ -10,8 +10,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/application/burst"
 	"raftlab/chaos/internal/application/watch"
-	"raftlab/chaos/internal/burst"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/internal/wire/tap"

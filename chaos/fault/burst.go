@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"raftlab/chaos/internal/burst"
+	"raftlab/chaos/internal/application/burst"
 	"raftlab/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/burst"
+	"raftlab/chaos/internal/application/burst"
 )
 
 // This file gives package burst the project, and records what it has found.

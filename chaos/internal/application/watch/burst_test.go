@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/burst"
+	"raftlab/chaos/internal/application/burst"
 	"raftlab/internal/containers"
 )
 

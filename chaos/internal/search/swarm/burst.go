@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/burst"
+	"raftlab/chaos/internal/application/burst"
 	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/wire/steps"
 )
