@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/child"
-	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/chaos/report"

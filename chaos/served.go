@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"

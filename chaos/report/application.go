@@ -10,8 +10,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/explain/sequence"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/sequence"
 )
 
 // servicePart is what the page of an application has instead of keys, availability and operations.

@@ -6,7 +6,7 @@ import (
 	"html/template"
 	"time"
 
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/harness/workload"
 	"raftlab/linearizability/judge"
 	"raftlab/linearizability/transactions"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/linearizability"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 )
 
 func checkHeadline(name string) string {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/linearizability"
 )
 

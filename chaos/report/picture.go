@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )

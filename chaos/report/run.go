@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/execute/operator"
-	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/wire/traffic"

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/diagnosis"
-	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/calls"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"

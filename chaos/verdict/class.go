@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 )
 
 // Class says what a check asks.

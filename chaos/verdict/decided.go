@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/explain/checklist"
 )
 
 func TestARunThatEndedEarlyWithoutAFailureIsUnknown(t *testing.T) {

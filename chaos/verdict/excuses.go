@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"

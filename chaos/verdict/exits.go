@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 )

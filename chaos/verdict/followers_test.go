@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/linearizability"

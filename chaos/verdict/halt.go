@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 )
 
 // Halt is the end of an interrupted run in virtual time: the lab has killed all nodes and clients at once.

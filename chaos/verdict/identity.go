@@ -3,7 +3,7 @@ package verdict
 import (
 	"strings"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/records"
 )
 

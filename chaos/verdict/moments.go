@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
 )

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/harness"

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/harness"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )

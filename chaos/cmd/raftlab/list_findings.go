@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/checklist"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/observe/promise"
 	"raftlab/linearizability/transactions"
 )

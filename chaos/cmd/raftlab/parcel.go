@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/explain/parcel"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/parcel"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"

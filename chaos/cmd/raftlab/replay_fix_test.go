@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/verdict"
 )

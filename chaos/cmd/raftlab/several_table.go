@@ -11,7 +11,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/flat"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/mutants"
 	"raftlab/internal/sets"

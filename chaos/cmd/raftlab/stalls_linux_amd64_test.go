@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/checklist"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"

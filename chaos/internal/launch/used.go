@@ -11,8 +11,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"raftlab/chaos/internal/explain/parcel"
 	"raftlab/chaos/internal/launch/dockerfile"
-	"raftlab/chaos/internal/parcel"
 	"raftlab/internal/composefile"
 	"raftlab/internal/projectcopy"
 	"raftlab/internal/virtual/overlay"

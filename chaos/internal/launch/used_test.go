@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"raftlab/chaos/internal/parcel"
+	"raftlab/chaos/internal/explain/parcel"
 )
 
 const uncommitted = `

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/ledger"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/search/failure"

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"

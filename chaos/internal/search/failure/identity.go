@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/checklist"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/internal/sets"

@@ -3,7 +3,7 @@ package findings
 import (
 	"slices"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

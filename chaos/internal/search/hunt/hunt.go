@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/ledger"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"

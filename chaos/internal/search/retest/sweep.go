@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
 )

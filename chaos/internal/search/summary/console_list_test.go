@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/rounds"
 	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/ledger"

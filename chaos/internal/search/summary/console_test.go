@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 )
 
 func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {

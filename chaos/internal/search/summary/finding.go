@@ -5,8 +5,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/diagnosis"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/known"
 )

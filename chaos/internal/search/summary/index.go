@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/chaos/internal/explain/sequence"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/sequence"
 	"raftlab/chaos/report"
 )
 

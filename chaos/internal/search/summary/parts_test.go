@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/chaos/internal/explain/sequence"
 	"raftlab/chaos/internal/rounds"
-	"raftlab/chaos/internal/sequence"
 )
 
 func incompressible() (noise string) {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestTheManualHasTheRowOfEachCheck(t *testing.T) {
-	page, err := os.ReadFile("../../../harness/docs/reference/checks.md")
+	page, err := os.ReadFile("../../../../harness/docs/reference/checks.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/execute/chain"
-	"raftlab/chaos/internal/sequence"
+	"raftlab/chaos/internal/explain/sequence"
 	"raftlab/harness"
 )
 

@@ -18,9 +18,9 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/operator"
+	"raftlab/chaos/internal/explain/sequence"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
-	"raftlab/chaos/internal/sequence"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"

@@ -55,7 +55,7 @@ printf '\033[2m%s\n' "$PWD/main.rs" >> run/client.log
 
 // sent returns the project of a user, and a fresh clone with the folder of a finding. The commands change the project.
 func sent(t *testing.T, commands ...string) (store, clone string) {
-	run, err := os.ReadFile("../../report/testdata/run.json")
+	run, err := os.ReadFile("../../../report/testdata/run.json")
 	if err != nil {
 		t.Fatal(err)
 	}

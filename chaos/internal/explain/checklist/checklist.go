@@ -3,7 +3,7 @@
 package checklist
 
 import (
-	"raftlab/chaos/internal/diagnosis"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/harness"
 )
 
