@@ -6,8 +6,8 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/scenarios"
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/harness/suggest"
 )
 

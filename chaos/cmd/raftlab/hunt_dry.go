@@ -7,11 +7,11 @@ import (
 	"io"
 	"strings"
 
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/apphunt"
-	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/search/swarm"
 )
 
 // drawnShown is the number of drawn runs that a dry run prints without --count.

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/mutants"
 	"raftlab/harness/starter"
 	"raftlab/internal/composefile"

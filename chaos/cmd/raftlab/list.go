@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/scenarios"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/mutants"
 	"raftlab/harness/suggest"
 	"raftlab/harness/workload"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/harness"
 )
 

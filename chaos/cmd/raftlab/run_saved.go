@@ -8,10 +8,10 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/retest"
-	"raftlab/chaos/internal/search/swarm"
 )
 
 // triesPerSeed limits the tries of a saved schedule, some of which may not come as far as its failed run.

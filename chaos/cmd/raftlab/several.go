@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/failure"
 )
 

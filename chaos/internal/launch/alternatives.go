@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/harness/cluster/compose"
 	"raftlab/internal/composefile"
 	"raftlab/internal/setting"

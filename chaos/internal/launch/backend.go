@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/harness"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/promise"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/retest"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/launch/machines"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/systems/folder"
 	"raftlab/internal/composefile"

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/generate/swarm"
 )
 
 const typesIntroduction = `# Faults

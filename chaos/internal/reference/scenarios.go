@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/generate/scenarios"
 )
 
 const scenariosIntroduction = `# The scenarios of Raft

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 

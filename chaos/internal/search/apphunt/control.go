@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/hunt"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/harness"
 )
 

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/verdict"
 )

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/hunt"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/internal/sets"
 )
 

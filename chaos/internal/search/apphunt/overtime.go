@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/search/hunt"
-	"raftlab/chaos/internal/search/ledger"
 )
 
 // overtimeAfter returns three minutes for the default time limit. That outlasts the usual lockouts and pauses between retries.

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/search/hunt"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"

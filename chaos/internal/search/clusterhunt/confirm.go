@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 

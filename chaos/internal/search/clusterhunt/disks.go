@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 )
 
 // POSIX makes the name of a file durable only with an fsync of its directory. Ext4 and XFS also save it with an fsync of the file, and

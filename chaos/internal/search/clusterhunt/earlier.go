@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 )
 

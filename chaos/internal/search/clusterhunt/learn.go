@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 

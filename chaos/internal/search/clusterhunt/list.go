@@ -7,13 +7,13 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )

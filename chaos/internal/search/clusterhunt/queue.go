@@ -5,9 +5,9 @@ import (
 	"math"
 	"time"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 )
 
 // This file takes the runs of the search from a swarm.Queue. The caller of each method holds the lock.

@@ -8,10 +8,10 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
-	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/testenv"

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/retest"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )

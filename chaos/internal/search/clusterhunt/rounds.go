@@ -3,10 +3,10 @@ package clusterhunt
 import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
-	"raftlab/chaos/internal/rounds"
+	"raftlab/chaos/internal/generate/rounds"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 )
 
 // generating makes the runs with generated rounds. The caller of each method holds the lock.

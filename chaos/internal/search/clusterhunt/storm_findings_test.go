@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"

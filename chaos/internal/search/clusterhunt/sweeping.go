@@ -1,10 +1,10 @@
 package clusterhunt
 
 import (
-	"raftlab/chaos/internal/rounds"
+	"raftlab/chaos/internal/generate/rounds"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 )
 
 // sweeping makes the runs that try the disk calls of the store. The caller of each method holds the lock.

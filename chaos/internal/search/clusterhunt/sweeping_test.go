@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/search/failure"
@@ -17,7 +18,6 @@ import (
 	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/internal/search/shrinking"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )

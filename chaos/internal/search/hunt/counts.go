@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/search/summary"
 )
 

@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/harness/suggest"
 	"raftlab/internal/plaintext"
 )

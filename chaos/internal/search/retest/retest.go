@@ -17,8 +17,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/retest"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/schedule"
 )
 

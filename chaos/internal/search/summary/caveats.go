@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/chaos/internal/search/findings"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/verdict"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )

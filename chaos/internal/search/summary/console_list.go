@@ -8,8 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )

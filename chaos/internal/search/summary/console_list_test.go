@@ -8,10 +8,10 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/diagnosis"
-	"raftlab/chaos/internal/rounds"
-	"raftlab/chaos/internal/scenarios"
-	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/rounds"
+	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/swarm"
 )
 
 // screenLines is the height of a terminal that fills the display of a laptop.

@@ -9,8 +9,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )

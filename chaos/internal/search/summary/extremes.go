@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/internal/sets"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/internal/sets"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/labtest/browser"
 	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/verdict"
 )

@@ -10,8 +10,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/ledger"
 )
 
 // Merge makes one hunt from its shards, and writes it into the folder `out`. The runs stay in their shards. It returns a

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/verdict"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/explain/sequence"
-	"raftlab/chaos/internal/rounds"
+	"raftlab/chaos/internal/generate/rounds"
 )
 
 func incompressible() (noise string) {

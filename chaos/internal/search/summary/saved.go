@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/harness"
 )
 

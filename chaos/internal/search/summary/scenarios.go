@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/scenarios"
-	"raftlab/chaos/internal/search/ledger"
-	"raftlab/chaos/internal/search/swarm"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/generate/ledger"
 )
 
 // Shard is one of several hunts that divide a list. The zero value has the whole list. It is the value of a flag.

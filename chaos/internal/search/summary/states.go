@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/generate/swarm"
 )
 
 // States divides the proven faults of each type into those that began under another fault, and the plain ones. It is only for the

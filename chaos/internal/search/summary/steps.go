@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/rounds"
-	"raftlab/chaos/internal/search/swarm"
+	"raftlab/chaos/internal/generate/rounds"
+	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/verdict"
 )
 

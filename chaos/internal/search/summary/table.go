@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
 )

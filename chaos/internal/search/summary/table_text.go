@@ -6,8 +6,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/internal/sets"
 )
 

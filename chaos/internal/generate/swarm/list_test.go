@@ -9,7 +9,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/generate/ledger"
 )
 
 // shop has replicas, and a service whose name is a word of schedules.

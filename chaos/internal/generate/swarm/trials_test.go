@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness/testenv"

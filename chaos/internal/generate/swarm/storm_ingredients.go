@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/generate/scenarios"
 )
 
 // This file says what a storm can consist of.

@@ -6,9 +6,9 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/generate/rounds"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/rounds"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/schedule"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/schedule"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/ledger"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/generate/ledger"
 )
 
 // The names of messages are pinned by the transcripts of package protocol.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/observe/promise"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/schedule"
 )
 

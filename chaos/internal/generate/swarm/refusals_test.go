@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/wire/steps"
 )
 

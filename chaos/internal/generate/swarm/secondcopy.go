@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/search/ledger"
+	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/containers"
 )

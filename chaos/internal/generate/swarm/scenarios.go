@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/scenarios"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/schedule"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/promise"
-	"raftlab/chaos/internal/scenarios"
 	"raftlab/chaos/schedule"
 )
 
