@@ -101,7 +101,7 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 		return all[0].Build(ctx, m.Root, o.build)
 	}
 
-	if _, _, err := launch.Sweep(ctx, stdout, "runs"); err != nil {
+	if _, _, err := launch.RemoveLeftovers(ctx, stdout, "runs"); err != nil {
 		return err
 	}
 	defer func() { _ = m.Close() }()

@@ -35,7 +35,7 @@ ended, name it with --run.
 If Docker does not answer, clean cannot heal faults in containers, and the exit code is 3.`,
 		Args: noWords,
 		RunE: func(*cobra.Command, []string) error {
-			ctx, cancel := context.WithTimeout(context.Background(), launch.SweepTimeout)
+			ctx, cancel := context.WithTimeout(context.Background(), launch.RemovalTimeout)
 			defer cancel()
 
 			id, known := runID(out, run)
@@ -102,9 +102,9 @@ func runID(out, run string) (id string, found bool) {
 }
 
 func clean(ctx context.Context, stdout io.Writer, out string) error {
-	// If HealAll fails, the agents of its faults remain, because sweep keeps containers that have no owner.
+	// If HealAll fails, the agents of its faults remain, because RemoveLeftovers keeps containers that have no owner.
 	_, manually := manual.HealAll(ctx, stdout, out, "")
-	kept, open, err := launch.Sweep(ctx, stdout, out)
+	kept, open, err := launch.RemoveLeftovers(ctx, stdout, out)
 	err = errors.Join(err, launch.CleanCaches(ctx, stdout))
 
 	for _, run := range kept {

@@ -43,7 +43,7 @@ type fixTest struct {
 	known      []known.Finding
 	others     []string // the further symptoms that have appeared
 	similar    string   // the symptom that has counted for the finding, if it is not certain that both are the same
-	moved      string   // the moment at which a sweep has found the present finding
+	moved      string   // the moment at which a shift has found the present finding
 	inPlace    bool     // the user has changed the folder of the run, so only its kept programs are the original
 	built      string   // the folder in which the tries share their programs
 	lastPassed string   // the directory of a try, which the next one replaces
@@ -118,7 +118,7 @@ func (x *fixTest) judge(ctx context.Context, original *launch.Plan) error {
 			x.similar = ""
 			err := x.tryChanged(ctx, &test, isKept || !x.inPlace)
 			if err == nil {
-				err = x.sweep(ctx, &test)
+				err = x.tryShifts(ctx, &test)
 			}
 			if err != nil {
 				return err
@@ -189,8 +189,8 @@ func (x *fixTest) announce(test *retest.Test) {
 	fmt.Fprintln(x.stdout, "plan    "+text)
 }
 
-// sweep tries the other numbers of each moment, unless the seeds have found the bug or have used up --count.
-func (x *fixTest) sweep(ctx context.Context, test *retest.Test) (err error) {
+// tryShifts tries the other numbers of each moment, unless the seeds have found the bug or have used up --count.
+func (x *fixTest) tryShifts(ctx context.Context, test *retest.Test) (err error) {
 	_, now, _ := test.Totals()
 	goesOn := func() bool {
 		return x.moved == "" && err == nil && ctx.Err() == nil && !(x.untilFail && len(x.others) > 0)
@@ -199,20 +199,20 @@ func (x *fixTest) sweep(ctx context.Context, test *retest.Test) (err error) {
 		return nil
 	}
 
-	swept := map[string]bool{}
+	tried := map[string]bool{}
 	for _, s := range test.Situations {
 		failed := x.runs[s.Run]
-		for _, sweep := range test.Sweeps(failed.schedule, failed.judged) {
-			if swept[sweep.String()] || !goesOn() {
+		for _, shift := range test.Shifts(failed.schedule, failed.judged) {
+			if tried[shift.String()] || !goesOn() {
 				continue
 			}
-			swept[sweep.String()] = true
-			fmt.Fprintf(x.stdout, "sweep   %s, because the change may have moved the bug to another number\n", sweep)
+			tried[shift.String()] = true
+			fmt.Fprintf(x.stdout, "sweep   %s, because the change may have moved the bug to another number\n", shift)
 
-			sweep.Each(s.SeedsOfSweep(), func(run schedule.Schedule, nth, seed int) (result chaos.Result, _ bool) {
-				result, err = x.try(ctx, &s, seed, newVersion, &shift{nth, run.Events})
+			shift.Each(s.SeedsOfShift(), func(run schedule.Schedule, nth, seed int) (result chaos.Result, _ bool) {
+				result, err = x.try(ctx, &s, seed, newVersion, &shiftedRun{nth, run.Events})
 				if err == nil && x.tell(result, test) {
-					x.moved = fmt.Sprintf("%s, N=%d", sweep, nth)
+					x.moved = fmt.Sprintf("%s, N=%d", shift, nth)
 				}
 				return result, goesOn()
 			})
@@ -221,11 +221,11 @@ func (x *fixTest) sweep(ctx context.Context, test *retest.Test) (err error) {
 	return err
 }
 
-// sweptFile has the last schedule of a sweep, for the command in the report of its run.
-const sweptFile = "swept.txt"
+// shiftedFile has the last schedule of a shift, for the command in the report of its run.
+const shiftedFile = "swept.txt"
 
-// shift has the events of a schedule with another number.
-type shift struct {
+// shiftedRun has the events of a schedule with another number.
+type shiftedRun struct {
 	nth    int
 	events []schedule.Event
 }
@@ -302,7 +302,7 @@ const (
 )
 
 // try executes a situation with its nth further seed. In real time, the timing differs anyway.
-func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemVersion, other *shift) (result chaos.Result, _ error) {
+func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemVersion, other *shiftedRun) (result chaos.Result, _ error) {
 	p, err := x.runs[s.Run].again(x.out)
 	if err == nil && v == newVersion {
 		p, err = x.change(p)
@@ -315,8 +315,8 @@ func (x *fixTest) try(ctx context.Context, s *retest.Situation, n int, v systemV
 	if other != nil {
 		label = fmt.Sprint("N=", other.nth)
 		p.Schedule.Events = other.events
-		p.ScheduleFile = filepath.Join(x.run.dir, s.Run, sweptFile)
-		if err := harness.ReplaceFile(filepath.Dir(p.ScheduleFile), sweptFile, []byte(p.Schedule.String())); err != nil {
+		p.ScheduleFile = filepath.Join(x.run.dir, s.Run, shiftedFile)
+		if err := harness.ReplaceFile(filepath.Dir(p.ScheduleFile), shiftedFile, []byte(p.Schedule.String())); err != nil {
 			return result, err
 		}
 	}

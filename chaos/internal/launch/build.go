@@ -66,7 +66,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 		return test, nil, err
 	}
 
-	if err := p.sweep(ctx, stdout); err != nil {
+	if err := p.removeLeftovers(ctx, stdout); err != nil {
 		fmt.Fprintf(stdout, "not removed: %s\n", humanize.OneLine(err))
 	}
 	buildsImages := p.Application() || len(p.imaged) > 0

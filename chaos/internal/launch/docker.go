@@ -52,7 +52,7 @@ func (dockerBackend) build(ctx context.Context, p *Plan, s *setup) error {
 			return err
 		}
 		s.discard = func() error {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), SweepTimeout)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RemovalTimeout)
 			defer cancel()
 			return docker.RemoveImage(ctx, image)
 		}

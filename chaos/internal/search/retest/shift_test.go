@@ -11,8 +11,8 @@ import (
 	"raftlab/chaos/verdict"
 )
 
-// swept returns the faults that the sweeps of a fault try, in a store whose moments have three calls.
-func swept(t *testing.T, text string) (tried []string) {
+// shifted returns the faults that the shifts of a fault try, in a store whose moments have three calls.
+func shifted(t *testing.T, text string) (tried []string) {
 	t.Helper()
 	run, err := schedule.ParseSchedule(strings.NewReader("at 1s " + text + " for 1s\nend 3s\n"))
 	if err != nil {
@@ -30,8 +30,8 @@ func swept(t *testing.T, text string) (tried []string) {
 		return result
 	}
 
-	for _, sweep := range new(Test).Sweeps(run, execute(run, true)) {
-		sweep.Each(1, func(run schedule.Schedule, nth, _ int) (verdict.Result, bool) {
+	for _, shift := range new(Test).Shifts(run, execute(run, true)) {
+		shift.Each(1, func(run schedule.Schedule, nth, _ int) (verdict.Result, bool) {
 			words := strings.Fields(run.Events[0].Fault.String())
 			tried = append(tried, words[len(words)-1])
 			return execute(run, nth <= 3), true
@@ -40,21 +40,21 @@ func swept(t *testing.T, text string) (tried []string) {
 	return tried
 }
 
-func TestASweepTriesEachOtherNumberUntilTheMomentHasNoMoreCalls(t *testing.T) {
+func TestAShiftTriesEachOtherNumberUntilTheMomentHasNoMoreCalls(t *testing.T) {
 	for text, want := range map[string]string{
 		"crash leader":                       "",
 		"crash leader after=fsync":           "nth=2 nth=3 nth=4",
 		"power-cut all before=write nth=3":   "nth=1 nth=2 nth=4",
 		"chain all plan=cut:c,kill:b@vote-2": "plan=cut:c,kill:b@vote-1 plan=cut:c,kill:b@vote-3 plan=cut:c,kill:b@vote-4",
 	} {
-		if got := strings.Join(swept(t, text), " "); got != want {
+		if got := strings.Join(shifted(t, text), " "); got != want {
 			t.Errorf("%s: tried %q, want %q", text, got, want)
 		}
 	}
 }
 
 func TestTwoNumbersMoveAloneAndTogether(t *testing.T) {
-	tried := swept(t, "chain all plan=kill:b@vote-1,fail:c@catch-up-2")
+	tried := shifted(t, "chain all plan=kill:b@vote-1,fail:c@catch-up-2")
 	for _, want := range []string{"kill:b@vote-2,fail:c@catch-up-2", "kill:b@vote-1,fail:c@catch-up-3", "kill:b@vote-2,fail:c@catch-up-3"} {
 		if !slices.Contains(tried, "plan="+want) {
 			t.Errorf("%s is not among %q", want, tried)

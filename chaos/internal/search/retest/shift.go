@@ -19,10 +19,10 @@ import (
 // no seed finds it.
 
 const (
-	// shiftMax is how far a sweep moves a number. It ends earlier at the last call of the moment.
+	// shiftMax is how far a shift moves a number. It ends earlier at the last call of the moment.
 	shiftMax = 16
 	// Each number gets seeds until a bug at it would pass with at most this chance, or until it has had triesMin.
-	sweepLuckMax = 0.05
+	shiftLuckMax = 0.05
 )
 
 // moment is a number in a schedule.
@@ -77,14 +77,14 @@ func executes(r fault.Record, f fault.Fault) bool {
 	return r.Fault.Kind == f.Kind && maps.Equal(r.Fault.Params, f.Params)
 }
 
-// Sweep moves some numbers of a schedule together.
-type Sweep struct {
+// Shift moves some numbers of a schedule together.
+type Shift struct {
 	run     schedule.Schedule
 	moments []moment
 }
 
-// Sweeps returns one for each number that a failed run had used, and one for all of them. Of many rounds, only the failed one counts.
-func (t *Test) Sweeps(run schedule.Schedule, failed verdict.Result) (sweeps []Sweep) {
+// Shifts returns one for each number that a failed run had used, and one for all of them. Of many rounds, only the failed one counts.
+func (t *Test) Shifts(run schedule.Schedule, failed verdict.Result) (shifts []Shift) {
 	at := failure.Of(failed).Like(t.Symptom).TimeIn(failed)
 	records := diagnosis.WithoutOtherRounds(failed.Faults, at)
 
@@ -97,15 +97,15 @@ func (t *Test) Sweeps(run schedule.Schedule, failed verdict.Result) (sweeps []Sw
 	}
 
 	for _, m := range all {
-		sweeps = append(sweeps, Sweep{run, []moment{m}})
+		shifts = append(shifts, Shift{run, []moment{m}})
 	}
 	if len(all) > 1 {
-		sweeps = append(sweeps, Sweep{run, all})
+		shifts = append(shifts, Shift{run, all})
 	}
-	return sweeps
+	return shifts
 }
 
-func (s Sweep) String() string {
+func (s Shift) String() string {
 	var names []string
 	for _, m := range s.moments {
 		names = append(names, m.name)
@@ -114,7 +114,7 @@ func (s Sweep) String() string {
 }
 
 // Each calls `try` with the other numbers, each with so many seeds, until it returns false.
-func (s Sweep) Each(seeds int, try func(run schedule.Schedule, nth, seed int) (verdict.Result, bool)) {
+func (s Shift) Each(seeds int, try func(run schedule.Schedule, nth, seed int) (verdict.Result, bool)) {
 	least := slices.MinFunc(s.moments, func(a, b moment) int { return a.nth - b.nth }).nth
 	for by := max(1-least, -shiftMax); by <= shiftMax; by++ {
 		if by == 0 {
@@ -136,7 +136,7 @@ func (s Sweep) Each(seeds int, try func(run schedule.Schedule, nth, seed int) (v
 	}
 }
 
-func (s Sweep) shifted(by int) schedule.Schedule {
+func (s Shift) shifted(by int) schedule.Schedule {
 	run := s.run
 	run.Events = slices.Clone(run.Events)
 	for _, m := range s.moments {
@@ -145,15 +145,15 @@ func (s Sweep) shifted(by int) schedule.Schedule {
 	return run
 }
 
-func (s Sweep) cameIn(run schedule.Schedule, try verdict.Result) bool {
+func (s Shift) cameIn(run schedule.Schedule, try verdict.Result) bool {
 	return slices.ContainsFunc(s.moments, func(m moment) bool {
 		return slices.ContainsFunc(try.Faults, func(r fault.Record) bool { return executes(r, run.Events[m.event].Fault) && m.cameIn(r) })
 	})
 }
 
-// SeedsOfSweep returns how often a sweep tries each number.
-func (s *Situation) SeedsOfSweep() (seeds int) {
-	for luck := 1.0; luck > sweepLuckMax && seeds < triesMin; seeds++ {
+// SeedsOfShift returns how often a shift tries each number.
+func (s *Situation) SeedsOfShift() (seeds int) {
+	for luck := 1.0; luck > shiftLuckMax && seeds < triesMin; seeds++ {
 		luck *= s.passChance(seeds)
 	}
 	return seeds

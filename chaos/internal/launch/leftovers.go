@@ -19,13 +19,13 @@ import (
 	"raftlab/internal/usercache"
 )
 
-// SweepTimeout limits the removal of what killed runs have left.
-const SweepTimeout = 60 * time.Second
+// RemovalTimeout limits the removal of what killed runs have left.
+const RemovalTimeout = 60 * time.Second
 
-// Sweep removes the containers and files of killed runs, and marks their faults as healed in the journals. The directory `out`
-// contains the run directories. Sweep returns a sentence about each run that may still be active, and the number of faults that are
+// RemoveLeftovers removes the containers and files of killed runs, and marks their faults as healed in the journals. The directory `out`
+// contains the run directories. RemoveLeftovers returns a sentence about each run that may still be active, and the number of faults that are
 // not healed because Docker does not answer.
-func Sweep(ctx context.Context, stdout io.Writer, out string) (kept []string, open int, err error) {
+func RemoveLeftovers(ctx context.Context, stdout io.Writer, out string) (kept []string, open int, err error) {
 	removed, kept, err := docker.SweepAbandoned(ctx)
 	noDocker := errors.Is(err, docker.ErrUnavailable)
 	if noDocker {
@@ -34,7 +34,7 @@ func Sweep(ctx context.Context, stdout io.Writer, out string) (kept []string, op
 	errs := []error{err}
 	SayRemoved(stdout, removed, ownerEnded)
 
-	errs = append(errs, sweepScratch(stdout))
+	errs = append(errs, removeScratch(stdout))
 
 	var remaining []string // runs that may be active, and runs with faults that could not be healed
 	if !noDocker {
@@ -62,8 +62,8 @@ func Sweep(ctx context.Context, stdout io.Writer, out string) (kept []string, op
 	return kept, open, errors.Join(errs...)
 }
 
-// sweepScratch removes the temporary directories of killed runs.
-func sweepScratch(stdout io.Writer) error {
+// removeScratch removes the temporary directories of killed runs.
+func removeScratch(stdout io.Writer) error {
 	abandoned, err := scratch.Abandoned()
 	for _, dir := range abandoned {
 		SayRemoved(stdout, []string{dir.Path()}, ownerEnded)
@@ -72,12 +72,12 @@ func sweepScratch(stdout io.Writer) error {
 	return err
 }
 
-// sweep is the Sweep before a run. The later runs of a hunt in virtual time do not ask Docker again, because they start no container.
-func (p *Plan) sweep(ctx context.Context, stdout io.Writer) error {
+// removeLeftovers is the RemoveLeftovers before a run. The later runs of a hunt in virtual time do not ask Docker again, because they start no container.
+func (p *Plan) removeLeftovers(ctx context.Context, stdout io.Writer) error {
 	if p.Virtual() && prepared() {
-		return sweepScratch(stdout)
+		return removeScratch(stdout)
 	}
-	_, _, err := Sweep(ctx, stdout, p.Out)
+	_, _, err := RemoveLeftovers(ctx, stdout, p.Out)
 	return err
 }
 
