@@ -1,5 +1,8 @@
 // Package chaos injects faults into a system, and decides with evidence whether the system kept its guarantees.
 //
+// Begin with [Test]: its System says how clients reach the store, its Backend where the nodes run, and its Schedule which faults
+// they get. In `go test`, pass it to package chaostest, which has an example. A program calls [Test.Run], and reads the [Result].
+//
 // A run starts clients, and injects and heals the faults of a schedule.Schedule. After all faults are healed, the run waits
 // until all nodes agree, reads every key on every node, and runs the checkers. The verdict is PASS only if every fault was proven
 // to take effect, clients were served during the faults, and no checker found a violation. If evidence is missing, the verdict is

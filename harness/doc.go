@@ -7,6 +7,10 @@
 //	Monitor   requests the status of the nodes and checks rules such as one leader per term
 //	RunDir    keeps the files of a run
 //
+// Begin with [System] and [Client], which are all that an adapter must implement. The other interfaces are optional. With an
+// [Inspector], the lab knows the leader and compares the nodes. With a [Pacer], it need not measure how long an election takes.
+// A store that speaks HTTP may need no adapter: see package systems/httpkv.
+//
 // The adapters for stores are in the folder systems, and what clients do is in package workload. docs/guides/go-tests.md shows how to test your own
 // system in Go, and docs/reference/client.md in any other language.
 //

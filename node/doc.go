@@ -1,6 +1,6 @@
 // Package node runs one member of a Raft cluster. The node replicates commands to all members, and every member executes them
 // in the same order. The program supplies a StateMachine. Package storage supplies the data directory, and package transport
-// connects the nodes. The Example runs three nodes.
+// connects the nodes. Begin with [Start], and with the Example, which runs three nodes.
 //
 // # What a node promises
 //

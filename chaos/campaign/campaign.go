@@ -1,4 +1,6 @@
-// Package campaign runs many tests, or simulates many clusters, and adds up the results. The runs are divided into parts, and each
+// Package campaign serves the lab. Users begin at package chaos/chaostest.
+//
+// It runs many tests, or simulates many clusters, and adds up the results. The runs are divided into parts, and each
 // part is a process on this machine or a pod of a Kubernetes cluster.
 package campaign
 

@@ -1,4 +1,6 @@
-// Package doctor checks the container engine, kernel, memory and disk of a machine, and reports the effects on runs.
+// Package doctor serves the lab. Users begin at package chaos/chaostest.
+//
+// It checks the container engine, kernel, memory and disk of a machine, and reports the effects on runs.
 package doctor
 
 import (

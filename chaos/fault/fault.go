@@ -1,4 +1,6 @@
-// Package fault injects faults into the nodes, links, disks and clocks of a running cluster. The package also proves that each
+// Package fault serves the lab. Users begin at package chaos/chaostest.
+//
+// It injects faults into the nodes, links, disks and clocks of a running cluster. The package also proves that each
 // fault took effect, and heals the faults.
 //
 // A Fault has a type, a Target and parameters, for example `delay leader delay=80ms`. An Injection is one occurrence of a Fault.

@@ -1,4 +1,6 @@
-// Package manual implements `raftlab fault`: it injects single faults into a running compose project. A journal records
+// Package manual serves the lab. Users begin at package chaos/chaostest.
+//
+// It implements `raftlab fault`: it injects single faults into a running compose project. A journal records
 // these faults, so that a later `raftlab fault heal` can heal them.
 package manual
 

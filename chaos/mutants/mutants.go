@@ -1,4 +1,6 @@
-// Package mutants contains the mutation suite. Each mutant plants one bug in raftd or in the lab. Many of the planted bugs follow
+// Package mutants serves the lab. Users begin at package chaos/chaostest.
+//
+// It contains the mutation suite. Each mutant plants one bug in raftd or in the lab. Many of the planted bugs follow
 // bugs of real consensus stores. The suite shows which checks of the lab find each bug.
 //
 // A mutant is one file, ID.patch, with header lines (kind, breaks, seen, scenario), a description of the bug, and a unified

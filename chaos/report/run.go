@@ -1,4 +1,6 @@
-// Package report creates report.html, junit.xml and CI annotations from a run directory.
+// Package report serves the lab. Users begin at package chaos/chaostest.
+//
+// It creates report.html, junit.xml and CI annotations from a run directory.
 //
 // Read loads all files of a run, so a report can be created again without the cluster. New types of faults and checks need no
 // change here, because the report shows the names that the run directory contains.

@@ -1,5 +1,7 @@
 // Package schedule decides when each fault happens. A Scenario and a seed determine a Schedule, which can be saved as text and
 // edited. After a failed run, a Shrinker searches for a smaller schedule with which the run still fails.
+//
+// Begin with [ParseSchedule], which reads lines such as "at 2s partition leader for 5s", or with [FindScenario].
 package schedule
 
 import (

@@ -1,4 +1,6 @@
-// Package serve shows the runs and hunts in a directory in a browser. If the Config has a Starter, the browser can also start runs. If the
+// Package serve serves the lab. Users begin at package chaos/chaostest.
+//
+// It shows the runs and hunts in a directory in a browser. If the Config has a Starter, the browser can also start runs. If the
 // Config has a LiveCluster, the browser also shows a live cluster.
 //
 // Every browser that can reach the server can read all runs. The server starts runs and injects faults only if it listens on

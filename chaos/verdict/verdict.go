@@ -1,4 +1,6 @@
-// Package verdict decides from the record of a run whether the tested system kept its guarantees.
+// Package verdict serves the lab. Users begin at package chaos/chaostest.
+//
+// It decides from the record of a run whether the tested system kept its guarantees.
 //
 //	record, err := verdict.ReadRecord("runs/latest")
 //	result := verdict.Judge(ctx, record)

@@ -1,4 +1,6 @@
-// Package attempt sends an HTTP request once and reports whether any byte of the request was sent. If no byte was sent,
+// Package attempt serves the lab. Users begin at package chaos/chaostest.
+//
+// It sends an HTTP request once and reports whether any byte of the request was sent. If no byte was sent,
 // the server cannot have executed the operation. The package neither follows redirects nor repeats requests.
 package attempt
 

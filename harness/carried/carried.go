@@ -1,4 +1,6 @@
-// Package carried has the programs that raftlab starts on nodes, so that an installed raftlab needs neither Go nor its source code. Only a
+// Package carried serves the lab. Users begin at package chaos/chaostest.
+//
+// It has the programs that raftlab starts on nodes, so that an installed raftlab needs neither Go nor its source code. Only a
 // build with the tag `carry` contains them; see the target `package` of the Makefile. Other builds find these programs in their directory.
 package carried
 

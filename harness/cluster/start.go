@@ -1,4 +1,6 @@
-// Package cluster contains the code that all backends share. Each backend is a subpackage of package cluster.
+// Package cluster serves the lab. Users begin at package chaos/chaostest.
+//
+// It contains the code that all backends share. Each backend is a subpackage of package cluster.
 package cluster
 
 import (

@@ -1,4 +1,6 @@
-// Package diskfault defines the requests that inject disk faults, and the counters that a simulated disk returns. Package
+// Package diskfault serves the lab. Users begin at package chaos/chaostest.
+//
+// It defines the requests that inject disk faults, and the counters that a simulated disk returns. Package
 // chaos/agent/disk implements the simulated disk.
 package diskfault
 

@@ -1,4 +1,6 @@
-// Package plaintext decodes text files as people save them. It is not for users: it only keeps the names of an earlier release.
+// Package plaintext serves the lab. Users begin at package chaos/chaostest.
+//
+// It decodes text files as people save them. It only keeps the names of an earlier release.
 package plaintext
 
 import (

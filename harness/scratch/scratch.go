@@ -1,4 +1,6 @@
-// Package scratch creates temporary directories and finds those that killed processes of raftlab have left behind.
+// Package scratch serves the lab. Users begin at package chaos/chaostest.
+//
+// It creates temporary directories and finds those that killed processes of raftlab have left behind.
 //
 // Each process locks its directories with flock(2), and the kernel releases the locks when the process ends. Containers and
 // networks cannot be locked, so they have a label that identifies the process; see Owner.

@@ -1,4 +1,6 @@
-// Package starter makes the first test of a user's own system: from a compose file it finds out which services are nodes, and which
+// Package starter serves the lab. Users begin at package chaos/chaostest.
+//
+// It makes the first test of a user's own system: from a compose file it finds out which services are nodes, and which
 // client program can use them. `raftlab init` writes both into the folder of the user.
 package starter
 

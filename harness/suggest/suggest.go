@@ -1,4 +1,6 @@
-// Package suggest finds the known words that are most similar to a mistyped one.
+// Package suggest serves the lab. Users begin at package chaos/chaostest.
+//
+// It finds the known words that are most similar to a mistyped one.
 package suggest
 
 import (

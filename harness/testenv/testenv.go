@@ -1,4 +1,6 @@
-// Package testenv skips tests that need something that the machine lacks, such as Docker or /dev/fuse. It also compiles programs
+// Package testenv serves the lab. Users begin at package chaos/chaostest.
+//
+// It skips tests that need something that the machine lacks, such as Docker or /dev/fuse. It also compiles programs
 // for tests.
 package testenv
 

@@ -1,4 +1,6 @@
-// Package wallclock changes the wall clock of a running process. The process can run any 64-bit program, even a statically linked
+// Package wallclock serves the lab. Users begin at package chaos/chaostest.
+//
+// It changes the wall clock of a running process. The process can run any 64-bit program, even a statically linked
 // one.
 //
 // Linux cannot set the wall clock of a single process. Time namespaces change only the monotonic clock, and LD_PRELOAD has no

@@ -4,6 +4,8 @@
 // A Workload contains the functions that clients call, a Generator that chooses the next call, and the checkers that decide
 // whether the answers were correct. Only the Workload interprets the input and output of an operation. To test a queue, a lock service or a database, write a Workload
 // and a harness.Client that executes its functions.
+//
+// Begin with [Find], which returns a ready-made workload by its name, or with [Workload] for your own.
 package workload
 
 import (

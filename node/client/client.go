@@ -1,5 +1,7 @@
 // Package client is a Go client for raftd. The client finds the leader and tries other nodes when one fails.
 //
+// Begin with [New], and then call [Client.Put] and [Client.Get].
+//
 // No single address decides. If another program or a node with another token refuses a call, the client tries the other addresses. Before its
 // first request, the client asks all addresses for their cluster. If they disagree, each call fails with the code "clusters_differ".
 // Later, the client passes over nodes of other clusters, unless a restore has replaced its own, or most addresses lead to a new one.

@@ -1,4 +1,6 @@
-// Package driver carries out the decisions of package raft, which decides what to store, send and apply, but does no I/O.
+// Package driver serves the lab and raftd. Users begin at package node or node/client.
+//
+// It carries out the decisions of package raft, which decides what to store, send and apply, but does no I/O.
 //
 // This package has no goroutines, locks or clocks. Its owner calls it from one goroutine, and tells it when time has passed. It has two
 // owners: package node runs it with real time and real disks, and the simulator in node/sim runs the same code in virtual time. A

@@ -1,4 +1,6 @@
-// Package endurance contains only tests. They run raftd as processes on real disks. While clients write, the tests kill nodes,
+// Package endurance serves the lab and raftd. Users begin at package node or node/client.
+//
+// It contains only tests. They run raftd as processes on real disks. While clients write, the tests kill nodes,
 // fill disks and replace nodes. At the end, checkers verify the history of all operations.
 //
 //	RAFTLAB_ROUNDS=100 go test ./node/endurance -run Killed -v        # in containers: make image, and RAFTLAB_BACKEND=docker

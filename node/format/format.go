@@ -1,4 +1,6 @@
-// Package format defines the format level: one version number for the formats of log entries and snapshots.
+// Package format serves the lab and raftd. Users begin at package node or node/client.
+//
+// It defines the format level: one version number for the formats of log entries and snapshots.
 //
 // A build reads and writes every level up to Latest. Nodes exchange their levels when they connect. A leader uses a level only
 // if every member understands it. To change a format:

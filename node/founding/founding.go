@@ -1,4 +1,6 @@
-// Package founding decides how a node starts, so that clients never use two clusters. README.md has the invariants.
+// Package founding serves the lab and raftd. Users begin at package node or node/client.
+//
+// It decides how a node starts, so that clients never use two clusters. README.md has the invariants.
 // These are the states of a node:
 //
 //	searching    its data directory is empty: see Search

@@ -1,4 +1,6 @@
-// Package server is the HTTP API of a node. The status code shows whether a write took effect: 200 means yes, 503 and every 4xx
+// Package server serves the lab and raftd. Users begin at package node or node/client.
+//
+// It is the HTTP API of a node. The status code shows whether a write took effect: 200 means yes, 503 and every 4xx
 // mean no, and 500 and 504 mean unknown. The page node/API.md describes every route, parameter, header and error; a test
 // compares the page with this package.
 //

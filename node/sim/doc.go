@@ -1,4 +1,6 @@
-// Package sim runs a whole cluster in one goroutine. The Raft core, driver.Driver, the log, the snapshots and the state machine
+// Package sim serves the lab and raftd. Users begin at package node or node/client.
+//
+// It runs a whole cluster in one goroutine. The Raft core, driver.Driver, the log, the snapshots and the state machine
 // are the same code that runs in production. The clock, the network, the disks and the clients are simulated. The same seed
 // gives the same events in the same order on every machine, and therefore the same trace hash.
 //

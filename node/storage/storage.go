@@ -1,4 +1,6 @@
-// Package storage opens the data directory of a node, which contains the log and the snapshots.
+// Package storage serves the lab and raftd. A user needs it only to start a node, as the Example of package node shows.
+//
+// It opens the data directory of a node, which contains the log and the snapshots.
 //
 // Two functions prepare the directory of a stopped node. RestoreBackup fills an empty directory from a backup. RecoverAhead is for a
 // cluster that has lost its majority: it keeps the data of one remaining node. In both cases, the node becomes the only member of a new cluster,

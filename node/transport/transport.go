@@ -1,4 +1,6 @@
-// Package transport carries Raft messages, snapshots and forwarded requests between nodes. A message may be lost, but never
+// Package transport serves the lab and raftd. A user needs it only to start a node, as the Example of package node shows.
+//
+// It carries Raft messages, snapshots and forwarded requests between nodes. A message may be lost, but never
 // arrives damaged or twice. A slow or dead peer does not delay messages to other peers.
 //
 // Messages to a peer use one long-lived connection, a stream. To open a stream, a node sends the HTTP request GET

@@ -1,4 +1,6 @@
-// Package virtual tests the program raftd, with its real main, as processes in virtual time. Package node/sim is faster and reorders
+// Package virtual serves the lab and raftd. Users begin at package node or node/client.
+//
+// It tests the program raftd, with its real main, as processes in virtual time. Package node/sim is faster and reorders
 // messages, but runs neither the transport nor the server.
 package virtual
 

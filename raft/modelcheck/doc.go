@@ -1,4 +1,6 @@
-// Package modelcheck explores every schedule of the real raft.Raft within bounds: all orders of deliveries, losses,
+// Package modelcheck serves the lab's tests of Raft. Users begin at package raft.
+//
+// It explores every schedule of the real raft.Raft within bounds: all orders of deliveries, losses,
 // duplicates, timeouts, crashes and changes of the members. In each state, the search checks the properties in Figure 3
 // of the Raft paper, the invariants of package raft, and linearizability. After a violation, the search prints a
 // shortest path to it, as a script for raft/testdata. README.md describes the bounds.

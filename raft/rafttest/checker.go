@@ -1,4 +1,6 @@
-// Package rafttest helps to test package raft. Checker checks the safety properties of Figure 3, Storage simulates a disk,
+// Package rafttest serves the lab's tests of Raft. Users begin at package raft.
+//
+// It helps to test package raft. Checker checks the safety properties of Figure 3, Storage simulates a disk,
 // and Network simulates a network.
 package rafttest
 

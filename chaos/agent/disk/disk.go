@@ -1,6 +1,8 @@
 //go:build linux
 
-// Package disk simulates disk faults for a running node: power cuts, full disks, I/O errors, and slow or hanging fsyncs. A
+// Package disk serves the lab. Users begin at package chaos/chaostest.
+//
+// It simulates disk faults for a running node: power cuts, full disks, I/O errors, and slow or hanging fsyncs. A
 // simulated disk is a FUSE file system between the data directory of the node and a real directory.
 //
 // Writes go to the real directory at once, so a killed process loses no data. After a simulated power cut, the disk restores the

@@ -23,7 +23,7 @@ import (
 const RemovalTimeout = 60 * time.Second
 
 // RemoveLeftovers removes the containers and files of killed runs, and marks their faults as healed in the journals. The directory `out`
-// contains the run directories. RemoveLeftovers returns a sentence about each run that may still be active, and the number of faults that are
+// contains the run directories. It returns a sentence about each run that may still be active, and the number of faults that are
 // not healed because Docker does not answer.
 func RemoveLeftovers(ctx context.Context, stdout io.Writer, out string) (kept []string, open int, err error) {
 	removed, kept, err := docker.SweepAbandoned(ctx)
@@ -72,7 +72,7 @@ func removeScratch(stdout io.Writer) error {
 	return err
 }
 
-// removeLeftovers is the RemoveLeftovers before a run. The later runs of a hunt in virtual time do not ask Docker again, because they start no container.
+// removeLeftovers comes before a run. The later runs of a hunt in virtual time do not ask Docker again, because they start no container.
 func (p *Plan) removeLeftovers(ctx context.Context, stdout io.Writer) error {
 	if p.Virtual() && prepared() {
 		return removeScratch(stdout)

@@ -1,4 +1,6 @@
-// Package compose injects faults into the services of a user's own docker compose project. The package starts the project,
+// Package compose serves the lab. Users begin at package chaos/chaostest.
+//
+// It injects faults into the services of a user's own docker compose project. The package starts the project,
 // or attaches to a running project. Options.Nodes selects the services that are nodes. Partitions also separate a node from the other
 // services, and a fault can hit one of these by its name.
 package compose

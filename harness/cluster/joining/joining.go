@@ -1,4 +1,6 @@
-// Package joining starts a cluster that is formed by joining. A node of such a store ends if it asks to join before the first node leads,
+// Package joining serves the lab. Users begin at package chaos/chaostest.
+//
+// It starts a cluster that is formed by joining. A node of such a store ends if it asks to join before the first node leads,
 // and an operator or a restart policy then starts it again. The lab does the same, but only before the first fault.
 package joining
 

@@ -1,4 +1,6 @@
-// Package kubernetes uses kubectl to inject faults into the pods of an existing StatefulSet. It changes only the pods that match
+// Package kubernetes serves the lab. Users begin at package chaos/chaostest.
+//
+// It uses kubectl to inject faults into the pods of an existing StatefulSet. It changes only the pods that match
 // a selector.
 //
 // An agent (chaos/agent) runs in an ephemeral container of each pod. The agent cuts links, and stops and kills

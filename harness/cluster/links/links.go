@@ -1,4 +1,6 @@
-// Package links cuts and shapes the links between nodes with separate network namespaces. An agent (chaos/agent) sets
+// Package links serves the lab. Users begin at package chaos/chaostest.
+//
+// It cuts and shapes the links between nodes with separate network namespaces. An agent (chaos/agent) sets
 // packet filter rules in the network namespace of a node, and the kernel counts the dropped packets.
 package links
 

@@ -1,6 +1,8 @@
 // Package process runs a cluster as processes of this machine, without containers. It needs Linux, because it reads /proc, and
 // because the kernel must kill the nodes when the lab is killed.
 //
+// Begin with [Backend], which goes into the field Backend of a chaos.Test.
+//
 // Nodes connect to each other through a proxy of the lab, which can cut the links. With Options.Separate, they connect directly.
 package process
 

@@ -1,4 +1,6 @@
-// Package proxy forwards TCP connections between nodes, or between clients and nodes, and can hold back, delay or slow down
+// Package proxy serves the lab. Users begin at package chaos/chaostest.
+//
+// It forwards TCP connections between nodes, or between clients and nodes, and can hold back, delay or slow down
 // the data.
 package proxy
 

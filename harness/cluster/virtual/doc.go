@@ -12,6 +12,7 @@
 //		}},
 //	})
 //
+// Begin with [Backend], as above.
 // The backend Programs runs an unmodified program instead, with a process for each node. The rest of this text is about functions.
 //
 // The function must use Node.Listen and Node.DialContext instead of the functions of package net, and return soon after its context

@@ -1,4 +1,6 @@
-// Package clients contains client programs for raftlab: see harness/docs/reference/client.md. `raftlab init` copies one of them into the folder of the user.
+// Package clients serves the lab. Users begin at package chaos/chaostest.
+//
+// It contains client programs for raftlab: see harness/docs/reference/client.md. `raftlab init` copies one of them into the folder of the user.
 package clients
 
 import "embed"

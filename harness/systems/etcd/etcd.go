@@ -1,4 +1,6 @@
-// Package etcd is the adapter for etcd. Package etcd sends JSON over HTTP, and imports no package of etcd. The server is a
+// Package etcd serves the lab. Users begin at package chaos/chaostest.
+//
+// It is the adapter for etcd. Package etcd sends JSON over HTTP, and imports no package of etcd. The server is a
 // separate module in server/, so that users of this package do not depend on etcd.
 package etcd
 

@@ -1,4 +1,6 @@
-// Package folder reads the description of a system from a folder, so that a new system needs no adapter in Go. The
+// Package folder serves the lab. Users begin at package chaos/chaostest.
+//
+// It reads the description of a system from a folder, so that a new system needs no adapter in Go. The
 // docker-compose.yml in the folder starts the nodes, and its field x-raftlab names the client program. See
 // harness/docs/reference/projects.md.
 package folder

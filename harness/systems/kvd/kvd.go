@@ -1,4 +1,6 @@
-// Package kvd is the adapter for the store in harness/testdata/kvd. The adapter uses httpkv, and adds Inspect, so that the
+// Package kvd serves the lab. Users begin at package chaos/chaostest.
+//
+// It is the adapter for the store in harness/testdata/kvd. The adapter uses httpkv, and adds Inspect, so that the
 // lab knows the leader and can compare the state of the nodes.
 package kvd
 

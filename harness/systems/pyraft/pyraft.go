@@ -1,4 +1,6 @@
-// Package pyraft is the adapter for stores with the API of PyRaft, another key-value store: GET, PUT and DELETE of /{key}
+// Package pyraft serves the lab. Users begin at package chaos/chaostest.
+//
+// It is the adapter for stores with the API of PyRaft, another key-value store: GET, PUT and DELETE of /{key}
 // with JSON values, and the flags --host, --port and --join.
 package pyraft
 

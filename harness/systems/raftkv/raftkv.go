@@ -1,4 +1,6 @@
-// Package raftkv is the adapter for raftd, the node of this repository. The adapter uses only the command line, the HTTP API
+// Package raftkv serves the lab. Users begin at package chaos/chaostest.
+//
+// It is the adapter for raftd, the node of this repository. The adapter uses only the command line, the HTTP API
 // and the Go client of raftd, and is an example of an adapter with all optional interfaces.
 package raftkv
 

@@ -1,4 +1,6 @@
-// Package kubernetes tests the manifests of this directory on the Kubernetes cluster of the current context. Run the tests with
+// Package kubernetes serves the lab and raftd. Users begin at package node or node/client.
+//
+// It tests the manifests of this directory on the Kubernetes cluster of the current context. Run the tests with
 // `make test-kubernetes`. The environment variable RAFTLAB_IMAGE selects the image of the nodes; the default is
 // raftlab/node:dev. Each test deploys into a namespace of its own.
 package kubernetes

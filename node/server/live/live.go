@@ -1,4 +1,6 @@
-// Package live serves the live page: a web page that shows the current state of all nodes of a cluster. An event stream updates
+// Package live serves the lab and raftd. Users begin at package node or node/client.
+//
+// It serves the live page: a web page that shows the current state of all nodes of a cluster. An event stream updates
 // the page. A node serves the page at GET /. The command "raftlab serve --cluster N" starts a local cluster and serves its live
 // page. raftd and raftlab each provide a Source, which connects to the nodes.
 //

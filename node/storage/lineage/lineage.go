@@ -1,4 +1,6 @@
-// Package lineage recognises a node that runs on an older copy of its data directory, for example on a restored backup. Such a
+// Package lineage serves the lab and raftd. Users begin at package node or node/client.
+//
+// It recognises a node that runs on an older copy of its data directory, for example on a restored backup. Such a
 // node has forgotten votes and entries that it had acknowledged, so the cluster could lose data.
 //
 // At each start, a node draws a random number, the start id, and adds it to a list in its data directory, the lineage. When the

@@ -1,4 +1,6 @@
-// Package snapshot stores snapshots of the state machine in a directory.
+// Package snapshot serves the lab and raftd. Users begin at package node or node/client.
+//
+// It stores snapshots of the state machine in a directory.
 //
 // The node writes its own snapshots with Take. A snapshot from another node needs two steps: Stage stores it under a temporary
 // name, and Publish makes it the latest snapshot when Raft has accepted it. Open deletes snapshots that were not published.

@@ -1,4 +1,6 @@
-// Package vfs defines the file system operations that the log and the snapshots need.
+// Package vfs serves the lab and raftd. Users begin at package node or node/client.
+//
+// It defines the file system operations that the log and the snapshots need.
 //
 // OS is the file system of the machine. Mem is a file system in memory for tests, which can simulate a power loss. Hook wraps
 // another FS, and can observe each operation or make it fail.

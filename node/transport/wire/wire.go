@@ -1,4 +1,6 @@
-// Package wire encodes Raft messages as bytes and decodes them. Decode accepts only bytes that AppendBinary can produce. A wrong
+// Package wire serves the lab and raftd. Users begin at package node or node/client.
+//
+// It encodes Raft messages as bytes and decodes them. Decode accepts only bytes that AppendBinary can produce. A wrong
 // length in the input never makes Decode allocate much memory.
 package wire
 

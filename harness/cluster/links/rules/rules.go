@@ -1,6 +1,8 @@
 //go:build linux
 
-// Package rules cuts the links of one network namespace with packet filter rules. The commands `agent cut`, `heal`, `counters` and
+// Package rules serves the lab. Users begin at package chaos/chaostest.
+//
+// It cuts the links of one network namespace with packet filter rules. The commands `agent cut`, `heal`, `counters` and
 // `check` of chaos/agent run this package.
 package rules
 
