@@ -35,9 +35,11 @@ const (
 	Expiry Level = 4
 	// Renewals is the level that added the step kv.Renew, and writes that keep the TTL of their key. Its first commit is 1dbdf4f4.
 	Renewals Level = 5
+	// Prefixes is the level that added the step kv.DeletePrefix, and its number of keys to the results of transactions.
+	Prefixes Level = 6
 
 	// Latest is the level of this build.
-	Latest = Renewals
+	Latest = Prefixes
 	// Previous is the level that the leader assumes for a member whose level it has never learned. It is not Renewals, because each lock
 	// tries a renewal by itself, which would shut out a member of the level Expiry that is down during an upgrade.
 	Previous = Expiry

@@ -39,6 +39,8 @@ func (o Op) String() string {
 		return "add"
 	case Renew:
 		return "renew"
+	case DeletePrefix:
+		return "delete_prefix"
 	}
 	return fmt.Sprintf("op %d", uint8(o))
 }
@@ -100,7 +102,7 @@ func kindOf(command []byte) byte {
 	switch {
 	case len(command) > 0 && command[0] == byte(format.Transactions):
 		return kindTxn
-	case len(command) > 1 && (command[0] == byte(format.Expiry) || command[0] == byte(format.Renewals)):
+	case len(command) > 1 && command[0] >= byte(format.Expiry) && command[0] <= byte(format.Latest):
 		return command[1]
 	}
 	return kindCommand

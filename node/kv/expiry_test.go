@@ -125,6 +125,7 @@ func TestOnlyAWriteThatUsesAFeatureNeedsItsLevel(t *testing.T) {
 		{Command{Op: Put, Key: "k", KeepTTL: true}, format.Renewals},
 		{&Txn{Else: []Step{{Op: Add, Key: "k", KeepTTL: true}}}, format.Renewals},
 		{&Txn{Then: []Step{{Op: Renew, Key: "k"}}}, format.Renewals},
+		{&Txn{Else: []Step{{Op: DeletePrefix}}}, format.Prefixes},
 	} {
 		if data, _ := c.command.AppendBinary(nil); Level(data) != c.level {
 			t.Errorf("%+v has the level %d, want %d", c.command, Level(data), c.level)

@@ -12,7 +12,7 @@ import (
 
 // The snapshot of a store, all numbers big-endian:
 //
-//	magic     8  "raftlkv" and the version, 1, 3, 4 or 5
+//	magic     8  "raftlkv" and the version, 1, or 3 to 6
 //	index     8  last applied entry
 //	term      8  of that entry
 //	chain     8  running hash over all applied entries
@@ -21,7 +21,7 @@ import (
 //	clock     8  from version 4 on; see Tick
 //	item:     key length 2, key, content type length 1, content type, index of the last write 8, value length 4, value
 //	          in the order of the keys. From version 4 on, TTL 8 follows, and if it is not 0 also its end 8, which is 0 before its start,
-//	          and in version 5 the index 8 of the entry that made the timer
+//	          and from version 5 on the index 8 of the entry that made the timer
 //	session:  index 8, term 8, flags 1, ModIndex of the written key 8, fingerprint 16, idempotency key length 1,
 //	          idempotency key, in the order of the indexes. From version 3 on, length 4 and the TxnResult follow; the length is 0
 //	          if the request was no transaction
@@ -29,7 +29,8 @@ import (
 //	crc       4  CRC32C of everything before it
 //
 // The version is the format level that a node needs to read the snapshot. It is 3 only if the state has a session of a transaction,
-// 4 only if it has a key that expires, or a session with TxnResult.NotANumber, and 5 only if a key was renewed or has kept its TTL.
+// 4 only if it has a key that expires, or a session with TxnResult.NotANumber, 5 only if a key was renewed or has kept its TTL,
+// and 6 only if it has a session with StepResult.Deleted.
 // Each state has exactly one encoding, so all nodes write identical snapshots at the same index.
 const (
 	snapshotMagic = "raftlkv"
@@ -64,6 +65,8 @@ func (s *Store) freeze() *state {
 // level returns the lowest format level that can express the state.
 func (f *state) level() format.Level {
 	switch {
+	case f.sessions.deletes > 0:
+		return format.Prefixes
 	case f.timers.apart > 0:
 		return format.Renewals
 	case f.timers.count > 0, f.sessions.badAdds > 0:

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"math"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -15,9 +16,13 @@ type Change struct {
 	Old     *Item // the item before the change; nil if the key did not exist
 	Expired bool  // the key was deleted because its TTL was over
 	Renewed bool  // only the time of the key has changed; see Renew
+	Prefix  bool  // all keys that begin with Key were deleted; only for an Observer that asks for it
 }
 
 // Observer follows the state of a Store. The Store holds its lock during each call, so the methods must be fast, and must not call the Store.
+//
+// A DeletePrefix is one Change for each of its keys. An Observer that cannot take so many has the further method ChangesMax() int. If a
+// DeletePrefix would give its entry more changes than that, it can come as one Change with the field Prefix.
 type Observer interface {
 	// Applied reports an entry with its changes in their order. The slice is valid only during the call.
 	Applied(index raft.Index, changes []Change)
@@ -27,6 +32,8 @@ type Observer interface {
 
 // Observe calls o.Jumped with the last applied entry, and then reports each later entry or snapshot to o, until stop is called.
 func (s *Store) Observe(o Observer) (stop func()) {
+	s.aside.Lock()
+	defer s.aside.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o.Jumped(s.at.Index)
@@ -36,6 +43,20 @@ func (s *Store) Observe(o Observer) (stop func()) {
 		defer s.mu.Unlock()
 		s.observers.Remove(e)
 	}
+}
+
+// changesMax returns the highest limit of all observers.
+func (s *Store) changesMax() (most int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for e := s.observers.Front(); e != nil; e = e.Next() {
+		limited, ok := e.Value.(interface{ ChangesMax() int })
+		if !ok {
+			return math.MaxInt
+		}
+		most = max(most, limited.ChangesMax())
+	}
+	return most
 }
 
 func (s *Store) reportChanges() {

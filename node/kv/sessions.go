@@ -85,6 +85,7 @@ type sessions struct {
 	max     int
 	txns    int // number of sessions of transactions
 	badAdds int // number of sessions with TxnResult.NotANumber
+	deletes int // number of sessions with StepResult.Deleted
 
 	resultsBytes int64 // see Store.StateBytes
 }
@@ -118,6 +119,9 @@ func (s *sessions) count(n *session, sign int) {
 		s.resultsBytes += int64(sign) * txn.memory()
 		if txn.NotANumber > 0 {
 			s.badAdds += sign
+		}
+		if txn.hasDeleted() {
+			s.deletes += sign
 		}
 	}
 }

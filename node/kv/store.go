@@ -3,7 +3,6 @@ package kv
 import (
 	"container/list"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,10 +58,12 @@ type Position struct {
 
 // Store is the state machine. One goroutine calls Apply; all other methods are safe for concurrent use.
 //
-// A mutex separates readers from Apply. Readers hold the mutex only for one key or one page of a list, so waits are short.
+// A mutex separates readers from Apply. Readers hold the mutex only for one key or one page of a list, and Apply deletes a prefix without
+// it, so waits are short.
 type Store struct {
 	mu sync.RWMutex
 	state
+	aside     sync.Mutex // held by applyAside, so that no observer joins meanwhile; it comes before mu
 	recent    recentHashes
 	observers list.List // of Observer; this and state.changes are no slices, because the type Store must stay comparable
 
@@ -82,6 +83,7 @@ type state struct {
 
 	itemsBytes int64     // see StateBytes
 	changes    *[]Change // of the entry that is being applied
+	changesMax int       // see Observer
 }
 
 func newState(sessionsMax int) state {
@@ -116,8 +118,19 @@ func (s *Store) Apply(e raft.Entry) any {
 			return notUnderstood(e, err)
 		}
 	}
+	if w.txn != nil && w.txn.deletesPrefix() {
+		return s.applyAside(e, w)
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	result := s.applyEntry(e, w)
+	s.finishEntry()
+	return result
+}
+
+// applyEntry changes the state by one entry.
+func (s *state) applyEntry(e raft.Entry, w write) Result {
 	if e.Index != s.at.Index+1 {
 		panic(fmt.Sprintf("kv: entry %d of term %d applied after entry %d of term %d", e.Index, e.Term, s.at.Index, s.at.Term))
 	}
@@ -132,10 +145,14 @@ func (s *Store) Apply(e raft.Entry) any {
 	}
 	s.at = Position{Index: e.Index, Term: e.Term}
 	s.chain.add(e, result)
-	s.recent.add(e.Index, s.hash())
+	return result
+}
+
+// finishEntry updates everything beside the state. The caller must have held the write lock since the state changed.
+func (s *Store) finishEntry() {
+	s.recent.add(s.at.Index, s.hash())
 	s.reportChanges()
 	s.alarm.check(s.itemsBytes)
-	return result
 }
 
 // write is a decoded command, with the values that do not depend on the state.
@@ -226,28 +243,14 @@ func (s *Store) Get(key string) (Item, bool, Position) {
 type Entry struct {
 	Key  string
 	Item Item
+
+	Branch bool // only from ListLevel: Key stands for all keys that begin with it
 }
 
 // List returns at most `limit` items, in the order of their keys. The keys begin with `prefix` and sort after the key `after`.
 // The result `more` reports whether further items follow. The result `at` is the last entry that was applied before the read.
 func (s *Store) List(prefix, after string, limit int) (page []Entry, more bool, at Position) {
-	from := max(prefix, after)
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	s.items.Ascend(from, func(key string, item *Item) bool {
-		switch {
-		case key == after && after != "": // skip the last key of the previous page
-			return true
-		case !strings.HasPrefix(key, prefix):
-			return false // this key comes after all keys with the prefix
-		case len(page) >= limit:
-			more = true
-			return false
-		}
-		page = append(page, Entry{Key: key, Item: *item})
-		return true
-	})
-	return page, more, s.at
+	return s.ListLevel(prefix, "", after, limit)
 }
 
 func (s *Store) Len() int {

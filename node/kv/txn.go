@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -34,7 +35,8 @@ const Renew Op = 5
 // returns true.
 //
 // The steps are executed in order, so a step sees the writes of the steps before it. A Txn requires format level format.Transactions on
-// every node, format.Expiry if it has an Add or a TTL, and format.Renewals if it has a Renew or KeepTTL.
+// every node, format.Expiry if it has an Add or a TTL, format.Renewals if it has a Renew or KeepTTL, and format.Prefixes if it has a
+// DeletePrefix.
 type Txn struct {
 	If   []Condition
 	Then []Step
@@ -62,7 +64,7 @@ type Condition struct {
 	Value   []byte     // HasValue only
 }
 
-// Step reads, writes or deletes one key.
+// Step reads, writes or deletes one key, or deletes a prefix.
 type Step struct {
 	Op          Op
 	Key         string
@@ -96,15 +98,19 @@ func (s *Step) valueAfter(old *Item) []byte {
 	return strconv.AppendInt(nil, n+s.By, 10)
 }
 
+// hasStep reports whether Then or Else has such a step.
+func (t *Txn) hasStep(is func(Step) bool) bool {
+	return slices.ContainsFunc(t.Then, is) || slices.ContainsFunc(t.Else, is)
+}
+
 // head returns the first bytes of the encoding, which name the lowest format level that can express the transaction.
 func (t *Txn) head() []byte {
-	has := func(is func(Step) bool) bool {
-		return slices.ContainsFunc(t.Then, is) || slices.ContainsFunc(t.Else, is)
-	}
 	switch {
-	case has(func(s Step) bool { return s.Op == Renew || s.KeepTTL }):
+	case t.deletesPrefix():
+		return []byte{byte(format.Prefixes), kindTxn}
+	case t.hasStep(func(s Step) bool { return s.Op == Renew || s.KeepTTL }):
 		return []byte{byte(format.Renewals), kindTxn}
-	case has(func(s Step) bool { return s.Op == Add || s.TTL != 0 }):
+	case t.hasStep(func(s Step) bool { return s.Op == Add || s.TTL != 0 }):
 		return []byte{byte(format.Expiry), kindTxn}
 	}
 	return []byte{byte(format.Transactions)}
@@ -163,6 +169,9 @@ func (t *Txn) Valid() error {
 				c.Op = Put
 			case s.Op == Get, s.Op == Renew:
 				c.Op = Delete // none of them has a value
+			case s.Op == DeletePrefix:
+				c.Op = Delete
+				c.Key = cmp.Or(s.Key, "k") // only a prefix may be empty
 			}
 			if err := c.Valid(); err != nil {
 				return err

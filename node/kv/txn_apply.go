@@ -2,7 +2,9 @@ package kv
 
 import (
 	"bytes"
+	"maps"
 	"slices"
+	"strings"
 
 	"raftlab/raft"
 )
@@ -17,6 +19,10 @@ func (s *state) applyTxn(result Result, t *Txn) Result {
 		switch step := &steps[i]; {
 		case step.Op == Renew:
 			s.renew(step.Key, step.item)
+		case step.Op == DeletePrefix:
+			r := &result.Txn.Steps[i]
+			r.Deleted = s.deletePrefix(step.Key)
+			r.Existed = r.Deleted > 0
 		case step.Op != Get:
 			s.replace(step.Key, step.item)
 		}
@@ -34,6 +40,7 @@ func (s *Store) Read(t *Txn) (Result, Position) {
 
 // decide checks the conditions of a transaction, and computes the results of its steps. It changes nothing, because the transaction
 // has no effect if its reads return too many bytes, or an Add fails. If result.Done is true, the transaction must now write the returned steps.
+// The result of a DeletePrefix stays empty until then.
 func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 	result.Txn = &TxnResult{}
 	steps := t.Then
@@ -52,12 +59,21 @@ func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 		steps = t.Else
 		break
 	}
+	var deleted []string // prefixes; what `written` has below them is newer
+
 	written := map[string]*Item{} // nil for a deleted key
 	results, readBytes := make([]StepResult, len(steps)), 0
 	for i := range steps {
 		step, r := &steps[i], &results[i]
+		if step.Op == DeletePrefix {
+			deleted = append(deleted, step.Key)
+			maps.DeleteFunc(written, func(key string, _ *Item) bool { return strings.HasPrefix(key, step.Key) })
+			continue
+		}
+
 		item, changed := written[step.Key]
-		if !changed {
+		gone := slices.ContainsFunc(deleted, func(prefix string) bool { return strings.HasPrefix(step.Key, prefix) })
+		if !changed && !gone {
 			item, _ = s.items.Get(step.Key)
 		}
 		r.Existed = item != nil
@@ -121,13 +137,14 @@ func (s *Store) addsData(t *Txn, command []byte) bool {
 	return false
 }
 
-// addedBytes returns by how much the steps make a snapshot larger. Only the last write of each key counts.
+// addedBytes returns by how much the steps make a snapshot larger. Only the last write of each key counts. What a DeletePrefix frees
+// does not count, because only a walk over its keys would tell.
 func (s *state) addedBytes(steps []Step) (added int) {
 	const fieldsBytes = 2 + 1 + 8 + 4 // of an item in a snapshot, without key, content type and value
 	written := map[string]bool{}
 	for i := len(steps) - 1; i >= 0; i-- {
 		step := &steps[i]
-		if step.Op == Get || step.Op == Renew || written[step.Key] {
+		if step.Op == Get || step.Op == Renew || step.Op == DeletePrefix || written[step.Key] {
 			continue
 		}
 		written[step.Key] = true
@@ -186,8 +203,9 @@ type TxnResult struct {
 
 // StepResult is the result of a Step.
 type StepResult struct {
-	Existed     bool       // the key existed before the step
+	Existed     bool       // the key existed before the step; for a DeletePrefix, any key with the prefix
 	ModIndex    raft.Index // of the key after the step; 0 if the key does not exist
 	Value       []byte     // Get and Add only
 	ContentType string     // Get and Add only
+	Deleted     int        // DeletePrefix only: the number of keys
 }

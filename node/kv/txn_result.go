@@ -3,6 +3,7 @@ package kv
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"raftlab/raft"
 )
@@ -15,6 +16,13 @@ const (
 	txnTooLarge   = 1 << 0
 	txnForgotten  = 1 << 1
 	txnNotANumber = 1 << 2
+)
+
+// The first byte of the result of a step.
+const (
+	stepMissing = iota
+	stepExisted
+	stepDeleted // from format.Prefixes on; StepResult.Deleted follows at the end, and is not 0
 )
 
 var errTxnResult = errors.New("kv: malformed result of a transaction")
@@ -31,8 +39,16 @@ func (r *TxnResult) size() int {
 	n := 3
 	for i := range r.Steps {
 		n += 1 + 8 + 1 + len(r.Steps[i].ContentType) + 4 + len(r.Steps[i].Value)
+		if r.Steps[i].Deleted > 0 {
+			n += 8
+		}
 	}
 	return n
+}
+
+// hasDeleted reports whether the encoding needs format.Prefixes.
+func (r *TxnResult) hasDeleted() bool {
+	return slices.ContainsFunc(r.Steps, func(s StepResult) bool { return s.Deleted > 0 })
 }
 
 // append appends the encoding of the result, for the reply to another node and for the sessions in a snapshot: flags, Failed and the number
@@ -51,13 +67,19 @@ func (r *TxnResult) append(b []byte) []byte {
 	b = append(b, flags, byte(r.Failed), byte(len(r.Steps)))
 	for i := range r.Steps {
 		s := &r.Steps[i]
-		var existed byte
-		if s.Existed {
-			existed = 1
+		var kind byte
+		switch {
+		case s.Deleted > 0:
+			kind = stepDeleted
+		case s.Existed:
+			kind = stepExisted
 		}
-		b = binary.BigEndian.AppendUint64(append(b, existed), uint64(s.ModIndex))
+		b = binary.BigEndian.AppendUint64(append(b, kind), uint64(s.ModIndex))
 		b = append(append(b, byte(len(s.ContentType))), s.ContentType...)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(s.Value))), s.Value...)
+		if kind == stepDeleted {
+			b = binary.BigEndian.AppendUint64(b, uint64(s.Deleted))
+		}
 	}
 	if r.NotANumber > 0 {
 		b = append(b, byte(r.NotANumber))
@@ -73,10 +95,13 @@ func decodeTxnResult(b []byte) (*TxnResult, error) {
 		t.Steps = make([]StepResult, n)
 	}
 	for i := range t.Steps {
-		existed := r.number(1)
-		t.Steps[i] = StepResult{Existed: existed == 1, ModIndex: raft.Index(r.number(8)), ContentType: intern(r.bytes(r.number(1))),
+		kind := r.number(1)
+		t.Steps[i] = StepResult{Existed: kind != stepMissing, ModIndex: raft.Index(r.number(8)), ContentType: intern(r.bytes(r.number(1))),
 			Value: append([]byte(nil), r.bytes(r.number(4))...)}
-		r.short = r.short || existed > 1
+		if kind >= stepDeleted {
+			t.Steps[i].Deleted = int(r.number(8))
+			r.short = r.short || kind > stepDeleted || t.Steps[i].Deleted <= 0
+		}
 	}
 	if flags&txnNotANumber != 0 {
 		t.NotANumber = int(r.number(1))

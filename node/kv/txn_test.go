@@ -39,15 +39,19 @@ func encoded(t failer, r Result) string {
 	return string(b)
 }
 
-var someKeys = rapid.SampledFrom([]string{"a", "b", "c"})
+var someKeys = rapid.SampledFrom([]string{"a", "ab", "c"})
 
-func randomTxn(t *rapid.T, at raft.Index) Txn {
+// randomTxn has the operations of format.Transactions, and those in `more`.
+func randomTxn(t *rapid.T, at raft.Index, more ...Op) Txn {
 	value := rapid.SampledFrom([]string{"", "x", "y"})
 	steps := func(name string) []Step {
 		return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Step {
-			s := Step{Op: rapid.SampledFrom([]Op{Get, Put, Delete}).Draw(t, "op"), Key: someKeys.Draw(t, "key")}
+			s := Step{Op: rapid.SampledFrom(append([]Op{Get, Put, Delete}, more...)).Draw(t, "op"), Key: someKeys.Draw(t, "key")}
 			if s.Op == Put {
 				s.Value, s.ContentType = []byte(value.Draw(t, "value")), "text/plain"
+			}
+			if s.Op == DeletePrefix {
+				s.Key = s.Key[:rapid.IntRange(0, len(s.Key)).Draw(t, "length of the prefix")]
 			}
 			return s
 		}), 0, 5).Draw(t, name)
@@ -89,7 +93,13 @@ func plainTxn(state map[string]plainItem, txn Txn, index raft.Index) string {
 	results := fmt.Sprint("done ", failed)
 	for _, s := range steps {
 		item, existed := state[s.Key]
+		deleted := 0
 		switch s.Op {
+		case DeletePrefix:
+			before := len(state)
+			maps.DeleteFunc(state, func(key string, _ plainItem) bool { return strings.HasPrefix(key, s.Key) })
+			deleted = before - len(state)
+			item, existed = plainItem{}, deleted > 0
 		case Put:
 			item = plainItem{string(s.Value), index}
 			state[s.Key] = item
@@ -98,7 +108,7 @@ func plainTxn(state map[string]plainItem, txn Txn, index raft.Index) string {
 			delete(state, s.Key)
 			item = plainItem{}
 		}
-		results += fmt.Sprintf(" %v %d %q", existed, item.version, item.value)
+		results += fmt.Sprintf(" %v %d %q %d", existed, item.version, item.value, deleted)
 	}
 	return results
 }
@@ -109,7 +119,7 @@ func describe(r Result) string {
 	}
 	results := fmt.Sprint("done ", r.Txn.Failed)
 	for _, s := range r.Txn.Steps {
-		results += fmt.Sprintf(" %v %d %q", s.Existed, s.ModIndex, s.Value)
+		results += fmt.Sprintf(" %v %d %q %d", s.Existed, s.ModIndex, s.Value, s.Deleted)
 	}
 	return results
 }
@@ -118,7 +128,7 @@ func TestTransactionsBehaveLikeStepsOnAPlainMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, plain := New(), map[string]plainItem{}
 		for range rapid.IntRange(1, 15).Draw(t, "transactions") {
-			txn := randomTxn(t, s.Applied())
+			txn := randomTxn(t, s.Applied(), DeletePrefix)
 			if txn.ReadsOnly() {
 				result, _ := s.Read(&txn)
 				if got, want := describe(result), plainTxn(plain, txn, 0); got != want {
@@ -225,6 +235,8 @@ func TestTransactionsBeyondALimitAreRefused(t *testing.T) {
 		"unknown operation":   {Else: []Step{{Op: 9, Key: "k"}}},
 		"unknown test":        {If: []Condition{{Key: "k"}}},
 		"version 0":           {If: []Condition{{Key: "k", Test: HasVersion}}},
+		"long prefix":         {Then: []Step{{Op: DeletePrefix, Key: strings.Repeat("k", KeyBytesMax+1)}}},
+		"value of a prefix":   {Then: []Step{{Op: DeletePrefix, Key: "k", Value: []byte("v")}}},
 		"value of a read":     {Then: []Step{{Op: Get, Key: "k", Value: []byte("v")}}},
 		"Since without a key": {Since: 1},
 	} {
@@ -248,6 +260,8 @@ func TestOnlyTransactionsThatMayMakeTheStateLargerAddData(t *testing.T) {
 		{Txn{Then: []Step{{Op: Delete, Key: "k"}}, Else: []Step{{Op: Put, Key: "other"}}}, true},
 		{Txn{Then: []Step{{Op: Delete, Key: "k"}, {Op: Put, Key: "l", Value: []byte("1")}}}, false},
 		{Txn{Then: []Step{{Op: Delete, Key: "k"}, {Op: Delete, Key: "k"}, {Op: Put, Key: "l", Value: []byte("longer")}}}, true},
+		{Txn{Then: []Step{{Op: DeletePrefix}}, IdempotencyKey: "new"}, false},
+		{Txn{Then: []Step{{Op: Put, Key: "l"}, {Op: DeletePrefix, Key: "k"}}}, true},
 		{done, false},
 	} {
 		if got := s.AddsData(encodeTxn(t, c.txn)); got != c.adds {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -225,7 +224,9 @@ func conditionFailed(exists bool, current raft.Index) *failure {
 
 type listReply struct {
 	Keys []listedKey `json:"keys"`
-	// Next is the last key of this page. To get the next page, the client sends Next in the query parameter "after". Next is
+	// Prefixes stand for the keys below this level; only with the parameter delimiter.
+	Prefixes []string `json:"prefixes,omitzero"`
+	// Next is the last key or prefix of this page. To get the next page, the client sends Next in the query parameter "after". Next is
 	// empty on the last page.
 	Next  string     `json:"next,omitempty"`
 	Index raft.Index `json:"index"`
@@ -250,7 +251,7 @@ func (k *keyHandler) list(x *exchange) *failure {
 	defer k.release(x)
 	p, f := parseParameters(x.r, listParameters...)
 	if f == nil {
-		f = checkListCondition(x.r.Header)
+		f = cmp.Or(checkCount(x.r, p), checkListCondition(x.r.Header))
 	}
 	if f != nil {
 		return f
@@ -258,6 +259,9 @@ func (k *keyHandler) list(x *exchange) *failure {
 	p.minIndex = max(p.minIndex, p.at)
 	if answered, f := k.awaitRead(x, p); f != nil || answered {
 		return f
+	}
+	if p.count {
+		return k.countKeys(x, p)
 	}
 	if p.limit > limitDefault || p.values {
 		if f := k.lists.admitBuild(x); f != nil {
@@ -275,22 +279,28 @@ func (k *keyHandler) list(x *exchange) *failure {
 	if k.store.Unloaded(at) {
 		return isLoading
 	}
-	reply := listReply{Keys: make([]listedKey, len(page)), Index: cmp.Or(p.at, at.Index), Ahead: ahead}
-	for i, e := range page {
-		reply.Keys[i] = listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType, TTL: e.Item.TTL().Milliseconds()}
-		reply.Keys[i].ExpiresIn = k.store.TimeLeft(e.Item).Milliseconds()
-		if p.values {
-			reply.Keys[i].jsonValue = inJSON(e.Item.Value)
+	reply := listReply{Keys: make([]listedKey, 0, len(page)), Index: cmp.Or(p.at, at.Index), Ahead: ahead}
+	if p.delimiter != "" {
+		reply.Prefixes = []string{}
+	}
+	for _, e := range page {
+		if e.Branch {
+			reply.Prefixes = append(reply.Prefixes, e.Key)
+			continue
 		}
+
+		listed := listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType, TTL: e.Item.TTL().Milliseconds()}
+		listed.ExpiresIn = k.store.TimeLeft(e.Item).Milliseconds()
+		if p.values {
+			listed.jsonValue = inJSON(e.Item.Value)
+		}
+		reply.Keys = append(reply.Keys, listed)
 	}
 	if more {
 		reply.Next = page[len(page)-1].Key
 	}
-	onPage := func(key string) bool {
-		return strings.HasPrefix(key, p.prefix) && key > p.after && (!more || key <= reply.Next)
-	}
-	if !k.hub.Unchanged(reply.Index, at.Index, onPage) {
-		return refuse(http.StatusConflict, "list_changed", "the keys of this page may have changed since index %d; list again from the first page, or read a watch up to synced", p.at)
+	if f := k.checkUnchanged(p, reply.Next, at); f != nil {
+		return f
 	}
 	k.readPosition(x, p, at)
 	k.sendBuilt(x, k.lists, jsonLine(reply))
@@ -301,7 +311,7 @@ func (k *keyHandler) list(x *exchange) *failure {
 //
 // A contender gets only its part of the queue, if this is the whole list: the parts of two moments would not fit together.
 func (k *keyHandler) listPage(p parameters, contender string) (page []kv.Entry, more bool, ahead int, at kv.Position) {
-	if contender != "" && p.after == "" {
+	if contender != "" && p.after == "" && p.delimiter == "" {
 		view := k.store.View()
 		page, ahead = queuePage(view, p.prefix, contender)
 		if len(page) <= p.limit && listSize(page, p.values) <= kv.ValueBytesMax {
@@ -309,7 +319,7 @@ func (k *keyHandler) listPage(p parameters, contender string) (page []kv.Entry, 
 		}
 	}
 
-	page, more, at = k.store.List(p.prefix, p.after, p.limit)
+	page, more, at = k.store.ListLevel(p.prefix, p.delimiter, p.after, p.limit)
 	for i, bytes := 0, 0; p.values && i < len(page); i++ {
 		if bytes += len(page[i].Item.Value); bytes > kv.ValueBytesMax {
 			clear(page[i:])

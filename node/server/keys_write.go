@@ -59,8 +59,11 @@ func (k *keyHandler) deleteKey(x *exchange, key string) *failure {
 // prepareWrite parses the query parameters of a write, and copies its TTL, its conditions and its Idempotency-Key into the command.
 func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
 	allowed := writeParameters
-	if c.Op == kv.Put {
+	switch c.Op {
+	case kv.Put:
 		allowed = putParameters
+	case kv.DeletePrefix:
+		allowed = prefixParameters
 	}
 	p, f := parseParameters(x.r, allowed...)
 	c.TTL, c.KeepTTL = p.ttl, p.keepTTL

@@ -37,6 +37,9 @@ type parameters struct {
 	minIndex    raft.Index
 	at          raft.Index // a list must show the state after this entry
 	prefix      string
+	all         bool // all keys are meant, and the prefix is not empty by accident
+	count       bool
+	delimiter   string
 	after       string
 	limit       int
 	verbose     bool
@@ -52,9 +55,10 @@ type parameters struct {
 
 var (
 	readParameters     = []string{"timeout", "consistency", "redirect", "min_index"}
-	listParameters     = append([]string{"prefix", "after", "limit", "values", "at"}, readParameters...)
+	listParameters     = append([]string{"prefix", "after", "limit", "values", "at", "delimiter", "count"}, readParameters...)
 	writeParameters    = []string{"timeout", "consistency", "redirect"}
 	putParameters      = append([]string{"ttl", "keep_ttl"}, writeParameters...)
+	prefixParameters   = append([]string{"prefix", "all"}, writeParameters...)
 	watchParameters    = []string{"prefix", "key", "cursor", "progress", "renewals", "timeout"}
 	changeParameters   = []string{"timeout", "redirect"}
 	joinParameters     = append([]string{"replace"}, changeParameters...)
@@ -132,6 +136,18 @@ func (p *parameters) set(name, value string) (rule string) {
 		}
 	case "prefix":
 		return setKey(&p.prefix, value)
+	case "all":
+		p.all = strings.EqualFold(value, "true")
+		if !p.all && !strings.EqualFold(value, "false") { // unlike setBool, because an unset variable of a script must not delete all keys
+			return "true or false"
+		}
+	case "count":
+		return setBool(&p.count, value)
+	case "delimiter":
+		if value == "" {
+			return "the text that separates the levels of a key, such as /"
+		}
+		return setKey(&p.delimiter, value)
 	case "after":
 		return setKey(&p.after, value)
 	case "key":

@@ -37,7 +37,7 @@ func statusWith(t *testing.T, m *member, token, method, path, body string) int {
 func TestEveryRouteAdmitsExactlyItsTokens(t *testing.T) {
 	open := []string{"GET /livez", "GET /healthz", "GET /readyz", "GET /readyz/leader", "GET /robots.txt"}
 	read := append([]string{"GET /{key}", "GET /v1/kv/{key}", "GET /v1/kv", "GET /v1/watch", "POST /v1/txn", "GET /metrics"}, open...)
-	app := append([]string{"PUT /{key}", "DELETE /{key}", "PUT /v1/kv/{key}", "DELETE /v1/kv/{key}", "POST /v1/renew/{key}"}, read...)
+	app := append([]string{"PUT /{key}", "DELETE /{key}", "PUT /v1/kv/{key}", "DELETE /v1/kv/{key}", "POST /v1/renew/{key}", "DELETE /v1/kv"}, read...)
 	m := startOne(t, withAllTokens)
 	m.server.lab, m.server.stream, m.server.snapshot = http.NotFoundHandler(), http.NotFoundHandler(), http.NotFoundHandler()
 	all := append([]string{"GET " + transport.Path, "POST " + transport.SnapshotPath, "GET " + labPrefix + "clock"}, m.server.routeNames...)

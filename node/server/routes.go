@@ -23,8 +23,9 @@ var rightsOfRoutes = map[string]rights{
 	"GET /{key}": readKeys, "PUT /{key}": writeKeys, "DELETE /{key}": writeKeys,
 	"GET /v1/kv/{key}": readKeys, "PUT /v1/kv/{key}": writeKeys, "DELETE /v1/kv/{key}": writeKeys,
 	"GET /v1/kv": readKeys, "GET /v1/watch": readKeys, "POST /v1/renew/{key}": writeKeys,
-	"POST /v1/txn": readKeys, // keyHandler.transact checks a transaction that writes
-	"GET /metrics": readKeys,
+	"DELETE /v1/kv": writeKeys,
+	"POST /v1/txn":  readKeys, // keyHandler.transact checks a transaction that writes
+	"GET /metrics":  readKeys,
 }
 
 // handle registers a route. `route` is its name in the metrics and in API.md.
@@ -168,6 +169,7 @@ func (s *Server) systemRoutes() *httprouter.Router {
 	get(viewPath, s.page.view)
 	get(livePath, s.page.serveLive)
 	get(keysPath, s.keys.list)
+	register(http.MethodDelete, keysPath, keysPath, s.keys.deletePrefix)
 	s.keyRoutes(router, keysPrefix+"*key", "/v1/kv/{key}", s.keys.putAnyValue, withoutSlash)
 	s.handle(router, http.MethodPost, renewPrefix+"*key", "/v1/renew/{key}", s.withKey(s.keys.renewKey, withoutSlash))
 	register(http.MethodGet, watchPath, watchPath, s.keys.watchKeys)

@@ -98,6 +98,7 @@ type txnStepReply struct {
 	Version     raft.Index `json:"version,omitempty"` // after the step; the ETag without quotes
 	ContentType string     `json:"content_type,omitempty"`
 	ExpiresIn   int64      `json:"expires_in_ms,omitempty"`
+	Deleted     *int       `json:"deleted,omitempty"` // only for a prefix
 	jsonValue              // only for a read or an add
 }
 
@@ -143,6 +144,9 @@ func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Re
 		reply.Results[i].ExpiresIn = k.timeLeft(x, p, &steps[i], r.ModIndex, result).Milliseconds()
 		if steps[i].Op == kv.Add || steps[i].Op == kv.Get && r.Existed {
 			reply.Results[i].jsonValue = inJSON(r.Value)
+		}
+		if steps[i].Op == kv.DeletePrefix {
+			reply.Results[i].Deleted = &r.Deleted
 		}
 	}
 	k.sendBuilt(x, k.results, jsonLine(reply))

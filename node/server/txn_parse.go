@@ -168,7 +168,7 @@ func readList[T any](r txnReader, name string, to *[]T, element func(what string
 	return r.end()
 }
 
-// fields reads an object whose values are strings, except for the numbers "version" and "by", and the booleans "absent" and
+// fields reads an object whose values are strings, except for the numbers "version" and "by", and the booleans "absent", "all" and
 // "keep_ttl". A field that is null counts as missing, because many serializers write every field of a type.
 func (r txnReader) fields(what string, allowed ...string) (map[string]any, *failure) {
 	fields := map[string]any{}
@@ -192,7 +192,7 @@ func (r txnReader) fields(what string, allowed ...string) (map[string]any, *fail
 			}
 			_, ok = value.(json.Number)
 			want = "a number"
-		case "absent", "keep_ttl":
+		case "absent", "all", "keep_ttl":
 			_, ok = value.(bool)
 			want = "true or false"
 		default:
@@ -247,15 +247,15 @@ func (r txnReader) condition(what string) (c kv.Condition, f *failure) {
 }
 
 func (r txnReader) step(what string) (s kv.Step, f *failure) {
-	fields, f := r.fields(what, "get", "put", "delete", "add", "renew", "value", "base64", "content_type", "by", "ttl", "keep_ttl")
+	fields, f := r.fields(what, "get", "put", "delete", "add", "renew", "delete_prefix", "value", "base64", "content_type", "by", "ttl", "keep_ttl", "all")
 	if f != nil {
 		return s, f
 	}
-	op := only(fields, "get", "put", "delete", "add", "renew")
+	op := only(fields, "get", "put", "delete", "add", "renew", "delete_prefix")
 	if op == "" {
-		return s, badTxn("%s must have exactly one of the fields get, put, delete, add and renew, with a key that is not null", what)
+		return s, badTxn("%s must have exactly one of the fields get, put, delete, add, renew and delete_prefix, with a key that is not null", what)
 	}
-	if s.Key, f = keyOf(what, fields, op); f != nil {
+	if s.Key, f = keyOrPrefixOf(what, fields, op); f != nil {
 		return s, f
 	}
 	if ttl, has := fields["ttl"].(string); has && (op == "put" || op == "add") {
@@ -286,7 +286,7 @@ func (r txnReader) step(what string) (s kv.Step, f *failure) {
 				return s, badTxn("%s: the field by must be an integer of 64 bits", what)
 			}
 		}
-		s.Op = map[string]kv.Op{"get": kv.Get, "delete": kv.Delete, "add": kv.Add, "renew": kv.Renew}[op]
+		s.Op = map[string]kv.Op{"get": kv.Get, "delete": kv.Delete, "add": kv.Add, "renew": kv.Renew, "delete_prefix": kv.DeletePrefix}[op]
 		return s, nil
 	}
 	return putStep(what, s, fields)
@@ -324,6 +324,23 @@ func putStep(what string, s kv.Step, fields map[string]any) (_ kv.Step, f *failu
 func keyOf(what string, fields map[string]any, name string) (string, *failure) {
 	key, _ := fields[name].(string)
 	return key, at(what, checkKey(key))
+}
+
+// keyOrPrefixOf is keyOf for an operation. It takes the field "all" out of the fields, which allows an empty prefix.
+func keyOrPrefixOf(what string, fields map[string]any, op string) (string, *failure) {
+	all := fields["all"] == true
+	delete(fields, "all")
+
+	emptyPrefix := fields["delete_prefix"] == ""
+	switch {
+	case emptyPrefix && all:
+		return "", nil
+	case emptyPrefix:
+		return "", badTxn(`%s: the prefix is empty; give one, such as "app/", or add "all":true to delete all keys`, what)
+	case all:
+		return "", badTxn(`%s: "all":true deletes all keys, and belongs only to "delete_prefix":""`, what)
+	}
+	return keyOf(what, fields, op)
 }
 
 func valueOf(what string, fields map[string]any) ([]byte, *failure) {

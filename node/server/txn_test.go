@@ -76,7 +76,7 @@ func TestABadTransactionGetsOneClearError(t *testing.T) {
 		{`{"then":{"get":"k"}}`, "bad_transaction", "then must be a JSON list"},
 		{`{"Then":[]}`, "bad_transaction", `unknown field "Then"`},
 		{`{"then":[],"then":[]}`, "bad_transaction", `the field "then" twice`},
-		{`{"then":[{"get":"k"},{"get":"k","put":"k"}]}`, "bad_transaction", "then[1] must have exactly one of the fields get, put, delete, add and renew"},
+		{`{"then":[{"get":"k"},{"get":"k","put":"k"}]}`, "bad_transaction", "then[1] must have exactly one of the fields get, put, delete, add, renew and delete_prefix"},
 		{`{"then":[{"put":"k","value":"v","ttl":"10"}]}`, "bad_transaction", "then[0]: the ttl must be a duration with a unit"},
 		{`{"then":[{"delete":"k","ttl":"10s"}]}`, "bad_transaction", "only a put or an add a ttl"},
 		{`{"then":[{"add":"k","by":0.5}]}`, "bad_transaction", "by must be an integer"},

@@ -7,6 +7,7 @@ package watch
 import (
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -22,12 +23,16 @@ const (
 	heldMax = 3
 	// wakeDirectlyMax is the number of watchers that the state machine wakes by itself. More would delay the next entry.
 	wakeDirectlyMax = 32
+	// changesMax is the number of changes up to which an entry lists the keys of a deleted prefix. Beyond it, the watchers of these keys
+	// get a reset.
+	changesMax = 1000
 )
 
 // entry is an entry of the log that has changed keys. It never changes, except for its encoding.
 type entry struct {
 	index   raft.Index
 	changes []kv.Change
+	cleared []string // the keys of the changes with kv.Change.Prefix
 	bytes   int64
 	encoded atomic.Pointer[encoding]
 	single  [1]kv.Change // saves an allocation for most entries
@@ -42,6 +47,11 @@ type Filter struct {
 
 func (f Filter) selects(key string) bool {
 	return key == f.Key || f.Prefix && len(key) > len(f.Key) && key[:len(f.Key)] == f.Key
+}
+
+// overlaps reports whether the filter selects any key with the prefix.
+func (f Filter) overlaps(prefix string) bool {
+	return strings.HasPrefix(f.Key, prefix) || f.selects(prefix)
 }
 
 func (f Filter) reports(c *kv.Change) bool { return (f.Renewals || !c.Renewed) && f.selects(c.Key) }
@@ -113,8 +123,8 @@ func (h *Hub) End(reason string) {
 	}
 }
 
-// Unchanged reports whether it is certain that no entry after `from` and up to `to` has changed a selected key. The store must have applied `to`.
-func (h *Hub) Unchanged(from, to raft.Index, selects func(key string) bool) bool {
+// Unchanged reports whether it is certain that no entry after `from` and up to `to` has a selected change. The store must have applied `to`.
+func (h *Hub) Unchanged(from, to raft.Index, selects func(*kv.Change) bool) bool {
 	if from == to {
 		return true
 	}
@@ -122,9 +132,12 @@ func (h *Hub) Unchanged(from, to raft.Index, selects func(key string) bool) bool
 	known, entries := from >= h.floor, slices.Clone(after(h.history, from)) // the state machine must not wait for the search
 	h.mu.Unlock()
 	return known && !slices.ContainsFunc(entries, func(e *entry) bool {
-		return e.index <= to && slices.ContainsFunc(e.changes, func(c kv.Change) bool { return !c.Renewed && selects(c.Key) })
+		return e.index <= to && slices.ContainsFunc(e.changes, func(c kv.Change) bool { return !c.Renewed && selects(&c) })
 	})
 }
+
+// ChangesMax is the limit that kv.Observer describes. A change with the longest key needs less than 1 KiB, so the entry fits into the history.
+func (h *Hub) ChangesMax() int { return int(min(changesMax, h.bytesMax>>10)) }
 
 // Applied implements kv.Observer.
 func (h *Hub) Applied(index raft.Index, changes []kv.Change) {
@@ -140,6 +153,9 @@ func (h *Hub) Applied(index raft.Index, changes []kv.Change) {
 		e.changes[i].Old = nil // the history must not keep it in memory
 		if e.bytes += changeBytes + int64(len(c.Key)); c.Item != nil {
 			e.bytes += int64(len(c.Item.Value))
+		}
+		if c.Prefix {
+			e.cleared = append(e.cleared, c.Key)
 		}
 	}
 	h.history = append(h.history, e)
@@ -207,6 +223,15 @@ func (h *Hub) eachGroup(changes []kv.Change, visit func(*group, *kv.Change)) {
 	}
 	for i := range changes {
 		c := &changes[i]
+		if c.Prefix {
+			for _, g := range h.groups { // in any order, because the groups do not affect each other
+				if g.filter.overlaps(c.Key) {
+					visit(g, c)
+				}
+			}
+			continue
+		}
+
 		visitBoth := func(key string, prefix bool) {
 			if g := h.groups[Filter{Key: key, Prefix: prefix}]; g != nil && !c.Renewed {
 				visit(g, c)

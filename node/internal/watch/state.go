@@ -28,12 +28,18 @@ type state struct {
 	sent     string                      // the keys up to this one are sent
 	replaced btree.Map[string, *kv.Item] // the later keys that have changed since, as they were
 	bytes    int64                       // of replaced
+	outdated bool                        // a prefix was deleted without a list of its keys, so the state must begin anew
 }
 
 func itemBytes(key string, item *kv.Item) int64 { return changeBytes + int64(len(key)+len(item.Value)) }
 
 // keepReplaced keeps the old item of a change for each state of the group that needs it.
 func (h *Hub) keepReplaced(g *group, c *kv.Change) {
+	if c.Prefix {
+		for _, s := range g.states {
+			s.outdated = true
+		}
+	}
 	if c.Old == nil || c.Renewed { // a state does not show a renewal
 		return
 	}
@@ -114,6 +120,8 @@ func (w *Watcher) endState() {
 func (w *Watcher) continueState(b []byte, h *held) []byte {
 	page, complete := w.nextPage(h)
 	switch {
+	case w.reset != "":
+		w.endState()
 	case len(page) > 0:
 		h.line = line{changes: page, filter: w.group.filter}
 		return w.out.appendStateHead(b, w.at)
@@ -126,7 +134,7 @@ func (w *Watcher) continueState(b []byte, h *held) []byte {
 }
 
 // nextPage returns keys of the state after h.last, and advances h.last. `complete` is true if no key was left. The page can also be empty
-// because the store had only newer keys there, or because the hub has dropped the state.
+// because the store had only newer keys there, or because the hub has dropped the state. If the state is outdated, nextPage asks for a reset.
 func (w *Watcher) nextPage(h *held) (page []kv.Change, complete bool) {
 	filter := w.group.filter
 	// The list comes first, so that each key that it lacks is in state.replaced by then.
@@ -135,6 +143,10 @@ func (w *Watcher) nextPage(h *held) (page []kv.Change, complete bool) {
 	defer w.hub.mu.Unlock()
 	s := w.state
 	if s == nil {
+		return nil, false
+	}
+	if s.outdated {
+		w.reset = prefixDeleted
 		return nil, false
 	}
 	s.sent = h.last

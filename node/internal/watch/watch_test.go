@@ -194,7 +194,7 @@ func TestOnlyAWatcherThatAsksLearnsOfARenewal(t *testing.T) {
 	f.read(plain)
 	f.read(asks)
 	f.apply(kv.Step{Op: kv.Renew, Key: "k"})
-	if got := f.read(plain); woken != 0 || got != "" || !f.hub.Unchanged(1, 2, everything.selects) {
+	if got := f.read(plain); woken != 0 || got != "" || !f.hub.Unchanged(1, 2, everything.reports) {
 		t.Errorf("a renewal woke a watcher %d times, and sent it %s; want nothing, and no change for lists", woken, got)
 	}
 	if got := f.read(asks); !strings.Contains(got, `"version":1,`) || !strings.Contains(got, `"renewed":true`) {

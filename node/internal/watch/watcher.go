@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"slices"
 	"sync/atomic"
 
 	"raftlab/raft"
@@ -14,9 +15,10 @@ var ErrSlow = errors.New("watch: the reader is too slow")
 
 // The reasons of a reset.
 const (
-	start        = "start"
-	historyGone  = "history_gone"
-	otherCluster = "other_cluster"
+	start         = "start"
+	historyGone   = "history_gone"
+	otherCluster  = "other_cluster"
+	prefixDeleted = "prefix_deleted"
 )
 
 // takeMax is the number of entries that a watcher takes from the hub at a time.
@@ -151,6 +153,10 @@ func (w *Watcher) sendChanges(b []byte) (_ []byte, more bool) {
 	}
 	for _, e := range entries {
 		if len(b) >= w.out.fill {
+			return b, true
+		}
+		if slices.ContainsFunc(e.cleared, w.group.filter.overlaps) {
+			w.reset = prefixDeleted
 			return b, true
 		}
 		l := line{changes: e.changes, filter: w.group.filter}
