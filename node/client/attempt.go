@@ -45,6 +45,7 @@ func (w *call) checkConditions() error {
 const (
 	levelExpiry   = 4 // ttl, add, and values in lists
 	levelRenewals = 5 // renew, keep_ttl
+	levelPrefixes = 6 // delete_prefix, and count and delimiter in lists
 )
 
 // replyBytesMax is larger than every reply. The reply to a PUT of 1 MiB of text can have 6 MiB, because it contains the value as
@@ -311,7 +312,7 @@ func decoded(reply *http.Response) (io.Reader, error) {
 }
 
 // noteAge finds out whether a node has refused a request because it runs an older release. Such a node takes a new parameter for a
-// mistake. During an upgrade, another node can be newer. A node that refuses to tell its level has tokens with fewer rights, so it is new.
+// mistake. During an upgrade, another node can be newer. If the token may not ask for the level, only the words of the refusal tell.
 func (c *Client) noteAge(ctx context.Context, node int, w *call, a *answer, patience time.Duration) {
 	if w.level == 0 || a == nil || a.status != http.StatusBadRequest || !a.fromNode() {
 		return
@@ -320,7 +321,11 @@ func (c *Client) noteAge(ctx context.Context, node int, w *call, a *answer, pati
 		Level int `json:"latest_format_level"` // missing before levelExpiry
 	}
 	told, _, err := c.attempt(ctx, node, &call{method: http.MethodGet, path: "/version"}, patience)
-	if err != nil || told.status == http.StatusOK && json.Unmarshal(told.body, &version) == nil && version.Level < w.level {
+	unknownName := bytes.Contains(a.body, []byte("unknown parameter")) || bytes.Contains(a.body, []byte("has the unknown field"))
+	switch {
+	case err != nil,
+		told.status == http.StatusOK && json.Unmarshal(told.body, &version) == nil && version.Level < w.level,
+		told.refusesCaller() && unknownName:
 		a.tooOld = c.nodes[node]
 	}
 }

@@ -324,9 +324,10 @@ func (c *Client) ListValues(ctx context.Context, prefix, after string, limit int
 
 // page is the reply to a list.
 type page[Key any] struct {
-	Keys  []Key
-	Next  string
-	Ahead int // contenders before that of lockqueue.HeaderContender; 0 if the node does not tell
+	Keys     []Key
+	Prefixes []string // only with a delimiter
+	Next     string
+	Ahead    int // contenders before that of lockqueue.HeaderContender; 0 if the node does not tell
 }
 
 func listCall(prefix, after string, limit int) *call {
@@ -344,13 +345,13 @@ func listCall(prefix, after string, limit int) *call {
 
 func (c *Client) listValues(ctx context.Context, w *call) (page[Entry], error) {
 	w.query.Set("values", "true")
-	w.level = levelExpiry
+	w.level = max(w.level, levelExpiry)
 	stored, err := list[struct {
 		storedValue
 		ETag string
 	}](ctx, c, w)
 
-	p := page[Entry]{Next: stored.Next, Ahead: stored.Ahead}
+	p := page[Entry]{Prefixes: stored.Prefixes, Next: stored.Next, Ahead: stored.Ahead}
 	for _, k := range stored.Keys {
 		k.Version = versionOf(k.ETag)
 		if k.Version == 0 {

@@ -42,11 +42,16 @@ type txnFields struct {
 	TTL         string   `json:"ttl,omitempty"`
 	KeepTTL     bool     `json:"keep_ttl,omitempty"`
 	Renew       *string  `json:"renew,omitempty"`
+
+	DeletePrefix *string `json:"delete_prefix,omitempty"`
+	All          bool    `json:"all,omitempty"`
 }
 
 // level returns the format level from which nodes understand the operation.
 func (o Op) level() int {
 	switch {
+	case o.fields.DeletePrefix != nil:
+		return levelPrefixes
 	case o.fields.KeepTTL || o.fields.Renew != nil:
 		return levelRenewals
 	case o.fields.TTL != "" || o.fields.Add != nil:
@@ -153,6 +158,8 @@ type OpResult struct {
 	Existed bool // the key existed before the operation
 	// Value has the version of the key after the operation, or zero if the key does not exist. Its other fields are only for a read or an add.
 	Value Value
+	// Deleted is the number of keys that OpDeletePrefix or OpDeleteAll has deleted. Key is then the prefix.
+	Deleted int
 }
 
 const resultsForgotten = "results_forgotten"
@@ -204,7 +211,7 @@ func (t *Txn) keys() (keys []string) {
 	}
 	for _, ops := range [][]Op{t.Then, t.Else} {
 		for _, o := range ops {
-			for _, key := range []*string{o.fields.Get, o.fields.Put, o.fields.Delete, o.fields.Add, o.fields.Renew} {
+			for _, key := range []*string{o.fields.Get, o.fields.Put, o.fields.Delete, o.fields.Add, o.fields.Renew, o.fields.DeletePrefix} {
 				if key != nil {
 					keys = append(keys, *key)
 				}
@@ -221,6 +228,7 @@ func (a *answer) txnResult(asked Txn, writes bool) (TxnResult, error) {
 		Results   []struct {
 			storedValue
 			Existed bool
+			Deleted int
 		}
 	}
 	invalid := &Error{Status: a.status, Unknown: writes, Message: "the reply is not a valid result of a transaction"}
@@ -242,10 +250,10 @@ func (a *answer) txnResult(asked Txn, writes bool) (TxnResult, error) {
 	t.Results = make([]OpResult, len(ops))
 	for i, r := range reply.Results {
 		op := ops[i].fields
-		if r.Version == 0 && (op.Put != nil || op.Add != nil || r.Existed && op.Delete == nil) {
+		if r.Version == 0 && (op.Put != nil || op.Add != nil || r.Existed && op.Delete == nil && op.DeletePrefix == nil) {
 			return TxnResult{}, outcomeIs(noVersion(r.Key), writes)
 		}
-		t.Results[i] = OpResult{Key: r.Key, Existed: r.Existed, Value: r.value()}
+		t.Results[i] = OpResult{Key: r.Key, Existed: r.Existed, Value: r.value(), Deleted: r.Deleted}
 	}
 	return t, nil
 }

@@ -18,7 +18,8 @@ import (
 // Event is the state of the watched keys, or the changes of one write or transaction.
 type Event struct {
 	// Reset means that Changes has all watched keys, and that every other key does not exist. The first event is such a state. Another one
-	// comes if the cluster no longer has the changes since the last event, or was restored from a backup.
+	// comes if the cluster no longer has the changes since the last event, was restored from a backup, or has deleted a prefix with
+	// more than a thousand keys.
 	Reset   bool
 	Index   Version // the event describes the keys after this entry of the log
 	Changes []Change

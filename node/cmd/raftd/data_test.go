@@ -65,6 +65,19 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "lock job -- printenv RAFTD_LOCK_TOKEN", stdout: `[1-9]\d*\n`},
 		{line: "lock job -- " + program + " lock job --no-wait -- true", code: exitLocked, stderr: "is taken"},
 		{line: "list job/"},
+		{line: "put a/0/x v"},
+		{line: "put b v"},
+		{line: "list a/ --delimiter /", stdout: `"a/\\x1b"\na/0/\na/2\n`},
+		{line: "list --delimiter / --json", stdout: `\{"prefix":"a/"\}\n\{"key":"b",.*"value":"v"\}\n`},
+		{line: "list --count --delimiter /", code: exitUsage, stderr: "no --delimiter"},
+		{line: "delete", code: exitUsage, stderr: "use raftd delete KEY"},
+		{line: "delete --prefix", code: exitUsage, stderr: "use --all"},
+		{line: "delete --prefix ", code: exitUsage, stderr: "use --all"},
+		{line: "delete --all a/", code: exitUsage, stderr: "no key and no prefix"},
+		{line: "delete --prefix a/ --token only-reads", code: exitFailure, stderr: "too few rights"},
+		{line: "list a/ --count", stdout: `3\n`},
+		{line: "delete --prefix a/", stdout: `3\n`},
+		{line: "delete --all --json", stdout: `\{"deleted":1,"prefix":""\}\n`},
 	} {
 		cmd := asClient(t, nodes, strings.Split(c.line, " ")...)
 		var stdout, stderr bytes.Buffer

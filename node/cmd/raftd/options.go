@@ -73,7 +73,9 @@ const usage = `raftd runs one node of a replicated key-value store.
   raftd get KEY [--json]                                    print a value
   raftd put KEY VALUE [--ttl 10s]                           write a value; - is the standard input
   raftd delete KEY [--json]                                 delete a key
+  raftd delete --prefix PREFIX [--json]                     delete all keys with a prefix, and print their number
   raftd list PREFIX [--json]                                print the keys with a prefix; with --json also their values
+  raftd list PREFIX --count | --delimiter /                 print their number, or one level of their tree
   raftd watch PREFIX [--json]                               print the keys with a prefix, and then each change
   raftd lock NAME -- COMMAND ARGS...                        run a command under a lock, with the fencing token in RAFTD_LOCK_TOKEN
   raftd health [--ready] [--url URL]                        ask a node whether it is alive, or ready
