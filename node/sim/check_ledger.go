@@ -55,6 +55,7 @@ type ledger struct {
 	present   int                     // number of keys that exist
 	changes   map[raft.Index][]change // by entry, in the order of its steps
 	lifetimes []lifetime              // of the keys with a TTL
+	deletions []deletion
 
 	ticks     map[string]toldTime // by command
 	ticksSent int
@@ -161,6 +162,7 @@ func (w *world) checkApplied(m *simNode, e raft.Entry, got kv.Result, hash uint6
 	a := agreed{term: e.Term, hash: hash, result: got}
 	want := kv.Result{Index: e.Index, Term: e.Term, Done: true}
 	l.now = w.now
+	var txn *kv.Txn
 	if tick, is := l.ticks[string(e.Data)]; is {
 		w.endProposal(e.Data)
 		w.checkTick(m, e, tick)
@@ -175,6 +177,7 @@ func (w *world) checkApplied(m *simNode, e raft.Entry, got kv.Result, hash uint6
 			return
 		}
 		a.key, a.value = c.Key, string(c.Value)
+		txn = t
 		w.endProposal(e.Data)
 		w.checkOnce(m, c, e, got)
 		want = l.expected(c, t, e)
@@ -189,6 +192,8 @@ func (w *world) checkApplied(m *simNode, e raft.Entry, got kv.Result, hash uint6
 		w.fail("ledger", "%v executed a repeated request a second time, at entry %d after entry %d", m.id, e.Index, want.Index)
 	case !same(want, got):
 		w.fail("ledger", "%v got the result %+v for entry %d; expected %+v", m.id, got, e.Index, want)
+	case txn != nil:
+		w.checkTree(m, txn, e.Index, want.Repeat)
 	}
 }
 

@@ -41,7 +41,7 @@ func (w *world) checkMemoryRefusal(m *simNode, x *call, err error) {
 		return
 	}
 	w.mark("memory-full")
-	if x.txn == nil && x.kind == linearizability.Delete {
+	if x.kind == linearizability.Delete {
 		w.fail("memory", "%v refused the delete #%d, because its memory is full", m.id, x.id)
 	}
 }

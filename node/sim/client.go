@@ -141,6 +141,10 @@ func (w *world) randomSlot() int {
 
 func (c *client) choose(x *call, k *keyUse) {
 	w, rng := c.w, c.w.chance.clients
+	if w.plan.Trees > 0 && rng.Float64() < w.plan.Trees {
+		c.chooseTree(x)
+		return
+	}
 	if w.plan.Expiring > 0 && rng.Float64() < w.plan.Expiring {
 		c.chooseExpiring(x)
 		return

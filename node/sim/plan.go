@@ -63,6 +63,7 @@ type Plan struct {
 	Expiring               float64       // share of client calls that write with a TTL, or add to a counter
 	Watchers               int           // number of clients that follow a watch
 	History                int           // memory of a node for the history of watches, in bytes
+	Trees                  float64       // share of client calls that fill a tree of keys, or delete a prefix
 
 	Faults []Fault
 }
@@ -272,6 +273,7 @@ confirmed-entries-checked refused-command-checked log-at-end-checked
 memory-full memory-checked snapshot-taken-during-a-transfer
 key-expired tick-of-a-deposed-leader time-of-a-key-went-on-after-an-election add-refused
 watch-reset-start watch-reset-history_gone watch-state-checked watch-change-checked watch-progress-checked
+prefix-checked prefix-retry-met-newer-keys watch-reset-prefix_deleted watch-state-met-a-deleted-prefix
 `)
 
 func (w *world) mark(name string) { w.marks[name] = true }

@@ -80,7 +80,23 @@ func Draw(seed uint64) Plan {
 	if d.IntN(4) == 0 {
 		p.Watchers, p.History = 1+d.IntN(4), pick(d, 1000, 10_000, 1<<20)
 	}
+	if d.IntN(6) == 0 {
+		d.trees(&p)
+	}
 	return p
+}
+
+// trees adds deletions of prefixes to a plan, often with watchers, and with the last release that lacks them.
+func (d draw) trees(p *Plan) {
+	p.Trees = pick(d, 0.1, 0.6)
+	if d.IntN(2) == 0 {
+		p.Watchers, p.History = 1+d.IntN(4), pick(d, 4000, 10_000, 1<<20)
+	}
+	for i := range p.Faults {
+		if f := &p.Faults[i]; f.Kind == Release && f.N == uint64(format.Previous) {
+			f.N = uint64(format.Renewals)
+		}
+	}
 }
 
 type draw struct{ *rand.Rand }

@@ -172,6 +172,8 @@ func (l *ledger) transact(t *kv.Txn, at raft.Index, term raft.Term) kv.Result {
 		old := l.valueAt(s.Key, at)
 		result := kv.StepResult{Existed: old.here}
 		switch {
+		case s.Op == kv.DeletePrefix:
+			result = l.deletePrefix(s.Key, at)
 		case s.Op == kv.Add:
 			n, _ := strconv.ParseInt(old.value, 10, 64) // 0 for a missing key
 			result.ModIndex, result.Value, result.ContentType = at, fmt.Append(nil, n+s.By), "text/plain"
@@ -212,7 +214,7 @@ func encodedSize(r kv.Result) int {
 	return len(b)
 }
 
-// decoded decodes a command or a transaction. The command of a transaction has the idempotency key, and the first write, which identifies the
+// decoded decodes a command or a transaction. The command of a transaction has the idempotency key, and the first step, which identifies the
 // call.
 func decoded(data []byte) (kv.Command, *kv.Txn, error) {
 	if c, err := kv.Decode(data); err == nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/node/internal/watch"
+	"raftlab/node/kv"
 	"raftlab/raft"
 )
 
@@ -52,5 +54,13 @@ var keyViolations = []violation{
 	{"a watch goes back", "watch", "back in time", watcherGets("progress", 5, true)},
 	{"a progress overtakes a change", "watch", "was told", watcherGets("progress", 1, false)},
 	{"a watch skips a change", "watch", "got a later change", watcherGets("change", 1, false)},
+	{"a watch is reset for the prefix of another", "watch", "none concerns it", withAKey(func(w *world, m *simNode) {
+		w.ledger.deletions = []deletion{{index: 5, prefix: "p/"}}
+		(&watcher{w: w, node: m, filter: watch.Filter{Key: "t", Prefix: true}}).checkPrefixReset()
+	})},
+	{"a deleted prefix keeps a key", "ledger", "keys with the prefix", func(w *world) {
+		w.ledger.deletePrefix("", 1) // the first entry has written a key
+		w.checkTree(w.members[0], &kv.Txn{Then: []kv.Step{{Op: kv.DeletePrefix}}}, 1, false)
+	}},
 	{"a state lacks a key", "watch", "in the state", watcherGets("synced", 1, false)},
 }

@@ -47,6 +47,9 @@ func (w *world) beginWatchers() {
 	for range w.plan.Watchers {
 		c := &watcher{w: w, pause: pick(d, 20*time.Millisecond, 100*time.Millisecond, time.Second)}
 		c.filter = pick(d, watch.Filter{Prefix: true}, watch.Filter{Prefix: true}, watch.Filter{Key: "t", Prefix: true}, watch.Filter{Key: "e", Prefix: true}, watch.Filter{Key: "k1"})
+		if w.plan.Trees > 0 && d.IntN(2) == 0 {
+			c.filter = pick(d, watch.Filter{Key: "p/", Prefix: true}, watch.Filter{Key: "p/a/", Prefix: true}, watch.Filter{Key: "p/b/1"})
+		}
 		c.buffer = pick(d, 64, watch.BufferBytes)
 		c.filter.Renewals = d.IntN(3) == 0
 		w.later(d.between(0, c.pause), c.step)
@@ -133,6 +136,9 @@ func (c *watcher) check(text []byte) {
 		w.mark("watch-reset-" + line.Reason)
 		if line.Reason == "other_cluster" {
 			w.fail("watch", "%v does not know the cursor of entry %d", c.node.id, c.cursor.Index)
+		}
+		if line.Reason == "prefix_deleted" {
+			c.checkPrefixReset()
 		}
 		c.state, c.cursor = map[string]change{}, watch.Cursor{}
 	case "state":
