@@ -35,7 +35,8 @@ const (
 	Expiry Level = 4
 	// Renewals is the level that added the step kv.Renew, and writes that keep the TTL of their key. Its first commit is 1dbdf4f4.
 	Renewals Level = 5
-	// Prefixes is the level that added the step kv.DeletePrefix, and its number of keys to the results of transactions.
+	// Prefixes is the level that added the step kv.DeletePrefix, and its number of keys to the results of transactions. Its first commit
+	// is 9dec033e.
 	Prefixes Level = 6
 
 	// Latest is the level of this build.
