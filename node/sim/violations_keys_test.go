@@ -58,9 +58,8 @@ var keyViolations = []violation{
 		w.ledger.deletions = []deletion{{index: 5, prefix: "p/"}}
 		(&watcher{w: w, node: m, filter: watch.Filter{Key: "t", Prefix: true}}).checkPrefixReset()
 	})},
-	{"a deleted prefix keeps a key", "ledger", "keys with the prefix", func(w *world) {
-		w.ledger.deletePrefix("", 1) // the first entry has written a key
-		w.checkTree(w.members[0], &kv.Txn{Then: []kv.Step{{Op: kv.DeletePrefix}}}, 1, false)
+	{"a prefix has other keys than in the model", "ledger", "keys with the prefix", func(w *world) {
+		w.checkTree(w.members[0], &kv.Txn{Then: []kv.Step{{Op: kv.DeletePrefix}}}, 1, false) // only the model has the key of entry 1
 	}},
 	{"a state lacks a key", "watch", "in the state", watcherGets("synced", 1, false)},
 }
