@@ -51,6 +51,14 @@ var rules = []rule{
 	{kind: Stop, verdict: Excused, words: "after its stop signal", fits: Exit.mayBeChosen, grace: reportMax},
 }
 
+// Kinds returns the kinds of causes that can explain an exit.
+func Kinds() (kinds []Kind) {
+	for _, r := range rules {
+		kinds = append(kinds, r.kind)
+	}
+	return kinds
+}
+
 func ruleOf(kind Kind) rule {
 	for _, r := range rules {
 		if r.kind == kind {
