@@ -5,30 +5,31 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"raftlab/node/internal/timeout"
 )
 
-const (
-	// probeTimeout limits the steps of Probe that a change of the leader would not end.
-	probeTimeout   = 2 * time.Second
-	probePollEvery = 10 * time.Millisecond
-)
+const probePollEvery = 10 * time.Millisecond
 
 // Probe returns nil if this node can serve reads and writes now. It takes each step of these requests, but adds nothing to the log.
 // Like ReadIndex, it can wait for as long as the leader stays the same.
 func (n *Node) Probe(ctx context.Context) error {
-	_, err := n.ReadIndex(ctx)
-	if err != nil {
+	// The steps run side by side, because their sum would take longer than any request.
+	steps, ctx := errgroup.WithContext(ctx)
+	steps.Go(func() error {
+		_, err := n.ReadIndex(ctx)
 		return err
-	}
+	})
 
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	// A change of the leader would not end the steps of a write.
+	limited, cancel := context.WithTimeout(ctx, timeout.Default)
 	defer cancel()
+	steps.Go(func() error { return n.probeForwarding(limited) })
+	steps.Go(func() error { return n.probeLog(limited) })
 
-	err = n.probeForwarding(ctx)
-	if err != nil {
-		return err
-	}
-	return n.probeLog(ctx)
+	return steps.Wait()
 }
 
 // probeForwarding tries the connection for forwarded writes, which reads do not use. Any reply will do, also the refusal of an older release.

@@ -109,5 +109,5 @@ func (h holdingNode) expectsLeader() bool {
 	status := h.Status()
 	hasLeft := status.Removed || status.Outdated != "" || hasLostFiles(status)
 	missesLeader := status.Role == raft.PreCandidate && !status.HasRemoved(h.serving.lastLeader())
-	return !hasLeft && !missesLeader && h.serving.succeededWithin(holdMax)
+	return !hasLeft && !missesLeader && h.serving.succeededLately()
 }

@@ -18,8 +18,9 @@ import (
 const (
 	probeEvery      = 500 * time.Millisecond
 	probeRetryDelay = 50 * time.Millisecond
-	// probeAgeMax is the time for which a successful probe counts while the next one has no answer.
-	probeAgeMax = 2 * time.Second
+	// probeAgeMax is the time for which a successful probe counts while the next one has no answer. The next one gets as long as a
+	// request, and a moment to report its own reason.
+	probeAgeMax = probeEvery + timeoutDefault + probeRetryDelay
 )
 
 // serving has the results of the probes.
@@ -68,10 +69,10 @@ func probeNode(ctx context.Context, n Node) error {
 	return err
 }
 
-// succeededWithin reports whether the latest successful probe is at most this old.
-func (s *serving) succeededWithin(age time.Duration) bool {
+// succeededLately reports whether the latest successful probe still counts.
+func (s *serving) succeededLately() bool {
 	latest := s.latest.Load()
-	return latest != nil && time.Since(latest.succeeded) <= age
+	return latest != nil && time.Since(latest.succeeded) <= probeAgeMax
 }
 
 // lastLeader returns the leader of the latest successful probe, or zero.
@@ -91,7 +92,7 @@ func (s *serving) problem() string {
 	switch {
 	case failed && refusal(latest.err) == nil:
 		return strings.TrimPrefix(latest.err.Error(), "node: ")
-	case failed, !s.succeededWithin(probeAgeMax):
+	case failed, !s.succeededLately():
 		return "no leader has confirmed a read of this node lately; check that this node can connect to the other nodes"
 	}
 	return ""

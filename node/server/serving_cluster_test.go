@@ -29,6 +29,8 @@ type servingCluster struct {
 	disks map[raft.ID]*vfs.Mem
 	logs  map[raft.ID]*wal.Log
 
+	electionTicks int
+
 	mu      sync.Mutex
 	members map[raft.ID]*member
 	faults  faults
@@ -37,10 +39,19 @@ type servingCluster struct {
 // faults are indexed by the id of a node.
 type faults struct {
 	mute, deaf, cannotForward, hungDisk [4]bool
+
+	syncTime time.Duration // of each disk
 }
 
 func startServing(t *testing.T, seed uint64, plant func(*node.Node) Node) *servingCluster {
-	c := &servingCluster{t: t, seed: seed, plant: plant, disks: map[raft.ID]*vfs.Mem{}, logs: map[raft.ID]*wal.Log{}, members: map[raft.ID]*member{}}
+	return startServingWith(t, seed, plant, 10)
+}
+
+func startServingWith(t *testing.T, seed uint64, plant func(*node.Node) Node, electionTicks int) *servingCluster {
+	c := &servingCluster{
+		t: t, seed: seed, plant: plant, electionTicks: electionTicks,
+		disks: map[raft.ID]*vfs.Mem{}, logs: map[raft.ID]*wal.Log{}, members: map[raft.ID]*member{},
+	}
 	var voters []raft.Member
 	for _, id := range threeIDs {
 		voters = append(voters, raft.Member{ID: id, Address: fmt.Sprintf("%v:8000", id)})
@@ -79,7 +90,11 @@ func (c *servingCluster) must(err error) {
 
 func (c *servingCluster) start(id raft.ID) {
 	disk := vfs.Hook{FS: c.disks[id], Before: func(op vfs.Op, name string) error {
-		for op == vfs.OpSync && strings.Contains(name, ".wal") && c.active().hungDisk[id] {
+		if op != vfs.OpSync || !strings.Contains(name, ".wal") {
+			return nil
+		}
+		time.Sleep(c.active().syncTime)
+		for c.active().hungDisk[id] {
 			time.Sleep(100 * time.Millisecond)
 		}
 		return nil
@@ -94,7 +109,7 @@ func (c *servingCluster) start(id raft.ID) {
 	m := &member{id: id, address: found.Identity.Address, store: kv.New()}
 	m.node, err = node.Start(node.Config{
 		ID: id, Address: m.address, Storage: directory, Transport: faultyPort{c, id}, StateMachine: m.store, Logger: quiet,
-		TickEvery: 50 * time.Millisecond, Raft: raft.Config{Seed: c.seed, HeartbeatTicks: 2, ElectionTicks: 10},
+		TickEvery: 50 * time.Millisecond, Raft: raft.Config{Seed: c.seed, HeartbeatTicks: 2, ElectionTicks: c.electionTicks},
 	})
 	c.must(err)
 

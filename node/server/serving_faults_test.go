@@ -16,7 +16,7 @@ import (
 const (
 	faultSeeds, faultRounds = 4, 12
 	// In each round, the nodes get noticeTime to notice the faults, and are then judged for judgedTime.
-	noticeTime, judgedTime = 3 * time.Second, 3 * time.Second
+	noticeTime, judgedTime = probeAgeMax + time.Second, 3 * time.Second
 )
 
 // observations are what the clients of runs with random faults have seen.
@@ -171,10 +171,37 @@ func TestALeaderWhoseFollowersStoreNothingIsNotReady(t *testing.T) {
 		f.hungDisk[leader] = false
 		c.inject(f)
 
-		c.call(leader, "PUT", "/k?timeout=3s").want(t, 504)
+		c.call(leader, "PUT", "/k?timeout=6s").want(t, 504)
 		c.call(leader, "GET", "/readyz").want(t, 503)
 		c.call(leader, "GET", "/readyz/leader").want(t, 503)
 	})
+}
+
+func TestNodesWithSlowDisksStayReadyWhileTheirRequestsSucceed(t *testing.T) {
+	for _, syncTime := range []time.Duration{1400 * time.Millisecond, 2300 * time.Millisecond} { // a write can wait for two syncs
+		inVirtualTime(t, func(t *testing.T) {
+			c := startServingWith(t, 1, nil, 200)
+			c.inject(faults{syncTime: syncTime})
+
+			var writes sync.WaitGroup
+			for i := range 100 {
+				id := threeIDs[i%len(threeIDs)]
+				writes.Go(func() {
+					written := c.call(id, "PUT", "/k")
+					if written.code != 200 {
+						t.Errorf("syncs of %v: a write failed: %s", syncTime, written.body)
+					}
+				})
+
+				ready := c.call(id, "GET", "/readyz")
+				if ready.code != 200 && !t.Failed() {
+					t.Errorf("syncs of %v: %v is not ready:\n%s", syncTime, id, ready.body)
+				}
+				time.Sleep(300 * time.Millisecond)
+			}
+			writes.Wait()
+		})
+	}
 }
 
 func TestARemovedNodeServesNoStaleRead(t *testing.T) {
