@@ -48,6 +48,9 @@ func (n *Node) write() {
 	if err != nil && !n.leaveIfFilesLost() {
 		n.fail(fmt.Errorf("node: write the log: %w", err))
 	}
+	if n.lostFiles.Load() != nil {
+		n.followLostFiles()
+	}
 }
 
 // writeBatches returns nil when the node stops, or has lost its files.
@@ -66,7 +69,6 @@ func (n *Node) writeBatches() error {
 			}
 			continue
 		case <-n.disk.wake:
-			pause.Reset(syncMarkDelay)
 		case <-pause.C:
 			if log, ok := n.storage.(markedLog); ok {
 				if err := log.SyncMark(); err != nil {
@@ -80,6 +82,7 @@ func (n *Node) writeBatches() error {
 		if err != nil {
 			return err
 		}
+		pause.Reset(syncMarkDelay) // after the sync, or a slow disk would get a second one between two batches
 		if len(saved) > 0 {
 			n.inbox.put(func(in *driver.Inbox) { in.Saved = append(in.Saved, saved...) })
 		}

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"fmt"
 	"time"
 
 	"raftlab/node/driver"
+	"raftlab/node/storage/wal"
 )
 
 // Writes to an open file succeed after the file was deleted (unlink(2)), so a node must look for its files. A node without its log leaves
@@ -30,6 +32,57 @@ func (n *Node) leaveIfFilesLost() bool {
 	n.logger.Error("this node acknowledges nothing more", "error", err)
 	n.post((*driver.Driver).Exclude)
 	return true
+}
+
+// filesAreBack replaces the advice of wal.ErrLost, which would lead to a needless restore. Other nodes look for the words "has lost files".
+type filesAreBack struct{}
+
+func (filesAreBack) Error() string {
+	return "the data directory has lost files for a while, but they are back: restart this node with the same directory"
+}
+
+func (filesAreBack) Unwrap() error { return wal.ErrLost }
+
+// followLostFiles keeps the reason up to date until the node stops. Only Node.write may call it, after leaveIfFilesLost.
+func (n *Node) followLostFiles() {
+	every := time.NewTicker(filesCheckEvery)
+	defer every.Stop()
+
+	for {
+		select {
+		case <-every.C:
+		case <-n.stop:
+			return
+		}
+
+		err := n.storage.(checkedStorage).CheckFiles()
+		if err == nil {
+			err = n.snapshots.checkReturned()
+		}
+		before := *n.lostFiles.Swap(&err)
+		if err.Error() != before.Error() {
+			n.events.publish(err.Error())
+			n.logger.Error("this node still acknowledges nothing", "error", err)
+		}
+	}
+}
+
+// checkReturned returns filesAreBack only if the directory of the snapshots has its files too, which the node no longer writes again.
+func (m *snapshotManager) checkReturned() error {
+	if m.node.lineage != nil && m.node.lineage.IsMissing() {
+		return fmt.Errorf("%w: the lineage file is missing", wal.ErrLost)
+	}
+
+	s, exists := m.store.Latest()
+	if !exists {
+		return filesAreBack{}
+	}
+	file, _, err := m.store.Raw(s)
+	if err != nil {
+		return fmt.Errorf("%w: %w", wal.ErrLost, err)
+	}
+	_ = file.Close()
+	return filesAreBack{}
 }
 
 // watchFiles writes the files in the directory of the snapshots again if they disappear.

@@ -97,6 +97,9 @@ func homeText(r homeReply) string {
 	line("role", "%s", r.roleWords())
 	line("term", "%d", r.Term)
 	line("leader", "%s", leader)
+	if r.DiskError != "" {
+		line("disk", "%s", r.DiskError)
+	}
 	line("commit", "%d", r.Commit)
 	line("applied", "%d", r.Applied)
 	line("last", "%d", r.Last)
@@ -126,6 +129,8 @@ func (r statusReply) roleWords() string {
 		return r.Role + " (refused: its data directory is an older copy)"
 	case r.Removed:
 		return r.Role + " (removed from its cluster)"
+	case strings.Contains(r.DiskError, lostFilesText):
+		return r.Role + " (serves nothing: its data directory has lost files; see /readyz)"
 	case r.Learner:
 		return r.Role + " (learner, no vote yet)"
 	}

@@ -68,6 +68,37 @@ func TestANodeThatHasLostItsFilesAcknowledgesNothing(t *testing.T) {
 	}
 }
 
+func TestANodeWhoseFilesAreBackAsksOnlyForARestart(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	m := start(t, "", filepath.Join(t.TempDir(), "data"))
+	m.put("k", "v")
+	m.loseFiles(func(data string) error { return os.Rename(data, data+".moved") })
+
+	err := os.Rename(m.data+".moved", m.data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.awaitAnswer("readyz", "they are back: restart this node")
+	m.awaitAnswer("", "they are back: restart this node")
+
+	m.stop()
+	start(t, m.address, m.data).expect("k", "v")
+}
+
+func TestAnEmptyDirectoryDoesNotCountAsTheFilesThatWereLost(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	m := start(t, "", t.TempDir())
+	m.loseFiles(func(data string) error { return os.RemoveAll(filepath.Join(data, "snapshots")) })
+
+	err := os.Mkdir(filepath.Join(m.data, "snapshots"), 0o700)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.awaitAnswer("readyz", "the lineage file is missing")
+}
+
 // With 64 MiB, the log needs a new file after 1 MiB, which usually comes before the next look at the files.
 func TestANodeSurvivesAFailedWriteToItsDeletedDirectory(t *testing.T) {
 	testenv.Slow(t)
