@@ -141,6 +141,34 @@ func (OS) Lock(name string) (io.Closer, error) {
 	return f, nil
 }
 
+// LockDirectory locks a directory itself, like FS.Lock. No deletion of a file undoes this lock. The error is errors.ErrUnsupported if the
+// file system cannot lock the directory. Only OS can, and NFS may want a file that is open for writing (flock(2), "NFS details").
+func LockDirectory(fsys FS, dir string) (io.Closer, error) {
+	switch fsys := fsys.(type) {
+	case Hook:
+		return LockDirectory(fsys.FS, dir)
+	case OS:
+		return fsys.lockDirectory(dir)
+	}
+	return nil, errors.ErrUnsupported
+}
+
+func (OS) lockDirectory(dir string) (io.Closer, error) {
+	d, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+
+	err = lockFile(d)
+	if err == nil {
+		return d, nil
+	}
+	if !errors.Is(err, ErrLocked) {
+		err = errors.Join(errors.ErrUnsupported, err)
+	}
+	return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), d.Close())
+}
+
 // isNamed reports whether the open file still has this name.
 func isNamed(f *os.File, name string) bool {
 	opened, err1 := f.Stat()

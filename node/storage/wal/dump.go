@@ -19,7 +19,7 @@ func Dump(fsys vfs.FS, dir string, w io.Writer) error {
 		return err
 	}
 	out := bufio.NewWriter(w)
-	if inUse, err := fsys.Locked(filepath.Join(dir, LockName)); err == nil && inUse {
+	if inUse, err := isInUse(fsys, dir); err == nil && inUse {
 		fmt.Fprintln(out, "# in use: a node uses this log, and may be writing to it")
 	}
 	for _, number := range found.segments {

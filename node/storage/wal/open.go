@@ -28,7 +28,7 @@ func Open(fsys vfs.FS, dir string, sizes Sizes) (*Log, Recovered, error) {
 	if _, err := find(fsys, dir); err != nil {
 		return nil, Recovered{}, err
 	}
-	lock, err := Lock(fsys, dir)
+	lock, err := lockDirectory(fsys, dir)
 	if err != nil {
 		return nil, Recovered{}, err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 
 	"raftlab/node/storage/vfs"
 )
@@ -18,7 +17,7 @@ const verifyTries = 5
 // Verify reads the log like Open, and prints and returns what it finds. Verify takes no lock and changes no file, so a node may use
 // the log at the same time. If the log is damaged, Verify returns a *CorruptError.
 func Verify(fsys vfs.FS, dir string, w io.Writer) (Recovered, error) {
-	inUse, err := fsys.Locked(filepath.Join(dir, LockName))
+	inUse, err := isInUse(fsys, dir)
 	if err != nil {
 		return Recovered{}, fmt.Errorf("wal: verify: %w", err)
 	}

@@ -11,7 +11,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"strings"
@@ -68,7 +67,7 @@ type Log struct {
 	fs    vfs.FS
 	dir   string
 	sizes Sizes
-	lock  io.Closer
+	lock  *directoryLock
 
 	file   vfs.File    // the active file, which takes new records
 	head   segmentHead // header of the active file
@@ -102,7 +101,7 @@ func Create(fsys vfs.FS, dir string, id Identity, sizes Sizes) (*Log, error) {
 	if err := checkNew(fsys, dir); err != nil {
 		return nil, err
 	}
-	lock, err := Lock(fsys, dir)
+	lock, err := lockDirectory(fsys, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -157,21 +156,6 @@ func (l *Log) createFirst(head segmentHead) error {
 	l.synced, l.filled = l.end, int64(l.head.prealloc)
 	l.begins, l.oldest = begins{{number: 1, base: l.base}}, 1
 	return err
-}
-
-// Lock locks the directory of a log until the caller closes the result. An open log holds the same lock. If the directory is already
-// locked, the error is ErrLocked.
-func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
-	lock, err := fsys.Lock(filepath.Join(dir, LockName))
-	switch {
-	case errors.Is(err, vfs.ErrLocked):
-		return nil, fmt.Errorf("%w: %s", ErrLocked, dir)
-	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("wal: directory %s is not writable: %w", dir, err)
-	case err != nil:
-		return nil, fmt.Errorf("wal: lock directory: %w", err)
-	}
-	return lock, nil
 }
 
 type listing struct {

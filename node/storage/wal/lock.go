@@ -1,0 +1,86 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+
+	"raftlab/node/storage/vfs"
+)
+
+// directoryLock is two locks. That of the directory itself holds even if another program deletes files. That of the file LockName keeps out
+// the releases up to 126c3f8e, which know no other, and the other clients of a network file system.
+type directoryLock struct {
+	directory io.Closer // nil if the file system cannot lock one
+	file      io.Closer
+}
+
+// Lock locks the directory of a log until the caller closes the result. An open log holds the same lock. If the directory is already
+// locked, the error is ErrLocked.
+func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
+	lock, err := lockDirectory(fsys, dir)
+	if err != nil {
+		return nil, err
+	}
+	return lock, nil
+}
+
+func lockDirectory(fsys vfs.FS, dir string) (*directoryLock, error) {
+	directory, err := vfs.LockDirectory(fsys, dir)
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return nil, lockFailed(dir, err)
+	}
+
+	lock := &directoryLock{directory: directory}
+	lock.file, err = fsys.Lock(filepath.Join(dir, LockName))
+	if err != nil {
+		return nil, errors.Join(lockFailed(dir, err), lock.Close())
+	}
+	return lock, nil
+}
+
+func lockFailed(dir string, err error) error {
+	switch {
+	case errors.Is(err, vfs.ErrLocked):
+		return fmt.Errorf("%w: %s", ErrLocked, dir)
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("wal: directory %s is not writable: %w", dir, err)
+	}
+	return fmt.Errorf("wal: lock directory: %w", err)
+}
+
+func (l *directoryLock) Close() (err error) {
+	for _, held := range []io.Closer{l.file, l.directory} {
+		if held != nil {
+			err = errors.Join(err, held.Close())
+		}
+	}
+	return err
+}
+
+// renew locks the file LockName again if it was deleted or replaced. After an error, the next call tries again.
+func (l *directoryLock) renew(fsys vfs.FS, dir string) {
+	name := filepath.Join(dir, LockName)
+	locked, err := fsys.Locked(name)
+	if locked || err != nil {
+		return
+	}
+
+	file, err := fsys.Lock(name)
+	if err != nil {
+		return
+	}
+	_ = l.file.Close() // it has no name any more
+	l.file = file
+}
+
+// isInUse reports whether a process holds one of the two locks.
+func isInUse(fsys vfs.FS, dir string) (bool, error) {
+	locked, err := fsys.Locked(dir)
+	if locked && err == nil {
+		return true, nil
+	}
+	return fsys.Locked(filepath.Join(dir, LockName))
+}
