@@ -21,6 +21,7 @@ type adminHandler struct {
 	eventStreams atomic.Int64
 	backups      atomic.Int64  // running backups
 	keepAlive    time.Duration // interval between keep-alive comments in event streams
+	changesMax   int           // bytes that may be written during a backup from memory
 }
 
 // accept parses the parameters of a request. accept refuses the request if the node is shutting down.

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -21,14 +22,14 @@ type backup struct {
 	size int64
 }
 
-// openBackup takes a backup from the disk, or from the memory with consistency=stale and after the loss of the files.
+// openBackup takes a backup from the disk, and from the memory only if that cannot work.
 func (a *adminHandler) openBackup(ctx context.Context, x *exchange, p parameters) (backup, *failure) {
-	if p.stale {
-		return a.backupOfMemory(x, p)
-	}
-
 	confirm, stop := a.deadline(x, p)
 	defer stop()
+
+	if p.stale {
+		return a.staleBackup(confirm, x, p)
+	}
 
 	if !hasLostFiles(a.node.Status()) {
 		s, file, size, err := a.node.Backup(ctx, confirm)
@@ -44,6 +45,18 @@ func (a *adminHandler) openBackup(ctx context.Context, x *exchange, p parameters
 		return backup{}, cannotRescue(err)
 	case newer != "":
 		return a.backupOfMember(ctx, newer)
+	}
+	return a.backupOfMemory(x, p)
+}
+
+// staleBackup prefers an ordinary backup, which a slow client can read without cost to the memory. It waits for one only until ctx ends,
+// because the disk may hang.
+func (a *adminHandler) staleBackup(ctx context.Context, x *exchange, p parameters) (backup, *failure) {
+	if a.isReady(a.node.Status()) {
+		s, file, size, err := a.node.Node.Backup(ctx, ctx) // not held: the caller needs no leader
+		if err == nil {
+			return backup{file, kv.Position{Index: s.Index, Term: s.Term}, size}, nil
+		}
 	}
 	return a.backupOfMemory(x, p)
 }
@@ -128,8 +141,12 @@ func (a *adminHandler) backupOfMemory(x *exchange, p parameters) (backup, *failu
 	if f != nil {
 		return backup{}, f
 	}
+
+	reader, writer := io.Pipe()
+	stopObserving := a.store.Observe(&changeLimit{bytesLeft: a.changesMax, reached: func() { writer.CloseWithError(errDataChanged) }})
 	at, writeState := a.store.FreezeAt()
 	if a.store.Unloaded(at) {
+		stopObserving()
 		return backup{}, isLoading
 	}
 
@@ -138,13 +155,44 @@ func (a *adminHandler) backupOfMemory(x *exchange, p parameters) (backup, *failu
 	origin := snapshot.Origin{Cluster: status.Cluster, Level: status.FormatLevel}
 	size, err := snapshot.WriteBackup(io.Discard, s, origin, writeState)
 	if err != nil {
+		stopObserving()
 		return backup{}, unavailable("backup_failed", "%v", err)
 	}
 
-	reader, writer := io.Pipe()
-	go func() { // ends when the reader is closed
+	go func() { // ends when either end of the pipe is closed
+		defer stopObserving()
 		_, err := snapshot.WriteBackup(writer, s, origin, writeState)
 		writer.CloseWithError(err)
 	}()
 	return backup{reader, at, size}, nil
+}
+
+var errDataChanged = errors.New("the data has changed so much that the memory cannot keep its old state for this backup; ask for a new backup")
+
+// changeLimit is a kv.Observer that ends a backup from memory. Such a backup keeps the replaced values, so each write needs new memory, which
+// no budget covers.
+type changeLimit struct {
+	bytesLeft int
+	reached   func()
+	began     bool // Store.Observe reports the present state as a jump
+}
+
+func (c *changeLimit) Applied(_ raft.Index, changes []kv.Change) {
+	const itemBytes = 256 // about the memory of a key beside its name and value
+
+	for _, change := range changes {
+		if change.Item != nil {
+			c.bytesLeft -= itemBytes + len(change.Key) + len(change.Item.Value)
+		}
+	}
+	if c.bytesLeft < 0 {
+		c.reached()
+	}
+}
+
+func (c *changeLimit) Jumped(raft.Index) {
+	if c.began {
+		c.reached()
+	}
+	c.began = true
 }

@@ -3,12 +3,15 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"raftlab/node"
+	"raftlab/node/kv"
 	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
@@ -38,6 +41,48 @@ func TestOnlyABackupWithoutAMajorityPointsToAStaleOne(t *testing.T) {
 		message := backupFailed(err).message
 		if strings.Contains(message, backupPath+"?consistency=stale") != want {
 			t.Errorf("%v: got %q", err, message)
+		}
+	}
+}
+
+// readStaleBackupAfter opens a stale backup, and returns the error of reading it after some writes of half a MiB.
+func readStaleBackupAfter(t *testing.T, m *member, writes int) error {
+	value := strings.Repeat("v", kv.ValueBytesMax/2)
+	do(t, m, "PUT", "/k", value).want(t, 200)
+
+	x := &exchange{r: httptest.NewRequest("GET", backupPath, nil)}
+	file, f := m.server.admin.openBackup(t.Context(), x, parameters{stale: true, timeout: requestTimeout})
+	if f != nil {
+		t.Fatal(f.message)
+	}
+	defer file.Close()
+
+	for range writes {
+		do(t, m, "PUT", "/k", value).want(t, 200)
+	}
+	_, err := io.CopyN(io.Discard, file, file.size)
+	return err
+}
+
+func withLittleMemory(c *Config) { c.LargeValuesMax = kv.ValueBytesMax }
+
+func TestASlowStaleBackupOfAHealthyNodeOutlastsWrites(t *testing.T) {
+	err := readStaleBackupAfter(t, startOne(t, withLittleMemory), 3)
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+func TestABackupFromMemoryEndsBeforeItKeepsTooManyOldValues(t *testing.T) {
+	m, fake := startFake(t, withLittleMemory)
+	fake.backup = func(_, _ context.Context) (raft.Snapshot, io.ReadCloser, int64, error) {
+		return raft.Snapshot{}, nil, 0, node.ErrDiskFull
+	}
+
+	for writes, want := range map[int]error{1: nil, 3: errDataChanged} {
+		err := readStaleBackupAfter(t, m, writes)
+		if !errors.Is(err, want) {
+			t.Errorf("after %d writes, the backup ended with %v, want %v", writes, err, want)
 		}
 	}
 }

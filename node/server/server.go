@@ -21,6 +21,7 @@ import (
 	"raftlab/node"
 	"raftlab/node/internal/clock"
 	"raftlab/node/internal/loglimit"
+	"raftlab/node/internal/timeout"
 	changes "raftlab/node/internal/watch"
 	"raftlab/node/kv"
 	"raftlab/node/server/live"
@@ -90,7 +91,7 @@ type Config struct {
 }
 
 const (
-	timeoutDefault = 5 * time.Second
+	timeoutDefault = timeout.Default
 	timeoutMax     = 60 * time.Second
 	// connectionTimeout must be longer than any request, because net/http cancels a request that still runs after this time. A PUT
 	// can use its timeout four times: for both parts of the body, for the memory of a large value, and for the proposal.
@@ -173,7 +174,7 @@ func New(c Config) (*Server, error) {
 		shared: common, stream: c.Stream, snapshot: c.Snapshot, lab: c.Lab, guard: newGuard(c, "/etc/hosts"), tls: c.TLS, origin: http.NewCrossOriginProtection(),
 		connections: newConnections(c.ConnectionsMax, c.Logger),
 		keys:        newKeyHandler(common, c),
-		admin:       adminHandler{shared: common, keepAlive: eventKeepAlive},
+		admin:       adminHandler{shared: common, keepAlive: eventKeepAlive, changesMax: c.LargeValuesMax},
 		health:      healthHandler{shared: common},
 		page:        pageHandler{shared: common, peerStats: c.PeerStats},
 	}
