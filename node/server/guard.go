@@ -97,17 +97,22 @@ func (g *guard) authorize(r *http.Request) (rights, *failure) {
 	return noRights, refuse(http.StatusUnauthorized, "unauthorized", "the token is missing or wrong; send it as Authorization: Bearer TOKEN, or enter it as the password in a browser")
 }
 
-// checkHost refuses a request to a loopback address if its URL has an unknown host name. A web site can let its host name resolve to
-// 127.0.0.1 (DNS rebinding). A browser on this machine then lets the pages of this site read all replies. With TLS, checkHost accepts
+// checkHost refuses a request that may come from a web page if its URL has an unknown host name. A web site can let its host name resolve
+// to this node (DNS rebinding). A browser then lets the pages of this site write, and read all replies. With TLS, checkHost accepts
 // every name, because the browser compares the name with the certificate.
+//
+// A browser sends Origin with every method except GET and HEAD (Fetch standard, "append a request Origin header"). Its reads look like those
+// of a program, so checkHost refuses them only at a loopback address, where programs have no need for other names.
 //
 // Nodes may use any name, because they send transport.HeaderProgram. Nodes of older releases do not send this header, so checkHost
 // accepts every request to IdentityPath.
 func (g *guard) checkHost(r *http.Request) *failure {
-	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if !ok || !local.IP.IsLoopback() || r.TLS != nil || r.Host == "" || r.URL.Path == IdentityPath || r.Header.Get(transport.HeaderProgram) != "" {
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	mayBePage := local != nil && local.IP.IsLoopback() || len(r.Header["Origin"]) > 0
+	if !mayBePage || r.TLS != nil || r.Host == "" || r.URL.Path == IdentityPath || r.Header.Get(transport.HeaderProgram) != "" {
 		return nil
 	}
+
 	host := strings.Trim(hostOf(r.Host), "[]")
 	if _, err := netip.ParseAddr(host); err == nil || g.names[strings.ToLower(host)] {
 		return nil

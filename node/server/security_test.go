@@ -131,7 +131,9 @@ func TestAWebPageCannotReachANodeWithoutATokenThroughDNSRebinding(t *testing.T) 
 	send := func(m *member, local, host, method, path string) reply {
 		r := httptest.NewRequest(method, path, strings.NewReader("v"))
 		r.Host = host
-		r.Header.Set("Origin", "http://"+host)
+		if method != "GET" {
+			r.Header.Set("Origin", "http://"+host)
+		}
 		r.Header.Set("Authorization", bearer[1])
 		w := httptest.NewRecorder()
 		m.server.ServeHTTP(w, r.WithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(local)})))
@@ -150,8 +152,33 @@ func TestAWebPageCannotReachANodeWithoutATokenThroughDNSRebinding(t *testing.T) 
 		send(open, "127.0.0.1", host, "PUT", "/k").want(t, 200)
 	}
 	send(open, "127.0.0.1", "evil.example", "GET", "/readyz").want(t, 200) // a probe through a proxy
-	send(open, "10.0.0.7", "store.example", "PUT", "/k").want(t, 200)      // from another machine
+	send(open, "10.0.0.7", "store.example", "GET", "/k").want(t, 200)      // from another machine
 	send(secured, "127.0.0.1", "store.example", "PUT", "/k").want(t, 200)  // from a proxy that knows the token
+}
+
+// A request to the published port of a container arrives at an address that is not loopback.
+func TestAForeignPageCannotWriteThroughAPublishedPort(t *testing.T) {
+	m := startOne(t, func(c *Config) { c.Snapshot = http.NotFoundHandler() })
+	send := func(method, url, origin string) reply {
+		container := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(172, 18, 0, 2)})
+		r := httptest.NewRequestWithContext(container, method, url, strings.NewReader("v"))
+		if origin != "" {
+			r.Header.Set("Origin", origin)
+		}
+		w := httptest.NewRecorder()
+		m.server.ServeHTTP(w, r)
+		return reply{method + " " + url + " from " + origin, w.Code, w.Header(), w.Body.String()}
+	}
+
+	const site = "http://site.test:8000"
+	for _, route := range [][2]string{{"PUT", "/k"}, {"DELETE", "/k"}, {"POST", txnPath}, {"POST", "/__pyraft/snapshot"}, {"POST", transport.SnapshotPath}} {
+		send(route[0], site+route[1], site).wantError(t, 403, "unknown_host")
+		send(route[0], site+route[1], "null").wantError(t, 403, "unknown_host")
+	}
+	send("PUT", "http://localhost:8000/k", site).wantError(t, 403, "cross_origin")
+
+	send("PUT", "http://localhost:8000/k", "http://localhost:8000").want(t, 200) // the live page
+	send("PUT", "http://n1:8000/k", "").want(t, 200)                             // a program
 }
 
 // On Debian, /etc/hosts gives the full name of the machine to 127.0.1.1. The entry of another address must not add a name, because a web

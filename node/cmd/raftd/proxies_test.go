@@ -66,6 +66,7 @@ func TestTheProxyConfigurationsWork(t *testing.T) {
 				})
 			}
 			write("before")
+			proxy.refuseForeignPage()
 			proxy.leaveHungNode(nodes[1])
 			nodes[2].kill()
 			for i := range 6 {
@@ -81,6 +82,25 @@ func TestTheProxyConfigurationsWork(t *testing.T) {
 				return ""
 			})
 		})
+	}
+}
+
+// refuseForeignPage asks for a backup as a web page does after DNS rebinding.
+func (proxy *member) refuseForeignPage() {
+	proxy.t.Helper()
+	request, err := http.NewRequestWithContext(proxy.t.Context(), "GET", proxy.url()+"/__pyraft/snapshot/data", nil)
+	if err != nil {
+		proxy.t.Fatal(err)
+	}
+	request.Host = "site.test"
+
+	reply, err := http.DefaultClient.Do(request)
+	if err != nil {
+		proxy.t.Fatal(err)
+	}
+	defer reply.Body.Close()
+	if reply.StatusCode != http.StatusForbidden {
+		proxy.t.Errorf("a page of another site got the status %d for a backup, want 403", reply.StatusCode)
 	}
 }
 
