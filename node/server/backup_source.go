@@ -190,6 +190,9 @@ func (c *changeLimit) Applied(_ raft.Index, changes []kv.Change) {
 	}
 }
 
+// ChangesMax tells the store that the deletion of a prefix need not list its keys.
+func (c *changeLimit) ChangesMax() int { return 0 }
+
 func (c *changeLimit) Jumped(raft.Index) {
 	if c.began {
 		c.reached()
