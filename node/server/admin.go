@@ -315,7 +315,9 @@ func (a *adminHandler) serveEvents(x *exchange) *failure {
 	keepAlive := time.NewTicker(a.keepAlive)
 	defer keepAlive.Stop()
 	stream.send(": this stream has only events that happen from now on\n\n")
-	token := a.tokens.lifeOf(x)
+	ctx, end := context.WithCancel(x.r.Context())
+	defer end()
+	defer a.tokens.guardStream(x.r, operate, "", end)()
 	var last uint64
 	for stream.err == nil {
 		select {
@@ -338,9 +340,7 @@ func (a *adminHandler) serveEvents(x *exchange) *failure {
 		case <-a.drained:
 			stream.send("event: end\ndata: {}\n\n")
 			return nil
-		case <-token.Done():
-			return nil
-		case <-x.r.Context().Done():
+		case <-ctx.Done():
 			return nil
 		}
 	}

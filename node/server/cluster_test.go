@@ -101,6 +101,9 @@ func (n *network) connect(t testing.TB, m *member, api *Config) {
 			m.server.RefuseStream(w, r, status, reason)
 		},
 	}
+	if api.Tokens != nil {
+		config.Tokens = api.Tokens.Own
+	}
 	if config.Dial == nil {
 		config.Dial = (&net.Dialer{}).DialContext
 	}

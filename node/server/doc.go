@@ -17,7 +17,8 @@
 //
 // server.go and routes.go connect the handlers. The handlers share these files:
 //
-//	guard.go                authorizing callers
+//	guard.go                recognising callers
+//	rights.go, grant.go     what each caller may do
 //	tokens.go, tls.go       tokens and certificates
 //	cluster_name.go         the cluster in replies and requests
 //	connections.go          the limit on connections
@@ -33,7 +34,7 @@
 // # Access
 //
 // With Config.Token, every route except openPaths requires the token. Config.AppToken and Config.ReadToken open only the routes
-// for keys and /metrics; see rightsOfRoutes. Without TLS a token is sent unencrypted.
+// for keys and /metrics; a Grant opens only the keys with its prefixes. rights.permit decides each case. Without TLS a token is sent unencrypted.
 //
 // With a CA in Config.TLS, streams between nodes require a certificate that this CA signed, but no token. Clients need no
 // certificate. The CA must sign only the certificates of nodes, because every program with a certificate of this CA can act as a

@@ -18,12 +18,12 @@ import (
 type exchange struct {
 	http.ResponseWriter
 	r      *http.Request
-	id     string // X-Request-ID
-	route  string // label "route" of the metrics, such as "/{key}" or "none"
-	code   int    // status code; 0 until the header is written
-	failed string // failure.code of an error reply, for the log line
-	rights rights // of the caller
-	behind bool   // this node has not applied the write of this request in time
+	id     string  // X-Request-ID
+	route  string  // label "route" of the metrics, such as "/{key}" or "none"
+	code   int     // status code; 0 until the header is written
+	failed string  // failure.code of an error reply, for the log line
+	rights *rights // of the caller
+	behind bool    // this node has not applied the write of this request in time
 
 	reserved int64       // bytes that this request has acquired from keyHandler.largeValues
 	reply    reservation // memory for a large reply
@@ -72,7 +72,7 @@ var (
 // newExchange returns the exchange for a request, and sets the headers that every reply has. The reply to a PUT has only eight
 // headers in the map, because a Go map with more entries needs three times the memory.
 func (s *shared) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
-	x := &exchange{ResponseWriter: w, r: r, id: requestID(r.Header), route: "none"}
+	x := &exchange{rights: noRights, ResponseWriter: w, r: r, id: requestID(r.Header), route: "none"}
 	h := w.Header()
 	x.conn, _ = r.Context().Value(connectionKey{}).(*connection)
 	x.setHeader("X-Request-Id", x.id)
@@ -113,7 +113,7 @@ func (s *shared) finish(x *exchange, began time.Time) {
 	}
 	if s.log.Enabled(x.r.Context(), slog.LevelDebug) {
 		s.log.Debug("request", "request_id", x.id, "method", x.r.Method, "path", x.r.URL.EscapedPath(), "code", x.code,
-			"failure", x.failed, "took", took, "from", x.r.RemoteAddr)
+			"failure", x.failed, "took", took, "from", x.r.RemoteAddr, "token", x.rights.name)
 	}
 }
 
@@ -216,6 +216,10 @@ func (s *shared) fail(x *exchange, f *failure) {
 		h.Set("Accept-Encoding", "identity") // RFC 9110 §12.5.3
 	}
 	x.failed = f.code
+	if f.status == http.StatusForbidden && f.code == "forbidden" {
+		s.log.Warn("refused a request: its token lacks the right", "token", x.rights.name, "host", hostOf(x.r.RemoteAddr), "method", x.r.Method,
+			"route", x.route, "request_id", x.id)
+	}
 	if x.r.ContentLength != 0 {
 		limitRead(x, bodyRestTimeout)
 	}

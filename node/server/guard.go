@@ -24,27 +24,6 @@ type guard struct {
 	log         *slog.Logger
 }
 
-// rights is what a caller may do. Each value includes the lower ones.
-type rights uint8
-
-const (
-	noRights  rights = iota // enough for openPaths
-	readKeys                // Config.ReadToken
-	writeKeys               // Config.AppToken
-	allRights               // Config.Token
-)
-
-// permit returns nil if a caller with these rights may do what needs the given ones.
-func (r rights) permit(needs rights) *failure {
-	switch {
-	case r >= needs:
-		return nil
-	case needs == allRights:
-		return refuse(http.StatusForbidden, "forbidden", "this token is only for keys; use the token of --token-file")
-	}
-	return refuse(http.StatusForbidden, "forbidden", "this token may only read; use the token of --app-token-file")
-}
-
 // newGuard returns a guard. The parameter `hosts` is the path of /etc/hosts. The guard accepts the names that this file gives to loopback
 // addresses, such as 127.0.1.1 on Debian. newGuard sends no DNS query, because a DNS server could return the name of a web site.
 func newGuard(c Config, hosts string) *guard {
@@ -72,7 +51,7 @@ var openPaths = map[string]bool{"/livez": true, "/healthz": true, "/readyz": tru
 func isNodeStream(path string) bool { return path == transport.Path || path == transport.SnapshotPath }
 
 // authorize returns the rights of the caller, or refuses a caller that it does not know. The routes check the rights.
-func (g *guard) authorize(r *http.Request) (rights, *failure) {
+func (g *guard) authorize(r *http.Request) (*rights, *failure) {
 	path := r.URL.Path
 	stream := isNodeStream(path)
 	if g.certificate && stream {
@@ -80,16 +59,16 @@ func (g *guard) authorize(r *http.Request) (rights, *failure) {
 			g.log.Warn("refused a stream: the caller sent no certificate that the cluster's CA signed", "host", hostOf(r.RemoteAddr), "path", path)
 			return noRights, refuse(http.StatusForbidden, "certificate_required", "only nodes may use this route, with a certificate of the cluster's CA")
 		}
-		return allRights, nil
+		return unguarded, nil
 	}
 	if openPaths[path] {
 		return noRights, nil
 	}
 	if !g.tokens.required() {
-		return allRights, g.checkHost(r)
+		return unguarded, g.checkHost(r)
 	}
-	if known := g.tokens.find(r); known != nil {
-		return known.rights, nil
+	if known := g.tokens.find(sumOfRequest(r)); known != nil {
+		return known, nil
 	}
 	if stream {
 		g.log.Warn("refused a stream: the caller's token is missing or wrong", "host", hostOf(r.RemoteAddr), "path", path)

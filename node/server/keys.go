@@ -257,6 +257,15 @@ func (k *keyHandler) list(x *exchange) *failure {
 		return f
 	}
 	p.minIndex = max(p.minIndex, p.at)
+
+	f = x.rights.permit(readKeys, p.prefix)
+	if f != nil && asksOnlyForIndex(x.r, p) {
+		return k.refuseWithIndex(x, p, f)
+	}
+	if f != nil {
+		return f
+	}
+
 	if answered, f := k.awaitRead(x, p); f != nil || answered {
 		return f
 	}

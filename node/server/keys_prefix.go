@@ -24,6 +24,9 @@ func (k *keyHandler) deletePrefix(x *exchange) *failure {
 
 	c := kv.Command{Op: kv.DeletePrefix} // only for the headers
 	p, f := prepareWrite(x, &c)
+	if f == nil {
+		f = x.rights.permit(writeKeys, p.prefix)
+	}
 	switch {
 	case f != nil:
 		return f

@@ -39,7 +39,7 @@ type stream struct {
 	watcher  *changes.Watcher
 	ready    chan struct{}
 	progress time.Duration
-	release  func() bool // frees the stream from the life of its token
+	release  func() // of Tokens.guardStream
 
 	out     streamWriter
 	conn    *connection // nil if net/http still has the connection
@@ -53,8 +53,8 @@ type streamWriter interface {
 	SetWriteDeadline(time.Time) error
 }
 
-// newStream opens a watch that beginWaiting has counted. The caller must call serve or close. The watch ends with `token`.
-func (k *keyHandler) newStream(token context.Context, request changes.Request, progress time.Duration) *stream {
+// newStream opens a watch that beginWaiting has counted. The caller must call serve or close. The watch ends with the right of its caller.
+func (k *keyHandler) newStream(r *http.Request, request changes.Request, progress time.Duration) *stream {
 	s := &stream{k: k, ready: make(chan struct{}, 1), progress: progress}
 	request.Cluster, request.Wake = k.node.Status().Cluster, func() {
 		select {
@@ -63,7 +63,7 @@ func (k *keyHandler) newStream(token context.Context, request changes.Request, p
 		}
 	}
 	s.watcher = k.hub.Watch(request)
-	s.release = context.AfterFunc(token, func() { s.watcher.End("unauthorized") })
+	s.release = k.tokens.guardStream(r, readKeys, request.Filter.Key, func() { s.watcher.End("unauthorized") })
 	return s
 }
 

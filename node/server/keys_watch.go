@@ -25,6 +25,9 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	}
 	defer k.release(x)
 	p, request, f := parseWatch(x.r)
+	if f == nil {
+		f = x.rights.permit(readKeys, request.Filter.Key)
+	}
 	if f != nil {
 		return f
 	}
@@ -46,7 +49,7 @@ func (k *keyHandler) watchKeys(x *exchange) *failure {
 	}
 	k.inFlight.Add(-1)
 	defer k.inFlight.Add(1)
-	s := k.newStream(k.tokens.lifeOf(x), request, p.progress)
+	s := k.newStream(x.r, request, p.progress)
 	if k.draining.Load() { // Drain may have ended the other watchers before this one was open
 		s.close()
 		return refusal(node.ErrStopped)

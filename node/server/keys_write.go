@@ -79,6 +79,7 @@ func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
 	if f == nil {
 		c.Since, f = idempotencySince(x.r.Header, c.IdempotencyKey)
 	}
+	c.IdempotencyKey = x.rights.ownIdempotencyKey(c.IdempotencyKey)
 	return p, f
 }
 

@@ -97,7 +97,7 @@ func (p *pageHandler) serveLive(x *exchange) *failure {
 	}
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
-	defer context.AfterFunc(p.tokens.lifeOf(x), cancel)()
+	defer p.tokens.guardStream(x.r, operate, "", cancel)()
 	go func() {
 		select {
 		case <-p.drained:

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -33,7 +34,7 @@ func statusWith(t *testing.T, m *member, token, method, path, body string) int {
 	return response.StatusCode
 }
 
-// The lists repeat rightsOfRoutes on purpose: a route opens only if both say so.
+// The lists repeat actionsOfRoutes on purpose: a route opens only if both say so.
 func TestEveryRouteAdmitsExactlyItsTokens(t *testing.T) {
 	open := []string{"GET /livez", "GET /healthz", "GET /readyz", "GET /readyz/leader", "GET /robots.txt"}
 	read := append([]string{"GET /{key}", "GET /v1/kv/{key}", "GET /v1/kv", "GET /v1/watch", "POST /v1/txn", "GET /metrics"}, open...)
@@ -83,5 +84,79 @@ func TestALesserTokenNeedsTheTokenAndMustDiffer(t *testing.T) {
 		if err := c.complete(); err == nil {
 			t.Errorf("the tokens %q, %q and %q were accepted", c.Token, c.AppToken, c.ReadToken)
 		}
+	}
+}
+
+func setGrants(t *testing.T, tokens *Tokens, grants ...Grant) {
+	t.Helper()
+	err := tokens.SetWithGrants([]string{"all"}, nil, nil, grants)
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAWatchEndsExactlyWhenItsRightIsWithdrawn(t *testing.T) {
+	tokens := new(Tokens)
+	setGrants(t, tokens, Grant{Name: "shop", Token: "secret", Read: []string{"a/"}, Write: []string{"b/"}})
+	m := startOne(t, func(c *Config) { c.Tokens = tokens })
+	withdrawn, _ := openWatch(t, m, "prefix=a/", "Authorization", "Bearer secret")
+	narrow, _ := openWatch(t, m, "key=a/x/k", "Authorization", "Bearer secret")
+	readOnly, _ := openWatch(t, m, "prefix=b/", "Authorization", "Bearer secret")
+	for _, kind := range []string{"reset", "synced"} {
+		withdrawn(kind)
+		narrow(kind)
+		readOnly(kind)
+	}
+
+	setGrants(t, tokens, Grant{Name: "shop", Token: "secret", Read: []string{"a/x/", "b/"}})
+	do(t, m, "POST", txnPath, `{"then":[{"put":"a/x/k","value":"1"},{"put":"b/k","value":"1"}]}`, "Authorization", "Bearer all").want(t, 200)
+
+	narrow("change")
+	readOnly("change")
+	end := withdrawn("end")
+	if end.Reason != "unauthorized" {
+		t.Errorf("the watch has ended with %+v, want the reason unauthorized", end)
+	}
+}
+
+func TestTheLogNamesATokenAndNeverShowsIt(t *testing.T) {
+	var log logged
+	tokens := new(Tokens)
+	setGrants(t, tokens, Grant{Name: "shop", Token: "secret-1", Write: []string{"shop/"}}, Grant{Name: "billing", Token: "secret-2"})
+	m := startOne(t, func(c *Config) {
+		c.Tokens = tokens
+		c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	})
+
+	for _, token := range []string{"secret-1", "secret-2", "secret-3"} {
+		callHandler(m.server, "PUT", "/k", "v", "Authorization", "Bearer "+token)
+	}
+	for text, want := range map[string]int{`right" token=shop `: 1, `right" token=billing `: 1, "token=shop\n": 1, "secret": 0} {
+		if log.count(text) != want {
+			t.Errorf("the log has %q %d times, want %d:\n%s", text, log.count(text), want, log.String())
+		}
+	}
+}
+
+// Package client of 126c3f8e sends this request before a write, and gives up after 403.
+func TestAClientWithAPrefixLearnsAnIndexButNoKey(t *testing.T) {
+	tokens := new(Tokens)
+	setGrants(t, tokens, Grant{Name: "shop", Token: "secret", Write: []string{"shop/"}})
+	m := startOne(t, func(c *Config) { c.Tokens = tokens })
+	index := do(t, m, "PUT", "/hidden", "v", "Authorization", "Bearer all").want(t, 200).h.Get("Raft-Index")
+
+	got := do(t, m, "GET", "/v1/kv?limit=1&timeout=2s", "", "Authorization", "Bearer secret", transport.HeaderProgram, "1")
+	got.wantError(t, 400, "forbidden")
+	if got.h.Get("Raft-Index") != index || strings.Contains(got.body, "hidden") {
+		t.Errorf("got the headers %v and the body %s, want the index %s and no key", got.h, got.body, index)
+	}
+	do(t, m, "GET", "/v1/kv?limit=1", "", "Authorization", "Bearer secret").wantError(t, 403, "forbidden")
+}
+
+// A retry can arrive at a node of a later release.
+func TestTheStoredFormOfAnIdempotencyKeyStays(t *testing.T) {
+	got := (&rights{name: "shop", ofGrant: true}).ownIdempotencyKey("5f1c")
+	if got != " 8qxVVnZQENCT4ph2b5zflpB7" {
+		t.Errorf("got %q", got)
 	}
 }

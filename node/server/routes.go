@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -18,21 +17,19 @@ const (
 	keysPrefix = "/v1/kv/"
 )
 
-// rightsOfRoutes has the routes that need less than allRights, so a new route is closed to the other tokens. HEAD is like GET.
-var rightsOfRoutes = map[string]rights{
-	"GET /{key}": readKeys, "PUT /{key}": writeKeys, "DELETE /{key}": writeKeys,
-	"GET /v1/kv/{key}": readKeys, "PUT /v1/kv/{key}": writeKeys, "DELETE /v1/kv/{key}": writeKeys,
-	"GET /v1/kv": readKeys, "GET /v1/watch": readKeys, "POST /v1/renew/{key}": writeKeys,
-	"DELETE /v1/kv": writeKeys,
-	"POST /v1/txn":  readKeys, // keyHandler.transact checks a transaction that writes
-	"GET /metrics":  readKeys,
+// actionsOfRoutes has the routes that are not only for operators, so a new route is closed to the other tokens. HEAD is like GET.
+var actionsOfRoutes = map[string]action{
+	"GET /{key}": nameKeys, "PUT /{key}": nameKeys, "DELETE /{key}": nameKeys,
+	"GET /v1/kv/{key}": nameKeys, "PUT /v1/kv/{key}": nameKeys, "DELETE /v1/kv/{key}": nameKeys, "POST /v1/renew/{key}": nameKeys,
+	"GET /v1/kv": nameKeys, "DELETE /v1/kv": nameKeys, "GET /v1/watch": nameKeys, "POST /v1/txn": nameKeys,
+	"GET /metrics": readMetrics,
 }
 
 // handle registers a route. `route` is its name in the metrics and in API.md.
 func (s *Server) handle(router *httprouter.Router, method, path, route string, serve func(*exchange, httprouter.Params) *failure) {
-	needs := cmp.Or(rightsOfRoutes[method+" "+route], allRights)
+	needs := actionsOfRoutes[method+" "+route]
 	if openPaths[path] {
-		needs = noRights
+		needs = checkHealth
 	}
 	methods := []string{method}
 	if method == http.MethodGet {
@@ -43,7 +40,7 @@ func (s *Server) handle(router *httprouter.Router, method, path, route string, s
 		router.Handle(method, path, func(w http.ResponseWriter, _ *http.Request, matched httprouter.Params) {
 			x := w.(*exchange)
 			x.route, x.series = route, metrics
-			f := x.rights.permit(needs)
+			f := x.rights.permit(needs, "")
 			if f == nil {
 				f = serve(x, matched)
 			}
@@ -71,7 +68,7 @@ func (s *Server) dispatch(x *exchange) {
 	switch path := x.r.URL.Path; {
 	case s.lab != nil && strings.HasPrefix(path, labPrefix):
 		x.route = labPrefix
-		if f := x.rights.permit(allRights); f != nil {
+		if f := x.rights.permit(operate, ""); f != nil {
 			s.fail(x, f)
 			return
 		}
@@ -127,16 +124,22 @@ func (s *Server) shortRoutes() *httprouter.Router {
 
 // keyRoutes registers the methods of a key. The function `decode` finds the key in the part of the path that the router matched.
 func (s *Server) keyRoutes(router *httprouter.Router, path, route string, put keyMethod, decode func(string) (string, error)) {
-	s.handle(router, http.MethodGet, path, route, s.withKey(s.keys.readKey, decode))
-	s.handle(router, http.MethodPut, path, route, s.withKey(put, decode))
-	s.handle(router, http.MethodDelete, path, route, s.withKey(s.keys.deleteKey, decode))
+	s.handle(router, http.MethodGet, path, route, s.withKey(readKeys, s.keys.readKey, decode))
+	s.handle(router, http.MethodPut, path, route, s.withKey(writeKeys, put, decode))
+	s.handle(router, http.MethodDelete, path, route, s.withKey(writeKeys, s.keys.deleteKey, decode))
 }
 
-func (s *Server) withKey(serve keyMethod, decode func(string) (string, error)) func(*exchange, httprouter.Params) *failure {
+// withKey serves a route whose path has a key. The rights are those for the decoded key, so its spelling does not matter.
+func (s *Server) withKey(needs action, serve keyMethod, decode func(string) (string, error)) func(*exchange, httprouter.Params) *failure {
 	return func(x *exchange, matched httprouter.Params) *failure {
 		key, err := decode(matched[0].Value)
 		if err != nil {
 			return refuse(http.StatusBadRequest, "bad_key", "the key cannot be decoded: %v", err)
+		}
+
+		f := x.rights.permit(needs, key)
+		if f != nil {
+			return f
 		}
 		s.keys.serve(x, key, serve)
 		return nil
@@ -171,7 +174,7 @@ func (s *Server) systemRoutes() *httprouter.Router {
 	get(keysPath, s.keys.list)
 	register(http.MethodDelete, keysPath, keysPath, s.keys.deletePrefix)
 	s.keyRoutes(router, keysPrefix+"*key", "/v1/kv/{key}", s.keys.putAnyValue, withoutSlash)
-	s.handle(router, http.MethodPost, renewPrefix+"*key", "/v1/renew/{key}", s.withKey(s.keys.renewKey, withoutSlash))
+	s.handle(router, http.MethodPost, renewPrefix+"*key", "/v1/renew/{key}", s.withKey(writeKeys, s.keys.renewKey, withoutSlash))
 	register(http.MethodGet, watchPath, watchPath, s.keys.watchKeys)
 	register(http.MethodPost, txnPath, txnPath, s.keys.transact)
 	register(http.MethodPost, "/__pyraft/snapshot", "/__pyraft/snapshot", s.admin.takeSnapshot)

@@ -63,7 +63,7 @@ type Config struct {
 	// AppToken and ReadToken are further tokens with fewer rights; each may be empty, and needs Token. With AppToken, a client may read,
 	// write and watch keys. With ReadToken, it may only read and watch them, and fetch /metrics.
 	AppToken, ReadToken string
-	// Tokens replaces Token, AppToken and ReadToken for a node whose tokens change while it runs.
+	// Tokens replaces Token, AppToken and ReadToken for a node whose tokens change while it runs, or that has a Grant.
 	Tokens *Tokens
 	// If TLS is not nil, all connections with clients and other nodes use TLS, including the connections that Dial opens.
 	TLS *TLS
@@ -287,7 +287,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	handler := s.streamHandler(r)
 	if handler != nil && refused == nil {
-		refused = rights.permit(allRights)
+		refused = rights.permit(operate, "")
 	}
 	if handler != nil && refused == nil {
 		handler.ServeHTTP(w, r) // the handler needs the original writer to hijack the connection or set deadlines

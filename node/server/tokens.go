@@ -1,9 +1,7 @@
 package server
 
 import (
-	"context"
 	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"net/http"
 	"slices"
@@ -15,31 +13,33 @@ import (
 // Tokens holds the tokens of a node, which can be replaced while the node runs. The zero value has no token, so every caller has all
 // rights. Tokens is safe for concurrent use.
 type Tokens struct {
-	mu      sync.Mutex // orders the calls of Set
 	current atomic.Pointer[tokenSet]
+
+	mu      sync.Mutex // orders the changes of current, and guards streams
+	streams map[*openStream]bool
 }
 
 // tokenSet is immutable, so a request needs no lock.
 type tokenSet struct {
-	known []*knownToken
+	known map[tokenSum]*rights
 	own   []string // the tokens with all rights
 }
 
-type knownToken struct {
-	sum    [sha256.Size]byte
-	rights rights
-	life   context.Context // ends when the token is removed
-	end    context.CancelFunc
-}
+// tokenSum is the hash of a token. The duration of a search for the hash reveals nothing about the token.
+type tokenSum [sha256.Size]byte
 
-// Set replaces all tokens. The three lists give the rights of Config.Token, Config.AppToken and Config.ReadToken. Set ends the watches and
-// event streams of each token that it removes. After an error, the old tokens stay.
-func (t *Tokens) Set(all, app, read []string) error {
+func sumOf(token string) tokenSum { return sha256.Sum256([]byte(token)) }
+
+// Set is SetWithGrants without a Grant.
+func (t *Tokens) Set(all, app, read []string) error { return t.SetWithGrants(all, app, read, nil) }
+
+// SetWithGrants replaces all tokens. The three lists give the rights of Config.Token, Config.AppToken and Config.ReadToken. It ends each
+// watch and event stream whose token no longer has the right to it. After an error, the old tokens stay.
+func (t *Tokens) SetWithGrants(all, app, read []string, grants []Grant) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	old := t.known()
-	if len(all) == 0 && len(old) > 0 {
+	if len(all) == 0 && (t.required() || len(grants) > 0) {
 		return errors.New("server: a token with all rights must remain, because without it every caller has all rights")
 	}
 	err := checkTokens(all, app, read)
@@ -47,18 +47,20 @@ func (t *Tokens) Set(all, app, read []string) error {
 		return err
 	}
 
-	next := &tokenSet{own: slices.Clone(all)}
-	for level, tokens := range [][]string{readKeys: read, writeKeys: app, allRights: all} {
+	next := &tokenSet{known: map[tokenSum]*rights{}, own: slices.Clone(all)}
+	for r, tokens := range map[*rights][]string{operatorRights: all, appRights: app, readerRights: read} {
 		for _, token := range tokens {
-			next.known = append(next.known, keepOrCreate(old, token, rights(level)))
+			next.known[sumOf(token)] = r
 		}
 	}
-	t.current.Store(next)
+	err = next.addGrants(grants)
+	if err != nil {
+		return err
+	}
 
-	for _, token := range old {
-		if !slices.Contains(next.known, token) {
-			token.end()
-		}
+	t.current.Store(next)
+	for s := range t.streams {
+		t.endIfRefused(s)
 	}
 	return nil
 }
@@ -85,19 +87,6 @@ func unfitForHeader(token string) bool {
 	return token == "" || unprintable || strings.TrimSpace(token) != token
 }
 
-// keepOrCreate takes a token that stays from the old ones, so that its streams go on.
-func keepOrCreate(old []*knownToken, token string, r rights) *knownToken {
-	sum := sha256.Sum256([]byte(token))
-	for _, known := range old {
-		if known.sum == sum && known.rights == r {
-			return known
-		}
-	}
-
-	life, end := context.WithCancel(context.Background())
-	return &knownToken{sum: sum, rights: r, life: life, end: end}
-}
-
 // Own returns the tokens with all rights, which the node tries at other nodes.
 func (t *Tokens) Own() []string {
 	set := t.current.Load()
@@ -107,27 +96,16 @@ func (t *Tokens) Own() []string {
 	return slices.Clone(set.own)
 }
 
-func (t *Tokens) known() []*knownToken {
-	set := t.current.Load()
-	if set == nil {
-		return nil
-	}
-	return set.known
-}
-
 // required reports whether callers need a token. Once it is true, it stays true.
-func (t *Tokens) required() bool { return len(t.known()) > 0 }
-
-// find returns the token of a request, or nil if it is missing or wrong.
-func (t *Tokens) find(r *http.Request) *knownToken {
-	sum := sha256.Sum256([]byte(strings.TrimSpace(tokenOf(r)))) // hashes have equal lengths, so the duration of their comparison reveals nothing about the token
-	for _, known := range t.known() {
-		if subtle.ConstantTimeCompare(sum[:], known.sum[:]) == 1 {
-			return known
-		}
-	}
-	return nil
+func (t *Tokens) required() bool {
+	set := t.current.Load()
+	return set != nil && len(set.known) > 0
 }
+
+// find returns the rights of a token, or nil if it is missing or wrong. Callers must need a token.
+func (t *Tokens) find(token tokenSum) *rights { return t.current.Load().known[token] }
+
+func sumOfRequest(r *http.Request) tokenSum { return sumOf(strings.TrimSpace(tokenOf(r))) }
 
 // tokenOf returns the token that a request shows, or an empty string. A browser sends it as the password of the scheme Basic (RFC 7617), also
 // for pages of other sites. Server.origin refuses their writes, but does not see the streams between nodes, so these need Bearer.
@@ -153,21 +131,44 @@ func challenges(r *http.Request) []string {
 	return []string{bearer}
 }
 
-// lifeOf returns a context that ends when the token of a request no longer has the rights with which the request began. A stream can
-// last for days, so a removed token would otherwise go on reading.
-func (t *Tokens) lifeOf(x *exchange) context.Context {
+// openStream is a watch or an event stream, with the right that it needs.
+type openStream struct {
+	token tokenSum
+	needs action
+	keys  string
+	end   func()
+}
+
+// guardStream calls end as soon as the token of a request may no longer do what its stream does. A stream can last for days, so it would
+// otherwise go on reading. The function end must not block. The caller must call release after the stream.
+func (t *Tokens) guardStream(r *http.Request, needs action, keys string, end func()) (release func()) {
+	s := &openStream{sumOfRequest(r), needs, strings.Clone(keys), end} // a part of the URL would keep all of it in memory
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.streams == nil {
+		t.streams = map[*openStream]bool{}
+	}
+	t.streams[s] = true
+	t.endIfRefused(s) // the tokens may have changed since the request began
+
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.streams, s)
+	}
+}
+
+func (t *Tokens) endIfRefused(s *openStream) {
 	if !t.required() {
-		return context.Background()
+		return
 	}
 
-	known := t.find(x.r)
-	if known != nil && known.rights >= x.rights {
-		return known.life
+	r := t.find(s.token)
+	if r == nil || r.permit(s.needs, s.keys) != nil {
+		delete(t.streams, s)
+		s.end()
 	}
-
-	ended, end := context.WithCancel(context.Background())
-	end()
-	return ended
 }
 
 // listOf converts a token of Config, which may be empty, for Tokens.Set.

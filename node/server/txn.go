@@ -45,8 +45,8 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	if f == nil && p.stale && !t.ReadsOnly() {
 		f = staleWrite()
 	}
-	if f == nil && !t.ReadsOnly() {
-		f = x.rights.permit(writeKeys)
+	if f == nil {
+		f = x.rights.permitTxn(t)
 	}
 	if f != nil {
 		return f

@@ -100,6 +100,17 @@ func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
 	}
 }
 
+func TestTwoApplicationsShareANodeByTheGuide(t *testing.T) {
+	t.Parallel()
+	section := regexp.MustCompile(`(?s)\n## Several applications\n.*?\n## `).Find(read(t, "../../OPERATIONS.md"))
+	dir := runPage(t, section, "wait $s1\n")
+
+	log := string(read(t, filepath.Join(dir, "log")))
+	if !strings.Contains(log, "token=shop") || !strings.Contains(log, "token=billing") {
+		t.Errorf("the node has not logged both refusals:\n%s", log)
+	}
+}
+
 // Without --join, a node with an empty directory starts a new cluster. The directory can be empty because its volume is not mounted, or
 // because raftd restore was interrupted.
 func TestNoCommandOfTheOperatorsGuideStartsANodeWithoutJoin(t *testing.T) {

@@ -50,6 +50,7 @@ type options struct {
 
 	token, tokenFile            string
 	appTokenFile, readTokenFile string
+	rightsFile                  string
 	tokenSources                nodeTokens     // as at the start
 	tokens                      *server.Tokens // in use now
 
@@ -166,6 +167,7 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.StringVar(&o.token, "token", "", tokenUsage)
 	flags.StringVar(&o.appTokenFile, "app-token-file", "", "`file` with a further token for applications, which may only use keys")
 	flags.StringVar(&o.readTokenFile, "read-token-file", "", "`file` with a further token that may only read and watch keys, and fetch /metrics")
+	flags.StringVar(&o.rightsFile, "rights-file", "", "JSON `file` with further tokens that may only use the keys with some prefixes, such as "+rightsExample+"; the node reloads it")
 	flags.StringVar(&o.tlsCert, "tls-cert", "", "PEM `file` with this node's certificate, which turns TLS on; the node reloads changed TLS files")
 	flags.StringVar(&o.tlsKey, "tls-key", "", "PEM `file` with the key of --tls-cert")
 	flags.StringVar(&o.tlsCA, "tls-ca", "", "PEM `file` with the CA of all nodes; turns on client certificates between nodes")

@@ -39,7 +39,7 @@ func TestATokenWithFewerRightsNeedsTheMainTokenAndMustDiffer(t *testing.T) {
 		}
 	}
 	o, err := parseOptions([]string{"--read-token-file", file, "--token=all"}, io.Discard)
-	app, read := o.tokenSources[1].tokens, o.tokenSources[2].tokens
+	app, read := o.tokenSources.lists[1].tokens, o.tokenSources.lists[2].tokens
 	if err != nil || !slices.Equal(read, []string{"lesser"}) || app != nil {
 		t.Errorf("got the read tokens %q, the app tokens %q and the error %v, want only the first", read, app, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -134,45 +135,57 @@ func checkToken(token string) error {
 	return nil
 }
 
-// nodeTokens are the sources of a node: for all rights, for applications, and for readers.
-type nodeTokens [3]tokenSource
+// nodeTokens are the sources of a node.
+type nodeTokens struct {
+	lists  [3]tokenSource // for all rights, for applications, and for readers
+	rights rightsSource
+}
 
 // readTokens reads the tokens of a node for the first time.
 func (o *options) readTokens() error {
 	all, errAll := mainTokens(o.token, o.tokenFile)
 	app, errApp := openTokenFile("--app-token-file", o.appTokenFile)
 	read, errRead := openTokenFile("--read-token-file", o.readTokenFile)
-	err := cmp.Or(errAll, errApp, errRead)
+	rights, errRights := openRightsFile(o.rightsFile)
+	err := cmp.Or(errAll, errApp, errRead, errRights)
 	if err != nil {
 		return err
 	}
+	if len(all.tokens) == 0 && o.rightsFile != "" {
+		return errors.New("--rights-file needs --token-file, because without it every caller has all rights")
+	}
 
-	o.tokenSources = nodeTokens{all, app, read}
+	o.tokenSources = nodeTokens{[3]tokenSource{all, app, read}, rights}
 	o.tokens = new(server.Tokens)
 	return o.tokenSources.apply(o.tokens)
 }
 
 // apply puts the tokens into use. Unlike server.Tokens.Set, it names the flags in its errors.
 func (n nodeTokens) apply(to *server.Tokens) error {
-	all, app, read := n[0].tokens, n[1].tokens, n[2].tokens
+	all, app, read := n.lists[0].tokens, n.lists[1].tokens, n.lists[2].tokens
 	if len(all) == 0 && len(app)+len(read) > 0 {
 		return errors.New("--app-token-file and --read-token-file need --token-file, because without it every caller has all rights")
 	}
 
-	for i, first := range n {
-		for _, second := range n[i+1:] {
+	for i, first := range n.lists {
+		for _, second := range n.lists[i+1:] {
 			if slices.ContainsFunc(first.tokens, func(token string) bool { return slices.Contains(second.tokens, token) }) {
 				return fmt.Errorf("%s and %s have the same token, but need different tokens, because they give different rights",
 					first.name, second.name)
 			}
 		}
 	}
-	return to.Set(all, app, read)
+
+	err := to.SetWithGrants(all, app, read, n.rights.grants)
+	if err != nil { // the lists have passed their checks
+		return fmt.Errorf("--rights-file: %s", strings.TrimPrefix(err.Error(), "server: "))
+	}
+	return nil
 }
 
 // watch reloads the files at the same times as server.TLS.Watch, until ctx ends.
 func (n nodeTokens) watch(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
-	if n[0].file+n[1].file+n[2].file == "" {
+	if n.lists[0].file+n.lists[1].file+n.lists[2].file+n.rights.file == "" {
 		return
 	}
 	hangups := make(chan os.Signal, 1)
@@ -186,28 +199,56 @@ func (n nodeTokens) watch(ctx context.Context, to *server.Tokens, logger *slog.L
 
 // reload reads the files again. An invalid file keeps its old tokens, and does not hold up the other files.
 func (n *nodeTokens) reload(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
-	const failed = "cannot load the new tokens; the node still uses the old ones"
+	const (
+		failed       = "cannot load the new tokens; the node still uses the old ones"
+		failedRights = "cannot load the new rights; the node still uses the old ones" // the log suppresses repetitions of each message
+	)
 
 	next := *n
-	var changed []string
-	for i, source := range n {
+	for i, source := range n.lists {
 		tokens, err := source.readSettled(ctx)
 		if err != nil {
 			logger.Error(failed, "error", err)
-		} else if !slices.Equal(tokens, source.tokens) {
-			next[i].tokens = tokens
-			changed = append(changed, fmt.Sprintf("%s has %d", source.name, len(tokens)))
+			continue
 		}
-	}
-	if len(changed) == 0 {
-		return
+		next.lists[i].tokens = tokens
 	}
 
-	err := next.apply(to)
+	grants, err := n.rights.read()
 	if err != nil {
-		logger.Error(failed, "error", err)
-		return
+		logger.Error(failedRights, "error", err)
+		grants = n.rights.grants
 	}
-	*n = next
-	logger.Info("tokens replaced", "now", strings.Join(changed, ", "))
+	next.rights.grants = grants
+
+	// If the files do not fit together, the new rights may still fit the old lists, or the old rights the new lists.
+	for i, candidate := range []nodeTokens{next, {n.lists, next.rights}, {next.lists, n.rights}} {
+		changes := candidate.changesSince(*n)
+		if len(changes) == 0 {
+			continue
+		}
+
+		err := candidate.apply(to)
+		if err == nil {
+			*n = candidate
+			logger.Info("tokens replaced", "now", strings.Join(changes, ", "))
+			return
+		}
+		if i == 0 {
+			logger.Error(failed, "error", err)
+		}
+	}
+}
+
+// changesSince describes each source that has changed.
+func (n nodeTokens) changesSince(old nodeTokens) (changes []string) {
+	for i, source := range n.lists {
+		if !slices.Equal(source.tokens, old.lists[i].tokens) {
+			changes = append(changes, fmt.Sprintf("%s has %d", source.name, len(source.tokens)))
+		}
+	}
+	if !reflect.DeepEqual(n.rights.grants, old.rights.grants) {
+		changes = append(changes, fmt.Sprintf("--rights-file has %d", len(n.rights.grants)))
+	}
+	return changes
 }

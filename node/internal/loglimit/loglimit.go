@@ -4,7 +4,7 @@
 //	logger = loglimit.New(logger)
 //	logger.Warn("peer unreachable", "peer", id, "error", err) // at most once a minute for each peer
 //
-// A line repeats another one if both have the same message and the same values of the attributes "peer", "host" and "status".
+// A line repeats another one if both have the same message and the same values of the attributes "peer", "host", "status" and "token".
 // The next line with this message has the attribute "suppressed": the number of suppressed lines. Info and debug lines are never
 // suppressed.
 package loglimit
@@ -48,7 +48,7 @@ type history struct {
 // recent describes the log lines of the current interval that have the same message text.
 type recent struct {
 	began      time.Time
-	lines      []string // the attributes "peer", "host" and "status" of each logged line
+	lines      []string // the attributes "peer", "host", "status" and "token" of each logged line
 	suppressed int
 }
 
@@ -70,7 +70,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 func (h *history) add(r slog.Record) (suppressed int, ok bool) {
 	line := ""
 	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == "peer" || a.Key == "host" || a.Key == "status" {
+		if a.Key == "peer" || a.Key == "host" || a.Key == "status" || a.Key == "token" {
 			line += a.String() + " "
 		}
 		return true
