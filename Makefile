@@ -9,9 +9,8 @@ S       ?= default pause-leader member-churn partition-minority kill-all leader-
 GOTEST  ?= go run ./harness/testenv/internal/gotest
 TESTFLAGS ?=
 GOBUILD := go build -ldflags=-s
-QUIET   := > bin/docker.log 2>&1 || { cat bin/docker.log; exit 1; }
-# COPY keeps the modes that the umask has left, and the containers do not run as the owner of the files.
-FOR_ALL := chmod -R a+rX
+# Only the lab decides whether there is a container engine, and which one. GOOS and GOARCH may be those of an image.
+ENGINE  := GOOS= GOARCH= go run -ldflags=-s ./harness/cluster/docker/internal/engine
 KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:dev
 
 # The programs and the tests share compiled packages only if their build flags are equal.
@@ -33,7 +32,7 @@ recent-go:
 	  echo "raftlab needs Go 1.$$need or later, but PATH has $${found:-no Go}. Install it from https://go.dev/dl/" >&2; \
 	  exit 1; }
 
-build carried image image-campaign lint test test-race etcd: recent-go
+build carried image image-if-docker image-campaign lint test test-race etcd: recent-go
 
 build: ## compile bin/raftd (the node), bin/raftlab (the lab) and bin/raftd-lab (the node with hooks for the lab)
 	@mkdir -p bin
@@ -48,7 +47,7 @@ DESTDIR ?=
 TARGET  := $(patsubst ~/%,$(HOME)/%,$(DESTDIR)$(PREFIX))
 CARRIED := harness/carried/linux
 # An installation needs the programs for this machine and for its Docker engine. A package can meet any engine.
-ENGINE_ARCH = $(filter amd64 arm64,$(shell docker version --format '{{.Server.Arch}}' 2>/dev/null))
+ENGINE_ARCH = $(filter amd64 arm64,$(shell $(ENGINE) arch 2>/dev/null))
 PROCESSORS  = $(if $(filter package,$(MAKECMDGOALS)),amd64 arm64,$(sort $(shell go env GOARCH) $(ENGINE_ARCH)))
 
 # Compiling takes minutes, so this comes first. For a folder that does not exist yet, its nearest parent decides.
@@ -65,7 +64,7 @@ writable-prefix:
 
 carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
 	@echo "raftlab carries the programs of the nodes. With empty caches, compiling them takes a few minutes."
-	@rm -rf "$(CARRIED)" && mkdir -p "$(CARRIED)" bin
+	@rm -rf "$(CARRIED)" && mkdir -p "$(CARRIED)"
 	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > "$(CARRIED)/Dockerfile"
 	@set -e; processors="$(PROCESSORS)"; for arch in $$processors; do \
 	  echo "compiling for linux/$$arch"; \
@@ -94,23 +93,21 @@ package: carried ## make archives, .deb and .rpm packages and checksums in bin/p
 image: ## build the images raftlab/node:dev and raftlab/node:lab with the local Go
 	@mkdir -p bin/image/out/data
 	@sed -n '/^FROM scratch/,$$p' Dockerfile | sed 's,--from=build ,,; s, /out/, out/,g' > bin/image/Dockerfile
-	@set -e; arch=$$(docker version --format '{{.Server.Arch}}'); \
-	export GOOS=linux GOARCH=$$arch DOCKER_DEFAULT_PLATFORM=linux/$$arch; \
+	@set -e; arch=$$($(ENGINE) arch); \
+	export GOOS=linux GOARCH=$$arch; \
 	$(GOBUILD) -o bin/image/out/raftlab-agent ./chaos/agent; \
 	for tag in $(IMAGE_TAGS); do \
 	  $(GOBUILD) -tags $$tag -o bin/image/out/raftd ./node/cmd/raftd; \
-	  $(FOR_ALL) bin/image/out; \
-	  docker build -q -t $(IMAGE):$$tag bin/image $(QUIET); \
+	  $(ENGINE) build $(IMAGE):$$tag bin/image; \
 	done
 
 image-mutant: image build ## build the image raftlab/node:MUTANT, whose raftd has a planted bug: MUTANT=local-read
-	@GOOS=linux GOARCH=$$(docker version --format '{{.Server.Arch}}') bin/raftlab bugs $(MUTANT) --build bin/image/out/raftd
-	@$(FOR_ALL) bin/image/out
-	@docker build -q -t $(IMAGE):$(MUTANT) bin/image $(QUIET)
+	@GOOS=linux GOARCH=$$($(ENGINE) arch) bin/raftlab bugs $(MUTANT) --build bin/image/out/raftd
+	@$(ENGINE) build $(IMAGE):$(MUTANT) bin/image
 
-# The lab and its tests need only the image with the hooks.
+# The lab and its tests need only the image with the hooks. Without an engine, the lab says why it has none.
 image-if-docker:
-	@if docker version >/dev/null 2>&1; then $(MAKE) --no-print-directory image IMAGE_TAGS=lab; fi
+	@if $(ENGINE) arch >/dev/null 2>&1; then $(MAKE) --no-print-directory image IMAGE_TAGS=lab; fi
 
 lint: ## check the format, and run go vet and staticcheck
 	@unformatted=$$(gofmt -l chaos harness internal linearizability node raft); \
@@ -156,37 +153,34 @@ load-images:
 	  echo "If the cluster does not have them, run make image-mutant image-lab, and load them into the cluster, or push them to a registry"; \
 	  echo "and run make test-kubernetes RAFTLAB_IMAGE=REGISTRY/raftlab/node:dev"; exit 0 ;; \
 	esac; \
-	docker version >/dev/null 2>&1 || { echo "Docker does not answer. It builds the images for the tests."; exit 1; }; \
 	$(MAKE) --no-print-directory image-mutant image-lab MUTANT=local-read; \
 	for image in $(KUBERNETES_IMAGES); do $$load $$image; done
 
 image-campaign: $(if $(filter file,$(origin MUTANT)),,build) ## build the image raftlab/campaign:dev, for --kubernetes of `raftlab hunt` and `campaign`; MUTANT=ID adds a raftd with this bug
 	@rm -rf bin/campaign && mkdir -p bin/campaign
-	@set -e; arch=$$(docker version --format '{{.Server.Arch}}'); \
-	export GOOS=linux GOARCH=$$arch DOCKER_DEFAULT_PLATFORM=linux/$$arch; \
+	@set -e; arch=$$($(ENGINE) arch); \
+	export GOOS=linux GOARCH=$$arch; \
 	$(GOBUILD) -tags lab -o bin/campaign/raftd-lab ./node/cmd/raftd; \
 	$(GOBUILD) -o bin/campaign/raftlab ./chaos/cmd/raftlab; \
 	$(if $(filter file,$(origin MUTANT)),,bin/raftlab bugs $(MUTANT) --build bin/campaign/raftd-$(MUTANT);) \
 	printf 'FROM scratch\nCOPY raftlab raftd-* /usr/local/bin/\nENTRYPOINT ["raftlab"]\n' > bin/campaign/Dockerfile; \
-	$(FOR_ALL) bin/campaign; \
-	docker build -q -t raftlab/campaign:dev bin/campaign $(QUIET)
+	$(ENGINE) build raftlab/campaign:dev bin/campaign
 
 image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run --in-cluster`; compiles kubectl
 	@mkdir -p bin/lab
-	@cd harness/cluster/kubernetes/testcluster && GOOS=linux GOARCH=$$(docker version --format '{{.Server.Arch}}') \
+	@arch=$$($(ENGINE) arch) && cd harness/cluster/kubernetes/testcluster && GOOS=linux GOARCH=$$arch \
 	  $(GOBUILD) -o ../../../../bin/lab/kubectl k8s.io/kubernetes/cmd/kubectl
 	@printf 'FROM raftlab/campaign:dev\nCOPY kubectl /usr/local/bin/\n' > bin/lab/Dockerfile
-	@$(FOR_ALL) bin/lab
-	@docker build -q -t raftlab/lab:dev bin/lab $(QUIET)
+	@$(ENGINE) build raftlab/lab:dev bin/lab
 
 # The power cuts are the simulator's, because those of real nodes need FUSE and a privilege. MUTANT has a default only for the images.
 PLANTED = $(if $(filter-out file,$(origin MUTANT)),$(addprefix --mutant ,$(MUTANT)))
-chaos: no-table build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run clusters under faults and check them: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
+chaos: no-table build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run clusters under faults, and write runs/table.html and runs/junit.xml: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
 	@bin/raftlab run $(S) --sim-seeds 200 $(addprefix --seed ,$(SEED)) $(PLANTED) --backend $(BACKEND) --parallel 0
 
-# If the build fails, the page of an earlier PASS must not stay.
+# If the build fails, the results of an earlier PASS must not stay.
 no-table:
-	@rm -f runs/table.html runs/table.md
+	@rm -f runs/table.html runs/table.md runs/junit.xml runs/simulator.json runs/simulator.html
 
 upgrade: build ## upgrade a cluster from the previous release to this source and back, under load
 	@.ci/upgrade

@@ -112,7 +112,7 @@ func copyOrders(t *testing.T, release string) project {
 	dir := t.TempDir()
 	err := cmp.Or(
 		os.CopyFS(dir, os.DirFS(path(release, "source", "harness", "examples", "orders"))),
-		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module orders\n\ngo 1.26\n"), 0o644))
+		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module orders\n\ngo 1.26.0\n"), 0o644))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"raftlab/harness/testenv"
 )
 
 // quickGo stands for the go command. It writes an empty script in place of each program, which would take minutes to compile, and passes
@@ -24,15 +22,12 @@ esac
 
 // .ci/install tests the real programs.
 func TestMakeInstallWritesTheManualAndWhatTheTagCarryNeeds(t *testing.T) {
-	_, err := exec.LookPath("make")
-	testenv.Require(t, err)
 	dir := t.TempDir()
 	packed, overlay := filepath.Join(dir, "linux"), filepath.Join(dir, "overlay.json")
 	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(quickGo), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	install := exec.CommandContext(t.Context(), "make", "-C", "../..", "install", "DESTDIR=", "PREFIX="+dir+"/my programs", "CARRIED="+packed)
-	install.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+	install := makeInCopy(t, dir, "install", "DESTDIR=", "PREFIX="+dir+"/my programs", "CARRIED="+packed, "ENGINE=false")
 	if said, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("make install: %v:\n%s", err, said)
 	}
@@ -51,23 +46,14 @@ func TestMakeInstallWritesTheManualAndWhatTheTagCarryNeeds(t *testing.T) {
 }
 
 func TestOnlyAPackageOrAnEngineGetsTheProgramsOfTheOtherProcessor(t *testing.T) {
-	_, err := exec.LookPath("make")
-	testenv.Require(t, err)
-
-	for _, c := range []struct{ target, docker, want string }{
-		{"install", "exit 1", "amd64"},
+	for _, c := range []struct{ target, engine, want string }{
+		{"install", "false", "amd64"},
 		{"install", "echo amd64", "amd64"},
 		{"install", "echo arm64", "amd64 arm64"},
 		{"package", "echo amd64", "amd64 arm64"},
 	} {
-		dir := t.TempDir()
-		err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\n"+c.docker+"\n"), 0o700)
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		plan := exec.CommandContext(t.Context(), "make", "--dry-run", "-C", "../..", c.target)
-		plan.Env = append(os.Environ(), "GOARCH=amd64", "PATH="+dir+":"+os.Getenv("PATH"))
+		plan := makeInCopy(t, t.TempDir(), "--dry-run", c.target, "ENGINE="+c.engine+"; true")
+		plan.Env = append(plan.Env, "GOARCH=amd64")
 		said, err := plan.CombinedOutput()
 		if err != nil || !strings.Contains(string(said), `processors="`+c.want+`"`) {
 			t.Errorf("%+v: make ends with the error %v, and plans:\n%s", c, err, said)
@@ -77,18 +63,14 @@ func TestOnlyAPackageOrAnEngineGetsTheProgramsOfTheOtherProcessor(t *testing.T) 
 
 // The prefix lies below a file, because root can write to each folder.
 func TestMakeInstallRefusesAPrefixThatItCannotWriteBeforeItCompiles(t *testing.T) {
-	_, err := exec.LookPath("make")
-	testenv.Require(t, err)
-
 	dir := t.TempDir()
 	file, packed := filepath.Join(dir, "go"), filepath.Join(dir, "linux")
-	err = os.WriteFile(file, []byte(quickGo), 0o700)
+	err := os.WriteFile(file, []byte(quickGo), 0o700)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	install := exec.CommandContext(t.Context(), "make", "-j2", "-C", "../..", "install", "DESTDIR=", "PREFIX="+file+"/local", "CARRIED="+packed)
-	install.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+	install := makeInCopy(t, dir, "-j2", "install", "DESTDIR=", "PREFIX="+file+"/local", "CARRIED="+packed)
 	said, err := install.CombinedOutput()
 	if err == nil || !strings.Contains(string(said), "cannot write to "+file) {
 		t.Errorf("make install ends with the error %v, and says:\n%s", err, said)
@@ -97,26 +79,5 @@ func TestMakeInstallRefusesAPrefixThatItCannotWriteBeforeItCompiles(t *testing.T
 	_, err = os.Stat(packed)
 	if err == nil {
 		t.Error("make install has begun to compile")
-	}
-}
-
-func TestMakeSaysThatGoIsTooOld(t *testing.T) {
-	_, err := exec.LookPath("make")
-	testenv.Require(t, err)
-
-	dir := t.TempDir()
-	const oldGo = "#!/bin/sh\n[ $1 = version ] && echo go version go1.19.8 linux/amd64\n"
-	err = os.WriteFile(filepath.Join(dir, "go"), []byte(oldGo), 0o700)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for _, target := range []string{"chaos", "test"} {
-		command := exec.CommandContext(t.Context(), "make", "-C", "../..", target)
-		command.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
-		said, err := command.CombinedOutput()
-		if err == nil || !strings.Contains(string(said), "or later, but PATH has Go 1.19") {
-			t.Errorf("make %s ends with the error %v, and says:\n%s", target, err, said)
-		}
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -79,15 +78,5 @@ func TestASimulatorRunThatIsNotDeterministicIsAFailure(t *testing.T) {
 	err := (&simOptions{html: "none"}).one(sim.Draw(3), "--seed 3", &before, &said)
 	if exitFor(err).code != chaos.ExitFail || !strings.Contains(said.String(), "FAIL the run is not deterministic") {
 		t.Errorf("got the error %v, want exit code 1; output:\n%s", err, said.String())
-	}
-}
-
-func TestMakeChaosPlantsItsMutantInTheClustersAndInTheSimulator(t *testing.T) {
-	for variable, want := range map[string]int{"MUTANT=no-log-check": 1, "SEED=1": 0} {
-		dry := exec.Command("make", "-n", "-C", "../../..", "chaos", "BACKEND=process", variable)
-		out, err := dry.CombinedOutput()
-		if err != nil || strings.Count(string(out), "--mutant") != want || !strings.Contains(string(out), "--sim-seeds") {
-			t.Errorf("with %s, want the simulator, and --mutant %d times: %v\n%s", variable, want, err, out)
-		}
 	}
 }

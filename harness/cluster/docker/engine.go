@@ -62,6 +62,8 @@ type Description struct {
 	Version, API                string // API is the newest version that the engine supports
 	CgroupVersion, CgroupDriver string
 	Root                        string // the directory with the data of the engine
+	Arch                        string // the processor of its containers, as in GOARCH
+	Kernel                      string // the release of its kernel, as uname -r prints it
 }
 
 // Describe returns the versions and settings of the engine. The error is ErrUnavailable if the engine's API is too old for the
@@ -74,7 +76,7 @@ func Describe(ctx context.Context) (Description, error) {
 			return Description{}, fmt.Errorf("docker: describe the engine: %w", err)
 		}
 		return Description{version.Version, version.APIVersion, machine.Info.CgroupVersion, machine.Info.CgroupDriver,
-			machine.Info.DockerRootDir}, nil
+			machine.Info.DockerRootDir, version.Arch, machine.Info.KernelVersion}, nil
 	})
 }
 
