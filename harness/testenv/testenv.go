@@ -48,3 +48,20 @@ func Require(t testing.TB, err error) {
 	}
 	t.Skip(err)
 }
+
+// SocketDir is like t.TempDir, but its path leaves room for a socket, whose path has at most 103 bytes on macOS and 107 on Linux.
+// TMPDIR alone takes half of that on a Mac.
+func SocketDir(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("/tmp", "socket")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		err := os.RemoveAll(dir)
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}

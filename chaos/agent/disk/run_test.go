@@ -24,7 +24,7 @@ func mountable(t *testing.T) (arguments []string, mount, control string) {
 	testenv.Require(t, err)
 	fuse.Close()
 	dir := t.TempDir()
-	back, mount, control := filepath.Join(dir, "back"), filepath.Join(dir, "data"), filepath.Join(dir, "control")
+	back, mount, control := filepath.Join(dir, "back"), filepath.Join(dir, "data"), filepath.Join(testenv.SocketDir(t), "control")
 	must(t, errors.Join(os.Mkdir(back, 0o755), os.Mkdir(mount, 0o755)))
 	return []string{"--back", back, "--mount", mount, "--control", control, "--"}, mount, control
 }

@@ -24,6 +24,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/internal/kvdtest"
+	"raftlab/harness/testenv"
 )
 
 func TestContainersPassTheConformanceTest(t *testing.T) {
@@ -173,7 +174,7 @@ func TestAnUnreachableDockerEngineIsAnErrorWithoutFallback(t *testing.T) {
 }
 
 func TestADockerEngineThatDoesNotAnswerIsAnEnvironmentError(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "docker.sock")
+	socket := filepath.Join(testenv.SocketDir(t), "docker.sock")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)

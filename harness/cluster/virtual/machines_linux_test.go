@@ -101,9 +101,7 @@ func newFUSE(t *testing.T) fuse {
 // end runs a shell script on a new disk until it has printed a line, and then ends it with a power cut. The test program is the disk:
 // see agent.RunCommand.
 func (fuse) end(t *testing.T, script, text string, cut diskfault.PowerCut) []byte {
-	dir, err := os.MkdirTemp("", "disk") // the path of t.TempDir is too long for a socket
-	must(t, err)
-	defer os.RemoveAll(dir)
+	dir := testenv.SocketDir(t)
 	back, mount, control := filepath.Join(dir, "back"), filepath.Join(dir, "mount"), filepath.Join(dir, diskfault.Socket)
 	must(t, errors.Join(os.Mkdir(back, 0o755), os.Mkdir(mount, 0o755)))
 	self, err := os.Executable()

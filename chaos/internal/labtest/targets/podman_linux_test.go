@@ -23,7 +23,7 @@ func usePodman(t *testing.T) (podman func(args ...string) string) {
 	testenv.Long(t)
 	_, err := exec.LookPath("podman")
 	testenv.Require(t, err)
-	dir, err := os.MkdirTemp("", "podman") // Podman refuses a long runroot, such as one in t.TempDir
+	dir, err := os.MkdirTemp("/tmp", "podman") // Podman refuses a long runroot, such as one in TMPDIR
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -153,7 +153,7 @@ func TestWhatCannotGoOnEndsRunWithItsCause(t *testing.T) {
 }
 
 func TestNothingReachesRealSocket(t *testing.T) {
-	shared := t.TempDir()
+	shared := testenv.SocketDir(t)
 	tcp, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
