@@ -4,7 +4,6 @@
 package doctor
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -12,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -44,8 +44,18 @@ type Finding struct {
 
 // Examine runs all checks. The directory `out` contains the run directories, and `image` names the container image of the nodes.
 func Examine(ctx context.Context, image, out string) []Finding {
-	return append(engine(ctx, image), nfqueue(), bridges(), processDisks(ctx), virtualTime(ctx), supervisor(),
-		resources(), freeDisk(out), leftovers(ctx, out))
+	found, err := docker.Describe(ctx)
+	var findings []Finding
+	if err != nil {
+		findings = []Finding{noEngine(err)}
+	} else {
+		findings = slices.Concat(engine(ctx, found, image), ownKernel().judge(found.Kernel, docker.Local(ctx)))
+	}
+
+	if launch.HasProcesses {
+		findings = append(findings, processDisks(ctx))
+	}
+	return append(findings, virtualTime(ctx), supervisor(), resources(), freeDisk(out), leftovers(ctx, out))
 }
 
 // tried turns the error of a check into a finding. The effect of the finding is `works` if err is nil, and otherwise `fails`.
@@ -56,16 +66,18 @@ func tried(check string, err error, works, fails, mend string) Finding {
 	return Finding{Check: check, Found: "works", Effect: works}
 }
 
-func engine(ctx context.Context, name string) []Finding {
-	found, err := docker.Describe(ctx)
-	if err != nil {
-		fix := "see the cause"
-		if errors.Is(err, unix.ECONNREFUSED) {
-			fix = "start Docker 20.10 or newer, or set DOCKER_HOST"
-		}
-		return []Finding{{Check: "Docker", Found: humanize.Error(err), Effect: "runs can start nodes only as local processes", Fatal: true,
-			Mend: fix}}
+func noEngine(err error) Finding {
+	f := Finding{Check: "Docker", Found: humanize.Error(err), Effect: "runs cannot start nodes", Mend: "see the cause", Fatal: true}
+	if launch.HasProcesses {
+		f.Effect = "runs can start nodes only as local processes"
 	}
+	if errors.Is(err, unix.ECONNREFUSED) {
+		f.Mend = "start Docker 20.10 or newer, or the socket of Podman, or set DOCKER_HOST"
+	}
+	return f
+}
+
+func engine(ctx context.Context, found docker.Description, name string) []Finding {
 	cgroup := Finding{Check: "cgroup", Found: fmt.Sprintf("v%s, driver %s", found.CgroupVersion, found.CgroupDriver), Effect: "containers can be paused"}
 	if found.CgroupDriver == "none" {
 		cgroup.Effect, cgroup.Mend = "pause faults are skipped, so runs with pause faults are UNKNOWN", "if Docker is rootless, use cgroup v2 and systemd"
@@ -121,44 +133,6 @@ func virtualTime(ctx context.Context) Finding {
 func supervisor() Finding {
 	return tried("virtual time, images", machine.CheckSupervisor(), "--backend virtual can run images, and clients in any language",
 		"--backend virtual runs only Go programs from their source", "see the cause, or use containers")
-}
-
-// nfqueue looks for the kernel module that lets a program delay packets.
-func nfqueue() Finding {
-	f := Finding{Check: "NFQUEUE", Found: module("nfnetlink_queue"), Effect: "packets can be delayed, reordered and duplicated"}
-	if _, err := os.Stat("/proc/net/netfilter/nfnetlink_queue"); err == nil {
-		f.Found = "loaded"
-	}
-	if f.Found == "" {
-		f.Found, f.Effect = "not found", "in containers, faults that delay, lose, reorder or duplicate packets do not work, "+
-			"and the lab sees no messages of an application"
-		f.Mend = "modprobe nfnetlink_queue, or use a kernel with CONFIG_NETFILTER_NETLINK_QUEUE"
-	}
-	f.Found += ", kernel " + release()
-	return f
-}
-
-// module returns "loaded", "available" or "built in", or an empty string if the kernel does not have the module.
-func module(name string) string {
-	loaded, _ := os.ReadFile("/proc/modules")
-	if bytes.Contains(append([]byte("\n"), loaded...), []byte("\n"+name+" ")) {
-		return "loaded"
-	}
-	for list, found := range map[string]string{"modules.dep": "available", "modules.builtin": "built in"} {
-		text, err := os.ReadFile("/lib/modules/" + release() + "/" + list)
-		if err == nil && bytes.Contains(text, []byte("/"+name+".ko")) {
-			return found
-		}
-	}
-	return ""
-}
-
-func release() string {
-	var uts unix.Utsname
-	if unix.Uname(&uts) != nil {
-		return "unknown"
-	}
-	return unix.ByteSliceToString(uts.Release[:])
 }
 
 func processDisks(ctx context.Context) Finding {

@@ -36,7 +36,7 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 
 			fmt.Fprint(stdout, humanize.Table(rows))
 			if fatal {
-				fmt.Fprintln(stdout, "Nodes cannot run in containers. To run them as local processes, use `raftlab run --backend process`.")
+				fmt.Fprintln(stdout, "Nodes cannot run in containers.", withoutContainers())
 				return exit{code: chaos.ExitEnvironment}
 			}
 			return nil
@@ -46,4 +46,11 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 	c.Flags().StringVar(&image, "image", launch.NodeImage, "image of a node")
 	c.Flags().StringVar(&out, "out", "runs", "directory that contains the run directories")
 	return c
+}
+
+func withoutContainers() string {
+	if launch.HasProcesses {
+		return "To run them as local processes, use `raftlab run --backend process`."
+	}
+	return "Local processes need Linux, so fix the container engine first."
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos"
 	"raftlab/chaos/doctor"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness/carried"
@@ -26,5 +27,22 @@ func TestDoctorBuildsTheImageThatTheProgramCarriesAndDoesNotAskForMake(t *testin
 	got := findings["image"]
 	if !got.Fatal || !strings.Contains(got.Found, "Dockerfile") || strings.Contains(got.Found+got.Mend, "make image") {
 		t.Errorf("got %+v, want the error of the build", got)
+	}
+}
+
+func TestOnAMacWithoutDockerNothingAdvisesLocalProcesses(t *testing.T) {
+	testenv.Slow(t)
+	t.Setenv("DOCKER_HOST", "unix:///nonexistent/docker.sock")
+	had := launch.HasProcesses
+	t.Cleanup(func() { launch.HasProcesses = had })
+	launch.HasProcesses = false
+
+	for _, command := range []string{"doctor", "run"} {
+		got := call(t, command)
+		said := got.stdout + got.stderr
+		advises := strings.Contains(said, "local processes") || strings.Contains(said, "modprobe")
+		if got.code != chaos.ExitEnvironment || advises || !strings.Contains(said, "no Docker engine") {
+			t.Errorf("raftlab %s: exit code %d, want 3 and the error of Docker:\n%s", command, got.code, said)
+		}
 	}
 }

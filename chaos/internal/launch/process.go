@@ -17,6 +17,9 @@ import (
 	"raftlab/harness/cluster/process"
 )
 
+// HasProcesses reports whether this machine can run nodes as local processes. Only tests change it.
+var HasProcesses = runtime.GOOS == "linux"
+
 // processBackend runs the nodes as local processes.
 type processBackend struct{ ownNodes }
 

@@ -1,0 +1,108 @@
+package doctor
+
+import (
+	"compress/gzip"
+	"io"
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// kernel is what the lab can see of the kernel on which it runs. A Mac has none of these files, and a container lacks some.
+type kernel struct {
+	release string
+	root    fs.FS
+}
+
+func ownKernel() kernel {
+	var uts unix.Utsname
+	_ = unix.Uname(&uts) // an empty release is not that of an engine
+	return kernel{unix.ByteSliceToString(uts.Release[:]), os.DirFS("/")}
+}
+
+// judge says what the kernel of the engine can do, if it is this one. An engine in a virtual machine, such as Docker Desktop, has a local
+// socket too, but another release.
+func (k kernel) judge(ofEngine string, isLocal bool) []Finding {
+	if isLocal && ofEngine == k.release {
+		return []Finding{k.nfqueue(), bridgesWith(k.bridgesCallIP(), k.config())}
+	}
+	return []Finding{{Check: "kernel of the engine", Found: ofEngine + ", not visible from here",
+		Effect: "not checked: whether packets can be delayed, and whether the lab can see the messages of an application"}}
+}
+
+// read returns an empty string for a file that the lab cannot see.
+func (k kernel) read(path string) string {
+	text, _ := fs.ReadFile(k.root, path)
+	return string(text)
+}
+
+// config returns the options with which the kernel was built, or an empty string.
+func (k kernel) config() string {
+	reader, err := gzip.NewReader(strings.NewReader(k.read("proc/config.gz")))
+	if err != nil {
+		return k.read("boot/config-" + k.release)
+	}
+	text, _ := io.ReadAll(reader)
+	return string(text)
+}
+
+// nfqueue looks for the module that lets a program delay packets. The kernel loads it at its first use, so only the list of all modules
+// or the kernel's options can show that it is missing.
+func (k kernel) nfqueue() Finding {
+	const module, option = "/nfnetlink_queue.ko", "CONFIG_NETFILTER_NETLINK_QUEUE"
+	_, notLoaded := fs.Stat(k.root, "proc/net/netfilter/nfnetlink_queue")
+	modules := k.read("lib/modules/" + k.release + "/modules.dep")
+	builtIn := k.read("lib/modules/" + k.release + "/modules.builtin")
+	config := k.config()
+
+	f := Finding{Check: "NFQUEUE", Effect: "packets can be delayed, reordered and duplicated"}
+	switch {
+	case notLoaded == nil:
+		f.Found = "loaded"
+	case strings.Contains(modules, module):
+		f.Found = "available"
+	case strings.Contains(builtIn, module) || strings.Contains(config, option+"=y"):
+		f.Found = "built in"
+	case modules != "" || config != "" && !strings.Contains(config, option+"=m"):
+		f.Found = "not found"
+		f.Effect = "in containers, faults that delay, lose, reorder or duplicate packets do not work, " +
+			"and the lab sees no messages of an application"
+		f.Mend = "install the module and run modprobe nfnetlink_queue, or use a kernel with " + option
+	default:
+		f.Found = "unknown"
+		f.Effect = "the lab cannot see the modules of the kernel; a run says so if it cannot delay packets"
+	}
+	f.Found += ", kernel " + k.release
+	return f
+}
+
+// The tap of an application needs one of two ways to the packets of a bridge: see addTapTable in the agent. The kernel of WSL 2 lacks the
+// bridge family of nftables, and newer engines do not load br_netfilter.
+
+var bridgeFamily = regexp.MustCompile(`(?m)^CONFIG_NF_TABLES_BRIDGE=[ym]`)
+
+func (k kernel) bridgesCallIP() bool {
+	isOn := func(setting string) bool { return strings.TrimSpace(k.read("proc/sys/net/bridge/"+setting)) == "1" }
+	return isOn("bridge-nf-call-iptables") && isOn("bridge-nf-call-ip6tables") // both are missing without the module
+}
+
+func bridgesWith(callsIP bool, config string) Finding {
+	f := Finding{Check: "packets of bridges", Effect: "in containers, the lab can see the messages of an application"}
+	switch {
+	case callsIP:
+		f.Found = "br_netfilter is on"
+	case bridgeFamily.MatchString(config):
+		f.Found = "nftables has the bridge family"
+	case config == "":
+		f.Found = "unknown"
+		f.Effect = "if a run says that it has not seen the messages of an application, the engine's kernel needs br_netfilter"
+	default:
+		f.Found = "br_netfilter is off, and nftables lacks the bridge family"
+		f.Effect = "in containers, an application has no faults at steps, and a dead consumer may pass"
+		f.Mend = "modprobe br_netfilter, and leave net.bridge.bridge-nf-call-iptables and -ip6tables at 1; or use --backend virtual"
+	}
+	return f
+}
