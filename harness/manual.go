@@ -11,3 +11,8 @@ var ClientManual string
 //
 //go:embed docs/guides/applications.md
 var ApplicationManual string
+
+// ScheduleManual is the page docs/reference/schedules.md, which `raftlab help schedule` prints.
+//
+//go:embed docs/reference/schedules.md
+var ScheduleManual string

@@ -50,18 +50,31 @@ func (f Fault) String() string {
 	return strings.Join(words, " ")
 }
 
-// spokenAs has the fault for each word that the manual and the table of a hunt use in its place.
-var spokenAs = map[string]string{"kill": "crash", "stop": "crash TARGET signal=TERM", "cut": "partition", "restart": "crash"}
+// KindOf returns the type of faults that a user means by a word. Besides the names of the types, it knows kill, which is Crash.
+func KindOf(word string) (_ Kind, known bool) {
+	if word == "kill" {
+		return Crash, true
+	}
+	_, known = types[Kind(word)]
+	return Kind(word), known
+}
+
+// insteadOf has the advice for words that are no types of faults, but whose meaning is clear.
+var insteadOf = map[string]string{
+	"stop":       "write crash TARGET signal=TERM",
+	"cut":        "write partition",
+	"restart":    "write crash",
+	"member":     "write add, remove or replace",
+	"members":    "write add, remove or replace",
+	"membership": "write add, remove or replace",
+	"none":       "`raftlab run no-faults` has no faults",
+	"all":        "`raftlab run everything` draws from all types, and so does a hunt without --faults",
+}
 
 // unknownKind returns the error for a word that is no type of fault.
 func unknownKind(word string) error {
-	hint := suggest.Hint(word, humanize.Strings(Kinds()), "")
-	if word == "none" {
-		hint = "`raftlab run no-faults` has no faults"
-	} else if spokenAs[word] != "" {
-		hint = "write " + spokenAs[word]
-	}
-	return fmt.Errorf("%w %q is not known; %s", ErrFault, word, hint)
+	hint := suggest.Hint(word, humanize.Strings(Kinds()), "use kill, partition, pause, or another type that `raftlab list faults` prints")
+	return fmt.Errorf("%w %q is not known; %s", ErrFault, word, cmp.Or(insteadOf[word], hint))
 }
 
 // ParseFault parses a fault in the format of Fault.String.
@@ -71,11 +84,12 @@ func ParseFault(text string) (Fault, error) {
 		given = []string{""}
 	}
 
-	f := Fault{Kind: Kind(given[0])}
-	t, known := types[f.Kind]
+	kind, known := KindOf(given[0])
 	if !known {
 		return Fault{}, unknownKind(given[0])
 	}
+	f := Fault{Kind: kind}
+	t := types[kind]
 	given = given[1:]
 
 	f.Target = t.Target
@@ -151,9 +165,12 @@ func (f Fault) with(name, value string) Fault {
 	return f
 }
 
-// Validate returns an error if ParseFault would refuse the fault.
+// Validate returns an error if ParseFault would refuse the fault, or would return another type.
 func (f Fault) Validate() error {
-	_, err := ParseFault(f.String())
+	parsed, err := ParseFault(f.String())
+	if err == nil && parsed.Kind != f.Kind {
+		return fmt.Errorf("%w: the Kind of %s is %q", ErrFault, f.Kind, parsed.Kind)
+	}
 	return err
 }
 

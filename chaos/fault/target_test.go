@@ -132,7 +132,9 @@ func TestARandomTargetAvoidsNodesWithAnActiveFault(t *testing.T) {
 func TestTheErrorForAnUnknownFaultOrTargetListsTheKnownNames(t *testing.T) {
 	for _, c := range []struct{ fault, want string }{
 		{"kil leader", `fault "kil" is not known; use `},
-		{"kill db", `fault "kill" is not known; write crash`},
+		{"restart db", `fault "restart" is not known; write crash`},
+		{"all", "raftlab run everything"},
+		{"member", "write add, remove or replace"},
 		{"none", "raftlab run no-faults"},
 		{"strobe_skews leader", "partition, pause"},
 		{"", `fault "" is not known`},

@@ -98,8 +98,8 @@ var layers = []layer{
 	{"tests", func(Mutant) bool { return true }, (*Suite).tests},
 	{"explorer", Mutant.inCore, (*Suite).explorer},
 	{"walks", Mutant.inCore, (*Suite).walks},
-	{"simulator", Mutant.inNode, (*Suite).simulator},
-	{"virtual", Mutant.inProgram, (*Suite).virtual},
+	{"simulator", Mutant.InSimulator, (*Suite).simulator},
+	{"virtual", Mutant.InProgram, (*Suite).virtual},
 	{"raftd", func(m Mutant) bool { return m.Kind != Checker }, (*Suite).raftd},
 	{"processes", Mutant.inClusters, func(m *Suite, ctx context.Context, mutant Mutant, _, dir string) Finding {
 		return m.clusters(ctx, mutant, dir, "process")
@@ -123,8 +123,8 @@ func Layers() []string {
 
 func (m Mutant) inCore() bool { return m.Kind != Checker && slices.Contains(m.Packages(), "./raft") }
 
-// inNode reports whether the simulator runs the code that the patch changes.
-func (m Mutant) inNode() bool {
+// InSimulator reports whether the simulator runs the code that the patch changes.
+func (m Mutant) InSimulator() bool {
 	return m.Kind != Checker && slices.ContainsFunc(m.Patch, func(f FilePatch) bool {
 		return slices.Contains([]string{
 			"raft", "node/driver", "node/storage/wal", "node/storage/snapshot", "node/storage/lineage", "node/kv", "node/internal/upkeep", "node/internal/watch",
@@ -135,8 +135,8 @@ func (m Mutant) inNode() bool {
 // inClient reports whether the bug is in the Go client of raftd. The lab itself contains this client, so it must be compiled with the bug.
 func (m Mutant) inClient() bool { return slices.Contains(m.Packages(), "./node/client") }
 
-// inProgram reports whether the bug is in the program raftd, or in a part of its client that a scenario runs.
-func (m Mutant) inProgram() bool {
+// InProgram reports whether the bug is in the program raftd, or in a part of its client that a scenario runs.
+func (m Mutant) InProgram() bool {
 	return m.Kind != Checker && slices.ContainsFunc(m.Patch, func(f FilePatch) bool {
 		return path.Dir(f.Path) == "raft" || strings.HasPrefix(f.Path, "node/") && (!m.inClient() || m.Scenario != "")
 	})

@@ -75,10 +75,11 @@ func ParseFaults(list string) (faults []fault.Fault, err error) {
 // returns nil. If there is none, it stands for all, so that the run refuses them with the reason.
 func ParseSupportedFaults(list string, supports func(fault.Fault) error) (faults []fault.Fault, err error) {
 	for _, item := range humanize.SplitList(list, fault.NodeName) {
-		if slices.Contains(fault.Kinds(), fault.Kind(item)) && len(fault.Kind(item).Type().Draws) > 0 {
-			possible, _ := supported(fault.Kind(item).Type(), supports)
+		kind, isType := fault.KindOf(item)
+		if isType && len(kind.Type().Draws) > 0 {
+			possible, _ := supported(kind.Type(), supports)
 			if len(possible) == 0 {
-				possible = draws(fault.Kind(item).Type())
+				possible = draws(kind.Type())
 			}
 			faults = append(faults, possible...)
 			continue

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -55,10 +54,11 @@ func parseNeed(words []string) (n Need, _ error) {
 		n.Met = append(n.Met, sign == '+')
 	}
 	for name := range strings.FieldsSeq(parts[3] + parts[4]) {
-		if !slices.Contains(fault.Kinds(), fault.Kind(name)) {
+		kind, known := fault.KindOf(name)
+		if !known {
 			return n, fmt.Errorf("needs: %q is no type of fault", name)
 		}
-		n.Faults = append(n.Faults, fault.Kind(name))
+		n.Faults = append(n.Faults, kind)
 	}
 	return n, nil
 }

@@ -33,7 +33,7 @@ import (
 //
 // Times and numbers of operations count from the end of the warm-up. Faults may overlap. The seed determines the faults and their
 // targets, but not the timing inside the nodes. The lines `load`, `workload`, `nodes` and `setting` are optional.
-// Without a line `seed`, ParseSchedule chooses a random seed.
+// Without a line `seed`, ParseSchedule chooses a random seed. Without a line `end`, the schedule ends with its last heal.
 type Schedule struct {
 	Seed   uint64 // also determines which node a target such as `follower` selects
 	Load   Load   // zero fields get the values of DefaultLoad
@@ -300,12 +300,24 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 	}
 
 	if seen["end"] == 0 {
-		return s, fmt.Errorf("%w: no line begins with end, such as %q", ErrSchedule, "end 30s")
+		s.End = lastHeal(s.Events)
 	}
 	if seen["seed"] == 0 {
 		s.Seed = 1 + rand.Uint64N(1e6)
 	}
 	return s, s.Validate()
+}
+
+// lastHeal returns when the last fault is planned to end. A fault that waits for a number, such as `at ops 500`, has no planned time, and
+// counts as if it followed the others.
+func lastHeal(events []Event) time.Duration {
+	last := plannedEnd(events)
+	for _, e := range events {
+		if e.When.On != AtTime && !slices.Contains(whenSignals, e.When.On) {
+			last += e.For
+		}
+	}
+	return last
 }
 
 // joinedLines returns the lines without their comments. The first line of a plan has all of it, and the others are empty.

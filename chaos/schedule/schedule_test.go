@@ -205,9 +205,22 @@ func TestAScheduleWithoutASeedGetsARandomOne(t *testing.T) {
 	}
 }
 
+func TestAScheduleWithoutAnEndEndsWithItsLastHeal(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"at 2s crash n1 for 9s\nat 3s pause n2 for 1s":         11 * time.Second,
+		"at 2s crash n1 for 3s\nwhen heal +1s pause n2 for 2s": 8 * time.Second,
+		"at ops 500 crash n1 for 3s":                           3 * time.Second,
+	} {
+		s, err := ParseSchedule(strings.NewReader(text))
+		if err != nil || s.End != want {
+			t.Errorf("%q ends at %v, want %v: %v", text, s.End, want, err)
+		}
+	}
+}
+
 func TestTheErrorForAnInvalidScheduleNamesTheLineAndTheReason(t *testing.T) {
 	for text, want := range map[string]string{
-		"seed 1":                                                          "no line begins with end",
+		"seed 1":                                                          "there is no fault",
 		"seed x\nend 1s":                                                  `line 1: seed "x" is not a whole number`,
 		"seed -1\nend 1s":                                                 `line 1: seed "-1" is not a whole number`,
 		"seed 1\nseed 2\nend 1s":                                          "line 2: line 1 already sets the seed",

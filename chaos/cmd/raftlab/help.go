@@ -46,14 +46,15 @@ func addHelpFlags(root *cobra.Command) {
 
 // topics are `raftlab help client` and the like. Cobra treats a command that cannot run as a topic.
 func topics() []*cobra.Command {
-	topic := func(name, about, page string) *cobra.Command {
-		c := &cobra.Command{Use: name, Short: about}
+	topic := func(name, about, page string, aliases ...string) *cobra.Command {
+		c := &cobra.Command{Use: name, Short: about, Aliases: aliases}
 		c.SetHelpFunc(func(c *cobra.Command, _ []string) { fmt.Fprint(c.OutOrStdout(), page) })
 		return c
 	}
 	return []*cobra.Command{
 		topic("applications", "How to test the services of any compose project, with or without a load", harness.ApplicationManual),
 		topic("client", "How to write a client program, in any language", harness.ClientManual),
+		topic("schedule", "How to write down which faults a run injects, and when", harness.ScheduleManual, "schedules"),
 	}
 }
 
@@ -108,8 +109,8 @@ func printHead(c *cobra.Command, about string) {
 }
 
 func printFurtherHelp(out io.Writer) {
-	fmt.Fprintln(out, "raftlab help COMMAND explains a command. Guides: raftlab help applications, and")
-	fmt.Fprintln(out, "raftlab help client for the client program of a cluster.")
+	fmt.Fprintln(out, "raftlab help COMMAND explains a command. Guides: raftlab help applications,")
+	fmt.Fprintln(out, "raftlab help schedule, and raftlab help client for the client of a cluster.")
 	if page := installedManual(); page != "" {
 		fmt.Fprintln(out, "The manual begins in "+page)
 	}
@@ -127,7 +128,7 @@ func refuseUnknownTopics(root *cobra.Command) {
 		if page := installedManual(); page != "" {
 			others += ", and the manual begins in " + page
 		}
-		known := append(commandNames(root), "applications", "client")
+		known := append(commandNames(root), "applications", "client", "schedule")
 		return usage("there is no help on %q; %s", args[0], suggest.Hint(args[0], known, others))
 	}
 }

@@ -16,6 +16,7 @@ type shortHelp struct {
 	about    string
 	commands []string
 	flags    []shortFlag
+	after    string // follows the flags
 }
 
 // shortFlag describes a flag in one line. As in pflag, a word in back quotes names the value, and the default is appended.
@@ -57,14 +58,14 @@ Without a project, it tests raftd, the store of the lab.`,
 	},
 
 	"raftlab run": {
-		about: `Starts the compose project in FOLDER, injects the faults of a scenario, prints a verdict, and writes a report.
+		about: `Starts the compose project in FOLDER, injects the faults of a scenario, prints a verdict, and writes a report and junit.xml.
 raftlab list prints the scenarios and the faults. Without a project, it tests raftd, the store of the lab.`,
 		flags: []shortFlag{
 			{"system", "a project's `folder`, or a name"},
 			{"compose", "compose `file` to test; can be repeated"},
 			{"profile", "enable the profile with this `name`"},
 			{"faults", "a random schedule of this `list`, not a scenario"},
-			{"for", "with --faults: length of the run"},
+			{"for", "length, with random faults"},
 			{"schedule", "the schedule in this `file`, or all in a folder"},
 			{"backend", "virtual, for deterministic runs"},
 			{"seed", "`number` that selects the faults (default: random)"},
@@ -78,6 +79,13 @@ raftlab list prints the scenarios and the faults. Without a project, it tests ra
 			{"client", "cluster: its client `program`"},
 			{"workload", "cluster: what clients do"},
 		},
+		after: `A file for --schedule (see raftlab help schedule):
+  seed 1
+  at 1s partition leader for 3s
+  when leader +200ms kill follower for 1s
+  end 6s
+
+`,
 	},
 }
 
@@ -99,5 +107,5 @@ func (h shortHelp) print(c *cobra.Command) {
 		flag.Usage = short.usage
 		shown.AddFlag(&flag)
 	}
-	fmt.Fprintf(out, "\nFlags:\n%s\n%s --help-all lists all flags.\n", shown.FlagUsages(), c.CommandPath())
+	fmt.Fprintf(out, "\nFlags:\n%s\n%s%s --help-all lists all flags.\n", shown.FlagUsages(), h.after, c.CommandPath())
 }

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
+	"raftlab/harness"
 	"raftlab/harness/suggest"
 	"raftlab/harness/workload"
 	"raftlab/internal/sets"
@@ -87,6 +88,11 @@ func listCommand(stdout io.Writer) *cobra.Command {
 names: raftlab list partition-leader delay. To read the descriptions of a whole list, give its name: raftlab list scenarios.
 It also explains the words of a finding, such as a symptom or a plan: raftlab list no-commit mute:b,need:b.`,
 		RunE: func(_ *cobra.Command, names []string) error {
+			if len(names) == 1 && strings.TrimSuffix(names[0], "s") == "schedule" {
+				_, err := fmt.Fprint(stdout, harness.ScheduleManual)
+				return err
+			}
+
 			lists, err := catalogs()
 			if err != nil {
 				return err
@@ -176,7 +182,8 @@ const glossaryPage = "harness/docs/reference/glossary.md"
 
 // detailsOf returns the parameters of a fault, and the plans of a scenario. A name that is not known must be a plan itself.
 func detailsOf(name string, known []string) (tables [][][]string, _ error) {
-	if kind := fault.Kind(name); slices.Contains(fault.Kinds(), kind) && len(kind.Type().Params) > 0 {
+	kind, isType := fault.KindOf(name)
+	if isType && len(kind.Type().Params) > 0 {
 		tables = append(tables, explained(kind.Type()))
 	}
 

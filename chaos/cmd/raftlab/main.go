@@ -136,6 +136,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	root.AddCommand(simCommand(stdout), campaignCommand(stdout), checkCommand(stdout), exportCommand(stdout), manCommand())
 	root.AddCommand(append(topics(), childCommand(stdout))...)
 
+	root.SetGlobalNormalizationFunc(flagNamed)
 	addHelpFlags(root)
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) { printHelp(c) })
 	root.SetOut(stdout) // before completion, which keeps the writer that is set now

@@ -43,6 +43,14 @@ var (
 	}
 )
 
+// flagNamed lets --duration stand for --for.
+func flagNamed(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	if name == "duration" {
+		return "for"
+	}
+	return pflag.NormalizedName(name)
+}
+
 // nearest returns the known names that a word may mean: by their other names, by their spelling, or as a part of the word.
 func nearest(word string, known []string, otherNames map[string]string) []string {
 	word = strings.ReplaceAll(word, "_", "-")
@@ -95,6 +103,8 @@ func unknownFlag(c *cobra.Command, typed string) error {
 	word := strings.TrimLeft(typed, "-")
 	meant := nearest(word, known, otherFlagNames)
 	switch {
+	case strings.HasPrefix(word, "junit") && (c.Name() == "run" || c.Name() == "hunt"):
+		return usage("unknown flag: %s; %s always writes junit.xml beside its other results, below --out", typed, c.CommandPath())
 	case len(meant) > 0:
 		return usage("unknown flag: %s; did you mean --%s?", typed, strings.Join(meant, " or --"))
 	case len(word) > 2 && strings.Contains(c.Use, strings.ToUpper(word)):

@@ -21,6 +21,7 @@ func TestAnUnknownNameGetsTheNearestOne(t *testing.T) {
 		"run -w lin-kv":           "did you mean --workload?",
 		"run --scenario default":  "give its value as an argument",
 		"doctor --nemesis kill":   "doctor --help-all lists the flags",
+		"run --junit out.xml":     "always writes junit.xml",
 		"test":                    "did you mean hunt or run?",
 		"run --mutant stale-read": "did you mean local-read or",
 		"run --mutant figure-8":   "did you mean commit-older-term?",

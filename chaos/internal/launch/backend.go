@@ -42,7 +42,7 @@ type backend interface {
 // backends is in the order in which flags select a backend.
 var backends = []backend{composeBackend{}, kubernetesBackend{}, dockerBackend{}, processBackend{}, virtualBackend{}}
 
-// auto is the backend that the other flags select. If they select none, it is docker, or process if Docker is not available.
+// auto is the backend that the other flags select. If they select none, it is docker, or process on Linux without Docker.
 const auto = "auto"
 
 // BackendNames returns the values of --backend. A compose project is selected only by its own flags.
@@ -85,7 +85,6 @@ type flagRule struct {
 var commonRules = []flagRule{
 	{flag: "profile", needs: "compose"}, // virtual time checks it itself
 	{flag: "functions", needs: "client"},
-	{flag: "for", needs: "faults", why: "; scenarios and schedule files contain their length"},
 	{flag: "until-fail", needs: "count", why: ", the largest number of runs"},
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/promise"
@@ -74,7 +75,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 			strings.Join(promise.Names(), ", ")+", types of faults, or none")
 	s.StringVar(&f.Faults, "faults", "",
 		"run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
-	s.DurationVar(&f.For, "for", time.Minute, "with --faults: length of the run")
+	s.DurationVar(&f.For, "for", time.Minute, "length of a run with random faults: those of --faults, or else those of the scenario default")
 	s.StringVar(&f.ScheduleFile, "schedule", "",
 		"run the schedule in this file instead of a scenario, or each *.txt in this folder; to see an example of the format, use --dry-run")
 	s.IntVar(&f.Count, "count", 1, "number of runs; each run has a new seed, unless --seed is given")
@@ -204,7 +205,30 @@ func (f Flags) Plan() (_ *Plan, err error) {
 	f.ExactValueSize = f.given("value-size")
 	f.ExactWorkload = f.given("workload")
 	f.ExactNodes = f.given("nodes")
+	if f.given("for") && f.Faults == "" {
+		f.Faults, err = f.defaultFaults()
+		if err != nil {
+			return nil, err
+		}
+	}
 	return Resolve(f.Request)
+}
+
+// defaultFaults returns the faults that the scenario default has on this system, as a value of --faults.
+func (f Flags) defaultFaults() (string, error) {
+	if f.Scenario != "default" || f.ScheduleFile != "" {
+		return "", usage("--for sets the length of a run with random faults; a scenario or a schedule file has its own length")
+	}
+	p, err := Resolve(f.Request)
+	if err != nil {
+		return "", err
+	}
+
+	var faults []string
+	for _, e := range p.Schedule.Events {
+		faults = fault.Union(faults, []string{e.Fault.String()})
+	}
+	return strings.Join(faults, ","), nil
 }
 
 // checkValues refuses the values that Settings would take for "not set", and wrong values of the flags that are no settings.

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
@@ -124,7 +125,8 @@ func (p *Plan) checkPromises() error {
 		if word == "all" { // means all others
 			continue
 		}
-		for _, name := range append(promise.ExtrasNamed(word), word) {
+		kind, _ := fault.KindOf(word) // any other word stays
+		for _, name := range append(promise.ExtrasNamed(word), word, string(kind)) {
 			if slices.Contains(notPromised, name) {
 				return usage("%s is promised and not promised; give --promised or --not-promised a list without it, or the word none", name)
 			}
@@ -184,6 +186,9 @@ func (p *Plan) findMutant() error {
 	if slices.Contains(m.Packages(), "./node/client") {
 		return usage("--mutant %s changes the Go client, which is a part of this program; run raftlab bugs %[1]s", p.Mutant)
 	}
+	if !m.InProgram() {
+		return usage("--mutant %s changes no code of raftd, so no run can show it; run raftlab bugs %[1]s", p.Mutant)
+	}
 	p.planted = &m
 	return nil
 }
@@ -199,7 +204,7 @@ func (p *Plan) resolveBackend() (err error) {
 		}
 	}
 
-	if p.Backend == auto {
+	if p.Backend == auto && HasProcesses { // otherwise the run ends with the error of Docker
 		p.noDocker = docker.Available(context.Background())
 	}
 	if p.noDocker != nil {

@@ -162,7 +162,7 @@ func (p *Plan) drawScenario(seed uint64) error {
 func (p *Plan) forScenarios() scenarios.Cluster {
 	notPromised, _ := swarm.ParseExceptions(p.notPromised()) // checkRanges reports the error
 	has := func(kind fault.Kind) bool {
-		return !slices.Contains(notPromised, string(kind)) && p.possible(fault.Fault{Kind: kind}, p.open("", "")) == nil
+		return !slices.Contains(notPromised.OfCluster(), string(kind)) && p.possible(fault.Fault{Kind: kind}, p.open("", "")) == nil
 	}
 
 	nodes := p.Nodes

@@ -180,6 +180,9 @@ func (i Item) Step() (Step, bool) {
 	node, at, _ := strings.Cut(rest, "@")
 	step := Step{Does: Word(does), Node: Word(node), At: Word(at)}
 	step.readParams(params)
+	if step.Does == Kill && step.Params != "" { // only the type of faults has parameters
+		step.Does = "crash"
+	}
 	dash := strings.LastIndex(at, "-")
 	if nth, err := strconv.Atoi(at[dash+1:]); err == nil && dash > 0 && nth > 0 {
 		step.At = Word(at[:dash])

@@ -35,6 +35,15 @@ func ParseExceptions(list string) (e Exceptions, err error) {
 	return e, nil
 }
 
+// OfCluster reads kill as the type crash. For an application, it is one of several listed faults of this type.
+func (e Exceptions) OfCluster() (words Exceptions) {
+	for _, word := range e {
+		kind, _ := fault.KindOf(word) // any other word stays
+		words = append(words, string(kind))
+	}
+	return words
+}
+
 // excludes returns the word because of which the system cannot be blamed for a failure under the fault, or an empty string.
 func (e Exceptions) excludes(f fault.Fault, nodes int) string {
 	parts := f.Planned()

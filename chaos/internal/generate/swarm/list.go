@@ -32,6 +32,7 @@ type List struct {
 // fitApplication is New for an application.
 func (s *Space) fitApplication() (*Space, error) {
 	l := &List{Known: *s.Application, subject: s.Subject, refused: map[string][]string{}}
+	l.subject.Only = l.withWholeKills()
 	if err := l.checkOnly(); err != nil {
 		return nil, err
 	}

@@ -130,6 +130,16 @@ func TestTheSettingsSelectTheFaultsOfAnApplication(t *testing.T) {
 	}
 }
 
+func TestAKillOfAnApplicationTakesWhatACrashTakes(t *testing.T) {
+	for _, rest := range []string{"api-2", "one", "db signal=TERM"} {
+		got := entryNames(spaceOfShop(t, Subject{Only: []string{"kill " + rest}}).List.Entries)
+		want := entryNames(spaceOfShop(t, Subject{Only: []string{"crash " + rest}}).List.Entries)
+		if !slices.Equal(got, want) {
+			t.Errorf("kill %s selects %q, and crash %q", rest, got, want)
+		}
+	}
+}
+
 func TestTheListPausesEachReplica(t *testing.T) {
 	var paused []string
 	for _, entry := range spaceOfShop(t, Subject{}).List.Entries {

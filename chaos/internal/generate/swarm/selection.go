@@ -25,7 +25,24 @@ const (
 // listedItem splits an element of Only such as "kill" or "kill db". It returns false for a type or a fault of schedules.
 func listedItem(text string) (name, service string, isListed bool) {
 	name, service, _ = strings.Cut(text, " ")
-	return name, strings.TrimPrefix(strings.TrimSpace(service), "at "), slices.Contains(listedNames(), name) || name == secondCopy
+	return name, strings.TrimPrefix(strings.TrimSpace(service), "at "), IsListed(text) || name == secondCopy
+}
+
+// withWholeKills returns Only with crash in place of each kill that is a fault of schedules: it names no service, but has parameters, or a
+// target such as `one` or a container.
+func (l *List) withWholeKills() []string {
+	only := slices.Clone(l.subject.Only)
+	for i, text := range only {
+		name, service, isListed := listedItem(text)
+		whole, err := fault.ParseFault(text)
+		if name != kill || err != nil || len(l.Known.Of(service)) > 0 {
+			continue
+		}
+		if !isListed || len(whole.Target.Names()) == 0 || len(l.servicesOf(whole.Target)) > 0 {
+			only[i] = whole.String()
+		}
+	}
+	return only
 }
 
 // checkOnly returns an error for an element of Only that is no fault, or names no service.
@@ -37,7 +54,7 @@ func (l *List) checkOnly() error {
 			return fmt.Errorf("%q names no service; %s", text, suggest.Hint(service, l.Known.Services(), ""))
 		case isListed || slices.Contains(fault.Kinds(), fault.Kind(text)):
 			continue
-		case !slices.Contains(fault.Kinds(), fault.Kind(name)):
+		case !slices.Contains(fault.Kinds(), fault.Kind(name)) && name != kill:
 			all := append(listedNames(), humanize.Strings(fault.Kinds())...)
 			return fmt.Errorf("%q is no fault; %s", name, suggest.Hint(name, all, "use a name such as kill, reset, long-cut or step"))
 		}

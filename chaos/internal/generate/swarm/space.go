@@ -119,6 +119,7 @@ func New(subject Subject) (*Space, error) {
 		return s.fitApplication()
 	}
 
+	s.NotPromised = s.NotPromised.OfCluster()
 	if names := sets.Intersect(s.NotPromised, listedNames()); len(names) > 0 {
 		return nil, fmt.Errorf("%w: %s is a fault of applications; for a cluster, name a type of faults", ErrNotPromised, names[0])
 	}

@@ -16,6 +16,9 @@ import (
 
 // This file spells the names of ListedFaults as faults of a schedule, so that a single run and the hunt of a cluster take them too.
 
+// kill is a listed fault, and also a word for the type crash: see fault.KindOf.
+const kill = "kill"
+
 // listedEvents returns those of a listed fault by the clock. Only the faults of a connection use `client`, which may be empty.
 func listedEvents(name string, server, client fault.Target) []schedule.Event {
 	again := server
@@ -69,10 +72,12 @@ func LoadFor(items []string) (load schedule.Load) {
 	return load
 }
 
-// IsListed reports whether an element of --faults begins with a name that is no type of faults, such as "kill db".
+// IsListed reports whether an element of --faults begins with a name that is no type of faults, such as "kill db". With parameters,
+// kill is the type crash.
 func IsListed(item string) bool {
-	name, _, _ := strings.Cut(item, " ")
-	return slices.Contains(listedNames(), name)
+	name, rest, _ := strings.Cut(item, " ")
+	isCrash := name == kill && strings.Contains(rest, "=")
+	return slices.Contains(listedNames(), name) && !isCrash
 }
 
 // spell returns the events of such an element: "kill", "kill db", "long-cut at api → db" or "step-close". It finds the replicas of a

@@ -99,7 +99,8 @@ func Names() (names []string) {
 // Check accepts a promise, a type of fault, or one of the other words.
 func Check(word string, others ...string) error {
 	known := slices.Concat(Names(), humanize.Strings(fault.Kinds()), others)
-	if slices.Contains(known, word) {
+	_, isType := fault.KindOf(word)
+	if isType || slices.Contains(known, word) {
 		return nil
 	}
 	return fmt.Errorf("%q is not a promise; %s", word, suggest.Hint(word, known, "use "+humanize.List(Names())+", or a type of faults"))

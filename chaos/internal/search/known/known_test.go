@@ -86,3 +86,16 @@ func TestAMisspeltFaultIsRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestKillMeansCrashInAFinding(t *testing.T) {
+	with := func(word string) string {
+		file, err := parse([]byte("findings: [{check: linearizable, faults: [" + word + "], entries: [random]}]"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fmt.Sprint(file)
+	}
+	if with("kill") != with("crash") {
+		t.Errorf("got %s with kill, and %s with crash", with("kill"), with("crash"))
+	}
+}

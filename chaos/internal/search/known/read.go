@@ -223,10 +223,11 @@ func faultsOf(n *yaml.Node) (kinds Faults, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(names, name) {
+		kind, _ := fault.KindOf(name)
+		if !slices.Contains(names, string(kind)) {
 			return nil, refuse(item, "%q is no single type of fault; %s", name, suggest.Hint(name, names, "write a list such as [partition, crash]"))
 		}
-		kinds = fault.Union(kinds, Faults{fault.Kind(name)})
+		kinds = fault.Union(kinds, Faults{kind})
 	}
 	return kinds, nil
 }
