@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -41,8 +42,8 @@ type (
 )
 
 // JUnit writes the run as a test suite with a test case for each check. FAIL becomes a failure, UNKNOWN an error, and NOTHING a
-// skipped test case. The names contain the name of the run, with its time and seed, because GitLab shows only the first of several test
-// cases with equal names. ENVIRONMENT becomes an error if the whole run has this verdict, and otherwise a skipped test case. If no check
+// skipped test case. The class is the scenario, without a time or a seed, because a CI server follows a test by its class and its
+// name. ENVIRONMENT becomes an error if the whole run has this verdict, and otherwise a skipped test case. If no check
 // explains why the run did not pass, an additional test case contains the reason.
 func (r Run) JUnit(w io.Writer) error {
 	s := suite{Name: r.Scenario, Seconds: fmt.Sprintf("%.3f", r.Took.Seconds()), Properties: []property{
@@ -54,7 +55,7 @@ func (r Run) JUnit(w io.Writer) error {
 	}
 
 	for _, c := range r.checksOrReason() {
-		test := testCase{Name: c.Name, Class: "raftlab." + r.Name, Out: c.Looked}
+		test := testCase{Name: c.Name, Class: "raftlab." + cmp.Or(r.Scenario, "run"), Out: c.Looked}
 		p := &problem{Message: c.Reason, Text: strings.TrimSpace(c.Reason + "\n" + c.Looked)} // some CI systems show only the text
 		if r.Again != "" {
 			p.Text += "\nrun again: " + r.Again

@@ -349,22 +349,28 @@ func TestJUnitSeparatesFailuresErrorsAndSkippedChecks(t *testing.T) {
 	}
 }
 
-func TestEachRunOfAScenarioHasItsOwnNamesInJUnit(t *testing.T) {
-	first, second := passing(t), passing(t)
-	second.Name += ".2" // the directory of another run with the same seed, in the same second
-	names := map[string]bool{}
-	for _, r := range []Run{first, second} {
+func TestTheRunsOfAScenarioHaveTheSameIDsInJUnit(t *testing.T) {
+	idsOf := func(r Run) (ids string) {
 		var b bytes.Buffer
 		var s suite
-		if err := errors.Join(r.JUnit(&b), xml.Unmarshal(b.Bytes(), &s)); err != nil {
+		err := errors.Join(r.JUnit(&b), xml.Unmarshal(b.Bytes(), &s))
+		if err != nil {
 			t.Fatal(err)
 		}
 		for _, c := range s.Cases {
-			if names[c.Class+c.Name] {
-				t.Errorf("two runs have the test case %s %s, and GitLab would show only the first", c.Class, c.Name)
-			}
-			names[c.Class+c.Name] = true
+			ids += c.Class + " " + c.Name + "\n"
 		}
+		return ids
+	}
+
+	first := passing(t)
+	later := first
+	later.Name += ".2"
+	later.Seed++
+	other := first
+	other.Scenario = "other"
+	if idsOf(first) != idsOf(later) || idsOf(first) == idsOf(other) {
+		t.Errorf("a run has the ids\n%sa later one\n%sand another scenario\n%s", idsOf(first), idsOf(later), idsOf(other))
 	}
 }
 

@@ -32,14 +32,16 @@ func runCommand(stdout io.Writer) *cobra.Command {
 	flags := launch.NewFlags()
 	simulator := launch.Section{Title: "Simulator", Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
 	simSeeds := simulator.Flags.Int("sim-seeds", 0,
-		"after the scenarios of raftd, run this many seeds of raftlab sim as one more row of the table, from the seed of the run")
+		"after the scenarios of raftd, run this many seeds of raftlab sim as one more row of the table, from --seed or else from 0")
 
 	c := &cobra.Command{
 		Use:   "run [FOLDER] [SCENARIO...]",
 		Short: "Execute one run with the faults that you choose",
 		Long: `Starts a system, injects the faults of a scenario while clients use it, and prints a verdict. The run directory contains a report,
 the history of the operations, and the logs of the nodes. raftlab list prints the scenarios; without one, run uses the scenario default.
-Several scenarios or systems run with the same seed, and the exit code is that of the worst verdict. This command tests pods in Kubernetes:
+Several scenarios or systems run with the same seed, and the exit code is that of the worst verdict. Their table is written to table.html
+in --out, and to junit.xml with a test case for each row. raftlab help schedule explains the file of --schedule.
+This command tests pods in Kubernetes:
 
   raftlab run kill-leader --selector app=mydb --client ./client.py`,
 		Example: `  raftlab run . --faults 'crash db'    # the application here

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
@@ -25,6 +26,7 @@ import (
 const (
 	matrixMarkdown = "table.md"
 	matrixHTML     = "table.html"
+	matrixJUnit    = "junit.xml"
 )
 
 //go:embed several_page.html
@@ -43,6 +45,9 @@ type linkedRun struct {
 	Verdict            chaos.Verdict
 	Seed               uint64
 	Report             string // a relative URL; empty if the run has no report
+
+	id   string // of its test case: it has no seed, no time and no planted bug
+	took time.Duration
 }
 
 // tested names the system. A page outlasts the command that has planted a bug, so it must not blame the system itself.
@@ -55,6 +60,8 @@ func (o outcome) tested() string {
 
 func (o outcome) linked() linkedRun {
 	run := linkedRun{Name: o.scenario + " on " + o.tested(), About: o.about, Verdict: o.Verdict, Seed: o.Seed}
+	run.id = o.scenario + " on " + o.system
+	run.took = o.Took
 	run.Title = cmp.Or(summary.StoryOfRun(o.Dir, failure.Of(o.Result)).Headline, o.Reason)
 
 	_, missing := os.Stat(filepath.Join(o.Dir, report.FileName))
@@ -69,15 +76,16 @@ func (o outcome) linked() linkedRun {
 
 // removePages removes the pages of earlier runs, so that their verdict cannot stand for runs that end without one.
 func removePages(out string) {
-	for _, name := range []string{matrixHTML, matrixMarkdown, simulatorHTML, simulatorJSON} {
+	for _, name := range []string{matrixHTML, matrixMarkdown, matrixJUnit, simulatorHTML, simulatorJSON} {
 		_ = os.Remove(filepath.Join(out, name)) // if it stays, writing the new page reports the cause
 	}
 }
 
 func (p matrixPage) write(out string) error {
-	var html bytes.Buffer
+	var html, junit bytes.Buffer
 	functions := template.FuncMap{"style": report.Style, "lower": report.Lower}
 	err := template.Must(template.New("").Funcs(functions).Parse(matrixTemplate)).Execute(&html, p)
+	err = errors.Join(err, p.asRun().JUnit(&junit))
 	if err != nil {
 		return err
 	}
@@ -87,7 +95,33 @@ func (p matrixPage) write(out string) error {
 	}
 	return errors.Join(
 		os.WriteFile(filepath.Join(out, matrixHTML), html.Bytes(), 0o644),
+		os.WriteFile(filepath.Join(out, matrixJUnit), junit.Bytes(), 0o644),
 		os.WriteFile(filepath.Join(out, matrixMarkdown), p.markdown(), 0o644))
+}
+
+// asRun returns the table as a run with a check for each row, for JUnit.
+func (p matrixPage) asRun() (r report.Run) {
+	r.Scenario = "table"
+	r.Verdict = p.Verdict
+	r.Seed = p.Runs[0].Seed
+
+	seen := map[string]int{}
+	for _, run := range p.Runs {
+		row := chaos.Check{Name: run.id, Verdict: run.Verdict, Reason: run.Title}
+		row.Looked = strings.TrimSpace(fmt.Sprintf("%s, seed %d\n%s", run.Name, run.Seed, run.Report))
+		if row.Verdict == chaos.Environment { // JUnit would skip such a check beside a worse one
+			row.Verdict = chaos.Unknown
+			row.Reason = string(chaos.Environment) + ": " + row.Reason
+		}
+
+		seen[run.id]++
+		if seen[run.id] > 1 { // GitLab shows only the first of equal cases
+			row.Name += fmt.Sprintf(" (%d)", seen[run.id])
+		}
+		r.Checks = append(r.Checks, row)
+		r.Took += run.took
+	}
+	return r
 }
 
 // markdown returns the same table as the HTML page has.

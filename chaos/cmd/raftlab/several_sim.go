@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/mutants"
 	"raftlab/harness/scratch"
 	"raftlab/internal/outdir"
 )
@@ -31,9 +32,12 @@ type simResult struct {
 	Reason  string
 	// The totals of all seeds.
 	Operations, Faults, PowerCuts int
+	Traces                        uint64 `json:",omitempty"` // the sum of their trace hashes
+
+	Repeat string // for a seed that has failed or hangs
 	// Only a failure has these.
-	Check, Title, Repeat string
-	Story                []string
+	Check, Title string
+	Story        []string
 }
 
 func (r *simResult) write(path string) error {
@@ -47,7 +51,7 @@ func (r *simResult) write(path string) error {
 // saveSimulated keeps the verdict of the simulator beside the runs, because it has no run directory.
 func saveSimulated(out string, all []outcome) error {
 	last := all[len(all)-1]
-	if last.simulated == nil {
+	if last.simulated == nil || last.Verdict == chaos.Nothing {
 		return nil
 	}
 	r := *last.simulated
@@ -83,11 +87,15 @@ func checkSimulated(plans []*launch.Plan) error {
 	return nil
 }
 
-// simulate returns the row of the simulator. It has the seed and the planted bug of the plan.
+// simulate returns the row of the simulator. It has the planted bug of the plan. Unless the user has given a seed, it always begins with
+// the seed 0, so that one commit has one verdict.
 func simulate(ctx context.Context, stdout io.Writer, p *launch.Plan, seeds int) outcome {
 	o := notRun(simulatorRow, p)
 	o.about = "raftd's Raft and storage on simulated disks, clocks and networks, without its HTTP server and its transport"
 	o.simulated = &simResult{}
+	if p.Seed == "" {
+		o.Seed = 0
+	}
 	if ctx.Err() != nil {
 		return o
 	}
@@ -95,7 +103,7 @@ func simulate(ctx context.Context, stdout io.Writer, p *launch.Plan, seeds int) 
 	fmt.Fprintf(stdout, "run     %s  seed=%d  %s, each with the next seed\n", simulatorRow, o.Seed, humanize.Count(seeds, "cluster"))
 	fmt.Fprint(stdout, "about   ", paragraph(o.about)[len(indent):])
 
-	r, err := runSimulator(ctx, p, seeds)
+	r, err := judgeSeeds(ctx, p, o.Seed, seeds)
 	switch {
 	case err == nil:
 		o.simulated = &r
@@ -115,15 +123,44 @@ func simulate(ctx context.Context, stdout io.Writer, p *launch.Plan, seeds int) 
 	}
 	newConsole(stdout).result(o.Verdict, o.Reason)
 	if o.Verdict == chaos.Fail {
-		fmt.Fprintf(stdout, "report  %s\nrepeat  %s\n", filepath.Join(p.Out, simulatorHTML), r.Repeat)
+		fmt.Fprintf(stdout, "report  %s\n", filepath.Join(p.Out, simulatorHTML))
+	}
+	if r.Repeat != "" {
+		fmt.Fprintf(stdout, "repeat  %s\n", r.Repeat)
 	}
 	fmt.Fprintln(stdout)
 	return o
 }
 
+// judgeSeeds gives no PASS to a planted bug that has not run. Such a bug is in code that the simulator lacks, or leaves all events as they
+// are without it.
+func judgeSeeds(ctx context.Context, p *launch.Plan, first uint64, seeds int) (simResult, error) {
+	if p.Mutant == "" {
+		return runSimulator(ctx, p.Out, "", first, seeds)
+	}
+	mutant, err := mutants.Find(p.Mutant)
+	if err != nil {
+		return simResult{}, err
+	}
+	if !mutant.InSimulator() {
+		return simResult{Verdict: chaos.Nothing, Reason: notSimulated}, nil
+	}
+
+	planted, err := runSimulator(ctx, p.Out, p.Mutant, first, seeds)
+	if err != nil || planted.Verdict != chaos.Pass {
+		return planted, err
+	}
+	control, err := runSimulator(ctx, p.Out, "", first, seeds)
+	if err == nil && control.Traces == planted.Traces {
+		planted.Verdict = chaos.Nothing
+		planted.Reason = fmt.Sprintf("the bug has changed no event in %s", humanize.Count(seeds, "simulated cluster"))
+	}
+	return planted, err
+}
+
 // runSimulator executes `raftlab sim`, and returns an error if this has reached no verdict.
-func runSimulator(ctx context.Context, p *launch.Plan, seeds int) (r simResult, err error) {
-	err = outdir.Make(p.Out)
+func runSimulator(ctx context.Context, out, mutant string, first uint64, seeds int) (r simResult, err error) {
+	err = outdir.Make(out)
 	if err != nil {
 		return r, err
 	}
@@ -137,8 +174,8 @@ func runSimulator(ctx context.Context, p *launch.Plan, seeds int) (r simResult, 
 	c := simCommand(io.Discard)
 	c.SilenceErrors = true
 	c.SilenceUsage = true
-	c.SetArgs([]string{"--brief", "--seed", fmt.Sprint(p.Schedule.Seed), "--seeds", fmt.Sprint(seeds), "--mutant", p.Mutant,
-		"--html", filepath.Join(p.Out, simulatorHTML), "--result", path})
+	c.SetArgs([]string{"--brief", "--seed", fmt.Sprint(first), "--seeds", fmt.Sprint(seeds), "--mutant", mutant,
+		"--html", filepath.Join(out, simulatorHTML), "--result", path})
 	ended := exitFor(c.ExecuteContext(ctx))
 
 	text, err := os.ReadFile(path)

@@ -2,16 +2,20 @@ package main
 
 import (
 	"context"
+	"encoding/xml"
 	"io"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness/testenv"
+	"raftlab/node/sim"
 )
 
 // wantPage returns table.html, which must have this verdict.
@@ -37,6 +41,100 @@ func TestTheSimulatorIsOneRowWithTheSeedOfTheRun(t *testing.T) {
 	faults := regexp.MustCompile(`([\d,]+) simulated faults`).FindAllStringSubmatch(page, -1)
 	if len(faults) != 1 || !strings.Contains(alone, " "+faults[0][1]+" faults") {
 		t.Errorf("with the seed 41, the page has %q, and raftlab sim says:\n%s", faults, alone)
+	}
+}
+
+func TestWithoutASeedTheSimulatorAlwaysRunsTheSameSeeds(t *testing.T) {
+	p := parsed(t, "", "--out", t.TempDir())
+	p.Schedule.Seed = 41 // as if the run had drawn it
+	row := simulate(t.Context(), io.Discard, p, 1)
+
+	first, err := sim.Run(0, sim.Options{})
+	if err != nil || row.Seed != 0 || row.simulated.Traces != first.TraceHash {
+		t.Errorf("the row has the seed %d and the trace %x, want 0 and %x: %v", row.Seed, row.simulated.Traces, first.TraceHash, err)
+	}
+}
+
+func TestASeedThatHangsIsNamedAndUnknown(t *testing.T) {
+	released := make(chan struct{})
+	t.Cleanup(func() {
+		close(released)
+		runSeed = sim.Run
+		seedTick = time.Second
+	})
+	seedTick = time.Millisecond
+	runSeed = func(uint64, sim.Options) (sim.Result, error) {
+		<-released
+		return sim.Result{}, nil
+	}
+
+	var said strings.Builder
+	row := simulate(t.Context(), &said, parsed(t, "", "--seed", "41", "--out", t.TempDir()), 3)
+	if row.Verdict != chaos.Unknown || !strings.Contains(row.Reason, "seed 41") || !strings.Contains(said.String(), "sim --seed 41 --trace") {
+		t.Errorf("got %s, want UNKNOWN with the seed 41:\n%s", row.Verdict, said.String())
+	}
+	alone := call(t, "sim", "--seed", "41")
+	if alone.code != chaos.ExitUnknown {
+		t.Errorf("raftlab sim --seed 41: exit code %d, want 2:\n%s%s", alone.code, alone.stdout, alone.stderr)
+	}
+}
+
+func TestABugOutsideOfTheTestedCodeGetsNoPass(t *testing.T) {
+	row := simulate(t.Context(), io.Discard, parsed(t, "", "--mutant", "local-read", "--out", t.TempDir()), 1)
+	if row.Verdict != chaos.Nothing {
+		t.Errorf("the simulator says %s of local-read: %s", row.Verdict, row.Reason)
+	}
+
+	for _, typed := range []string{"sim --mutant local-read", "run --dry-run --mutant checker-unknown-is-pass"} {
+		got := call(t, strings.Fields(typed)...)
+		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "run raftlab bugs ") {
+			t.Errorf("raftlab %s: exit code %d, want 64: %s", typed, got.code, got.stderr)
+		}
+	}
+}
+
+func TestABugThatChangesNoEventGetsNoPass(t *testing.T) {
+	testenv.Long(t)
+	row := simulate(t.Context(), io.Discard, parsed(t, "", "--mutant", "second-new-command-accepted", "--out", t.TempDir()), 1)
+	if row.Verdict != chaos.Nothing || !strings.Contains(row.Reason, "changed no event") {
+		t.Errorf("with the seed 0, the simulator says %s: %s", row.Verdict, row.Reason)
+	}
+}
+
+func TestTheJUnitFileOfTheTableHasACaseForEachRow(t *testing.T) {
+	rows := []outcome{{scenario: "default"}, {scenario: "default"}, {scenario: "kill-all"}, {scenario: simulatorRow, simulated: &simResult{}}}
+	for i, v := range []chaos.Verdict{chaos.Pass, chaos.Environment, chaos.Nothing, chaos.Fail} {
+		rows[i].system = "raftd"
+		rows[i].Verdict = v
+		rows[i].Seed = 41
+	}
+	out := t.TempDir()
+	var said strings.Builder
+	err := printMatrix(&said, out, rows)
+	if err != nil || !strings.Contains(said.String(), filepath.Join(out, matrixJUnit)) {
+		t.Fatalf("the console does not name the file (error %v):\n%s", err, said.String())
+	}
+
+	var suite struct {
+		Cases []struct {
+			Class string `xml:"classname,attr"`
+			Name  string `xml:"name,attr"`
+			Inner string `xml:",innerxml"`
+		} `xml:"testcase"`
+	}
+	text, err := os.ReadFile(filepath.Join(out, matrixJUnit))
+	if err == nil {
+		err = xml.Unmarshal(text, &suite)
+	}
+	var got []string
+	for _, c := range suite.Cases {
+		got = append(got, c.Class+": "+c.Name+regexp.MustCompile(`<(failure|error|skipped)`).FindString(c.Inner))
+	}
+
+	want := []string{"raftlab.table: default on raftd", "raftlab.table: default on raftd (2)<error",
+		"raftlab.table: kill-all on raftd<skipped", "raftlab.table: simulator on raftd<failure"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got the cases %q, want %q: %v", got, want, err)
 	}
 }
 

@@ -47,7 +47,9 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 	}
 
 	page.Lead = shownBy(all)
-	fmt.Fprintf(stdout, "table   %s\nreports %s\n", filepath.Join(out, matrixMarkdown), filepath.Join(out, matrixHTML))
+	fmt.Fprintf(stdout, "table   %s\n", filepath.Join(out, matrixMarkdown))
+	fmt.Fprintf(stdout, "junit   %s\n", filepath.Join(out, matrixJUnit))
+	fmt.Fprintf(stdout, "reports %s\n", filepath.Join(out, matrixHTML))
 	return errors.Join(page.write(out), saveSimulated(out, all))
 }
 
@@ -128,13 +130,17 @@ func concludeMatrix(stdout io.Writer, worst chaos.Verdict, all []outcome) {
 
 // shownBy claims linearizability only if each run has passed this check.
 func shownBy(all []outcome) string {
+	last := all[len(all)-1]
+	if last.simulated != nil && last.Verdict == chaos.Nothing && len(all) > 1 {
+		return shownBy(all[:len(all)-1]) + "; the simulator has not tested the bug"
+	}
+
 	failed := sets.Filter(all, func(o outcome) bool { return o.Verdict == chaos.Fail })
 	if len(failed) > 0 {
 		return fmt.Sprintf("%d of %s failed", len(failed), humanize.Count(len(all), "run"))
 	}
 
 	passed := sets.Filter(all, func(o outcome) bool { return o.Verdict == chaos.Pass })
-	last := all[len(all)-1]
 	if last.simulated != nil && len(all) > 1 && len(passed) == len(all) {
 		return shownBy(all[:len(all)-1]) + "; the simulator passed"
 	}

@@ -49,7 +49,7 @@ func simCommand(stdout io.Writer) *cobra.Command {
 determines everything that happens in a run, so the same seed gives the same result on every machine.
 
 Without --seed, --seeds or --for, sim runs 1000 seeds. It stops at the first failure with exit code 1, and prints the command that
-repeats this run.`,
+repeats this run. A seed that has not ended after a minute is UNKNOWN, with exit code 2.`,
 		Args: noWords,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if o.mutant != "" {
@@ -148,9 +148,15 @@ func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wr
 		options.Story = 0
 	}
 
-	r, err := sim.Run(p.Seed, options)
+	var r sim.Result
+	var err error
+	if o.trace || o.plan != "" || first != nil { // a trace waits for its reader, a plan can be long, and `first` has ended before
+		r, err = sim.Run(p.Seed, options)
+	} else {
+		r, err = runLimited(context.Background(), p.Seed, options)
+	}
 	if err != nil {
-		return usage("%w", err)
+		return o.unfinished(err, how, stdout)
 	}
 	if r.Failure != nil {
 		o.result.Title = r.Failure.Message
@@ -174,7 +180,7 @@ func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wr
 		}
 	}
 
-	repeat := cmp.Or(os.Getenv(simCommandVariable), labCommand([]string{"sim"})) + " " + how
+	repeat := simCommandWith(how)
 	o.result.Repeat = repeat
 	switch {
 	case first != nil && (r.TraceHash != first.TraceHash || r.Failure == nil):
@@ -208,6 +214,23 @@ func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wr
 	return exit{chaos.ExitFail, undrawn}
 }
 
+// simCommandWith returns the command that the user types for these flags.
+func simCommandWith(flags string) string {
+	return cmp.Or(os.Getenv(simCommandVariable), labCommand([]string{"sim"})) + " " + flags
+}
+
+// unfinished reports a run without a result. The trace of a seed that hangs ends with the event at which it hangs.
+func (o *simOptions) unfinished(err error, how string, stdout io.Writer) error {
+	if !errors.Is(err, errSeedHangs) {
+		return usage("%w", err)
+	}
+	o.result.Verdict = chaos.Unknown
+	o.result.Reason = err.Error()
+	o.result.Repeat = simCommandWith(how + " --trace")
+	fmt.Fprintf(stdout, "UNKNOWN %s\nrepeat: %s\n", o.result.Reason, o.result.Repeat)
+	return exit{chaos.ExitUnknown, nil}
+}
+
 func (o *simOptions) many(ctx context.Context, stdout, progress io.Writer) error {
 	first, err := sim.Seed(o.seed)
 	if err != nil {
@@ -231,11 +254,17 @@ func (o *simOptions) many(ctx context.Context, stdout, progress io.Writer) error
 			break
 		}
 		seed := first + uint64(n)
-		r, err := sim.Run(seed, sim.Options{})
-		if err != nil {
-			return usage("%w", err)
+		how := fmt.Sprintf("--seed %d", seed)
+		r, err := runLimited(ctx, seed, sim.Options{})
+		if ctx.Err() != nil && err != nil {
+			break
 		}
+		if err != nil {
+			return o.unfinished(err, how, stdout)
+		}
+
 		t.add(r)
+		o.result.Traces += r.TraceHash
 		o.result.Operations += r.Calls
 		o.result.Faults = t.faultCount()
 		o.result.PowerCuts = t.faults[sim.Crash] + t.faults[sim.CrashAll] // the other types wait for a moment that may not come
@@ -245,7 +274,7 @@ func (o *simOptions) many(ctx context.Context, stdout, progress io.Writer) error
 			o.result.Check = r.Failure.Check
 			o.result.Reason = fmt.Sprintf("with the seed %d, %s", seed, r.Failure.Message)
 			t.line(statistics)
-			return o.one(r.Plan, fmt.Sprintf("--seed %d", seed), &r, stdout)
+			return o.one(r.Plan, how, &r, stdout)
 		}
 		if now := time.Now(); now.Sub(t.printed) >= time.Second {
 			t.printed = now

@@ -18,11 +18,16 @@ import (
 // simCommandVariable tells a temporary raftlab with a planted bug how its user repeats a seed.
 const simCommandVariable = "RAFTLAB_SIM_COMMAND"
 
+const notSimulated = "the simulator does not run the code that this bug changes"
+
 // simulateMutant passes the other flags to a raftlab with the planted bug, because the simulator runs the nodes inside of this program.
 func simulateMutant(id string, flags *pflag.FlagSet, stdout io.Writer) error {
 	mutant, err := mutants.Find(id)
 	if err != nil {
 		return usage("%w", err)
+	}
+	if !mutant.InSimulator() {
+		return usage("--mutant %s: %s; run raftlab bugs %[1]s", id, notSimulated)
 	}
 	root, err := mutants.ModuleRoot(".")
 	if err != nil {
