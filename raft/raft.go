@@ -285,6 +285,14 @@ func (r *Raft) LastIndex() Index            { return r.log.last() }
 func (r *Raft) DurableIndex() Index         { return r.log.durable }
 func (r *Raft) TermAt(i Index) (Term, bool) { return r.log.term(i) }
 
+// DurableVote returns the vote in the current term once it is on disk, and zero before.
+func (r *Raft) DurableVote() ID {
+	if r.durable.Term != r.hard.Term {
+		return 0
+	}
+	return r.durable.Vote
+}
+
 // Entries returns a copy of the log.
 func (r *Raft) Entries() []Entry { return slices.Clone(r.log.entries) }
 

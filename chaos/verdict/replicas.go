@@ -79,6 +79,7 @@ func (j *judge) addOptionalRules() {
 	if seen.LogsCompared > 0 {
 		j.violation(string(harness.CommittedKept), func() Check { return checkInvariant(harness.CommittedKept, seen, "") })
 	}
+	j.addMajority()
 }
 
 // rejoinWithin is the time after the heal of `leave` in which the node may still be joining.

@@ -16,6 +16,7 @@ type Status struct {
 	Role          raft.Role
 	Learner       bool
 	Term          raft.Term
+	Vote          raft.ID // in Term; zero until it is durable
 	Leader        raft.ID // zero if none is known
 	LeaderAddress string
 
@@ -86,7 +87,7 @@ func (d *Driver) Status() Status {
 	self, _ := d.members.Find(r.ID())
 	s := Status{
 		ID: r.ID(), Cluster: r.Cluster(), Address: d.config.Address, Role: r.Role(), Learner: self.Learner,
-		Term: r.Term(), Leader: r.Leader(),
+		Term: r.Term(), Vote: r.DurableVote(), Leader: r.Leader(),
 		First: r.FirstIndex(), Last: r.LastIndex(), Commit: r.Committed(), Applied: d.progress.Index,
 		Snapshot: r.Snapshot().Index, Durable: r.DurableIndex(),
 		Configuration: d.members, ConfigurationIndex: d.configuration,

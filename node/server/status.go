@@ -21,6 +21,8 @@ type statusReply struct {
 	// Unconfirmed is true if this node started on a copy of its data directory and has not caught up with the leader yet.
 	Unconfirmed bool      `json:"unconfirmed,omitempty"`
 	Term        raft.Term `json:"term"`
+	// Vote is the id of the node that has this node's durable vote in Term, or empty.
+	Vote string `json:"vote"`
 	// Leader is the address of the leader, or null if no leader is known.
 	Leader          *string `json:"leader"`
 	LeaderID        string  `json:"leader_id,omitempty"`
@@ -99,6 +101,9 @@ func (s *shared) describe() statusReply {
 	}
 	if status.Cluster != 0 {
 		reply.Cluster = status.Cluster.String()
+	}
+	if status.Vote != 0 {
+		reply.Vote = hexID(status.Vote)
 	}
 	if status.LeaderAddress != "" {
 		reply.Leader, reply.LeaderID = &status.LeaderAddress, hexID(status.Leader)

@@ -199,9 +199,13 @@ func (s *System) Promised() []string { return []string{"all"} }
 
 // Inspect reads /__pyraft/status.
 func (s *System) Inspect(ctx context.Context, endpoint string) (harness.Status, error) {
-	var status harness.Status // its field names match those of the JSON reply
-	err := s.get(ctx, endpoint, "/__pyraft/status", &status)
-	return status, err
+	var reply struct {
+		harness.Status        // its other fields have the names of the JSON reply
+		Last           uint64 `json:"last"`
+	}
+	err := s.get(ctx, endpoint, "/__pyraft/status", &reply)
+	reply.LastIndex = reply.Last
+	return reply.Status, err
 }
 
 func (s *System) Snapshot(ctx context.Context, endpoint string) error {

@@ -10,6 +10,7 @@ import (
 // The names of the checks, besides those of harness.Rule. They appear in users' known.yml, so they must not change.
 const (
 	LogOrder      = "log order"
+	Majority      = "a majority holds each committed index"
 	Copies        = "equal copies"
 	Members       = "members"
 	Commands      = "commands"
@@ -96,6 +97,10 @@ var all = []Check{
 		Headline: "A log lacks committed entries.",
 		FailsIf: "a process truncates entries that it had committed, or the log of a leader ends before an index that was committed in " +
 			"an earlier term. Needs `commit` and `last_index`"},
+	{Name: Majority, Class: Safety, Excuse: Wrong, Symptom: diagnosis.NoMajority,
+		Headline: "A leader committed an entry without a majority.",
+		FailsIf: "the commit index of a leader grows to an index that the logs of half of its voters, or more, still lack a moment later. " +
+			"Needs `commit` and `last_index`"},
 	{Name: string(harness.EqualStateHash), Class: Safety, Excuse: Wrong, Symptom: diagnosis.Diverged,
 		Headline: "Two replicas have different data at one position.",
 		FailsIf:  "two nodes have different states at one index"},

@@ -66,6 +66,7 @@ const (
 	TwoVotes   Symptom = "two-votes"
 	Diverged   Symptom = "diverged-replicas"
 	LostEntry  Symptom = "lost-entry"
+	NoMajority Symptom = "commit-without-majority"
 	CommitFell Symptom = "commit-fell"
 	TermFell   Symptom = "term-fell"
 	Crashed    Symptom = "crashed"

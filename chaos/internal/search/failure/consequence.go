@@ -25,7 +25,7 @@ var (
 	// replicaChecks compare the data of the nodes.
 	replicaChecks = []string{string(harness.EqualStateHash), checklist.Copies}
 	// logRules are the rules of Raft without which replicas differ, and writes are lost.
-	logRules = []string{string(harness.OneLeaderPerTerm), string(harness.VotePersistent), string(harness.CommittedKept)}
+	logRules = []string{string(harness.OneLeaderPerTerm), string(harness.VotePersistent), string(harness.CommittedKept), checklist.Majority}
 )
 
 // IsWait reports whether the symptom only says that the cluster or a node has not worked for some time.
