@@ -10,7 +10,6 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/sleep"
@@ -33,14 +32,14 @@ type pace struct {
 	mu                 sync.Mutex
 	election, recovery reaction
 	noFailover         bool
-	// firstElection is the one after the start, which is set before the first fault. It raises the bounds, because a run may have no other
-	// election that the lab can measure. It extends no fault, because it may include the start of nodes.
+	// firstElection is the one after the start, which is set before the first fault. It raises the bounds, because a run may have no
+	// plain failover. It extends no fault, because it may include the start of nodes.
 	firstElection time.Duration
 }
 
 // reaction is the time that the system needs for an election, or for a recovery.
 type reaction struct {
-	time     time.Duration // declared by the system, or the longest measured time; zero if unknown
+	time     time.Duration // declared by the system, or measured: the first plain failover, or the longest recovery; zero if unknown
 	declared bool
 	failed   bool // whether a wait for this election or recovery has timed out
 }
@@ -149,73 +148,6 @@ func (p *pace) declaredRecovery() time.Duration {
 }
 
 func (p *run) electionMax() time.Duration { return p.pace.limit(&p.pace.election, p.patience().Leader) }
-
-// campaignsMax is the most terms that an election may need to count as slow. With more it is a livelock, which must not raise its own bound.
-const campaignsMax = 25
-
-// measureElection lets the bounds follow a time without a leader that an election has ended.
-func (p *run) measureElection(gap harness.Interval) {
-	took := gap.To - gap.From
-	isLivelock := liveness.Campaigns(p.monitor.Observed(), gap) > campaignsMax
-	if !isLivelock && p.pace.measured(&p.pace.election, took, true) {
-		p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))
-	}
-}
-
-// measureBesideFaults is for an election during several faults that would exceed the bound. It counts from the last change of the faults,
-// which may have ended a stall, and only if they leave a majority undisturbed.
-func (p *run) measureBesideFaults(gap harness.Interval, voters []string) {
-	isUndisturbed := p.active.atWorst().Quorum(voters) && len(liveness.Needed(p.active.now())) == 0
-	unchanged := p.sinceLastChange(gap)
-	isSlow := gap.To-gap.From > p.patience().Leader && unchanged.To-unchanged.From > usualElection
-	if isUndisturbed && isSlow {
-		p.measureElection(unchanged)
-	}
-}
-
-// measureFirstElection takes the time from the start of the monitor to the first leader.
-func (p *run) measureFirstElection() {
-	if p.monitor == nil {
-		return
-	}
-
-	seen := p.monitor.Observed()
-	gap := seen.Leaderless[0]
-	if len(seen.Elections) > 0 && liveness.Campaigns(seen, gap) <= campaignsMax {
-		p.pace.firstElection = min(gap.To-gap.From, measureMax)
-	}
-}
-
-// measureChain measures the elections in the spans of a chain. The chain may end a span just before the monitor sees the leader.
-func (p *run) measureChain(f fault.Record) {
-	if p.monitor == nil {
-		return
-	}
-
-	limit := max(measureMax, p.electionMax()) // a chain keeps a majority without a leader for longer
-	seen := p.monitor.Observed()
-	for _, part := range liveness.Parts(f) {
-		for _, gap := range liveness.Leaderless(part, seen) {
-			took := gap.To - gap.From
-			isSlow := usualElection < took && took < limit
-			if isSlow && f.Fault.Plan().HasStorm() {
-				isSlow = isBadLuck(took, p.patience().Leader, liveness.Campaigns(seen, gap))
-			}
-
-			ends := func(e harness.Election) bool { return (e.At - gap.To).Abs() < time.Second }
-			if isSlow && slices.ContainsFunc(seen.Elections, ends) {
-				p.measureElection(gap)
-			}
-		}
-	}
-}
-
-// isBadLuck reports whether an election after a storm needs a higher bound. Any other delay there may be the damage of the storm.
-// But in a bare majority without PreVote, a node with an old log can be the first candidate many times in a row.
-func isBadLuck(took, bound time.Duration, campaigns int) bool {
-	const campaignsMin = 3
-	return took >= bound && campaigns >= campaignsMin
-}
 
 // Extension returns how much longer than scheduled a partition, a pause, or another fault at the leader lasts in a system with this pace.
 func Extension(p harness.Pace) time.Duration { return max(p.Election-usualElection, 0) }

@@ -470,16 +470,11 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 		return next >= 0 || !p.active.electionDue(f) || carriesOn
 	})
 
-	// A fault that ends nodes later begins some time before the leader ends, so it cannot measure an election.
-	measures := f.Quorum && !f.Fault.Kind.Type().Impact.Later
-	alone := !p.active.disturbed(f.Number)
+	isInVain := losesLeaderPlainly(f) && !p.active.disturbed(f.Number) && !mayStall && ctx.Err() != nil
 	switch {
-	case !measures:
-	case next >= 0 && alone:
-		p.measureElection(harness.Interval{From: f.From, To: seen[next].At})
 	case next >= 0:
-		p.measureBesideFaults(harness.Interval{From: f.From, To: seen[next].At}, f.Voters())
-	case alone && !mayStall && ctx.Err() != nil:
+		p.measureFailover(f, seen[next].At)
+	case isInVain:
 		p.pace.measured(&p.pace.election, 0, false)
 	}
 	return next >= 0

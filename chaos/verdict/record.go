@@ -48,7 +48,7 @@ type Record struct {
 	HasFailover bool          `json:"has_failover,omitempty"`
 	NoFailover  bool          `json:"no_failover,omitempty"` // the system declares that no other node can lead
 	Interval    time.Duration `json:"interval_ns,omitempty"` // between two calls of one client, as the rate demands
-	// Election is the time that the system declares for an election, or else the longest that the lab has measured.
+	// Election is the time that the system declares for an election, or else the longer of the first election and the first plain failover.
 	Election time.Duration `json:"election_ns,omitempty"`
 	// Tolerated lists the situations in which an outage is only a warning, such as "partial-partitions".
 	Tolerated []string `json:"tolerated,omitempty"`

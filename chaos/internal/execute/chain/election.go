@@ -85,6 +85,7 @@ func (c *Chain) elect(ctx context.Context) bool {
 		c.awaitLeader(ctx, e, limit)
 	}
 	if r.Leader == "" && !mayFail {
+		r.delayed = true
 		c.electUndisturbed(ctx, e)
 	}
 	if r.Leader == "" {
@@ -120,13 +121,31 @@ func (c *Chain) requireNewTerm(ctx context.Context) {
 	c.measureElection()
 }
 
-// measureElection uses only the first election of a round, or a longer one. In the others, a node has often begun its campaign before.
+// measureElection uses only the first election of a round, because in the others a node has often begun its campaign before. It leaves
+// out one that the lab itself has delayed.
 func (c *Chain) measureElection() {
 	r := c.reign()
-	first := len(c.round().Reigns) == 2 && r.Term > c.previous().Term
-	if first || c.record.Election > 0 {
-		c.record.Election = max(c.record.Election, r.Elected-r.From, sampling)
+	isFirst := len(c.round().Reigns) == 2 && r.Term > c.previous().Term
+	if isFirst && !r.delayed {
+		c.keepFailover(max(r.Elected-r.From, sampling))
 	}
+}
+
+// keepFailover keeps the first measurement for good. If a later one could replace it, each long wait would allow a longer one.
+func (c *Chain) keepFailover(took time.Duration) {
+	c.record.Election = cmp.Or(c.record.Election, took)
+}
+
+// isPlainFailover reports whether a connected group has lost its leader altogether, and nothing else disturbs it.
+func (c *Chain) isPlainFailover(group []string) bool {
+	closed := c.closed()
+	isLinked := func(node string) bool {
+		return !slices.Contains(closed, harness.Link{From: c.leader, To: node}) || !slices.Contains(closed, harness.Link{From: node, To: c.leader})
+	}
+	isGone := slices.Contains(c.nodesIn(Ended, Paused, Isolated), c.leader) || !slices.ContainsFunc(group, isLinked)
+
+	isDisturbed := c.plan.HasStorm() || c.isImpaired() || len(c.fast()) > 0 || len(c.hung()) > 0
+	return isGone && !isDisturbed && !slices.Contains(group, c.leader)
 }
 
 func (c *Chain) awaitLeader(ctx context.Context, e *election, limit time.Duration) {
@@ -150,7 +169,7 @@ func (c *Chain) electStepwise(ctx context.Context, e *election, limit time.Durat
 	wantsSplit := r.Item.Has(Split)
 	if wantsSplit {
 		// Nodes with pre-vote begin no term alone. They do so together when they get each other's requests at once.
-		poll(ctx, c.elections(1), func() bool { return c.findLeader(ctx, e) || len(e.candidates(r.Majority)) > 1 })
+		r.delayed = !poll(ctx, c.elections(1), func() bool { return c.findLeader(ctx, e) || len(e.candidates(r.Majority)) > 1 })
 	}
 
 	wantsRival := r.Item.Has(Rival)

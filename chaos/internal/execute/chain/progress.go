@@ -124,14 +124,14 @@ func (c *Chain) awaitService(ctx context.Context, group []string, services ...pe
 	}
 
 	began := time.Now()
-	isFailover := !slices.Contains(group, c.leader) && !c.plan.HasStorm() // an election after a storm must not raise the bound
+	isFailover := c.isPlainFailover(group)
 	var probes batch
 	var tracker pending.Tracker
 	findLeader := c.leaderFinder(group)
 	return c.awaitDemand(ctx, &tracker, pending.Demand{Services: services}, limit, func([]pending.Wait) bool {
 		leader := findLeader(ctx)
-		if leader != "" && isFailover && c.record.Election == 0 {
-			c.record.Election = max(time.Since(began), statusMax)
+		if leader != "" && isFailover {
+			c.keepFailover(max(time.Since(began), statusMax))
 		}
 		if leader != "" && c.try(ctx, &tracker, leader, services) {
 			c.leader = leader

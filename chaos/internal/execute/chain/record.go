@@ -15,7 +15,7 @@ import (
 // Record is what a chain has done and seen. Its times are on the clock of the history.
 type Record struct {
 	Rounds []Round `json:"rounds"`
-	// Election is the longest time that a majority needed for a new leader.
+	// Election is the time that a majority needed for a new leader at the first plain failover. Earlier releases recorded the longest.
 	Election time.Duration `json:"election_ns,omitempty"`
 	// SnapshotEvery is the smallest number of entries after which a node took a snapshot by itself, if the chain has seen that.
 	SnapshotEvery uint64 `json:"snapshot_every,omitempty"`
@@ -151,6 +151,8 @@ type Reign struct {
 	Elected time.Duration `json:"elected_ns,omitempty"` // the lab sees the leader
 	To      time.Duration `json:"to_ns,omitempty"`      // the leader is cut off
 	Events  []Event       `json:"events,omitempty"`
+
+	delayed bool // the lab has held up the election
 }
 
 // Event is the evidence for a word. A late message belongs to the reign in which it arrives.

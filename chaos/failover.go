@@ -1,0 +1,73 @@
+package chaos
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/harness"
+)
+
+// This file measures how long a store needs for an election, unless it declares this. The bounds follow that time, so no wait that they
+// judge may set it: the lab measures the election at the start and the first plain failover, and keeps both for the whole run.
+//
+// In a plain failover, the leader is suddenly dead, paused or cut off from all nodes, and a majority is undisturbed. Each store elects a
+// new leader then, as fast as its timers allow.
+
+// campaignsMax is the most terms that an election may need to count as slow. With more it is a livelock.
+const campaignsMax = 25
+
+// measureFirstElection takes the time from the start of the monitor to the first leader.
+func (p *run) measureFirstElection() {
+	if p.monitor == nil {
+		return
+	}
+
+	seen := p.monitor.Observed()
+	gap := seen.Leaderless[0]
+	if len(seen.Elections) > 0 && liveness.Campaigns(seen, gap) <= campaignsMax {
+		p.pace.firstElection = min(gap.To-gap.From, measureMax)
+	}
+}
+
+// keepFailover keeps the length of a plain failover, if it is the first.
+func (p *run) keepFailover(took time.Duration) {
+	isFirst := p.pace.now().Election == 0
+	if isFirst && p.pace.measured(&p.pace.election, took, true) {
+		p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))
+	}
+}
+
+// losesLeaderPlainly reports whether a fault at the leader gives it no chance to hand over, or to hold up its successor.
+func losesLeaderPlainly(f fault.Record) bool {
+	impact := f.Fault.Kind.Type().Impact
+	isGone := slices.Contains([]fault.State{fault.Ended, fault.Paused, fault.Isolated}, impact.Nodes)
+	isGraceful := f.Fault.Params["signal"] == "TERM" || impact.Members == fault.Leaves
+	return f.Quorum && isGone && !isGraceful && len(liveness.Needed([]fault.Record{f})) == 0
+}
+
+// measureFailover follows a fault at the leader, after which a node was elected at a time.
+func (p *run) measureFailover(f fault.Record, elected time.Duration) {
+	gap := harness.Interval{From: f.From, To: elected}
+	isPlain := losesLeaderPlainly(f) && liveness.Campaigns(p.monitor.Observed(), gap) <= campaignsMax
+
+	// The change of another fault may have ended a stall. So only the time since then counts, and only if it shows a slow store.
+	if p.active.disturbed(f.Number) {
+		gap = p.sinceLastChange(gap)
+		isUndisturbed := p.active.atWorst().Quorum(f.Voters()) && len(liveness.Needed(p.active.now())) == 0
+		isPlain = isPlain && isUndisturbed && gap.To-gap.From > usualElection
+	}
+
+	if isPlain {
+		p.keepFailover(gap.To - gap.From)
+	}
+}
+
+// measureChain takes the plain failover that a chain has measured for its own waits.
+func (p *run) measureChain(f fault.Record) {
+	if f.Chain != nil && f.Chain.Election > 0 {
+		p.keepFailover(f.Chain.Election)
+	}
+}
