@@ -104,3 +104,23 @@ func TestWithAJournalTheFsyncOfAFileSavesItsPath(t *testing.T) {
 		}
 	}
 }
+
+func TestWithAJournalTheFsyncOfAResizedFileSavesEarlierNames(t *testing.T) {
+	for _, resizes := range []bool{false, true} {
+		d := open(t)
+		var log *os.File
+		must(t, d.Create(d.Files(), "log", func() (err error) { log, err = os.Create(filepath.Join(d.Files(), "log")); return err }))
+		defer log.Close()
+		must(t, d.Truncate(log, 10))
+		d.create(t, "snapshot")
+		if resizes {
+			must(t, d.Truncate(log, 0))
+		}
+
+		must(t, d.Sync(log))
+		must(t, d.Cut(diskfault.PowerCut{Keep: "none", Journal: true}))
+		if _, lost := os.Stat(filepath.Join(d.Files(), "snapshot")); (lost == nil) != resizes {
+			t.Errorf("the log was resized after the snapshot: %t; but the snapshot has the error %v", resizes, lost)
+		}
+	}
+}

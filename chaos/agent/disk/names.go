@@ -23,8 +23,9 @@ type step struct {
 	newName   string
 	limbo     string // path of the removed or replaced file until the step is durable
 	created   bool
-	ino       uint64 // of the created file
-	journaled bool   // see diskfault.PowerCut.Journal
+	ino       uint64   // of the created file
+	journaled bool     // see diskfault.PowerCut.Journal
+	resized   []uint64 // the files whose sizes have changed between this step and the next
 }
 
 func (s *step) close() {
@@ -179,6 +180,17 @@ func (d *Disk) SyncDir(dir string) error {
 	return failed
 }
 
+// noteSize puts a change of a file's size into the journal, behind all earlier steps. The caller must hold d.mu.
+func (d *Disk) noteSize(ino uint64, old, size int64) {
+	if size == old || len(d.names) == 0 {
+		return
+	}
+	last := d.names[len(d.names)-1]
+	if !slices.Contains(last.resized, ino) {
+		last.resized = append(last.resized, ino)
+	}
+}
+
 // journal marks the steps that a journaling file system commits with the fsync of a file or directory. The caller must hold d.mu.
 func (d *Disk) journal(f *os.File, ino uint64) {
 	if len(d.names) == 0 || d.names[len(d.names)-1].journaled {
@@ -193,7 +205,7 @@ func (d *Disk) journal(f *os.File, ino uint64) {
 		if s.journaled {
 			return
 		}
-		found = found || slices.Contains(own, s.ino) && s.created || s.changed(ino)
+		found = found || slices.Contains(own, s.ino) && s.created || s.changed(ino) || slices.Contains(s.resized, ino)
 		s.journaled = found
 	}
 }

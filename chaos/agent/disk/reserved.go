@@ -47,6 +47,7 @@ func (d *Disk) Reserve(f *os.File, from, to int64, keepSize bool) error {
 		if err := n.file.Truncate(to); err != nil {
 			return d.counted(err)
 		}
+		d.noteSize(st.Ino, st.Size, to)
 	}
 	return d.setReserved(st.Ino, d.reserved[st.Ino].With(wanted))
 }

@@ -108,6 +108,7 @@ func (d *Disk) Write(f *os.File, data []byte, off int64) (int, error) {
 	}
 	written, err := n.file.WriteAt(data, off)
 	d.counters.Written += uint64(written)
+	d.noteSize(st.Ino, st.Size, max(st.Size, off+int64(written)))
 	d.overwritten(st.Ino, off, off+int64(written))
 	return written, d.counted(err)
 }
@@ -146,6 +147,7 @@ func (d *Disk) Truncate(f *os.File, size int64) error {
 		}
 	}
 	n.truncated = n.truncated || size < st.Size
+	d.noteSize(st.Ino, st.Size, size)
 	delete(d.used, st.Ino)
 	d.overwritten(st.Ino, size, st.Size)
 	return d.counted(n.file.Truncate(size))

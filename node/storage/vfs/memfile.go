@@ -19,7 +19,7 @@ type inode struct {
 	failed bool               // a Sync has failed, so data and synced may differ in sectors that are not dirty
 
 	extent, syncedExtent int64 // see Extend
-	named                int   // number of the last dirStep of the file
+	named                int   // number of the last dirStep of the file, or of the last one before its size changed
 	attached             any   // see Attach
 }
 
@@ -136,10 +136,18 @@ func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
 		return 0, pathError("write", f.name, syscall.ENOSPC)
 	}
 
+	f.noteSize(size, max(size, end))
 	f.file.own()
 	f.file.data.write(b, off)
 	f.file.touch(min(off, size), end) // the gap before off is filled with zeros
 	return len(b), nil
+}
+
+// noteSize puts a change of the size into the journal, behind all earlier changes of names. The next Sync commits these too.
+func (f *memFile) noteSize(old, size int64) {
+	if size != old {
+		f.file.named = f.m.steps
+	}
 }
 
 func (f *memFile) Sync() error {
@@ -165,6 +173,7 @@ func (f *memFile) Truncate(size int64) error {
 	}
 	defer f.m.mu.Unlock()
 	old := f.file.data.size()
+	f.noteSize(old, size)
 	f.file.resize(size)
 	f.file.touch(min(old, size), size)
 	return nil

@@ -34,3 +34,26 @@ func TestAPowerCutCountsTheSectorsOfAFailedSync(t *testing.T) {
 		t.Errorf("the seeds have lost these numbers of sectors: %v; want 0, 1 and 2", counts)
 	}
 }
+
+func TestWithAJournalTheSyncOfAResizedFileSavesEarlierNames(t *testing.T) {
+	for text, isSaved := range map[string]bool{"new": false, "longer": true} {
+		m := durable(t, "old")
+		_, err := m.Create("snapshot")
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := m.OpenWrite("f")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt([]byte(text), 0)
+		if err != nil || f.Sync() != nil {
+			t.Fatal(err)
+		}
+
+		lost := m.CutPower(PowerCut{Journal: true}, rand.New(rand.NewPCG(1, 0)))
+		if (lost.Names == 0) != isSaved {
+			t.Errorf("after %q has replaced \"old\" in another file, the power cut has undone %d names", text, lost.Names)
+		}
+	}
+}

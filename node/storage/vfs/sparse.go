@@ -11,6 +11,8 @@ import (
 func (f *memFile) Extend(size int64) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
+	content := f.file.data.size()
+	f.noteSize(max(content, f.file.extent), max(content, size))
 	f.file.extent = size
 }
 
