@@ -15,6 +15,8 @@ type Exit struct {
 	Log  string // the end of what this process has written
 	// Evicted means that the platform had asked the process to stop, as Kubernetes does when a pod is deleted.
 	Evicted bool
+	// Asked says what else may have asked the process to stop. A process that obeys exits with code 0, as if it had ended by itself.
+	Asked string
 }
 
 // ExitLogMax limits Exit.Log, in bytes. A dump of all threads can follow the reason of a crash.

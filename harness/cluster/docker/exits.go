@@ -17,7 +17,8 @@ import (
 )
 
 // exitWatch follows the event "die", which the engine sends for each end of a container, also if a restart policy then hides that end
-// from its state. The engine keeps only its last 256 events, so the stream stays open:
+// from its state. It also follows "kill", which has each signal that was sent through the engine, as by `docker stop`.
+// The engine keeps only its last 256 events, so the stream stays open:
 // https://docs.docker.com/reference/cli/docker/system/events/
 type exitWatch struct {
 	began time.Time     // on the clock of the engine, like all times here
@@ -28,6 +29,7 @@ type exitWatch struct {
 	mu     sync.Mutex
 	died   map[string]time.Time // by container: its last event
 	probed map[string]time.Time // by container: the last end that a probe has shown
+	asked  map[string]string    // by container: the signal that has asked its present process to stop
 	broken error                // why the stream has ended
 }
 
@@ -39,6 +41,7 @@ type death struct {
 	node, container string
 	previous, at    time.Time // previous is the death before, or zero
 	code            int
+	asked           string // see containers.Exit
 }
 
 // TakeExits is for the lab's own record of exits.
@@ -52,14 +55,14 @@ func (c *Containers) TakeExits(ctx context.Context) ([]containers.Exit, error) {
 	err := w.awaitProbed(ctx)
 	var exits []containers.Exit
 	for _, d := range w.queue.Take() {
-		exits = append(exits, containers.Exit{Node: d.node, At: d.at.Add(-w.ahead), Code: d.code, Log: c.lastOutput(ctx, d)})
+		exits = append(exits, containers.Exit{Node: d.node, At: d.at.Add(-w.ahead), Code: d.code, Asked: d.asked, Log: c.lastOutput(ctx, d)})
 	}
 	return exits, err
 }
 
 // watchExits starts a watch, which ends when the engine is closed.
 func (c *Containers) watchExits(ctx context.Context) {
-	w := &exitWatch{died: map[string]time.Time{}, probed: map[string]time.Time{}}
+	w := &exitWatch{died: map[string]time.Time{}, probed: map[string]time.Time{}, asked: map[string]string{}}
 	w.ahead = (&inside{c: c}).clockAhead(ctx)
 	w.began = time.Now().Add(w.ahead)
 	w.queue.Take()
@@ -75,12 +78,16 @@ func (c *Containers) watchExits(ctx context.Context) {
 }
 
 func (c *Containers) followDeaths(ctx context.Context, w *exitWatch) error {
-	filters := client.Filters{}.Add("type", "container").Add("event", "die")
+	filters := client.Filters{}.Add("type", "container").Add("event", "die", "kill")
 	stream := c.engine.api.Events(ctx, client.EventsListOptions{Since: timestamp(w.began.Add(-lookBack)), Filters: filters})
 	for {
 		select {
 		case event := <-stream.Messages:
-			w.add(c.nodeIn(event.Actor.ID), event)
+			if event.Action == events.ActionKill {
+				w.noteSignal(event)
+			} else {
+				w.add(c.nodeIn(event.Actor.ID), event)
+			}
 		case err := <-stream.Err:
 			return err
 		}
@@ -104,12 +111,26 @@ func (n *node) containers() []string {
 	return append(slices.Clone(n.earlier), n.container)
 }
 
+// stopSignals has the signals with which programs are asked to stop, by their numbers on Linux, as the event "kill" has them.
+var stopSignals = map[string]string{"1": "SIGHUP", "2": "SIGINT", "3": "SIGQUIT", "15": "SIGTERM"}
+
+func (w *exitWatch) noteSignal(event events.Message) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	name, asksToStop := stopSignals[event.Actor.Attributes["signal"]]
+	if asksToStop {
+		w.asked[event.Actor.ID] = "another program had sent it " + name
+	}
+}
+
 func (w *exitWatch) add(node string, event events.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
 	d := death{node: node, container: event.Actor.ID, previous: w.died[event.Actor.ID], at: time.Unix(0, event.TimeNano)}
 	d.code, _ = strconv.Atoi(event.Actor.Attributes["exitCode"]) // each such event has it
+	d.asked = w.asked[d.container]
+	delete(w.asked, d.container)
 	w.died[d.container] = d.at
 	if node != "" {
 		w.queue.Add(d)

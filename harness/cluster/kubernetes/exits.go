@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"raftlab/internal/containers"
@@ -34,9 +35,18 @@ func (w *watch) put(p pod) {
 			}
 			w.dead[end.Container] = true
 			exit := containers.Exit{Node: p.Metadata.Name, At: time.Now(), Code: end.Exit, Evicted: p.Metadata.Deleted != nil}
+			if p.hasLivenessProbe(status.Name) {
+				exit.Asked = "the kubelet may have stopped it after a failed liveness probe"
+			}
 			w.deaths.Add(death{Exit: exit, name: status.Name, id: end.Container})
 		}
 	}
+}
+
+// hasLivenessProbe reports whether the kubelet may stop a container by itself. The status of the pod does not tell whether it has:
+// https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#types-of-probe
+func (p pod) hasLivenessProbe(name string) bool {
+	return slices.ContainsFunc(p.Spec.Containers, func(c container) bool { return c.Name == name && c.LivenessProbe != nil })
 }
 
 // TakeExits is for the lab's own record of exits.

@@ -59,6 +59,7 @@ type container struct {
 		Port     int    `json:"containerPort"`
 		Protocol string `json:"protocol"`
 	} `json:"ports"`
+	LivenessProbe *struct{} `json:"livenessProbe"`
 }
 
 type owner struct {

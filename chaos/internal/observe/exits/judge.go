@@ -90,6 +90,8 @@ func (a *account) explain(e Exit) Judged {
 	switch {
 	case e.Evicted && e.isKill():
 		return Judged{Exit: e, Verdict: Injected}
+	case e.isClean() && e.Asked != "":
+		return Judged{Exit: e, Verdict: Signalled}
 	case e.isFromOutside():
 		return Judged{Exit: e, Verdict: Signalled}
 	}

@@ -189,3 +189,20 @@ func TestAKillOfAllNodesExplainsNoneAtANodeThatItSpares(t *testing.T) {
 		}
 	}
 }
+
+func TestACleanExitAfterASignalFromOutsideIsNoCrash(t *testing.T) {
+	const asked = "another program had sent it SIGTERM"
+	for _, c := range []struct {
+		exit Exit
+		want Verdict
+	}{
+		{Exit{Asked: asked}, Signalled},
+		{Exit{Asked: asked, Code: 2}, Crashed},
+		{Exit{}, Crashed},
+	} {
+		r := Record{Exits: []Exit{c.exit}}
+		if got := r.Judge()[0]; got.Verdict != c.want {
+			t.Errorf("%+v is %s, want %s: %s", c.exit, got.Verdict, c.want, got)
+		}
+	}
+}

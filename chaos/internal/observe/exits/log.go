@@ -242,7 +242,7 @@ func (l *Log) collect(ctx context.Context) {
 			continue
 		}
 
-		e := Exit{Node: seen.Node, At: seen.At.Sub(l.config.Zero), Code: seen.Code, Evicted: seen.Evicted}
+		e := Exit{Node: seen.Node, At: seen.At.Sub(l.config.Zero), Code: seen.Code, Evicted: seen.Evicted, Asked: seen.Asked}
 		e.Line, e.Reports = l.config.LastWords(telling(e, seen.Log))
 		l.exits = append(l.exits, e)
 		l.judged = nil

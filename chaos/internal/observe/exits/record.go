@@ -28,6 +28,7 @@ type Exit struct {
 	// Reports has the first line of each panic or stack that belongs to the last words.
 	Reports []string `json:"reports,omitempty"`
 	Evicted bool     `json:"evicted,omitempty"` // the platform had asked the process to stop
+	Asked   string   `json:"asked,omitempty"`   // see containers.Exit
 }
 
 // Cause is something that the lab has done, and for which a correct node may end.
@@ -101,6 +102,8 @@ func (j Judged) String() string {
 		return fmt.Sprintf("%s has exited %s, with code %d", j.Node, ruleOf(j.Cause.Kind).words, j.Code) + j.quote("; its last line: ")
 	case j.Verdict == Declared:
 		return fmt.Sprintf("%s has exited as declared, with code %d", j.Node, j.Code) + j.quote("; its last line: ")
+	case j.Verdict == Signalled && j.isClean():
+		return fmt.Sprintf("%s has exited with code 0, but %s", j.Node, j.Asked)
 	case j.Verdict == Signalled:
 		return fmt.Sprintf("%s was ended by a signal (%v) that the lab did not send; the kernel sends SIGKILL if memory runs out", j.Node, j.signal())
 	case j.Loops:
