@@ -234,7 +234,7 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 	}
 
 	n.diskAgent = found.Config.Labels[labelDisk]
-	n.restarts = !found.HostConfig.RestartPolicy.IsNone()
+	n.policy.RestartPolicy = found.HostConfig.RestartPolicy
 	c.known[name] = n
 	c.SetAddresses(name, addressesOf(found))
 
@@ -249,7 +249,8 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 // adoptService adds a container that is no node. The faults of an earlier lab process may have stopped it if `lasting` is true.
 func (c *Containers) adoptService(n *node, found container.InspectResponse, lasting bool) {
 	c.known[n.name] = n
-	n.unlogged, n.restarts = found.HostConfig.LogConfig.Type == "none", !found.HostConfig.RestartPolicy.IsNone()
+	n.unlogged = found.HostConfig.LogConfig.Type == "none"
+	n.policy.RestartPolicy = found.HostConfig.RestartPolicy
 	addresses := addressesOf(found)
 	switch {
 	case len(addresses) > 0 || lasting:

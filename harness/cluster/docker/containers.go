@@ -69,8 +69,8 @@ type node struct {
 	limited   string    // start time of the process that ran when LimitMemory last set a limit
 
 	diskAgent string // path of the agent in a container with a simulated disk; otherwise empty
-	restarts  bool   // the container has a restart policy
 	unlogged  bool   // the container is no node, and the engine keeps no log of it
+	policy    restartPolicy
 
 	clock     links.Clock
 	memory    memoryAgent
@@ -217,7 +217,7 @@ func (c *Containers) Start(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(c.Leave(ctx, name), c.keepAssertions(ctx, n)); err != nil {
+	if err := errors.Join(c.Leave(ctx, name), c.keepAssertions(ctx, n), c.restorePolicy(ctx, name)); err != nil {
 		return err
 	}
 

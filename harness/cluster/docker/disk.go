@@ -173,8 +173,19 @@ func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(),
 var errNoDisks = fmt.Errorf("docker: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
 
 func (c *Containers) SetDisk(ctx context.Context, node string, d harness.Disk) error {
+	heals := d == harness.Disk{}
+	if !heals {
+		err := c.suspendPolicy(ctx, node)
+		if err != nil {
+			return err
+		}
+	}
+
 	_, err := c.askDisk(ctx, node, diskfault.Request{Set: &d})
-	return err
+	if err != nil || !heals {
+		return err
+	}
+	return c.restorePolicy(ctx, node)
 }
 
 func (c *Containers) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {
@@ -186,14 +197,21 @@ func (c *Containers) StopAtCall(ctx context.Context, nodes []string, call diskfa
 }
 
 func (c *Containers) DamageFiles(ctx context.Context, node string, d diskfault.Damage) error {
+	n, err := c.withDisk(node)
+	if err != nil {
+		return err
+	}
+	n.setDamaged(true)
 	return c.endOnDisk(ctx, []string{node}, diskfault.Request{Damage: &d})
 }
 
 func (c *Containers) RepairFiles(ctx context.Context, node string) error {
-	n, err := c.withDisk(ctx, node)
+	n, err := c.withDisk(node)
 	if err != nil {
 		return err
 	}
+	n.setDamaged(false)
+
 	probe, err := c.Probe(ctx, node)
 	if err != nil {
 		return err
@@ -202,7 +220,10 @@ func (c *Containers) RepairFiles(ctx context.Context, node string) error {
 		return c.engine.give(ctx, n.id(), diskBack, file{diskfault.RepairMark, 0o644, nil})
 	}
 	_, err = c.askDisk(ctx, node, diskfault.Request{Repair: true})
-	return err
+	if err != nil {
+		return err
+	}
+	return c.restorePolicy(ctx, node)
 }
 
 // endOnDisk sends a request after which each agent exits with code 137, which ends its container. It connects to every agent first, so that
@@ -212,6 +233,11 @@ func (c *Containers) endOnDisk(ctx context.Context, nodes []string, q diskfault.
 	if err != nil {
 		return fmt.Errorf("docker: encode the request to the disks: %w", err)
 	}
+	err = c.suspendPolicy(ctx, nodes...)
+	if err != nil {
+		return err
+	}
+
 	var mu sync.Mutex
 	open := map[string]*links.Session{}
 	err = harness.Parallel(nodes, func(node string) error {
@@ -273,10 +299,8 @@ func (c *Containers) DiskCounters(ctx context.Context, node string) (harness.Dis
 	return diskfault.ReadSaved(bytes.NewReader(saved))
 }
 
-// withDisk returns a node that has a simulated disk. It also ends the restart policy of the container, because the engine would
-// otherwise start the node again after a power cut. The policy stays until the first fault, because some nodes need it while the
-// project starts.
-func (c *Containers) withDisk(ctx context.Context, name string) (*node, error) {
+// withDisk returns a node that has a simulated disk.
+func (c *Containers) withDisk(name string) (*node, error) {
 	n, err := c.node(name)
 	if err != nil {
 		return nil, err
@@ -287,20 +311,16 @@ func (c *Containers) withDisk(ctx context.Context, name string) (*node, error) {
 		return nil, fmt.Errorf("docker: %s has no simulated disk; only nodes get one, and only if Options.Disks is set: %w",
 			name, harness.ErrUnsupported)
 	}
-	if n.restarts {
-		never := container.RestartPolicy{Name: container.RestartPolicyDisabled}
-		if _, err := c.engine.api.ContainerUpdate(ctx, n.container, client.ContainerUpdateOptions{RestartPolicy: &never}); err != nil {
-			return nil, fmt.Errorf("docker: end the restart policy of %s: %w", name, late(err))
-		}
-		n.restarts = false
-	}
 	return n, nil
 }
 
 // askToKill tells the agent of a simulated disk to kill the node, and reports whether there is such an agent. An agent that is
 // paused or has just started does not react.
 func (c *Containers) askToKill(ctx context.Context, name string) bool {
-	n, err := c.withDisk(ctx, name)
+	n, err := c.withDisk(name)
+	if err == nil {
+		err = c.suspendPolicy(ctx, name)
+	}
 	if err == nil {
 		_, err = c.engine.api.ContainerKill(ctx, n.id(), client.ContainerKillOptions{Signal: unix.SignalName(diskfault.KillSignal)})
 	}

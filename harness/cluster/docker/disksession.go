@@ -15,7 +15,7 @@ import (
 // keep. A session is the agent's command disk-ask in the node's own container, because the control socket is there. Kept sessions
 // are used again, because a busy engine needs seconds to start a command.
 func (c *Containers) openDisk(ctx context.Context, node string, q diskfault.Request) (s *links.Session, reply diskfault.Reply, err error) {
-	m, err := c.withDisk(ctx, node)
+	m, err := c.withDisk(node)
 	if err != nil {
 		return nil, reply, err
 	}
