@@ -30,7 +30,7 @@ func (p *progress) warn() {
 				"so set --election to demand it, or --no-failover", humanize.Duration(owed)))
 	}
 
-	for _, text := range []string{p.stallInStorm(), p.warningOfDeadlock(), p.raisedBound(), p.electionStorm(), p.slowWrites()} {
+	for _, text := range []string{p.stallInStorm(), p.warningOfDeadlock(), p.raisedBound(), p.slowStatus(), p.electionStorm(), p.slowWrites()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}
@@ -77,6 +77,17 @@ func (p *progress) warnOfOutage(what string, beside []liveness.Promise) {
 	p.warned = append(p.warned, promise)
 	p.result.Warnings = append(p.result.Warnings,
 		fmt.Sprintf("%s %s; %s; with --promised %s, this fails", what, promise.Situation(), promise.Remedy(), promise))
+}
+
+// slowStatus warns if a chain could not steer an election, because it asks for the statuses before each message.
+func (j *judge) slowStatus() string {
+	for _, f := range j.Faults {
+		if f.Chain != nil && f.Chain.SlowStatus > 0 {
+			return fmt.Sprintf("a status took %v or more, which is too slow for the lab to steer an election; let the status answer without waiting for a peer",
+				humanize.Duration(f.Chain.SlowStatus.Truncate(10*time.Millisecond)))
+		}
+	}
+	return ""
 }
 
 // raisedBound warns if the store has set its own bound with a long election.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/search/failure"
@@ -70,5 +71,42 @@ func TestAStoreWithSlowElectionsPassesWithAWarning(t *testing.T) {
 		if r.Verdict != chaos.Pass || !strings.Contains(output, "warning an election took") {
 			t.Errorf("%s, seed 1:\n%s", scenario, output)
 		}
+	}
+}
+
+func TestAStallThatEndsByItselfDoesNotRaiseItsOwnBound(t *testing.T) {
+	testenv.Long(t)
+	stepsDownLate := exampleWith(t, "node.go", "case n.role == leader:",
+		`case n.role == leader && func() bool {
+			for id, p := range n.peers {
+				if id != n.id && (p.answered.IsZero() || time.Since(p.answered) < 20*time.Second) {
+					return false
+				}
+			}
+			return true
+		}():
+			n.role, n.leaderID = follower, ""
+			n.resetElectionTimer()
+		case n.role == leader:`)
+
+	r, output := scenarioResult(t, stepsDownLate, "leader-cannot-receive", "--promised", "asymmetric-partitions")
+	if !slices.Contains(failure.Of(r).Names(), "availability: no-leader") || !strings.Contains(output, "the bound is 10s") {
+		t.Errorf("seed 1:\n%s", output)
+	}
+}
+
+func TestASlowStatusIsNamedAndDoesNotMakeTheWaitsOfAPlanGrow(t *testing.T) {
+	testenv.Long(t)
+	const handler = "func (n *Node) onStatus("
+	slow := exampleWith(t, "api.go", handler, handler+`w http.ResponseWriter, r *http.Request) {
+		time.Sleep(700 * time.Millisecond)
+		n.quickStatus(w, r)
+	}
+
+	func (n *Node) quickStatus(`)
+
+	r, output := scenarioResult(t, slow, "deposed-leader")
+	if r.WithoutWrite > 30*time.Second || !strings.Contains(output, "too slow for the lab to steer") {
+		t.Errorf("seed 1:\n%s", output)
 	}
 }

@@ -40,6 +40,7 @@ func (c *Chain) electionMax() time.Duration {
 type election struct {
 	before uint64 // the term of the previous leader
 	seen   statuses
+	took   time.Duration // the last request for the statuses
 
 	// The latest term that each node has reported, that a message may have brought to it, and that it has begun itself.
 	reported, told, begun map[string]uint64
@@ -86,6 +87,9 @@ func (c *Chain) elect(ctx context.Context) bool {
 	}
 	if r.Leader == "" && !mayFail {
 		r.delayed = true
+		if c.gate != nil && e.took >= statusMax {
+			c.record.SlowStatus = e.took
+		}
 		c.electUndisturbed(ctx, e)
 	}
 	if r.Leader == "" {
@@ -154,7 +158,9 @@ func (c *Chain) awaitLeader(ctx context.Context, e *election, limit time.Duratio
 
 func (c *Chain) findLeader(ctx context.Context, e *election) bool {
 	r := c.reign()
+	asked := time.Now()
 	e.see(c.statuses(ctx, r.Majority))
+	e.took = time.Since(asked)
 	if len(e.seen) < len(r.Majority) {
 		c.requireRunning(ctx, r.Majority)
 	}

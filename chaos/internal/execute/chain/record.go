@@ -23,6 +23,8 @@ type Record struct {
 	NoSnapshots bool `json:"no_snapshots,omitempty"`
 	// Cautious means that a leader has refused a change although nothing but its short reign stood against it.
 	Cautious bool `json:"cautious,omitempty"`
+	// SlowStatus is how long the statuses took during an election that the chain could therefore not steer.
+	SlowStatus time.Duration `json:"slow_status_ns,omitempty"`
 	// Broken means that the cluster did not recover after the heal of a round.
 	Broken bool `json:"broken,omitempty"`
 	// Stall is a time in which a majority ran and was connected, and elected nobody, although the store holds elections.
