@@ -17,7 +17,7 @@ import (
 func withLogs(ends ...uint64) *judge {
 	j := &judge{}
 	j.Ends = &exits.Record{}
-	j.Faults = []fault.Record{{Members: []string{"n1", "n2", "n3", "n4", "n5"}}}
+	j.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Partition}, Members: []string{"n1", "n2", "n3", "n4", "n5"}}}
 	j.samples = map[string][]harness.Sample{}
 
 	for n, end := range ends {

@@ -97,13 +97,8 @@ func TestAStallThatEndsByItselfDoesNotRaiseItsOwnBound(t *testing.T) {
 
 func TestASlowStatusIsNamedAndDoesNotMakeTheWaitsOfAPlanGrow(t *testing.T) {
 	testenv.Long(t)
-	const handler = "func (n *Node) onStatus("
-	slow := exampleWith(t, "api.go", handler, handler+`w http.ResponseWriter, r *http.Request) {
-		time.Sleep(700 * time.Millisecond)
-		n.quickStatus(w, r)
-	}
-
-	func (n *Node) quickStatus(`)
+	const handler = "onStatus(context.Context, *http.Request) (string, error) {"
+	slow := exampleWith(t, "api.go", handler, handler+"\nslow, _ := context.WithTimeout(context.Background(), 700e6)\n<-slow.Done()")
 
 	r, output := scenarioResult(t, slow, "deposed-leader")
 	if r.WithoutWrite > 30*time.Second || !strings.Contains(output, "too slow for the lab to steer") {
