@@ -44,36 +44,44 @@ func (c *cluster) data(node int) string { return filepath.Join(c.dir, fmt.Sprint
 // start starts all nodes with the program of a release, and waits until they are ready.
 func (c *cluster) start(release string) {
 	c.t.Helper()
-	for i, address := range c.addresses {
-		args := []string{"--listen", address, "--data", c.data(i), "--snapshot-entries", "50"}
-		if i > 0 {
-			args = append(args, "--join", c.addresses[0])
-		}
-		log, err := os.Create(c.data(i) + "." + release + ".log")
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		p := exec.Command(path(release, "raftd"), args...)
-		p.Stdout, p.Stderr = log, log
-		if err := p.Start(); err != nil {
-			c.t.Fatal(err)
-		}
-		log.Close()
-		c.processes[i] = &process{p.Process, make(chan struct{})}
-		go func(ended chan struct{}) {
-			_ = p.Wait()
-			close(ended)
-		}(c.processes[i].ended)
+	for i := range c.addresses {
+		c.launch(i, release)
 		if i == 0 && !exists(filepath.Join(c.dir, "formed")) {
-			c.awaitReady(0, log.Name()) // the first node starts the cluster, and the others join it
+			c.awaitReady(0, c.log(0, release)) // the first node starts the cluster, and the others join it
 		}
 	}
 	for i := range c.addresses {
-		c.awaitReady(i, c.data(i)+"."+release+".log")
+		c.awaitReady(i, c.log(i, release))
 	}
 	if err := os.WriteFile(filepath.Join(c.dir, "formed"), nil, 0o644); err != nil {
 		c.t.Fatal(err)
 	}
+}
+
+func (c *cluster) log(node int, release string) string { return c.data(node) + "." + release + ".log" }
+
+// launch starts the node i, and does not wait for it.
+func (c *cluster) launch(i int, release string) {
+	c.t.Helper()
+	args := []string{"--listen", c.addresses[i], "--data", c.data(i), "--snapshot-entries", "50"}
+	if i > 0 {
+		args = append(args, "--join", c.addresses[0])
+	}
+	log, err := os.Create(c.log(i, release))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	p := exec.Command(path(release, "raftd"), args...)
+	p.Stdout, p.Stderr = log, log
+	if err := p.Start(); err != nil {
+		c.t.Fatal(err)
+	}
+	log.Close()
+	c.processes[i] = &process{p.Process, make(chan struct{})}
+	go func(ended chan struct{}) {
+		_ = p.Wait()
+		close(ended)
+	}(c.processes[i].ended)
 }
 
 func exists(path string) bool { _, err := os.Stat(path); return err == nil }
