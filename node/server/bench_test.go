@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -19,8 +20,9 @@ func (d discard) Write(b []byte) (int, error) { return len(b), nil }
 func (d discard) WriteHeader(int)             {}
 
 // benchmarkKey measures the HTTP handler and the state machine, without sockets and without a Raft log.
-func benchmarkKey(b *testing.B, method, body string) {
-	m, fake := startFake(b, nil)
+func benchmarkKey(b *testing.B, method, body string, grants int) {
+	tokens := new(Tokens)
+	m, fake := startFake(b, func(c *Config) { c.Tokens = tokens })
 	index := m.store.Applied()
 	fake.propose = func(_ context.Context, command []byte) (node.Applied, error) {
 		index++
@@ -33,13 +35,32 @@ func benchmarkKey(b *testing.B, method, body string) {
 	r.URL = &url.URL{Path: "/key"}
 	r.Header.Set("Content-Type", "text/plain")
 	r.Header.Set("X-Request-Id", "0123456789abcdef")
+	if grants > 0 {
+		r.Header.Set("Authorization", "Bearer "+grantMany(b, tokens, grants))
+	}
 	b.ReportAllocs()
 	for b.Loop() {
 		reader.Seek(0, 0)
 		w := discard{make(http.Header, 16)}
 		m.server.ServeHTTP(w, r)
+		if w.h["Etag"] == nil {
+			b.Fatal("the request has failed")
+		}
 	}
 }
 
-func BenchmarkPut(b *testing.B) { benchmarkKey(b, "PUT", strings.Repeat("v", 256)) }
-func BenchmarkGet(b *testing.B) { benchmarkKey(b, "GET", "") }
+// grantMany returns the last of n tokens that may write the key.
+func grantMany(b *testing.B, tokens *Tokens, n int) string {
+	var grants []Grant
+	for i := range n {
+		grants = append(grants, Grant{Name: fmt.Sprint("app", i), Token: fmt.Sprintf("%032x", i), Write: []string{"app/", "key"}})
+	}
+	setGrants(b, tokens, grants...)
+	return grants[n-1].Token
+}
+
+func BenchmarkPut(b *testing.B) { benchmarkKey(b, "PUT", strings.Repeat("v", 256), 0) }
+func BenchmarkGet(b *testing.B) { benchmarkKey(b, "GET", "", 0) }
+
+func BenchmarkPutWith100Tokens(b *testing.B) { benchmarkKey(b, "PUT", strings.Repeat("v", 256), 100) }
+func BenchmarkGetWith100Tokens(b *testing.B) { benchmarkKey(b, "GET", "", 100) }

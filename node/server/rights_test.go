@@ -87,7 +87,7 @@ func TestALesserTokenNeedsTheTokenAndMustDiffer(t *testing.T) {
 	}
 }
 
-func setGrants(t *testing.T, tokens *Tokens, grants ...Grant) {
+func setGrants(t testing.TB, tokens *Tokens, grants ...Grant) {
 	t.Helper()
 	err := tokens.SetWithGrants([]string{"all"}, nil, nil, grants)
 	if err != nil {
