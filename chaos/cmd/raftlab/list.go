@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/suggest"
 	"raftlab/harness/workload"
 	"raftlab/internal/sets"
+	ownversion "raftlab/internal/version"
 )
 
 const namesMax = 60 // of a longer list, only the number of names is printed
@@ -254,7 +255,7 @@ func versionCommand(stdout io.Writer) *cobra.Command {
 }
 
 func version() string {
-	return fmt.Sprintf("raftlab %s, %s, %s/%s", launch.Revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("raftlab %s, %s, %s/%s", ownversion.String(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // completion adds the command `completion` of cobra, and makes it report an error for an unknown shell.

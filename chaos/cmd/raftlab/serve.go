@@ -9,8 +9,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"runtime"
 	"strconv"
 	"syscall"
 	"time"
@@ -21,7 +19,6 @@ import (
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/serve"
-	"raftlab/harness/carried"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/scratch"
 	"raftlab/harness/systems/raftkv"
@@ -147,28 +144,18 @@ func newStarter(runs string) (*serve.Starter, error) {
 
 // startLiveCluster starts the live cluster. The returned function stops the cluster.
 func startLiveCluster(ctx context.Context, binary string, nodes int) (*serve.LiveCluster, func(), error) {
-	given := binary != ""
-	if !given {
-		self, err := os.Executable()
-		if err != nil {
-			return nil, nil, err
-		}
-		binary = filepath.Join(filepath.Dir(self), carried.Node)
-	}
-
 	dir, err := scratch.Make()
 	if err != nil {
 		return nil, nil, err
 	}
-	if _, missing := os.Stat(binary); missing != nil {
-		if !given && carried.Version() != "" {
-			binary, err = carried.Unpack(dir.Path(), carried.Node, runtime.GOARCH)
-		} else {
-			err = fmt.Errorf("no program raftd at %s: run `make build`, or give --binary", binary)
-		}
-		if err != nil {
-			return nil, nil, errors.Join(err, dir.Close())
-		}
+
+	if binary == "" {
+		binary, err = launch.OwnRaftd(ctx, dir.Path())
+	} else if _, missing := os.Stat(binary); missing != nil {
+		err = fmt.Errorf("no program raftd at %s: run `make build`, or give --binary", binary)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, dir.Close())
 	}
 
 	system := raftkv.New(raftkv.Options{Binary: binary})

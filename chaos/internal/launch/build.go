@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"raftlab/harness/systems/program"
 	"raftlab/internal/projectcopy"
 	"raftlab/internal/usercache"
+	"raftlab/internal/version"
 )
 
 // setup is what a backend builds for one run.
@@ -179,7 +179,7 @@ func (p *Plan) connect(system harness.System, dir *harness.RunDir,
 func (p *Plan) about(tested map[string]string) chaos.About {
 	about := chaos.About{
 		Argv: os.Args, Again: p.Command(), Tested: tested,
-		Versions: map[string]string{"raftlab": Revision(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
+		Versions: map[string]string{"raftlab": version.String(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
 	}
 
 	text, err := json.Marshal(p.withoutSecrets(p.Settings))
@@ -190,27 +190,4 @@ func (p *Plan) about(tested map[string]string) chaos.About {
 		panic(err) // impossible: all settings can be encoded as JSON
 	}
 	return about
-}
-
-// Revision returns the commit from which this program was built. If the commit is not known, Revision returns the version of the
-// module, or "unknown".
-func Revision() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-
-	commit, dirty := "", ""
-	for _, setting := range info.Settings {
-		switch {
-		case setting.Key == "vcs.revision":
-			commit = setting.Value
-		case setting.Key == "vcs.modified" && setting.Value == "true":
-			dirty = "+changes"
-		}
-	}
-	if commit == "" {
-		return info.Main.Version
-	}
-	return commit[:min(len(commit), 12)] + dirty
 }

@@ -86,7 +86,7 @@ func (p *Plan) findImage(ctx context.Context, dir string) (docker.Image, error) 
 	building.Lock()
 	defer building.Unlock()
 	image, err := FindOwnImage(ctx, name)
-	ours := a.module == "." // raftlab compiles no image of raftd; `make image` does
+	ours := a.module == "." // FindOwnImage has tried to build it
 	if err == nil || ours || name != a.image {
 		return image, err
 	}

@@ -59,7 +59,7 @@ func (p *Plan) checkPackage(ctx context.Context, flag, name string) error {
 	if strings.Contains(name, "@") { // only a download shows whether a release exists
 		return nil
 	}
-	program, _, err := p.located(overlay.Program{Package: name})
+	program, _, err := p.located(ctx, overlay.Program{Package: name})
 	if err == nil {
 		_, err = overlay.Packages(ctx, program)
 	}

@@ -82,7 +82,7 @@ func (p *Plan) findBinary(ctx context.Context, scratch string) (string, error) {
 	case p.Binary != "":
 		return p.Binary, executable("--binary", p.Binary)
 	}
-	return p.ownBinary(ctx, scratch)
+	return p.adapter.ownBinary(ctx, scratch)
 }
 
 func (p *Plan) buildMutant(ctx context.Context, scratch string) (string, error) {
@@ -93,17 +93,22 @@ func (p *Plan) buildMutant(ctx context.Context, scratch string) (string, error) 
 	return buildOnce(scratch, "raftd", func(path string) error { return p.planted.Build(ctx, root, path) })
 }
 
-func (p *Plan) ownBinary(ctx context.Context, scratch string) (string, error) {
-	if self, err := os.Executable(); err == nil && p.adapter.program != "" {
-		beside := filepath.Join(filepath.Dir(self), p.adapter.program)
+// OwnRaftd returns the path of a raftd with the hooks for the lab. It may write the program to `scratch`.
+func OwnRaftd(ctx context.Context, scratch string) (string, error) {
+	return raftd.ownBinary(ctx, scratch)
+}
+
+func (a adapter) ownBinary(ctx context.Context, scratch string) (string, error) {
+	if self, err := os.Executable(); err == nil && a.program != "" {
+		beside := filepath.Join(filepath.Dir(self), a.program)
 		if executable("", beside) == nil {
 			return beside, nil
 		}
 	}
-	if p.adapter.program == carried.Node && carried.Version() != "" {
+	if a.program == carried.Node && carried.Version() != "" {
 		return carried.Unpack(scratch, carried.Node, runtime.GOARCH)
 	}
-	return p.adapter.compile(ctx, scratch)
+	return a.compile(ctx, scratch)
 }
 
 func executable(flag, path string) error {
@@ -129,7 +134,7 @@ func (p *Plan) findOldBinary(ctx context.Context, s *setup) (string, error) {
 	path := p.OldBinary
 	if path == "" {
 		var err error
-		if path, err = p.ownBinary(ctx, s.temp.Path()); err != nil {
+		if path, err = p.adapter.ownBinary(ctx, s.temp.Path()); err != nil {
 			return "", err
 		}
 	} else if err := executable("--binary-old", path); err != nil {

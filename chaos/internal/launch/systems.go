@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -26,6 +27,7 @@ import (
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/workload"
 	"raftlab/internal/composefile"
+	"raftlab/internal/ownsource"
 )
 
 // adapter describes a system that --system can select: its client, and the program or image of its nodes.
@@ -220,11 +222,26 @@ func (a adapter) compile(ctx context.Context, dir string) (string, error) {
 	if a.pkg == "" {
 		return "", usage("--system %s needs --image or --binary", a.name)
 	}
-	root, err := mutants.ModuleRoot(".")
+	if a.pkg == RaftdPackage {
+		return buildOnce(dir, a.program, func(path string) error { return compileRaftd(ctx, path) })
+	}
+
+	root, err := mutants.ModuleRoot(".") // Go does not fetch the modules inside of ours
 	if err != nil {
 		return "", fmt.Errorf("cannot compile %s: %w, or give --binary", a.program, err)
 	}
 	return buildOnce(dir, a.program, func(path string) error { return mutants.GoBuild(ctx, filepath.Join(root, a.module), path, a.pkg) })
+}
+
+func compileRaftd(ctx context.Context, path string) error {
+	source, err := ownsource.Find(ctx)
+	if err == nil {
+		err = source.Build(ctx, RaftdPackage, runtime.GOOS, runtime.GOARCH, path)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot compile raftd: %w", err)
+	}
+	return nil
 }
 
 // RaftdPackage is the source of raftd, relative to the root of the module.

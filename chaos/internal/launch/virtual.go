@@ -24,6 +24,7 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/internal/composefile"
+	"raftlab/internal/ownsource"
 	"raftlab/internal/setting"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -361,7 +362,7 @@ func (p *Plan) compileGo(ctx context.Context, program overlay.Program, planted *
 		}
 	}
 
-	program, root, err := p.located(program)
+	program, root, err := p.located(ctx, program)
 	if err != nil {
 		return err
 	}
@@ -373,7 +374,7 @@ func (p *Plan) compileGo(ctx context.Context, program overlay.Program, planted *
 
 // GoPackages returns the directory of each package of a node in virtual time, by its import path.
 func (p *Plan) GoPackages(ctx context.Context) (map[string]string, error) {
-	program, _, err := p.located(overlay.Program{Package: p.Go})
+	program, _, err := p.located(ctx, overlay.Program{Package: p.Go})
 	if err != nil {
 		return nil, err
 	}
@@ -381,7 +382,7 @@ func (p *Plan) GoPackages(ctx context.Context) (map[string]string, error) {
 }
 
 // located adds where and how the go command finds a program. For the program of the adapter, it also returns the root of raftlab's source.
-func (p *Plan) located(program overlay.Program) (_ overlay.Program, root string, err error) {
+func (p *Plan) located(ctx context.Context, program overlay.Program) (_ overlay.Program, root string, err error) {
 	if f := p.adapter.folder; f != nil {
 		program.Dir = f.Dir
 	}
@@ -389,13 +390,22 @@ func (p *Plan) located(program overlay.Program) (_ overlay.Program, root string,
 		program.Flags = []string{"-tags", "lab"}
 	}
 	if program.Package == "" {
-		if root, err = mutants.ModuleRoot("."); err != nil {
+		if root, err = p.sourceRoot(ctx); err != nil {
 			return program, "", fmt.Errorf("cannot compile %s: %w, or give --go", p.adapter.program, err)
 		}
 		program.Dir = filepath.Join(root, p.adapter.module)
 		program.Package = p.adapter.pkg
 	}
 	return program, root, nil
+}
+
+// sourceRoot returns the folder of raftlab's source. A planted bug and a system in a module of its own need a clone.
+func (p *Plan) sourceRoot(ctx context.Context) (string, error) {
+	if p.planted != nil || p.adapter.pkg != RaftdPackage {
+		return mutants.ModuleRoot(".")
+	}
+	source, err := ownsource.Find(ctx)
+	return source.Dir, err
 }
 
 // patched writes the files that a mutant changes to dir, and returns them by the paths of their originals.

@@ -1,22 +1,17 @@
 package docker
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"reflect"
 	"strings"
 	"sync"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/harness/scratch"
+	"raftlab/internal/ownsource"
 )
 
 // This file finds an image with the agent if the caller has none.
@@ -87,28 +82,12 @@ func (e *engine) compiledAgent(ctx context.Context) (image string, err error) {
 	return image, err
 }
 
-// compileAgent needs a working directory in a module that imports this package, as in `go test`. It builds in raftlab's own module,
-// because the go.sum of the other may lack what only the agent imports.
 func compileAgent(ctx context.Context, arch string) ([]byte, error) {
-	source, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Module.Dir}}", reflect.TypeFor[Cluster]().PkgPath()).Output()
-	if err != nil {
-		return nil, fmt.Errorf("find the source with go list: %w", err)
-	}
-	temp, err := scratch.Make()
+	source, err := ownsource.Find(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer temp.Close()
-
-	program := filepath.Join(temp.Path(), "agent")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s", "-o", program, "./chaos/agent")
-	build.Dir = strings.TrimSpace(string(source))
-	build.Env = append(build.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOWORK=off")
-	said, err := build.CombinedOutput()
-	if err != nil {
-		return nil, fmt.Errorf("go build: %w: %s", err, bytes.TrimSpace(said))
-	}
-	return os.ReadFile(program)
+	return source.Compile(ctx, "./chaos/agent", arch, "-buildvcs=false") // so that a commit does not change the tag
 }
 
 // agentImageOf returns a.AgentImage. If the engine lacks it, the image of a node of raftd serves, because each has the agent.

@@ -14,11 +14,12 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"runtime/debug"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
 
+	ownversion "raftlab/internal/version"
 	"raftlab/node/storage"
 	"raftlab/node/storage/vfs"
 	"raftlab/node/storage/wal"
@@ -198,20 +199,4 @@ func health(args []string, stdout, stderr io.Writer) error {
 	return nil
 }
 
-// version returns the version control revision from which the binary was built, if it is known.
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "raftd (unknown build)"
-	}
-	revision, dirty := "unversioned", ""
-	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision":
-			revision = s.Value
-		case s.Key == "vcs.modified" && s.Value == "true":
-			dirty = "+changes"
-		}
-	}
-	return fmt.Sprintf("raftd %s%s %s", revision, dirty, info.GoVersion)
-}
+func version() string { return "raftd " + ownversion.String() + " " + runtime.Version() }
