@@ -88,10 +88,11 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 	} else {
 		err = p.checkStatus(ctx)
 	}
-	if err == nil {
-		p.awaitFormed(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	p.awaitFormed(ctx)
+	return p.checkMembers(ctx)
 }
 
 // checkStatus returns an error if the lab cannot use the status that the system declares.

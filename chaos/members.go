@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -37,6 +38,29 @@ func (p *run) checkedNodes() []string {
 
 func (p *run) askForVoters(ctx context.Context) {
 	operator.Operator{Cluster: p.Cluster, System: p.System, Log: p.commands}.AskForVoters(ctx)
+}
+
+// checkMembers refuses an adapter in Go that cannot show the changes of the members that the schedule plans. The command raftlab is spared
+// this: its adapters are the lab's own, or have the commands of a project, about which a hunt learns in its first runs.
+func (p *run) checkMembers(ctx context.Context) error {
+	ofCommand := len(p.About.Argv) > 0
+	planned := p.Schedule.Planned()
+	changes := slices.ContainsFunc(planned, func(f fault.Fault) bool { return f.Kind.Type().Impact.Members != fault.Unchanged })
+	_, lists := harness.Capability[harness.Membership](p.System)
+	tells := lists || harness.Performs(p.System, harness.MemberTask)
+	if ofCommand || !changes || !tells {
+		return nil
+	}
+
+	wipes := slices.ContainsFunc(planned, func(f fault.Fault) bool { return f.Kind == fault.Wipe })
+	err := operator.Operator{Cluster: p.Cluster, System: p.System}.CheckAdapter(ctx, wipes)
+	if err == nil || ctx.Err() != nil {
+		return nil
+	}
+	if errors.Is(err, harness.ErrEnvironment) {
+		return err
+	}
+	return fmt.Errorf("%w: the lab cannot change the members of %s: %w", harness.ErrOption, p.System.Name(), err)
 }
 
 // watchMembers starts a goroutine that puts the nodes of long waits in doubt, and asks about them while a leader serves.

@@ -31,11 +31,18 @@ const (
 	MemberTask   Task = "member"   // changes nothing, and succeeds only if the other node is a voter; this may be the node itself
 )
 
-// Administrator is a System that performs some tasks, for the faults `transfer` and `leave`.
+// Administrator is a System that changes its members or its leader on request. With AddTask, RemoveTask and MemberTask, a test can have
+// the faults add, remove, replace and leave. TransferTask enables transfer. For a store that speaks HTTP, the field Tasks of httpkv.System
+// implements it.
+//
+// The lab starts each new node itself, with the addresses of the running nodes in Node.Join. It repeats a task at one node after the other,
+// until MemberTask shows the change, so a follower may refuse to add and remove. But each voter must answer MemberTask, from its own
+// configuration or by asking the leader. A test is refused before its first fault if a task is missing, or if MemberTask fails for all voters.
 type Administrator interface {
 	// Performs needs no running cluster.
 	Performs(t Task) bool
-	// Perform returns when the task is complete. Its errors are like those of Commander.RunCommand.
+	// Perform sends a task to `node`, at c.Endpoint, and returns when it is complete. `other` is the name of the node that the task concerns;
+	// c.Nodes has its address. The errors are like those of Commander.RunCommand.
 	Perform(ctx context.Context, c Cluster, t Task, node, other string) error
 }
 

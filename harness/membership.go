@@ -9,7 +9,7 @@ import (
 )
 
 // ResizableCluster is a Cluster that can add and remove nodes while it runs. It does not change the Raft configuration, which is
-// the task of a Membership.
+// the task of an Administrator.
 type ResizableCluster interface {
 	// Add starts a node with a new name, a new address and an empty data directory. The field Join of the new Node contains
 	// the addresses of the running nodes.
@@ -24,8 +24,8 @@ type ResizableCluster interface {
 	Former() []string
 }
 
-// Membership is a System that can add and remove Raft members while it runs. Faults that add, remove or wipe nodes need
-// a Membership.
+// Membership is a System that lists its members with their IDs, as raftd does. To add, remove and replace nodes, implement the simpler
+// [Administrator]. A Membership can do so too, and only it allows the fault wipe, after which a node must have a new ID.
 type Membership interface {
 	// Admit adds a running node as a voter, and returns once the new configuration is committed. The member at `endpoint`
 	// need not be the leader. The caller may repeat Admit for the same node.
@@ -39,8 +39,8 @@ type Membership interface {
 
 // Configuration is the list of members that one node reports.
 type Configuration struct {
-	Index     uint64       `json:"index"`     // index of the log entry that contains the configuration
-	Committed bool         `json:"committed"` // whether the reporting node knows that this entry is committed
+	Index     uint64       `json:"index"`     // index of the log entry that contains the configuration; zero if the store does not tell it
+	Committed bool         `json:"committed"` // whether the reporting node knows that this entry is committed; ignored without an Index
 	Members   []Configured `json:"members"`
 }
 
@@ -48,7 +48,7 @@ type Configuration struct {
 // gets a new ID.
 type Configured struct {
 	ID      string `json:"id"`
-	Address string `json:"address"`
+	Address string `json:"address"` // Node.Address
 	Voter   bool   `json:"voter"`
 }
 

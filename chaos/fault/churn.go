@@ -22,8 +22,8 @@ func usesMembers(f Fault, s harness.System) ([]harness.Ability, error) {
 	}
 	for _, t := range tasks {
 		if !harness.Performs(s, t) {
-			return abilities, fmt.Errorf("%s has no %s (harness.Membership, or the commands add, remove and member): %w",
-				s.Name(), changesMembers, harness.ErrUnsupported)
+			return abilities, fmt.Errorf("%s has no %s: it lacks the command %s (in Go, a task of harness.Administrator): %w",
+				s.Name(), changesMembers, t, harness.ErrUnsupported)
 		}
 	}
 	return abilities, nil

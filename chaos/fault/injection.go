@@ -226,11 +226,11 @@ func (i *Injection) Observe(ctx context.Context) (err error) {
 
 // Heal heals the fault and reads the state of the targets again.
 func (i *Injection) Heal(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, i.timeout())
+	healing, cancel := context.WithTimeout(ctx, i.timeout()) // not for the probe, which would blame the engine for a heal that was late
 	defer cancel()
 	var err error
 	if i.tried {
-		err = i.action.Heal(ctx, i)
+		err = i.action.Heal(healing, i)
 	}
 	i.endCauses()
 	i.Seen.HealError = humanize.Error(err)

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 )
@@ -274,7 +275,7 @@ func (w *wiping) Verify(i *Injection, f *Findings) {
 
 // membershipFault stores the configurations that a majority of the voters reported before, during and after a change.
 type membershipFault struct {
-	before, during, after harness.Configuration   // Index is 0 if no majority reported a configuration
+	before, during, after harness.Configuration   // without members if no majority reported a configuration
 	nodes                 map[string]harness.Node // by name: the nodes before the fault
 	newcomers             []harness.Node          // nodes that the fault has added
 }
@@ -340,21 +341,19 @@ func agreed(ctx context.Context, i *Injection, c change) (newest harness.Configu
 			return false, err
 		}
 
-		reports := map[uint64]int{}
-		for _, c := range all {
-			if c.Committed {
-				reports[c.Index]++
+		for _, agreed := range operator.Agreed(all) {
+			if agreed.Index < newest.Index {
+				break
 			}
-		}
-		for _, c := range all {
-			if 2*reports[c.Index] > c.Voters() && c.Index >= newest.Index {
-				newest = c
+			newest = agreed
+			if c.made(newest) { // without an index, only the change tells the new configuration from the old one
+				return true, nil
 			}
 		}
 
 		why = fmt.Sprintf("%d nodes reported a configuration, %d did not; the latest configuration of a majority is %s",
 			len(all), len(failed), newest)
-		return newest.Index > 0 && c.made(newest), nil
+		return false, nil
 	})
 	if err != nil && why != "" {
 		err = fmt.Errorf("%w: %s", err, why)
@@ -385,10 +384,11 @@ func (r *membershipFault) withdraw(ctx context.Context, i *Injection, leave int)
 }
 
 func (r *membershipFault) reported(f *Findings) bool {
-	f.Require(r.before.Index > 0, "no majority of the voters reported the same configuration before the fault")
-	f.Require(r.during.Index > 0, "no majority of the voters reported the same configuration during the fault")
-	f.Require(r.after.Index > 0, "no majority of the voters reported the same configuration after the fault")
-	return r.before.Index > 0 && r.during.Index > 0 && r.after.Index > 0
+	before, during, after := len(r.before.Members) > 0, len(r.during.Members) > 0, len(r.after.Members) > 0
+	f.Require(before, "no majority of the voters reported the same configuration before the fault")
+	f.Require(during, "no majority of the voters reported the same configuration during the fault")
+	f.Require(after, "no majority of the voters reported the same configuration after the fault")
+	return before && during && after
 }
 
 // requireNew requires that the given number of new nodes joined as voters, with ids that no earlier member had.
@@ -413,6 +413,10 @@ func (r *membershipFault) requireGone(f *Findings, nodes []string, when string, 
 }
 
 func (r *membershipFault) requireChange(f *Findings) {
+	if r.before.Index == 0 && r.after.Index == 0 { // the store knows no index, so its members are the evidence
+		f.Say("the configuration now has %s", humanize.Count(r.after.Voters(), "voter"))
+		return
+	}
 	f.Require(r.after.Index > r.before.Index, "the configuration did not change: it still has index %d", r.before.Index)
 	f.Say("configuration index %d → %d, now with %s", r.before.Index, r.after.Index, humanize.Count(r.after.Voters(), "voter"))
 }

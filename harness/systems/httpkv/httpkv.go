@@ -1,4 +1,5 @@
-// Package httpkv is the adapter for key-value stores that speak HTTP. The adapter needs only a description of the store:
+// Package httpkv is the adapter for key-value stores that speak HTTP. Begin with [System], and run it with package chaostest. It needs only
+// a description of the store:
 //
 //	store := &httpkv.System{
 //		Binary: "bin/mystore",
@@ -15,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -38,8 +40,8 @@ import (
 type System struct {
 	harness.Connector
 
-	Image  string // image for containers
-	Binary string // program for local processes
+	Image  string // image for containers, in which a node listens on port 8000 and keeps its data in /data: see docker.Options
+	Binary string // program for local processes, which are the default if both are set
 
 	// Args are the command-line arguments of one node. The lab replaces these placeholders, in Args and in Env:
 	//
@@ -68,6 +70,16 @@ type System struct {
 	StatusPath string
 	// ParseStatus, if set, reads a status of another form. It must return at least Role and Term.
 	ParseStatus func(body []byte) (harness.Status, error)
+	// Tasks has the requests that change the members, for the faults add, remove, replace and leave: see harness.Administrator. Each is a
+	// method, a path and perhaps a body. {name}, {address}, {host}, {port}, {address2} and {port2} are those of the node that it concerns:
+	//
+	//	harness.AddTask:    `POST /join {"id":"{name}","addr":"{address2}"}`,
+	//	harness.RemoveTask: "DELETE /members/{name}",
+	//	harness.MemberTask: "GET /members/{name}", // 200 for a voter, otherwise 404
+	//
+	// A status below 300 is a success. A follower may redirect or refuse. If the store has only a list of all its members, embed *System in
+	// a type that implements harness.Administrator with the method Call.
+	Tasks map[harness.Task]string
 
 	JSON bool // true: the body contains the value as a JSON string; false: the body is the value itself
 	// Token, if set, is sent with each request, as the header `Authorization: Bearer TOKEN`.
@@ -94,6 +106,8 @@ type System struct {
 	refused   sync.Map        // key -> weak ETag that the store has refused
 	weak      atomic.Bool     // whether the store has refused the ETag that the value still has, because it is weak
 	matched   atomic.Bool     // whether the store has accepted a weak ETag, contrary to RFC 9110
+
+	refusesStrangers atomic.Bool // whether the task member has failed for a node that does not exist
 }
 
 type keyValue struct{ key, value string }
@@ -206,6 +220,7 @@ func (s *System) Validate() error {
 		{slices.Concat(s.Args, s.Env), "{name} {listen} {address} {host} {port} {data} {peers} {nodes} {first} {proxy} {listen2} {address2} {port2}"},
 		{[]string{s.Peer}, "{name} {address} {address2}"},
 		{[]string{s.KeyPath}, "{key}"},
+		{slices.Sorted(maps.Values(s.Tasks)), "{name} {address} {host} {port} {address2} {port2}"},
 	} {
 		known := strings.Fields(field.known)
 		for _, text := range field.texts {
@@ -226,7 +241,7 @@ func (s *System) Validate() error {
 	if hasStatus && !strings.HasPrefix(s.StatusPath, "/") {
 		return fmt.Errorf("%s: StatusPath %q must be a path such as \"/status\"", s.Name(), s.StatusPath)
 	}
-	if err := s.checkETags(); err != nil {
+	if err := cmp.Or(s.checkTasks(), s.checkETags()); err != nil {
 		return err
 	}
 

@@ -11,8 +11,16 @@ import (
 	"raftlab/harness"
 )
 
-// Unwrap lets harness.Capability find an Inspector if the store has a StatusPath. Otherwise, it returns nil.
+// Unwrap lets harness.Capability find an Administrator if the store has Tasks, and an Inspector if it has a StatusPath. Otherwise, it
+// returns nil.
 func (s *System) Unwrap() harness.System {
+	if len(s.Tasks) > 0 {
+		return administrator{System: s, store: s}
+	}
+	return s.inspector()
+}
+
+func (s *System) inspector() harness.System {
 	if s.StatusPath == "" {
 		return nil
 	}
