@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// A project that tests its own store with the packages of raftlab must not depend on a Docker client, on etcd or on raftd.
+// A project that tests its own store with the packages of raftlab must not depend on etcd or on raftd. Only chaostest, which starts a system
+// with an image in containers, may depend on a Docker client.
 func TestLibraryPackagesDoNotDependOnDockerEtcdOrRaftd(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Fatal(err)
@@ -20,8 +21,13 @@ func TestLibraryPackagesDoNotDependOnDockerEtcdOrRaftd(t *testing.T) {
 		if len(deps) < 50 {
 			t.Fatalf("for %s, go list printed only %d packages, want at least 50: %v", pkg, len(deps), deps)
 		}
+
+		forbidden := []string{"raftlab/node", "raftlab/raft", "go.etcd.io", "google.golang.org/grpc"}
+		if pkg != "raftlab/chaos/chaostest" {
+			forbidden = append(forbidden, "raftlab/harness/cluster/docker", "github.com/moby", "github.com/docker", "github.com/testcontainers")
+		}
 		for _, dep := range deps {
-			for _, not := range []string{"raftlab/harness/cluster/docker", "raftlab/node", "raftlab/raft", "github.com/moby", "github.com/docker", "github.com/testcontainers", "go.etcd.io", "google.golang.org/grpc"} {
+			for _, not := range forbidden {
 				if dep == not || strings.HasPrefix(dep, not+"/") {
 					t.Errorf("%s depends on %s", pkg, dep)
 				}

@@ -83,7 +83,25 @@ func (p *run) startSystem(ctx context.Context) (err error) {
 	return p.subject.start(ctx, system)
 }
 
+// preparer is a backend with work that StartTimeout does not limit, such as a pull.
+type preparer interface {
+	Prepare(context.Context, harness.System) error
+}
+
+func (p *run) prepareBackend(ctx context.Context) error {
+	backend, ok := p.Backend.(preparer)
+	if !ok {
+		return nil
+	}
+	defer p.waiting("the images of the nodes and of the agent", nil)()
+	return backend.Prepare(ctx, p.System)
+}
+
 func (p *run) startBackend(ctx context.Context, system *startingSystem) (err error) {
+	if err := p.prepareBackend(ctx); err != nil {
+		return fmt.Errorf("the test could not begin: %w", err)
+	}
+
 	defer p.waiting("the nodes to be ready", system.why)()
 	starting, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()

@@ -20,6 +20,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/execute/backends"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/schedule"
@@ -39,8 +40,8 @@ type Test struct {
 	// implement harness.Inspector, it is "each-node", or "any-node" if the backend cannot cut links. If Schedule.Seed is zero, the default scenario gets a random seed.
 	// Package chaostest draws a schedule from the seed instead.
 	Schedule schedule.Schedule
-	Backend  harness.Backend // starts the cluster; default process.Backend{}
-	Nodes    int             // default Schedule.Nodes, or 5
+	Backend  harness.Backend // starts the cluster; default docker.Backend{} for a System with only an image, else process.Backend{}
+	Nodes    int             // default: the Nodes in the options of Backend, Schedule.Nodes, or 5
 	// Cluster is a cluster that already runs. If it is nil, Backend starts a cluster. Run closes the cluster in both cases.
 	Cluster harness.Cluster
 
@@ -193,7 +194,7 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	load := schedule.Load{Clients: t.Clients, Keys: t.Keys, Rate: t.Rate, ValueSize: t.ValueSize}.Or(t.Schedule.Load).Or(schedule.DefaultLoad)
 	load.AtLeader = cmp.Or(t.AtLeader, t.Schedule.Load.AtLeaderOf(load.Clients))
 	t.Clients, t.Keys, t.Rate, t.AtLeader, t.ValueSize = load.Clients, load.Keys, load.Rate, load.AtLeader, load.ValueSize
-	t.Nodes = cmp.Or(t.Nodes, t.Schedule.Nodes, 5)
+	t.Nodes = cmp.Or(t.Nodes, backends.Nodes(t.Backend), t.Schedule.Nodes, 5)
 	t.WarmUp = cmp.Or(t.WarmUp, usualWarmUp(t.Schedule.Events, load))
 	t.StartTimeout = cmp.Or(t.StartTimeout, max(time.Minute, 3*newPace(t.Pace, t.System).now().Recovery))
 	t.OperationTimeout = cmp.Or(t.OperationTimeout, operationMax)
@@ -212,8 +213,8 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	if t.Began.IsZero() {
 		t.Began = time.Now()
 	}
-	if t.Backend == nil {
-		t.Backend = process.Backend{}
+	if t.Backend == nil && t.Cluster == nil {
+		t.Backend = backends.Default(t.System, t.Schedule)
 	}
 	if err := t.checkOptions(); err != nil {
 		return nil, err

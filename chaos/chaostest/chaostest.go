@@ -1,11 +1,60 @@
-// Package chaostest runs a chaos.Test inside `go test`:
+// Package chaostest runs a chaos.Test inside `go test`. Begin here, with [Run]. This test starts an image three times with testcontainers,
+// cuts off the leader, kills it, and replaces it by a new member. Porcupine then checks what the clients have seen:
 //
 //	func TestMyStore(t *testing.T) {
-//		chaostest.Run(t, chaos.Test{System: &httpkv.System{
-//			Binary: chaostest.Build(t, "example.com/mystore"),
-//			Args:   []string{"--listen={listen}", "--data={data}", "--peers={peers}"},
-//		}})
+//		chaostest.Run(t, chaos.Test{
+//			Nodes: 3,
+//			System: &httpkv.System{
+//				Image:      "raftlab/example-store",
+//				Args:       []string{"-id={name}", "-members=n1,n2,n3"},
+//				KeyPath:    "/kv/{key}",
+//				StatusPath: "/status", // {"role":"leader","term":7}
+//				Tasks: map[harness.Task]string{
+//					harness.AddTask:    "PUT /members/{name}",
+//					harness.RemoveTask: "DELETE /members/{name}",
+//					harness.MemberTask: "GET /members/{name}", // 200 for a voter, otherwise 404
+//				},
+//				Outcome: func(op linearizability.Operation, status int, body []byte) linearizability.Outcome {
+//					if status == http.StatusServiceUnavailable { // this store has not executed the request
+//						return linearizability.Failed
+//					}
+//					return httpkv.Outcome(op, status, body)
+//				},
+//			},
+//			Schedule: chaostest.Schedule(t, `
+//				at 1s partition leader for 3s
+//				at 6s crash leader for 2s
+//				at 10s replace leader for 3s
+//				end 15s`),
+//		})
 //	}
+//
+// It imports raftlab/chaos, raftlab/chaos/chaostest, raftlab/harness, raftlab/harness/systems/httpkv and raftlab/linearizability.
+//
+// # Your store
+//
+// httpkv.System describes a store with GET, PUT and DELETE, and lists the placeholders such as {name}. For another protocol, implement
+// harness.System.
+//
+// A system with only an Image runs in containers, and a missing image is pulled. The nodes have the host names n1, n2 and so on. Each listens
+// for clients on port 8000, has 8001 as {port2}, and keeps its data in /data. docker.Options of raftlab/harness/cluster/docker changes
+// this, and docker.Backend.With passes options of testcontainers. With a Binary, such as that of [Build], the nodes are local processes.
+// [Virtual] runs them as functions.
+//
+// The first nodes must form the cluster by themselves, from {nodes} or by joining {first}. n1 starts before the others.
+//
+// # Members
+//
+// The faults add, remove and replace need the three Tasks above, or a system that implements harness.Administrator. The lab starts a new
+// node, n4, with no data and with the same Args, and then sends the task add to the other nodes. So this node must not bootstrap a cluster of
+// its own: {first} is empty only for n1, and {nodes} contains n4 itself. A test that lacks a task is refused before its first fault.
+//
+// # Schedules
+//
+// A line is `at TIME FAULT TARGET for DURATION`. Common faults are partition, crash, pause, add, remove and replace. A target is a node, all,
+// or with a status also leader or follower. `raftlab list faults` prints all faults.
+//
+// # Verdicts
 //
 // The test passes only if the verdict is PASS. FAIL (a violation), UNKNOWN (missing evidence) and ENVIRONMENT (the cluster did
 // not start) all fail the test. The failure message of the test contains the verdict and the reason, and after a FAIL the title,
@@ -44,6 +93,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
+	"raftlab/chaos/internal/execute/backends"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/schedule"
@@ -118,6 +168,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict, reviews ...func(chao
 	if err := replaceSchedule(&test); err != nil {
 		t.Fatal(err)
 	}
+	test = withDefaults(test)
 
 	drawn := test.Schedule.Seed == 0 && os.Getenv(SeedVariable) == ""
 	test.Schedule.Seed = seed(t, test.Schedule.Seed)
@@ -138,7 +189,9 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict, reviews ...func(chao
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-reserved))
 		defer cancel()
-		test.Deadline = deadline
+		if test.Deadline.IsZero() || deadline.Before(test.Deadline) {
+			test.Deadline = deadline
+		}
 	}
 	ctx, release := signal.NotifyContext(ctx, os.Interrupt)
 	defer release()
@@ -165,8 +218,14 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict, reviews ...func(chao
 	}
 
 	prepareBackend(t, &test)
-	test.Say = func(line string) { t.Log(line) }
-	test.About.Again = again(t, test.Schedule.Seed, os.Getenv(ScheduleVariable))
+	say := test.Say
+	test.Say = func(line string) {
+		t.Log(line)
+		if say != nil {
+			say(line)
+		}
+	}
+	test.About.Again = cmp.Or(test.About.Again, again(t, test.Schedule.Seed, os.Getenv(ScheduleVariable)))
 	if virtual && drawn { // a panic in a goroutine of a node ends the test program, which then drops what t.Log has collected
 		fmt.Printf("%s runs with %s=%d\n", t.Name(), SeedVariable, test.Schedule.Seed)
 	}
@@ -262,16 +321,22 @@ func failedChecks(result chaos.Result) (names []string) {
 	return names
 }
 
+// withDefaults chooses the backend and the number of nodes as chaos.Test does, because the faults that a seed draws depend on them.
+func withDefaults(test chaos.Test) chaos.Test {
+	if test.Backend == nil && test.Cluster == nil {
+		test.Backend = backends.Default(test.System, test.Schedule)
+	}
+	test.Nodes = cmp.Or(test.Nodes, backends.Nodes(test.Backend))
+	return test
+}
+
 // prepareBackend sets what a Backend needs to know about this test program and about the schedule.
 func prepareBackend(t *testing.T, test *chaos.Test) {
-	if test.Backend == nil {
-		test.Backend = process.Backend{}
-	}
 	switch backend := test.Backend.(type) {
 	case bubbled:
 		test.Backend = backend.WithSeed(test.Schedule.Seed)
 	case process.Backend:
-		if test.Schedule.BreaksDisks() {
+		if test.Schedule.BreaksDisks() && backend.DiskAgent == nil {
 			self, err := os.Executable()
 			if err != nil {
 				t.Fatal(err)

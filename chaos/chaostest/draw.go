@@ -42,9 +42,7 @@ func draw(ctx context.Context, test chaos.Test) (swarm.Run, error) {
 
 // spaceOf returns the runs that are possible with the system and the backend of the test.
 func spaceOf(ctx context.Context, test chaos.Test) (_ *swarm.Space, err error) {
-	if test.Backend == nil {
-		test.Backend = process.Backend{}
-	}
+	test = withDefaults(test)
 	able := harness.Remember(test.Backend.(harness.Able))
 	_, virtual := test.Backend.(bubbled)
 	_, local := test.Backend.(process.Backend)

@@ -1,6 +1,7 @@
 package chaostest_test
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,9 +11,11 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/chaostest"
 	"raftlab/chaos/internal/labtest/effects"
+	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/testenv"
 	"raftlab/internal/virtual/bubble"
+	"raftlab/linearizability"
 )
 
 // The tests in testdata/guide are those of a user: they want PASS from real processes, which a busy machine may deny. They therefore run in
@@ -48,13 +51,66 @@ func TestTheTestsOfTheGuideInjectTheirFaultsIntoRealProcesses(t *testing.T) {
 	}
 }
 
+// The example wants PASS too, so it also runs in another process.
+func TestTheExampleInjectsItsFaultsIntoContainers(test *testing.T) {
+	const insideVariable = "RAFTLAB_TEST_EXAMPLE"
+	if os.Getenv(insideVariable) != "" {
+		t = test
+		Example()
+		return
+	}
+
+	testenv.Long(test)
+	testenv.Require(test, docker.Available(test.Context()))
+	buildExampleImage(test)
+
+	out := test.TempDir()
+	example := exec.CommandContext(test.Context(), os.Args[0], "-test.v", "-test.run=^"+test.Name()+"$")
+	example.Env = append(os.Environ(), insideVariable+"=1", bubble.OutVariable+"="+out, chaostest.SeedVariable+"=1")
+	said, _ := example.CombinedOutput()
+	test.Logf("%s", said)
+
+	result := effects.Want(test, filepath.Join(out, "latest"))
+	if result.Backend != "docker" || result.Linearizable.Verdict != linearizability.Pass {
+		test.Errorf("the backend is %s, and the history has the verdict %v", result.Backend, result.Linearizable.Verdict)
+	}
+}
+
+func buildExampleImage(t *testing.T) {
+	server := filepath.Join(t.TempDir(), "server")
+	build := testenv.Build(server, "./server")
+	build.Dir = "../../harness/examples/raft"
+	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux")
+	said, err := build.CombinedOutput()
+	if err == nil {
+		err = docker.BuildImage(t.Context(), "raftlab/example-store", "/server", map[string]string{"/server": server})
+	}
+	if err != nil {
+		t.Fatalf("%v: %s", err, said)
+	}
+}
+
+// `go doc` prints no examples, so the comment of the package has a copy.
+func TestTheCommentOfThePackageHasTheExample(t *testing.T) {
+	example, err1 := os.ReadFile("example_test.go")
+	source, err2 := os.ReadFile("chaostest.go")
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+
+	_, body, found := strings.Cut(string(example), "func Example() {")
+	if !found || !strings.Contains(strings.ReplaceAll(string(source), "\n//\t", "\n"), body) {
+		t.Errorf("the comment in chaostest.go lacks this code:%s", body)
+	}
+}
+
 func TestTheCodeInTheGuideCompiles(t *testing.T) {
 	guide, err := os.ReadFile("../../harness/docs/guides/go-tests.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var code string
-	for _, name := range []string{"testdata/guide/store_test.go", "testdata/guide/queue_test.go",
+	for _, name := range []string{"testdata/guide/store_test.go", "testdata/guide/queue_test.go", "example_test.go",
 		"../../harness/examples/quorum/quorum_test.go", "../../harness/examples/testcontainers/store_test.go"} {
 		file, err := os.ReadFile(name)
 		if err != nil {

@@ -25,12 +25,14 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
+	"raftlab/internal/containers"
 )
 
 func main() {
 	// If memory runs out, or after a panic, Go exits with the code 2, which means UNKNOWN here. With this setting it ends with SIGABRT.
 	debug.SetTraceback("crash")
 	disk.RunCommand()
+	containers.ExportHost()
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/containers"
 	"raftlab/internal/projectcopy"
 )
 
@@ -101,7 +103,7 @@ func (p *privateCopy) buildBases(ctx context.Context, again bool) error {
 func (p *privateCopy) runDocker(ctx context.Context, input string, args ...string) error {
 	cmd := exec.CommandContext(ctx, "docker", args...)
 	cmd.Dir = p.project.WorkingDir
-	cmd.Env = append(cmd.Environ(), p.project.Environment.Values()...)
+	cmd.Env = slices.Concat(containers.HostEnv(), cmd.Environ(), p.project.Environment.Values())
 	cmd.Stdin = strings.NewReader(input)
 	cmd.WaitDelay = time.Second // a plugin of docker is a child process, which keeps the pipes open
 

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"debug/elf"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/containers"
 	"raftlab/internal/projectcopy"
 )
 
@@ -47,7 +49,8 @@ func wantPass(t *testing.T, cmd *exec.Cmd) {
 
 func engineSocket(t *testing.T) string {
 	t.Helper()
-	socket, isLocal := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://") // docker.Available has set it
+	found := strings.TrimPrefix(strings.Join(containers.HostEnv(), ""), "DOCKER_HOST=") // by docker.Available
+	socket, isLocal := strings.CutPrefix(cmp.Or(os.Getenv("DOCKER_HOST"), found), "unix://")
 	if !isLocal {
 		testenv.Require(t, errors.New("this test needs the socket of the engine"))
 	}

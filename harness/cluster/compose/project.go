@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/composefile"
+	"raftlab/internal/containers"
 	"raftlab/internal/projectcopy"
 )
 
@@ -99,7 +100,7 @@ func (c command) run(ctx context.Context, args ...string) (string, error) {
 	if len(selected) > 0 {
 		cmd.Dir = c.source.Dir()
 	}
-	cmd.Env = slices.Concat([]string{patience}, cmd.Environ(), c.source.Environ()) // the last value of a variable counts
+	cmd.Env = slices.Concat([]string{patience}, containers.HostEnv(), cmd.Environ(), c.source.Environ()) // the last value of a variable counts
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.WaitDelay = time.Second // a plugin of docker is a child process, which keeps the pipes open
 

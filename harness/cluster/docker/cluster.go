@@ -1,4 +1,9 @@
-// Package docker runs a cluster in containers. If an image is missing, Start returns an error, and does not pull the image.
+// Package docker runs the nodes of a test in containers, with testcontainers. Begin with package chaostest: a system that has only an image
+// gets this backend by default. Set a [Backend] yourself for its [Options], or to pass options of testcontainers with [Backend.With].
+// All other names serve the command raftlab.
+//
+// A missing image is pulled, except one of the lab's own, such as raftlab/node. The package changes no setting of the process: the nodes
+// need no Ryuk, and your own containers keep it.
 //
 // Every container, network, volume and image that this package creates for a run has the label raftlab.run, so that Sweep finds the objects
 // of a killed lab. To cut the links of a node, an agent (chaos/agent) runs in the network namespace of this node.
@@ -12,12 +17,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
-	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
 	"golang.org/x/sync/errgroup"
@@ -29,7 +34,7 @@ import (
 // Options configure a cluster. A field that is zero has its default value.
 type Options struct {
 	Nodes int           // number of nodes, default 5, at most 200
-	RunID string        // required: the value of the label raftlab.run
+	RunID string        // value of the label raftlab.run; two clusters must not share it. The function Start requires it
 	Port  int           // port on which every node listens, default 8000
 	Data  string        // directory of the node's volume in the container, default /data
 	Grace time.Duration // n1 starts first; the other nodes start when n1 is ready, or after Grace (default 3 s)
@@ -51,6 +56,8 @@ type Options struct {
 	OldImage string
 	// If Start fails, it copies the logs of the nodes to the directory Run. Run may be nil.
 	Run *harness.RunDir
+
+	customizers *[]testcontainers.ContainerCustomizer // see Backend.With; a pointer keeps Options comparable
 }
 
 func (o *Options) defaults() error {
@@ -67,13 +74,16 @@ func (o *Options) defaults() error {
 	return nil
 }
 
-// Backend starts clusters in containers. The caller need not set Nodes, RunID and Run, because Backend.Start sets them.
+// Backend starts clusters in containers. Nodes, RunID and Run are by default those of the test.
 type Backend struct{ Options }
 
 func (b Backend) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
+	if b.Nodes != 0 && b.Nodes != nodes {
+		return nil, fmt.Errorf("%w: docker.Options has %d Nodes, but the test has %d; set only those of the test", harness.ErrOption, b.Nodes, nodes)
+	}
 	b.Nodes = nodes
-	b.RunID = run.ID()
-	b.Run = run
+	b.RunID = cmp.Or(b.RunID, run.ID())
+	b.Run = cmp.Or(b.Run, run)
 
 	c, err := Start(ctx, system, b.Options)
 	if err != nil {
@@ -88,7 +98,7 @@ type Cluster struct {
 	cluster.Builds // by image id
 	system         harness.System
 	options        Options
-	provider       *testcontainers.DockerProvider
+	images         sync.Map // see obtainImage
 	subnet         netip.Prefix
 }
 
@@ -123,39 +133,60 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	if err = c.create(ctx); err == nil {
 		err = cluster.StartAll(ctx, c, system, o.Grace)
 	}
+	if err == nil {
+		err = c.awaitStrategies(ctx)
+	}
 	if err != nil {
 		return nil, errors.Join(err, o.Run.CollectLogs(ctx, c), c.Close(ctx))
 	}
 	return c, nil
 }
 
-// create creates the network, the volumes and the containers, but does not start the nodes.
-func (c *Cluster) create(ctx context.Context) (err error) {
+// findImages pulls the images that are missing, and chooses that of the agent.
+func (c *Cluster) findImages(ctx context.Context) error {
+	if c.engine.overSSH() {
+		return errSSH
+	}
+
 	// The address of the node is not known yet.
 	first := harness.Node{Name: "n1", Listen: fmt.Sprintf("0.0.0.0:%d", c.options.Port), Data: c.options.Data}
-	image := c.system.Spec(first, []harness.Node{first}).Image
-	if image == "" {
+	wanted, err := c.options.customized(c.system.Spec(first, []harness.Node{first}))
+	if err != nil {
+		return err
+	}
+	if wanted.Image == "" {
 		return fmt.Errorf("docker: %s has no image, so it can only run as a process: %w", c.system.Name(), harness.ErrUnsupported)
 	}
 
-	id := func(name string) (string, error) {
-		found, err := c.engine.findImage(ctx, name)
-		return found.ID, err
-	}
-	for _, needed := range []string{image, cmp.Or(c.agentImage, image)} {
-		if _, err := id(needed); err != nil {
-			return err
-		}
+	image, err := c.obtainImage(ctx, wanted.Image, wanted.ContainerRequest)
+	if err != nil {
+		return err
 	}
 	if c.agentImage == "" {
 		c.chooseAgentImage(ctx, image)
+	} else {
+		c.agentImage, err = c.obtainImage(ctx, c.agentImage, wanted.ContainerRequest)
 	}
-	if c.options.OldImage != "" {
-		if c.Builds, err = cluster.FindBuilds(c.options.OldImage, image, id); err != nil {
-			return err
-		}
+	if err != nil || c.options.OldImage == "" {
+		return err
 	}
 
+	c.Builds, err = cluster.FindBuilds(c.options.OldImage, wanted.Image, func(name string) (string, error) {
+		local, err := c.obtainImage(ctx, name, wanted.ContainerRequest)
+		if err != nil {
+			return "", err
+		}
+		found, err := c.engine.findImage(ctx, local)
+		return found.ID, err
+	})
+	return err
+}
+
+// create creates the network, the volumes and the containers, but does not start the nodes.
+func (c *Cluster) create(ctx context.Context) (err error) {
+	if err := c.findImages(ctx); err != nil {
+		return err
+	}
 	if c.options.Disks {
 		if err := c.prepareDisks(ctx); err != nil {
 			return err
@@ -165,9 +196,6 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 		return err
 	}
 	if err := c.checkDistant(ctx); err != nil {
-		return err
-	}
-	if c.provider, err = c.engine.provider(ctx); err != nil {
 		return err
 	}
 	if c.subnet, err = c.createOwnNetwork(ctx); err != nil {
@@ -244,60 +272,15 @@ func (c *Cluster) createVolume(ctx context.Context, name, node string) error {
 
 // createContainer creates the node's container with its volume, and does not start it.
 func (c *Cluster) createContainer(ctx context.Context, m *node) error {
-	spec, volume := m.spec, m.volume
-	if m.build == harness.OldBuild {
-		spec.Image = c.options.OldImage
-	}
-
-	env := map[string]string{}
-	for _, pair := range append([]string{harness.AssertionsVariable + "=" + assertionsPath}, spec.Env...) {
-		name, value, _ := strings.Cut(pair, "=")
-		env[name] = value
-	}
-
-	port, err := network.ParsePort(fmt.Sprintf("%d/tcp", c.options.Port))
-	if err != nil {
-		return fmt.Errorf("docker: %w", err)
-	}
-	image, err := c.engine.findImage(ctx, spec.Image)
+	request, err := c.request(ctx, m)
 	if err != nil {
 		return err
 	}
-
-	request := testcontainers.ContainerRequest{
-		Image: image.ID, Name: c.objectName(m.name), Cmd: spec.Args, Env: env,
-		Labels:       c.labels("member", m.name),
-		Networks:     []string{c.objectName("net")},
-		ExposedPorts: []string{port.String()},
-		Mounts:       testcontainers.Mounts(testcontainers.VolumeMount(volume, testcontainers.ContainerMountTarget(c.options.Data))),
-		ConfigModifier: func(config *container.Config) {
-			config.Image = spec.Image // see localImages
-			config.Hostname = m.name
-			config.Healthcheck = &container.HealthConfig{Test: []string{"NONE"}} // the lab checks readiness itself
-		},
-		HostConfigModifier: func(hc *container.HostConfig) {
-			hc.PortBindings = network.PortMap{port: {c.engine.binding()}}
-			// A killed node stays down until the lab starts it.
-			hc.RestartPolicy = container.RestartPolicy{Name: container.RestartPolicyDisabled}
-		},
-		EndpointSettingsModifier: func(settings map[string]*network.EndpointSettings) {
-			for _, s := range settings {
-				s.IPAMConfig = &network.EndpointIPAMConfig{IPv4Address: m.address}
-			}
-		},
-	}
-	if c.options.Disks {
-		if err := c.onDisk(ctx, &request, c.options.Data, volume); err != nil {
-			return fmt.Errorf("docker: prepare the simulated disk of %s: %w", m.name, err)
-		}
-	}
-
-	created, err := c.provider.CreateContainer(ctx, request)
+	m.created, err = c.engine.create(ctx, request)
 	if err != nil {
 		return fmt.Errorf("docker: create %s: %w", m.name, err)
 	}
-	m.container = created.GetContainerID()
-	m.image = spec.Image
+	m.container = m.created.ID
 
 	files := []file{{assertionsDirectory, 0o1777, nil}}
 	if c.options.Disks {
@@ -423,9 +406,6 @@ func (c *Cluster) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
 	_, err := c.engine.sweep(ctx, c.runID)
-	if c.provider != nil {
-		err = errors.Join(err, c.provider.Close())
-	}
 	return errors.Join(err, c.engine.close())
 }
 

@@ -105,11 +105,11 @@ func TestSweepAbandonedKeepsRunsWhoseProcessStillRuns(t *testing.T) {
 	}
 }
 
-func TestMissingImageIsNotPulled(t *testing.T) {
+func TestAMissingImageOfTheLabMustBeBuilt(t *testing.T) {
 	needDocker(t)
 	_, err := Start(t.Context(), kvdtest.New("raftlab-test/no-such:image", ""), Options{Nodes: 1, RunID: "test-missing"})
 	var missing ImageMissing
-	if !errors.As(err, &missing) || missing.Image != "raftlab-test/no-such:image" || !strings.Contains(err.Error(), "docker pull raftlab-test/no-such:image") {
+	if !errors.As(err, &missing) || missing.Image != "raftlab-test/no-such:image" || !strings.Contains(err.Error(), "build it") {
 		t.Fatalf("with a missing image, Start returned %v, want ImageMissing", err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+	"github.com/testcontainers/testcontainers-go"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
@@ -79,7 +80,7 @@ type node struct {
 
 	// The following fields are empty if the container belongs to a compose project.
 	address netip.Addr
-	image   string
+	created *testcontainers.DockerContainer
 	spec    harness.Spec
 	volume  string
 	build   harness.Build

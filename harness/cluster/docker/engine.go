@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
-	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -23,11 +22,10 @@ import (
 	"github.com/docker/cli/cli/context/store"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
-	"github.com/testcontainers/testcontainers-go"
-	tclog "github.com/testcontainers/testcontainers-go/log"
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
+	"raftlab/internal/containers"
 )
 
 // ErrUnavailable means that no Docker engine answered, or that its API is too old.
@@ -164,7 +162,7 @@ func connect(ctx context.Context) (*engine, error) {
 	for _, at := range all {
 		e, err := ping(ctx, at)
 		if err == nil {
-			e.prepareEnvironment()
+			containers.NoteHost(e.host)
 			return e, nil
 		}
 		failed.add(at, err)
@@ -176,7 +174,7 @@ func connect(ctx context.Context) (*engine, error) {
 }
 
 func endpoints() ([]endpoint, error) {
-	if host := os.Getenv("DOCKER_HOST"); host != "" && host != ownHost.Load() {
+	if host := containers.ChosenHost(); host != "" {
 		if !strings.HasPrefix(host, sshScheme) {
 			return []endpoint{{host, host, []client.Opt{client.FromEnv}}}, nil
 		}
@@ -292,64 +290,10 @@ func late(err error) error {
 	return err
 }
 
-// If the user has not set DOCKER_HOST, prepareEnvironment sets the variable, and stores its value in ownHost. The function
-// `endpoints` ignores a DOCKER_HOST with this value.
-var ownHost atomic.Value
-
-// prepareEnvironment configures testcontainers, which reads only environment variables. prepareEnvironment does not change
-// variables that the user has set.
-func (e *engine) prepareEnvironment() {
-	if _, ok := os.LookupEnv("DOCKER_HOST"); !ok {
-		ownHost.Store(e.host)
-		os.Setenv("DOCKER_HOST", e.host)
-	}
-	// Disable Ryuk, the container with which testcontainers removes leftovers, because its image would have to be pulled.
-	// Sweep removes the leftovers of the lab instead.
-	setDefault("TESTCONTAINERS_RYUK_DISABLED", "true")
-}
-
-func setDefault(name, value string) {
-	if _, ok := os.LookupEnv(name); !ok {
-		os.Setenv(name, value)
-	}
-}
-
 const sshScheme = "ssh://"
 
 func (e *engine) overSSH() bool { return strings.HasPrefix(e.host, sshScheme) }
 
-// NewDockerProvider would send plain HTTP to the port of ssh.
-var errSSH = fmt.Errorf("docker: testcontainers cannot create nodes through ssh; run the lab on the machine of the engine, "+
+// Clients would need the published ports of the other machine, to which ssh gives no way.
+var errSSH = fmt.Errorf("docker: the lab cannot create nodes through ssh; run the lab on the machine of the engine, "+
 	"or test a compose project: %w", harness.ErrUnsupported)
-
-// localImages keeps testcontainers from pulling the image of a node. CreateContainer puts the user's hub.image.name.prefix before each
-// name, also before an id, and pulls what ImageInspect does not find. No option turns that off.
-type localImages struct{ *client.Client }
-
-func (l localImages) ImageInspect(ctx context.Context, name string, o ...client.ImageInspectOption) (client.ImageInspectResult, error) {
-	if id := path.Base(name); strings.HasPrefix(id, "sha256:") {
-		name = id
-	}
-	return l.Client.ImageInspect(ctx, name, o...)
-}
-
-func (e *engine) provider(ctx context.Context) (*testcontainers.DockerProvider, error) {
-	if e.overSSH() {
-		return nil, errSSH
-	}
-
-	// In a container, testcontainers connects to Ryuk, which a user may turn on, through the gateway. With an engine in the same container,
-	// its port is on localhost instead.
-	if _, err := os.Stat("/.dockerenv"); err == nil && !e.distant(ctx) {
-		setDefault("TESTCONTAINERS_HOST_OVERRIDE", "localhost")
-	}
-
-	tclog.SetDefault(tclog.NewNoopLogger())
-	p, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(tclog.NewNoopLogger()))
-	if err != nil {
-		return nil, fmt.Errorf("docker: %w", err)
-	}
-	p.Close() // closes the provider's own client, which the next line replaces
-	p.SetClient(localImages{e.api})
-	return p, nil
-}

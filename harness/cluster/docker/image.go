@@ -22,11 +22,13 @@ import (
 type ImageMissing struct{ Image string }
 
 func (e ImageMissing) Error() string {
-	todo := "docker pull " + e.Image
+	todo := "run `docker pull " + e.Image + "`"
 	if strings.HasPrefix(e.Image, "raftlab/node:") {
-		todo = "make image"
+		todo = "run `make image`"
+	} else if isUnpublished(e.Image) {
+		todo = "build it, because it is not published"
 	}
-	return fmt.Sprintf("image %s is not on this Docker engine: run `%s`", e.Image, todo)
+	return fmt.Sprintf("image %s is not on this Docker engine: %s", e.Image, todo)
 }
 
 // Image contains the settings that the lab needs to run the program of an image.

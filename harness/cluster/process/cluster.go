@@ -48,11 +48,19 @@ type Options struct {
 // Backend starts clusters of local processes. Backend.Start sets Nodes, Dir and Run.
 type Backend struct{ Options }
 
-// Start starts the nodes, which store their data in the subdirectory data of the run directory.
+// Start starts the nodes. They store their data in a new folder below Dir, or by default in the folder data of the run.
 func (b Backend) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
+	if b.Nodes != 0 && b.Nodes != nodes {
+		return nil, fmt.Errorf("%w: process.Options has %d Nodes, but the test has %d; set only those of the test", harness.ErrOption, b.Nodes, nodes)
+	}
 	b.Nodes = nodes
-	b.Dir = run.Path("data")
-	b.Run = run
+	b.Run = cmp.Or(b.Run, run)
+	if b.Dir == "" {
+		b.Dir = run.Path("data")
+	} else {
+		b.Dir = filepath.Join(b.Dir, run.ID()) // the nodes of each run must begin empty
+	}
+
 	c, err := Start(ctx, system, b.Options)
 	if err != nil {
 		return nil, err

@@ -2,7 +2,10 @@ module example.com/store
 
 go 1.26.0
 
-require raftlab v0.0.0
+require (
+	github.com/testcontainers/testcontainers-go v0.45.0
+	raftlab v0.0.0
+)
 
 require (
 	dario.cat/mergo v1.0.2 // indirect
@@ -62,7 +65,6 @@ require (
 	github.com/shirou/gopsutil/v4 v4.26.6 // indirect
 	github.com/sirupsen/logrus v1.10.1 // indirect
 	github.com/stretchr/testify v1.12.1 // indirect
-	github.com/testcontainers/testcontainers-go v0.45.0 // indirect
 	github.com/tklauser/go-sysconf v0.4.0 // indirect
 	github.com/tklauser/numcpus v0.12.0 // indirect
 	github.com/xhit/go-str2duration/v2 v2.1.0 // indirect

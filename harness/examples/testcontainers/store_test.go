@@ -5,6 +5,9 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/testcontainers/testcontainers-go"
+	"github.com/testcontainers/testcontainers-go/wait"
+
 	"raftlab/chaos"
 	"raftlab/chaos/chaostest"
 	"raftlab/harness/cluster/docker"
@@ -14,8 +17,7 @@ import (
 
 func threeNodes(*testing.T) chaos.Test {
 	return chaos.Test{
-		Backend: docker.Backend{},
-		Nodes:   3,
+		Nodes: 3,
 		System: &httpkv.System{
 			Image:      image,
 			Args:       []string{"-id={name}", "-members=n1,n2,n3"},
@@ -37,6 +39,10 @@ func outcome(op linearizability.Operation, status int, body []byte) linearizabil
 
 func TestPartitionAndCrash(t *testing.T) {
 	test := threeNodes(t)
+	test.Backend = docker.Backend{}.With(
+		testcontainers.WithEnv(map[string]string{"GOGC": "50"}),
+		testcontainers.WithWaitStrategy(wait.ForHTTP("/status").WithPort("8000/tcp")),
+	)
 	test.Schedule = chaostest.Schedule(t, `
 		at 1s partition leader for 4s
 		at 7s crash leader for 2s

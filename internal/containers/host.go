@@ -1,0 +1,50 @@
+package containers
+
+import (
+	"os"
+	"sync/atomic"
+)
+
+// This file tells child processes, such as docker-compose, which engine the lab has found. By themselves, they would miss a rootless one.
+
+const hostVariable = "DOCKER_HOST"
+
+var (
+	foundHost   atomic.Value // a string
+	exportsHost atomic.Bool
+)
+
+// ExportHost makes NoteHost set DOCKER_HOST, so that it also reaches the user's scripts. Only a command may call it: the process of a
+// library belongs to its user.
+func ExportHost() { exportsHost.Store(true) }
+
+// ChosenHost returns DOCKER_HOST, unless NoteHost has set it.
+func ChosenHost() string {
+	host := os.Getenv(hostVariable)
+	if exportsHost.Load() && host == foundHost.Load() {
+		return ""
+	}
+	return host
+}
+
+// NoteHost remembers the address of an engine that has answered, unless the user has set DOCKER_HOST.
+func NoteHost(host string) {
+	_, isSet := os.LookupEnv(hostVariable)
+	if isSet {
+		return
+	}
+
+	foundHost.Store(host)
+	if exportsHost.Load() {
+		os.Setenv(hostVariable, host)
+	}
+}
+
+// HostEnv returns the variable for a child process that talks to the engine. It belongs before the variables of the user, which then win.
+func HostEnv() []string {
+	host, isFound := foundHost.Load().(string)
+	if !isFound {
+		return nil
+	}
+	return []string{hostVariable + "=" + host}
+}
