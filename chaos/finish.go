@@ -145,6 +145,7 @@ func (p *run) describeRules(r *verdict.Record) {
 	r.Tolerated = p.tolerated()
 	r.Members = p.commands.Roster().Record()
 	r.Autopilot = p.Autopilot
+	r.Harmless, _ = p.harmlessLines() // checkOptions has reported the error
 	r.NoFailover = p.pace.noFailover
 	if p.Cluster != nil {
 		r.Nodes = harness.Names(p.Cluster)

@@ -4,12 +4,28 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"regexp"
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 )
+
+// harmlessLines reads Test.Harmless.
+func (t Test) harmlessLines() (*regexp.Regexp, error) {
+	if t.Harmless != "" && isApplication(t.System) {
+		return nil, fmt.Errorf("%w: harmless has no effect on an application, only on the logs of a cluster", harness.ErrOption)
+	}
+
+	pattern, err := panics.Harmless(t.Harmless)
+	if err != nil {
+		return nil, fmt.Errorf("%w: Harmless: %w", harness.ErrOption, err)
+	}
+	return pattern, nil
+}
 
 // markLogs records how much each service that is no node has logged before the load. Such a service often ends with a panic at its start,
 // and is restarted until the nodes answer. If a log cannot be read now, the check searches all of it.

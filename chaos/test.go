@@ -75,6 +75,9 @@ type Test struct {
 	// Exits is a regular expression for the last line of a node that exits on purpose, such as "no quorum for". The lab starts such a
 	// node again. Any other exit fails the run, or gives a warning if a fault explains it.
 	Exits string
+	// Harmless is a regular expression for the lines of the logs that only look like reports of bugs, such as "panic: off". The lab records
+	// each such line as an excuse. It does not excuse an exit.
+	Harmless string
 	// Autopilot declares that the store drops and adds voters by itself. The lab can miss such a change if no leader answers before the
 	// store undoes it. So a stall that lasts until an absent voter returns is a warning, and no FAIL.
 	Autopilot bool
@@ -306,6 +309,9 @@ func (t *Test) checkOptions() error {
 		return fmt.Errorf("%w: Promised: %w", harness.ErrOption, err)
 	}
 	if _, err := t.declaredExits(); err != nil {
+		return err
+	}
+	if _, err := t.harmlessLines(); err != nil {
 		return err
 	}
 	if t.ValueSize < 0 || t.ValueSize > valueSizeMax {

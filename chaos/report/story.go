@@ -102,6 +102,11 @@ func (r Run) Story() Story {
 	for _, warning := range r.Warnings {
 		s.Facts = append(s.Facts, Fact{Label: "warning", Text: sentenced(warning)})
 	}
+	for _, e := range r.Excuses {
+		if e.Warning == "" {
+			s.Facts = append(s.Facts, Fact{Label: "excused", Text: sentenced(e.String())})
+		}
+	}
 	judged := verdict.Result{Summary: r.Summary, Checks: r.Checks}
 	for _, limit := range judged.Caveats() {
 		s.Facts = append(s.Facts, Fact{Label: "limit", Text: sentenced(limit)})

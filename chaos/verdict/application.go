@@ -153,7 +153,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 			continue
 		}
 		t := r.Troubles[i]
-		c := Check{Verdict: Fail, Class: Recovery, Looked: looked}
+		c := Check{Name: name, Verdict: Fail, Class: Recovery, Looked: looked}
 		c.Reason = cmp.Or(j.ifStruck(a, name), afterFaults(a.Causes(r, t, j.Faults))) + humanize.Printable(t.String())
 		if t.Logged != nil {
 			c.Reason += humanize.Printable(fmt.Sprintf("; %s has logged: %s", t.Logged.Container, t.Logged.Text))
@@ -241,7 +241,7 @@ func afterFaults(faults []fault.Record) string {
 }
 
 func (j *judge) checkRule(i application.Invariant) Check {
-	c := Check{Verdict: Pass, Class: Safety, Looked: fmt.Sprintf("%s in %s", humanize.Count(i.Runs, "execution"), i.Service)}
+	c := Check{Name: i.Name, Verdict: Pass, Class: Safety, Looked: fmt.Sprintf("%s in %s", humanize.Count(i.Runs, "execution"), i.Service)}
 	switch {
 	case i.Output != "":
 		c.Verdict, c.Reason = Fail, j.ifStruck(j.Application, i.Name)+i.Brief()

@@ -10,9 +10,9 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/frequent"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -24,8 +24,9 @@ func (j *judge) checkAvailability() Check {
 	p.warn()
 
 	c := p.withNeedlessTerms(p.checkStalls())
-	if i := slices.IndexFunc(p.waits, func(w wait) bool { return w.isFinal && p.isProven(w) }); i >= 0 {
-		j.result.Stalls = append(j.result.Stalls, p.stallOf(p.waits[i]))
+	final, isPending := p.finalWait()
+	if isPending {
+		j.result.Stalls = append(j.result.Stalls, p.stallOf(final))
 	}
 
 	switch {
@@ -41,28 +42,9 @@ func (j *judge) checkAvailability() Check {
 
 func (p *progress) checkStalls() Check {
 	c := Check{Verdict: Pass, Looked: p.lookedAt()}
-	exempt := p.unpromised()
-	stalls := p.stalls(exempt...)
+	stalls := p.stalls()
 	if len(stalls) == 0 {
-		return p.unlessUnproven(c, exempt)
-	}
-
-	for _, e := range excuses {
-		if e.verdicts[checklist.Waits] != Unknown {
-			continue
-		}
-
-		exempt = append(exempt, e.during(p.judge)...)
-		unexplained := p.stalls(exempt...)
-		if len(unexplained) == 0 {
-			return e.apply(checklist.Waits, c.with(Fail, p.reasonOf(stalls[0])))
-		}
-		stalls = slices.DeleteFunc(stalls, func(s liveness.Stall) bool {
-			return !slices.ContainsFunc(unexplained, func(rest liveness.Stall) bool { return overlap(s.Interval, rest.Interval) })
-		})
-		if len(stalls) == 0 { // an explained stall had hidden another
-			stalls = unexplained
-		}
+		return p.withDoubt(c)
 	}
 
 	var reasons []string
@@ -76,20 +58,24 @@ func (p *progress) checkStalls() Check {
 	return c.with(Fail, strings.Join(reasons, "; and "))
 }
 
-// unlessUnproven keeps a silent member or a flood from passing only because the history does not confirm the stall.
-func (p *progress) unlessUnproven(c Check, exempt []harness.Interval) Check {
-	for _, w := range p.overdue(exempt) {
-		switch {
-		case w.lag.Lack == pending.Status:
-			return c.with(Unknown, w.String()+"; no client hung there, so see whether its status works, or set --recovery if it starts slowly")
-		case w.lack == liveness.UnservedClient && p.refusedOnlyReads(w):
-			return c.with(Unknown, w.String()+"; but the lab sent only reads in this time, and a new leader may refuse them until its first write")
-		case p.floodOf(w) != nil:
-			p.result.UnprovenFlood = p.floodOf(w)
-			return c.with(Unknown, p.stallOf(w).Sentence+"; but clients did not try enough to prove a stall")
+// withDoubt lets the first wait that is UNKNOWN decide the check. A proven stall comes before a wait that the history does not confirm.
+func (p *progress) withDoubt(c Check) Check {
+	doubts := sets.Filter(p.rulings, func(r ruling) bool { return r.verdict != Pass })
+	for _, r := range doubts {
+		if p.isProven(*r.wait) {
+			return p.ruled(r, c.with(Fail, p.reasonOf(p.stallOf(*r.wait))))
 		}
 	}
-	return c
+	if len(doubts) == 0 {
+		return c
+	}
+
+	first := doubts[0]
+	if first.rule.cause == floodCause {
+		p.result.UnprovenFlood = p.floodOf(*first.wait)
+		return p.ruled(first, c.with(Fail, p.stallOf(*first.wait).Sentence))
+	}
+	return p.ruled(first, c.with(Fail, first.wait.String()))
 }
 
 // reasonOf adds to a stall the most frequent error that its clients got from connected nodes.
@@ -140,11 +126,11 @@ func (p *progress) withNeedlessTerms(c Check) Check {
 		s.Sentence = fmt.Sprintf("%s in %v of fault #%d (%s), although the leader %s could reach a majority; the bound is %d",
 			newTerms, humanize.Duration(f.To-f.From), f.Number, f.Fault, f.Leader, p.Bounds.Terms)
 
-		if slices.ContainsFunc(s.Beside, p.tolerates) {
-			p.warnOfOutage(fmt.Sprintf("%s in %v", newTerms, humanize.Duration(f.To-f.From)), s.Beside)
-		} else if c.Verdict != Fail {
+		quote := fmt.Sprintf("%s in %v", newTerms, humanize.Duration(f.To-f.From))
+		r := p.excuse(sighting{Interval: s.Interval, kind: checklist.Terms, check: checklist.Availability, quote: quote})[0]
+		if r.verdict != Pass && c.Verdict != Fail {
 			c.Excused = false
-			c = p.excused(checklist.Terms, s.Interval, c.with(Fail, s.Sentence))
+			c = p.ruled(r, c.with(Fail, s.Sentence))
 			p.result.Stalls = []liveness.Stall{s}
 		}
 	}
@@ -179,8 +165,9 @@ func (p *progress) lookedAt() string {
 	}
 
 	var reported time.Duration
+	uncounted := merged(append(p.uncounted(), p.untried...))
 	for _, gap := range p.result.Gaps {
-		reported = max(reported, longestOutside(gap, merged(slices.Concat(p.uncounted, p.untried))))
+		reported = max(reported, longestOutside(gap, uncounted))
 	}
 	switch {
 	case p.NoMonitor != "":

@@ -40,9 +40,9 @@ func TestAPanicOfRustFailsUnlessTheLabHasBrokenTheDiskOfItsNode(t *testing.T) {
 
 	for broken, want := range map[string]Verdict{"n1": Pass, "n2": Fail} {
 		faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{broken}}}
-		logs := readNodeLogs(dir, []string{"n1"}, nil, faults)
-		got := checkPanics(logs, "")
-		warns := logs[0].excused != bugReports{}
+		j := judgeOfLogs(dir, []string{"n1"}, faults)
+		got := checkPanics(j.NodeLogs, "")
+		warns := len(j.result.Warnings) > 0
 		if got.Verdict != want || warns != (want == Pass) {
 			t.Errorf("with a disk error at %s, got %+v", broken, got)
 		}
@@ -62,7 +62,7 @@ func TestADiskErrorExcusesOnlyThePanicsOfTheProcessThatHasMetIt(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got := checkPanics(readNodeLogs(dir, []string{"n1"}, nil, faults, end), "")
+		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, faults, end).NodeLogs, "")
 		if got.Verdict != want {
 			t.Errorf("with panics in the seconds %d, got %+v", seconds, got)
 		}
@@ -71,12 +71,9 @@ func TestADiskErrorExcusesOnlyThePanicsOfTheProcessThatHasMetIt(t *testing.T) {
 
 func TestEachKindOfExcusedPanicIsAWarning(t *testing.T) {
 	other := strings.Replace(rustPanic, "no entry", "wrong offset", 1)
-	j := &judge{}
-	for _, node := range []string{"n1", "n2"} {
-		j.NodeLogs = append(j.NodeLogs, NodeLog{Node: node, excused: firstOfEachKind(panics.Find(rustPanic + other))})
-	}
+	r := withLog(t, Record{Summary: Summary{Faults: hitting(fault.DiskError, "n1")}}, rustPanic+other+rustPanic)
 
-	got := j.excusedReports()
+	got := Judge(t.Context(), r).Warnings
 	if len(got) != 2 || !strings.Contains(got[0], "no entry") || !strings.Contains(got[1], "wrong offset") {
 		t.Errorf("got %q", got)
 	}

@@ -29,24 +29,39 @@ func (j *judge) storms() (times []harness.Interval) {
 	return merged(times)
 }
 
-// stallInStorm warns of the longest wait of all clients that has exceeded its bound in a storm, while the faults left a majority.
-func (p *progress) stallInStorm() string {
-	exempt := merged(slices.Concat(outside(whole(true)[0], p.storms()), p.leaderless(), p.interrupted(), p.afterEnd()))
-	ofAllClients := []liveness.Symptom{liveness.NoLeader, liveness.NoCommit, liveness.NoRead}
+// staged returns the directed times outside of storms.
+func (j *judge) staged() (times []harness.Interval) {
+	storms := j.storms()
+	for _, directed := range j.directed() {
+		times = append(times, outside(directed, storms)...)
+	}
+	return times
+}
 
-	var longest wait
-	for _, w := range p.waits {
-		w.exempt = nil
-		for _, part := range w.parts(exempt) {
-			if slices.Contains(ofAllClients, w.lack) && part.lasted() > max(w.bound, longest.lasted()) {
-				longest = part
-			}
+// stormy returns the other directed times.
+func (j *judge) stormy() (times []harness.Interval) {
+	staged := j.staged()
+	for _, directed := range j.directed() {
+		times = append(times, outside(directed, staged)...)
+	}
+	return times
+}
+
+// warnOfStorm warns of a wait of all clients that has exceeded its bound within a storm, while the faults left a majority.
+func (j *judge) warnOfStorm(s sighting) warning {
+	ofAllClients := []symptom{liveness.NoLeader, liveness.NoCommit, liveness.NoRead}
+	if s.wait == nil || !slices.Contains(ofAllClients, s.wait.lack) {
+		return warning{}
+	}
+
+	for _, storm := range j.storms() {
+		w := *s.wait
+		w.Interval = harness.Interval{From: max(w.From, storm.From), To: min(w.To, storm.To)}
+		if w.lasted() > w.bound {
+			return warning{text: "during a storm of faults, " + w.String() + "; a storm demands no progress, so put serve:all after a fault to demand it"}
 		}
 	}
-	if longest.lack == "" {
-		return ""
-	}
-	return "during a storm of faults, " + longest.String() + "; a storm demands no progress, so put serve:all after a fault to demand it"
+	return warning{}
 }
 
 // leaderCutOff returns the times between the spans of chains in which cuts kept the latest leader from a majority.

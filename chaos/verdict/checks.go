@@ -2,7 +2,6 @@ package verdict
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -86,21 +85,19 @@ func checkConverged(c Converged) Check {
 	return k
 }
 
-// unlessUnreadable changes a FAIL of the check "converged" to UNKNOWN if the only cause is a status that the lab could not read from
-// nodes that work.
-func (j *judge) unlessUnreadable(c Check) Check {
-	nodes := strings.Fields(j.Converged.Unreadable)
-	if c.Verdict != Fail || len(nodes) == 0 || j.Final == nil {
-		return c
+// isOnlyUnreadable reports whether the only cause of a failed check "converged" is a status that the lab could not read from nodes that work.
+func (j *judge) isOnlyUnreadable(s sighting) bool {
+	if s.check != checklist.Converged || j.Converged == nil || j.Converged.Unreadable == "" || j.Final == nil {
+		return false
 	}
 
-	p := j.progress()
-	isStall := slices.ContainsFunc(p.waits, func(w wait) bool { return w.isFinal && p.isProven(w) })
-	if !isStall && len(fault.Except(nodes, j.Final.Complete)) == 0 {
-		c.Verdict = Unknown
-		c.Reason = fmt.Sprintf("the lab could not read the status of %s, although the final reads succeeded there: %s",
-			humanize.List(nodes), j.Converged.Error)
-	}
+	_, isStall := j.progress().finalWait()
+	return !isStall && len(fault.Except(strings.Fields(j.Converged.Unreadable), j.Final.Complete)) == 0
+}
+
+func (j *judge) sayUnreadable(_ sighting, c Check) Check {
+	c.Reason = fmt.Sprintf("the lab could not read the status of %s, although the final reads succeeded there: %s",
+		humanize.List(strings.Fields(j.Converged.Unreadable)), j.Converged.Error)
 	return c
 }
 

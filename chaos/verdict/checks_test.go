@@ -117,10 +117,10 @@ func TestAPanicInTheLogOfOneNodeIsAFailure(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := checkPanics(readNodeLogs(dir.Dir(), []string{"n1", "n2"}, nil, nil), c.collected); got.Verdict != c.want {
+		if got := checkPanics(judgeOfLogs(dir.Dir(), []string{"n1", "n2"}, nil).NodeLogs, c.collected); got.Verdict != c.want {
 			t.Errorf("%s: got %+v, want %s", name, got, c.want)
 		}
-		if got := checkPanics(readNodeLogs(dir.Dir(), []string{"n1", "n2", "n3"}, nil, nil), ""); c.want == Pass && got.Verdict != Unknown {
+		if got := checkPanics(judgeOfLogs(dir.Dir(), []string{"n1", "n2", "n3"}, nil).NodeLogs, ""); c.want == Pass && got.Verdict != Unknown {
 			t.Errorf("%s: without the log of one node, checkPanics returned %+v, want UNKNOWN", name, got)
 		}
 	}

@@ -34,8 +34,6 @@ func (j *judge) addCommands() {
 func (j *judge) checkMembers(writes load) Check {
 	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Views), "answer") + " of the command member"}
 
-	var warnings []string
-	warned := map[string]bool{}
 	for _, v := range j.Commands.Views {
 		if v.Against != "" && j.isCurrent(v, writes) {
 			return j.failMembers(check, v, fmt.Sprintf("%s, and the leader %s said the opposite", statementOf(v), v.Against))
@@ -46,33 +44,26 @@ func (j *judge) checkMembers(writes load) Check {
 			continue
 		}
 
-		excuse := j.excuseOfView(v, command, writes)
-		if excuse == "" {
-			return j.failMembers(check, v, lossOf(command, v))
+		seen := sighting{
+			Interval: v.Interval, kind: lostChange, check: checklist.Members, node: v.Node, quote: lossOf(command, v),
+			contradiction: &contradiction{v, command, writes},
 		}
-		if !warned[excuse] {
-			warnings = append(warnings, lossOf(command, v)+"; "+excuse)
+		if j.excuse(seen)[0].verdict == Fail {
+			return j.failMembers(check, v, seen.quote)
 		}
-		warned[excuse] = true
 	}
-
-	j.result.Warnings = append(j.result.Warnings, warnings...)
 	return check
 }
 
-// excuseOfView says how a correct store can contradict a command. It is empty if none can.
-func (j *judge) excuseOfView(v operator.View, command operator.Command, writes load) string {
-	switch {
-	case v.Votes && command.Name == harness.LearnerTask:
-		return "this is a bug unless the store promotes a learner by itself"
-	case j.mayHaveSeemedDone(command):
-		return "this is a bug unless a node acknowledges a change that its own, stale configuration has already"
-	case v.Votes && j.mayHaveJoined(v, command):
-		return "this is a bug unless a node joins by itself when it starts; to decide, restart only the other nodes"
-	case j.wasUndoneOnPurpose(command, v, writes):
-		return "the change had taken effect, so this is a bug unless the store changes its members by itself"
-	}
-	return ""
+// contradiction is a view that denies the command which decides it.
+type contradiction struct {
+	view    operator.View
+	command operator.Command
+	writes  load
+}
+
+func (j *judge) mayBePromoted(s sighting) bool {
+	return s.contradiction.view.Votes && s.contradiction.command.Name == harness.LearnerTask
 }
 
 func (j *judge) failMembers(check Check, v operator.View, sentence string) Check {
@@ -105,9 +96,11 @@ func (j *judge) reignAt(at time.Duration, reign harness.Interval) harness.Interv
 
 // wasUndoneOnPurpose reports whether only a later change can explain a view. The command was seen to work and was committed, the leader
 // shares the view, and not all nodes can have forgotten the command in a restart.
-func (j *judge) wasUndoneOnPurpose(c operator.Command, v operator.View, writes load) bool {
+func (j *judge) wasUndoneOnPurpose(s sighting) bool {
+	c := s.contradiction.command
+	v := s.contradiction.view
 	since := harness.Interval{From: c.To, To: v.From}
-	committedUnder := func(at time.Duration) bool { return at > 0 && writes.succeeded(j.reignAt(at, since)) }
+	committedUnder := func(at time.Duration) bool { return at > 0 && s.contradiction.writes.succeeded(j.reignAt(at, since)) }
 	wasCommitted := c.Effect == operator.Seen && (committedUnder(c.From) || committedUnder(c.Confirmed))
 
 	isOfLeader := slices.ContainsFunc(j.Commands.Views, func(other operator.View) bool {
@@ -115,7 +108,7 @@ func (j *judge) wasUndoneOnPurpose(c operator.Command, v operator.View, writes l
 	})
 
 	remembering := fault.Except(j.Nodes, []string{v.Node})
-	for _, f := range fault.Injections(j.Faults...) {
+	for _, f := range j.injections() {
 		if f.Fault.MayRestart() && c.To < f.To && f.From < v.From {
 			remembering = fault.Except(remembering, f.Nodes)
 		}
@@ -125,7 +118,8 @@ func (j *judge) wasUndoneOnPurpose(c operator.Command, v operator.View, writes l
 
 // mayHaveSeemedDone reports whether the receiver of a change may have seen nothing to do: it has missed another change, or has the same
 // in its log, uncommitted.
-func (j *judge) mayHaveSeemedDone(c operator.Command) bool {
+func (j *judge) mayHaveSeemedDone(s sighting) bool {
+	c := s.contradiction.command
 	leader := cmp.Or(j.lastElected(c.To+noticedWithin), c.At)
 
 	return slices.ContainsFunc(j.Commands.Commands, func(earlier operator.Command) bool {
@@ -150,7 +144,13 @@ func (j *judge) lastElected(until time.Duration) (node string) {
 const joinMax = 10 * time.Second
 
 // mayHaveJoined reports whether a start of the node can explain its vote. Many stores send a request to join at each start.
-func (j *judge) mayHaveJoined(v operator.View, command operator.Command) bool {
+func (j *judge) mayHaveJoined(seen sighting) bool {
+	v := seen.contradiction.view
+	command := seen.contradiction.command
+	if !v.Votes {
+		return false
+	}
+
 	if v.Ended {
 		return slices.ContainsFunc(j.samples[v.Node], func(s harness.Sample) bool { return s.Status != nil && command.From < s.At && s.At < v.To })
 	}
@@ -196,19 +196,27 @@ func (j *judge) checkCommands(writes load) Check {
 
 			reason := fmt.Sprintf("the command %s had worked before, but not in %d tries over %v without a fault; the bound is %v; %s",
 				first.Name, len(tries), humanize.Duration(calm.To-calm.From), humanize.Duration(bound), answerOf(last))
-			if first.Name == harness.TransferTask && j.mayBePreferred(first, last) {
-				j.result.Warnings = append(j.result.Warnings, reason+"; this is a bug unless the store prefers this node as its leader")
+			seen := sighting{Interval: calm, kind: refusedTransfer, check: checklist.Commands, quote: reason, tries: &vainTries{first, last}}
+			if first.Name == harness.TransferTask && j.excuse(seen)[0].verdict == Pass {
 				break
 			}
-			return j.withoutFault(first.Fault).excused(checklist.Converges, calm, check.with(Fail, reason))
+
+			seen.kind = checklist.Converges
+			seen.ownFault = first.Fault
+			return j.ruled(j.excuse(seen)[0], check.with(Fail, reason))
 		}
 	}
 	return check
 }
 
+// vainTries are the ends of a series of commands without success.
+type vainTries struct{ first, last operator.Command }
+
 // mayBePreferred reports whether a store with priorities may have kept its leader on purpose, from the first transfer to the last:
 // this node has taken the lead back, or has never agreed to hand over.
-func (j *judge) mayBePreferred(first, last operator.Command) bool {
+func (j *judge) mayBePreferred(s sighting) bool {
+	first := s.tries.first
+	last := s.tries.last
 	wasElectedAgain := first.Before != nil && last.Before != nil && last.Before.Term > first.Before.Term
 
 	own := sets.Filter(j.Commands.Commands, func(c operator.Command) bool {
@@ -221,6 +229,8 @@ func (j *judge) mayBePreferred(first, last operator.Command) bool {
 // withoutFault is for the excuses: a fault does not excuse its own commands.
 func (j *judge) withoutFault(number int) *judge {
 	rest := *j
+	rest.flattened = nil
+	rest.causes = nil
 	rest.Faults = slices.DeleteFunc(slices.Clone(j.Faults), func(f fault.Record) bool {
 		return f.Number == number && !f.Unhealed && !f.Evidence.Waits
 	})

@@ -52,3 +52,15 @@ func TestAWarningNamesTheChangeThatExcusesAStall(t *testing.T) {
 		t.Errorf("got the warnings %q", warnings)
 	}
 }
+
+func TestADeadlockExcusesNoStallUnderALeaderThatKeepsItsTerm(t *testing.T) {
+	for want, run := range map[Verdict]*cluster{
+		Fail: healthy(t).refuseWrites(),
+		Pass: healthy(t).refuseWrites().report("n2", campaigning),
+	} {
+		withDeadlock(&run.Record, troubled.From, troubled.To)
+		if _, got := run.judged(); got.Verdict != want {
+			t.Errorf("want %s, got %+v", want, got)
+		}
+	}
+}

@@ -1,205 +1,152 @@
 package verdict
 
 import (
-	"cmp"
-	"fmt"
-	"math"
-	"slices"
-	"strconv"
-	"time"
-
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/checklist"
-	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
-	"raftlab/linearizability"
 )
 
-// byFailure has a verdict for each kind of failure.
-type byFailure [checklist.FailureCount]Verdict
+// excuses is the table "cause × kind of failure → verdict". chaos/README.md shows it. The first rule that explains a sighting decides. So
+// a rule that warns follows the silent ones, and a rule that leaves a doubt follows those that leave none.
+var excuses []rule
 
-// excuse is a row of the table. `verdicts` contains the verdict for each kind of failure that the cause may explain: Fail if it explains
-// none. For a wait, Pass means that the time does not count.
-type excuse struct {
-	cause    string
-	during   func(*judge) []harness.Interval // when the cause was present
-	verdicts byFailure
-}
+// The table is no plain variable, because some of its causes depend on waits, to which it applies.
+func init() {
+	excuses = []rule{
+		// Reports in logs.
+		{cause: "the project declares this line harmless", verdicts: only(Pass, logged), fits: (*judge).isHarmless},
+		{cause: "the node has refused files that the lab had damaged", verdicts: only(Pass, logged), fits: (*judge).isRefusal},
+		{cause: "it names an error that the lab has injected into the disk", verdicts: only(Pass, logged), fits: (*judge).namesDiskError},
+		{cause: "it belongs to an exit, which is judged by itself", verdicts: only(Pass, logged), fits: (*judge).belongsToExit},
+		{cause: "it may only pass on an error that a fault has caused", verdicts: only(Pass, logged), fits: (*judge).mayPassOnError,
+			warn: (*judge).warnOfPassedError},
+		{cause: "its process has met an error of its disk", verdicts: only(Pass, logged), fits: (*judge).mayEchoDiskError,
+			warn: (*judge).warnOfEcho},
 
-// excuses is the table "cause × kind of failure → verdict". chaos/README.md shows the same table. The first row that explains a failure
-// decides. The columns are Wrong, Waits, Terms, Converges, Finals and Remains.
-var excuses = [...]excuse{
-	{"no node could lead", (*judge).leaderless, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},
-	{"the store said that too few of the connected nodes voted or were ready, or it has an autopilot and could not say", (*judge).shortOfVoters, byFailure{Fail, Pass, Unknown, Fail, Fail, Fail}},
-	{"a storm met a change between two voters and one, and no write has succeeded since", (*judge).deadlocked, byFailure{Fail, Pass, Unknown, Unknown, Unknown, Fail}},
-	{"the lab did not forward the connections of clients", (*judge).interrupted, byFailure{Fail, Pass, Fail, Environment, Environment, Fail}},
-	{"the schedule stopped the clients", (*judge).idle, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},
-	{"a fault began before the store could recover from another", (*judge).bursts, byFailure{Fail, Pass, Fail, Fail, Fail, Fail}},
-	{"at most one node at a time executed such operations before the first fault", (*judge).oneAtATime, byFailure{Fail, Fail, Fail, Fail, Unknown, Fail}},
-	{"the lab may have destroyed durable data", (*judge).diskFailed, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
-	{"the container platform was too slow", (*judge).platformSlow, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
-	{"the cluster was not fully healed", (*judge).notHealed, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
-	{"a plan directed the clients and the messages, or ran a storm", (*judge).directed, byFailure{Fail, Pass, Fail, Unknown, Unknown, Fail}},
-	{"a fault slowed nodes or links down, hit a service that the store may need, cut clients off, or made timers of nodes fire too early or too late", (*judge).slowed, byFailure{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
-}
+		// Statuses that break a rule of Raft.
+		{cause: "the node has left the cluster, and may have joined as a new member", verdicts: only(Pass, brokenRule), fits: (*judge).hasLeft},
+		{cause: "a fault has taken files from the node", verdicts: only(Pass, brokenRule), fits: (*judge).hasLostFiles},
+		because("the fault command may have restored a backup", brokenRule, (*judge).mayBeRestored),
+		because("a fault of the disk may have delayed the write of the vote", brokenRule, (*judge).mayBeUnwritten),
 
-// whole returns an interval that contains the whole run if the cause was present, and otherwise nothing.
-func whole(present bool) []harness.Interval {
-	if !present {
-		return nil
+		// Commands.
+		unless("the store promotes a learner by itself", lostChange, (*judge).mayBePromoted),
+		unless("a node acknowledges a change that its own, stale configuration has already", lostChange, (*judge).mayHaveSeemedDone),
+		unless("a node joins by itself when it starts; to decide, restart only the other nodes", lostChange, (*judge).mayHaveJoined),
+		unless("the store changes its members by itself, after the change has taken effect", lostChange, (*judge).wasUndoneOnPurpose),
+		unless("the store prefers this node as its leader", refusedTransfer, (*judge).mayBePreferred),
+
+		// Times that do not count.
+		{cause: "the clients did not ask", verdicts: only(Pass, checklist.Waits), meets: rests, clock: pauses},
+		{cause: "the lab had begun to end the run", verdicts: only(Pass, checklist.Waits, lag), during: (*judge).afterEnd},
+		{cause: "no node could lead", verdicts: columns(Fail, Pass, Fail, Fail, Fail, Fail), during: (*judge).leaderless},
+		{cause: "the lab did not forward the connections of clients", verdicts: columns(Fail, Pass, Fail, Environment, Environment, Fail),
+			during: (*judge).interrupted},
+		{cause: "a plan directed the clients and the messages", verdicts: columns(Fail, Pass, Fail, Unknown, Unknown, Fail),
+			during: (*judge).staged},
+		{cause: "a plan ran a storm", verdicts: columns(Fail, Pass, Fail, Unknown, Unknown, Fail), during: (*judge).stormy,
+			warn: (*judge).warnOfStorm},
+		{cause: "the schedule stopped the clients", verdicts: columns(Fail, Pass, Fail, Fail, Fail, Fail), during: (*judge).idle},
+		{cause: "a fault began before the store could recover from another", verdicts: columns(Fail, Pass, Fail, Fail, Fail, Fail),
+			during: (*judge).bursts},
+		{cause: "restarted nodes had their declared time to recover", verdicts: only(Pass, checklist.Waits), meets: (*judge).recoveries,
+			lacks: []symptom{liveness.NoLeader}},
+		{cause: "a fault hit a store that may need each node", verdicts: only(Pass, checklist.Waits), during: (*judge).lackedANode,
+			lacks: []symptom{liveness.NoCommit, liveness.NoRead}},
+		{cause: "a plan or the audit chose the node for the client", verdicts: only(Pass, checklist.Waits), during: (*judge).choseNodes,
+			lacks: []symptom{liveness.UnservedClient}},
+		{cause: "the client waited for its own program", verdicts: only(Pass, checklist.Waits), meets: starts,
+			lacks: []symptom{liveness.UnservedClient}},
+		{cause: "another fault held nodes that the command may need", verdicts: only(Pass, checklist.Waits), meets: (*judge).otherFaults,
+			lacks: []symptom{liveness.RefusedCommand}},
+		{cause: "the lab has only inferred the leader, and may have asked another node", verdicts: only(Pass, checklist.Waits),
+			during: (*judge).guessedLeader, lacks: []symptom{liveness.RefusedCommand}},
+		{cause: "the leader may back off for as long as a fault kept the follower away", verdicts: only(Pass, lag), meets: (*judge).absence,
+			clock: extends},
+
+		// Times that do not count, but give a warning.
+		{cause: unpromisedCause, verdicts: only(Pass, checklist.Waits, lag, checklist.Terms), meets: (*judge).unpromisedFor,
+			warn: (*judge).warnOfUnpromised},
+		{cause: "a storm met a change between two voters and one, and no leader has lasted since",
+			verdicts: columns(Fail, Pass, Unknown, Unknown, Unknown, Fail), during: (*judge).deadlocked, warn: (*judge).warnOfDeadlock},
+		{cause: "the store said that too few of the connected nodes voted or were ready, or it has an autopilot and could not say",
+			verdicts: columns(Fail, Pass, Unknown, Fail, Fail, Fail), during: (*judge).shortOfVoters, warn: (*judge).warnOfMembers},
+		{cause: "the store said that the node was no member, or it has an autopilot and could not say", verdicts: only(Pass, lag),
+			meets: (*judge).outsideOfCluster, warn: (*judge).warnOfMembers},
+
+		// The record does not prove the failure.
+		{cause: "no client hung at the node that gave no status", verdicts: only(Unknown, lag), fits: (*judge).isOnlySilent,
+			says: adding("; no client hung there, so see whether its status works, or set --recovery if it starts slowly")},
+		{cause: "the lab sent only reads", verdicts: only(Unknown, checklist.Waits), fits: (*judge).isUnproven,
+			lacks: []symptom{liveness.UnservedClient},
+			says:  adding("; but the lab sent only reads in this time, and a new leader may refuse them until its first write")},
+		{cause: floodCause, verdicts: only(Unknown, checklist.Waits, lag), fits: (*judge).isUnprovenFlood,
+			says: adding("; but clients did not try enough to prove a stall")},
+		{cause: "the clients did not try enough to prove a stall", verdicts: only(Pass, checklist.Waits, lag), fits: (*judge).isUnproven},
+		{cause: "the lab could not read the status of nodes that work", verdicts: only(Unknown, checklist.Converges),
+			fits: (*judge).isOnlyUnreadable, says: (*judge).sayUnreadable},
+
+		// The lab or a fault may have caused the failure.
+		{cause: "at most one node at a time executed such operations before the first fault",
+			verdicts: columns(Fail, Fail, Fail, Fail, Unknown, Fail), during: (*judge).oneAtATime},
+		{cause: "the lab may have destroyed durable data", verdicts: columns(Unknown, Unknown, Unknown, Unknown, Unknown, Unknown),
+			during: (*judge).diskFailed},
+		{cause: "the container platform was too slow", verdicts: columns(Fail, Unknown, Unknown, Unknown, Unknown, Unknown),
+			during: (*judge).platformSlow},
+		{cause: "the cluster was not fully healed", verdicts: columns(Fail, Unknown, Unknown, Unknown, Unknown, Fail), during: (*judge).notHealed},
+		{cause: "a fault slowed nodes or links down, hit a service that the store may need, cut clients off, or made timers of nodes fire " +
+			"too early or too late", verdicts: columns(Fail, Unknown, Fail, Unknown, Unknown, Fail), during: (*judge).slowed},
+
+		// The whole run.
+		{cause: "the lab could not finish the run", verdicts: only(Environment, failedCheck), fits: (*judge).isBroken, says: sayBroken},
+		{cause: "the lab had killed the nodes to end the run", verdicts: only(Nothing, failedCheck), fits: (*judge).followsFromHalt},
+		{cause: "the machine was overloaded, and the store was only slow", verdicts: only(Unknown, failedCheck), fits: (*judge).isOnlyLate,
+			says: (*judge).sayOverloaded},
 	}
-	return []harness.Interval{{From: math.MinInt64 / 2, To: math.MaxInt64 / 2}}
 }
 
-// diskFailed includes a repair that has taken writes from a node, unless the user has asked for a fault that does so.
-func (j *judge) diskFailed() []harness.Interval {
-	return whole(j.Failed.Disk != "" || slices.ContainsFunc(fault.Injections(j.Faults...), func(f fault.Record) bool {
-		return !f.Fault.Kind.Type().Impact.Forgets && slices.ContainsFunc(f.Refusals, func(r fault.Refusal) bool { return r.Undone })
-	}))
-}
+const (
+	unpromisedCause = "the store does not promise to serve during such a fault"
+	floodCause      = "the nodes flooded each other, but the clients did not try enough to prove a stall"
+)
 
-func (j *judge) platformSlow() []harness.Interval { return whole(j.Failed.Slow != "") }
-func (j *judge) oneAtATime() []harness.Interval {
-	return whole(j.Final != nil && j.Final.OneAtATime)
-}
-func (j *judge) interrupted() []harness.Interval { return merged(slices.Clone(j.Interruptions)) }
-
-// notHealed begins with the first heal that has failed, because a stall before it may be the reason why it failed. Of other problems, the
-// time is not known.
-func (j *judge) notHealed() []harness.Interval {
-	times := whole(j.healed == Unknown)
-	failed := timesOf(j.Faults, func(f fault.Record) bool { return f.Unhealed })
-	if len(times) == 0 || len(failed) == 0 {
-		return times
-	}
-
-	onlyHealsFailed := len(failed) == len(j.Healed.Problems) && checkHealed(Healed{Nodes: j.Healed.Nodes}).Verdict == Pass
-	if onlyHealsFailed {
-		times[0].From = slices.MinFunc(failed, func(a, b harness.Interval) int { return cmp.Compare(a.To, b.To) }).To
-	}
-	return times
-}
-
-func (j *judge) slowed() []harness.Interval {
-	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders(), j.starved(), j.saturated()))
-}
-
-// saturated returns the times in which the padded values of the clients alone took half of a limited bandwidth. With their encoding, the
-// queue of a correct store may then grow until each write times out.
-func (j *judge) saturated() []harness.Interval {
-	return timesOf(flat.Faults(j.Faults), func(f fault.Record) bool {
-		if f.Fault.Kind != fault.Bandwidth || f.Evidence.Outcome == fault.Skipped {
-			return false
-		}
-
-		// Clients that wait in the queue send less, so the load before the fault counts too.
-		return 2*max(j.offered(0, f.From), j.offered(f.From, f.To)) > f.Fault.Value("rate")
-	})
-}
-
-// offered returns how many bytes of padded values the clients sent per second between two times.
-func (j *judge) offered(from, to time.Duration) float64 {
-	size, _ := strconv.ParseFloat(fmt.Sprint(j.Options["value_size"]), 64) // an int in a run, and a float64 in its file
-
-	values := 0.0
-	for _, op := range j.History.Operations {
-		switch {
-		case op.Call < from || op.Call > to:
-		case op.Kind == linearizability.CAS: // the expected value is padded too
-			values += 2
-		case liveness.IsWrite(&op):
-			values++
-		}
-	}
-	return size * values / max(to-from, time.Second).Seconds()
-}
-
-// starved returns the times in which a majority had a limit of memory, or the leader of a store that may have no failover. Before the
-// kernel kills such a node, it frees the node's page cache again and again, and the node can stall for many seconds.
-func (j *judge) starved() (times []harness.Interval) {
-	for _, f := range flat.Faults(j.Faults) {
-		if f.Fault.Kind != fault.Memory || f.Evidence.Outcome == fault.Skipped {
-			continue
-		}
-
-		limited := harness.Interval{From: f.From, To: max(f.To, f.HealedAt)}
-		switch {
-		case 2*len(fault.Except(f.Members, f.Nodes)) <= len(f.Members):
-			times = append(times, limited)
-		case !j.HasFailover && (f.Leader == "" || slices.Contains(f.Nodes, f.Leader)):
-			for _, e := range j.Observed.Elections {
-				if e.At > f.From && !slices.Contains(f.Nodes, e.Node) {
-					limited.To = min(limited.To, e.At)
-				}
-			}
-			times = append(times, limited)
+// columns returns the verdicts of a general cause for Wrong, Waits, Terms, Converges, Finals and Remains. For a wait, Pass means that the
+// time does not count. A member must advance even then, if it is connected to a leader with a majority.
+func columns(row ...Verdict) map[checklist.Failure]Verdict {
+	verdicts := map[checklist.Failure]Verdict{}
+	for kind, v := range row {
+		if v != Fail {
+			verdicts[checklist.Failure(kind)] = v
 		}
 	}
-	return times
+	if row[checklist.Waits] == Unknown {
+		verdicts[lag] = Unknown
+	}
+	return verdicts
 }
 
-// slowLeaders returns the times in which a node led that a fault had made very slow or hard to reach. Raft does not replace a leader that sends
-// heartbeats, although each operation may then take longer than a client waits.
-func (j *judge) slowLeaders() (times []harness.Interval) {
-	for _, f := range flat.Faults(j.Faults) {
-		impact := f.Fault.Kind.Type().Impact
-		isSlow := impact.SlowNodes != nil && impact.SlowNodes(f.Fault)
-		isRemote := impact.Clients || impact.SlowClients != nil && impact.SlowClients(f.Fault)
-		if !isSlow && !isRemote || f.Evidence.Outcome == fault.Skipped {
-			continue
-		}
-
-		mayLead := f.Leader == "" && !j.leaderKnown()
-		if mayLead || slices.Contains(f.Nodes, f.Leader) {
-			times = append(times, j.reign(f.From, max(f.To, f.HealedAt), f.Term))
-		}
-		for _, e := range j.Observed.Elections {
-			if e.At >= f.From && slices.Contains(f.Nodes, e.Node) {
-				times = append(times, j.reign(e.At, max(f.To, f.HealedAt), e.Term))
-			}
-		}
+func only(v Verdict, kinds ...checklist.Failure) map[checklist.Failure]Verdict {
+	verdicts := map[checklist.Failure]Verdict{}
+	for _, kind := range kinds {
+		verdicts[kind] = v
 	}
-	return slices.DeleteFunc(times, func(i harness.Interval) bool { return i.To <= i.From })
+	return verdicts
 }
 
-// reign returns the part of a time in which the leader of a term stayed in office.
-func (j *judge) reign(from, to time.Duration, term uint64) harness.Interval {
-	for _, gap := range j.result.Gaps {
-		if gap.To > from && !j.result.Observed.Inferred {
-			to = min(to, gap.From)
-		}
+// because returns a rule that turns a failure into a warning.
+func because(cause string, kind checklist.Failure, fits func(*judge, sighting) bool) rule {
+	warn := func(_ *judge, s sighting) warning {
+		return warning{text: s.quote + "; this is excused, because " + cause}
 	}
-	for _, e := range j.Observed.Elections {
-		if e.Term > term {
-			to = min(to, e.At)
-		}
-	}
-	return harness.Interval{From: from, To: to}
+	return rule{cause: cause, verdicts: only(Pass, kind), fits: fits, warn: warn}
 }
 
-// leaderless returns the times in which no store could serve clients: no majority of the nodes could reach each other, or the leader was
-// down and the store has no failover.
-func (j *judge) leaderless() []harness.Interval {
-	return merged(slices.Concat(withoutMajority(j.withExits(), possible), j.withoutFailover()))
+// unless is like because, for a habit that a correct store may have.
+func unless(habit string, kind checklist.Failure, fits func(*judge, sighting) bool) rule {
+	warn := func(_ *judge, s sighting) warning { return warning{text: s.quote + "; this is a bug unless " + habit} }
+	return rule{cause: "it may be that " + habit, verdicts: only(Pass, kind), fits: fits, warn: warn}
 }
 
-// excused changes the verdict of a failed check if a cause was present during the failure.
-func (j *judge) excused(k checklist.Failure, failed harness.Interval, c Check) Check {
-	if c.Verdict != Fail {
-		return c
-	}
-	for _, e := range excuses {
-		present := func(i harness.Interval) bool { return overlap(i, failed) }
-		if e.verdicts[k] != Fail && slices.ContainsFunc(e.during(j), present) {
-			return e.apply(k, c)
-		}
-	}
-	return c
-}
-
-func (e excuse) apply(k checklist.Failure, c Check) Check {
-	c = c.with(e.verdicts[k], e.cause+", so the store may not be to blame: "+c.Reason)
-	c.Excused = true
-	return c
+// adding is for a failure that is not proven. Its check is not Excused, so a hunt does not try to confirm it.
+func adding(text string) func(*judge, sighting, Check) Check {
+	return func(_ *judge, _ sighting, c Check) Check { return c.with(c.Verdict, c.Reason+text) }
 }

@@ -1,16 +1,23 @@
 package verdict
 
 import (
+	"cmp"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
+
+// byFailure has a verdict for each column of the general excuses.
+type byFailure [checklist.FailureCount]Verdict
 
 // failures contains, for each kind of failure, the check that reports it, and a change that plants it into a correct run. The run has the
 // fault `pause n3` from 10 s to 30 s, and its load ends at 45 s.
@@ -107,21 +114,45 @@ func TestTheREADMEShowsTheTableOfExcuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	words := map[Verdict]string{Fail: "FAIL", Pass: "not counted", Unknown: "UNKNOWN", Environment: "ENVIRONMENT"}
+	words := map[Verdict]string{Fail: "FAIL", Pass: "not counted", Unknown: "UNKNOWN", Environment: "ENVIRONMENT", Nothing: "not checked"}
+	subjects := map[checklist.Failure]string{
+		checklist.Waits: "a wait of clients", checklist.Terms: "new terms", checklist.Converges: "converged", lag: "stuck-follower",
+		logged: "a line in a log", brokenRule: "a status", lostChange: "members", refusedTransfer: "transfer", failedCheck: "a whole check",
+	}
 	header := "| cause |"
 	for _, f := range failures {
 		header += " " + f.name + " |"
 	}
 	lines := []string{header, "|---" + strings.Repeat("|---", int(checklist.FailureCount)) + "|"}
+	narrow := []string{"| cause | of | result |", "|---|---|---|"}
 	for _, e := range excuses {
-		line := "| " + e.cause + " |"
-		for _, v := range e.verdicts {
-			line += " " + words[v] + " |"
+		if e.during != nil && e.lacks == nil && e.verdicts[lag] != Pass {
+			line := "| " + e.cause + " |"
+			for kind := range checklist.FailureCount {
+				line += " " + words[cmp.Or(e.verdicts[kind], Fail)] + " |"
+			}
+			lines = append(lines, line)
+			continue
 		}
-		lines = append(lines, line)
+
+		kinds := slices.Sorted(maps.Keys(e.verdicts))
+		of := humanize.Strings(e.lacks)
+		for _, kind := range kinds {
+			if e.lacks == nil {
+				of = append(of, subjects[kind])
+			}
+		}
+		result := words[e.verdicts[kinds[0]]]
+		if e.warn != nil {
+			result = "warning"
+		}
+		narrow = append(narrow, "| "+e.cause+" | "+strings.Join(of, ", ")+" | "+result+" |")
 	}
-	if table := strings.Join(lines, "\n"); !strings.Contains(string(readme), table) {
-		t.Errorf("chaos/README.md must contain this table:\n%s", table)
+
+	for _, table := range []string{strings.Join(lines, "\n"), strings.Join(narrow, "\n")} {
+		if !strings.Contains(string(readme), table) {
+			t.Errorf("chaos/README.md must contain this table:\n%s", table)
+		}
 	}
 }
 

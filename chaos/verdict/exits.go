@@ -158,22 +158,20 @@ func (j *judge) countExits() string {
 	return fmt.Sprintf("%s (%s)", humanize.Count(len(j.ends), "exit"), strings.Join(parts, ", "))
 }
 
-// warnOfExits adds a warning for each exit that the lab has excused, or has had to bring about. Exits of one kind share a warning if their
-// last lines differ only in numbers. A hunt groups them by their kind alone.
-func (j *judge) warnOfExits() {
-	kinds := map[string]string{}
-	seen := map[string]bool{}
+// recordExits adds what the table of package exits has excused, and each exit that the lab has had to bring about. Exits of one kind
+// share a warning if their last lines differ only in numbers. A hunt groups them by their kind alone.
+func (j *judge) recordExits() {
 	for _, e := range j.ends {
-		warns := e.Verdict == exits.Excused || e.Verdict == exits.Killed
-		key := warningKind(e) + digits.ReplaceAllString(e.Line, "")
-		if !warns || seen[key] {
+		if !e.IsAllowed() && e.Verdict != exits.Killed {
 			continue
 		}
 
-		seen[key] = true
-		kinds[e.String()] = warningKind(e)
-		j.result.Warnings = append(j.result.Warnings, e.String())
-		j.result.WarningKinds = kinds
+		var w warning
+		if e.Verdict != exits.Declared {
+			w = warning{text: e.String(), kind: warningKind(e), variant: digits.ReplaceAllString(e.Line, "")}
+		}
+		at := harness.Interval{From: e.At, To: e.At}
+		j.addExcuse(Excuse{Cause: e.Excuse(), Check: HealedCheck, Node: e.Node, During: at, Quote: e.String(), Verdict: Pass}, w)
 	}
 }
 
@@ -209,27 +207,4 @@ func (j *judge) withExits() []fault.Record {
 		})
 	}
 	return all
-}
-
-// excusedReports warns of each kind of report that fails no check, because the lab had broken the disk of its node, and that no exit
-// stands for.
-func (j *judge) excusedReports() (warnings []string) {
-	if len(j.result.Exits) > 0 {
-		return nil // the run fails, and quotes the reason
-	}
-
-	seen := map[string]bool{}
-	for _, log := range j.NodeLogs {
-		for _, report := range log.excused {
-			if report.line == "" || seen[report.kind] {
-				continue
-			}
-
-			seen[report.kind] = true
-			warnings = append(warnings, fmt.Sprintf(
-				"%s failed an assertion or panicked; this is a bug unless it stops that way after a fault of its disk: %s",
-				log.Node, diagnosis.ExitOf(log.Node, report.line).Line))
-		}
-	}
-	return warnings
 }

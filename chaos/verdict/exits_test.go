@@ -104,7 +104,7 @@ func TestAStackFailsUnlessANodeHasEndedWithItOnPurpose(t *testing.T) {
 
 		end := exits.Judged{Exit: exits.Exit{Node: "n1"}, Verdict: c.exit}
 		end.Line, end.Reports = diagnosis.LastWords(c.log)
-		got := checkPanics(readNodeLogs(dir, []string{"n1"}, nil, diskError, end), "")
+		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, diskError, end).NodeLogs, "")
 		if got.Verdict != c.want {
 			t.Errorf("%q, %s: got %+v", c.log, c.exit, got)
 		}

@@ -80,9 +80,6 @@ func (p *progress) noTakeover() bool {
 		return false
 	}
 
-	explained := slices.Concat(p.slowed(), p.bursts(), p.unpromised())
-	for _, s := range p.stalls() {
-		explained = append(explained, s.Interval)
-	}
+	explained := slices.Concat(p.slowed(), p.bursts(), p.tolerated, p.provenStalls())
 	return p.withoutWrite(explained...) > p.Bounds.Client
 }

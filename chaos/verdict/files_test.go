@@ -12,7 +12,7 @@ func TestOnlyAPanicWithWhichANodeRefusesDamagedFilesIsNoBug(t *testing.T) {
 	const refusal = "panic: bad checksum\n"
 	faults := []fault.Record{{Refusals: []fault.Refusal{{Node: "n1", LogTo: len(refusal)}}}}
 	for _, c := range []struct{ node, log, bug string }{{"n1", refusal, ""}, {"n1", refusal + "panic: later\n", "panic: later"}, {"n2", refusal, "panic: bad checksum"}} {
-		if got := fault.ReportsBug.Find(withoutRefusals([]byte(c.log), c.node, faults)); string(got) != c.bug {
+		if got := bugIn(t, c.log, c.node, faults); got != c.bug {
 			t.Errorf("the log %q of %s reports the bug %q, want %q", c.log, c.node, got, c.bug)
 		}
 	}
@@ -26,7 +26,7 @@ func TestOnlyAPanicThatNamesTheErrorOfAFailingDiskIsNoBug(t *testing.T) {
 		{"n1", stop + " [recovered]\n\t" + stop + stack, ""}, {"n1", "panic: no space left on device" + stack, "panic: no space left on device"},
 		{"n1", `{"level":"panic","msg":"save","error":"input/output error"}` + "\npanic: save" + stack, ""},
 		{"n1", `{"level":"warn","msg":"save","error":"input/output error"}` + "\n" + other + stack, other}} {
-		if got := fault.ReportsBug.Find(withoutRefusals([]byte(c.log), c.node, faults)); string(got) != c.bug {
+		if got := bugIn(t, c.log, c.node, faults); got != c.bug {
 			t.Errorf("the log %q of %s reports the bug %q, want %q", c.log, c.node, got, c.bug)
 		}
 	}
@@ -47,7 +47,7 @@ func TestAPanicForAFailingDiskMayBeLoggedAgainBeforeItEndsTheProcess(t *testing.
 		again + printed:                            true,
 		cause + strings.Repeat(other, 5) + printed: true, // the node has gone on
 	} {
-		if got := fault.ReportsBug.Match(withoutRefusals([]byte(log), "n1", faults)); got != bug {
+		if got := bugIn(t, log, "n1", faults) != ""; got != bug {
 			t.Errorf("the log %q reports a bug: %v, want %v", log, got, bug)
 		}
 	}
@@ -58,7 +58,7 @@ func TestANodeMayPanicWithEitherErrorOfOneFailedCall(t *testing.T) {
 
 	for cause, bug := range map[string]bool{"input/output error": false, "no space left on device": false, "nil map": true} {
 		log := "panic: mkdir: " + cause + "\n\ngoroutine 7 [running]:\n"
-		if got := fault.ReportsBug.Match(withoutRefusals([]byte(log), "n1", faults)); got != bug {
+		if got := bugIn(t, log, "n1", faults) != ""; got != bug {
 			t.Errorf("the log %q reports a bug: %v, want %v", log, got, bug)
 		}
 	}

@@ -25,11 +25,9 @@ func (p *progress) followerWaits() (waits []wait) {
 		return nil
 	}
 
-	exempt := merged(slices.Concat(p.afterEnd(), p.votersUnknown()))
 	for _, lag := range p.lags() {
-		bound := max(p.Bounds.Converge, p.Bounds.Client, min(p.absence(lag), reconnectMax))
-		w := wait{Interval: lag.Interval, lack: liveness.StuckFollower, bound: bound, exempt: exempt, lag: lag}
-		if c := p.Converged; c != nil && c.Error != "" {
+		w := wait{Interval: lag.Interval, lack: liveness.StuckFollower, bound: max(p.Bounds.Converge, p.Bounds.Client), lag: lag}
+		if c := p.Converged; c != nil && c.Error != "" && !p.Members.MayBeOutside(lag.Node, lag.To) {
 			w.isFinal = w.From < middle(c.Interval) && w.To > c.To-pending.UnseenMax
 		}
 		waits = append(waits, w)
@@ -47,7 +45,7 @@ func (p *progress) lags() (lags []pending.Wait) {
 
 	var tracker pending.Tracker
 	stateless := p.stateless()
-	excusedAt := map[string]time.Duration{}
+	apartAt := map[string]time.Duration{}
 	for _, s := range samples {
 		tracker.Sample(s)
 		if _, reports := tracker.Last(s.Node); !reports {
@@ -55,14 +53,14 @@ func (p *progress) lags() (lags []pending.Wait) {
 		}
 
 		during := p.spanAt(s.At)
-		demand := pending.Demand{Since: excusedAt[s.Node], Nodes: []string{s.Node}, Witnesses: stateless}
+		demand := pending.Demand{Since: apartAt[s.Node], Nodes: []string{s.Node}, Witnesses: stateless}
 		if during.ofChain { // only a chain knows that a new node has become a member
 			demand.Witnesses = sets.Intersect(stateless, p.spans[0].nodes())
 		}
 
 		for _, w := range tracker.Pending(demand) {
-			if w.Leader == "" || !during.replicates(w.Leader, w.Node) || p.mayBeOutside(w.Node, s.At) {
-				excusedAt[s.Node] = s.At
+			if w.Leader == "" || !during.replicates(w.Leader, w.Node) {
+				apartAt[s.Node] = s.At
 			} else if w.To-w.From >= noticedWithin {
 				isEarlier := func(o pending.Wait) bool { return o.Node == w.Node && o.Lack == w.Lack && o.From == w.From }
 				lags = append(slices.DeleteFunc(lags, isEarlier), w)
@@ -91,17 +89,19 @@ func (p *progress) stateless() (nodes []string) {
 	return nodes
 }
 
-// absence returns for how long faults had kept a node from its leader just before a lag.
-func (p *progress) absence(lag pending.Wait) time.Duration {
+// absence returns the time for which faults had kept a node from its leader just before a lag, up to reconnectMax.
+func (j *judge) absence(seen sighting) []harness.Interval {
+	lag := seen.wait.lag
 	var apart []harness.Interval
-	for _, s := range p.spans {
+	for _, s := range j.measured.spans {
 		mayBeApart := s.isDirected || !liveness.Connects(s.lost, lag.Leader, lag.Node)
 		if s.From <= lag.From && mayBeApart {
 			apart = append(apart, s.Interval)
 		}
 	}
 	longAgo := func(i harness.Interval) bool { return i.To < lag.From-pending.UnseenMax }
-	return total(slices.DeleteFunc(merged(apart), longAgo))
+	away := min(total(slices.DeleteFunc(merged(apart), longAgo)), reconnectMax)
+	return []harness.Interval{{From: lag.From - away, To: lag.From}}
 }
 
 // hung reports whether clients still tried a node in the second half of a time, and got no answer. A node that refuses connections may be

@@ -13,20 +13,22 @@ type Halt struct {
 	Loop string        `json:"loop,omitempty"` // names the process that was computing without a wait, if any
 }
 
-// dropAfterHalt removes the checks that would blame the system for the nodes that the lab has killed. A wrong answer stays wrong.
+// dropAfterHalt removes the checks that say nothing about the system, because the lab has killed its nodes.
 func (j *judge) dropAfterHalt() {
-	if j.Halt == nil {
-		return
-	}
+	j.result.Checks = slices.DeleteFunc(j.result.Checks, j.lacksNodes)
+}
 
-	needsNodes := func(c Check) bool {
-		if c.Name == checklist.Availability { // its waits end at the halt
-			return c.Verdict != Fail
-		}
-		if c.Name == HealedCheck {
-			return len(j.crashes()) == 0
-		}
-		return !c.Is(Safety) || slices.Contains([]string{CopiesCheck, "load"}, c.Name)
+func (j *judge) followsFromHalt(s sighting) bool { return j.lacksNodes(*s.outcome) }
+
+// lacksNodes reports whether a check needs the nodes that a halt has killed. A wrong answer stays wrong.
+func (j *judge) lacksNodes(c Check) bool {
+	switch {
+	case j.Halt == nil:
+		return false
+	case c.Name == checklist.Availability: // its waits end at the halt
+		return c.Verdict != Fail
+	case c.Name == HealedCheck:
+		return len(j.crashes()) == 0
 	}
-	j.result.Checks = slices.DeleteFunc(j.result.Checks, needsNodes)
+	return !c.Is(Safety) || slices.Contains([]string{CopiesCheck, "load"}, c.Name)
 }

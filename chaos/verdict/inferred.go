@@ -29,6 +29,8 @@ func (j judge) withInferred() *judge {
 	if j.result.Observed.Inferred {
 		j.Observed = j.result.Observed
 		j.Faults = j.result.Faults
+		j.flattened = nil
+		j.causes = nil
 	}
 	return &j
 }

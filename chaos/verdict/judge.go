@@ -41,21 +41,30 @@ type judge struct {
 	outages liveness.Outages
 	result  Result
 
-	ignoresMembers bool // only in the copy that finds the stalls which the words of the store excuse
+	// These are filled when they are first needed.
+	flattened []fault.Record
+	measured  *progress
+	causes    map[*rule][]harness.Interval
+	warned    []warning
 }
 
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished
 // checks of the history are UNKNOWN. Judge sets the fields of Summary that follow from the record.
 func Judge(ctx context.Context, r Record) Result {
-	var lostVotes []string
-	r.Observed.Findings, lostVotes = r.withoutExcusedVotes(withoutExplained(r.Observed.Findings, r.Faults))
+	r.Excuses = nil
+	r.Warnings = nil
+	r.WarningKinds = nil
 	hidden := r.NoMonitor != "" && !r.Observed.Inferred
 	j := &judge{Record: r.withoutInferred(), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
 	j.ends = r.judgedExits()
 	s := &j.result
 	s.BesideCluster = r.Beside
+	j.excuseFindings()
+	if r.Application == nil {
+		j.excuseReports()
+	}
 	s.Exits = j.exits()
-	s.Bugs = bugsOf(r.NodeLogs, s.Exits...)
+	s.Bugs = bugsOf(j.NodeLogs, s.Exits...)
 	s.Gaps = timesWithoutLeader(r.Faults, r.Observed)
 	s.Leaderless = total(s.Gaps)
 	s.Elections = len(r.Observed.Elections)
@@ -77,11 +86,10 @@ func Judge(ctx context.Context, r Record) Result {
 			j.checkApplication()
 		} else {
 			j.checkAll(ctx)
-			j.warnOfExits()
-			s.Warnings = append(s.Warnings, lostVotes...)
+			j.recordExits()
 		}
+		j.excuseChecks()
 		j.dropAfterHalt()
-		j.excuseOverload()
 		j.checkEarlyEnd()
 		s.Verdict = j.worst()
 	}
@@ -111,13 +119,14 @@ func (j *judge) add(name string, check func() Check) {
 
 // addExcusable adds a check whose failure a cause in this time may excuse.
 func (j *judge) addExcusable(name string, during harness.Interval, check func() Check) {
-	j.add(name, func() Check { return j.excused(checklist.Named(name).Excuse, during, check()) })
+	j.add(name, func() Check { return j.excused(checklist.Named(name).Excuse, during, guarded(name, check)) })
 }
 
 // violation adds a check for wrong data. Its reason quotes keys, values and logs, which can contain any character.
 func (j *judge) violation(name string, check func() Check) {
 	j.add(name, func() Check {
 		c := check()
+		c.Name = name
 		c.Reason = humanize.Printable(c.Reason)
 		c.Class = Safety // a checker of the user can have any name
 		return j.excused(checklist.Wrong, always, c)
@@ -135,7 +144,7 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.History.Operations = ops
 
 	if j.Healed != nil { // the excuses of the other checks depend on this verdict
-		j.healed = guarded(HealedCheck, func() Check { return j.excused(checklist.Remains, always, j.checkExits()) }).Verdict
+		j.healed = j.excused(checklist.Remains, always, guarded(HealedCheck, j.checkExits)).Verdict
 	}
 
 	for _, checker := range j.Workload.Checkers {
@@ -203,13 +212,23 @@ func (j *judge) checkBroken(ctx context.Context) {
 
 	for _, c := range checks {
 		if c.Verdict == Fail {
-			c.Verdict = Environment
 			c.Class = Safety
-			c.Excused = true
-			c.Reason = fmt.Sprintf("the check %q had failed by then: %s", c.Name, humanize.Printable(c.Reason))
-			j.result.Checks = append(j.result.Checks, c)
+			j.result.Checks = append(j.result.Checks, j.excused(failedCheck, always, c))
 		}
 	}
+}
+
+func (j *judge) isBroken(sighting) bool { return j.Failed.Run != "" }
+
+func sayBroken(_ *judge, _ sighting, c Check) Check {
+	c.Excused = true
+	c.Reason = fmt.Sprintf("the check %q had failed by then: %s", c.Name, humanize.Printable(c.Reason))
+	return c
+}
+
+// isOfHistory reports whether a checker of the workload has made a check.
+func (j *judge) isOfHistory(c Check) bool {
+	return slices.ContainsFunc(j.Workload.Checkers, func(checker workload.Checker) bool { return checker.Name == c.Name })
 }
 
 func (j *judge) checkAssertionsAndFaults() {
@@ -256,7 +275,7 @@ func (j *judge) dataIntact() bool {
 	if j.Final == nil || j.Final.OK == 0 || checkFinalReads(*j.Final).Verdict != Pass || j.Failed.Run != "" {
 		return false
 	}
-	return !slices.ContainsFunc(j.result.Checks[:len(j.Workload.Checkers)], func(c Check) bool { return c.Verdict != Pass })
+	return !slices.ContainsFunc(j.result.Checks, func(c Check) bool { return j.isOfHistory(c) && c.Verdict != Pass })
 }
 
 // settled adds the checks of the load, of the healed cluster and of its end, if the run got so far.
@@ -271,7 +290,7 @@ func (j *judge) settled() {
 		j.addExcusable(HealedCheck, always, j.checkExits)
 	}
 	if c := j.Converged; c != nil {
-		j.addExcusable(checklist.Converged, c.Interval, func() Check { return j.unlessUnreadable(checkConverged(*c)) })
+		j.addExcusable(checklist.Converged, c.Interval, func() Check { return checkConverged(*c) })
 	}
 	if f := j.Final; f != nil {
 		j.addExcusable(checklist.FinalReads, f.Interval, func() Check { return checkFinalReads(*f) })

@@ -19,9 +19,6 @@ import (
 
 // shortOfVoters returns the times in which the faults left a majority of the nodes, but perhaps none of the voters that were ready.
 func (j *judge) shortOfVoters() []harness.Interval {
-	if j.ignoresMembers {
-		return nil
-	}
 	return merged(slices.Concat(j.saidToLackVoters(), j.votersUnknown()))
 }
 
@@ -29,7 +26,7 @@ func (j *judge) shortOfVoters() []harness.Interval {
 // drop a node, lose its majority, and have the node back before it can answer the command member again. So these times begin with the
 // last write that the connected nodes acknowledged, which proved their majority, and end when the absent voters return.
 func (j *judge) votersUnknown() (times []harness.Interval) {
-	if !j.Autopilot || j.ignoresMembers {
+	if !j.Autopilot {
 		return nil
 	}
 
@@ -140,13 +137,21 @@ func (times unreadyTimes) during(i harness.Interval) (nodes []string) {
 	return slices.Compact(nodes)
 }
 
-// mayBeOutside reports whether the store has said that a node need not get the log at a time.
-func (j *judge) mayBeOutside(node string, at time.Duration) bool {
-	return !j.ignoresMembers && j.Members.MayBeOutside(node, at)
+// outsideOfCluster returns the times in which the store has said that a node need not get the log, or could not say.
+func (j *judge) outsideOfCluster(seen sighting) []harness.Interval {
+	times := slices.Clone(j.measured.unknownVoters)
+	var previous time.Duration
+	for _, s := range j.samples[seen.node] {
+		if s.At > seen.From && previous < seen.To && j.Members.MayBeOutside(seen.node, s.At) {
+			times = append(times, harness.Interval{From: previous, To: s.At})
+		}
+		previous = s.At
+	}
+	return merged(times)
 }
 
 // warningsOfMembers shows what the lab has not demanded because of the store's own words.
-func (p *progress) warningsOfMembers(counted []liveness.Stall) (warnings []string) {
+func (p *progress) warningsOfMembers() (warnings []string) {
 	if len(p.Unjoined) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the faults began although %s had not joined the leader; "+
 			"if a node needs more time, set --converge-within", humanize.List(p.Unjoined)))
@@ -156,30 +161,19 @@ func (p *progress) warningsOfMembers(counted []liveness.Stall) (warnings []strin
 		warnings = append(warnings, fmt.Sprintf("%s was no voter at the end, so the lab did not check its data; this is a bug unless "+
 			"the store drops members by itself; if the node still gets the log, let its status report the role learner", node))
 	}
-
-	for _, s := range p.excusedByMembers(counted) {
-		warnings = append(warnings, fmt.Sprintf("%s for %v does not count, because %s",
-			s.Symptom.Words(), humanize.Duration(s.To-s.From), strings.Join(p.statementsOn(s), ", and ")))
-	}
 	return warnings
 }
 
-// excusedByMembers returns the first stall of each kind that would count if the store had said nothing about its members.
-func (p *progress) excusedByMembers(counted []liveness.Stall) (excused []liveness.Stall) {
-	if len(p.Members) == 0 && len(p.unready()) == 0 && !p.Autopilot {
-		return nil
+// warnOfMembers warns of a stall that would count if the store had said nothing about its members.
+func (j *judge) warnOfMembers(seen sighting) warning {
+	if seen.wait == nil || j.isUnproven(seen) {
+		return warning{}
 	}
 
-	strict := *p.judge
-	strict.ignoresMembers = true
-	for _, s := range strict.progress().stalls() {
-		counts := slices.ContainsFunc(counted, func(other liveness.Stall) bool { return overlap(s.Interval, other.Interval) })
-		repeats := slices.ContainsFunc(excused, func(other liveness.Stall) bool { return other.Symptom == s.Symptom })
-		if !counts && !repeats {
-			excused = append(excused, s)
-		}
-	}
-	return excused
+	s := j.measured.stallOf(*seen.wait)
+	text := fmt.Sprintf("%s for %v does not count, because %s",
+		s.Symptom.Words(), humanize.Duration(s.To-s.From), strings.Join(j.measured.statementsOn(s), ", and "))
+	return warning{text: text, kind: string(s.Symptom)}
 }
 
 // statementsOn returns what the store has said against the nodes of a stall.

@@ -38,7 +38,7 @@ func (p *progress) healedTimes() []harness.Interval {
 		return nil
 	}
 
-	disturbed := slices.Concat(timesOf(p.withExits(), func(fault.Record) bool { return true }), p.uncounted, p.slowed(), p.notHealed())
+	disturbed := slices.Concat(timesOf(p.withExits(), func(fault.Record) bool { return true }), p.uncounted(), p.slowed(), p.notHealed())
 	for _, c := range p.Commands.Commands {
 		disturbed = append(disturbed, harness.Interval{From: c.From, To: c.To + noticedWithin})
 	}

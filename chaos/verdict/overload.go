@@ -11,10 +11,10 @@ import (
 // slowPatterns are the violations in a history that say only that something has taken too long.
 var slowPatterns = []linearizability.Pattern{"late-expiry", "silent-stream", "idle-lock"}
 
-// excuseOverload makes each check UNKNOWN that has failed only for slowness, if the machine was overloaded.
-func (j *judge) excuseOverload() {
+// isOnlyLate reports whether a check has failed only for slowness, on an overloaded machine.
+func (j *judge) isOnlyLate(s sighting) bool {
 	if j.Overload.IsZero() {
-		return
+		return false
 	}
 
 	onlySlowPatterns := len(j.result.Evidence.Violations) > 0
@@ -22,18 +22,17 @@ func (j *judge) excuseOverload() {
 		onlySlowPatterns = onlySlowPatterns && slices.Contains(slowPatterns, pattern)
 	}
 
-	for i, c := range j.result.Checks {
-		waited := c.Is(Waiting, Recovery) && c.Name != application.WorkIsDoneOnce
-		slowHistory := i == 0 && onlySlowPatterns // the workloads with these patterns have one checker, which comes first
-		if c.Verdict != Fail || !waited && !slowHistory {
-			continue
-		}
+	c := *s.outcome
+	waited := c.Is(Waiting, Recovery) && c.Name != application.WorkIsDoneOnce
+	isOfPatterns := j.isOfHistory(c) && c.Name == j.Workload.Checkers[0].Name // further checkers are the test's own
+	return waited || isOfPatterns && onlySlowPatterns
+}
 
-		c.Late = c.Reason
-		c.Excused = true
-		j.result.Checks[i] = c.with(Unknown,
-			fmt.Sprintf("the machine was overloaded (%v), so the system may not be to blame: %s", j.Overload, c.Late))
-	}
+func (j *judge) sayOverloaded(_ sighting, c Check) Check {
+	c.Late = c.Reason
+	c.Excused = true
+	c.Reason = fmt.Sprintf("the machine was overloaded (%v), so the system may not be to blame: %s", j.Overload, c.Late)
+	return c
 }
 
 // DespiteOverload returns the result in which the long waits fail that only an overload has excused. A hunt repeats such a run alone.

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/harness"
+	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
@@ -32,10 +33,11 @@ func TestAnOverloadExcusesALongWaitButNoWrongState(t *testing.T) {
 
 func TestAnOverloadExcusesALeaseThatEndsLateButNoneThatEndsEarly(t *testing.T) {
 	for pattern, want := range map[linearizability.Pattern]Verdict{"late-expiry": Unknown, "early-expiry": Fail} {
-		j := &judge{result: Result{Checks: []Check{{Verdict: Fail, Class: Safety}}}}
+		j := &judge{result: Result{Checks: []Check{{Name: "leases", Verdict: Fail, Class: Safety}}}}
+		j.Workload.Checkers = []workload.Checker{{Name: "leases"}}
 		j.Overload = heavyLoad
 		j.result.Evidence.Violations = map[linearizability.Pattern]int{"late-expiry": 1, pattern: 1}
-		j.excuseOverload()
+		j.excuseChecks()
 		if got := j.result.Checks[0].Verdict; got != want {
 			t.Errorf("%s: got %s, want %s", pattern, got, want)
 		}

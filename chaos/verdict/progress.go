@@ -20,24 +20,28 @@ import (
 type progress struct {
 	*judge
 	load, writes load
-	spans        []span             // the timeline of the phase `possible`
-	uncounted    []harness.Interval // according to the table of excuses
-	untried      []harness.Interval // no client had an operation
-	waits        []wait             // each kind before those that it can cause
-	warned       []liveness.Promise
+	spans        []span   // the timeline of the phase `possible`
+	waits        []wait   // as the record shows them; each kind before those that it can cause
+	rulings      []ruling // on their parts that count
+
+	untried       []harness.Interval // no client had an operation
+	down          []harness.Interval // no node could lead
+	unknownVoters []harness.Interval
+	tolerated     []harness.Interval
 }
 
+// progress finds the waits of the run, and applies the table of excuses to them, once.
 func (j *judge) progress() *progress {
+	if j.measured != nil {
+		return j.measured
+	}
+
 	p := &progress{judge: j, load: loadOf(j.History.Operations), spans: timeline(j.withExits(), possible)}
 	p.writes = p.load.only(liveness.IsWrite)
 	p.untried = j.idleIn(p.load)
-	p.uncounted = j.afterEnd()
-	for _, e := range excuses {
-		if e.verdicts[checklist.Waits] == Pass {
-			p.uncounted = merged(append(p.uncounted, e.during(j)...))
-		}
-	}
-
+	p.down = merged(slices.Concat(j.leaderless(), j.directed()))
+	p.unknownVoters = j.votersUnknown()
+	p.tolerated = j.unpromised()
 	p.waits = slices.Concat(
 		p.leaderWaits(),
 		p.serviceWaits(liveness.NoCommit, p.writes),
@@ -46,7 +50,23 @@ func (j *judge) progress() *progress {
 		p.commandWaits(),
 		p.followerWaits(),
 	)
+
+	j.measured = p
+	for _, w := range p.waits {
+		p.rulings = append(p.rulings, j.excuse(w.sighting())...)
+	}
 	return p
+}
+
+// uncounted returns the times in which no client had to be served.
+func (j *judge) uncounted() (times []harness.Interval) {
+	for i := range excuses {
+		r := &excuses[i]
+		if r.during != nil && r.lacks == nil && r.verdicts[checklist.Waits] == Pass {
+			times = append(times, j.timesOfCause(r, sighting{})...)
+		}
+	}
+	return merged(times)
 }
 
 // afterEnd returns the time in which the lab no longer gave the cluster a chance.
@@ -60,17 +80,18 @@ func (j *judge) afterEnd() []harness.Interval {
 	return nil
 }
 
-// overdue returns the waits that have used up their bounds outside of some times, in time or in messages.
-func (p *progress) overdue(exempt []harness.Interval) (waits []wait) {
-	exempt = merged(slices.Clone(exempt))
-	for _, whole := range p.waits {
-		for _, w := range whole.parts(exempt) {
-			if !w.isFinal && (w.lasted() > w.bound || p.floodOf(w) != nil) {
-				waits = append(waits, w)
-			}
-		}
+// isOverdue reports whether a wait has used up its bound, in time or in messages.
+func (p *progress) isOverdue(w wait) bool {
+	return !w.isFinal && (w.lasted() > w.bound || p.floodOf(w) != nil)
+}
+
+// finalWait returns the first proven wait that was still pending after the last heal.
+func (p *progress) finalWait() (w wait, found bool) {
+	i := slices.IndexFunc(p.waits, func(w wait) bool { return w.isFinal && p.isProven(w) })
+	if i < 0 {
+		return w, false
 	}
-	return waits
+	return p.waits[i], true
 }
 
 // floodOf returns nil unless a wait has used up its bound in messages. A single client or a command may wait while the cluster works hard.
@@ -88,40 +109,50 @@ func (p *progress) floodOf(w wait) *liveness.Flood {
 	return nil
 }
 
-// stalls returns the violations of the rule outside of some times. Of waits that overlap, only the first kind is one.
-func (p *progress) stalls(exempt ...harness.Interval) (stalls []liveness.Stall) {
-	for _, w := range p.overdue(exempt) {
-		explains := func(s liveness.Stall) bool { return s.From <= middle(w.Interval) && middle(w.Interval) <= s.To }
-		if p.isProven(w) && !slices.ContainsFunc(stalls, explains) {
-			stalls = append(stalls, p.stallOf(w))
+// stalls returns the violations of the rule that have no excuse. Of waits that overlap, only the first kind is one.
+func (p *progress) stalls() (stalls []liveness.Stall) {
+	for _, r := range p.rulings {
+		explains := func(s liveness.Stall) bool { return s.From <= middle(r.Interval) && middle(r.Interval) <= s.To }
+		if r.verdict == Fail && !slices.ContainsFunc(stalls, explains) {
+			stalls = append(stalls, p.stallOf(*r.wait))
 		}
 	}
 	return stalls
 }
 
-// parts returns what remains of a wait outside of its own exempt times and some more.
-func (w wait) parts(exempt []harness.Interval) (parts []wait) {
-	for _, counted := range outside(w.Interval, w.exempt) {
-		for _, rest := range outside(counted, exempt) {
-			part := w
-			part.Interval = rest
-			parts = append(parts, part)
+// provenStalls returns the times of the stalls that the history proves, and that fail, leave a doubt, or are only not promised.
+func (p *progress) provenStalls() (times []harness.Interval) {
+	for _, r := range p.rulings {
+		if r.verdict != Pass && p.isProven(*r.wait) {
+			times = append(times, r.Interval)
 		}
 	}
-	return parts
+	for _, e := range p.result.Excuses {
+		if e.Cause == unpromisedCause && e.Warning != "" {
+			times = append(times, e.During)
+		}
+	}
+	return times
 }
 
 // longest returns the longest wait of a kind.
-func (p *progress) longest(lack liveness.Symptom) (longest time.Duration) {
-	for _, w := range p.waits {
-		if w.lack != lack {
-			continue
-		}
-		for _, part := range w.parts(nil) {
-			longest = max(longest, part.lasted())
+func (p *progress) longest(lack symptom) (longest time.Duration) {
+	for _, r := range p.rulings {
+		if r.wait.lack == lack {
+			longest = max(longest, r.wait.lasted())
 		}
 	}
 	return longest
+}
+
+func (j *judge) isUnproven(s sighting) bool { return s.wait != nil && !j.measured.isProven(*s.wait) }
+
+func (j *judge) isOnlySilent(s sighting) bool {
+	return s.wait.lag.Lack == pending.Status && j.isUnproven(s)
+}
+
+func (j *judge) isUnprovenFlood(s sighting) bool {
+	return j.isUnproven(s) && j.measured.floodOf(*s.wait) != nil
 }
 
 // isProven reports whether the history rules out the harmless reasons for a wait.
@@ -208,7 +239,8 @@ func (p *progress) stallOf(w wait) liveness.Stall {
 	}
 
 	for _, other := range p.waits {
-		if other.lag.Lack == pending.Entries && other.From < middle(w.Interval) && other.To > w.To-pending.UnseenMax {
+		isBehind := other.lag.Lack == pending.Entries && !p.Members.MayBeOutside(other.lag.Node, other.To)
+		if isBehind && other.From < middle(w.Interval) && other.To > w.To-pending.UnseenMax {
 			s.Follower = other.lag.Node
 			s.Sentence += fmt.Sprintf("; %s stayed behind at applied index %d", other.lag.Node, other.lag.Index)
 		}
@@ -317,4 +349,40 @@ func (j *judge) unpromised() (times []harness.Interval) {
 		}
 	}
 	return merged(times)
+}
+
+// unpromisedFor is like unpromised. For new terms, only their own fault counts.
+func (j *judge) unpromisedFor(s sighting) []harness.Interval {
+	if s.wait != nil {
+		return j.measured.tolerated
+	}
+	return whole(slices.ContainsFunc(j.needs(j.progress().spanAt(middle(s.Interval))), j.tolerates))
+}
+
+// warnOfUnpromised warns of the first outage in each situation that the store need not survive.
+func (j *judge) warnOfUnpromised(s sighting) warning {
+	if j.isUnproven(s) {
+		return warning{}
+	}
+
+	p := j.progress()
+	what := s.quote
+	if s.wait != nil {
+		what = fmt.Sprintf("%s for %v", p.stallOf(*s.wait).Symptom.Words(), humanize.Duration(s.To-s.From))
+	}
+
+	needed := j.needs(p.spanAt(middle(s.Interval)))
+	for _, during := range p.spans {
+		if overlap(during.Interval, s.Interval) {
+			needed = append(needed, j.needs(during)...)
+		}
+	}
+
+	i := slices.IndexFunc(needed, j.tolerates)
+	if i < 0 {
+		return warning{}
+	}
+	promise := needed[i]
+	text := fmt.Sprintf("%s %s; %s; with --promised %s, this fails", what, promise.Situation(), promise.Remedy(), promise)
+	return warning{text: text, kind: string(promise)}
 }

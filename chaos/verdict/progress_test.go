@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -290,10 +291,12 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 			}
 		},
 		"Assertion `a != b' failed": func(r *Record) {
-			r.NodeLogs = []NodeLog{{Node: "n3", excused: bugReports{{line: "server: log.c:89: insert: Assertion `a != b' failed."}}}}
+			r.Faults[0].Fault.Kind = fault.DiskError
+			r.NodeLogs = []NodeLog{{Node: "n3", found: &[]logReport{{Report: panics.Find("server: log.c:89: insert: Assertion `a != b' failed.")[0]}}}}
 		},
 		"Assertion failed: a != b": func(r *Record) { // src/exit/assert.c of musl
-			r.NodeLogs = []NodeLog{{Node: "n3", excused: bugReports{{line: "Assertion failed: a != b (log.c: insert: 89)\n"}}}}
+			r.Faults[0].Fault.Kind = fault.DiskError
+			r.NodeLogs = []NodeLog{{Node: "n3", found: &[]logReport{{Report: panics.Find("Assertion failed: a != b (log.c: insert: 89)\n")[0]}}}}
 		},
 		"their median was 300ms, and 1ms before": func(r *Record) {
 			for i, op := range r.History.Operations {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"syscall"
 	"time"
 
@@ -52,6 +53,8 @@ type Record struct {
 	Election time.Duration `json:"election_ns,omitempty"`
 	// Tolerated lists the situations in which an outage is only a warning, such as "partial-partitions".
 	Tolerated []string `json:"tolerated,omitempty"`
+	// Harmless matches the lines of the logs that only look like reports of bugs. It may be nil.
+	Harmless *regexp.Regexp `json:"harmless,omitempty"`
 	// OperationTimeout is zero in runs of db393ea3 and earlier, whose operations had OperationMax.
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 
@@ -215,7 +218,11 @@ func (r *Record) ReadFiles(dir string) {
 		r.Changed = HistoryChanged(dir, r.Digest)
 	}
 
-	r.NodeLogs = readNodeLogs(dir, r.Logged, r.LoggedBefore, r.Faults, r.Ends.Judge()...)
+	j := &judge{Record: *r, ends: r.judgedExits()}
+	j.NodeLogs = j.readNodeLogs(dir)
+	j.excuseReports() // for NodeLog.Bug; Judge records the excuses
+	r.NodeLogs = j.NodeLogs
+
 	r.samples, _ = harness.ReadSamples(dir) // the report names a damaged file
 	r.Asserted = readAssertions(filepath.Clean(dir))
 }

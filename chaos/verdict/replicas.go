@@ -85,27 +85,32 @@ func (j *judge) addOptionalRules() {
 // rejoinWithin is the time after the heal of `leave` in which the node may still be joining.
 const rejoinWithin = 10 * time.Second
 
-// withoutExplained leaves out what a correct node may forget because of a fault.
-func withoutExplained(findings []harness.Finding, faults []fault.Record) []harness.Finding {
-	return slices.DeleteFunc(slices.Clone(findings), func(found harness.Finding) bool {
-		return slices.ContainsFunc(fault.Injections(faults...), func(f fault.Record) bool { return explains(f, found) })
+// excuseFindings leaves only those broken rules in the record that have no excuse.
+func (j *judge) excuseFindings() {
+	if len(j.Observed.Findings) == 0 {
+		return
+	}
+
+	j.Observed.Findings = slices.DeleteFunc(slices.Clone(j.Observed.Findings), func(found harness.Finding) bool {
+		seen := sighting{
+			Interval: harness.Interval{From: found.At, To: found.At},
+			kind:     brokenRule, check: string(found.Rule), node: found.Node, quote: found.Text, finding: &found,
+		}
+		return j.excuse(seen)[0].verdict == Pass
 	})
+	j.result.Observed.Findings = j.Observed.Findings
 }
 
-func explains(f fault.Record, found harness.Finding) bool {
-	if !slices.Contains(f.Nodes, found.Node) || found.At < f.From {
-		return false
-	}
-	lastedUntil := func(at time.Duration) bool { return f.HealedAt == 0 || at <= f.HealedAt }
-	kind := f.Fault.Kind
-	impact := kind.Type().Impact
-
-	// The process of a node that has left may drop its state, and join as a new member.
-	leaves := f.RemovesNodes()
-	if found.Rule != harness.VotePersistent {
-		return leaves && lastedUntil(found.At-rejoinWithin)
+// hasLeft reports whether the node had left the cluster. Its process may then drop its state, and join as a new member.
+func (j *judge) hasLeft(s sighting) bool {
+	found := s.finding
+	lastKnown := found.At - rejoinWithin
+	if found.Rule == harness.VotePersistent {
+		lastKnown = found.Since
 	}
 
-	losesFiles := impact.Forgets || impact.Disk == fault.DamagedFiles || kind == fault.Wipe
-	return (leaves || losesFiles) && lastedUntil(found.Since)
+	return slices.ContainsFunc(j.injections(), func(f fault.Record) bool {
+		hasBegun := f.RemovesNodes() && slices.Contains(f.Nodes, found.Node) && f.From <= found.At
+		return hasBegun && (f.HealedAt == 0 || lastKnown <= f.HealedAt)
+	})
 }

@@ -74,7 +74,7 @@ func TestAChainExplainsALowerTermOnlyAtANodeThatItHasRemoved(t *testing.T) {
 	f := fault.Record{Fault: fault.Fault{Kind: fault.Chain}, Nodes: []string{"n1", "n2"}}
 	f.Chain = &chain.Record{Rounds: []chain.Round{{Reigns: []chain.Reign{reign}}}}
 	for node, want := range map[string]bool{"n1": false, "n2": true} {
-		left := withoutExplained([]harness.Finding{{Rule: harness.TermMonotonic, Node: node}}, []fault.Record{f})
+		left, _ := unexcused(Record{Summary: Summary{Faults: []fault.Record{f}}}, []harness.Finding{{Rule: harness.TermMonotonic, Node: node}})
 		if got := len(left) == 0; got != want {
 			t.Errorf("%s: got %v, want %v", node, got, want)
 		}

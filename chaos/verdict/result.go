@@ -75,7 +75,9 @@ type Summary struct {
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.
 	Warnings []string `json:"warnings,omitempty"`
-	// WarningKinds has, for each warning about an exit, a text that is equal for the same cause and reason in any run.
+	// Excuses has each excuse that has changed a result. It is empty in runs of 126c3f8e and earlier.
+	Excuses []Excuse `json:"excuses,omitempty"`
+	// WarningKinds has, for each warning of an excuse, a text that is equal for the same cause and reason in any run.
 	WarningKinds map[string]string `json:"warning_kinds,omitempty"`
 	// Overlaps is empty in the runs of 5f4722a8 and earlier.
 	Overlaps []Overlap `json:"overlaps,omitempty"`

@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/observe/exits"
-	"raftlab/harness"
 )
 
 // The runs in testdata/saved pin the judge: one for each classic bug, and one on each side of each excuse. write.sh there writes them.
@@ -130,28 +129,6 @@ func TestTheNameOfASavedRunSaysWhetherItFails(t *testing.T) {
 // excusedRuns returns the names of the saved runs that are on the lenient side of an excuse.
 func excusedRuns(expected map[string]string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(expected)), func(name string) bool { return !strings.HasSuffix(name, "-excused") })
-}
-
-func TestWithoutAnyRowOfTheExcusesASavedRunChanges(t *testing.T) {
-	expected := expectedChecks(t)
-	records := map[string]Record{}
-	for _, name := range excusedRuns(expected) {
-		records[name] = savedRecord(t, name)
-	}
-
-	for i, row := range excuses {
-		excuses[i].during = func(*judge) []harness.Interval { return nil }
-		changed := slices.IndexFunc(excusedRuns(expected), func(name string) bool {
-			return checksOf(Judge(t.Context(), records[name])) != expected[name]
-		})
-		excuses[i] = row
-
-		if changed < 0 {
-			t.Errorf("no saved run needs the excuse %q; add one to write.sh", row.cause)
-		} else {
-			t.Logf("%s needs: %s", excusedRuns(expected)[changed], row.cause)
-		}
-	}
 }
 
 // A rule for exits applies only to causes of its kind, so a record without these switches it off. The kill of a stuck node is explained

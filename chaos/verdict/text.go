@@ -156,7 +156,7 @@ func (r Result) Lines() []string {
 	}
 	checked := fmt.Sprintf("checks  %d of %d passed%s", passed, applied, strings.Join(others, "; "))
 	if r.Application != nil {
-		return append(r.applicationLines(), checked)
+		return slices.Concat(r.applicationLines(), []string{checked}, r.excuseLines())
 	}
 
 	c := r.Counts
@@ -182,6 +182,7 @@ func (r Result) Lines() []string {
 	}
 
 	lines = append(lines, checked)
+	lines = append(lines, r.excuseLines()...)
 	for _, e := range r.Exceptions {
 		lines = append(lines, "logged  "+e.String())
 	}

@@ -8,8 +8,8 @@
 // Judge needs only the record: no cluster, no fault in force, and no clock that agrees with the one of the run. `raftlab run`, a test in
 // virtual time and `raftlab check` therefore judge a run in the same way, and a run can be judged again at any time.
 //
-// Each check first looks for a failure. The table of excuses in excuses.go then says whether the lab or a fault may have caused the
-// failure. The timeline in timeline.go says which nodes were down, cut off or slow, and when.
+// Each check reports all that it sees. The table of excuses in excuses.go then says whether the lab or a fault may have caused a
+// failure, and Summary.Excuses records each such decision. The timeline in timeline.go says which nodes were down, cut off or slow, and when.
 package verdict
 
 import (

@@ -2,7 +2,6 @@ package verdict
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -21,33 +20,27 @@ const (
 	syncsPerVote = 10              // the fsyncs for which the write of a vote may have to wait
 )
 
-// withoutExcusedVotes leaves out each forgotten vote that a fault may explain, and returns a warning in its place.
-func (r Record) withoutExcusedVotes(findings []harness.Finding) (left []harness.Finding, warnings []string) {
-	for _, found := range findings {
-		excuse := r.excuseOfVote(found)
-		if excuse == "" {
-			left = append(left, found)
-		} else {
-			warnings = append(warnings, found.Text+"; this is excused, because "+excuse)
-		}
-	}
-	return left, warnings
+// mayBeRestored reports whether the fault `command` has met a forgotten vote.
+func (j *judge) mayBeRestored(s sighting) bool {
+	return slices.ContainsFunc(j.injections(), func(f fault.Record) bool { return meetsVote(f, *s.finding) && f.Fault.Kind == fault.Command })
 }
 
-// excuseOfVote is empty if there is none, or if the finding is about another rule.
-func (r Record) excuseOfVote(found harness.Finding) string {
-	for _, f := range fault.Injections(r.Faults...) {
-		isAboutVote := found.Rule == harness.VotePersistent && slices.Contains(f.Nodes, found.Node)
-		meetsVote := f.From <= found.At && (f.HealedAt == 0 || found.Since <= f.HealedAt)
-		switch {
-		case !isAboutVote || !meetsVote:
-		case f.Fault.Kind == fault.Command:
-			return "the fault command may have restored a backup"
-		case r.delaysVote(f, found):
-			return fmt.Sprintf("the fault %s may have delayed the write of the vote", f.Kind())
-		}
-	}
-	return ""
+func (j *judge) mayBeUnwritten(s sighting) bool {
+	return slices.ContainsFunc(j.injections(), func(f fault.Record) bool { return meetsVote(f, *s.finding) && j.delaysVote(f, *s.finding) })
+}
+
+func (j *judge) hasLostFiles(s sighting) bool {
+	return slices.ContainsFunc(j.injections(), func(f fault.Record) bool {
+		impact := f.Fault.Kind.Type().Impact
+		losesFiles := impact.Forgets || impact.Disk == fault.DamagedFiles || f.Fault.Kind == fault.Wipe
+		return losesFiles && meetsVote(f, *s.finding)
+	})
+}
+
+// meetsVote reports whether a finding is a forgotten vote, and its node had a fault between that vote and its loss.
+func meetsVote(f fault.Record, found harness.Finding) bool {
+	isAboutVote := found.Rule == harness.VotePersistent && slices.Contains(f.Nodes, found.Node)
+	return isAboutVote && f.From <= found.At && (f.HealedAt == 0 || found.Since <= f.HealedAt)
 }
 
 // delaysVote reports whether a fault has met the write of a vote, and the node has not gone on without that write.

@@ -9,6 +9,14 @@ import (
 	"raftlab/harness"
 )
 
+// unexcused returns the findings that fail a run, and its warnings.
+func unexcused(r Record, findings []harness.Finding) ([]harness.Finding, []string) {
+	j := &judge{Record: r}
+	j.Observed.Findings = findings
+	j.excuseFindings()
+	return j.Observed.Findings, j.result.Warnings
+}
+
 func TestADiskErrorExcusesALateVoteButNoNodeThatGoesOn(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
@@ -27,7 +35,7 @@ func TestADiskErrorExcusesALateVoteButNoNodeThatGoesOn(t *testing.T) {
 			r.samples["n1"] = append(r.samples["n1"], harness.Sample{At: at, Status: status})
 		}
 
-		left, warnings := r.withoutExcusedVotes([]harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
+		left, warnings := unexcused(r, []harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
 		if (len(left) == 0) != c.isExcused || len(left)+len(warnings) != 1 {
 			t.Errorf("%s: got the findings %v and the warnings %q", name, left, warnings)
 		}
@@ -63,7 +71,7 @@ func TestADiskErrorExcusesNoIdleNodeThatClaimsToWork(t *testing.T) {
 			r.samples["n1"] = append(r.samples["n1"], harness.Sample{At: at, Status: &c.status})
 		}
 
-		left, _ := r.withoutExcusedVotes([]harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
+		left, _ := unexcused(r, []harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
 		if (len(left) == 0) != c.isExcused {
 			t.Errorf("%s: got the findings %v", name, left)
 		}
@@ -76,7 +84,7 @@ func TestACommandExcusesOnlyAVoteThatItHasMetAndWarns(t *testing.T) {
 
 	for voted, want := range map[time.Duration]int{time.Second: 1, 4 * time.Second: 0} {
 		lost := []harness.Finding{{Since: voted, At: time.Minute, Rule: harness.VotePersistent, Node: "n1"}}
-		left, warnings := r.withoutExcusedVotes(withoutExplained(lost, r.Faults))
+		left, warnings := unexcused(r, lost)
 		if len(warnings) != want || len(left) != 1-want {
 			t.Errorf("a vote at %v: got the findings %v and the warnings %q", voted, left, warnings)
 		}

@@ -2,11 +2,14 @@ package verdict
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
@@ -14,25 +17,45 @@ import (
 	"raftlab/linearizability"
 )
 
-// This file feeds the record to package pending, which finds the waits of the run. The rule in progress.go says which of them are violations.
+// This file feeds the record to package pending, which finds the waits of the run. The table of excuses says which parts of them count.
 
 type operation = linearizability.Operation
+
+type symptom = liveness.Symptom
 
 // wait is a time in which the cluster did not do something that the rule of progress demands.
 type wait struct {
 	harness.Interval
-	lack  liveness.Symptom
+	lack  symptom
 	bound time.Duration
+	idle  []harness.Interval // times that the table of excuses has taken out; the wait goes on after each
 
-	exempt []harness.Interval // the wait begins anew after each of these times
-	idle   []harness.Interval // no client tried anything; the wait goes on afterwards
-
-	previous time.Duration // of the last success before the wait; zero if there was none
+	previous time.Duration      // of the last success before the wait; zero if there was none
+	rests    []harness.Interval // no client tried such an operation
+	gap      harness.Interval   // the whole time without a leader
 	client   int
-	lag      pending.Wait // of a follower
+	starts   []harness.Interval // of the program of this client
+	lag      pending.Wait       // of a follower
 	refusal  fault.RefusedCommand
+	fault    int  // the number of the fault that has sent the command
 	isFinal  bool // still pending after the last heal, so the check "converged" reports it
 }
+
+func (w wait) sighting() sighting {
+	s := sighting{Interval: w.Interval, kind: checklist.Waits, check: checklist.Availability, node: w.lag.Node, wait: &w}
+	if w.lack == liveness.StuckFollower {
+		s.kind = lag
+	}
+	return s
+}
+
+// brief returns a text such as "no leader for 12s".
+func (w wait) brief() string {
+	return fmt.Sprintf("%s for %v", w.lack.Words(), humanize.Duration(w.lasted()))
+}
+
+func rests(_ *judge, s sighting) []harness.Interval  { return s.wait.rests }
+func starts(_ *judge, s sighting) []harness.Interval { return s.wait.starts }
 
 // lasted returns the length of the wait without its idle times.
 func (w wait) lasted() time.Duration { return total(outside(w.Interval, w.idle)) }
@@ -134,15 +157,13 @@ func (p *progress) leaderWaits() (waits []wait) {
 		byFunction[op.Kind] = append(byFunction[op.Kind], op)
 	}
 
-	down := merged(slices.Concat(p.leaderless(), p.directed()))
 	for _, function := range slices.Sorted(maps.Keys(byFunction)) {
 		for _, w := range byFunction[function].unanswered(p.load.end()) {
 			for _, gap := range p.result.Gaps {
 				if overlap(gap, w.Interval) {
 					waits = append(waits, wait{
 						Interval: harness.Interval{From: max(gap.From, w.From), To: min(gap.To, w.To)},
-						lack:     liveness.NoLeader, bound: p.Bounds.Leader, idle: p.untried,
-						exempt: merged(slices.Concat(p.uncounted, recoveries(gap, down, p.Recovery))),
+						lack:     liveness.NoLeader, bound: p.Bounds.Leader, rests: p.untried, gap: gap,
 					})
 				}
 			}
@@ -154,12 +175,6 @@ func (p *progress) leaderWaits() (waits []wait) {
 // serviceWaits returns the times in which no client succeeded with one of these operations. If none has ever succeeded, the client may
 // be wrong, which the check "coverage" reports.
 func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) {
-	exempt := p.uncounted
-	mayNeedEachNode := p.NoFailover || !p.leaderKnown() && !p.holdsElections()
-	if mayNeedEachNode {
-		exempt = merged(slices.Concat(exempt, timesOf(p.Faults, disrupts)))
-	}
-
 	// A client that hangs in another operation cannot send one of these, so that time counts too.
 	failed := p.load.only(func(op *operation) bool { return op.Outcome != linearizability.OK })
 	idle := p.idleIn(slices.Concat(ops, failed))
@@ -167,8 +182,7 @@ func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) 
 	for _, w := range ops.unanswered(p.load.end()) {
 		w.lack = lack
 		w.bound = p.Bounds.Client
-		w.exempt = exempt
-		w.idle = idle
+		w.rests = idle
 		if w.previous > 0 {
 			waits = append(waits, w)
 		}
@@ -176,39 +190,46 @@ func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) 
 	return waits
 }
 
-// clientWaits returns the times from a call to the next success, of a client that tries all nodes.
-// A chain or an audit chooses the node for it.
-func (p *progress) clientWaits() (waits []wait) {
-	chains := timesOf(p.Faults, func(f fault.Record) bool { return f.Fault.Directs() })
+// lackedANode returns the times of the faults that may stop a store without failover.
+func (j *judge) lackedANode() []harness.Interval {
+	mayNeedEachNode := j.NoFailover || !j.leaderKnown() && !j.holdsElections()
+	if !mayNeedEachNode {
+		return nil
+	}
+	return timesOf(j.Faults, disrupts)
+}
 
+// choseNodes returns the times in which no client was free to try all nodes.
+func (j *judge) choseNodes() []harness.Interval {
+	return append(timesOf(j.Faults, func(f fault.Record) bool { return f.Fault.Directs() }), j.Audits...)
+}
+
+// clientWaits returns the times from a call to the next success, of a client that tries all nodes.
+func (p *progress) clientWaits() (waits []wait) {
 	for _, client := range p.TryAll {
 		own := p.load.only(func(op *operation) bool { return op.Client == client && !listened(*op) })
 		idle := p.restsOf(own)
 
-		exempt := slices.Concat(p.uncounted, chains, p.Audits)
+		var starts []harness.Interval
 		for _, op := range own {
-			if op.Starting { // the client waited for its own program
-				exempt = append(exempt, harness.Interval{From: op.Call, To: endOf(op) + 1})
+			if op.Starting {
+				starts = append(starts, harness.Interval{From: op.Call, To: endOf(op) + 1})
 			}
 		}
-		exempt = merged(exempt)
+		starts = merged(starts)
 
 		for _, w := range own.unanswered(p.load.end()) {
 			waits = append(waits, wait{
 				Interval: w.Interval,
-				lack:     liveness.UnservedClient, bound: p.Bounds.Client, exempt: exempt, idle: idle, client: client,
+				lack:     liveness.UnservedClient, bound: p.Bounds.Client, starts: starts, rests: idle, client: client,
 			})
 		}
 	}
 	return waits
 }
 
-// commandWaits returns the times in which the lab repeated a command in vain. A command may need nodes that another fault holds.
+// commandWaits returns the times in which the lab repeated a command in vain.
 func (p *progress) commandWaits() (waits []wait) {
-	if p.result.Observed.Inferred { // the lab may have asked a node that does not lead
-		return nil
-	}
-
 	for _, f := range effects(p.Faults) {
 		refusal := f.Refused
 		span, _ := liveness.SpanOf(f)
@@ -219,27 +240,31 @@ func (p *progress) commandWaits() (waits []wait) {
 			continue
 		}
 
-		others := timesOf(p.Faults, func(o fault.Record) bool { return o.Number != f.Number && disrupts(o) })
-		waits = append(waits, wait{
-			Interval: refusal.Interval, lack: liveness.RefusedCommand, bound: p.Bounds.Client,
-			exempt: merged(slices.Concat(p.uncounted, others)), refusal: refusal,
-		})
+		waits = append(waits, wait{Interval: refusal.Interval, lack: liveness.RefusedCommand, bound: p.Bounds.Client, refusal: refusal, fault: f.Number})
 	}
 	return waits
 }
 
+// otherFaults returns the times of the faults beside that of a command.
+func (j *judge) otherFaults(s sighting) []harness.Interval {
+	return merged(timesOf(j.Faults, func(f fault.Record) bool { return f.Number != s.wait.fault && disrupts(f) }))
+}
+
+func (j *judge) guessedLeader() []harness.Interval { return whole(j.result.Observed.Inferred) }
+
 // The monitor notices within noticedWithin that no node leads.
 const noticedWithin = time.Second
 
-// recoveries returns the parts of a gap without a leader in which restarted nodes may still load their data. The parameter `down`
-// contains the times in which no node could lead. A recovery begins at the end of each of these times, if there was no leader then.
-func recoveries(gap harness.Interval, down []harness.Interval, recovery time.Duration) (times []harness.Interval) {
-	for _, d := range down {
+// recoveries returns the parts of a gap without a leader in which restarted nodes may still load their data. A recovery begins at the end
+// of each time in which no node could lead, if there was no leader then.
+func (j *judge) recoveries(s sighting) (times []harness.Interval) {
+	gap := s.wait.gap
+	for _, d := range j.measured.down {
 		if gap.From <= d.To+noticedWithin && d.To < gap.To {
-			times = append(times, harness.Interval{From: d.To, To: d.To + recovery})
+			times = append(times, harness.Interval{From: d.To, To: d.To + j.Recovery})
 		}
 	}
-	return times
+	return merged(times)
 }
 
 // listened reports whether an operation is a successful watch. It shows neither that the store works nor that the client waits, because it

@@ -14,28 +14,22 @@ import (
 	"raftlab/linearizability"
 )
 
-// warn fills Summary.Warnings.
+// warn adds the warnings that are no excuses.
 func (p *progress) warn() {
-	p.result.Warnings = nil
-	stalls := p.stalls()
-	for _, s := range stalls {
-		p.warnOfOutage(fmt.Sprintf("%s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From)), s.Beside)
-	}
-
 	owed := p.withoutWrite()
-	isUnjudged := len(stalls) == 0 && owed > p.Bounds.Client && !p.NoFailover && !p.holdsElections()
+	isUnjudged := len(p.provenStalls()) == 0 && owed > p.Bounds.Client && !p.NoFailover && !p.holdsElections()
 	if isUnjudged {
 		p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(
 			"no write for %v although a majority was connected; the lab does not know whether this system fails over, "+
 				"so set --election to demand it, or --no-failover", humanize.Duration(owed)))
 	}
 
-	for _, text := range []string{p.stallInStorm(), p.warningOfDeadlock(), p.raisedBound(), p.slowStatus(), p.electionStorm(), p.slowWrites()} {
+	for _, text := range []string{p.raisedBound(), p.slowStatus(), p.electionStorm(), p.slowWrites()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}
 	}
-	p.result.Warnings = slices.Concat(p.result.Warnings, p.excusedReports(), p.warningsOfMembers(stalls), p.failingCommands(), p.abnormalities(), p.leaks())
+	p.result.Warnings = slices.Concat(p.result.Warnings, p.warningsOfMembers(), p.failingCommands(), p.abnormalities(), p.leaks())
 }
 
 // failuresMin is how often a command must fail. A single failure can follow from an election.
@@ -64,19 +58,6 @@ func (j *judge) failingCommands() (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-// warnOfOutage warns of the first outage in each situation that the store need not survive.
-func (p *progress) warnOfOutage(what string, beside []liveness.Promise) {
-	i := slices.IndexFunc(beside, p.tolerates)
-	if i < 0 || slices.Contains(p.warned, beside[i]) {
-		return
-	}
-
-	promise := beside[i]
-	p.warned = append(p.warned, promise)
-	p.result.Warnings = append(p.result.Warnings,
-		fmt.Sprintf("%s %s; %s; with --promised %s, this fails", what, promise.Situation(), promise.Remedy(), promise))
 }
 
 // slowStatus warns if a chain could not steer an election, because it asks for the statuses before each message.

@@ -22,6 +22,9 @@ type Exit struct {
 // ExitLogMax limits Exit.Log, in bytes. A dump of all threads can follow the reason of a crash.
 const ExitLogMax = 1 << 20
 
+// LogMax is how much the lab reads of the log of one node, in bytes. A run with a longer log cannot pass.
+const LogMax = 128 << 20
+
 // ExitRecorder is a cluster that sees each end of a process, whoever causes it, and whoever starts the next process.
 type ExitRecorder interface {
 	// TakeExits returns the exits since its last call, including each that a probe has shown. The first call begins the recording;

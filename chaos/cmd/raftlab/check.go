@@ -240,7 +240,8 @@ func judged(ctx context.Context, args []string, o judge.Options) (judgement, err
 // judgement is what `raftlab check` says about one history or run.
 type judgement struct {
 	judge.Result
-	Warnings []string `json:"warnings,omitempty"` // of a run
+	Warnings []string         `json:"warnings,omitempty"` // of a run
+	Excuses  []verdict.Excuse `json:"excuses,omitempty"`  // likewise
 }
 
 // judgedHistory checks only the history, also if it is that of a run.
@@ -304,7 +305,7 @@ func judgedRun(ctx context.Context, record verdict.Record, dir string, o judge.O
 	for _, c := range run.Checks {
 		r.Checks = append(r.Checks, judge.Check{Name: c.Name, Verdict: c.Verdict, Reason: cmp.Or(c.Reason, c.Looked), CheckedBy: c.CheckedBy})
 	}
-	return judgement{Result: r, Warnings: run.Warnings}, nil
+	return judgement{Result: r, Warnings: run.Warnings, Excuses: run.Excuses}, nil
 }
 
 func logOrder(model string, history linearizability.History) judge.Check {

@@ -36,6 +36,11 @@ func (f *checkFlags) print(stdout io.Writer, result judgement, paths []string) e
 		}
 	}
 
+	for _, e := range result.Excuses {
+		if e.Warning == "" {
+			fmt.Fprintln(stdout, "excused", e)
+		}
+	}
 	printWarnings(stdout, result.Warnings)
 	f.printHowToDraw(stdout, result.Result, paths)
 	fmt.Fprintln(stdout, result.Verdict)

@@ -107,7 +107,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	test = chaos.Test{
 		Scenario: p.Scenario, Schedule: p.LoadedSchedule(), System: system, Backend: probed{s.backend, p.able}, Nodes: p.Nodes,
 		StartTimeout: s.startTimeout, Dir: dir, About: p.about(s.tested), Workload: p.workload, Bounds: p.Bounds, Pace: p.Pace,
-		OperationTimeout: p.OperationTimeout, Promised: []string{p.Promised}, KeepGoing: p.KeepGoing, Exits: p.Exits,
+		OperationTimeout: p.OperationTimeout, Promised: []string{p.Promised}, KeepGoing: p.KeepGoing, Exits: p.Exits, Harmless: p.Harmless,
 		Autopilot: p.Autopilot,
 	}
 	test.About.Origin = p.testedSource(s.temp.Path())

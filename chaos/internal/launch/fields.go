@@ -58,6 +58,7 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 	all.Scenario = f.Scenario
 	all.Reused = f.Reused
 	all.ExitsTyped = f.given("exits")
+	all.HarmlessTyped = f.given("harmless")
 	if f.Seed != "" { // a command can set it without the flag
 		all.Seed = f.Seed
 	}

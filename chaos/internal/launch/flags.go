@@ -137,6 +137,8 @@ func (f *Flags) registerLimits(s *pflag.FlagSet) {
 			promise.PosixDisks+" also turns the warning of a hunt about a missing fsync of a directory into a FAIL")
 	s.StringVar(&f.Exits, "exits", "",
 		"a regular expression, the `pattern` of the last line of a node that exits on purpose; the lab starts it again, and does not warn")
+	s.StringVar(&f.Harmless, "harmless", "",
+		"a regular expression, the `pattern` of the lines in the logs that only look like a panic or a failed assertion")
 	s.BoolVar(&f.Autopilot, "autopilot", false,
 		"the store drops and adds voters by itself, so a stall that lasts until an absent voter returns is only a warning")
 	s.BoolVar(&f.KeepGoing, "keep-going", false,

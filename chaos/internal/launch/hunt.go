@@ -233,10 +233,14 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	a, _ := findAdapter(changes["system"]) // the new plan reports an error
 	built := []string{"mutant", "binary", "image", "baseline"}
 	if changes["system"] != "" && wholeName(a.name) != wholeName(p.System) {
-		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits", "autopilot")
+		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits", "harmless",
+			"autopilot")
 	}
 	if p.adapter.folder != nil && !p.ExitsTyped { // the change may be a declaration
 		built = append(built, "exits")
+	}
+	if p.adapter.folder != nil && !p.HarmlessTyped {
+		built = append(built, "harmless")
 	}
 	becomesFolder := a.folder != nil && p.adapter.folder == nil && !p.Virtual()
 	if becomesFolder || changes["binary"]+changes["image"] != "" {

@@ -23,6 +23,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
@@ -119,6 +120,9 @@ func (p *Plan) checkPromises() error {
 	}
 	if _, err := exits.Compile(p.Exits); err != nil {
 		return usage("--exits: %w", err)
+	}
+	if _, err := panics.Harmless(p.Harmless); err != nil {
+		return usage("--harmless: %w", err)
 	}
 
 	for word := range strings.FieldsSeq(strings.ReplaceAll(p.Promised, ",", " ")) {

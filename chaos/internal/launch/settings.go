@@ -58,11 +58,13 @@ type Settings struct {
 	ClientCommands string `json:"client-commands,omitempty"` // separated by commas
 	LeaderLog      string `json:"leader-log,omitempty"`      // see inferred.Compile
 
-	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
-	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test
-	Exits       string `json:"exits,omitempty"`        // see chaos.Test
-	ExitsTyped  bool   `json:"exits-typed,omitempty"`  // the flag has replaced the field of a folder
-	Autopilot   bool   `json:"autopilot,omitempty"`    // see chaos.Test
+	NotPromised   string `json:"not-promised,omitempty"`   // separated by commas; see swarm.Exceptions
+	Promised      string `json:"promised,omitempty"`       // separated by commas; see chaos.Test
+	Exits         string `json:"exits,omitempty"`          // see chaos.Test
+	ExitsTyped    bool   `json:"exits-typed,omitempty"`    // the flag has replaced the field of a folder
+	Harmless      string `json:"harmless,omitempty"`       // see chaos.Test
+	HarmlessTyped bool   `json:"harmless-typed,omitempty"` // like ExitsTyped
+	Autopilot     bool   `json:"autopilot,omitempty"`      // see chaos.Test
 
 	KeepGoing        bool          `json:"keep-going,omitempty"`
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`

@@ -14,12 +14,12 @@ func (c *Cluster) TakeExits(context.Context) ([]containers.Exit, error) { return
 func (c *Cluster) exitRecorder(node string, log *nodeLog) func(code int) {
 	log.mu.Lock()
 	defer log.mu.Unlock()
-	begin := log.text.Len()
+	begin := log.dropped + log.text.Len()
 
 	return func(code int) {
 		log.mu.Lock()
 		defer log.mu.Unlock()
-		written := log.text.Bytes()[max(begin, log.text.Len()-containers.ExitLogMax):]
+		written := log.text.Bytes()[max(begin-log.dropped, log.text.Len()-containers.ExitLogMax):]
 		c.exits.Add(containers.Exit{Node: node, At: time.Now(), Code: code, Log: string(written)})
 	}
 }

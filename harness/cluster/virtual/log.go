@@ -24,6 +24,7 @@ type lines struct {
 	// From the position offsets[i] on, the text was written at times[i] or later.
 	offsets []int
 	times   []time.Time
+	dropped int // bytes beyond containers.LogMax
 }
 
 // output is the log of one process. What an ended process still writes is not part of the log.
@@ -42,11 +43,32 @@ func (o *output) Write(b []byte) (int, error) {
 func (l *lines) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.text.Len() > containers.LogMax+2*containers.ExitLogMax {
+		l.dropMiddle()
+	}
 	if now := time.Now(); len(l.times) == 0 || now.After(l.times[len(l.times)-1]) {
 		l.offsets = append(l.offsets, l.text.Len())
 		l.times = append(l.times, now)
 	}
 	return l.text.Write(b)
+}
+
+// dropMiddle keeps what the judge reads, and the end, which has the last words of a process. A node may log until the memory is full.
+func (l *lines) dropMiddle() {
+	text := l.text.Bytes()
+	tail := len(text) - containers.ExitLogMax
+	dropped := tail - containers.LogMax
+	copy(text[containers.LogMax:], text[tail:])
+	l.text.Truncate(len(text) - dropped)
+	l.dropped += dropped
+
+	first, _ := slices.BinarySearch(l.offsets, containers.LogMax)
+	next, _ := slices.BinarySearch(l.offsets, tail)
+	l.offsets = slices.Delete(l.offsets, first, next)
+	l.times = slices.Delete(l.times, first, next)
+	for i := first; i < len(l.offsets); i++ {
+		l.offsets[i] -= dropped
+	}
 }
 
 func (l *lines) end() string {

@@ -171,6 +171,9 @@ func Explain(run Run, v Violation) Diagnosis {
 		d.Hints = append(d.Hints, "If the node exits on purpose, declare its last line with --exits or the field exits of x-raftlab. "+
 			"A crash loop still fails.")
 	}
+	if v.Symptom == Crashed && v.Exit == nil {
+		d.Hints = append(d.Hints, "If the line reports no bug, declare it with --harmless or the field harmless of x-raftlab.")
+	}
 	d.Story = c.story()
 	return d
 }

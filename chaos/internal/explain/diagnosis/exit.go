@@ -83,7 +83,7 @@ func newException(lines []string) (last string) {
 			return end
 		case survived[shape(text)] && shape(text) == shape(last):
 			last = ""
-		case !survived[shape(text)] && len(lines)-i <= tailLines && !ofNetwork.MatchString(text):
+		case !survived[shape(text)] && len(lines)-i <= tailLines && !panics.OfNetwork(text):
 			last = text
 		}
 		survived[shape(text)] = true

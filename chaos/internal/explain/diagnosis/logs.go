@@ -64,10 +64,7 @@ func (e Exception) String() string {
 	return fmt.Sprintf("%s: %s (%s in all logs)", e.Node, e.Line, humanize.Count(e.Count, "time"))
 }
 
-// ofNetwork matches the exceptions that faults cause in a correct program.
-var ofNetwork = regexp.MustCompile(`(?i)time(d )?out|connect|socket|broken ?pipe|unreachable|unavailable|cancel|deadline|ECONN`)
-
-func (e Exception) expected() bool { return ofNetwork.MatchString(e.Line) }
+func (e Exception) expected() bool { return panics.OfNetwork(e.Line) }
 
 // MayStall reports whether nodes logged the exception again and again, or as their last line, and no network error explains it.
 func (e Exception) MayStall() bool { return !e.expected() && (e.Last || e.Count >= endlessMin) }
@@ -127,7 +124,7 @@ func wasAnswered(lines []string) bool {
 
 	frames := lines[3:] // after the line "Traceback"
 	next := slices.IndexFunc(frames, func(line string) bool { return !indented(line) })
-	return next >= 0 && ofNetwork.MatchString(frames[next])
+	return next >= 0 && panics.OfNetwork(frames[next])
 }
 
 func linesOf(log string) []string {

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/liveness/pending"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 )
@@ -212,7 +213,7 @@ func (c *incident) mostRepeated() (most rareLine, count int) {
 		return most, 0
 	}
 	most = slices.MinFunc(firsts, func(a, b rareLine) int {
-		return cmp.Or(falseFirst(ofNetwork.MatchString(a.Text), ofNetwork.MatchString(b.Text)), countOf(b)-countOf(a))
+		return cmp.Or(falseFirst(panics.OfNetwork(a.Text), panics.OfNetwork(b.Text)), countOf(b)-countOf(a))
 	})
 	return most, countOf(most)
 }

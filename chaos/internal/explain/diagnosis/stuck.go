@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/observe/records"
 )
 
@@ -25,7 +26,7 @@ var (
 	errorLevel = regexp.MustCompile(`\b(ERROR|ERRO?|FATAL|PANIC|CRIT(ICAL)?|EMER|SEVERE)\b|^[EF]\d{4} \d|` +
 		`(?i:(level|lvl|severity)\W{1,3}(error|fatal|panic|crit)|(^|[\d\]] )(error|fatal)\b|\[(error|fatal)\])`)
 
-	// ofFault matches the errors that a fault causes in a correct store, beside those of ofNetwork.
+	// ofFault matches the errors that a fault causes in a correct store, beside those of panics.OfNetwork.
 	ofFault = regexp.MustCompile(`(?i)\bEOF\b|no route|no such host|input/output error|I/O error|no space left|disk is full`)
 )
 
@@ -176,7 +177,7 @@ func errorIn(node string, line records.LogLine) string {
 	}
 
 	message := messageOf(line.Text)
-	if ofNetwork.MatchString(message) || ofFault.MatchString(message) {
+	if panics.OfNetwork(message) || ofFault.MatchString(message) {
 		return ""
 	}
 	return wordsOf(node, line.Text)

@@ -59,6 +59,17 @@ func Kinds() (kinds []Kind) {
 	return kinds
 }
 
+// Excuse says why an exit that the lab has not injected fails no check. The text is the same in each run.
+func (j Judged) Excuse() string {
+	switch j.Verdict {
+	case Declared:
+		return "the exit is declared"
+	case Killed:
+		return "a node may hang after a fault of its disk, or after its stop signal"
+	}
+	return "a node may exit " + ruleOf(j.Cause.Kind).words
+}
+
 func ruleOf(kind Kind) rule {
 	for _, r := range rules {
 		if r.kind == kind {

@@ -13,25 +13,20 @@ type Report struct {
 	First   string // its first line
 	Text    string // this line, with the message if that has a line of its own
 	Message string // the text without what precedes the phrase, such as a time or the name of a thread
+	Offset  int    // of the phrase in the log
+	Above   string // the line that a stack belongs to
 	OfGo    bool
+
+	OfPeer bool // its error looks like that of a lost peer, or of a graceful shutdown
+	OfMain bool // it has ended the main thread, which is Java's usual way to exit with an error
 }
 
 // stackLinesMax is how far below its first line a report may have its message or its causes.
 const stackLinesMax = 200
 
-var (
-	// expected matches the errors that a partition, a dead peer or a graceful shutdown causes in a correct program.
-	expected = regexp.MustCompile(`(?i)time(d ?)?out|connect|socket|broken ?pipe|(host|network)( is )? ?unreachable|no ?route|unavailable|` +
-		`cancel|deadline|ECONN|EOF|closed|unknownhost|gaierror|lookup address|interrupt|shut(ting )? ?down|RejectedExecution|` +
-		`Elapsed\(\(\)\)|UnresolvedAddress|IncompleteRead`)
-	// defect matches the errors that are bugs, whichever names their messages contain.
-	defect = regexp.MustCompile(`(?i)assert|NullPointer|out ?of ?bounds|\b(Attribute|Key|Index|Name|Type)Error`)
+var threadName = regexp.MustCompile(`^Exception in thread ("[^"]*"|.*?:) `)
 
-	sourceFile = regexp.MustCompile(`\S+\.rs:\d+`)
-	threadName = regexp.MustCompile(`^Exception in thread ("[^"]*"|.*?:) `)
-)
-
-// Find returns the reports of a log, in their order.
+// Find returns all reports of a log, in their order.
 func Find(log string) (reports []Report) {
 	present := sets.Filter(list, func(p phrase) bool { return !p.is(ambiguous) && strings.Contains(log, p.word) })
 	if len(present) == 0 {
@@ -39,20 +34,40 @@ func Find(log string) (reports []Report) {
 	}
 
 	lines := strings.FieldsFunc(log, func(r rune) bool { return r == '\n' || r == '\r' })
+	end := 0
 	for i, line := range lines {
-		found := slices.IndexFunc(present, func(p phrase) bool { return strings.Contains(line, p.word) && p.pattern.MatchString(line) })
+		start := end + strings.IndexByte(log[end:], line[0])
+		end = start + len(line)
+
+		found := slices.IndexFunc(present, func(p phrase) bool { return p.begins(line) })
 		if found < 0 {
 			continue
 		}
 
 		p := present[found]
-		below := lines[i+1 : min(len(lines), i+stackLinesMax)]
-		report := p.report(line, below)
-		if !p.is(carriesError) || !report.isExcused(below) {
-			reports = append(reports, report)
+		report := p.report(line, lines[i+1:min(len(lines), i+stackLinesMax)])
+		report.Offset = start + p.pattern.FindStringIndex(line)[0]
+		if report.IsStack() {
+			report.Above = messageAbove(lines[:i])
 		}
+		reports = append(reports, report)
 	}
 	return reports
+}
+
+// begins reports whether a line begins a report with the phrase.
+func (p phrase) begins(line string) bool {
+	return strings.Contains(line, p.word) && p.pattern.MatchString(line) && !(p.is(isField) && isSetting(line))
+}
+
+// messageAbove skips what Go prints between a panic and its stack.
+func messageAbove(above []string) string {
+	for _, line := range slices.Backward(above) {
+		if !isIndented(line) && !strings.HasPrefix(line, "[signal ") {
+			return line
+		}
+	}
+	return ""
 }
 
 func (p phrase) report(line string, below []string) Report {
@@ -67,6 +82,9 @@ func (p phrase) report(line string, below []string) Report {
 	}
 	start := p.pattern.FindStringIndex(line)[0]
 	r.Message = threadName.ReplaceAllString(r.Text[start:], "")
+	if p.is(carriesError) {
+		r.classify(below)
+	}
 	return r
 }
 
@@ -88,22 +106,6 @@ func messageBelow(first string, below []string) string {
 		}
 	}
 	return ""
-}
-
-// isExcused reports whether the report, or a cause that Java lists below it, only passes on an expected error. An exception in the main
-// thread is Java's usual way to exit with an error, and other checks judge exits.
-func (r Report) isExcused(below []string) bool {
-	errors := sourceFile.ReplaceAllString(r.Message, "")
-	for _, line := range below {
-		if strings.HasPrefix(line, "Caused by: ") {
-			errors += " " + line
-		} else if !isIndented(line) {
-			break
-		}
-	}
-
-	exits := strings.Contains(r.First, `Exception in thread "main" `)
-	return !defect.MatchString(errors) && (exits || expected.MatchString(errors))
 }
 
 // IsStack reports whether the report is only the stack of a goroutine, which a logger may print for any reason.

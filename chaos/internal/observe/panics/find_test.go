@@ -11,6 +11,9 @@ func TestThePanicsAndAssertionsOfEachLanguageAreFoundWithTheirMessages(t *testin
 	for _, report := range []string{
 		"panic: gone\n\ngoroutine 1 [running]:",
 		"fatal error: gone",
+		"level=ERROR msg=recovered panic=gone",
+		`msg=recovered panic="the entry is gone"`,
+		`{"level":"warn","panic":"gone","stacktrace":"main.serve\n\t/src/main.go:7\nmain.main"}`,
 		"http: panic serving 10.0.0.1:4711: gone",
 		"thread 'tokio-runtime-worker' panicked at src/connection.rs:41:9:\ngone",
 		"thread 'connection' (162) panicked at src/log.rs:7:5:\ninternal error: entered unreachable code: gone",
@@ -40,17 +43,57 @@ func TestWhatACorrectProgramLogsUnderFaultsIsNoReport(t *testing.T) {
 		"health: Check failed: n2 is down",
 		"no worker has panicked at all",
 		traceback + "NotLeaderError: n2",
-		"Exception in thread Thread-7:\n" + traceback + "ConnectionResetError: [Errno 104] Connection reset by peer",
-		"Exception in thread \"peer\" java.lang.RuntimeException: n2\n\tat Peer.run(Peer.java:7)\nCaused by: java.net.ConnectException",
-		"Exception in thread \"main\" java.lang.IllegalStateException: the database is not ready",
-		"thread 'peer' panicked at src/peer.rs:7:5:\ncalled `Result::unwrap()` on an `Err` value: Os { code: 32, kind: BrokenPipe }",
-		"thread 'peer' panicked at src/peer.rs:7:5:\ncalled `Result::unwrap()` on an `Err` value: Elapsed(())",
-		"Exception in thread \"peer\" java.nio.channels.UnresolvedAddressException",
-		"Exception in thread Thread-7:\n" + traceback + "http.client.IncompleteRead: IncompleteRead(0 bytes read)",
+		"INFO build: profile=release panic=abort",
+		`{"level":"info","msg":"config","panic":false}`,
+		`{"level":"error","msg":"request failed","panic": null}`,
+		`level=info on-panic="restart" kernel.panic=10`,
 		"SUMMARY: AddressSanitizer: 24 byte(s) leaked in 1 allocation(s).",
 	} {
 		if got := Find(log); len(got) > 0 {
 			t.Errorf("got %+v", got)
+		}
+	}
+}
+
+func TestAReportIsOfAPeerOnlyByWholeWordsAndNamesOfTypes(t *testing.T) {
+	for _, log := range []string{
+		"Exception in thread Thread-7:\n" + traceback + "ConnectionResetError: [Errno 104] Connection reset by peer",
+		"Exception in thread \"peer\" java.lang.RuntimeException: n2\n\tat Peer.run(Peer.java:7)\nCaused by: java.net.ConnectException",
+		"thread 'peer' panicked at src/peer.rs:7:5:\ncalled `Result::unwrap()` on an `Err` value: Os { code: 32, kind: BrokenPipe }",
+		"thread 'peer' panicked at src/peer.rs:7:5:\ncalled `Result::unwrap()` on an `Err` value: Elapsed(())",
+		"Exception in thread \"peer\" java.nio.channels.UnresolvedAddressException",
+		"Exception in thread Thread-7:\n" + traceback + "http.client.IncompleteRead: IncompleteRead(0 bytes read)",
+		"Exception in thread \"peer\" java.net.SocketTimeoutException",
+		"Exception in thread \"peer\" java.io.EOFException",
+		"Exception in thread \"peer\" io.grpc.StatusRuntimeException: DEADLINE_EXCEEDED",
+	} {
+		if got := Find(log); len(got) != 1 || !got[0].OfPeer {
+			t.Errorf("got %+v from:\n%s", got, log)
+		}
+	}
+
+	for _, message := range []string{
+		"baseOffset 4096 is beyond the end", "entry 17 was appended to a closed segment", "electionTimeout is negative", "ElectionTimeout is 0",
+		"no connector for index 7", "the log is uninterruptible", "unreachable", "assert: no connection",
+	} {
+		if got := Find(`Exception in thread "socket-1" java.lang.IllegalStateException: ` + message); len(got) != 1 || got[0].OfPeer {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
+
+func TestAReportHasThePositionOfItsPhrase(t *testing.T) {
+	const log = "\n\nstarted\r\n\n10:00 panic: one\n\n\tpanic: two\n"
+	got := Find(log)
+	if len(got) != 2 || got[0].Offset != strings.Index(log, "panic: one") || got[1].Offset != strings.Index(log, "panic: two") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestADeclarationMayNotHideEveryPanic(t *testing.T) {
+	for text, isValid := range map[string]bool{"panic: off": true, ".*": false, "off|": false, "panic": false, "(": false} {
+		if _, err := Harmless(text); (err == nil) != isValid {
+			t.Errorf("%q: got %v", text, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package panics
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 )
@@ -19,6 +20,8 @@ const (
 	carriesError
 	// ambiguous marks words that healthy programs log too. They explain an exit, and fail no check.
 	ambiguous
+	// isField marks the name of a field of a structured log, which may also be that of a setting.
+	isField
 )
 
 // phrase is a row of the list.
@@ -40,7 +43,8 @@ func (p phrase) is(t trait) bool { return p.traits&t != 0 }
 const Stack = `goroutine \d+ \[running[^\]\n]*\]`
 
 var list = []phrase{
-	row("panic", `panic: |panic serving |"panic":|\bpanic=`, ofGo),
+	row("panic", `panic: |panic serving `, ofGo),
+	row("panic", `"panic":|\bpanic=`, ofGo|isField),
 	row("fatal error: ", `fatal error: `, ofGo),
 	row("DATA RACE", `WARNING: DATA RACE`, ofGo),
 	row("[running", Stack, ofGo),
@@ -96,4 +100,17 @@ func anyOf(wanted func(phrase) bool) string {
 		}
 	}
 	return strings.Join(patterns, "|")
+}
+
+// Harmless returns the pattern with which a project declares lines that only look like reports, or nil for an empty text.
+func Harmless(text string) (*regexp.Regexp, error) {
+	if text == "" {
+		return nil, nil
+	}
+
+	pattern, err := regexp.Compile(text)
+	if err == nil && (pattern.MatchString("") || pattern.MatchString("panic: ")) {
+		return nil, errors.New("the pattern would hide every panic; give more words of the harmless line")
+	}
+	return pattern, err
 }

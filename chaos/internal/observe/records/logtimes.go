@@ -3,12 +3,15 @@ package records
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/containers"
 	"raftlab/internal/mask"
 )
 
@@ -35,10 +38,27 @@ type LogLine struct {
 	Text string
 }
 
+// ReadLog returns the first containers.LogMax bytes of the log of a node, and the size of all of it.
+func ReadLog(run, node string) (log []byte, size int, err error) {
+	file, err := harness.OpenFile(run, filepath.Join("nodes", node, "log"))
+	if err != nil {
+		return nil, 0, err
+	}
+	defer file.Close()
+
+	info, err := file.Stat()
+	if err != nil {
+		return nil, 0, err
+	}
+	log = make([]byte, min(info.Size(), containers.LogMax))
+	read, err := io.ReadFull(file, log)
+	return log[:read], int(info.Size()), err
+}
+
 // TimedLog returns the lines of a log whose times are known. Without the times of the lab, it takes those that the lines show, and counts
 // them from `zero`, unless that is zero. A line without a time belongs to the line before it.
 func TimedLog(run, node string, zero time.Time) []LogLine {
-	log, _ := harness.ReadFile(run, filepath.Join("nodes", node, "log")) // the check of the logs reports an error
+	log, _, _ := ReadLog(run, node) // the check of the logs reports an error
 	return WithTimes(log, LogTimes(run, node), zero)
 }
 
@@ -46,6 +66,30 @@ func TimedLog(run, node string, zero time.Time) []LogLine {
 func LogTimes(run, node string) []byte {
 	stored, _ := harness.ReadFile(run, filepath.Join("nodes", node, timesFile))
 	return stored
+}
+
+// TimesOf returns the function that tells from the LogTimes of a log when a position was written.
+func TimesOf(stored []byte) func(offset int) (at time.Duration, isKnown bool) {
+	var offsets []int
+	var times []time.Duration
+	for marks := bytes.NewReader(stored); ; {
+		var offset int
+		var at time.Duration
+		_, err := fmt.Fscanln(marks, &offset, &at)
+		if err != nil {
+			break
+		}
+		offsets = append(offsets, offset)
+		times = append(times, at)
+	}
+
+	return func(offset int) (time.Duration, bool) {
+		next, _ := slices.BinarySearch(offsets, offset+1)
+		if next == 0 {
+			return 0, false
+		}
+		return times[next-1], true
+	}
 }
 
 // WithTimes is like TimedLog for a log and its LogTimes.
@@ -75,7 +119,7 @@ func WithTimes(log, stored []byte, zero time.Time) (lines []LogLine) {
 
 // UntimedLog returns all lines of a log, each with the time zero.
 func UntimedLog(run, node string) (lines []LogLine) {
-	log, _ := harness.ReadFile(run, filepath.Join("nodes", node, "log")) // the check of the logs reports an error
+	log, _, _ := ReadLog(run, node) // the check of the logs reports an error
 	for line := range bytes.Lines(log) {
 		lines = append(lines, LogLine{Text: strings.TrimSpace(mask.Plain(string(line)))})
 	}

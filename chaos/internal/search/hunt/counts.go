@@ -54,6 +54,7 @@ func (s *State) AddRun(o *Outcome) (word string) {
 	s.addPace(o)
 	s.Summary.Limits = fault.Union(s.Summary.Limits, o.Limits)
 	s.Summary.InferredLeader = s.Summary.InferredLeader || o.Observed.Inferred
+	s.Summary.AddExcuses(o.Label, o.Excuses)
 	for _, text := range o.Warnings {
 		isFirst := s.Summary.Warn(summary.Warning{Run: o.Label, Text: text, Kind: o.WarningKinds[text], Dir: o.Dir})
 		o.Kept = o.Kept || isFirst

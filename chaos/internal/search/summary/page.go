@@ -173,6 +173,9 @@ func (s *Summary) head() string {
 	for _, w := range s.Warnings {
 		text += "\n**Warning:** " + markdown(w.withRun()) + "\n"
 	}
+	for _, e := range s.Excuses {
+		text += "\n**Excused** " + markdown(e.String()) + "\n"
+	}
 	for _, limit := range s.Caveats() {
 		text += "\n**Limit:** " + markdown(limit) + "\n"
 	}
@@ -408,6 +411,7 @@ func (s *Summary) Print(stdout io.Writer, dir string) {
 	}
 
 	s.printWarnings(stdout)
+	s.printExcuses(stdout)
 	if s.Table == nil {
 		s.printUntried(stdout)
 	}

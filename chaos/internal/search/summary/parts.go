@@ -110,7 +110,8 @@ func (s *Summary) leaveOut() bool {
 		s.States = nil
 	case len(s.Undecided) > 0:
 		s.Undecided = s.Undecided[:len(s.Undecided)-1]
-	case len(s.Gaps)+len(s.NotChecked)+len(fault.Except(s.Limits, []string{limitsLeftOut}))+len(s.Unreached) > 0:
+	case len(s.Gaps)+len(s.NotChecked)+len(fault.Except(s.Limits, []string{limitsLeftOut}))+len(s.Unreached)+len(s.Excuses) > 0:
+		s.Excuses = nil
 		s.Gaps = nil
 		s.NotChecked = nil
 		s.Unreached = nil
@@ -217,6 +218,9 @@ func (s *Summary) join(part Summary) {
 	s.Gaps = fault.Union(s.Gaps, part.Gaps)
 	s.NotChecked = fault.Union(s.NotChecked, part.NotChecked)
 	s.Limits = fault.Union(s.Limits, part.Limits)
+	for _, e := range part.Excuses {
+		s.joinExcuses(e)
+	}
 	s.UnlistedWarnings += part.UnlistedWarnings
 	for _, w := range part.Warnings {
 		s.Warn(w)

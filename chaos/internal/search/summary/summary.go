@@ -59,6 +59,8 @@ type Summary struct {
 
 	Warnings         []Warning `json:"warnings,omitempty"`
 	UnlistedWarnings int       `json:"unlisted_warnings,omitempty"`
+	// Excuses is empty in hunts of 126c3f8e and earlier.
+	Excuses []ExcusedRuns `json:"excuses,omitempty"`
 	// Again is the command that hunts in the same cluster, without a budget. It is empty in a saved hunt.
 	Again string `json:"-"`
 

@@ -4,6 +4,7 @@
 #   RAFTLAB=path/to/raftlab ./write.sh [PATTERN]
 #
 # The pattern, such as 'exit-*', selects runs by their names. The release 126c3f8e wrote the runs that are here.
+# It excused three that must fail: last-voter-with-leader, log-network-without-fault and log-disk-before-fault.
 # A line `real` is a run of the example store. A line `derived` copies a real run, and edits its record with the filter of jq that it states:
 # virtual time has no slow platform, no memory limit and no lab that fails.
 set -euo pipefail
@@ -147,5 +148,6 @@ derived exit-joining-fails exit-stop-excused "$(cause joining)"
 real log-network-excused 'SAY=Exception_in_thread_"peer"_java.net.SocketException:_Connection_reset' 'at 1s partition n2 for 4s\nend 7s'
 real log-network-fails 'SAY=Exception_in_thread_"peer"_java.lang.IllegalStateException:_no_entry' 'at 1s partition n2 for 4s\nend 7s'
 real log-network-without-fault 'SAY=Exception_in_thread_"peer"_java.net.SocketException:_Connection_reset' 'end 7s'
-real log-disk-excused 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-slow n2 for 1s\nat 4s disk-error n2 for 3s\nend 8s'
+real log-disk-excused 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-error n2 for 500ms\nend 7s'
+real log-disk-before-fault 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-slow n2 for 1s\nat 4s disk-error n2 for 3s\nend 8s'
 real log-disk-fails 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-error n3 for 4s\nend 7s'

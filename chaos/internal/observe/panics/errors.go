@@ -1,0 +1,72 @@
+package panics
+
+import (
+	"regexp"
+	"strings"
+)
+
+// This file says what an error is about. It knows whole words, and the names of types, whose parts begin with capitals. So "electionTimeout"
+// and "baseOffset" are about nothing. Words only explain: package verdict needs a fault to excuse a report.
+
+// words matches whole words in any case. An underscore parts two words.
+func words(alternatives string) string {
+	return `(?:^|[^\pL\pN])(?i:` + alternatives + `)(?:$|[^\pL\pN])`
+}
+
+// types matches names such as SocketTimeoutException that contain one of the parts.
+func types(parts string) string { return `\b(?:[A-Z]\w*)?(?:` + parts + `)(?:[A-Z]\w*)?\b` }
+
+var (
+	ofNetwork = regexp.MustCompile(
+		words(`time(d ?)?outs?|(re|dis)?connect(s|ed|ing|ions?)?|sockets?|broken[ _]pipe|\w+[ _]unreachable|unavailable|cancel(l?ed|lation)?|deadline`) +
+			`|` + types(`Connect(ion)?|Disconnect(ed)?|Socket|BrokenPipe|(Host|Network)Unreachable|Unavailable|Cancel(l?ed|lation)|DeadlineExceeded`) +
+			`|` + types(`TimedOut|Timeout(Error|Exception)|(Read|Write|Pool)Timeout`) + `|\bE(CONN[A-Z]+|TIMEDOUT)\b`)
+
+	// ofEnd matches the further errors with which a thread learns that its peer, or its own process, has gone.
+	ofEnd = regexp.MustCompile(
+		words(`EOF|no route|lookup address|gaierror|interrupted|shut(ting )? ?down|(channel|stream) (is |was )?closed|closed (channel|stream)`) +
+			`|` + types(`EOF|UnexpectedEof|ClosedChannel|ChannelClosed|NoRouteToHost|UnknownHost|UnresolvedAddress|IncompleteRead`) +
+			`|` + types(`Interrupted|KeyboardInterrupt|RejectedExecution`) + `|Elapsed\(\(\)\)|value: (Channel)?Closed\b`)
+
+	// defect matches the errors that are bugs, whichever words their messages contain.
+	defect = regexp.MustCompile(`(?i)assert|NullPointer|out ?of ?bounds|unreachable code|\b(Attribute|Key|Index|Name|Type)Error`)
+
+	sourceFile = regexp.MustCompile(`\S+\.rs:\d+`)
+)
+
+// OfNetwork reports whether a line names an error that a partition or a dead peer causes in a correct program.
+func OfNetwork(line string) bool { return ofNetwork.MatchString(line) }
+
+// classify sets OfPeer and OfMain. Java lists the causes of an exception below it.
+func (r *Report) classify(below []string) {
+	errors := sourceFile.ReplaceAllString(r.Message, "")
+	for _, line := range below {
+		if strings.HasPrefix(line, "Caused by: ") {
+			errors += " " + line
+		} else if !isIndented(line) {
+			break
+		}
+	}
+
+	if !defect.MatchString(errors) {
+		r.OfPeer = OfNetwork(errors) || ofEnd.MatchString(errors)
+		r.OfMain = strings.Contains(r.First, `Exception in thread "main" `)
+	}
+}
+
+var (
+	// panicField has the value of a field that is named panic, with its quotes.
+	panicField = regexp.MustCompile(`(?:"panic":\s*|\bpanic=)("(?:[^"\\]|\\.)*"|[^\s,}]*)`)
+	emptyValue = regexp.MustCompile(`^"?(false|0|null|<?nil>?|)"?$`)
+	errorLevel = regexp.MustCompile(`\b(ERROR|ERRO?|FATAL|PANIC|CRIT(ICAL)?)\b|^[EF]\d{4} \d|(?i:(level|lvl)\W{1,3}(error|fatal|d?panic|crit))`)
+	stack      = regexp.MustCompile(Stack + `|\.go:\d+\\n`)
+)
+
+// isSetting reports whether a field that is named panic has a setting, as in panic=abort. A logger reports a recovered panic as an error,
+// or with a stack, or with a message of several words.
+func isSetting(line string) bool {
+	value := panicField.FindStringSubmatch(line)[1]
+	hasMessage := strings.ContainsAny(value, " {") || strings.Contains(line, "runtime error")
+	isError := errorLevel.MatchString(line) || stack.MatchString(line)
+	return emptyValue.MatchString(value) || !hasMessage && !isError
+}
