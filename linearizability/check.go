@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"raftlab/internal/memory"
 )
 
 // Verdict is PASS, FAIL or UNKNOWN.
@@ -126,6 +128,9 @@ func Check(ctx context.Context, ops []Operation, options Options) Report {
 	return checker{newRegister: newRegister}.check(ctx, ops, options)
 }
 
+// keyOperationBytes is the memory for an operation while its key is checked without a search.
+const keyOperationBytes = 300
+
 // checker checks histories with the model from newRegister. Tests replace this model, or the own checker, with a wrong one.
 type checker struct {
 	newRegister func(absent *content) register
@@ -151,6 +156,14 @@ func (c checker) check(ctx context.Context, ops []Operation, options Options) (r
 	defer cancel()
 
 	keys := positionsByKey(ops)
+	for _, key := range keys {
+		err := memory.Room(int64(len(key)) * keyOperationBytes)
+		if err != nil {
+			report.Message = "not checked: " + err.Error()
+			return report
+		}
+	}
+
 	options.Parallel = min(options.Parallel, max(1, len(keys))) // a single key gets the whole memory
 	c.spareSteps = stepsPerHistory / int64(max(1, len(keys)))
 	report.Keys = make([]KeyReport, len(keys))

@@ -380,7 +380,8 @@ func TestPackageImportsOnlyPorcupineAndTheReadersOfFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			standard := !strings.Contains(strings.Split(name, "/")[0], ".") && name != "raftlab" && !strings.HasPrefix(name, "raftlab/")
-			allowed := []string{"github.com/anishathalye/porcupine", "raftlab/linearizability/jepsen", "raftlab/linearizability/internal/source", "raftlab/internal/plaintext"}
+			allowed := []string{"github.com/anishathalye/porcupine", "raftlab/linearizability/jepsen", "raftlab/linearizability/internal/source", "raftlab/internal/plaintext",
+				"raftlab/internal/advice", "raftlab/internal/memory"}
 			if !standard && !slices.Contains(allowed, name) {
 				t.Errorf("%s imports %s, but may import only the standard library and %v", path, name, allowed)
 			}

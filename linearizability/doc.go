@@ -1,4 +1,5 @@
-// Package linearizability records the operations of clients and checks whether the history is linearizable.
+// Package linearizability records the operations of clients and checks whether the history is linearizable. It is for users: begin with
+// [NewRecorder] to record a history, and with [Check] to check it. To judge a file of any tool, begin with package judge.
 //
 // PASS means that every key has an order of its operations that explains all results. FAIL means that no order explains the
 // results on a key, and the report says why. UNKNOWN means that a limit was reached, the checker panicked, or the history

@@ -11,7 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/linearizability/internal/source"
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
 	"raftlab/linearizability/jepsen"
 )
 
@@ -22,7 +23,7 @@ import (
 // If an acquire has a lease in milliseconds, as in an export of raftlab, it keeps the kind "acquire". Otherwise a mutex becomes a
 // register with the initial value "free".
 func FromJepsen(recorded jepsen.History) (History, error) {
-	if err := source.Room(int64(recorded.Len()) * operationBytes); err != nil {
+	if err := memory.Room(int64(recorded.Len()) * operationBytes); err != nil {
 		return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
 	}
 	s, err := layoutOf(recorded)
@@ -39,7 +40,7 @@ func FromJepsen(recorded jepsen.History) (History, error) {
 	for c := range calls(recorded) {
 		first := len(h.Operations)
 		if h.Operations, err = f.appendOperations(h.Operations, c); err != nil {
-			return History{}, fmt.Errorf("%w: %w", ErrHistory, cmp.Or(unknownFunctions(recorded), fmt.Errorf("line %d: %w", c.Line, err)))
+			return History{}, fmt.Errorf("%w: %w", ErrHistory, cmp.Or(unknownFunctions(recorded), advice.At(c.Line, "%w", err)))
 		}
 		for i := first; i < len(h.Operations); i++ {
 			op := &h.Operations[i]
@@ -269,6 +270,9 @@ func (f *foreign) call(op *Operation, function string, value any) error {
 		}
 	case "get":
 		op.Kind = Get
+		if f.adds && !f.registers {
+			op.Kind = "read"
+		}
 	case "write", "put":
 		op.Kind, op.Value = Put, text
 		if value == nil {
@@ -335,12 +339,12 @@ func unknownFunctions(recorded jepsen.History) error {
 	switch {
 	case len(names) == 0:
 		return nil
+	case names[0] == "":
+		return advice.At(line, "the call has no function in a field f; if another field has it, name this field with --map FIELD=op")
 	case !left:
-		return fmt.Errorf("line %d: the function :%s is not known, and raftlab has no model for this workload; its models have %s",
-			line, names[0], functions)
+		return advice.At(line, "the function :%s is not known, and raftlab has no model for this workload; its models have %s", names[0], functions)
 	}
-	return fmt.Errorf("line %d: the function :%s is not known; it must be one of %s; if it changes nothing, use --ignore %s",
-		line, names[0], functions, strings.Join(names, ","))
+	return advice.At(line, "the function :%s is not known; if it changes nothing, leave it out with --ignore FUNCTION", strings.Join(names, ", :"))
 }
 
 // unknownMax limits the names in an error.

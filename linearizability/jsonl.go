@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"raftlab/internal/memory"
 	"raftlab/internal/plaintext"
-	"raftlab/linearizability/internal/source"
 )
 
 // formatVersion increases when a field is added, removed or changes its meaning. The reader refuses unknown fields, because
@@ -215,7 +215,7 @@ func (p *reader) grow() error {
 		return nil
 	}
 	more := max(int(float64(len(ops))*float64(p.size-p.bytes)/float64(p.bytes)*1.05), len(ops)/4)
-	if err := source.Room(int64(len(ops)+more) * operationBytes); err != nil {
+	if err := memory.Room(int64(len(ops)+more) * operationBytes); err != nil {
 		return err
 	}
 	p.history.Operations = append(make([]Operation, 0, len(ops)+more), ops...)

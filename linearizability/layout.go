@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftlab/internal/advice"
 	"raftlab/linearizability/jepsen"
 )
 
@@ -44,6 +45,7 @@ func (c *call) key() any {
 type layout struct {
 	tuples    bool // the values are tuples [key value] of jepsen.independent
 	versioned bool // the values of a register are pairs [version value], as in Jepsen's test of etcd
+	adds      bool // some function adds to a counter or a set
 	registers bool // a read returns the value of a register, not the elements of a set or list
 	banks     bool // a read that returns a list returns balances, which are numbers
 	mutex     bool // the locks are mutexes, without the leases and fencing tokens of raftlab
@@ -65,7 +67,9 @@ func layoutOf(recorded jepsen.History) (layout, error) {
 		}
 		switch {
 		case c.Key != nil && c.Done != nil && c.Done.Key != nil && jepsen.Text(c.Key) != jepsen.Text(c.Done.Key):
-			return s, fmt.Errorf("line %d: the %s was called with the key %s, but returned with the key %s in line %d", c.Line, c.F, jepsen.Text(c.Key), jepsen.Text(c.Done.Key), c.Done.Line)
+			return s, advice.At(c.Line, "the %s was called with the key %s, but returned with the key %s in line %d", c.F, jepsen.Text(c.Key), jepsen.Text(c.Done.Key), c.Done.Line)
+		case c.F == "cas" && c.given != nil && !isPair(c.given):
+			return s, wrongCas(c.Line, c.given)
 		case c.key() != nil:
 			keyed = cmp.Or(keyed, c.Line)
 		case c.Outcome() != jepsen.Fail:
@@ -73,6 +77,7 @@ func layoutOf(recorded jepsen.History) (layout, error) {
 		}
 		s.lines, at = s.lines && c.Line != at, c.Line
 		s.registers = s.registers || c.F == "write" || c.F == "cas" || c.F == "put"
+		s.adds = s.adds || c.F == "add" || c.F == "increment" || c.F == "decrement"
 		s.banks = s.banks || c.F == "transfer"
 		s.mutex = s.mutex && (c.F == "acquire" || c.F == "release")
 		onlyReads = onlyReads && c.F == "read"
@@ -84,16 +89,26 @@ func layoutOf(recorded jepsen.History) (layout, error) {
 	s.versioned, s.mutex = s.registers && !values.plain, s.mutex && !values.leases
 	switch {
 	case keyed > 0 && keyless > 0:
-		return s, fmt.Errorf("line %d: the operation has no :key, although that in line %d has one", keyless, keyed)
+		return s, advice.At(keyless, "the operation has no :key, although that in line %d has one", keyed)
 	case s.versioned:
 	case values.argument != "" && keyed == 0:
-		return s, fmt.Errorf("line %d: %s, which may name a key; then the value of each call and each completion must have the form [key value], such as [0 nil] and [0 5] for a read, or each must have the field :key beside :value",
-			cmp.Or(odd, values.argumentLine), values.argument)
+		return s, advice.At(cmp.Or(odd, values.argumentLine), "this operation or its completion has neither a value [key value] nor the field :key, "+
+			"but needs one, because %s, which may name a key", values.argument)
 	case s.registers && values.collectionRead > 0 && !values.collectionWritten: // another test with the same functions
-		return s, fmt.Errorf("line %d: a :read returns a collection, but each :write writes a single value; no model has such functions", values.collectionRead)
+		return s, advice.At(values.collectionRead, "a :read returns a collection, but each :write writes a single value; no model has such functions")
 	}
 	s.registers = s.registers || onlyReads && values.collectionRead == 0
 	return s, nil
+}
+
+func isPair(value any) bool {
+	pair, _ := value.(jepsen.List)
+	return len(pair) == 2
+}
+
+func wrongCas(line int, value any) error {
+	err := advice.At(line, "the value of a :cas must be [expected new] or [key [expected new]], not %s", jepsen.Text(value))
+	return advice.Accepting(err, `{:process 0, :type :invoke, :f :cas, :value ["x" [1 2]]}`)
 }
 
 // contents describes the values of all calls.

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"raftlab/internal/memory"
 )
 
 // errMemory means that a search reached its memory limit.
@@ -27,7 +29,8 @@ var errSteps = errors.New("limit of steps reached")
 // limits. After a limit is reached, the model refuses every step, and the search ends within (operations x concurrency) steps. If a
 // search has reached a limit, its result is invalid, and the field spoilt contains the reason.
 //
-// The memory is calculated from the number of cache entries, so that a history gets the same verdict on every machine.
+// The memory is calculated from the number of cache entries, so that a history gets the same verdict on every machine that has this
+// much. On a smaller one, the search ends before the memory does.
 type search struct {
 	model      porcupine.Model
 	halt       atomic.Pointer[error] // set by another goroutine when the context ends
@@ -35,8 +38,12 @@ type search struct {
 	entriesMax int64
 	steps      int64
 	stepsMax   int64 // zero means no limit
+	growth     memory.Growth
 	spoilt     error // why the result is invalid
 }
+
+// growthSteps is the number of steps after which a search looks at the memory of the process.
+const growthSteps = 256
 
 // entryBytes returns the memory that porcupine 1.3.1 needs for one configuration of n operations. Porcupine stores a bit
 // set, a bucket (a slice header and an interface, 48 bytes) and a slot of a map. A slot has 40 bytes, and at worst 7/16
@@ -117,6 +124,9 @@ func (s *search) limited() porcupine.Model {
 			return false, state
 		}
 		s.steps++
+		if s.steps%growthSteps == 0 {
+			s.spoilt = s.growth.Room()
+		}
 		if ok, next = step(state, input, output); ok {
 			if s.entries++; s.entries > s.entriesMax {
 				s.spoilt = errMemory

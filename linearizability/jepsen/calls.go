@@ -2,9 +2,10 @@ package jepsen
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
+
+	"raftlab/internal/advice"
 )
 
 // Call is a call of a client together with its completion.
@@ -40,7 +41,7 @@ func (t *table) pair() error {
 		open := waiting[e.process]
 		if e.is(Invoke) {
 			if e.process != 0 && len(open) > 0 {
-				return fmt.Errorf("line %d: process %s calls %s before its previous call has returned", e.line, t.names[e.process], t.names[e.f])
+				return advice.At(e.line, "process %s calls %s before its previous call has returned", t.names[e.process], t.names[e.f])
 			}
 			waiting[e.process] = append(open, len(t.calls))
 			t.calls = append(t.calls, pairing{call: int32(i), done: -1})
@@ -48,6 +49,8 @@ func (t *table) pair() error {
 		}
 		at, err := t.opened(e, open)
 		switch {
+		case err != nil && e.f == 0:
+			return advice.At(e.line, "the event has no function in a field f; if another field has it, name this field with --map FIELD=op")
 		case err != nil:
 			return err
 		case at >= 0:
@@ -65,20 +68,20 @@ func (t *table) pair() error {
 // orphan says why a completion may have no call.
 func (t *table) orphan(e *row) error {
 	if !slices.ContainsFunc(t.rows, func(e row) bool { return e.is(Invoke) }) {
-		return fmt.Errorf("line %d: no operation has the type :invoke, so it is not known which operations overlapped", e.line)
+		return advice.At(e.line, "no operation has the type :invoke, so it is not known which operations overlapped")
 	}
 	by := ""
 	if e.process != 0 {
 		by = " of process " + t.names[e.process]
 	}
-	return fmt.Errorf("line %d: the %s%s returns without a call; its line with :invoke is missing, or comes later because the file is in reverse order", e.line, t.names[e.f], by)
+	return advice.At(e.line, "the %s%s returns without a call; its line with :invoke is missing, or comes later because the file is in reverse order", t.names[e.f], by)
 }
 
 // processes refuses a history in which only some events have a process.
 func (t *table) processes() error {
 	some := slices.ContainsFunc(t.rows, func(e row) bool { return e.process > nemesis })
 	if i := slices.IndexFunc(t.rows, func(e row) bool { return e.process == 0 }); some && i >= 0 {
-		return fmt.Errorf("line %d: the operation has no :process, although others have one", t.rows[i].line)
+		return advice.At(t.rows[i].line, "the operation has no :process, although others have one")
 	}
 	return nil
 }
@@ -91,7 +94,7 @@ func (t *table) opened(e *row, open []int) (int, error) {
 	call := func(i int) *row { return &t.rows[t.calls[i].call] }
 	if e.process != 0 {
 		if f := call(open[0]).f; f != e.f {
-			return -1, fmt.Errorf("line %d: process %s called %s, but %s returns", e.line, t.names[e.process], t.names[f], t.names[e.f])
+			return -1, advice.At(e.line, "process %s called %s, but %s returns", t.names[e.process], t.names[f], t.names[e.f])
 		}
 		return open[0], nil
 	}
@@ -104,7 +107,7 @@ func (t *table) opened(e *row, open []int) (int, error) {
 		same = slices.DeleteFunc(same, func(i int) bool { return content(call(i)) != content(e) })
 	}
 	if len(same) != 1 {
-		return -1, fmt.Errorf("line %d: several calls of %s are open, and the file has no :process that tells which one returns", e.line, t.names[e.f])
+		return -1, advice.At(e.line, "several calls of %s are open, and the file has no :process that tells which one returns; if another field does, name it with --map FIELD=client", t.names[e.f])
 	}
 	return same[0], nil
 }
@@ -125,8 +128,8 @@ func (t *table) order() error {
 	}
 	for i := 1; i < len(all); i++ {
 		if all[i].index == all[i-1].index { // as in the joined files of several clients that count their own operations
-			return fmt.Errorf("lines %d and %d have the same :index %d, so their order is not known; give the operations of all clients one common :index",
-				all[i-1].line, all[i].line, all[i].index)
+			return advice.At(all[i].line, "line %d has the same :index %d, so their order is not known; give the operations of all clients one common :index",
+				all[i-1].line, all[i].index)
 		}
 	}
 	return nil
@@ -171,7 +174,7 @@ func (t *table) joined() error {
 	if before == nil {
 		return nil
 	}
-	return fmt.Errorf("line %d: the operations of process %s come after all those of process %s, as in joined files, %s", now.line, t.names[now.process], t.names[before.process], orderless)
+	return advice.At(now.line, "the operations of process %s come after all those of process %s, as in joined files, %s", t.names[now.process], t.names[before.process], orderless)
 }
 
 // Two neighbouring events may have a small step back in time, because the threads of Jepsen read the clock shortly before they append an
@@ -203,10 +206,10 @@ func (t *table) mergeProcesses() error {
 		switch {
 		case e.process == nemesis:
 		case e.time == 0 && !e.atZero:
-			return fmt.Errorf("line %d: the event has no %s, and the other lines are not in the order of theirs", e.line, t.timeField)
+			return advice.At(e.line, "the event has no %s, and the other lines are not in the order of theirs", t.timeField)
 		case e.time < latest[e.process]:
-			return fmt.Errorf("line %d: the %s goes back from %d to %d within one process; give each client its own :process, and each test its own file",
-				e.line, t.timeField, latest[e.process], e.time)
+			return advice.At(e.line, "the %s goes back from %d to %d within one process; give each client its own :process, and each test its own file",
+				t.timeField, latest[e.process], e.time)
 		}
 		latest[e.process] = e.time
 	}

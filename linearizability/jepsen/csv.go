@@ -10,11 +10,12 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
 	"raftlab/linearizability/internal/mapping"
-	"raftlab/linearizability/internal/source"
 )
 
-const acceptedCSV = "accepted lines are client,op,key,value,call,return and below it 0,put,x,1,10,20"
+const acceptedCSV = "0,put,x,1,10,20 below the header client,op,key,value,call,return"
 
 // titleLinesMax is the number of lines that may stand above the header.
 const titleLinesMax = 10
@@ -87,7 +88,7 @@ func (s sheet) checkTitle(title string) error {
 		cells, _ := s.reader("", line).Read() // a line that is no CSV has no columns
 		isRow := len(cells) == len(s.header) && line[0] != '#' && slices.ContainsFunc(cells, isFunction)
 		if isRow {
-			return fmt.Errorf("line %d: an operation stands above the header; move line %d to the top", i+1, s.above+1)
+			return advice.At(i+1, "an operation stands above the header; move line %d to the top", s.above+1)
 		}
 	}
 	return nil
@@ -108,7 +109,7 @@ const (
 )
 
 // fromCSV returns a text in CSV as JSON lines with the same line numbers, and any other text as it is.
-func (d declarations) fromCSV(text string) (string, error) {
+func (d *declarations) fromCSV(text string) (string, error) {
 	if isJSON(text) {
 		return text, nil
 	}
@@ -116,6 +117,7 @@ func (d declarations) fromCSV(text string) (string, error) {
 	if !found {
 		return text, nil
 	}
+	d.isCSV = true
 	err := s.checkTitle(strings.TrimSuffix(text, s.text))
 	if err != nil {
 		return "", err
@@ -127,7 +129,7 @@ func (d declarations) fromCSV(text string) (string, error) {
 		addedBytes += len(name) + len(`"":""`)
 	}
 	size := len(text) + min(strings.Count(text, "\n")+1, len(text)/len(s.header))*addedBytes
-	if err := source.Room(int64(size + min(size, garbageBytes))); err != nil {
+	if err := memory.Room(int64(size + min(size, garbageBytes))); err != nil {
 		return "", err
 	}
 
@@ -141,7 +143,11 @@ func (d declarations) fromCSV(text string) (string, error) {
 			return out.String(), nil
 		}
 		if err != nil {
-			return "", fmt.Errorf("%w; %s", err, acceptedCSV)
+			return "", advice.With(err, func(r *advice.Refusal) {
+				if syntax, ok := errors.AsType[*csv.ParseError](err); ok {
+					r.Line = syntax.StartLine
+				}
+			})
 		}
 		if s.hasNoData(cells) {
 			continue
@@ -149,7 +155,7 @@ func (d declarations) fromCSV(text string) (string, error) {
 
 		if rows.InputOffset() > asked+stepBytes {
 			asked = rows.InputOffset()
-			err = source.Room(garbageBytes)
+			err = memory.Room(garbageBytes)
 		}
 		if err != nil {
 			return "", err
@@ -159,7 +165,7 @@ func (d declarations) fromCSV(text string) (string, error) {
 		out.WriteString(strings.Repeat("\n", line-written))
 		written = line
 		if err := s.writeRow(&out, cells); err != nil {
-			return "", fmt.Errorf("line %d: %w; %s", line, err, acceptedCSV)
+			return "", advice.At(line, "%w", err)
 		}
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/linearizability/internal/source"
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
 )
 
 // The robustness tests of etcd save a porcupine.Operation for each request in client-N/operations.json; see report/client.go in their
@@ -102,7 +103,7 @@ func (v etcdValue) String() string {
 
 // fromEtcd returns the operations as flat records with the same line numbers.
 func fromEtcd(text string) (string, error) {
-	err := source.Room(int64(len(text)))
+	err := memory.Room(int64(len(text)))
 	if err != nil {
 		return "", err
 	}
@@ -126,10 +127,10 @@ func fromEtcd(text string) (string, error) {
 		}
 		flat, unsupported := op.flatten()
 		if cmp.Or(err, unsupported) != nil {
-			return "", fmt.Errorf("line %d: %w", line, cmp.Or(err, unsupported))
+			return "", advice.At(line, "%w", cmp.Or(err, unsupported))
 		}
 		if flat.Key == "" && (isRead(flat.Type) || changesKey(flat.Type)) {
-			return "", fmt.Errorf("line %d: the %s names no key in Range.Start, Put.Key or Delete.Key; the report may be of another version of etcd", line, flat.Type)
+			return "", advice.At(line, "the %s names no key in Range.Start, Put.Key or Delete.Key; the report may be of another version of etcd", flat.Type)
 		}
 		record, _ := json.Marshal(flat) // cannot fail for strings and numbers
 		out.Write(record)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/advice"
 	"raftlab/linearizability/internal/mapping"
 )
 
@@ -277,11 +278,7 @@ func (f *field) rule(function string) mapping.Rule {
 	return mapping.Rule{Function: function, Field: f.path, Meaning: f.roleFor(function).String()}
 }
 
-// choice returns the options that give the field one of the roles.
-func (f *field) choice(function string, among ...role) string {
-	var meanings []string
-	for _, r := range among {
-		meanings = append(meanings, r.String())
-	}
-	return f.rule(function).Choice(meanings...)
+// ask is fmt.Errorf for a refusal that a meaning of the field can settle, for a function or for all.
+func (f *field) ask(function, format string, args ...any) error {
+	return f.rule(function).Ask(advice.Fields, format, args...)
 }

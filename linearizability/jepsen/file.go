@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
 	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/internal/store"
@@ -58,16 +60,21 @@ func (m Mapping) ScanFile(path string) (History, error) {
 	}
 	h, err := m.Scan(text)
 	if err != nil {
-		return History{}, fmt.Errorf("%s: %w", name, err)
+		return History{}, source.Quote(fmt.Errorf("%s: %w", name, err), source.Part{File: name, FirstLine: 1})
 	}
 	h.File = name
 	return h, nil
 }
 
-// translate returns CSV and the records of etcd as flat records in JSON, and any other text as it is.
+// translate returns CSV and the records of etcd as flat records in JSON, and any other text as it is, but for the skipped lines.
 func (d *declarations) translate(text string) (string, error) {
+	text, err := d.skip(text)
+	if err != nil {
+		return "", err
+	}
 	if !isEtcd(text) {
-		return d.fromCSV(text)
+		text, err = d.fromCSV(text)
+		return text, advice.Accepting(err, acceptedCSV)
 	}
 	d.form = "operations of etcd's robustness tests"
 	d.ofForm, _ = mapping.Parse(etcdMapping) // it is valid
@@ -94,10 +101,10 @@ func (d *declarations) joinFiles(paths []string) (string, []part, error) {
 			text, err = d.translate(text)
 		}
 		if err == nil {
-			err = source.Room(int64(all.Len()+len(text)) * 5 / 4) // the builder grows by a quarter
+			err = memory.Room(int64(all.Len()+len(text)) * 5 / 4) // the builder grows by a quarter
 		}
 		if err != nil {
-			return "", nil, fmt.Errorf("%s: %w", path, err)
+			return "", nil, source.Quote(fmt.Errorf("%s: %w", path, err), source.Part{File: path, FirstLine: 1})
 		}
 		if strings.TrimSpace(text) == "" {
 			return "", nil, fmt.Errorf("%s has no operation; leave it out if its client has sent none", path)
@@ -110,7 +117,7 @@ func (d *declarations) joinFiles(paths []string) (string, []part, error) {
 			return "", nil, errTooLarge
 		}
 	}
-	return all.String(), parts, nil
+	return all.String(), parts, d.checkSkipped()
 }
 
 // ErrNoHistory means that a directory contains no history of Jepsen.
@@ -150,8 +157,15 @@ func Scan(text string) (History, error) { return Mapping("").Scan(text) }
 // Scan is the function Scan with this mapping.
 func (m Mapping) Scan(text string) (h History, err error) {
 	d, err := m.parse()
+	original := text
 	if err == nil {
 		text, err = d.translate(text)
+	}
+	if len(original) > keptBytesMax && text != original {
+		original = ""
+	}
+	if err == nil {
+		err = d.checkSkipped()
 	}
 	switch {
 	case err != nil:
@@ -159,7 +173,8 @@ func (m Mapping) Scan(text string) (h History, err error) {
 		err = errTooLarge
 	case source.IsLog(text) && !isJSON(text):
 		h.table, h.Torn, err = readLog(text)
-		if err == nil && len(h.table.rows) > 0 && m != "" {
+		err = advice.Accepting(err, acceptedLog)
+		if err == nil && len(h.table.rows) > 0 && len(d.ofUser) > 0 {
 			err = errors.New("the lines of a log have no fields that --map could name")
 		}
 	default:
@@ -176,28 +191,39 @@ func (m Mapping) Scan(text string) (h History, err error) {
 		} else if strings.TrimSpace(text) == "" {
 			err = errors.New("it has no operation, because it is empty; the test may have ended before its first one")
 		} else if strings.Count(text, ",") > 2*strings.Count(text, "\n") {
-			err = fmt.Errorf("%w; CSV needs a header: %s; name other columns with --map COLUMN=op,COLUMN=call,COLUMN=return", err, acceptedCSV)
+			err = fmt.Errorf("%w; CSV needs a header; name other columns with --map COLUMN=op,COLUMN=call,COLUMN=return", err)
+			err = advice.With(err, func(r *advice.Refusal) {
+				r.Line = 1
+				r.Accepted = acceptedCSV
+				r.Meanings = advice.Fields
+			})
 		}
 	}
 	if err == nil {
+		h.table.reading.Skipped = d.skipped
 		err = h.table.finish()
 	}
 	if err != nil {
-		return History{}, err
+		return History{}, advice.Quote(err, original, 1)
 	}
 	return h, nil
 }
+
+// keptBytesMax is the size up to which a text stays in memory beside its translation, for the line of a refusal.
+const keptBytesMax = 16 << 20
 
 var errTooLarge = errors.New("the text is larger than 4 GiB")
 
 // finish makes calls of the events.
 func (t *table) finish() error {
-	if err := t.order(); err != nil {
-		return err
+	err := t.order()
+	if err == nil {
+		err = t.pair()
 	}
-	if err := t.pair(); err != nil {
-		return err
+	if err != nil {
+		return advice.Accepting(err, t.reading.Accepted)
 	}
+
 	t.chooseOrder()
 	t.keepOnlyValues()
 	return nil

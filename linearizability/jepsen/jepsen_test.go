@@ -2,14 +2,17 @@ package jepsen
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"raftlab/harness/testenv"
+	"raftlab/internal/advice"
 )
 
 func TestValuesOfEDNAndJSONAreReadWithoutLoss(t *testing.T) {
@@ -147,6 +150,22 @@ func TestTheMostExactFileOfAStoreDirectoryIsRead(t *testing.T) {
 			if h, err := ReadFile(dir); err != nil || len(h.Calls) != 1 || filepath.Base(h.File) != file.name {
 				t.Errorf("ReadFile read %q with %d calls and the error %v, want %s", h.File, len(h.Calls), err, file.name)
 			}
+		}
+	}
+}
+
+func TestTheTablesOfMeaningsAreThoseOfTheReader(t *testing.T) {
+	for _, c := range []struct {
+		table advice.Meanings
+		known []string
+	}{
+		{advice.Fields, roleWords[1:]},
+		{advice.EventFields, append(slices.Collect(maps.Keys(eventFields)), "ignore")},
+		{advice.Outcomes, outcomeWords[:]},
+	} {
+		listed := slices.Sorted(slices.Values(c.table.Words()))
+		if !slices.Equal(listed, slices.Sorted(slices.Values(c.known))) {
+			t.Errorf("the table has %v, but the reader knows %v", listed, c.known)
 		}
 	}
 }

@@ -5,7 +5,11 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"raftlab/internal/advice"
 )
+
+const acceptedLog = "0 :invoke :write 1"
 
 // readLog reads the lines of a history.txt, and the same lines in a jepsen.log, where each line has a prefix:
 //
@@ -17,6 +21,7 @@ import (
 // several lines. In a history.txt, a line that only looks like an event is an error, because the missing event could change the verdict.
 func readLog(text string) (t *table, torn string, err error) {
 	t = newTable(text)
+	t.reading.Accepted = acceptedLog
 	if err = t.reserve("\n"); err != nil {
 		return nil, "", err
 	}
@@ -36,12 +41,12 @@ func readLog(text string) (t *table, torn string, err error) {
 				continue
 			}
 			if words := strings.Fields(line); len(words) > 2 && whole(words[0]) && words[1][0] == ':' && words[2][0] == ':' {
-				return nil, "", fmt.Errorf("line %d: %s is not an operation such as 0 :invoke :read nil", number, short(strings.TrimSpace(line)))
+				return nil, "", advice.At(number, "%s is not an operation such as 0 :invoke :read nil", short(strings.TrimSpace(line)))
 			}
 			continue
 		}
 		if border > 0 && types[kind] == Invoke && process != "nemesis" {
-			return nil, "", fmt.Errorf("line %d: the log has operations of a second test, which begins with a new database; split the log at line %d, and check each part", number, border)
+			return nil, "", advice.At(number, "the log has operations of a second test, which begins with a new database; split the log at line %d, and check each part", border)
 		}
 		p := parser{text: text[:end], at: end - len(rest)}
 		value, err := p.skip()
@@ -50,10 +55,10 @@ func readLog(text string) (t *table, torn string, err error) {
 		case !strings.HasSuffix(line, "\n"):
 			return t, fmt.Sprintf("line %d is cut off and was dropped", number), nil
 		default:
-			return nil, "", fmt.Errorf("line %d: %w", number, unfinished(err))
+			return nil, "", advice.At(number, "%w", unfinished(err))
 		}
 		if process != "nemesis" && !(utf8.ValidString(value) && utf8.ValidString(f)) {
-			return nil, "", fmt.Errorf("line %d: the operation is not valid UTF-8; save the text as UTF-8", number)
+			return nil, "", advice.At(number, "the operation is not valid UTF-8; save the text as UTF-8")
 		}
 		cause := strings.ToValidUTF8(strings.TrimPrefix(strings.TrimSpace(p.text[p.at:]), ":"), "\ufffd")
 		t.add(row{line: int32(number), index: noIndex, process: t.name(process), kind: kind, f: t.name(f), err: t.name(cause),

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/advice"
 	"raftlab/linearizability/internal/mapping"
 )
 
@@ -32,17 +33,27 @@ var eventFields = map[string]string{
 type declarations struct {
 	form           string // empty unless the text was translated from a known form
 	ofForm, ofUser []mapping.Rule
+	isCSV          bool
+
+	skips   []mapping.Rule // of the user
+	skipped int            // lines
 }
 
-func (m Mapping) parse() (declarations, error) {
+func (m Mapping) parse() (d declarations, err error) {
 	rules, err := mapping.Parse(string(m))
 	for _, rule := range rules {
-		isKnown := rule.Word != "" || slices.Contains(roleWords[:], rule.Meaning) || eventFields[rule.Meaning] != ""
-		if !isKnown {
-			err = fmt.Errorf("%s: the meaning must be one of %s; or time or index for events", mapping.Option(rule), strings.Join(roleWords[1:], ", "))
+		switch {
+		case rule.Meaning == skipMeaning && rule.Word+rule.Function != "":
+			err = fmt.Errorf(`%s: skip takes a text of the line, in double quotes if it has a colon or a slash, as in --map TEXT=skip`, mapping.Option(rule))
+		case rule.Meaning == skipMeaning:
+			d.skips = append(d.skips, rule)
+		case rule.Word == "" && !advice.Fields.Has(rule.Meaning) && !advice.EventFields.Has(rule.Meaning):
+			err = fmt.Errorf("%s: the meaning must be one of %s; or time or index for events", mapping.Option(rule), strings.Join(advice.Fields.Words(), ", "))
+		default:
+			d.ofUser = append(d.ofUser, rule)
 		}
 	}
-	return declarations{ofUser: rules}, err
+	return d, err
 }
 
 // mapper builds the mapping of one text.
@@ -97,27 +108,27 @@ func (m *mapper) fieldAt(path string) *field {
 func (m *mapper) checkMeanings(ofRecords bool) error {
 	for _, rule := range m.ofUser {
 		f := m.fieldAt(rule.Field)
-		var meanings []string
+		var meanings advice.Meanings
 		switch {
 		case f == nil:
 			continue
 		case !ofRecords && rule.Function != "":
 			return fmt.Errorf("%s: in a file of events, a rule cannot name a function", mapping.Option(rule))
 		case rule.Word == "" && ofRecords:
-			meanings = roleWords[1:]
+			meanings = advice.Fields
 		case rule.Word == "":
-			meanings = append(slices.Sorted(maps.Keys(eventFields)), "ignore")
+			meanings = advice.EventFields
 		case !ofRecords && f.inEvents == "type":
-			meanings = []string{"invoke", "ok", "fail", "info"}
+			meanings = advice.Types
 		case f.role == functionRole:
-			meanings = mapping.Functions
+			meanings = advice.Functions
 		case ofRecords && slices.Contains([]role{statusRole, errorRole, resultRole, valueRole}, f.roleFor(rule.Function)):
-			meanings = outcomeWords[:]
+			meanings = advice.Outcomes
 		default:
-			return fmt.Errorf("%s: the words of this field have no meaning; add %s", mapping.Option(rule), f.choice("", statusRole, functionRole))
+			return fmt.Errorf("%s: the words of this field have no meaning, unless the field itself means status, error, output or op", mapping.Option(rule))
 		}
-		if !slices.Contains(meanings, rule.Meaning) {
-			return fmt.Errorf("%s: the meaning must be one of %s", mapping.Option(rule), strings.Join(meanings, ", "))
+		if !meanings.Has(rule.Meaning) {
+			return fmt.Errorf("%s: the meaning must be one of %s", mapping.Option(rule), strings.Join(meanings.Words(), ", "))
 		}
 	}
 	return nil

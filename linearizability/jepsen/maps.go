@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftlab/internal/advice"
 	"raftlab/linearizability/internal/mapping"
 )
 
@@ -54,16 +55,17 @@ func (d declarations) readMaps(text string, parts []part) (t *table, torn string
 	if hasOperations || len(r.rows) > 0 {
 		err = cmp.Or(r.checkMeanings(hasOperations), err) // a wrong rule may have caused the error
 	}
-	if err != nil {
-		return nil, "", err
-	}
-	if r.otherKey != nil && !slices.ContainsFunc(r.rows, func(e row) bool { return e.key != 0 }) {
-		return nil, "", r.otherKey
+	if err == nil && r.otherKey != nil && !slices.ContainsFunc(r.rows, func(e row) bool { return e.key != 0 }) {
+		err = r.otherKey
 	}
 
-	err = r.arrange(parts)
+	r.Accepted = r.accepted()
+	r.IsOfOtherTool = d.isCSV || len(r.operations.records) > 0
+	if err == nil {
+		err = r.arrange(parts)
+	}
 	r.reading = r.Reading
-	return r.table, torn, err
+	return r.table, torn, advice.Accepting(err, r.Accepted)
 }
 
 func (d declarations) readParts(text string, parts []part, timeField string) (r *mapReader, torn string, err error) {
@@ -86,7 +88,10 @@ func (d declarations) readParts(text string, parts []part, timeField string) (r 
 		case errors.Is(err, io.ErrUnexpectedEOF) && len(r.rows)+len(r.operations.records) > 0:
 			torn = p.place(r.line) + " is cut off and was dropped"
 		case err != nil:
-			return r, "", fmt.Errorf("%s: %w", p.place(r.line), unfinished(err))
+			return r, "", advice.With(fmt.Errorf("%s: %w", p.place(r.line), unfinished(err)), func(refusal *advice.Refusal) {
+				refusal.Line = r.line
+				refusal.Record = text[r.counted:p.to]
+			})
 		}
 	}
 	return r, torn, nil
@@ -217,11 +222,11 @@ func (r *mapReader) readMap() error {
 		return nil
 	case !history.found && r.hasUnknown("kind") && r.hasUnknown("id") && e.to > e.from:
 		return errors.New("the fields Kind, Value and Id look like a porcupine.Event, which is only half of an operation; " +
-			"save porcupine.Operation, with the positions of the two events as call and return; " + acceptedRecord)
+			"save porcupine.Operation, with the positions of the two events as call and return")
 	case !history.found && len(r.rows) > 0:
 		return errors.New("the operation has no :type; it must be :invoke, :ok, :fail or :info")
 	case !history.found:
-		return fmt.Errorf("the operation has no :type such as :invoke, and no fields call and return; %s; %s", r.offerTimes(), acceptedRecord)
+		return r.askFields()
 	}
 	outer := r.p
 	r.p = parser{text: outer.text[:history.to], at: history.from, json: outer.json}
@@ -250,25 +255,38 @@ func (r *mapReader) readOperation() (isOperation bool, err error) {
 	return true, o.survey(&o.present, position{before.at, r.line})
 }
 
-// offerTimes returns the advice for a first map that is neither an event nor an operation.
-func (r *mapReader) offerTimes() string {
-	first := &r.operations.present
-	var times []string
-	for _, c := range first.all {
-		if slices.Contains([]string{"invoke", "call"}, lower(c.word)) {
-			return "if it is an event, use " + mapping.Option(c.rule("").As("status"), c.wordRule("invoke"))
-		}
-		_, _, isTime := parseTime(c.word, plainTime)
-		if isTime && (c.role == unknownRole || c.role == returnRole) {
-			times = append(times, c.path)
-		}
+// accepted returns a line of the form that the file seems to have.
+func (r *mapReader) accepted() string {
+	const record = `{"client":0,"op":"put","key":"x","value":"1","call":10,"return":20,"status":"ok"}`
+	hasEvents := len(r.rows) > 0 && len(r.operations.records) == 0 || r.resemblesEvent()
+	switch {
+	case r.isCSV && hasEvents:
+		return "0,invoke,write,x,1 below the header process,type,f,key,value"
+	case r.isCSV:
+		return acceptedCSV
+	case !hasEvents:
+		return record
+	case r.json:
+		return `{"process":0,"type":"invoke","f":"write","key":"x","value":1}`
 	}
+	return `{:process 0, :type :invoke, :f :write, :key "x", :value 1}`
+}
 
-	if len(times) < 2 {
-		times = []string{"FIELD", "FIELD"}
+// resemblesEvent reports whether the first map is no whole operation, and has a type or a word for a call.
+func (r *mapReader) resemblesEvent() bool {
+	first := &r.operations.present
+	isMark := func(c cell) bool { return c.inEvents == "type" || lower(c.word) == "invoke" || lower(c.word) == "call" }
+	return len(r.operations.records) == 0 && !first.isOperation() && slices.ContainsFunc(first.all, isMark)
+}
+
+// askFields refuses a first map that is neither an event nor an operation.
+func (r *mapReader) askFields() error {
+	const problem = "the line has no :type such as :invoke, and no fields call and return; if other fields have them, name each with --map FIELD=MEANING"
+	meanings := advice.Fields
+	if r.resemblesEvent() {
+		meanings = advice.EventFields
 	}
-	times = times[len(times)-2:]
-	return "name the fields with its times, as in " + mapping.Option(mapping.Rule{Field: times[0], Meaning: "call"}, mapping.Rule{Field: times[1], Meaning: "return"})
+	return advice.With(errors.New(problem), func(refusal *advice.Refusal) { refusal.Meanings = meanings })
 }
 
 // atHistory reports whether the next value, which belongs to this field, is the history in a wrapper.
@@ -404,7 +422,7 @@ func (r *mapReader) readEventField(e *row, f *field) (err error) {
 		if first, known := r.keyLike[field]; !known {
 			r.keyLike[field] = text
 		} else if text != first && err == nil && r.otherKey == nil {
-			r.otherKey = fmt.Errorf("line %d: the field %s has several values, and may name a key; use %s", r.line, field, f.choice("", keyRole, ignoredRole))
+			r.otherKey = advice.At(r.line, "%w", f.rule("").Ask(advice.EventFields, "the field %s has several values, and may name a key", field))
 		}
 	case "op", "operation", "function":
 		text, err = p.skip()
@@ -438,8 +456,8 @@ func (r *mapReader) set(e *row, f *field, text string) error {
 	case "type":
 		kind := slices.Index(types[:], Type(lower(strings.TrimSpace(text))))
 		if kind < 0 {
-			return fmt.Errorf("the type is %s, but must be :invoke, :ok, :fail or :info; use %s; for a whole operation, %s; %s",
-				short(text), mapping.Rule{Field: f.path, Word: text}.Choice("invoke", "ok", "fail", "info"), r.offerTimes(), acceptedRecord)
+			return mapping.Rule{Field: f.path, Word: text}.Ask(advice.Types,
+				"the line has no fields call and return, so it is an event, but its type %s is not known", short(text))
 		}
 		e.kind = uint8(kind)
 	case "f":
@@ -457,12 +475,12 @@ func (r *mapReader) set(e *row, f *field, text string) error {
 	case "index":
 		n, err := strconv.Atoi(plainNumber(text))
 		if e.index = n; err != nil {
-			return fmt.Errorf("the field index is %s, but must be a whole number; use %s", short(text), f.choice("", ignoredRole))
+			return f.rule("").Ask(advice.EventFields, "the field index is %s, but must be a whole number", short(text))
 		}
 	case r.timeField:
 		at, err := r.readTime(field, text, r.numbers)
 		if err != nil {
-			return fmt.Errorf("%w; if the lines are in the order of the events, use %s", err, f.choice("", ignoredRole))
+			return f.rule("").Ask(advice.EventFields, "%w", err)
 		}
 		if at.whole == math.MaxInt64 {
 			err = fmt.Errorf("the field %s is %s, which is too large", field, short(text))

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/linearizability/internal/source"
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
+	"raftlab/linearizability/internal/mapping"
 )
 
 // operationReader makes a call and a completion of each record. It reads each record twice: the survey completes the mapping, and the
@@ -35,9 +37,9 @@ func newOperationReader(t *table, m *mapper) *operationReader {
 func (o *operationReader) convert() error {
 	o.completeMapping()
 	if err := o.missing(); err != nil {
-		return fmt.Errorf("%w; %s", err, acceptedRecord)
+		return err
 	}
-	if err := source.Room(2*int64(len(o.records))*rowBytes + int64(o.valueBytes)); err != nil {
+	if err := memory.Room(2*int64(len(o.records))*rowBytes + int64(o.valueBytes)); err != nil {
 		return err
 	}
 
@@ -49,13 +51,13 @@ func (o *operationReader) convert() error {
 		_ = o.read(p, &o.present) // survey has checked it
 		err := cmp.Or(o.present.unclear, o.addOperation(&o.present, place.line))
 		if err == nil && (i+1)%surveyStep == 0 {
-			err = source.Room(garbageBytes + int64(len(o.names))*recordBytes)
+			err = memory.Room(garbageBytes + int64(len(o.names))*recordBytes)
 		}
-		if errors.Is(err, source.ErrNoRoom) {
+		if errors.Is(err, memory.ErrNoRoom) {
 			return err
 		}
 		if err != nil {
-			return fmt.Errorf("line %d: %w; %s", place.line, err, acceptedRecord)
+			return o.refuse(place, err)
 		}
 	}
 	o.text = o.values.String()
@@ -63,6 +65,11 @@ func (o *operationReader) convert() error {
 		o.markFoundKeys()
 	}
 	return nil
+}
+
+// refuse adds the place of a record to an error.
+func (o *operationReader) refuse(place position, err error) error {
+	return advice.With(advice.At(place.line, "%w", err), func(r *advice.Refusal) { r.Record = o.text[place.at:] })
 }
 
 func (o *operationReader) addOperation(r *record, line int) error {
@@ -142,7 +149,8 @@ func (o *operationReader) given(r *record, f string) (string, error) {
 	case isRead(f) || f == "delete":
 		return "", nil
 	case f == "cas" && !expected.given() && !o.omitsExpected() && !strings.HasPrefix(argument.text, "["):
-		return "", fmt.Errorf("the cas has no field expected; %s", o.offerExpected(r))
+		return "", mapping.Lacks(expectedRole,
+			"the cas has no field expected; if it expects an absent key, name the field that it leaves out with --map cas/FIELD=expected")
 	case f == "cas" && !strings.HasPrefix(argument.text, "["), f == "cas" && expected.word != "":
 		return "[" + o.orNil(expected) + "," + o.orNil(argument) + "]", nil
 	case o.appends && argument.word == "":
@@ -154,26 +162,6 @@ func (o *operationReader) given(r *record, f string) (string, error) {
 // omitsExpected reports whether a cas without its field expects an absent key, as after Go's omitempty.
 func (o *operationReader) omitsExpected() bool {
 	return slices.ContainsFunc(o.fields, func(f *field) bool { return f.roleFor("cas") == expectedRole && f.isDeclared("cas") })
-}
-
-// offerExpected returns the advice for a cas that does not say what it expects.
-func (o *operationReader) offerExpected(r *record) string {
-	version := cmp.Or(r.cells[versionRole], r.cells[revisionRole])
-	value := r.cells[previousRole]
-	if r.cells[newRole].given() {
-		value = cmp.Or(value, r.cells[valueRole])
-	}
-
-	elsewhere := slices.IndexFunc(o.fields, func(f *field) bool { return f.role == expectedRole })
-	switch {
-	case elsewhere >= 0:
-		return "if it expects an absent key, use " + o.fields[elsewhere].choice(r.f, expectedRole)
-	case value.given():
-		return "if another field has it, use " + value.choice(r.f, expectedRole)
-	case version.given():
-		return "if it expects a version, use " + version.choice(r.f, expectedVersionRole)
-	}
-	return o.offer(expectedRole)
 }
 
 func (o *operationReader) orNil(c cell) string {

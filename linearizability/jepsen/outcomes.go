@@ -2,11 +2,11 @@ package jepsen
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"raftlab/internal/advice"
 	"raftlab/linearizability/internal/mapping"
 )
 
@@ -15,8 +15,7 @@ func (o *operationReader) statedOutcome(r *record) (outcome, error) {
 	status := r.cells[statusRole]
 	end := o.says(status, r)
 	if end == unsaid && status.word != "" {
-		return end, fmt.Errorf("the field %s is %s, which is not known; use %s, or the meaning absent or refused",
-			status.path, short(status.text), status.wordRule("").Choice("ok", "fail", "unknown"))
+		return end, status.wordRule("").Ask(advice.Outcomes, "the field %s is %s, which is not known", status.path, short(status.text))
 	}
 
 	isConfirmed := end == succeeded || r.cells[okRole].isTrue()
@@ -63,8 +62,7 @@ func (o *operationReader) outcome(r *record) (outcome, error) {
 		end = max(end, o.says(result, r))
 		r.cells[resultRole] = cell{}
 	case isWrite(f) && end == unsaid && !ok.given() && !result.isZero() && !o.written[result.word] && !result.isDeclared(f):
-		return end, fmt.Errorf("the field %s of a %s is %s, which may be an error; use %s or %s",
-			result.path, f, short(result.text), result.wordRule("").Choice("error", "ok"), result.choice(f, ignoredRole))
+		return end, result.wordRule("").Ask(advice.Outcomes, "the field %s of a %s is %s, which may be an error", result.path, f, short(result.text))
 	}
 
 	isDenied := ok.isFalse() || ok.word == "" && o.confirmed[f] && end == unsaid // omitempty leaves false out
@@ -96,8 +94,7 @@ func (o *operationReader) outcome(r *record) (outcome, error) {
 	case ok.isDeclared(f):
 		return erred, nil
 	}
-	return end, fmt.Errorf("the field %s is false in each %s, so either all have failed, or it means something else; use %s",
-		ok.path, f, ok.choice(f, ignoredRole, okRole))
+	return end, ok.ask(f, "the field %s is false in each %s, so either all have failed, or it means something else", ok.path, f)
 }
 
 // isUnswappedPut reports whether a put has expected another value. In a file that has a cas, its flag is only Go's zero value.
@@ -191,14 +188,13 @@ func (o *operationReader) outcomeOfResult(r *record, isConfirmed bool) (outcome,
 	canBeAbsent := o.writes || r.f == "dequeue"
 	switch {
 	case (isBesideValue || isFlag) && !result.isDeclared(""):
-		return unsaid, fmt.Errorf("the field %s of a read is %s, which no write has written, and may be its outcome; use %s",
-			result.path, short(result.text), result.choice("", statusRole, resultRole))
+		return unsaid, result.ask("", "the field %s of a read is %s, which no write has written, and may be its outcome", result.path, short(result.text))
 	case canBeAbsent && nothing.MatchString(result.word):
 		o.noteWord(result.wordRule(notFound.String()))
 		return notFound, nil
 	case mayBeError && !isConfirmed:
-		return unsaid, fmt.Errorf("the field %s of a read is %s, which no write has written, and may be an error; use %s",
-			result.path, short(result.text), result.wordRule("").Choice("error", "absent", "value"))
+		return unsaid, result.wordRule("").Ask(advice.Outcomes,
+			"the field %s of a read is %s, which no write has written, and may be an error", result.path, short(result.text))
 	case canBeAbsent && placeholder.MatchString(result.word) && !o.doubtsPlaceholder():
 		usual := result.wordRule(unsaid.String())
 		usual.Function = r.f // in the reply of a write, it may be Go's zero value
@@ -225,7 +221,7 @@ func (o *operationReader) outcomeOfSwap(r *record, stated outcome, isDenied bool
 	case stated == succeeded || ok.isTrue() || swapped.isTrue():
 		return succeeded, nil
 	case !previous.given():
-		return unsaid, fmt.Errorf("the cas does not say whether it has swapped; %s", o.offer(swappedRole))
+		return unsaid, mapping.Lacks(swappedRole, "the cas does not say whether it has swapped")
 	case previous.word != r.cells[expectedRole].word:
 		return refused, nil
 	}

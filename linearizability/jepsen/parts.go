@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"raftlab/internal/advice"
+	"raftlab/linearizability/internal/source"
 )
 
 // part is one of the files in a text.
@@ -48,8 +51,10 @@ func (m Mapping) ScanFiles(paths ...string) (History, error) {
 		return History{}, err
 	}
 	var beginnings []string
+	var files []source.Part
 	for _, p := range parts {
 		beginnings = append(beginnings, fmt.Sprintf("%s from line %d", p.file, p.firstLine))
+		files = append(files, source.Part{File: p.file, FirstLine: p.firstLine})
 	}
 
 	h := History{File: strings.Join(beginnings, ", ")}
@@ -58,8 +63,10 @@ func (m Mapping) ScanFiles(paths ...string) (History, error) {
 		err = h.table.finish()
 	}
 	if err != nil {
-		return History{}, fmt.Errorf("%w (the history is %s)", err, h.File)
+		return History{}, source.Quote(fmt.Errorf("%w (the history is %s)", err, h.File), files...)
 	}
+	h.table.reading.Files.Parts = files
+	h.table.reading.Skipped = d.skipped
 	return h, nil
 }
 
@@ -84,7 +91,8 @@ func (r *mapReader) separateClients(parts []part) error {
 				continue
 			}
 			if e.time == 0 && !e.atZero {
-				return fmt.Errorf("%s: the event has no time, which alone could order it among those of the other files", p.place(int(e.line)))
+				err := fmt.Errorf("%s: the event has no time, which alone could order it among those of the other files", p.place(int(e.line)))
+				return advice.With(err, func(r *advice.Refusal) { r.Line = int(e.line) })
 			}
 			s.processes[e.process] = true
 			s.first = min(s.first, e.time)

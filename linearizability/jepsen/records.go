@@ -3,15 +3,11 @@ package jepsen
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"raftlab/linearizability/internal/mapping"
 )
-
-// acceptedRecord ends the errors about records.
-const acceptedRecord = `an accepted line is {"client":0,"op":"put","key":"x","value":"1","call":10,"return":20,"status":"ok"}`
 
 // cell is a field of one record. The zero value is a missing field.
 type cell struct {
@@ -141,15 +137,11 @@ func (r *record) set(c cell, as role) error {
 	case as == keyRole && (earlier.word == "" || c.isDeclared("") || earlier.isDeclared("")):
 		r.keys = append(r.keys, c)
 	case as.isFlag() && !c.isTrue() && !c.isFalse():
-		return fmt.Errorf("the field %s is %s, but must be true or false; use %s", c.path, short(c.text), c.choice("", ignoredRole, statusRole))
+		return c.ask("", "the field %s is %s, but must be true or false", c.path, short(c.text))
 	case differs && as == keyRole:
-		return fmt.Errorf("the fields %s and %s both seem to name the key; use %s", earlier.path, c.path, c.choice("", keyRole, ignoredRole))
-	case differs && as == statusRole && !c.isBoolean():
-		return fmt.Errorf("the fields %s and %s seem to mean the same, but differ; use %s or %s",
-			earlier.path, c.path, c.choice("", errorRole, ignoredRole), earlier.choice("", ignoredRole))
+		return c.ask("", "the fields %s and %s both seem to name the key", earlier.path, c.path)
 	case differs:
-		return fmt.Errorf("the fields %s and %s seem to mean the same, but differ; use %s or %s",
-			earlier.path, c.path, c.choice("", ignoredRole), earlier.choice("", ignoredRole))
+		return c.ask("", "the fields %s and %s seem to mean the same, but differ", earlier.path, c.path)
 	}
 	return nil
 }

@@ -2,14 +2,13 @@ package jepsen
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"slices"
 	"strconv"
 	"strings"
 
+	"raftlab/internal/memory"
 	"raftlab/linearizability/internal/mapping"
-	"raftlab/linearizability/internal/source"
 )
 
 // rowReply is the reply of a completion. Its values are as the file has them.
@@ -74,7 +73,7 @@ func (o *operationReader) keepReply(reply mapping.Reply) error {
 	}
 	if len(o.replies) == cap(o.replies) {
 		more := min(3*len(o.replies)+1, len(o.records)-last/2)
-		err := source.Room(int64(len(o.replies)+more) * replyBytes)
+		err := memory.Room(int64(len(o.replies)+more) * replyBytes)
 		if err != nil {
 			return err
 		}
@@ -98,7 +97,7 @@ func (o *operationReader) replyOf(r *record, end outcome) (reply mapping.Reply, 
 		}
 		numbers[as], err = strconv.ParseUint(plainNumber(c.word), 10, 64)
 		if err != nil {
-			return reply, fmt.Errorf("the field %s is %s, but a version must be a whole number; use %s", c.path, short(c.text), c.choice("", ignoredRole))
+			return reply, c.ask("", "the field %s is %s, but a version must be a whole number", c.path, short(c.text))
 		}
 	}
 

@@ -2,12 +2,12 @@ package jepsen
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
 	"raftlab/linearizability/internal/mapping"
-	"raftlab/linearizability/internal/source"
 )
 
 // habits are what all records of a history show, and a single one does not.
@@ -27,6 +27,8 @@ type habits struct {
 	writes, writtenValues   bool
 	reads, resultFields     bool
 	results, lists, appends bool
+
+	firstRead, firstWrite position
 }
 
 // sampledMax is the number of records of each function from which the reader learns what further fields mean.
@@ -44,63 +46,59 @@ func (o *operationReader) survey(r *record, at position) error {
 	for _, c := range r.all {
 		c.isInRecords = true
 		if c.roleFor(r.f) == unknownRole {
-			r.unclear = cmp.Or(r.unclear, r.checkUnknown(c))
+			r.unclear = cmp.Or(r.unclear, checkUnknown(c))
 			c.spread.note(r, c)
 		}
 		if c.hint == remarkHint && c.word != "" {
 			o.doubtRemark(c)
 		}
 	}
-	err := cmp.Or(o.checkCall(r), r.unclear)
+	err := cmp.Or(r.checkCall(), r.unclear)
 	if err != nil {
-		return fmt.Errorf("%w; %s", err, acceptedRecord)
+		return err
 	}
 
 	o.note(r, o.json)
+	o.DeniesWrites = o.DeniesWrites || changesKey(r.f) && r.f != "cas" && r.cells[swappedRole].isFalse() && r.seemsSuccessful()
+	if isRead(r.f) {
+		o.firstRead = cmp.Or(o.firstRead, at)
+	} else {
+		o.firstWrite = cmp.Or(o.firstWrite, at)
+	}
 	o.records = append(o.records, at)
 	if o.called[r.f] <= sampledMax && slices.Contains(mapping.Functions, r.f) {
 		o.sample = append(o.sample, record{all: slices.Clone(r.all), keys: slices.Clone(r.keys), f: r.f, cells: r.cells})
 	}
 	if len(o.records)%surveyStep == 0 {
-		return source.Room(int64(len(o.records)+2*surveyStep) * recordBytes)
+		return memory.Room(int64(len(o.records)+2*surveyStep) * recordBytes)
 	}
 	return nil
 }
 
 // checkUnknown refuses an unknown field that seems to be an outcome, an argument or a result.
-func (r *record) checkUnknown(c cell) error {
-	asOutcome := statusRole
-	if r.cells[statusRole].given() || r.cells[okRole].given() { // a record has one status, but any number of errors
-		asOutcome = errorRole
+func checkUnknown(c cell) error {
+	isVersion := (c.hint == versionHint || c.hint == conditionHint) && numeral(c.word)
+	isOutcome := c.isBoolean() || !numeral(c.word) && outcomeOf(c.word) > succeeded
+	isBeside := c.in == topLevel || c.isZero() || c.hint == incidentalHint || c.hint == replyHint
+	if c.word == "" || isVersion || c.hint == foundHint || c.roleIn != nil || isBeside && !isOutcome {
+		return nil
 	}
 
-	isVersion := (c.hint == versionHint || c.hint == conditionHint) && numeral(c.word)
-	var among []role
-	switch {
-	case c.word == "" || isVersion || c.hint == foundHint || c.roleIn != nil:
-		return nil
-	case c.isBoolean():
-		among = []role{ignoredRole, okRole, swappedRole}
-	case !numeral(c.word) && outcomeOf(c.word) > succeeded:
-		among = []role{asOutcome, ignoredRole}
-	case c.in == topLevel || c.isZero() || c.hint == incidentalHint || c.hint == replyHint:
-		return nil
-	case c.in == inInput:
-		among = []role{ignoredRole, keyRole, valueRole}
-	default:
-		among = []role{ignoredRole, resultRole, asOutcome}
+	err := c.ask("", "the field %s is not known, and may change what the operation means", short(c.path))
+	if c.isBoolean() && c.hint == effectHint {
+		return advice.With(err, func(r *advice.Refusal) { r.Untried = c.rule("").As(swappedRole.String()).String() })
 	}
-	return fmt.Errorf("the field %s is not known, and may change what the operation means; use %s", short(c.path), c.choice("", among...))
+	return err
 }
 
 // checkCall refuses a record without a time or a function.
-func (o *operationReader) checkCall(r *record) error {
+func (r *record) checkCall() error {
 	c := r.cells[functionRole]
 	switch {
 	case r.cells[callRole].word == "":
-		return fmt.Errorf("the operation has no field call, with the time of its request; %s", o.offer(callRole))
+		return mapping.Lacks(callRole, "the operation has no field call, with the time of its request")
 	case r.f == "":
-		return fmt.Errorf("the operation has no field op with a function such as get or put (Go saves only exported fields); %s", o.offer(functionRole))
+		return mapping.Lacks(functionRole, "the operation has no field op with a function such as get or put (Go saves only exported fields)")
 	case !whole(c.word) && !c.isBoolean():
 		return nil
 	}
@@ -113,8 +111,8 @@ func (o *operationReader) checkCall(r *record) error {
 	if isDeclared || fitsValue && r.cells[keyRole].given() && !r.cells[expectedRole].given() {
 		return nil
 	}
-	return fmt.Errorf("the field %s is %s, and the operation does not fit porcupine's key-value model (0 get, 1 put, 2 append); "+
-		"name its function, as in %s", c.path, c.word, c.wordRule("").Choice("get", "put", "cas", "delete"))
+	return c.wordRule("").Ask(advice.Functions,
+		"the field %s is %s, and the operation does not fit porcupine's key-value model (0 get, 1 put, 2 append)", c.path, c.word)
 }
 
 // strangers returns the fields that may have a role which the records lack.
@@ -122,21 +120,6 @@ func (m *mapper) strangers() []*field {
 	return slices.DeleteFunc(slices.Clone(m.fields[:min(len(m.fields), listedMax)]), func(f *field) bool {
 		return !f.spread.hasWords || f.role != unknownRole || f.roleIn != nil || f.hint == incidentalHint
 	})
-}
-
-// offeredMax limits the options in an error.
-const offeredMax = 4
-
-// offer returns the advice for a role that no field has.
-func (m *mapper) offer(missing role) string {
-	var options []string
-	for _, f := range m.strangers() {
-		options = append(options, f.choice("", missing))
-	}
-	if len(options) == 0 {
-		return "record it, or name its field with " + mapping.Option(mapping.Rule{Field: "FIELD", Meaning: missing.String()})
-	}
-	return "if another field has it, use " + strings.Join(options[:min(len(options), offeredMax)], " or ")
 }
 
 func (h *habits) note(r *record, json bool) {
@@ -201,38 +184,16 @@ func (o *operationReader) missing() error {
 	hasDeclaredResult := slices.ContainsFunc(o.fields, func(f *field) bool { return f.isDeclared("get") || f.isDeclared("read") })
 	switch {
 	case !o.returns:
-		return fmt.Errorf("no operation has the field return, with the time of its reply; %s", o.offerReturn())
+		return o.refuse(o.records[0], mapping.Lacks(returnRole, "no operation has the field return, with the time of its reply"))
 	case o.writes && !o.writtenValues:
-		return fmt.Errorf("no write has the field value; %s", o.offer(valueRole))
+		return o.refuse(o.firstWrite, mapping.Lacks(valueRole, "no write has the field value"))
 	case o.reads && !o.results && len(strangers) > 0:
-		return fmt.Errorf("no read has a result, and the field %s may have it; use %s", strangers[0].path, strangers[0].choice("", resultRole, ignoredRole))
+		return o.refuse(o.firstRead, strangers[0].ask("", "no read has a result, and the field %s may have it", strangers[0].path))
 	case o.reads && !o.resultFields && !hasDeclaredResult:
-		return fmt.Errorf("no read has the field output or value (Go saves only exported fields); %s", o.offerEmptyReads())
+		return o.refuse(o.firstRead, mapping.Lacks(resultRole, "no read has the field output or value (Go saves only exported fields); "+
+			"if all have found nothing, name the field that they leave out with --map FUNCTION/FIELD=output"))
 	case !o.keys && len(strangers) > 0:
-		return fmt.Errorf("the field %s may name a key; use %s", strangers[0].path, strangers[0].choice("", keyRole, ignoredRole))
+		return o.refuse(o.records[0], strangers[0].ask("", "the field %s may name a key", strangers[0].path))
 	}
 	return nil
-}
-
-// offerReturn names a field that has a time after the call in the last record, whatever its name suggests.
-func (o *operationReader) offerReturn() string {
-	call, _, _ := parseTime(o.present.cells[callRole].word, plainTime)
-	for _, c := range o.present.all {
-		at, _, isTime := parseTime(c.word, plainTime)
-		if isTime && call.before(at) && (c.role == unknownRole || c.role == resultRole) {
-			return "if another field has it, use " + c.choice("", returnRole)
-		}
-	}
-	return o.offer(returnRole)
-}
-
-// offerEmptyReads returns the advice for a file whose reads all lack the field that its writes have for the value.
-func (o *operationReader) offerEmptyReads() string {
-	value := slices.IndexFunc(o.fields, func(f *field) bool { return f.role == valueRole && f.isInRecords })
-	for _, read := range []string{"get", "read"} {
-		if value >= 0 && o.called[read] > 0 {
-			return "if all reads have found nothing, use " + o.fields[value].choice(read, resultRole)
-		}
-	}
-	return o.offer(resultRole)
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/memory"
 	"raftlab/linearizability/internal/mapping"
-	"raftlab/linearizability/internal/source"
 )
 
 // table holds the events of a text in a third of the memory that Events take. Its rows have no pointers, so the garbage collector skips them.
@@ -88,7 +88,7 @@ func newTable(text string) *table {
 // reserve makes room for an event at each mark in the text, because growing step by step would take twice the memory.
 func (t *table) reserve(mark string) error {
 	rows := min(strings.Count(t.text, mark), len(t.text)/eventBytesMin) + 1
-	err := source.Room(int64(rows) * rowBytes)
+	err := memory.Room(int64(rows) * rowBytes)
 	if err == nil {
 		t.rows = make([]row, 0, rows)
 	}
@@ -111,7 +111,7 @@ func (t *table) keepOnlyValues() {
 	for i := range t.rows {
 		size += int(t.rows[i].to - t.rows[i].from)
 	}
-	if size > len(t.text)/3 || source.Room(int64(size)) != nil {
+	if size > len(t.text)/3 || memory.Room(int64(size)) != nil {
 		return
 	}
 	var values strings.Builder

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/advice"
 	"raftlab/linearizability/internal/mapping"
 )
 
@@ -350,8 +351,8 @@ func (r *mapReader) otherTimeField() (string, error) {
 
 	for _, c := range r.clocks {
 		if c.backLine > 0 && c.looksLikeTime() && !indexed {
-			return "", fmt.Errorf("line %d: the field %s looks like a time, and contradicts the order of the lines; "+
-				"use %s", c.backLine, c.field, mapping.Rule{Field: c.field}.Choice("time", "ignore"))
+			return "", advice.At(c.backLine, "%w", mapping.Rule{Field: c.field}.Ask(advice.EventFields,
+				"the field %s looks like a time, and contradicts the order of the lines", c.field))
 		}
 	}
 	return "", nil

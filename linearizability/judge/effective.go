@@ -3,6 +3,7 @@ package judge
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/internal/calls"
@@ -15,7 +16,7 @@ const unchanged = "no operation changed anything that a result could show, so th
 // read of its key began. An operation of unknown outcome alone proves nothing, because a system that ignores every request can give the same history.
 func effective(ops []linearizability.Operation, m model, initial *string) bool {
 	empty := []string{"", "[]"} // results that show the state at the start
-	if m.name == "counter" || m.name == "g-counter" {
+	if strings.HasSuffix(m.name, "counter") {
 		empty = []string{"0"}
 	}
 	if initial != nil {

@@ -205,7 +205,11 @@ func TestAHistoryHasOneVerdictInAllFormats(t *testing.T) {
 			want := judgeText(t, "history.edn", files["history.edn"], Options{})
 			verdicts[want.Verdict]++
 			for file, text := range files {
-				if got := judgeText(t, file, text, Options{}); got.Verdict != want.Verdict || got.Model != name || got.Counts != want.Counts {
+				var o Options
+				if name == "counter" && file == "raftlab.jsonl" { // only Jepsen's formats imply its bounds
+					o.Model = name
+				}
+				if got := judgeText(t, file, text, o); got.Verdict != want.Verdict || got.Model != name || got.Counts != want.Counts {
 					t.Fatalf("%s, seed %d: %s has the verdict %s as %s (%s), but history.edn has %s (%s):\n%s",
 						name, seed, file, got.Verdict, got.Model, got.Reason, want.Verdict, want.Reason, text)
 				}

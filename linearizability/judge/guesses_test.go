@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/internal/advice"
 	"raftlab/linearizability"
 )
 
@@ -21,9 +23,17 @@ func answer(t *testing.T, text string, o Options) (verdict, says string) {
 	}
 	r, err := File(t.Context(), path, o)
 	if err != nil {
-		return "REFUSED", err.Error()
+		return "REFUSED", withAdvice(err)
 	}
 	return string(r.Verdict), fmt.Sprint(r.Reason, r.Checks)
+}
+
+func withAdvice(err error) string {
+	refusal, found := errors.AsType[*advice.Refusal](err)
+	if !found {
+		return err.Error()
+	}
+	return err.Error() + "\n" + strings.Join(refusal.Lines(), "\n")
 }
 
 type question struct {
@@ -181,7 +191,7 @@ func TestNothingInAFileIsDroppedSilently(t *testing.T) {
 		"a stray":                  {stray, Options{}, "PASS", "complete no call: 1, the first in line 5"},
 		"a stray that was read":    {stray + history("1|read|nil|ok|2"), Options{}, "UNKNOWN", "--assume strays-failed"},
 		"a stray that had failed":  {stray + history("1|read|nil|ok|2"), Options{Assume: "strays-failed"}, "FAIL", ""},
-		"an unknown function":      {good + history("0|refresh|nil|ok|nil"), Options{}, "REFUSED", "--ignore refresh"},
+		"an unknown function":      {good + history("0|refresh|nil|ok|nil"), Options{}, "REFUSED", ":refresh is not known; if it changes nothing, leave it out with --ignore FUNCTION"},
 		"an ignored function":      {good + history("0|refresh|nil|ok|nil"), Options{Ignore: "refresh"}, "PASS", "calls of refresh: 1"},
 		"a misspelt function":      {good, Options{Ignore: "refresh"}, "REFUSED", "no call of the function refresh"},
 		"a named process in a log": {logged("0", "write", "1") + logged("0", "read", "1") + logged("c1", "read", "2"), Options{}, "FAIL", ""},

@@ -131,7 +131,7 @@ func (r *Result) doubtEmptyStart(ctx context.Context, ops []operation, seen []si
 	if writesOnce(failing) {
 		n := int64(len(failing))
 		sweep.MemoryBytes = 1 << 20
-		limits.MemoryBytes = min(cmp.Or(limits.MemoryBytes, math.MaxInt64), 16<<20+n*n/2+n<<11) // a search needs n*n/8 without any step back
+		limits.MemoryBytes = min(cmp.Or(limits.MemoryBytes, 1<<30), 16<<20+n*n/2+n<<11) // a search needs n*n/8 without any step back
 	}
 	fails := func(ops []operation, limits linearizability.Options) bool {
 		return linearizability.Check(ctx, ops, limits).Verdict == linearizability.Fail

@@ -1,4 +1,5 @@
-// Package judge decides whether any recorded history is correct, whichever tool has recorded it.
+// Package judge decides whether any recorded history is correct, whichever tool has recorded it. It is for users: begin with [File] for
+// a file, or with [History] for operations in memory.
 //
 //	r, err := judge.File(ctx, "store/latest", judge.Options{})
 //	fmt.Println(r.Verdict, r.Model, r.Reason)
@@ -35,6 +36,8 @@ type Options struct {
 	Ignore string // functions of another tool that change nothing and are left out, separated by commas
 	// Map corrects what the fields and words of such a file mean, as in "bucket=key,status:stored=ok"; see Result.Mapping.
 	Map string
+
+	isOfOtherTool bool // the history is not from Jepsen, Maelstrom or a run
 
 	// The store directory of the history says this; see stores.go.
 	test          string // the verdict in results.edn
@@ -113,6 +116,10 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	}
 	o.Model = cmp.Or(o.Model, h.Header.Meta[models.ModelNote])
 	m, err := modelOf(h.Operations, o.Model)
+	o.isOfOtherTool = o.isOfOtherTool || h.Operations[0].Origin == nil && !ofRun
+	if m.name == "counter" && o.Model == "" && o.isOfOtherTool {
+		m, err = modelOf(h.Operations, linearizableCounter)
+	}
 	if m.name == "bank" {
 		o.Level = cmp.Or(o.Level, h.Header.Meta["level"])
 	}
@@ -139,7 +146,7 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	if observed(h.Operations) {
 		r = m.judge(ctx, h.Operations, o)
 	} else {
-		r.Include(Check{Name: "reads", Verdict: linearizability.Undecided, Reason: "no operation returned a result, so the checks could not find a violation"})
+		r.Include(Check{Name: "reads", Verdict: linearizability.Undecided, Reason: unobserved})
 	}
 	if r.Violation != nil && r.Keys == nil {
 		r.Keys = []linearizability.KeyReport{r.Violation.Report(h.Operations)}
@@ -151,6 +158,12 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 	if r.Verdict == linearizability.Pass && !effective(h.Operations, m, r.Initial) {
 		r.Include(Check{Name: "changes", Verdict: linearizability.Undecided, Reason: unchanged})
 	}
+	if !ofRun {
+		r.requireReads(h.Operations, o)
+	}
+	if r.Verdict == linearizability.Pass && m.name == "counter" && o.Model == "" && !ofRun {
+		r.Checks[0].Reason += "; these are the bounds of Jepsen, and --model " + linearizableCounter + " demands more"
+	}
 	if h.Torn != "" {
 		r.Include(Check{Name: "complete", Verdict: linearizability.Undecided, Reason: "the history is cut off, and the missing part could contain a violation: " + h.Torn})
 	}
@@ -161,6 +174,12 @@ func History(ctx context.Context, h linearizability.History, o Options) (Result,
 // If the file shows that its test promised no more, the FAIL would rest on a guess.
 func (r *Result) tryWeaker(ctx context.Context, h linearizability.History, o Options) {
 	weaker := models.Eventual(r.Model)
+	if r.Model == linearizableCounter {
+		weaker = models.Eventual("counter")
+		if r.Checks[0].Verdict == linearizability.Pass { // the reads keep the bounds
+			weaker = []string{"counter"}
+		}
+	}
 	if len(weaker) == 0 || r.Model == "registers" { // the tests of other tools all demand that registers are linearizable
 		return
 	}
@@ -189,6 +208,33 @@ func (r *Result) tryWeaker(ctx context.Context, h linearizability.History, o Opt
 		r.withdraw("the file marks final reads, as for a system whose other reads may be stale: " + both)
 	case o.test == testPassed:
 		r.withdraw("results.edn says that the test has passed, so it may promise less: " + both)
+	}
+}
+
+const unobserved = "no operation returned a result, so the checks could not find a violation"
+
+// requireReads withdraws a PASS if the history has reads, and none of them counts. A wrong mapping can set them all aside, and leave
+// only a few cas to check. A test of Jepsen that has passed by its own checker has no mapping.
+func (r *Result) requireReads(ops []linearizability.Operation, o Options) {
+	if r.Verdict != linearizability.Pass || o.test == testPassed {
+		return
+	}
+
+	reads := 0
+	for i := range ops {
+		op := &ops[i]
+		wasWrite := op.Origin != nil && slices.Contains(changing, op.Origin.Function) // see makeRead
+		if wasWrite || op.Kind != linearizability.Get && op.Kind != "read" {
+			continue
+		}
+		if op.Outcome == linearizability.OK {
+			return
+		}
+		reads++
+	}
+	if reads > 0 {
+		r.Include(Check{Name: "reads", Verdict: linearizability.Undecided,
+			Reason: fmt.Sprintf("the history has %s, but each has failed or has an unknown outcome, so the checks could not find a stale read", count(reads, "read"))})
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/internal/memory"
 	"raftlab/linearizability"
 	"raftlab/linearizability/internal/mapping"
-	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/jepsen"
 )
 
@@ -24,6 +24,9 @@ type Mapping struct {
 
 // show enters how a file was read. The lines of a log have no mapping.
 func (r *Result) show(read mapping.Reading) {
+	if read.Skipped > 0 {
+		r.Include(Check{Name: "left out", Verdict: linearizability.Pass, Reason: count(read.Skipped, "line") + " that --map skips"})
+	}
 	if read.Form == "" {
 		return
 	}
@@ -37,21 +40,22 @@ func (r *Result) show(read mapping.Reading) {
 	}
 	slices.Sort(r.Mapping.Words)
 
+	r.askForResults(read.Unused)
 	if len(read.Unused) > 0 {
 		r.Include(Check{Name: "unused fields", Verdict: linearizability.Pass, Reason: "the verdict does not cover " + strings.Join(read.Unused, ", ")})
 	}
 }
 
-// withOtherFunction adds the option that renames a function, if the history has one that no model has.
-func withOtherFunction(err error, h jepsen.History) error {
-	field := h.Reading().FunctionField
-	for _, c := range h.EachCall() {
-		if field != "" && c.F != "" && !slices.Contains(mapping.Functions, c.F) {
-			rule := mapping.Rule{Field: field, Word: c.F}
-			return fmt.Errorf("%w; if it is another word for a known function, say so as in %s", err, rule.Choice("get", "put"))
-		}
+// askForResults says how a history without reads can get a verdict, if its writes have a field that was not used.
+func (r *Result) askForResults(unused []string) {
+	ofFunction := slices.IndexFunc(unused, func(subject string) bool { return strings.Contains(subject, "/") })
+	if ofFunction < 0 || r.Reason != unobserved {
+		return
 	}
-	return err
+	rules, _ := mapping.Parse(unused[ofFunction] + "=ignore") // the reader has written the subject
+	r.Reason += fmt.Sprintf("; if %s shows the value of the key, say so with %s: previous is the value before the write, and current the one after it",
+		unused[ofFunction], mapping.Option(rules[0].As("MEANING")))
+	r.Checks[0].Reason = r.Reason
 }
 
 // initialAs returns the options with the initial value nil, if it is the file's word for an absent key.
@@ -68,7 +72,7 @@ func (o Options) initialAs(read mapping.Reading) Options {
 func (r Recorded) compareMappings(ctx context.Context, result *Result, doubts []mapping.Doubt, o Options) error {
 	for _, d := range worthTrying(doubts, result.Verdict) {
 		if !r.canScanAgain() {
-			result.withdraw(fmt.Sprintf("%s, and the text cannot be read a second time; use %s or %s", d.Place, mapping.Option(d.Usual...), mapping.Option(d.Other...)))
+			result.withdraw(fmt.Sprintf("%s, and the text cannot be read a second time; give files in the place of pipes", d.Place))
 			return nil
 		}
 
@@ -77,7 +81,7 @@ func (r Recorded) compareMappings(ctx context.Context, result *Result, doubts []
 		if err == nil {
 			again, err = judgeReadings(ctx, &h, o)
 		}
-		if errors.Is(err, source.ErrNoRoom) || errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, memory.ErrNoRoom) || errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 

@@ -180,41 +180,10 @@ func TestTheLogIndexThatAPutReturnsIsNotItsPreviousValue(t *testing.T) {
 	ask(t, map[string]question{"indexes": {text, Options{}, "PASS", "does not cover put/output"}})
 }
 
-func TestTheFirstOptionOfARefusalOpensTheFile(t *testing.T) {
-	stale := inTurn("put a", "put b", "get a")
-	events := strings.Join(threeOperations(eventsWith(`"time":#`), "1"), "")
-	for _, text := range []string{
-		inTurn("put a", `put b "status":"stored, twice"`, "get a"),
-		inTurn("put a", `put b "Output":{"Epoch":3}`, "get a"),
-		inTurn("put a", "put b", `get a "cached":true`),
-		inTurn("put a", `put b "timeout":500`, "get a"),
-		inTurn("put a", "put b", "lookup a"),
-		inTurn("put a", "put b", "7 a"),
-		inTurn("put a", "put b", `get _ "seen":"a"`),
-		inTurn("put a", `cas b "was":"a","swapped":true`, "get a"),
-		strings.NewReplacer("call", "t0", "return", "t1").Replace(stale),
-		strings.ReplaceAll(stale, "return", "response"),
-		strings.ReplaceAll(stale, "value", "payload"),
-		strings.ReplaceAll(stale, "key", "path"),
-		strings.ReplaceAll(stale, "op", "verb"),
-		strings.ReplaceAll(events, "invoke", "begin"),
-		strings.ReplaceAll(events, "type", "event"),
-		strings.Join(threeOperations(eventsWith(`"meta":{"ts":#}`), "1"), ""),
-	} {
-		verdict, says := answer(t, text, Options{})
-		option := regexp.MustCompile(offered).FindStringSubmatch(says)
-		if verdict != "REFUSED" || option == nil {
-			t.Errorf("%s: the answer is %s with %q, want a refusal with an option", text, verdict, says)
-			continue
-		}
-		ask(t, map[string]question{says: {text, Options{Map: option[1] + option[2]}, "FAIL", ""}})
-	}
-}
-
 func TestAWrongRuleIsRefusedWithItsCause(t *testing.T) {
 	for rule, want := range map[string]string{
 		"key": "must have the form", "keys=key": "no such field; it has client, key", "call=begin": "must be one of call, return",
-		"op:get=fetch": "must be one of get, put", "key:x=ok": "have no meaning", "cas/value=ignore": "no such function",
+		"op:get=fetch": "must be one of get, read, put", "key:x=ok": "have no meaning", "cas/value=ignore": "no such function",
 	} {
 		ask(t, map[string]question{rule: {inTurn("put a", "get a"), Options{Map: rule}, "REFUSED", want}})
 	}
@@ -273,7 +242,7 @@ func TestOperationsOfEtcdAreJudgedOrNamed(t *testing.T) {
 		"an open array":   {strings.TrimSuffix(array(then(get)), "]"), Options{}, "UNKNOWN", "not closed"},
 		"a second array":  {array(then(get)) + array("{"+put("x", 0, 3, false)+`,"Call":7,"Return":8}`), Options{}, "FAIL", "expected version 0"},
 		"no key":          {then(strings.Replace(get, "Start", "Key", 1)), Options{}, "REFUSED", "line 4: the get names no key"},
-		"a list":          {list, Options{}, "REFUSED", "--ignore range-of-keys"},
+		"a list":          {list, Options{}, "REFUSED", ":range-of-keys is not known"},
 		"without lists":   {list, Options{Ignore: "range-of-keys"}, "PASS", "calls of range-of-keys: 1"},
 		"a lease":         {then(`"Input":{"Type":"leaseRevoke"}`), Options{}, "REFUSED", "line 4: raftlab has no model for the operation leaseRevoke"},
 	})
@@ -328,15 +297,15 @@ func TestASecondTestNeitherHidesNorCausesAViolation(t *testing.T) {
 	}
 }
 
-func TestAMessageBesideAStatusIsOfferedAsTheError(t *testing.T) {
+func TestAMessageBesideAStatusCanBeDeclaredAsTheError(t *testing.T) {
 	const put = `put a "status":"ok"`
 	const get = `get a "status":"ok"`
 	const miss = `get _ "status":"error","message":"key not found"`
 	declared := Options{Map: "message=error"}
 	ask(t, map[string]question{
-		"a status": {inTurn(put, miss), Options{}, "REFUSED", "use --map message=error"},
-		"a flag":   {inTurn(`get _ "ok":false,"message":"timeout"`), Options{}, "REFUSED", "use --map message=error"},
-		"a code":   {inTurn(put, `get _ "status":"error","code":404`), Options{}, "REFUSED", "use --map code=error"},
+		"a status": {inTurn(put, miss), Options{}, "REFUSED", "with --map message=MEANING"},
+		"a flag":   {inTurn(`get _ "ok":false,"message":"timeout"`), Options{}, "REFUSED", "with --map message=MEANING"},
+		"a code":   {inTurn(put, `get _ "status":"error","code":404`), Options{}, "REFUSED", "with --map code=MEANING"},
 		"correct":  {inTurn(miss, put, `get _ "status":"error","message":"no leader"`, get), declared, "PASS", ""},
 		"lost":     {inTurn(put, miss), declared, "FAIL", ""},
 		"no error": {inTurn(put+`,"message":"saved"`, miss, get), declared, "UNKNOWN", "FAIL with --map message:saved=ok"},

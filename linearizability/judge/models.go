@@ -30,7 +30,8 @@ func allModels() []model {
 			kinds{linearizability.Put, linearizability.CAS, linearizability.Delete}, anyValue},
 		{"mutex", "one holder at a time", registers, kinds{linearizability.CAS}, nothing},
 		{"strings", "registers with put, append and get, as in porcupine's tests", texts, kinds{linearizability.Put, "append"}, anyValue},
-		{"counter", "each read lies between the acknowledged and the attempted additions", counters, kinds{"add"}, wholeNumber},
+		{linearizableCounter, "each counter is linearizable", linearizableCounters, kinds{"add"}, wholeNumber},
+		{"counter", "each read lies between the acknowledged and the attempted additions, as in Jepsen", counters, kinds{"add"}, wholeNumber},
 		{"g-counter", "the final reads show the sum of the additions; other reads may be stale", eventualCounters, kinds{"add"}, wholeNumber},
 		{"lists", "each list is linearizable", checked("lists"), kinds{"append"}, nothing},
 		{"sets", "each set is linearizable", checked("sets"), kinds{"add"}, nothing},
@@ -53,7 +54,7 @@ func allModels() []model {
 func Models() string {
 	var b strings.Builder
 	for _, m := range allModels() {
-		fmt.Fprintf(&b, "  %-20s %s\n", m.name, m.about)
+		fmt.Fprintf(&b, "  %-21s %s\n", m.name, m.about)
 	}
 	return b.String()
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftlab/linearizability"
+	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/internal/store"
 	"raftlab/linearizability/jepsen"
@@ -48,7 +49,16 @@ func (o Options) Read(paths ...string) (Recorded, error) {
 func Scan(path string) (Recorded, error) { return Options{}.Scan(path) }
 
 // Scan is to Options.Read what the function Scan is to Read.
-func (o Options) Scan(paths ...string) (r Recorded, err error) {
+func (o Options) Scan(paths ...string) (Recorded, error) {
+	r, err := o.scanPaths(paths)
+	var read mapping.Reading
+	if len(paths) == 1 {
+		read.Files.Parts = []source.Part{{File: paths[0], FirstLine: 1}}
+	}
+	return r, r.advise(context.Background(), err, read, o)
+}
+
+func (o Options) scanPaths(paths []string) (r Recorded, err error) {
 	if len(paths) != 1 {
 		return o.scanFiles(paths)
 	}
@@ -143,11 +153,15 @@ func (r Recorded) Judge(ctx context.Context, o Options) (Result, error) {
 		return Result{}, err
 	}
 
+	if len(r.paths) == 1 {
+		read.Files.Parts = []source.Part{{File: cmp.Or(files, r.paths[0]), FirstLine: 1}}
+	}
 	result, err := judgeReadings(ctx, h, o)
 	if err == nil {
 		result.show(read)
 		err = r.compareMappings(ctx, &result, read.Doubts, o)
 	}
+	err = r.advise(ctx, err, read, o)
 	switch {
 	case err != nil && len(r.paths) > 1:
 		return result, fmt.Errorf("%w (the history is %s)", err, files)

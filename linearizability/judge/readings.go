@@ -126,7 +126,7 @@ func (a assumptions) read(h jepsen.History, o Options) (r reading, err error) {
 	}
 	r.history, err = linearizability.FromJepsen(h)
 	if err != nil {
-		return r, withOtherFunction(err, h)
+		return r, askFunction(err, h)
 	}
 	r.countsWrites = h.Reading().CountsWrites
 	r.replies, err = readReplies(h, r.history.Operations, o)
@@ -183,6 +183,7 @@ func judgeReadings(ctx context.Context, h *jepsen.History, o Options) (Result, e
 		return Result{}, err
 	}
 	o = o.initialAs(h.Reading())
+	o.isOfOtherTool = h.Reading().IsOfOtherTool
 	o.Assume, o.Ignore, o.Map = "", "", "" // they are about the file, not about its operations
 	large := h.Len() >= largeCalls
 	if large {
@@ -255,10 +256,14 @@ func (a assumptions) judge(ctx context.Context, read reading, o Options) (r Resu
 		r, err = Isolated(ctx, read.transactions, o)
 		r = r.cutOff(read.history.Torn)
 	} else {
+		if o.Model == "" && read.replies.showCounter(read.history.Operations) {
+			o.Model = linearizableCounter
+		}
 		r, err = History(ctx, read.history, o)
 	}
 	if err == nil {
 		r.checkReplies(ctx, read, o)
+		r.requireReads(read.history.Operations, o)
 	}
 	if err != nil || len(read.strays) == 0 {
 		return r, err

@@ -113,7 +113,7 @@ func TestAnUnreadableTimeOpensIfItAgreesWithTheLines(t *testing.T) {
 
 func TestAnOutcomeIsNotTakenAsTheValueOfARead(t *testing.T) {
 	for _, c := range []struct{ written, read, want, says string }{
-		{`"a"`, `"result":"connection refused"`, "REFUSED", "may be an error; use --map"},
+		{`"a"`, `"result":"connection refused"`, "REFUSED", "may be an error; say what it means with --map"},
 		{`"a"`, `"result":"ECONNRESET"`, "REFUSED", "the field result"},
 		{`"a"`, `"value":"timeout"`, "REFUSED", "the field value"},
 		{`"a"`, `"value":"a","output":true`, "REFUSED", "the field output"},
@@ -187,7 +187,7 @@ func TestAnAmbiguousRecordGetsTheCauseAndAnAcceptedLine(t *testing.T) {
 	const put = `{"op":"put","key":"x","value":1,"call":5,`
 	for text, want := range map[string]string{
 		`{"Input":{},"Call":1,"Output":{},"Return":2}`:              "only exported fields",
-		`{"op":0,"key":"x","value":"a","call":1,"return":2}`:        "--map op:0=put",
+		`{"op":0,"key":"x","value":"a","call":1,"return":2}`:        "--map op:0=MEANING",
 		`{"op":"get","key":"x","seen":1,"call":1,"return":2}`:       "the field seen",
 		`{"op":"put","path":"x","value":1,"call":1,"return":2}`:     "may name a key",
 		`{"op":"cas","old":1,"value":2,"call":1,"return":2}`:        "whether it has swapped",

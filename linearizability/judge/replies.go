@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/memory"
 	"raftlab/internal/models"
 	"raftlab/linearizability"
 	"raftlab/linearizability/internal/mapping"
-	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/jepsen"
 )
 
@@ -24,7 +24,7 @@ type replies []mapping.Reply
 func (all replies) of(op *operation) *mapping.Reply { return &all[op.ID-1] }
 
 // withReplies are the models whose objects have one value at each time.
-var withReplies = []string{"registers", "strings", "counter"}
+var withReplies = []string{"registers", "strings", "counter", linearizableCounter}
 
 // replyBytes is the memory for a reply, and for its place in the list of its key.
 const replyBytes = 80
@@ -41,7 +41,7 @@ func readReplies(h jepsen.History, ops []operation, o Options) (all replies, err
 		}
 
 		if all == nil {
-			err = source.Room(int64(len(ops)) * replyBytes)
+			err = memory.Room(int64(len(ops)) * replyBytes)
 			if err != nil {
 				return nil, err
 			}
@@ -104,13 +104,19 @@ func (r *Result) checkReplies(ctx context.Context, read reading, o Options) {
 	}
 }
 
+// showCounter reports whether a history has only additions, and these return the count. Without that, they could be those of a set.
+func (all replies) showCounter(ops []operation) bool {
+	hasCount := slices.ContainsFunc(all, func(r mapping.Reply) bool { return r.HasCurrent || r.HasPrevious })
+	return hasCount && !slices.ContainsFunc(ops, func(op operation) bool { return op.Kind != "add" })
+}
+
 // followWrites reports whether a reply shows a key after a write to it, so that the check can fail without any read.
 func (all replies) followWrites(ops []operation) bool {
 	first := map[string]*operation{} // acknowledged write, by key
 	for i := range ops {
 		op := &ops[i]
 		isAnswered := op.Outcome == linearizability.OK || all[i].Refused
-		showsKey := isAnswered && (all[i].Conditional || all[i].HasPrevious)
+		showsKey := isAnswered && (all[i].Conditional || all[i].HasPrevious || all[i].HasCurrent && op.Kind == "add")
 		if showsKey && first[op.Key] != nil && first[op.Key].Before(op) {
 			return true
 		}

@@ -101,7 +101,7 @@ func TestEachAdviceLeadsToAVerdictOrNamesTheCause(t *testing.T) {
 		"nil is empty":     {nils, Options{Assume: "nil-is-empty"}, "FAIL", ""},
 		"nothing is known": {echo, Options{}, "REFUSED", "no model for this workload"},
 		"nothing is left":  {echo, Options{Ignore: "echo"}, "REFUSED", "only the ignored functions"},
-		"two functions":    {good + echo + history("0|ping|1|ok|1"), Options{}, "REFUSED", "--ignore echo,ping"},
+		"two functions":    {good + echo + history("0|ping|1|ok|1"), Options{}, "REFUSED", ":echo, :ping is not known"},
 		"an early end":     {"INFO jepsen.core - Running test:\n", Options{}, "REFUSED", "the test has recorded no operation"},
 		"quotes":           {history("0|write|4|ok|4", `1|read|nil|ok|"4"`), Options{}, "UNKNOWN", "lines 4 and 1"},
 	})

@@ -1,5 +1,5 @@
-// Package transactions finds out which isolation level a database really keeps. It needs only the transactions that clients sent and
-// the results that they received.
+// Package transactions finds out which isolation level a database really keeps. It is for users: begin with [History.Add] for each
+// transaction that a client sent, with the results that it received, and then call [Check].
 //
 //	h := &transactions.History{}
 //	h.Add(transactions.Transaction{ID: 1, Process: 1, Call: 1, Return: 4, Outcome: transactions.Committed, Operations: ...})

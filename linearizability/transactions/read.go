@@ -6,7 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/linearizability/internal/source"
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
 	"raftlab/linearizability/jepsen"
 )
 
@@ -18,7 +19,7 @@ const (
 // FromJepsen converts the transactions of a Jepsen test or of elle-cli, such as [[:append x 1] [:r y nil]]. The ID of a transaction is
 // the index of its call in the history.
 func FromJepsen(recorded jepsen.History) (*History, error) {
-	if err := source.Room(int64(recorded.Len()) * transactionBytes); err != nil {
+	if err := memory.Room(int64(recorded.Len()) * transactionBytes); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrHistory, err)
 	}
 	h := &History{txns: slices.Grow([]txn(nil), recorded.Len())}
@@ -50,18 +51,17 @@ func FromJepsen(recorded jepsen.History) (*History, error) {
 		}
 		list, ok := steps.(jepsen.List)
 		if !ok {
-			return nil, fmt.Errorf("%w: line %d: the value of a transaction must be a list of operations, such as [[:append x 1] [:r y nil]], not %s",
-				ErrHistory, c.Line, jepsen.Text(steps))
+			return nil, refuse(c, "the value of a transaction must be a list of operations, such as [[:append x 1] [:r y nil]], not %s", jepsen.Text(steps))
 		}
 		if t.Outcome == Committed && !repeats(given, steps) {
-			return nil, fmt.Errorf("%w: line %d: the transaction was called with %s, but returned with %s in line %d; a completion must repeat the operations of its call. Are the lines in the right order?",
-				ErrHistory, c.Line, jepsen.Text(given), jepsen.Text(steps), c.Done.Line)
+			return nil, refuse(c, "the transaction was called with %s, but returned with %s in line %d; a completion must repeat the operations of its call. Are the lines in the right order?",
+				jepsen.Text(given), jepsen.Text(steps), c.Done.Line)
 		}
 		elements = elements[:0]
 		for _, step := range list {
 			o, err := h.operation(step, &elements)
 			if err != nil {
-				return nil, fmt.Errorf("%w: line %d: %w", ErrHistory, c.Line, err)
+				return nil, refuse(c, "%w", err)
 			}
 			t.Operations = append(t.Operations, o)
 		}
@@ -116,4 +116,10 @@ func (h *History) operation(step any, into *[]int64) (Operation, error) {
 		}
 	}
 	return o, nil
+}
+
+// refuse is fmt.Errorf for a call that is no transaction.
+func refuse(c *jepsen.Call, format string, args ...any) error {
+	err := fmt.Errorf("%w: %w", ErrHistory, advice.At(c.Line, format, args...))
+	return advice.Accepting(err, "{:process 0, :type :invoke, :f :txn, :value [[:append :x 1] [:r :y nil]]}")
 }

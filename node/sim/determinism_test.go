@@ -49,7 +49,7 @@ func packagesOfSimulator(t *testing.T) (all []sourcePackage) {
 // files. These files must therefore not contain methods of the types in usedBySimulator.
 var notSimulated = []string{
 	"node/storage/vfs/os.go", "node/storage/vfs/space_linux.go", "node/storage/vfs/shortage.go",
-	"internal/plaintext/plaintext.go", "linearizability/jepsen/file.go", "linearizability/internal/source/room.go",
+	"internal/plaintext/plaintext.go", "linearizability/jepsen/file.go", "linearizability/internal/source/source.go", "internal/memory/memory.go",
 }
 
 var usedBySimulator = []string{"Mem", "Checker"}

@@ -26,6 +26,8 @@ import (
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -124,6 +126,18 @@ The first lines say what each field and word of a file was taken to mean. --map 
   FIELD=MEANING        bucket=key, or Output.Term=ignore
   FIELD:WORD=MEANING   status:stored=ok, or op:3=cas
   FUNCTION/...         put/output=previous, for the operations of one function
+  TEXT=skip            leaves out the lines that contain TEXT and name no function, such as the notes of a test
+
+A field in the record of a whole operation can mean:
+` + advice.Fields.String() + `
+A word in its status, error or output can mean:
+` + advice.Outcomes.String() + `
+A word for a function can mean:
+` + advice.Functions.String() + `
+A field of an event, which is a call or a completion, can mean:
+` + advice.EventFields.String() + `
+A word in its status can mean:
+` + advice.Types.String() + `
 
 The functions and results in the history show its model, and with it the checks. --model sets another one:
 ` + judge.Models() + `
@@ -144,6 +158,7 @@ off, has changed since the run, or contains too little to find a violation.`,
 			if err != nil {
 				return err
 			}
+			defer memory.Limit(o.Limits.MemoryBytes)()
 
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 			defer stop()
@@ -195,17 +210,30 @@ func (f *checkFlags) add(c *cobra.Command) {
 		"how to read a file that has two readings, such as time-order; a verdict that depends on one names the words")
 	c.Flags().StringVar(&f.ignore, "ignore", "", "functions that change nothing and are left out, such as refresh")
 	addMapFlag(c, &f.mapping)
-	c.Flags().StringVar(&f.memory, "memory", "1GiB", "most memory for the search; does not apply to transactions")
+	c.Flags().StringVar(&f.memory, "memory", "",
+		"most memory for reading and searching, if the machine leaves that much (default: what it leaves, and 1GiB for the search)")
 	c.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "longest time for the search")
 }
 
-func (f *checkFlags) options(initial bool) (judge.Options, error) {
-	memory, err := units.RAMInBytes(f.memory)
-	if err != nil || memory <= 0 {
-		return judge.Options{}, usage("--memory %q is not a size such as 4GiB", f.memory)
+// memoryBytes returns 0 without --memory.
+func (f *checkFlags) memoryBytes() (int64, error) {
+	if f.memory == "" {
+		return 0, nil
 	}
-	if memory < units.MiB {
-		return judge.Options{}, usage("--memory %q is less than 1MiB; give it with its unit, such as 4GiB", f.memory)
+	bytes, err := units.RAMInBytes(f.memory)
+	if err != nil || bytes <= 0 {
+		return 0, usage("--memory %q is not a size such as 4GiB", f.memory)
+	}
+	if bytes < units.MiB {
+		return 0, usage("--memory %q is less than 1MiB; give it with its unit, such as 4GiB", f.memory)
+	}
+	return bytes, nil
+}
+
+func (f *checkFlags) options(initial bool) (judge.Options, error) {
+	memoryBytes, err := f.memoryBytes()
+	if err != nil {
+		return judge.Options{}, err
 	}
 	if err := within("timeout", f.timeout, time.Millisecond, 24*time.Hour); err != nil {
 		return judge.Options{}, err
@@ -213,7 +241,7 @@ func (f *checkFlags) options(initial bool) (judge.Options, error) {
 
 	o := judge.Options{
 		Model: f.model, Level: f.level, Assume: f.assume, Ignore: f.ignore, Map: strings.Join(f.mapping, ","),
-		Limits: linearizability.Options{MemoryBytes: memory, Timeout: f.timeout, KeyTimeout: f.timeout},
+		Limits: linearizability.Options{MemoryBytes: memoryBytes, Timeout: f.timeout, KeyTimeout: f.timeout},
 	}
 	if initial {
 		o.Initial = &f.initial

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -9,6 +10,8 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/advice"
+	"raftlab/internal/mask"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -45,6 +48,17 @@ func (f *checkFlags) print(stdout io.Writer, result judgement, paths []string) e
 	f.printHowToDraw(stdout, result.Result, paths)
 	fmt.Fprintln(stdout, result.Verdict)
 	return end
+}
+
+// printAdvice shows the evidence below an error that refuses a history.
+func printAdvice(stderr io.Writer, err error) {
+	refusal, found := errors.AsType[*advice.Refusal](err)
+	if !found {
+		return
+	}
+	for _, line := range refusal.Lines() {
+		fmt.Fprintln(stderr, humanize.Printable(mask.Text(line)))
+	}
 }
 
 func printWarnings(stdout io.Writer, warnings []string) {

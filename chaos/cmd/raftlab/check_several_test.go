@@ -92,3 +92,37 @@ func TestCheckRefusesACSVThatDoesNotFitTheMemoryInOneLine(t *testing.T) {
 		t.Errorf("the output is %.500q, want one line that asks for more memory", out)
 	}
 }
+
+func TestARefusalHasItsLineAndTheMeaningsBelowIt(t *testing.T) {
+	const line = `{"op":"put","value":"a\u001b","call":1,"return":2,"InDoubt":true}`
+	got := invoke(t, nil, "check", savedHistory(t, line, t.TempDir(), "history.jsonl"))
+	for _, want := range []string{"--map InDoubt=MEANING\n", "this line      " + line + "\n", "accepted line  {", "true makes the outcome unknown"} {
+		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) {
+			t.Errorf("exit code %d, want %d with %q:\n%s", got.code, chaos.ExitUsage, want, got.stderr)
+		}
+	}
+}
+
+func TestTheFlagMemoryAlsoLimitsTheReading(t *testing.T) {
+	path := savedHistory(t, strings.Repeat(`{"op":"get","value":"a","call":1,"return":2}`+"\n", 500_000), t.TempDir(), "large.jsonl")
+	got := invoke(t, nil, "check", path, "--memory", "16MiB")
+	if got.code != chaos.ExitUsage || strings.Count(got.stderr, "\n") != 1 || !strings.Contains(got.stderr, "but --memory leaves") {
+		t.Errorf("exit code %d with %.500q, want %d and one line about --memory", got.code, got.stderr, chaos.ExitUsage)
+	}
+}
+
+// Porcupine must try each subset of the writes of unknown outcome, before it knows that none explains the read.
+func TestASearchEndsBeforeTheMemoryOfTheMachine(t *testing.T) {
+	testenv.Linux(t)
+	testenv.Slow(t)
+	rows := "op,value,call,return\nget,z,50,51\n"
+	for i := range 40 {
+		rows += fmt.Sprintf("append,v%d,%d,\n", i, i+1)
+	}
+	path := savedHistory(t, rows, t.TempDir(), "open.csv")
+
+	out, _ := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -c 0; ulimit -d 300000; exec "$0" check "$1" --timeout 1h`, lab, path).CombinedOutput()
+	if !strings.HasSuffix(string(out), "\nUNKNOWN\n") || !strings.Contains(string(out), "but ulimit -d leaves") {
+		t.Errorf("the output is %.1000q, want UNKNOWN for the limit of memory", out)
+	}
+}

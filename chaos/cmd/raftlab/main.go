@@ -4,7 +4,8 @@
 // Command raftlab injects faults into a compose project or a cluster, and checks whether the system kept its guarantees.
 // `raftlab --help-all` lists the commands.
 //
-// Every error is printed as one line on stderr. Exit codes: 0 PASS, 1 FAIL, 2 UNKNOWN, 3 environment, 64 wrong usage, 130
+// Every error is printed as one line on stderr; a refused history has its advice below.
+// Exit codes: 0 PASS, 1 FAIL, 2 UNKNOWN, 3 environment, 64 wrong usage, 130
 // interrupted. An interrupted run still heals its faults and writes its report.
 package main
 
@@ -81,6 +82,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	e := exitFor(err)
 	if e.err != nil {
 		fmt.Fprintf(stderr, "raftlab: %s\n", oneLine(e.err))
+		printAdvice(stderr, e.err)
 	}
 	return e.code
 }

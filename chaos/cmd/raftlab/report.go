@@ -19,6 +19,7 @@ import (
 
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
+	"raftlab/internal/memory"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -138,6 +139,7 @@ func draw(paths []string, out string, o judge.Options) (string, error) {
 	path := paths[0]
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
+	defer memory.Limit(o.Limits.MemoryBytes)()
 	history, result, err := judgedForDrawing(ctx, paths, o)
 	if err != nil {
 		return "", usage("report: %w", err)

@@ -15,7 +15,7 @@ func TestARunTakesEachModelOfCheckThatAWorkloadCanTest(t *testing.T) {
 		p := &Plan{Request: NewFlags().Request}
 		p.Model = model
 		err := p.findWorkload()
-		if foreign := model == "mutex" || model == "strings"; (err != nil) != foreign || !foreign && len(p.workload.Checkers) == 0 {
+		if foreign := model == "mutex" || model == "strings" || model == "linearizable-counter"; (err != nil) != foreign || !foreign && len(p.workload.Checkers) == 0 {
 			t.Errorf("the model %s gets the workload %s with the error %v", model, p.workload.Name, err)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"raftlab/internal/advice"
 )
 
 // Rule gives a meaning to a field, as in Input.Bucket=key, or to a word in it, as in status:stored=ok. With a function, as in
@@ -17,8 +19,7 @@ type Rule struct {
 }
 
 // Functions are the functions that have a model.
-var Functions = strings.Fields("get put cas delete append read write add broadcast increment decrement enqueue dequeue drain " +
-	"acquire release transfer generate txn")
+var Functions = advice.Functions.Words()
 
 // Subject returns the rule without its meaning.
 func (r Rule) Subject() string {
@@ -93,11 +94,14 @@ func Option(rules ...Rule) string {
 	return "--map " + text
 }
 
-// Choice returns one option for each meaning that the subject of the rule may have.
-func (r Rule) Choice(meanings ...string) string {
-	options := make([]string, len(meanings))
-	for i, meaning := range meanings {
-		options[i] = Option(r.As(meaning))
-	}
-	return strings.Join(options, " or ")
+// Ask is fmt.Errorf for a refusal that the user can settle with one of the meanings for the subject of the rule.
+func (r Rule) Ask(meanings advice.Meanings, format string, args ...any) error {
+	err := fmt.Errorf("%w; say what it means with %s", fmt.Errorf(format, args...), Option(r.As("MEANING")))
+	return advice.With(err, func(refusal *advice.Refusal) { refusal.Meanings = meanings })
+}
+
+// Lacks is fmt.Errorf for a refusal of a record in which no field has a meaning.
+func Lacks(meaning fmt.Stringer, format string, args ...any) error {
+	err := fmt.Errorf("%w; if another field has it, name this field with --map FIELD=%s", fmt.Errorf(format, args...), meaning)
+	return advice.With(err, func(refusal *advice.Refusal) { refusal.Meanings = advice.Fields })
 }

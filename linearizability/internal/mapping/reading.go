@@ -1,5 +1,7 @@
 package mapping
 
+import "raftlab/linearizability/internal/source"
+
 // Reading says how a file was read.
 type Reading struct {
 	Form          string // such as "operations of MIT 6.5840"
@@ -10,6 +12,12 @@ type Reading struct {
 	FunctionField string
 	// CountsWrites means that each write adds one to the version of its key. Otherwise, versions only grow.
 	CountsWrites bool
+	// IsOfOtherTool means that neither Jepsen nor Maelstrom writes this form.
+	IsOfOtherTool bool
+	// DeniesWrites means that the flag "swapped" is false in an acknowledged write that is no cas.
+	DeniesWrites bool
+	Skipped      int    // lines that the user has left out
+	Accepted     string // a line of this form
 
 	Files Files
 }
@@ -33,6 +41,7 @@ const (
 
 // Files is the evidence on whether several files are the clients of one test.
 type Files struct {
+	Parts []source.Part
 	// Apart says why the files cannot be joined without the user's word.
 	Apart error
 	// SameClients means that two files have a client of the same name, or that one names no clients.

@@ -4,12 +4,16 @@ package source
 import (
 	"errors"
 	"io"
+	"os"
+	"slices"
 	"strings"
 
+	"raftlab/internal/advice"
+	"raftlab/internal/memory"
 	"raftlab/internal/plaintext"
 )
 
-var reader = plaintext.Reader{Admit: Room}
+var reader = plaintext.Reader{Admit: memory.Room}
 
 // File reads a file, which may be a pipe.
 func File(path string) (string, error) { return tolerant(reader.File(path)) }
@@ -27,6 +31,32 @@ func tolerant(text string, err error) (string, error) {
 		return mixed.Text, nil
 	}
 	return text, err
+}
+
+// Part is one of the files of a history, whose lines are counted as in one file.
+type Part struct {
+	File      string
+	FirstLine int
+}
+
+// Quote adds the refused line to an error. It reads the file again, because the text of a history does not stay in memory.
+func Quote(err error, parts ...Part) error {
+	refusal, found := errors.AsType[*advice.Refusal](err)
+	if !found || refusal.Text != "" {
+		return err
+	}
+	for _, p := range slices.Backward(parts) {
+		if p.FirstLine > refusal.Line {
+			continue
+		}
+		info, statErr := os.Stat(p.File)
+		if statErr != nil || !info.Mode().IsRegular() {
+			return err
+		}
+		text, _ := File(p.File) // without it, the refusal has only the number of the line
+		return advice.Quote(err, text, p.FirstLine)
+	}
+	return err
 }
 
 // IsLog reports whether a text begins neither like EDN nor like JSON.
