@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -30,7 +31,8 @@ func TestDoctorBuildsTheImageThatTheProgramCarriesAndDoesNotAskForMake(t *testin
 	}
 }
 
-func TestOnAMacWithoutDockerNothingAdvisesLocalProcesses(t *testing.T) {
+// The error of package docker goes by the real system, so on Linux it still names local processes.
+func TestOnAMacWithoutDockerTheLabDoesNotChooseLocalProcesses(t *testing.T) {
 	testenv.Slow(t)
 	t.Setenv("DOCKER_HOST", "unix:///nonexistent/docker.sock")
 	had := launch.HasProcesses
@@ -40,7 +42,7 @@ func TestOnAMacWithoutDockerNothingAdvisesLocalProcesses(t *testing.T) {
 	for _, command := range []string{"doctor", "run"} {
 		got := call(t, command)
 		said := got.stdout + got.stderr
-		advises := strings.Contains(said, "local processes") || strings.Contains(said, "modprobe")
+		advises := regexp.MustCompile(`using local processes|only as|--backend process|modprobe`).MatchString(said)
 		if got.code != chaos.ExitEnvironment || advises || !strings.Contains(said, "no Docker engine") {
 			t.Errorf("raftlab %s: exit code %d, want 3 and the error of Docker:\n%s", command, got.code, said)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -41,7 +42,10 @@ func (u *unavailable) Error() string {
 	} else if u.remote {
 		advice = "check that `docker version` reaches this engine"
 	}
-	return fmt.Sprintf("docker: %v (tried %s); %s, or run the nodes as local processes", ErrUnavailable, strings.Join(u.tried, "; "), advice)
+	if runtime.GOOS == "linux" {
+		advice += ", or run the nodes as local processes"
+	}
+	return fmt.Sprintf("docker: %v (tried %s); %s", ErrUnavailable, strings.Join(u.tried, "; "), advice)
 }
 
 func (u *unavailable) Unwrap() []error {

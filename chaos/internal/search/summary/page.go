@@ -30,7 +30,7 @@ const (
 func (s *Summary) Write(dir string) error {
 	var junit bytes.Buffer
 	data, err := json.MarshalIndent(s, "", "  ")
-	err = errors.Join(err, s.asRun(filepath.Base(dir)).JUnit(&junit))
+	err = errors.Join(err, s.asRun().JUnit(&junit))
 
 	if s.list() != nil {
 		err = errors.Join(err, s.writeKnown(dir), s.writeSaved(dir))
@@ -45,8 +45,7 @@ func (s *Summary) Write(dir string) error {
 }
 
 // asRun returns the hunt in the form of a run, with a check for each finding and for each gap.
-func (s *Summary) asRun(name string) (r report.Run) {
-	r.Name = name
+func (s *Summary) asRun() (r report.Run) {
 	r.Scenario = "hunt"
 	r.Verdict = s.Verdict
 	r.Reason = s.Reason
@@ -62,7 +61,6 @@ func (s *Summary) asRun(name string) (r report.Run) {
 		r.Checks = append(r.Checks, f.test(f.Heading()))
 	}
 	if s.Table != nil || s.Scenarios.Extent() != "" { // CI compares the tests of two hunts by their names, so these have neither a time nor a number
-		r.Name = "hunt"
 		r.Checks = s.list().tests(s.Findings)
 	}
 
@@ -93,7 +91,7 @@ func (f *Finding) test(name string) verdict.Check {
 }
 
 // Annotations returns the findings as commands of GitHub workflows.
-func (s *Summary) Annotations() []string { return s.asRun("hunt").Annotations() }
+func (s *Summary) Annotations() []string { return s.asRun().Annotations() }
 
 // outcomes explains the keys of Summary.Runs, in the order of the page.
 var outcomes = []struct{ word, onConsole, means string }{
