@@ -55,6 +55,7 @@ func (e *Error) Error() string {
 		return "client: " + e.Message
 	}
 	message := strings.TrimSuffix(e.Message, "; nothing was written") // a node knows only its own attempt
+	message = strings.TrimSuffix(message, "; nothing was done")
 	return "client: " + message + "; " + outcome
 }
 
