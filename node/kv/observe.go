@@ -45,8 +45,8 @@ func (s *Store) Observe(o Observer) (stop func()) {
 	}
 }
 
-// changesMax returns the highest limit of all observers.
-func (s *Store) changesMax() (most int) {
+// changesWanted returns the highest limit of all observers.
+func (s *Store) changesWanted() (most int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for e := s.observers.Front(); e != nil; e = e.Next() {

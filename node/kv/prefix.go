@@ -24,7 +24,7 @@ func (s *Store) applyAside(e raft.Entry, w write) Result {
 	defer s.aside.Unlock()
 
 	next := s.freeze()
-	next.changesMax = s.changesMax()
+	next.changesMax = s.changesWanted()
 	result := next.applyEntry(e, w)
 
 	s.mu.Lock()
