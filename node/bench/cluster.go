@@ -37,7 +37,7 @@ type cluster struct {
 const readyMax = 30 * time.Second
 
 // startRaftd starts a cluster of three raftd nodes: the first node creates the cluster, and the others join it.
-func startRaftd(ctx context.Context, dir, name, binary string, profile bool) (*cluster, error) {
+func startRaftd(ctx context.Context, dir, name, binary string, profile bool, flags ...string) (*cluster, error) {
 	addresses, err := freeAddresses(6)
 	if err != nil {
 		return nil, err
@@ -54,6 +54,7 @@ func startRaftd(ctx context.Context, dir, name, binary string, profile bool) (*c
 		host, port, _ := strings.Cut(address, ":")
 		member := fmt.Sprintf("%s-%d", name, i+1)
 		args := []string{"--host", host, "--port", port, "--data", filepath.Join(dir, member), "--log-level", "warn"}
+		args = append(args, flags...)
 		if i > 0 {
 			args = append(args, "--join", c.addresses[0])
 		}
@@ -155,14 +156,19 @@ func position(names []string, name string) (int, error) {
 func ask(ctx context.Context, method, url string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader("{}"))
+	defer http.DefaultClient.CloseIdleConnections()
+	if method == http.MethodGet {
+		return send(ctx, method, url, nil, into)
+	}
+	return send(ctx, method, url, []byte("{}"), into)
+}
+
+// send is ask with any body, without a timeout, and with a connection that stays open.
+func send(ctx context.Context, method, url string, request []byte, into any) error {
+	r, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(request))
 	if err != nil {
 		return err
 	}
-	if method == http.MethodGet {
-		r.Body, r.ContentLength = http.NoBody, 0
-	}
-	r.Close = true
 	reply, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err

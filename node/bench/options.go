@@ -45,6 +45,7 @@ const usage = `raftbench compares the speed of raftd with etcd, over HTTP and gR
   raftbench -raftd bin/raftd          everything, about ten minutes
   raftbench -raftd bin/raftd -quick   1 and 64 connections, about a minute
   raftbench -raftd bin/raftd -watch   watches and expiry, under two minutes
+  raftbench prefix -raftd bin/raftd   the deletion of a million keys
   raftbench -raftd new=bin/raftd -raftd old=/somewhere/raftd -systems raftd -conns 64
                                       compares two builds: each repetition measures both
 
