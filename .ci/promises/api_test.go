@@ -13,18 +13,47 @@ import (
 
 const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
 
-func TestTheGoAPIIsCompatibleWithThePreviousRelease(t *testing.T) {
+func TestTheGoAPIKeepsEachNameAndAddsOnlyListedOnes(t *testing.T) {
 	t.Parallel()
 	d := &difference{t: t, old: path(previous, "source"), new: path(today, "source"), moved: map[string]string{}}
 	d.module = strings.TrimSpace(output(t, d.new, "go", "list", "-m"))
-	lines := d.incompatible()
-	for _, line := range lines {
-		t.Error(line)
-	}
-	if len(lines) > 0 {
-		t.Error("Programs that use these names do not compile any more, or work differently. Keep each old name, add the new one beside it, and mark the old one as deprecated. " +
-			"Do not add methods to an interface that users implement: define a second interface. If no program can notice a difference, add the line with the reason to .ci/accepted-differences.")
-	}
+	incompatible, added := d.compare("-m", d.module, d.module, "")
+	broken, addedToMoved := d.withoutMoves(incompatible)
+
+	t.Run("kept", func(t *testing.T) {
+		accepted := readList(t, "accepted-differences")
+		broken = slices.DeleteFunc(d.withoutPrograms(d.old, broken), func(line string) bool {
+			return slices.ContainsFunc(accepted, func(a string) bool { return strings.HasPrefix(line, a) })
+		})
+		if len(broken) > 0 {
+			t.Errorf("Programs that use these names do not compile any more, or work differently. Keep each old name, add the new one beside it, "+
+				"and mark the old one as deprecated. Do not add methods to an interface that users implement: define a second interface. "+
+				"If no program can notice a difference, add the line with the reason to .ci/accepted-differences.\n%s", strings.Join(broken, "\n"))
+		}
+	})
+
+	t.Run("added", func(t *testing.T) {
+		var names []string
+		for _, line := range d.withoutPrograms(d.new, append(added, addedToMoved...)) {
+			names = append(names, strings.Replace(strings.TrimSuffix(line, ": added"), "package "+d.module+"/", "package ", 1))
+		}
+
+		listed := readList(t, "new-names")
+		if unlisted := without(names, listed); len(unlisted) > 0 {
+			t.Errorf("These exported names are new, and every later release would have to keep them. Make them private, or move them below an "+
+				"internal/. If users need them, add these lines to .ci/new-names, below a comment that says what for:\n%s", strings.Join(unlisted, "\n"))
+		}
+		if stale := without(listed, names); len(stale) > 0 {
+			t.Errorf("These names are not new, or do not exist. Remove their lines from .ci/new-names:\n%s", strings.Join(stale, "\n"))
+		}
+	})
+}
+
+// without returns the sorted lines that are not among the others.
+func without(lines, others []string) []string {
+	left := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return slices.Contains(others, line) })
+	slices.Sort(left)
+	return slices.Compact(left)
 }
 
 // difference compares the exported names of all packages in two source directories.
@@ -40,8 +69,8 @@ type difference struct {
 
 var changed = regexp.MustCompile(`^\./(\S+?)\.(\S+): changed from (.*) to (.*)$`)
 
-func (d *difference) incompatible() (lines []string) {
-	all := d.compare("-m", d.module, d.module, "")
+// withoutMoves replaces the incompatible changes that only come from moved types with the changes of these types themselves.
+func (d *difference) withoutMoves(all []string) (incompatible, added []string) {
 	named := regexp.MustCompile(`^(?:` + regexp.QuoteMeta(d.module) + `/\S+\.)?([A-Z]\w*)$`)
 	for _, line := range all {
 		if m := changed.FindStringSubmatch(line); m != nil {
@@ -51,24 +80,28 @@ func (d *difference) incompatible() (lines []string) {
 			}
 		}
 	}
-	for _, line := range all {
-		if !d.same(line) {
-			lines = append(lines, strings.TrimPrefix(line, "./"))
-		}
-	}
-	lines = append(lines, d.movedTypes()...)
-	programs := strings.Fields(output(d.t, d.old, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./..."))
-	accepted := d.accepted()
-	return slices.DeleteFunc(lines, func(line string) bool {
-		return slices.ContainsFunc(accepted, func(a string) bool { return strings.HasPrefix(line, a) }) ||
-			slices.ContainsFunc(programs, func(p string) bool {
-				return strings.HasPrefix(d.module+"/"+line, p+".") || line == "package "+p+": removed"
-			})
-	})
+	incompatible, added = d.movedTypes()
+	return append(slices.DeleteFunc(all, d.same), incompatible...), added
 }
 
-// compare runs apidiff for two modules or packages. The new source is compiled with goflags.
-func (d *difference) compare(module, old, new, goflags string) (lines []string) {
+// withoutPrograms drops the lines about packages in a source directory that no program can import: commands, and folders with only tests.
+func (d *difference) withoutPrograms(dir string, lines []string) (kept []string) {
+	programs := strings.Fields(output(d.t, dir, "go", "list", "-f", `{{if or (eq .Name "main") (not .GoFiles)}}{{.ImportPath}}{{end}}`, "./..."))
+	for _, line := range lines {
+		line = strings.TrimPrefix(line, "./")
+		isAbout := func(p string) bool {
+			return strings.HasPrefix(d.module+"/"+line, p+".") || strings.HasPrefix(line, "package "+p+":")
+		}
+		if !slices.ContainsFunc(programs, isAbout) {
+			kept = append(kept, line)
+		}
+	}
+	return kept
+}
+
+// compare runs apidiff for two modules or packages. The new source is compiled with goflags. The report has the incompatible changes
+// first, and then the compatible ones, each below a heading (Report.Text in golang.org/x/exp/apidiff).
+func (d *difference) compare(module, old, new, goflags string) (incompatible, added []string) {
 	file := filepath.Join(d.t.TempDir(), "api")
 	run := func(dir, goflags string, args ...string) string {
 		if module != "" {
@@ -77,12 +110,20 @@ func (d *difference) compare(module, old, new, goflags string) (lines []string) 
 		return output(d.t, dir, "env", append([]string{"GOFLAGS=" + os.Getenv("GOFLAGS") + " " + goflags, "go", "run", apidiff}, args...)...)
 	}
 	run(d.old, "", "-w", file, old)
-	for line := range strings.Lines(run(d.new, goflags, "-incompatible", file, new)) {
-		if text, found := strings.CutPrefix(strings.TrimSpace(line), "- "); found {
-			lines = append(lines, text)
+
+	isCompatible := false
+	for line := range strings.SplitSeq(run(d.new, goflags, file, new), "\n") {
+		change, isChange := strings.CutPrefix(line, "- ")
+		switch {
+		case line == "Compatible changes:":
+			isCompatible = true
+		case isChange && !isCompatible:
+			incompatible = append(incompatible, change)
+		case isChange && strings.HasSuffix(change, ": added"):
+			added = append(added, change)
 		}
 	}
-	return lines
+	return incompatible, added
 }
 
 // same reports whether a line of apidiff names the same types twice, because they have moved.
@@ -93,9 +134,12 @@ func (d *difference) same(line string) bool {
 
 var typeName = regexp.MustCompile(`(?:[\w./-]+\.)?\b[A-Z]\w*`)
 
+// internalFolders matches the path of a package below an internal/, up to its name. No program can write this path, so it may change.
+var internalFolders = regexp.MustCompile(`[\w./-]+/internal/(?:[\w-]+/)*`)
+
 // full replaces each type name by the name with which today's source defines it.
 func (d *difference) full(pkg, text string) string {
-	return typeName.ReplaceAllStringFunc(text, func(name string) string {
+	text = typeName.ReplaceAllStringFunc(text, func(name string) string {
 		if !strings.Contains(name, ".") {
 			name = pkg + "." + name
 		}
@@ -104,10 +148,11 @@ func (d *difference) full(pkg, text string) string {
 		}
 		return name
 	})
+	return internalFolders.ReplaceAllString(text, "internal/")
 }
 
 // movedTypes compares the fields and methods of moved types with those in the previous release.
-func (d *difference) movedTypes() (lines []string) {
+func (d *difference) movedTypes() (incompatible, added []string) {
 	packages := map[string][]string{} // the types that moved from one package to another
 	for old, new := range d.moved {
 		pair := old[:strings.LastIndex(old, ".")] + " " + new[:strings.LastIndex(new, ".")]
@@ -116,14 +161,21 @@ func (d *difference) movedTypes() (lines []string) {
 	for pair, types := range packages {
 		from, to, _ := strings.Cut(pair, " ")
 		ofMoved := regexp.MustCompile(`^(\(\*)?(` + strings.Join(types, "|") + `)\b`)
-		for _, line := range d.compare("", from, to, d.withOldNames(from, to, types)) {
+		prefix := strings.TrimPrefix(from, d.module+"/") + "."
+		changes, additions := d.compare("", from, to, d.withOldNames(from, to, types))
+		for _, line := range changes {
 			m := regexp.MustCompile(`: changed from (.*) to (.*)$`).FindStringSubmatch(line)
 			if ofMoved.MatchString(line) && (m == nil || d.full(from, m[1]) != d.full(to, m[2])) {
-				lines = append(lines, fmt.Sprintf("%s.%s", strings.TrimPrefix(from, d.module+"/"), line))
+				incompatible = append(incompatible, prefix+line)
+			}
+		}
+		for _, line := range additions {
+			if ofMoved.MatchString(line) {
+				added = append(added, prefix+line)
 			}
 		}
 	}
-	return lines
+	return incompatible, added
 }
 
 // withOldNames returns a flag of the go command that adds the old names of renamed types to their new package, as aliases. apidiff
@@ -144,19 +196,23 @@ func (d *difference) withOldNames(from, to string, types []string) string {
 	return "-overlay=" + overlay
 }
 
-// accepted returns the lines of .ci/accepted-differences, without the reasons behind #.
-func (d *difference) accepted() (lines []string) {
-	text, err := os.ReadFile(filepath.Join(d.new, ".ci", "accepted-differences"))
-	if err != nil {
-		d.t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		line, reason, _ := strings.Cut(line, "#")
-		if line = strings.TrimSpace(line); line != "" && strings.TrimSpace(reason) == "" {
-			d.t.Errorf(".ci/accepted-differences gives no reason for %q: add it after #", line)
-		}
-		if line != "" {
+// readList returns the lines of a file in .ci, without comments. Each line needs a reason: behind #, or above its paragraph.
+func readList(t *testing.T, name string) (lines []string) {
+	text, err := os.ReadFile(path(today, "source", ".ci", name))
+	must(t, err)
+
+	for paragraph := range strings.SplitSeq(string(text), "\n\n") {
+		for line := range strings.Lines(paragraph) {
+			line, reason, _ := strings.Cut(line, "#")
+			line = strings.TrimSpace(line)
+			if line == "" {
+				continue
+			}
+
 			lines = append(lines, line)
+			if strings.TrimSpace(reason) == "" && !strings.HasPrefix(paragraph, "#") {
+				t.Errorf(".ci/%s gives no reason for %q: add it after #", name, line)
+			}
 		}
 	}
 	return lines

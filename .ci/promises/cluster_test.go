@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,11 +16,13 @@ import (
 	"time"
 )
 
-// A cluster has nodes of one release. On Linux, every address in 127.0.0.0/8 is local, so each cluster has addresses of its own, and all
+// A cluster has nodes of one release. On Linux, every address in 127.0.0.0/8 is local, so each cluster has a subnet of its own, and all
 // nodes use port 8000.
 type cluster struct {
 	t         *testing.T
 	dir       string
+	subnet    string
+	claim     net.Listener
 	addresses []string
 	processes []*process
 }
@@ -29,14 +32,35 @@ type process struct {
 	ended chan struct{}
 }
 
-func newCluster(t *testing.T, nodes int) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), processes: make([]*process, nodes)}
-	subnet := fmt.Sprintf("127.%d.%d", 1+rand.IntN(250), rand.IntN(250))
+func randomSubnet() string { return fmt.Sprintf("127.%d.%d", 1+rand.IntN(250), rand.IntN(250)) }
+
+func newCluster(t *testing.T, dir, subnet string, nodes int) *cluster {
+	c := &cluster{t: t, dir: dir, subnet: subnet, claim: claim(t, subnet), processes: make([]*process, nodes)}
 	for i := range nodes {
 		c.addresses = append(c.addresses, fmt.Sprintf("%s.%d:8000", subnet, i+1))
 	}
-	t.Cleanup(c.kill)
+	t.Cleanup(c.close)
 	return c
+}
+
+// claim waits until no other cluster uses the subnet. Saved data has the addresses of its members, and the tests of another clone may
+// open it at the same time.
+func claim(t *testing.T, subnet string) net.Listener {
+	for deadline := time.Now().Add(5 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		listener, err := net.Listen("tcp", subnet+".254:8000")
+		if err == nil {
+			return listener
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("another program keeps the subnet of the cluster: %v", err)
+		}
+	}
+}
+
+// close kills the nodes, and frees the subnet.
+func (c *cluster) close() {
+	c.kill()
+	c.claim.Close()
 }
 
 func (c *cluster) data(node int) string { return filepath.Join(c.dir, fmt.Sprint("n", node+1)) }

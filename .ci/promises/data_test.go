@@ -5,65 +5,137 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 )
 
-func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
-	t.Parallel()
-	for release, levels := range map[string][]int{previous: {5}, chains: {5}, level5: {5}, level4: {4}, level3: {3}, level2: {1, 2}, oldest: {1, 2}} {
-		for _, level := range levels {
-			t.Run(fmt.Sprintf("%s, level %d", release, level), func(t *testing.T) {
-				t.Parallel()
-				c := newCluster(t, 3)
-				c.start(release)
-				retries := c.fill(level)
-				want, members := c.content(0), c.members(0)
-				acknowledged := c.writeUntilKilled()
-				c.start(today)
-				c.compare(release, want, acknowledged)
-				if got := c.members(0); got != members {
-					t.Errorf("the cluster id and voters were %s, and today's raftd reads %s", members, got)
-				}
-				c.retry(retries)
-				for i := range c.addresses {
-					output(t, "", path(today, "raftd"), "health", "--ready", "--url", "http://"+c.addresses[i])
-				}
-				c.kill()
-				output(t, "", path(today, "raftd"), "wal", "verify", c.data(1))
-				output(t, "", path(today, "raftd"), "wal", "dump", c.data(2))
-			})
+// stored is what a cluster has told its clients before it ended. A sample has it in storedFile, beside the data.
+type stored struct {
+	Subnet       string
+	Members      string
+	Content      map[string]string
+	Acknowledged map[string]string // the writes just before the kill
+	Retries      []write
+}
+
+const storedFile = "stored.json"
+
+func (p project) writeStored(s stored) {
+	text, _ := json.MarshalIndent(s, "", " ") // strings and bytes always have an encoding
+	p.write(storedFile, string(text))
+}
+
+// levelOf returns the latest format level of a release.
+func levelOf(release string) int {
+	level := 0
+	for _, first := range []string{oldest, oldest, level3, level4, level5} { // the first release with each level
+		if slices.Index(releases, release) >= slices.Index(releases, first) {
+			level++
 		}
+	}
+	return level
+}
+
+// dataAt returns the data directories of three nodes that were killed while clients wrote at this format level.
+func dataAt(level int) func(project) {
+	return func(p project) {
+		c := newCluster(p.t, p.dir, randomSubnet(), 3)
+		c.start(p.release)
+		s := stored{Subnet: c.subnet, Retries: c.fill(min(level, levelOf(p.release)))}
+		s.Content = c.content(0)
+		s.Members = c.members(0)
+		s.Acknowledged = c.writeUntilKilled()
+		c.close()
+		p.writeStored(s)
 	}
 }
 
+var (
+	dataOfLevel1 = sample{name: "data-of-level-1", first: oldest, last: level2, write: dataAt(1)}
+	data         = sample{name: "data", first: oldest, write: dataAt(levelOf(previous))}
+)
+
+func TestDataDirectoriesOfEarlierReleasesOpenWhole(t *testing.T) {
+	t.Parallel()
+	data.each(t, func(t *testing.T, release string) {
+		t.Parallel()
+		openData(data.open(t, release))
+	})
+}
+
+func TestDataDirectoriesOfEarlierReleasesAtLevel1OpenWhole(t *testing.T) {
+	t.Parallel()
+	dataOfLevel1.each(t, func(t *testing.T, release string) {
+		t.Parallel()
+		openData(dataOfLevel1.open(t, release))
+	})
+}
+
+// A saved sample has one moment of the kill. This test has another each time.
+func TestDataDirectoriesThatThePreviousReleaseHasJustWrittenOpenWhole(t *testing.T) {
+	t.Parallel()
+	openData(data.writeAnew(t, previous))
+}
+
+func openData(p project) {
+	t := p.t
+	var want stored
+	readJSON(t, p.file(storedFile), &want)
+
+	c := newCluster(t, p.dir, want.Subnet, 3)
+	c.start(today)
+	c.compare(p.release, want.Content, want.Acknowledged)
+	if got := c.members(0); got != want.Members {
+		t.Errorf("the cluster id and voters were %s, and today's raftd reads %s", want.Members, got)
+	}
+	c.retry(want.Retries)
+	for _, address := range c.addresses {
+		output(t, "", path(today, "raftd"), "health", "--ready", "--url", "http://"+address)
+	}
+
+	c.kill()
+	output(t, "", path(today, "raftd"), "wal", "verify", c.data(1))
+	output(t, "", path(today, "raftd"), "wal", "dump", c.data(2))
+}
+
+var backup = sample{name: "backup", first: level2, write: func(p project) {
+	c := newCluster(p.t, p.dir, randomSubnet(), 1)
+	c.start(p.release)
+	s := stored{Retries: c.fill(levelOf(p.release))}
+	s.Content = c.content(0)
+	output(p.t, p.dir, path(p.release, "raftd"), "backup", "--from", "http://"+c.addresses[0], "--out", "backup")
+
+	c.close()
+	must(p.t, os.RemoveAll(c.data(0)))
+	p.writeStored(s)
+}}
+
 func TestBackupsOfEarlierReleasesAreRestoredWhole(t *testing.T) {
 	t.Parallel()
-	for release, level := range map[string]int{previous: 5, chains: 5, level5: 5, level4: 4, level3: 3, level2: 2} {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			old, restored := newCluster(t, 1), newCluster(t, 1)
-			old.start(release)
-			retries := old.fill(level)
-			want := old.content(0)
-			file := old.data(0) + ".backup"
-			output(t, "", path(release, "raftd"), "backup", "--from", "http://"+old.addresses[0], "--out", file)
-			output(t, "", path(today, "raftd"), "restore", "--in", file, "--data", restored.data(0), "--advertise", restored.addresses[0])
-			restored.start(today)
-			restored.compare(release, want, nil)
-			restored.retry(retries)
-		})
-	}
+	backup.each(t, func(t *testing.T, release string) {
+		t.Parallel()
+		p := backup.open(t, release)
+		var want stored
+		readJSON(t, p.file(storedFile), &want)
+
+		c := newCluster(t, t.TempDir(), randomSubnet(), 1)
+		output(t, p.dir, path(today, "raftd"), "restore", "--in", "backup", "--data", c.data(0), "--advertise", c.addresses[0])
+		c.start(today)
+		c.compare(release, want.Content, nil)
+		c.retry(want.Retries)
+	})
 }
 
 // A write is a request with an idempotency key, and the index of its log entry.
 type write struct {
-	path   string
-	header map[string]string
-	body   []byte
-	index  string
+	Path   string
+	Header map[string]string
+	Body   []byte
+	Index  string
 }
 
 // fill writes values of all types and deletes some, which takes several snapshots. It returns the writes with idempotency keys.
@@ -73,26 +145,26 @@ func (c *cluster) fill(level int) (retries []write) {
 	c.t.Helper()
 	types := []string{"text/plain", "application/json", "application/octet-stream"}
 	for i := range 180 {
-		w := write{path: "/v1/kv/" + url.PathEscape(fmt.Sprintf("folder/é %d", i%120)), header: map[string]string{"Content-Type": types[i%3]}}
-		w.body = []byte(strconv.Itoa(i) + strings.Repeat("0", i*i))
+		w := write{Path: "/v1/kv/" + url.PathEscape(fmt.Sprintf("folder/é %d", i%120)), Header: map[string]string{"Content-Type": types[i%3]}}
+		w.Body = []byte(strconv.Itoa(i) + strings.Repeat("0", i*i))
 		if i%3 == 2 {
-			w.body = append(w.body, 0, 255)
+			w.Body = append(w.Body, 0, 255)
 		}
 		if level >= 4 && i%5 == 0 {
-			w.path += "?ttl=24h"
+			w.Path += "?ttl=24h"
 		}
 		if i%4 == 0 {
-			w.header["Idempotency-Key"] = fmt.Sprint("write-", i)
+			w.Header["Idempotency-Key"] = fmt.Sprint("write-", i)
 			if level >= 2 {
-				w.header["Idempotency-Since"] = "1"
+				w.Header["Idempotency-Since"] = "1"
 			}
 		}
-		r, err := c.ask(i%len(c.addresses), http.MethodPut, w.path, w.header, w.body)
+		r, err := c.ask(i%len(c.addresses), http.MethodPut, w.Path, w.Header, w.Body)
 		if err != nil || r.Status != http.StatusOK {
-			c.t.Fatalf("PUT %s: status %d, %s, %v", w.path, r.Status, r.Body, err)
+			c.t.Fatalf("PUT %s: status %d, %s, %v", w.Path, r.Status, r.Body, err)
 		}
 		if level >= 5 && i%10 == 0 { // the key has a ttl
-			renewal := strings.Replace(strings.TrimSuffix(w.path, "?ttl=24h"), "/v1/kv/", "/v1/renew/", 1)
+			renewal := strings.Replace(strings.TrimSuffix(w.Path, "?ttl=24h"), "/v1/kv/", "/v1/renew/", 1)
 			if r, err := c.ask(0, http.MethodPost, renewal, nil, nil); err != nil || r.Status != http.StatusOK {
 				c.t.Fatalf("POST %s: status %d, %s, %v", renewal, r.Status, r.Body, err)
 			}
@@ -107,7 +179,7 @@ func (c *cluster) fill(level int) (retries []write) {
 				c.t.Fatalf("POST /v1/txn: status %d, %s, %v", r.Status, r.Body, err)
 			}
 		}
-		if w.index = r.Header.Get("Raft-Index"); i%4 == 0 {
+		if w.Index = r.Header.Get("Raft-Index"); i%4 == 0 {
 			retries = append(retries, w)
 		}
 	}
@@ -190,20 +262,20 @@ func (c *cluster) content(node int) map[string]string {
 func (c *cluster) compare(release string, want, acknowledged map[string]string) {
 	c.t.Helper()
 	if len(want) < 100 {
-		c.t.Fatalf("the %s release stored only %d keys", release, len(want))
+		c.t.Fatalf("the release %s stored only %d keys", release, len(want))
 	}
 	for node := range c.addresses {
 		got := c.content(node)
 		for _, expected := range []map[string]string{want, acknowledged} {
 			for key, value := range expected {
 				if got[key] != value {
-					c.t.Errorf("the %s release stored %q as %s, and today's raftd reads %q from the same data: keep the format, or add a migration", release, key, value, got[key])
+					c.t.Errorf("the release %s stored %q as %s, and today's raftd reads %q from the same data: keep the format, or add a migration", release, key, value, got[key])
 				}
 			}
 		}
 		for key, value := range got {
 			if _, known := want[key]; !known && !strings.HasPrefix(key, "late-") {
-				c.t.Errorf("today's raftd reads %q as %s, and the %s release had deleted it", key, value, release)
+				c.t.Errorf("today's raftd reads %q as %s, and the release %s had deleted it", key, value, release)
 			}
 		}
 	}
@@ -213,9 +285,9 @@ func (c *cluster) compare(release string, want, acknowledged map[string]string) 
 func (c *cluster) retry(writes []write) {
 	c.t.Helper()
 	for _, w := range writes {
-		r, err := c.ask(0, http.MethodPut, w.path, w.header, w.body)
-		if err != nil || r.Status != http.StatusOK || r.Header.Get("Idempotent-Replayed") != "true" || r.Header.Get("ETag") != strconv.Quote(w.index) {
-			c.t.Errorf("today's raftd does not remember the idempotency key %s of entry %s: status %d, ETag %s, %v, %.200s", w.header["Idempotency-Key"], w.index, r.Status, r.Header.Get("ETag"), err, r.Body)
+		r, err := c.ask(0, http.MethodPut, w.Path, w.Header, w.Body)
+		if err != nil || r.Status != http.StatusOK || r.Header.Get("Idempotent-Replayed") != "true" || r.Header.Get("ETag") != strconv.Quote(w.Index) {
+			c.t.Errorf("today's raftd does not remember the idempotency key %s of entry %s: status %d, ETag %s, %v, %.200s", w.Header["Idempotency-Key"], w.Index, r.Status, r.Header.Get("ETag"), err, r.Body)
 		}
 	}
 }

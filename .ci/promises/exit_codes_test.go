@@ -2,45 +2,48 @@ package promises
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
 
-const pass, unknownVerdict, wrongUsage = 0, 2, 64
+var storeAndHistories = sample{name: "store-and-histories", first: chains, last: chains, write: func(p project) {
+	p.copyExample("raft")
+	must(p.t, os.CopyFS(p.file("histories"), os.DirFS(path(p.release, "source", "linearizability", "testdata"))))
+}}
 
-// A job in CI sees only the exit code. Each command line runs with the release that has promised it, and with today's raftlab.
+// A job in CI sees only the exit code. Each command line runs with today's raftlab, and with the release that has promised it if that
+// one writesAnew.
 func TestCommandLinesOfEarlierReleasesKeepTheirExitCodes(t *testing.T) {
 	t.Parallel()
 	const system = " --system . --backend virtual --seed 1 --rate 20"
-	store := copyStore(t, chains)
-	err := os.CopyFS(filepath.Join(store.dir, "histories"), os.DirFS(path(chains, "source", "linearizability", "testdata")))
-	if err != nil {
-		t.Fatal(err)
+	promised := map[string]map[string]int{
+		chains: {
+			"run default --dry-run --seed 2" + system:              pass,
+			"hunt --dry-run --count 2 --for 10m --for 1m" + system: pass,
+			"run bridge --terms-max 1" + system:                    fail,
+			"run one-way --served-within 1s" + system:              fail,
+		},
+		storms: {
+			"run bridge" + system: pass,
+			"run deposed-leader --node-env MISTAKE=local-read" + system: fail,
+			"run no-such-scenario":              wrongUsage,
+			"run default --nodes 0":             wrongUsage,
+			"check histories/honest.jsonl":      pass,
+			"check histories/stale-read.jsonl":  fail,
+			"check histories/honest-torn.jsonl": unknownVerdict,
+			"check go.mod":                      wrongUsage,
+		},
 	}
 
-	for _, c := range []struct {
-		release, line string
-		code          int
-	}{
-		{chains, "run default --dry-run --seed 2" + system, pass},
-		{chains, "hunt --dry-run --count 2 --for 10m --for 1m" + system, pass},
-		{chains, "run bridge --terms-max 1" + system, fail},
-		{chains, "run one-way --served-within 1s" + system, fail},
-		{previous, "run bridge" + system, pass},
-		{previous, "run deposed-leader --node-env MISTAKE=local-read" + system, fail},
-		{previous, "run no-such-scenario", wrongUsage},
-		{previous, "run default --nodes 0", wrongUsage},
-		{previous, "check histories/honest.jsonl", pass},
-		{previous, "check histories/stale-read.jsonl", fail},
-		{previous, "check histories/honest-torn.jsonl", unknownVerdict},
-		{previous, "check go.mod", wrongUsage},
-	} {
-		for _, release := range []string{c.release, today} {
-			code, said := store.raftlab(release, strings.Fields(c.line)...)
-			if code != c.code {
-				t.Errorf("raftlab %s of the release %q has the exit code %d, want %d:\n%s", c.line, release, code, c.code, said)
+	for release, codes := range promised {
+		t.Run(release, func(t *testing.T) {
+			store := storeAndHistories.open(t, chains)
+			for line, code := range codes {
+				if writesAnew(release) {
+					store.want(code, release, strings.Fields(line)...)
+				}
+				store.want(code, today, strings.Fields(line)...)
 			}
-		}
+		})
 	}
 }

@@ -33,8 +33,10 @@ func TestEveryRouteAndFieldOfTheHTTPAPIStillExists(t *testing.T) {
 	replies := map[string][]map[string]bool{}
 	var both sync.WaitGroup
 	var mutex sync.Mutex
-	clusters := map[string]*cluster{previous: newCluster(t, 4), today: newCluster(t, 4)}
-	for release, c := range clusters {
+	clusters := map[string]*cluster{}
+	for _, release := range []string{previous, today} {
+		c := newCluster(t, t.TempDir(), randomSubnet(), 4)
+		clusters[release] = c
 		c.start(release)
 		both.Go(func() {
 			r := c.examples(release, examples)

@@ -9,29 +9,31 @@ import (
 	"testing"
 )
 
+const drawnCount = 40
+
+var dryRun = []string{"--dry-run", "--backend", "process", "--binary", labNode}
+
+var drawnSchedules = sample{name: "drawn-schedules", first: chains, write: func(p project) {
+	p.write("drawn.txt", p.want(pass, p.release, append([]string{"hunt", "--seed", "1", "--count", fmt.Sprint(drawnCount)}, dryRun...)...))
+}}
+
 // A finding of a hunt is a schedule and a run directory. Users keep the schedule as a regression test.
 func TestSchedulesThatAHuntOfAnEarlierReleaseDrewAreStillAccepted(t *testing.T) {
 	t.Parallel()
-	sinceChains(t, acceptDrawnSchedules)
-}
-
-func acceptDrawnSchedules(t *testing.T, release string) {
-	const count = 40
-	work := t.TempDir()
-	system := []string{"--dry-run", "--backend", "process", "--binary", path(release, "raftd-lab")}
-	drawn := output(t, work, path(release, "raftlab"), append([]string{"hunt", "--seed", "1", "--count", fmt.Sprint(count)}, system...)...)
-	schedules := regexp.MustCompile(`(?ms)^seed \d+$.*?^end .*?$`).FindAllString(drawn, -1)
-	if len(schedules) != count {
-		t.Fatalf("the hunt printed %d schedules, want %d:\n%s", len(schedules), count, drawn)
-	}
-	for i, schedule := range schedules {
-		file := filepath.Join(work, fmt.Sprintf("seed-%d.txt", i+1))
-		err := os.WriteFile(file, []byte(schedule+"\n"), 0o644)
-		if err != nil {
-			t.Fatal(err)
+	drawnSchedules.each(t, func(t *testing.T, release string) {
+		p := drawnSchedules.open(t, release)
+		drawn := p.read("drawn.txt")
+		schedules := regexp.MustCompile(`(?ms)^seed \d+$.*?^end .*?$`).FindAllString(drawn, -1)
+		if len(schedules) != drawnCount {
+			t.Fatalf("the hunt printed %d schedules, want %d:\n%s", len(schedules), drawnCount, drawn)
 		}
-		output(t, work, path(today, "raftlab"), append([]string{"run", "--schedule", file}, system...)...)
-	}
+
+		for i, schedule := range schedules {
+			file := fmt.Sprintf("seed-%d.txt", i+1)
+			p.write(file, schedule+"\n")
+			p.want(pass, today, append([]string{"run", "--schedule", file}, dryRun...)...)
+		}
+	})
 }
 
 // Which fields a hunt.json has depends on what the hunt finds, so the test compares the types that the releases write.
@@ -53,7 +55,7 @@ var jsonName = regexp.MustCompile("`json:\"(\\w+)")
 func huntFields(t *testing.T, release string) map[string]bool {
 	t.Helper()
 	var files []string
-	for _, pkg := range []string{"hunt", "summary"} { // up to de35cb05, they were one package
+	for _, pkg := range []string{"hunt", "summary"} {
 		found, err := filepath.Glob(path(release, "source", "chaos", "internal", "search", pkg, "*.go"))
 		if err != nil {
 			t.Fatal(err)

@@ -4,65 +4,81 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// Each earlier release tests a cluster. Then today's raftlab reads the run directory and repeats the run. Programs that read the files
-// of the old run must find the same fields in the files of the new one.
-func TestRunDirectoriesOfEarlierReleasesOpenAndHaveTheSameFields(t *testing.T) {
+var killLeader = []string{"run", "--faults", "crash leader", "--for", "5s", "--seed", "1", "--backend", "process", "--nodes", "3", "--binary", labNode}
+
+var processRun = sample{name: "run", first: oldest, write: func(p project) { p.runInRealTime(p.release, "old", pass, killLeader...) }}
+
+// Today's raftlab reads the run directory, and repeats the run. The nodes are those of the old release if it is compiled, or else today's.
+func TestRunDirectoriesOfEarlierReleasesOpenAndRepeat(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, rounds, chains, ledger, steps, level5, level4, level3, level2, oldest} {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			work := t.TempDir()
-			old := run(t, release, work, "run", "--faults", "crash leader", "--for", "5s", "--seed", "1", "--backend", "process", "--nodes", "3", "--binary", path(release, "raftd-lab"))
-			lab := path(today, "raftlab")
+	processRun.each(t, func(t *testing.T, release string) {
+		t.Parallel()
+		p := processRun.open(t, release)
 
-			checked := output(t, work, lab, "check", old)
-			var operations struct {
-				Operations struct{ Operations json.Number }
-			}
-			readJSON(t, filepath.Join(old, "run.json"), &operations)
-			if n := operations.Operations.Operations.String(); n == "" || !strings.Contains(strings.ReplaceAll(checked, ",", ""), n) {
-				t.Errorf("the history of the %s release has %q operations, and today's raftlab check reads something else:\n%s", release, n, checked)
-			}
-			if release == previous {
-				compareOperations(t, output(t, work, path(previous, "raftlab"), "export", "--edn", old), output(t, work, lab, "export", "--edn", old))
-			}
-			if err := os.Remove(filepath.Join(old, "report.html")); err != nil {
-				t.Fatal(err)
-			}
-			output(t, work, lab, "report", old)
-			page, err := os.ReadFile(filepath.Join(old, "report.html"))
-			if err != nil || strings.Contains(string(page), "cannot be read") || strings.Contains(string(page), "evidence is missing") {
-				t.Errorf("today's raftlab report cannot read a run of the %s release: %v; see it with: raftlab report RUN", release, err)
-			}
+		checked := p.want(pass, today, "check", oldRun)
+		var run struct {
+			Operations struct{ Operations json.Number }
+		}
+		readJSON(t, p.file(oldRun, "run.json"), &run)
+		count := run.Operations.Operations.String()
+		if count == "" || !strings.Contains(strings.ReplaceAll(checked, ",", ""), count) {
+			t.Errorf("the history of the release %s has %q operations, and today's raftlab check reads something else:\n%s", release, count, checked)
+		}
 
-			repeated := run(t, today, work, "replay", old)
-			if release == previous {
-				for _, file := range []string{"run.json", "check.json", "history.jsonl", "faults.jsonl"} {
-					compareFields(t, filepath.Join(old, file), filepath.Join(repeated, file))
-				}
-			}
-		})
+		must(t, os.Remove(p.file(oldRun, "report.html")))
+		p.want(pass, today, "report", oldRun)
+		page := p.read(oldRun + "/report.html")
+		if strings.Contains(page, "cannot be read") || strings.Contains(page, "evidence is missing") {
+			t.Errorf("today's raftlab report cannot read a run of the release %s; see it with: raftlab report RUN", release)
+		}
+
+		p.runInRealTime(today, "runs", unknownVerdict, "replay", oldRun)
+	})
+}
+
+// Programs that read the files of the old run must find the same fields in the files of the new one. Some fields depend on the pace of
+// the machine, so the old run is no saved one.
+func TestARunHasTheFieldsOfThePreviousRelease(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, previous)
+	p.install(previous, "raftd-lab")
+	p.runInRealTime(previous, "old", unknownVerdict, killLeader...)
+
+	export := func(release string) string {
+		return output(t, p.dir, path(release, "raftlab"), "export", "--edn", oldRun)
+	}
+	compareOperations(t, export(previous), export(today))
+
+	p.runInRealTime(today, "runs", unknownVerdict, "replay", oldRun)
+	for _, file := range []string{"run.json", "check.json", "history.jsonl", "faults.jsonl"} {
+		compareFields(t, p.file(oldRun, file), p.file("runs", "latest", file))
 	}
 }
 
 // The raftd of level 3 has no keys that expire, so today's raftlab must build its locks from registers, as that release did.
 func TestTheWorkloadLockRunsOnEarlierReleasesOfRaftd(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{previous, level3} {
+	compiled := []string{previous}
+	if writesAnew(level3) {
+		compiled = append(compiled, level3)
+	}
+
+	for _, release := range compiled {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
-			dir := run(t, today, t.TempDir(), "run", "--faults", "crash leader", "--for", "5s", "--seed", "1", "--backend", "process", "--nodes", "3",
-				"--workload", "lock", "--binary", path(release, "raftd-lab"))
-			history, err := os.ReadFile(filepath.Join(dir, "history.jsonl"))
-			if !strings.Contains(string(history), `"kind":"release"`) {
-				t.Errorf("no client has got a lock and called release (error: %v):\n%.2000s", err, history)
+			p := newProject(t, release)
+			p.install(release, "raftd-lab")
+			p.runInRealTime(today, "runs", unknownVerdict, append(killLeader, "--workload", "lock")...)
+
+			history := p.read("runs/latest/history.jsonl")
+			if !strings.Contains(history, `"kind":"release"`) {
+				t.Errorf("no client has got a lock and called release:\n%.2000s", history)
 			}
 		})
 	}
@@ -81,29 +97,24 @@ func compareOperations(t *testing.T, old, new string) {
 	}
 }
 
-// run lets raftlab test a cluster, and returns the run directory. On a busy machine, the verdict can be FAIL or UNKNOWN because
-// elections take long. The files are complete in any case.
-func run(t *testing.T, release, work string, args ...string) string {
-	t.Helper()
-	out := t.TempDir()
-	var command *exec.Cmd
-	var text []byte
-	var err error
-	for range 3 { // ENVIRONMENT, exit code 3, means that the machine was too busy for an election
-		command = exec.CommandContext(t.Context(), path(release, "raftlab"), append(args, "--out", out)...)
-		command.Dir = work
-		if text, err = command.CombinedOutput(); command.ProcessState == nil || command.ProcessState.ExitCode() != 3 {
+// runInRealTime lets raftlab test a cluster in the new folder out, up to three times, until the exit code is at most codeMax. On a busy
+// machine, elections take long, which can give FAIL, UNKNOWN or ENVIRONMENT. The files are complete except with ENVIRONMENT.
+func (p project) runInRealTime(release, out string, codeMax int, args ...string) {
+	p.t.Helper()
+	var code int
+	var said string
+	for range 3 {
+		must(p.t, os.RemoveAll(p.file(out)))
+		code, said = p.raftlab(release, append(args, "--out", out)...)
+		isVerdict := code >= pass && code <= environment
+		if !isVerdict {
 			break
 		}
+		if code <= codeMax && exists(p.file(out, "latest")) {
+			return
+		}
 	}
-	if command.ProcessState == nil || command.ProcessState.ExitCode() > 2 {
-		t.Fatalf("raftlab %s of the release %q: %v\n%s", strings.Join(args, " "), release, err, text)
-	}
-	dir, err := filepath.EvalSymlinks(filepath.Join(out, "latest"))
-	if err != nil {
-		t.Fatalf("%v\n%s", err, text)
-	}
-	return dir
+	p.t.Fatalf("raftlab %s of the release %q has the exit code %d, want a run and at most %d:\n%s", strings.Join(args, " "), release, code, codeMax, said)
 }
 
 func readJSON(t *testing.T, file string, into any) {

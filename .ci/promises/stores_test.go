@@ -1,96 +1,108 @@
 package promises
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// copyStore copies the example store of a release, which is a module.
-func copyStore(t *testing.T, release string) project {
-	t.Helper()
-	dir := t.TempDir()
-	err := os.CopyFS(dir, os.DirFS(path(release, "source", "harness", "examples", "raft")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return project{t, dir}
-}
-
-// sinceChains runs a test with each release that has the example store.
-func sinceChains(t *testing.T, test func(t *testing.T, release string)) {
-	for _, release := range []string{previous, rounds, chains} {
-		t.Run(release, func(t *testing.T) { test(t, release) })
+// runOfStore returns a run of the example store in virtual time, which ends with this exit code.
+func runOfStore(code int, args ...string) func(project) {
+	return func(p project) {
+		p.copyExample("raft")
+		p.want(code, p.release, append([]string{"run", "--system", ".", "--backend", "virtual", "--seed", "1", "--out", "old"}, args...)...)
 	}
 }
 
-func TestARunOfAnEarlierReleaseWithAChainOpensAndKeepsItsVerdict(t *testing.T) {
+// wantSameVerdict lets today's raftlab judge the old run, write its page, and repeat it.
+func (p project) wantSameVerdict(code int) {
+	p.t.Helper()
+	p.want(code, today, "check", oldRun)
+	p.want(pass, today, "report", oldRun)
+	p.want(code, today, "replay", oldRun)
+}
+
+var (
+	passedChain = sample{name: "chain-passed", first: chains, write: runOfStore(pass, "figure-8")}
+	failedChain = sample{name: "chain-failed", first: chains, write: runOfStore(fail, "figure-8", "--node-env", "MISTAKE=figure-8")}
+)
+
+func TestARunOfAnEarlierReleaseWithAChainOpensAndPassesAgain(t *testing.T) {
 	t.Parallel()
-	sinceChains(t, openRunWithChain)
-}
-
-func openRunWithChain(t *testing.T, release string) {
-	figure8 := []string{"run", "figure-8", "--system", ".", "--backend", "virtual", "--seed", "1", "--out", "old"}
-
-	t.Run("PASS", func(t *testing.T) {
-		store := copyStore(t, release)
-		output(t, store.dir, path(release, "raftlab"), figure8...)
-		for _, command := range []string{"check", "report", "replay"} {
-			output(t, store.dir, path(today, "raftlab"), command, "old/latest")
-		}
-		compareFields(t, filepath.Join(store.dir, "old/latest/faults.jsonl"), filepath.Join(store.dir, "runs/latest/faults.jsonl"))
-	})
-
-	t.Run("FAIL", func(t *testing.T) {
-		store := copyStore(t, release)
-		store.wantFail(release, append(figure8, "--node-env", "MISTAKE=figure-8")...)
-		store.wantFail(today, "check", "old/latest")
-		output(t, store.dir, path(today, "raftlab"), "report", "old/latest")
-		store.wantFail(today, "replay", "old/latest")
+	passedChain.each(t, func(t *testing.T, release string) {
+		store := passedChain.open(t, release)
+		store.wantSameVerdict(pass)
+		compareFields(t, store.file(oldRun, "faults.jsonl"), store.file("runs", "latest", "faults.jsonl"))
 	})
 }
+
+func TestARunOfAnEarlierReleaseWithAChainOpensAndFailsAgain(t *testing.T) {
+	t.Parallel()
+	failedChain.each(t, func(t *testing.T, release string) { failedChain.open(t, release).wantSameVerdict(fail) })
+}
+
+const stormSchedule = `seed 1
+load clients=3 keys=3 rate=20
+at 1s chain all plan=load:all+every=40ms+at=0s+for=2s,mute:b+at=300ms+for=1s,kill:c+at=1.5s,calm:b for 100ms
+end 2s
+`
+
+var storm = sample{name: "storm", first: storms, write: func(p project) {
+	p.write("schedule.txt", stormSchedule)
+	runOfStore(pass, "--schedule", "schedule.txt")(p)
+}}
+
+func TestARunOfAnEarlierReleaseWithAStormOpensAndPassesAgain(t *testing.T) {
+	t.Parallel()
+	storm.each(t, func(t *testing.T, release string) {
+		store := storm.open(t, release)
+		store.wantSameVerdict(pass)
+		compareFields(t, store.file(oldRun, "faults.jsonl"), store.file("runs", "latest", "faults.jsonl"))
+	})
+}
+
+const (
+	localReads     = " --system . --backend virtual --node-env MISTAKE=local-read"
+	huntLocalReads = "hunt --count 8 --for 20m --parallel 1 --seed 1" + localReads
+)
+
+var clusterHunt = sample{name: "cluster-hunt", first: chains, write: func(p project) {
+	p.copyExample("raft")
+	p.want(fail, p.release, strings.Fields(huntLocalReads+" --until-fail --out old")...)
+}}
 
 func TestAClusterHuntOfAnEarlierReleaseOpensAndItsFindingStaysKnown(t *testing.T) {
 	t.Parallel()
-	sinceChains(t, openClusterHunt)
+	versions := map[string]string{storms: "version: 2\n", known3: "version: 3\n"}
+	clusterHunt.each(t, func(t *testing.T, release string) {
+		store := clusterHunt.open(t, release)
+		known := store.read(oldKnown)
+		if !strings.Contains(known, versions[release]) {
+			t.Fatalf("the known.yml of the sample lacks %q:\n%s", versions[release], known)
+		}
+
+		store.wantReportOfHunt(oldHunt)
+		store.wantOnlyKnownFindings(strings.Fields(huntLocalReads)...)
+		store.want(fail, today, strings.Fields("run --schedule "+oldFindings+localReads)...)
+	})
 }
 
-func openClusterHunt(t *testing.T, release string) {
-	store := copyStore(t, release)
-	system := []string{"--system", ".", "--backend", "virtual", "--node-env", "MISTAKE=local-read"}
-	hunt := append([]string{"hunt", "--count", "8", "--for", "20m", "--parallel", "1", "--seed", "1"}, system...)
-	store.wantFail(release, append(hunt, "--until-fail", "--out", "old")...)
+const huntUnsavedVotes = "hunt --system . --backend virtual --node-env MISTAKE=vote-not-saved --faults partition,crash " +
+	"--until list --count 7 --for 20m --parallel 1 --seed 1"
 
-	_, said := store.raftlab(today, "report", "old/latest-hunt")
-	if !strings.Contains(said, "summary.md") {
-		t.Errorf("today's raftlab does not recognise the hunt:\n%s", said)
-	}
+var findingWithTwoFaults = sample{name: "finding-with-two-faults", first: rounds, last: rounds, write: func(p project) {
+	p.copyExample("raft")
+	p.want(fail, p.release, strings.Fields(huntUnsavedVotes+" --out old")...)
+}}
 
-	code, said := store.raftlab(today, append(hunt, "--known", "old/latest-hunt/known.yml")...)
-	if code != 0 || !strings.Contains(said, "no new finding") || strings.Contains(said, "no longer occurs") {
-		t.Errorf("seed 1: with the old known.yml, today's hunt has the exit code %d, want 0 and only known findings:\n%s", code, said)
-	}
-
-	store.wantFail(today, append([]string{"run", "--schedule", "old/latest-hunt/findings"}, system...)...)
-}
-
-// Up to b8737008, known.yml named all faults of a plan, and today's runs are known by those that they have injected.
-func TestAKnownFindingOfVersion1WithSeveralFaultsStaysKnown(t *testing.T) {
+// Version 1 of known.yml names all faults of a plan, and today's runs are known by those that they have injected.
+func TestAKnownFindingOfAnEarlierReleaseWithSeveralFaultsStaysKnown(t *testing.T) {
 	t.Parallel()
-	store := copyStore(t, rounds)
-	hunt := []string{"hunt", "--system", ".", "--backend", "virtual", "--node-env", "MISTAKE=vote-not-saved", "--faults", "partition,crash",
-		"--until", "list", "--count", "7", "--for", "20m", "--parallel", "1", "--seed", "1"}
-	store.wantFail(rounds, append(hunt, "--out", "old")...)
-
-	const file = "old/latest-hunt/known.yml"
-	text, err := os.ReadFile(filepath.Join(store.dir, file))
-	if err != nil || !strings.Contains(string(text), "faults: [crash, partition]") {
-		t.Fatalf("seed 1: b8737008 has written no finding with two faults: %v\n%s", err, text)
-	}
-
-	code, said := store.raftlab(today, append(hunt, "--known", file)...)
-	if code != 0 || !strings.Contains(said, "no new finding") || strings.Contains(said, "no longer occurs") {
-		t.Errorf("seed 1: with the old known.yml, today's hunt has the exit code %d, want 0 and only known findings:\n%s", code, said)
-	}
+	findingWithTwoFaults.each(t, func(t *testing.T, release string) {
+		store := findingWithTwoFaults.open(t, release)
+		known := store.read(oldKnown)
+		if !strings.Contains(known, "faults: [crash, partition]") {
+			t.Fatalf("seed 1: the sample has no finding with two faults:\n%s", known)
+		}
+		store.wantOnlyKnownFindings(strings.Fields(huntUnsavedVotes)...)
+	})
 }

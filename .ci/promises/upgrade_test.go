@@ -17,7 +17,7 @@ import (
 // The previous release has the format level 5. Once it has the level 6, this test needs the release level5 instead.
 func TestAPrefixIsDeletedOnlyAfterTheLastMemberIsUpgradedUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, t.TempDir(), randomSubnet(), 3)
 	c.start(previous)
 	c.fill(5)
 	acknowledged := c.writeMeanwhile()

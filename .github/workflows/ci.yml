@@ -12,10 +12,10 @@ concurrency:
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60 # with empty caches, it compiles the dependencies and the earlier releases
+    timeout-minutes: 60 # with empty caches, it compiles the dependencies and the previous release
     steps:
       - uses: actions/checkout@v7
-        with: {fetch-depth: 0} # the earlier releases are built from the history
+        with: {fetch-depth: 0} # the previous release is built from the history
       - uses: ./.github/actions/check
         with: {command: .ci/run, artifact: run}
 

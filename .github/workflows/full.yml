@@ -11,7 +11,7 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v7
-        with: {fetch-depth: 0} # the earlier releases are built from the history
+        with: {fetch-depth: 0} # the previous release is built from the history
       - uses: ./.github/actions/check
         with: {command: .ci/full, artifact: full}
 

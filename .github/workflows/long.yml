@@ -11,6 +11,6 @@ jobs:
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v7
-        with: {fetch-depth: 0} # the upgrade test builds the previous release from the history
+        with: {fetch-depth: 0} # the earlier releases are built from the history
       - uses: ./.github/actions/check
         with: {command: .ci/long, artifact: long}

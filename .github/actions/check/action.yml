@@ -19,7 +19,7 @@ runs:
           ~/go/pkg/mod
           ~/.cache/go-build
           ~/.cache/raftlab-ci
-        key: ${{ inputs.artifact }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('go.mod', 'go.sum', '.ci/previous-release', '.ci/compatible', '.ci/steps') }}
+        key: ${{ inputs.artifact }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('go.mod', 'go.sum', '.ci/previous-release', '.ci/steps') }}
         restore-keys: ${{ inputs.artifact }}-${{ steps.go.outputs.go-version }}-
     - shell: bash
       run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 # virtual time runs images in user namespaces
