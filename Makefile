@@ -114,7 +114,7 @@ lint: ## check the format, and run go vet and staticcheck
 	  if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi
 	go vet ./...
 	go vet -tags lab ./node/cmd/raftd
-	GOOS=linux GOARCH=arm64 go build -tags lab ./node/cmd/raftd ./chaos/agent # as make package does; with two packages, go writes no file
+	GOOS=linux GOARCH=arm64 go build -gcflags="all=-N -l -dwarf=false" -tags lab ./node/cmd/raftd ./chaos/agent # as make package does, but sooner; with two packages, go writes no file
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
 # Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. GOGC saves
