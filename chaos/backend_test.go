@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/workload"
@@ -184,5 +185,20 @@ func TestAFailedPowerCutIsReportedAsEnvironment(t *testing.T) {
 	}
 	if !slices.ContainsFunc(result.Checks, excused) {
 		t.Errorf("all data was lost, but no check has the reason that the lab may have destroyed data")
+	}
+}
+
+func TestTheNodesInTheOptionsOfTheBackendAreThoseOfTheTest(t *testing.T) {
+	test := chaos.Test{
+		System:   &httpkv.System{Binary: "bin/store"},
+		Backend:  process.Backend{Options: process.Options{Nodes: 3}},
+		Schedule: parsed(t, "at 1s crash n4 for 1s\nend 3s"),
+		Out:      t.TempDir(),
+	}
+
+	_, err := test.Run(t.Context())
+
+	if !errors.Is(err, schedule.ErrSchedule) || !strings.Contains(err.Error(), "n4") {
+		t.Errorf("the run has ended with the error %v, want a refusal of the fourth node", err)
 	}
 }

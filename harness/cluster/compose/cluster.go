@@ -70,13 +70,13 @@ type Options struct {
 	Run *harness.RunDir
 }
 
-// Backend runs the services of a compose project. The caller need not set RunID and Run, because Backend.Start sets both.
+// Backend runs the services of a compose project. RunID and Run are by default those of the test.
 type Backend struct{ Options }
 
 // Start starts the project, or attaches to it. The project determines the number of nodes.
 func (b Backend) Start(ctx context.Context, system harness.System, _ int, run *harness.RunDir) (harness.Cluster, error) {
-	b.RunID = run.ID()
-	b.Run = run
+	b.RunID = cmp.Or(b.RunID, run.ID())
+	b.Run = cmp.Or(b.Run, run)
 	c, err := Start(ctx, system, b.Options)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,15 +45,16 @@ type Options struct {
 	Failed func(harness.Cluster)
 }
 
-// Backend uses the pods that match a selector as nodes. The caller need not set RunID and Failed, because Backend.Start sets
-// both.
+// Backend uses the pods that match a selector as nodes. By default, RunID is that of the test, and Failed saves the logs in its run.
 type Backend struct{ Options }
 
 // Start returns when every pod is ready for clients. The selector determines the number of nodes.
 func (b Backend) Start(ctx context.Context, system harness.System, _ int, run *harness.RunDir) (harness.Cluster, error) {
 	var unread error
-	b.RunID = run.ID()
-	b.Failed = func(c harness.Cluster) { unread = run.CollectLogs(ctx, c) }
+	b.RunID = cmp.Or(b.RunID, run.ID())
+	if b.Failed == nil {
+		b.Failed = func(c harness.Cluster) { unread = run.CollectLogs(ctx, c) }
+	}
 	c, err := Start(ctx, system, b.Options)
 	if err != nil {
 		return nil, errors.Join(err, unread)
