@@ -1,0 +1,129 @@
+//go:build linux
+
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"raftlab/chaos/fault"
+)
+
+// This file learns of each harm behind the back of the lab. The node writes to one named pipe, and waits at another. Meanwhile, the
+// benchmark opens the journal of the run, because a hunt removes the files of a run that passes.
+
+// margin is how far a harm must be from each fault of its node: three failovers of the store.
+const margin = time.Second
+
+// firing is one occurrence of the harm.
+type firing struct {
+	run     string // its directory
+	node    string
+	at      time.Time // by the clock of the node
+	journal *os.File
+}
+
+// listen collects the firings of the hunt in `out`. The result ends this, and returns them.
+func listen(secret, out string) (end func() ([]firing, error), err error) {
+	var pipes []*os.File
+	for _, name := range []string{"fired", "noted"} {
+		path := filepath.Join(secret, name)
+		err := syscall.Mkfifo(path, 0o600)
+		if err != nil {
+			return nil, err
+		}
+		pipe, err := os.OpenFile(path, os.O_RDWR, 0) // so that it neither waits for a node, nor ends with one (fifo(7))
+		if err != nil {
+			return nil, err
+		}
+		pipes = append(pipes, pipe)
+	}
+	fired, noted := pipes[0], pipes[1]
+
+	var all []firing
+	done := make(chan error)
+	go func() {
+		var failures error
+		for {
+			var node string
+			var at int64
+			_, err := fmt.Fscanln(fired, &node, &at)
+			if err != nil || node == "end" {
+				done <- errors.Join(failures, err)
+				return
+			}
+
+			f, unopened := latestRun(out)
+			f.node = node
+			f.at = time.Unix(0, at)
+			all = append(all, f)
+
+			_, err = noted.WriteString("\n")
+			failures = errors.Join(failures, unopened, err)
+		}
+	}()
+
+	return func() ([]firing, error) {
+		_, err := fired.WriteString("end 0\n")
+		if err == nil {
+			err = <-done
+		}
+		return all, errors.Join(err, fired.Close(), noted.Close())
+	}, nil
+}
+
+// latestRun opens the journal of the only run that executes. A run that still starts its nodes may have none.
+func latestRun(out string) (f firing, err error) {
+	runs, err := filepath.Glob(filepath.Join(out, "2*", "runs", "*"))
+	if len(runs) == 0 {
+		return f, errors.Join(err, fmt.Errorf("a node runs, but %s has no run", out))
+	}
+
+	f.run = runs[len(runs)-1]
+	journals, err := fault.Journals(f.run)
+	if len(journals) > 0 {
+		f.journal, err = os.Open(journals[0])
+	}
+	return f, err
+}
+
+// isApart reports whether no fault of the node was near. It closes the journal.
+func (f firing) isApart() (bool, error) {
+	if f.journal == nil {
+		return true, nil
+	}
+	defer f.journal.Close()
+
+	var zero time.Time
+	latest := map[int]fault.Record{}
+	for lines := json.NewDecoder(f.journal); ; {
+		var e fault.JournalEntry
+		err := lines.Decode(&e)
+		if err == io.EOF || err == io.ErrUnexpectedEOF {
+			break
+		}
+		if err != nil {
+			return false, err
+		}
+
+		zero = e.Wall.Add(-e.At)
+		latest[e.Number] = e.Record
+	}
+
+	at := f.at.Sub(zero)
+	isNear := func(r fault.Record) bool {
+		end := max(r.To, r.HealedAt)
+		overlaps := r.From-margin <= at && (end == 0 || at <= end+margin)
+		hidesTime := r.Fault.Kind == fault.ClockSkew
+		return slices.Contains(r.Nodes, f.node) && (overlaps || hidesTime)
+	}
+	return !slices.ContainsFunc(fault.Injections(slices.Collect(maps.Values(latest))...), isNear), nil
+}
