@@ -39,14 +39,19 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		r.Interrupted = false
 		r.Obstacle = ""
 	}
+	if errors.As(failed, new(machine.LostNode)) {
+		r.Obstacle = verdict.LostNode
+	}
 	if halt, ok := errors.AsType[machine.Halt](failed); ok {
-		r.Interrupted = true
-		r.Halt = &verdict.Halt{Loop: halt.Loop}
+		r.Interrupted = !halt.Endless
+		r.Halt = &verdict.Halt{Loop: halt.Loop, Computed: halt.Computed, Endless: halt.Endless, Functions: halt.Functions}
 		if p.load != nil { // there is a history to judge
 			r.Halt.At = halt.At.Sub(p.zero)
 			failed = nil
 		}
 	}
+
+	r.ClientEnds = p.clientEnds()
 
 	ctx, cancel := p.untilDeadline(ctx)
 	defer cancel()
@@ -92,6 +97,20 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	r.Failed.Disk = p.active.brokenDisk
 	p.describe()
 	return failed
+}
+
+// clientEnds returns the value for Record.ClientEnds.
+func (p *run) clientEnds() string {
+	program, isProgram := harness.Capability[interface{ Ended() (int, error) }](p.System)
+	if !isProgram || p.record.Halt != nil { // a halt ends the client too
+		return ""
+	}
+
+	times, last := program.Ended()
+	if times == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s; the last error: %s", humanize.Count(times, "time"), humanize.OneLine(last))
 }
 
 // describe adds to the record what the lab knows about the test: its options, its cluster and its limits.

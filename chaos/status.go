@@ -44,13 +44,23 @@ func (p *run) awaitStatus(ctx context.Context) error {
 	// If nodes have stopped answering both the lab and their clients, the adapter is not to blame, and the checks judge the stall.
 	seen := p.monitor.Observed()
 	hangs := served > 0 && time.Since(servedAt) > limit/2 && seen.Samples > seen.Failed && len(statuses) < len(p.Cluster.Nodes())
-	if why == "" || hangs || ctx.Err() != nil {
+	if why == "" || hangs || p.hasSilentNode(statuses) || ctx.Err() != nil {
 		return nil
 	}
 	if p.hasDeadNode(ctx) { // the checks quote its reason
 		return nil
 	}
 	return fmt.Errorf("%s (%s)", why, p.lastStatuses())
+}
+
+// hasSilentNode reports whether a node in virtual time has reported its status, and has then stopped. No busy machine can cause that.
+func (p *run) hasSilentNode(statuses map[string]harness.Status) bool {
+	_, isExact := p.Cluster.(harness.Exact)
+	return isExact && slices.ContainsFunc(harness.Names(p.Cluster), func(node string) bool {
+		_, reports := p.tracker.Last(node)
+		_, answers := statuses[node]
+		return reports && !answers
+	})
 }
 
 func (p *run) hasDeadNode(ctx context.Context) bool {

@@ -367,6 +367,8 @@ type Finding struct {
 	Reason string `json:"reason,omitempty"`
 	// Operations are the ids of the operations that prove it; the first one shows the violation.
 	Operations []int64 `json:"operations,omitempty"`
+	// Scarce means that the verdict is Undecided only because the history is too short for this checker, as if no lease has ended in it.
+	Scarce bool `json:"-"`
 	// Report contains the details for each key if the Finding comes from Check.
 	Report *Report `json:"-"`
 	// Evidence contains the details if the Finding comes from a checker of package judge; judge.Result.Found reads them.

@@ -12,7 +12,8 @@ import (
 )
 
 // A harmless panic at each start must not hide another one, so the reports of bugs in a log have kinds. A kind is the first words of a
-// report, without the times, numbers and addresses that differ between two runs.
+// report, without the times, numbers and addresses that differ between two runs. If the language has written these words, the
+// kind has the function too.
 const (
 	kindWordsMax = 8
 	kindsMax     = 8 // of one log, because a message can contain a word that changes
@@ -35,7 +36,7 @@ type bugReports [kindsMax]bugReport
 func firstOfEachKind(all []panics.Report) (reports bugReports) {
 	seen := map[string]bool{}
 	for _, report := range all {
-		kind := kindOf(report.Message)
+		kind := panics.Named(kindOf(report.Message), report.Function)
 		if seen[kind] || strings.HasPrefix(kind, "goroutine") || len(seen) == kindsMax { // a stack belongs to the report before it
 			continue
 		}

@@ -43,3 +43,6 @@ type Obstacle string
 
 // ClientProgram means that the client program gave no valid answers in time.
 const ClientProgram Obstacle = "client-program"
+
+// LostNode means that virtual time could not continue a node, as after a loop that hardly lets the clock advance.
+const LostNode Obstacle = "lost-node"

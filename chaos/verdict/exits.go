@@ -36,19 +36,19 @@ func (r Record) judgedExits() []exits.Judged {
 }
 
 func asDiagnosed(e exits.Judged) diagnosis.Exit {
-	return diagnosis.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At}
+	return diagnosis.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At, Function: e.Function}
 }
 
 // firstExits returns the first exit with this verdict for each node, reason and exit code.
 func (j *judge) firstExits(verdict exits.Verdict) (firsts []exits.Judged) {
 	type ending struct {
-		node, kind string
-		code       int
+		node, kind, function string
+		code                 int
 	}
 
 	seen := map[ending]bool{}
 	for _, e := range sets.Filter(j.ends, func(e exits.Judged) bool { return e.Verdict == verdict }) {
-		key := ending{e.Node, asDiagnosed(e).Kind(), e.Code}
+		key := ending{e.Node, asDiagnosed(e).Kind(), e.Function, e.Code}
 		if !seen[key] {
 			firsts = append(firsts, e)
 		}

@@ -7,10 +7,14 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 )
 
-// Halt is the end of an interrupted run in virtual time: the lab has killed all nodes and clients at once.
+// Halt is the early end of a run in virtual time, after an interrupt or an endless loop: the lab has killed all nodes and clients at once.
 type Halt struct {
 	At   time.Duration `json:"at_ns"`
 	Loop string        `json:"loop,omitempty"` // names the process that was computing without a wait, if any
+	// Computed is the CPU time of that loop. It is zero for an image, and in runs of 126c3f8e and earlier.
+	Computed  time.Duration `json:"computed_ns,omitempty"`
+	Endless   bool          `json:"endless,omitempty"`   // the loop has ended the run, and fails it
+	Functions []string      `json:"functions,omitempty"` // on the stack of such a loop, the innermost first
 }
 
 // dropAfterHalt removes the checks that say nothing about the system, because the lab has killed its nodes.

@@ -88,6 +88,7 @@ func Judge(ctx context.Context, r Record) Result {
 			j.checkAll(ctx)
 			j.recordExits()
 		}
+		j.checkProcesses()
 		j.excuseChecks()
 		j.dropAfterHalt()
 		j.checkEarlyEnd()
@@ -128,7 +129,7 @@ func (j *judge) violation(name string, check func() Check) {
 		c := check()
 		c.Name = name
 		c.Reason = humanize.Printable(c.Reason)
-		c.Class = Safety // a checker of the user can have any name
+		c.Class = cmp.Or(c.Class, Safety) // a checker of the user can have any name
 		return j.excused(checklist.Wrong, always, c)
 	})
 }
@@ -196,7 +197,12 @@ func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Chec
 		j.result.Weaker = j.weakerModel(ctx)
 		f.Reason += weakerAdvice(j.result.Weaker)
 	}
-	return Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason, CheckedBy: f.CheckedBy}
+
+	c := Check{Verdict: f.Verdict, Looked: f.Examined, Reason: f.Reason, CheckedBy: f.CheckedBy}
+	if f.Scarce {
+		c.Class = Testing
+	}
+	return c
 }
 
 // checkBroken names the violations of a run that the lab could not finish. They are excused, because what has broken the run, such as a

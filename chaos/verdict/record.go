@@ -92,6 +92,9 @@ type Record struct {
 	// started it again so that it could join. No check searches this part.
 	LoggedBefore map[string]int `json:"logged_before,omitempty"`
 
+	// ClientEnds says how often the client program has ended by itself, and how. It is empty in runs of 126c3f8e and earlier.
+	ClientEnds string `json:"client_ends,omitempty"`
+
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted
 	Failed  Failures               `json:"failed"`  // what went wrong in the lab
 

@@ -93,6 +93,8 @@ type Summary struct {
 	Halt *Halt `json:"halt,omitempty"`
 	// Obstacle is empty unless the lab knows what kept the run from a verdict.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
+	// Signalled describes the first exit of a node by a signal that the lab has not sent. It is empty in runs of 126c3f8e and earlier.
+	Signalled string `json:"signalled,omitempty"`
 	// Overload is the last sign that the machine was overloaded during the run.
 	Overload overload.Sign `json:"overload,omitzero"`
 	// Application is nil for a cluster.

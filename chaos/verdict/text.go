@@ -52,7 +52,7 @@ func (r Result) reason(intact bool) string {
 	if r.Interrupted {
 		why = append(why, "interrupted before the end")
 	}
-	if r.Halt != nil && r.Halt.Loop != "" && r.Verdict != Environment { // otherwise the error of the run says it
+	if r.Halt != nil && r.Halt.Loop != "" && r.Interrupted && r.Verdict != Environment { // otherwise a check or the error of the run says it
 		why = append(why, r.Halt.Loop)
 	}
 	for _, c := range gravestFirst(r.Checks) {

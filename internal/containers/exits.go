@@ -17,6 +17,8 @@ type Exit struct {
 	Evicted bool
 	// Asked says what else may have asked the process to stop. A process that obeys exits with code 0, as if it had ended by itself.
 	Asked string
+	// Own means that the process has ended itself, whatever its code says. Only virtual time can tell.
+	Own bool
 }
 
 // ExitLogMax limits Exit.Log, in bytes. A dump of all threads can follow the reason of a crash.

@@ -162,14 +162,21 @@ func acrossKeys(name string, check func(context.Context, []linearizability.Opera
 			}
 		}
 		if f.reads == 0 && f.unclear == "" {
-			f.unclear = fmt.Sprintf("none of the operations [%s] succeeded, so the checker could not find a violation", observer)
+			f.lacks(fmt.Sprintf("none of the operations [%s] succeeded, so the checker could not find a violation", observer))
 		}
 		finding := f.result(name, "").finding(count(len(history), "operation") + " on " + count(keys, "key"))
+		finding.Scarce = finding.Verdict == linearizability.Undecided && f.unclear == f.lacking
 		if f.timersChanged && (observer == "acquire" || observer == calls.Exists) {
 			finding.Examined += "; not how long leases last, because faults changed the timers of nodes"
 		}
 		return finding
 	}}
+}
+
+// lacks notes that a history is too short for the checker.
+func (f *findings) lacks(why string) {
+	f.unclear = why
+	f.lacking = why
 }
 
 // eachKey calls `check` with the operations on each key until ctx ends, and returns the number of keys.

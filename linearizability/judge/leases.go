@@ -39,7 +39,7 @@ func leases(ctx context.Context, history []operation, f *findings) int {
 		overdue(all, history, f)
 	}
 	if f.unclear == "" && !slices.ContainsFunc(all, func(l *lease) bool { return l.gone != nil }) {
-		f.unclear = "no client saw a lease end, so the run was too short to show that keys expire"
+		f.lacks("no client saw a lease end, so the run was too short to show that keys expire")
 	}
 	return keys
 }

@@ -15,7 +15,7 @@ import (
 func versions(ctx context.Context, history []operation, f *findings) int {
 	keys := f.eachKey(ctx, history, versionsKey)
 	if f.reads == 0 && f.unclear == "" {
-		f.unclear = "no read at an old position returned a key, so the checker could not find a violation"
+		f.lacks("no read at an old position returned a key, so the checker could not find a violation")
 	}
 	return keys
 }

@@ -75,6 +75,7 @@ type findings struct {
 	found   []found
 	reads   int    // successful operations that could have shown a violation
 	unclear string // why the check cannot decide
+	lacking string // the last such reason that a longer history would remove
 
 	notes
 	unsettled []string // see Result.Unsettled

@@ -21,7 +21,7 @@ type watched struct {
 func feeds(ctx context.Context, history []operation, f *findings) int {
 	keys := f.eachKey(ctx, history, watchKey)
 	if f.reads == 0 && f.unclear == "" {
-		f.unclear = "no stream delivered an event, so the checker could not find a violation"
+		f.lacks("no stream delivered an event, so the checker could not find a violation")
 	}
 	return keys
 }

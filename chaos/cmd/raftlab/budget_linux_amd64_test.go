@@ -19,8 +19,15 @@ func huntWithLoop(t *testing.T, flags ...string) (int, string) {
 
 func TestTheBudgetEndsABusyLoopAndNamesItsFunction(t *testing.T) {
 	code, said := huntWithLoop(t)
-	if code != chaos.ExitUnknown || !strings.Contains(said, "too expensive") || !strings.Contains(said, "it was in main.(*Node).") {
+	if code != chaos.ExitUnknown || !strings.Contains(said, "it was in main.Node.follow") {
 		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the loop: %s", code, said)
+	}
+}
+
+func TestAnEndlessLoopIsAFindingThatItsFunctionNames(t *testing.T) {
+	code, said := huntWithLoop(t, "--cpu", "9s", "--count", "1")
+	if code != chaos.ExitFail || !strings.Contains(said, "endless loop") || !strings.Contains(said, "it was in main.Node.follow") {
+		t.Errorf("seed 1: got the exit code %d, want FAIL and the loop: %s", code, said)
 	}
 }
 

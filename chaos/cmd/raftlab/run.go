@@ -224,7 +224,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	}
 	c.result(result.Verdict, summary.ReasonBesideStory(result))
 	printRemarks(stdout, result.Remarks())
-	for _, text := range clientProblems(p.Client, test.System, result) {
+	for _, text := range clientProblems(p.Client, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])
 	}
 	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !result.Interrupted {
@@ -256,15 +256,9 @@ func printCopy(ctx context.Context, stdout io.Writer, prefix string, p *launch.P
 }
 
 // clientProblems describes signs of defects in the client program.
-func clientProblems(client string, system harness.System, result chaos.Result) (texts []string) {
+func clientProblems(client string, result chaos.Result) (texts []string) {
 	if client == "" {
 		return nil
-	}
-	if c, ok := harness.Capability[interface{ Ended() (int, error) }](system); ok {
-		if times, last := c.Ended(); times > 0 && result.Halt == nil { // a halt ends the client too
-			texts = append(texts, fmt.Sprintf("the client program ended by itself, %s; the last error: %v; see client.log",
-				humanize.Count(times, "time"), last))
-		}
 	}
 	if result.Verdict == chaos.Fail && report.BlamesFailure(result.Linearizable) {
 		texts = append(texts, report.FailureHint)

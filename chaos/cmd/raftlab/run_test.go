@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,7 +13,6 @@ import (
 	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/chaos/report"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/testenv"
@@ -215,17 +213,13 @@ func TestTheErrorBlamesABrokenClientProgramNotTheSystem(t *testing.T) {
 	}
 }
 
-type endingClient struct{ harness.System }
-
-func (endingClient) Ended() (int, error) { return 10, errors.New("exit status 1: KeyError: 'leader'") }
-
 func TestTheConsoleNamesProblemsOfTheClientProgram(t *testing.T) {
 	var failed chaos.Result
 	failed.Verdict = chaos.Fail
 	failed.Linearizable.Keys = []linearizability.KeyReport{{Key: "k1", Verdict: linearizability.Fail,
 		Explanation: &linearizability.Explanation{Pattern: linearizability.PhantomFailure}}}
-	got := strings.Join(clientProblems("./client.py", endingClient{}, failed), "\n")
-	if want := "the client program ended by itself, 10 times; the last error: exit status 1: KeyError: 'leader'; see client.log\n" + report.FailureHint; got != want {
+	got := strings.Join(clientProblems("./client.py", failed), "\n")
+	if want := report.FailureHint; got != want {
 		t.Errorf("the console names the problems %q, want %q", got, want)
 	}
 }

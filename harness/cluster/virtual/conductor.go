@@ -39,6 +39,8 @@ type conductor struct {
 	lacked    []string        // the refused and the ignored calls that some process has made
 	checked   map[string]bool // the programs and variables that checkTimers has seen
 	cost      cost
+	startup   time.Duration // the longest computation of a process before isUp
+	isUp      atomic.Bool   // the nodes of a cluster have started
 
 	// mu also guards what other goroutines change in a guest. No other lock is taken while it is held.
 	mu     sync.Mutex

@@ -55,7 +55,9 @@ type guest struct {
 	missedAt time.Time
 	exited   bool // the supervisor has reported the end of its main command
 	turns    atomic.Uint64
-	quit     atomic.Bool // the process has ended by itself
+	quit     atomic.Bool  // the process has ended by itself
+	signaled atomic.Bool  // a real signal has ended it, which another program of this machine may have sent
+	told     atomic.Int64 // the last signal of the lab
 
 	// Guarded by conductor.mu.
 	paused  bool
@@ -102,7 +104,17 @@ func (g *guest) post(m wire.Message) {
 	g.k.wake()
 }
 
-func (g *guest) signal(s syscall.Signal) { g.post(wire.Message{Op: wire.Signal, A: int64(s)}) }
+func (g *guest) signal(s syscall.Signal) {
+	g.told.Store(int64(s))
+	g.post(wire.Message{Op: wire.Signal, A: int64(s)})
+}
+
+// hasEndedItself reports whether neither the lab nor another program has caused an exit. A supervisor ends the run if one of its processes
+// is killed from outside.
+func (g *guest) hasEndedItself(exit int) bool {
+	obeys := int64(exit) == 128+g.told.Load()
+	return g.quit.Load() && !g.signaled.Load() && !obeys
+}
 
 func (g *guest) pause(paused bool) {
 	g.k.mu.Lock()
@@ -161,6 +173,7 @@ func (g *guest) start() (err error) {
 	}
 
 	g.process.Halted = g.k.setup.Halted
+	g.process.LoopAfter = g.loopAfter()
 	defer close(g.running)
 	return g.process.Await()
 }
@@ -199,7 +212,13 @@ func (g *guest) assertionsFile() string {
 }
 
 // fail ends the run, which then says nothing about the system.
-func (g *guest) fail(err error) { g.k.fail(fmt.Errorf("virtual time cannot run %s: %w", g.name, err)) }
+func (g *guest) fail(err error) {
+	err = fmt.Errorf("virtual time cannot run %s: %w", g.name, err)
+	if g.disk != nil {
+		err = machine.LostNode{Cause: err}
+	}
+	g.k.fail(err)
+}
 
 func (g *guest) giveUp(err error) {
 	g.fail(err)
@@ -257,6 +276,7 @@ func (g *guest) endProcess(signal syscall.Signal) (exit int, printed []byte) {
 		g.k.unread = cmp.Or(g.k.unread, err)
 	}
 	exit, printed = end(g.process, signal)
+	g.signaled.Store(g.machine.Container == nil && g.process.Signaled)
 	g.k.cost.add(g)
 	g.process = nil
 

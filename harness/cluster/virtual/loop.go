@@ -3,56 +3,98 @@ package virtual
 import (
 	"errors"
 	"fmt"
-	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"raftlab/internal/stacks"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )
 
 // This file ends a process that does not pass the turn, and names its loop.
 
+// loopMin is the CPU time after which a node that has not waited counts as an endless loop. It exceeds the usual election timeouts.
+const loopMin = 5 * time.Second
+
+// loopAfter returns the value for overlay.Process.LoopAfter. A node may compute for long at its start, as for a key, and a restart repeats
+// that. The supervisor of an image has its own limit.
+func (g *guest) loopAfter() time.Duration {
+	if g.disk == nil || g.machine.Container != nil || !g.k.isUp.Load() {
+		return 0
+	}
+	return loopMin + 2*g.k.startup
+}
+
+func (k *conductor) noteStart(computed time.Duration) {
+	if !k.isUp.Load() {
+		k.startup = max(k.startup, computed)
+	}
+}
+
+// isBusy reports whether a process that has passed the turn has nearly stopped virtual time. The turn of an image has begun at `began`.
+func (g *guest) isBusy(began time.Duration) bool {
+	if g.machine.Container != nil {
+		return realTime()-began >= loopMin
+	}
+	return g.process.Computing >= time.Second || g.process.InSecond >= loopMin
+}
+
+func realTime() time.Duration {
+	var now syscall.Timeval
+	_ = syscall.Gettimeofday(&now) // fails only for an invalid address
+	return time.Duration(now.Nano())
+}
+
 // abandon ends the run, with the stacks of the process in its log.
 func (g *guest) abandon(cause error) {
-	_, stacks := g.endProcess(syscall.SIGQUIT) // before fail; see conductor.stop
-	place := ""
-	if function := busyFunction(string(stacks)); function != "" {
-		place = "; it was in " + function
+	halt := machine.Halt{At: time.Now(), Endless: errors.Is(cause, overlay.ErrLoops)}
+	if g.process != nil && g.machine.Container == nil {
+		halt.Computed = max(g.process.Computing, g.process.InSecond)
 	}
 
-	if errors.Is(cause, overlay.ErrHalted) {
-		g.k.fail(machine.Halt{At: time.Now(), Loop: g.name + " was computing without a wait, which stops virtual time" + place})
-	} else {
+	_, printed := g.endProcess(syscall.SIGQUIT) // before fail; see conductor.stop
+	frames := busyFrames(string(printed))
+	place := ""
+	if len(frames) > 0 {
+		place = fmt.Sprintf("; it was in %s at %s", frames[0].Function, frames[0].Line)
+	}
+
+	switch {
+	case halt.Endless:
+		halt.Functions = functionsOf(frames)
+		halt.Loop = fmt.Sprintf("%s has computed for %v of CPU time without a wait%s", g.name, g.loopAfter().Round(time.Second), place)
+		g.k.fail(halt)
+	case errors.Is(cause, overlay.ErrHalted):
+		halt.Loop = g.name + " was computing without a wait, which stops virtual time" + place
+		g.k.fail(halt)
+	default:
 		g.fail(fmt.Errorf("%w%s", cause, place))
 	}
 	g.finish(syscall.SIGKILL)
 }
 
-// These match what goroutineheader and traceback2 print in Go's runtime/traceback.go.
-var (
-	busyGoroutine = regexp.MustCompile(`(?m)^goroutine \d+ .*\[(running|runnable)`)
-	stackFrame    = regexp.MustCompile(`(?m)^(\S+)\(.*\)\n\t(\S+:\d+)`)
-)
+// busyGoroutine matches what goroutineheader prints in Go's runtime/traceback.go.
+var busyGoroutine = regexp.MustCompile(`(?m)^goroutine \d+ .*\[(running|runnable)`)
 
-// busyFunction returns the innermost function outside of the standard library in the first goroutine that does not wait. Go prints the
-// running one first. The result is empty if there is none.
-func busyFunction(stacks string) string {
-	for stack := range strings.SplitSeq(stacks, "\n\n") {
-		if !busyGoroutine.MatchString(stack) {
-			continue
-		}
-		for _, frame := range stackFrame.FindAllStringSubmatch(stack, -1) {
-			if !standardFile.MatchString(frame[2]) {
-				return fmt.Sprintf("%s at %s", path.Base(frame[1]), path.Base(frame[2]))
-			}
+// busyFrames returns the program's own frames in the first goroutine that has any and does not wait. Go prints the running one first.
+func busyFrames(printed string) []stacks.Frame {
+	for stack := range strings.SplitSeq(printed, "\n\n") {
+		frames := stacks.Go(stack)
+		if busyGoroutine.MatchString(stack) && len(frames) > 0 {
+			return frames
 		}
 	}
-	return ""
+	return nil
 }
 
-// standardFile matches the usual folders of the standard library. A missing dot would not tell, because many modules have none.
-var standardFile = regexp.MustCompile(`^(bufio|bytes|container|context|crypto|encoding|errors|fmt|hash|internal|io|log|maps|math|net|os|` +
-	`reflect|runtime|slices|sort|strconv|strings|sync|syscall|time|unicode)/`)
+// functionsOf leaves out the innermost calls if they are inlined, because it is chance whether the signal meets a loop in one of them.
+func functionsOf(frames []stacks.Frame) (functions []string) {
+	first := slices.IndexFunc(frames, func(f stacks.Frame) bool { return !f.Inlined })
+	for _, f := range frames[max(first, 0):] {
+		functions = append(functions, f.Function)
+	}
+	return functions
+}

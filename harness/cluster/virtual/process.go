@@ -40,7 +40,7 @@ type process struct {
 	last       atomic.Bool   // the cluster is closing, so the process has no successor
 	done       chan struct{} // closed when the function has returned
 	guest      *guest        // nil if the node is a function
-	recordExit func(code int)
+	recordExit func(code int, own bool)
 
 	mu       sync.Mutex
 	ended    bool
@@ -61,7 +61,7 @@ func (p *process) endLocked(exit int) {
 
 	p.ended = true
 	p.exit = exit
-	p.recordExit(exit)
+	p.recordExit(exit, p.guest != nil && p.guest.hasEndedItself(exit))
 	if exit == killedExit && hasFiles(p.data) {
 		p.limits.Add(limit.WholeWrites)
 	}

@@ -154,6 +154,7 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 		c.sortServices() // for their logs
 		return nil, errors.Join(cmp.Or(c.Broken(), err), run.CollectLogs(context.WithoutCancel(ctx), c), c.Close(ctx))
 	}
+	c.conductor.isUp.Store(!c.options.Lab.Application)
 	return c, nil
 }
 

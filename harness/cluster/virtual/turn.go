@@ -37,6 +37,11 @@ func (g *guest) due(now time.Time) time.Time {
 // turn hands the process what is new. If its time has come, the process then runs until all its goroutines wait.
 func (g *guest) turn() {
 	var err error
+	var began time.Duration
+	if g.machine.Container != nil {
+		began = realTime()
+	}
+
 	if g.process == nil {
 		err = g.start()
 	} else {
@@ -50,6 +55,7 @@ func (g *guest) turn() {
 		}
 
 		g.process.From = g.clock.nodeTime(g.next)
+		g.process.LoopAfter = g.loopAfter()
 		g.prepare(g.process.Page)
 		err = g.process.Continue()
 	}
@@ -61,6 +67,10 @@ func (g *guest) turn() {
 
 	if g.process != nil {
 		g.record()
+		g.k.noteStart(g.process.Computing)
+	}
+	if err == nil && g.process != nil && g.k.halted() && g.isBusy(began) {
+		err = overlay.ErrHalted
 	}
 
 	switch {

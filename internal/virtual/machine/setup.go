@@ -53,11 +53,20 @@ type Setup struct {
 // ErrAborted is the cause with which Setup.Abort ends the context of a run. That is no interrupt by the user.
 var ErrAborted = errors.New("virtual time cannot continue the run")
 
-// Halt says that Setup.Halted has ended a run.
+// Halt says that Setup.Halted, or the endless loop of a node, has ended a run.
 type Halt struct {
-	At   time.Time
-	Loop string // names the process that was computing without a wait, if any
+	At        time.Time
+	Loop      string        // names the process that was computing without a wait, if any
+	Computed  time.Duration // the CPU time of that loop; zero for an image, whose programs the lab does not measure
+	Endless   bool          // the loop itself has ended the run
+	Functions []string      // on the stack of such a loop, the innermost first
 }
+
+// LostNode says that the backend could not continue the process of a node.
+type LostNode struct{ Cause error }
+
+func (l LostNode) Error() string { return l.Cause.Error() }
+func (l LostNode) Unwrap() error { return l.Cause }
 
 func (h Halt) Error() string { return cmp.Or(h.Loop, "the run was interrupted") }
 

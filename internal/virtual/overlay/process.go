@@ -23,6 +23,8 @@ var (
 	ErrStuck = fmt.Errorf("it has computed for %v without a wait; in virtual time, such a loop stops the clock and all other goroutines", patience)
 	// ErrCrawls is for a loop with short waits. Real machines would give it all of a core too, but their clocks would go on.
 	ErrCrawls = fmt.Errorf("it has computed for %v within a second of virtual time; it probably repeats something without a pause", patience)
+	// ErrLoops is for a process that has used up Process.LoopAfter.
+	ErrLoops = errors.New("it has computed for too long without a wait")
 	// ErrHalted is for a long turn in a run that must end: see Process.Halted.
 	ErrHalted = errors.New("the run was ended while the process computed")
 )
@@ -38,8 +40,18 @@ type Process struct {
 
 	// CPU is the time for which the process has computed. End sets it.
 	CPU time.Duration
-	// Halted, if set, reports whether the run must end now. Await then waits only for a second.
+	// Signaled means that a real signal has ended it. End sets it.
+	Signaled bool
+	// Halted, if set, reports whether the run must end now. Await then waits only until the process has computed for a second.
 	Halted func() bool
+	// LoopAfter, if not zero, limits Computing.
+	LoopAfter time.Duration
+	// Computing is the CPU time that the process has used while virtual time stood still, and InSecond that in the present second of
+	// virtual time. Both are measured only now and then, so they may be too low.
+	Computing, InSecond time.Duration
+
+	instant   int64         // of virtual time, at which the process has last got the turn
+	atInstant time.Duration // CPU time of the process at the first look in this instant; zero before it
 
 	turns  int
 	second int64         // of virtual time

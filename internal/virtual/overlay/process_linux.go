@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -113,7 +114,7 @@ func memoryFile(size int) (*os.File, error) {
 	return f, nil
 }
 
-// Await returns nil when the process has passed the turn to the lab, ErrEnded if it has ended, and ErrStuck if it does neither.
+// Await returns nil when the process has passed the turn to the lab, ErrEnded if it has ended, and another error if it does neither.
 func (p *Process) Await() error {
 	var last, now syscall.Timeval // real, while package time is virtual for the caller
 	for waited := time.Duration(0); waited < patience; {
@@ -126,8 +127,16 @@ func (p *Process) Await() error {
 				waited += min(time.Duration(now.Nano()-last.Nano()), time.Second) // more means that the lab was suspended
 			}
 			last = now
-			if waited >= time.Second && p.Halted != nil && p.Halted() {
+
+			before := p.Computing
+			p.look()
+			switch {
+			case p.loops():
+				return ErrLoops
+			case p.Computing >= time.Second && p.Halted != nil && p.Halted():
 				return ErrHalted
+			case p.LoopAfter > 0 && p.Computing > before: // its CPU time decides, however busy the machine is
+				waited = 0
 			}
 		case p.Version == wire.Version:
 			return errors.New("the program was built for another version of raftlab, or could not start")
@@ -138,12 +147,24 @@ func (p *Process) Await() error {
 	return ErrStuck
 }
 
-// Continue gives the process the turn, and then does the same as Await. It returns ErrCrawls instead if the run would never end.
+// Continue gives the process the turn, and then does the same as Await. It may also return ErrLoops or ErrCrawls without passing the turn.
 func (p *Process) Continue() error {
 	p.turns++
-	if p.turns%turnsPerLook == 0 && p.computed() > patience {
-		return ErrCrawls
+	if p.Now != p.instant {
+		p.instant = p.Now
+		p.atInstant = 0
+		p.Computing = 0
 	}
+	if p.turns%turnsPerLook == 0 {
+		p.look()
+		switch {
+		case p.loops():
+			return ErrLoops
+		case p.InSecond > patience:
+			return ErrCrawls
+		}
+	}
+
 	pass(syscall.SYS_WRITE, p.ring) // Await notices the end of the process
 	return p.Await()
 }
@@ -151,18 +172,26 @@ func (p *Process) Continue() error {
 // turnsPerLook keeps the cost of asking for the CPU time small.
 const turnsPerLook = 16
 
-// computed returns the CPU time that the process has used since the first call in the present second of virtual time.
-func (p *Process) computed() time.Duration {
-	var used unix.Timespec
-	if unix.ClockGettime(^int32(p.pid)<<3|2, &used) != nil { // the clock of clock_getcpuclockid(3), as glibc computes it
-		return 0 // Await notices the end of the process
+// look updates Computing and InSecond.
+func (p *Process) look() {
+	var spec unix.Timespec
+	if unix.ClockGettime(^int32(p.pid)<<3|2, &spec) != nil { // the clock of clock_getcpuclockid(3), as glibc computes it
+		return // Await notices the end of the process
 	}
-	if second := p.Now / int64(time.Second); second != p.second {
+	used := time.Duration(spec.Nano())
+
+	second := p.instant / int64(time.Second)
+	if second != p.second {
 		p.second = second
-		p.used = time.Duration(used.Nano())
+		p.used = used
 	}
-	return time.Duration(used.Nano()) - p.used
+	p.InSecond = used - p.used
+
+	p.atInstant = cmp.Or(p.atInstant, used)
+	p.Computing = used - p.atInstant
 }
+
+func (p *Process) loops() bool { return p.LoopAfter > 0 && p.Computing >= p.LoopAfter }
 
 // pass reads or writes one byte. It does not tell the scheduler, which would start another thread during most turns. No other goroutine of
 // the run may use that time anyway, and the signal with which Go preempts a goroutine interrupts a long wait.
@@ -186,7 +215,8 @@ func (p *Process) End(signal syscall.Signal) (exit int, printed []byte) {
 
 	p.CPU = time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	exit = status.ExitStatus()
-	if status.Signaled() {
+	p.Signaled = status.Signaled()
+	if p.Signaled {
 		exit = 128 + int(status.Signal())
 	}
 	printed, _ = io.ReadAll(io.NewSectionReader(p.crash, 0, 64<<20)) // a read of memory does not fail

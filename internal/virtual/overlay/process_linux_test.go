@@ -46,12 +46,15 @@ func TestALoopWithShortWaitsIsEndedOnlyIfTheClockHardlyMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.End(syscall.SIGKILL)
-	p.computed()
+	p.instant = p.Now
+	p.look()
 	p.used, p.turns = p.used-patience-time.Second, turnsPerLook-1 // as if it had computed for so long
 	if err := p.Continue(); !errors.Is(err, ErrCrawls) {
 		t.Errorf("within the same second: %v", err)
 	}
-	if p.Now += int64(time.Second); p.computed() != 0 {
+	p.instant += int64(time.Second)
+	p.look()
+	if p.InSecond != 0 {
 		t.Error("the CPU time of the last second counts in the next one")
 	}
 }

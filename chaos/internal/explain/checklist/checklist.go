@@ -16,6 +16,7 @@ const (
 	Commands      = "commands"
 	ServerErrors  = "server errors"
 	Panics        = "no panic in any log"
+	Loops         = "no endless loop"
 	Assertions    = "assertions"
 	Healed        = "everything healed"
 	LeftBehind    = "nothing left behind"
@@ -118,6 +119,9 @@ var all = []Check{
 		Headline: "A node reported a bug in its log.",
 		FailsIf: "a log contains a panic, a stack trace, a failed assertion, a data race, or an exception that has ended a thread, and " +
 			"[no fault explains it](#panics-in-logs)"},
+	{Name: Loops, Class: Safety,
+		Headline: "A node was in an endless loop.",
+		FailsIf:  "a Go program in virtual time [computes for 5 s without a wait](#endless-loops)"},
 	{Name: Assertions, Class: Safety, Excuse: Wrong,
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},

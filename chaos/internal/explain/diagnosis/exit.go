@@ -24,6 +24,8 @@ type Exit struct {
 	Code     int  `json:"code,omitempty"`
 	// Routine means that nodes have logged such a line without ending, so that it is not the reason.
 	Routine bool `json:"routine,omitempty"`
+	// Function is where it has failed, if the language has written Line.
+	Function string `json:"function,omitempty"`
 	// At is zero in runs of 4b77d795 and earlier, which recorded no exits.
 	At time.Duration `json:"at_ns,omitempty"`
 }

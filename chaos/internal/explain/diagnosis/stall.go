@@ -47,9 +47,6 @@ func (c *incident) describeStall() {
 		if name, _, _ := strings.Cut(s.Command, " "); name != "" {
 			c.title = fmt.Sprintf("The command %s never succeeded", name)
 		}
-		if s.Error != "" {
-			c.title += " after the error: " + s.Error
-		}
 
 		c.prove(s.From, s.Follower, "from now on: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
 		c.beginWithRound(c.stalledUntil(), s.From-lookBack/2)
@@ -68,7 +65,7 @@ func (c *incident) describeStall() {
 	}
 }
 
-// proveError tells the error by which the stall is known, unless the story has it as the most repeated line.
+// proveError tells the first error around the stall, unless the story has it as the most repeated line.
 func (c *incident) proveError() {
 	if c.Stall.Error == "" {
 		return

@@ -92,7 +92,7 @@ func (a *account) explain(e Exit) Judged {
 		return Judged{Exit: e, Verdict: Injected}
 	case e.isClean() && e.Asked != "":
 		return Judged{Exit: e, Verdict: Signalled}
-	case e.isFromOutside():
+	case e.isFromOutside() && !e.Own:
 		return Judged{Exit: e, Verdict: Signalled}
 	}
 	return Judged{Exit: e, Verdict: Crashed}

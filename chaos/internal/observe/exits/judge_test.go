@@ -206,3 +206,12 @@ func TestACleanExitAfterASignalFromOutsideIsNoCrash(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeThatEndsItselfWithTheCodeOfASignalHasCrashed(t *testing.T) {
+	for own, want := range map[bool]Verdict{true: Crashed, false: Signalled} {
+		r := Record{Exits: []Exit{{Node: "n1", At: time.Second, Code: 137, Own: own}}}
+		if got := r.Judge()[0].Verdict; got != want {
+			t.Errorf("with Own %t, got %s", own, got)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/containers"
@@ -242,8 +243,9 @@ func (l *Log) collect(ctx context.Context) {
 			continue
 		}
 
-		e := Exit{Node: seen.Node, At: seen.At.Sub(l.config.Zero), Code: seen.Code, Evicted: seen.Evicted, Asked: seen.Asked}
+		e := Exit{Node: seen.Node, At: seen.At.Sub(l.config.Zero), Code: seen.Code, Evicted: seen.Evicted, Asked: seen.Asked, Own: seen.Own}
 		e.Line, e.Reports = l.config.LastWords(telling(e, seen.Log))
+		e.Function = panics.FunctionOf(e.Line, telling(e, seen.Log))
 		l.exits = append(l.exits, e)
 		l.judged = nil
 

@@ -29,6 +29,9 @@ type Exit struct {
 	Reports []string `json:"reports,omitempty"`
 	Evicted bool     `json:"evicted,omitempty"` // the platform had asked the process to stop
 	Asked   string   `json:"asked,omitempty"`   // see containers.Exit
+	Own     bool     `json:"own,omitempty"`     // no other program has ended it, whatever its code says
+	// Function is where it has failed, if the language has written its last words.
+	Function string `json:"function,omitempty"`
 }
 
 // Cause is something that the lab has done, and for which a correct node may end.

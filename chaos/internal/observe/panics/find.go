@@ -16,6 +16,8 @@ type Report struct {
 	Offset  int    // of the phrase in the log
 	Above   string // the line that a stack belongs to
 	OfGo    bool
+	// Function is the innermost one of the program. It is empty unless the language has written the message, and a stack.
+	Function string
 
 	OfPeer bool // its error looks like that of a lost peer, or of a graceful shutdown
 	OfMain bool // it has ended the main thread, which is Java's usual way to exit with an error
@@ -47,6 +49,7 @@ func Find(log string) (reports []Report) {
 		p := present[found]
 		report := p.report(line, lines[i+1:min(len(lines), i+stackLinesMax)])
 		report.Offset = start + p.pattern.FindStringIndex(line)[0]
+		report.Function = functionAt(lines, i, report.Message)
 		if report.IsStack() {
 			report.Above = messageAbove(lines[:i])
 		}

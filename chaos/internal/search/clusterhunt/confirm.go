@@ -36,7 +36,8 @@ func (s *searcher) repeat(ctx context.Context, v *Variant) {
 	due := func() bool {
 		s.Lock()
 		defer s.Unlock()
-		return ctx.Err() == nil && v.Tries < v.TriesMax() && v.Repeated == 0 && !v.merged
+		needsNoTry := v.Confirmed() || s.trusts(v)
+		return ctx.Err() == nil && (s.Pays(v.first.CPU) || !needsNoTry) && v.Tries < v.TriesMax() && v.Repeated == 0 && !v.merged
 	}
 
 	alone := v.needsQuietMachine()
@@ -54,10 +55,15 @@ func (s *searcher) repeat(ctx context.Context, v *Variant) {
 // trustVirtualTime confirms the long waits that the hunt had no time to repeat. All workers have ended.
 func (s *searcher) trustVirtualTime() {
 	for _, v := range s.variants() {
-		isUnexcused := v.Excuse == "" && !v.first.Interrupted
-		isUntriedWait := !v.Confirmed() && v.Tries == 0 && !slices.Contains(v.Checks, verdict.CopiesCheck)
-		v.VirtualWait = s.Space.Virtual && !v.OnlyOrdinary && isUntriedWait && isUnexcused
+		v.VirtualWait = s.trusts(v)
 	}
+}
+
+// trusts reports whether a variant is a long wait that counts without a try.
+func (s *searcher) trusts(v *Variant) bool {
+	isUnexcused := v.Excuse == "" && !v.first.Interrupted
+	isUntriedWait := !v.Confirmed() && v.Tries == 0 && !slices.Contains(v.Checks, verdict.CopiesCheck)
+	return s.Space.Virtual && !v.OnlyOrdinary && isUntriedWait && isUnexcused
 }
 
 // credit counts a repetition as a try of the examined variant. It also counts for another variant of the same run if it shows that one.

@@ -8,8 +8,8 @@ import (
 	"raftlab/chaos/schedule"
 )
 
-// Long shrinking stops when examining has used one part in examiningParts of the time that all workers have. The cheap tries, which no
-// finding is refused, count for that part, but can go beyond it. The budget of the hunt ends all of them.
+// Long shrinking stops when examining has used one part in examiningParts of the time that all workers have. The cheap tries count for
+// that part, but can go beyond it. No try begins for which the CPU budget has no room.
 const examiningParts = 7
 
 // cost is what a run takes. CPU time counts against the CPU budget, and the time on the clock against the deadline. On a busy machine, the
@@ -27,7 +27,29 @@ func (c cost) times(factor float64) cost {
 func (s *searcher) affords(run cost) bool {
 	s.Lock()
 	defer s.Unlock()
-	return s.UntilFail || s.fitsShare(run, s.CPU, s.Deadline) // no search follows the finding of UntilFail
+	return s.Pays(run.cpu) && (s.UntilFail || s.fitsShare(run, s.CPU, s.Deadline)) // no search follows the finding of UntilFail
+}
+
+// pays reports whether the CPU budget has room for a cheap try that costs as much as this run.
+func (s *searcher) pays(like *hunt.Outcome) bool {
+	s.Lock()
+	defer s.Unlock()
+	return s.Pays(like.CPU)
+}
+
+// Shrinking in virtual time begins only if the hunt affords so many runs like the smallest one, because it seldom finishes with fewer.
+const (
+	shrinkingRuns = 10
+	crowdedFactor = 3 // for a storm that is not shrunk
+)
+
+// affordsShrinking reports whether the long search for a smaller run than this one can finish.
+func (s *searcher) affordsShrinking(v *Variant, smallest *hunt.Outcome) bool {
+	runs := float64(shrinkingRuns)
+	if isCrowded(smallest.Run) {
+		runs *= crowdedFactor
+	}
+	return !s.Space.Virtual || s.affordsSmaller(v, costOf(smallest).times(runs))
 }
 
 // What a variant uses beyond variantCPU in virtual time, it must also leave for later findings. Each run of a livelock can cost as much.
@@ -54,7 +76,7 @@ func (s *searcher) affordsSmaller(v *Variant, run cost) bool {
 	s.Lock()
 	defer s.Unlock()
 	twiceAsLong := s.Deadline.Add(s.Deadline.Sub(s.Began))
-	return v.StormActions > 0 && s.isExample(v) && s.fitsShare(run, 2*s.CPU, twiceAsLong)
+	return v.StormActions > 0 && s.isExample(v) && s.Pays(run.cpu) && s.fitsShare(run, 2*s.CPU, twiceAsLong)
 }
 
 // crowdedRunsMin lets a hunt with a small count still shrink a storm.

@@ -154,6 +154,8 @@ func (s *searcher) examined(o *hunt.Outcome, v *Variant) {
 	if v != nil && len(failure.Excused(o.Result).Of(verdict.Safety)) > 0 {
 		s.Summary.Excused++
 		s.AddUndecided(string(verdict.Unknown), o)
+	} else if o.TroubleOfNode() != "" {
+		s.AddUndecided(string(verdict.Unknown), o)
 	}
 
 	s.Tell(s.file(o, o.Symptoms, v)...)

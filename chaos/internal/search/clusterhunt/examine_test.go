@@ -157,8 +157,8 @@ func TestShrinkingReplacesAPowerCutIfACrashSuffices(t *testing.T) {
 		if len(s.Findings) != 1 || s.Findings[0].Promise != want {
 			t.Errorf("seed 1: want one finding that needs the promise %q:\n%s", want, s.Page())
 		}
-		if strings.Contains(s.Page(), "fails with a power cut, and not with a kill") == crashSuffices {
-			t.Errorf("seed 1: a crash suffices: %t, but the page is:\n%s", crashSuffices, s.Page())
+		if strings.Contains(s.Page(), "set not-promised: durability") {
+			t.Errorf("seed 1: a few passes with a kill prove nothing, but the page is:\n%s", s.Page())
 		}
 	}
 }

@@ -183,6 +183,6 @@ func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
 
 		v.ExactNeeds = true
 		v.ProvesNeeds = true
-		v.Needs = v.Needs.With(name, known.SuspectedOf(symptom, o.Result).Special())
+		v.Needs = v.Needs.With(name, known.Accepting(symptom, o.Result))
 	}
 }

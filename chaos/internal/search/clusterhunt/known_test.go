@@ -203,3 +203,29 @@ func TestWhatFollowsFromAKnownExitIsAcceptedButNotWithoutIt(t *testing.T) {
 		t.Errorf("seed 1: this file accepts a wait without an exit:\n%s", read(t, dir, known.FileName))
 	}
 }
+
+func TestTheFileNamesTheSpecialFaultsOfARunThatWasNotShrunk(t *testing.T) {
+	failures := 0
+	once := func(run schedule.Schedule) verdict.Check {
+		if !has(run, fault.PowerCut) || failures > 0 {
+			return verdict.Check{}
+		}
+		failures++
+		return staleReads(run)
+	}
+
+	_, dir, _ := hunted(t, once)
+	if file := read(t, dir, known.FileName); !strings.Contains(file, "faults: [power-cut]") {
+		t.Errorf("seed 1:\n%s", file)
+	}
+}
+
+func TestAPassNamesTheLinesThatAcceptAWholeClass(t *testing.T) {
+	for want, faults := range map[bool]known.Faults{true: nil, false: {fault.PowerCut}} {
+		accepted := knowing(known.Finding{Check: "linearizable", Faults: faults, Entries: []string{known.All}})
+		s, _, _ := hunted(t, failsUnder(fault.PowerCut, "linearizable"), accepted)
+		if s.Verdict != verdict.Pass || strings.Contains(s.Reason, `whole class: "linearizable"`) != want {
+			t.Errorf("seed 1, with the faults %q: got %s %s", faults, s.Verdict, s.Reason)
+		}
+	}
+}

@@ -28,10 +28,13 @@ func (s *searcher) awaitsSearch(v *Variant, searchEnded bool) bool {
 	return !s.list.isDone() || s.Workers == 1 && fitsRun
 }
 
+// ordinaryMin is what a hunt must have left for the tries with ordinary builds. The first one builds the nodes and the client.
+const ordinaryMin = time.Minute
+
 // tryOrdinary repeats the smallest run of a confirmed finding with ordinary builds, until the finding appears.
 func (s *searcher) tryOrdinary(ctx context.Context, f *Variant) {
 	s.Lock()
-	due := f.Ordinary != nil && f.Confirmed() && !f.merged
+	due := f.Ordinary != nil && f.Confirmed() && !f.merged && s.Pays(ordinaryMin) && hunt.TimeLeft(ctx) >= ordinaryMin
 	s.Unlock()
 	if !due {
 		return

@@ -72,9 +72,12 @@ func (s *reduction) begin(ctx context.Context, repeats bool) stage {
 	return lastTries
 }
 
-// shrink searches for a smaller run as long as the hunt can afford it. `raftlab shrink` can continue from the result.
+// shrink searches for a smaller run if, and as long as, the hunt can afford it. `raftlab shrink` can continue from the result.
 func (s *reduction) shrink(ctx context.Context) {
-	err := s.driver.Reduce(ctx)
+	err := shrinking.ErrSpent
+	if s.affordsShrinking(s.variant, s.best) {
+		err = s.driver.Reduce(ctx)
+	}
 
 	s.Lock()
 	defer s.Unlock()
@@ -134,6 +137,10 @@ func (s *reduction) affordsTry(c schedule.Candidate) bool {
 
 // test implements shrinking.Search.Execute.
 func (s *reduction) test(ctx context.Context, c schedule.Candidate) (shrinking.Run, error) {
+	if !s.pays(s.best) {
+		return shrinking.Run{}, shrinking.ErrSpent
+	}
+
 	v := s.variant
 	o := s.execute(ctx, hunt.Outcome{Run: c.Loaded(), Model: v.first.Model, Examines: true})
 	v.cpu += o.CPU
@@ -255,9 +262,7 @@ func (s *reduction) commit() {
 		s.showSmallest()
 	}
 	v.Unproven = s.unproven()
-	hasPowerCut := shrinking.WithCrashes(s.driver.Smallest.Schedule).String() != s.driver.Smallest.Schedule.String()
-	v.SurvivesKill = s.driver.SurvivesKill && hasPowerCut
-	v.ProvenFaults = fault.Union(s.driver.ProvenFaults(), s.refutedBy(v.shown, v.failure[0]))
+	v.ProvenFaults = s.refutedBy(v.shown, v.failure[0])
 	v.NeedsValues = s.driver.NeedsValues
 
 	for _, o := range slices.Backward(s.accepted) {

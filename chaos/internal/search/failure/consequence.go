@@ -14,7 +14,7 @@ import (
 // This file knows which symptoms follow from others within one run:
 //
 //   - A wait follows from an earlier exit, from a panic just before it, from earlier damage, and from an earlier stall that has not ended.
-//     A stall with an error of its own in the log follows from nothing.
+//     But a known finding accepts no such stall that has an error of its own in the log.
 //   - Wrong answers follow from lost writes and from replicas that differ, except those that name a bug of their own, such as stale reads.
 //   - Such damage follows from an earlier breach of the rules for elections or for the log.
 
@@ -33,6 +33,9 @@ func (s Symptom) IsWait() bool {
 	isDownNode := s.Name() == checklist.Healed && s.Exit == nil
 	return isDownNode || s.Check.Is(verdict.Waiting, verdict.Recovery)
 }
+
+// HasOwnError reports whether the symptom is a stall around which a node has logged an error for the first time.
+func (s Symptom) HasOwnError() bool { return s.Stall != nil && s.Stall.Error != "" }
 
 // IsWrongAnswer reports whether operations of clients contradict each other, as they may after any damage. An error that a server
 // returns is no such answer.
@@ -80,8 +83,7 @@ func (f Failure) explains(cause, s Symptom) bool {
 	case s.IsWait() && (cause.Stall != nil || cause.Check.Name == checklist.Availability):
 		return f.lastsUntil(cause, s)
 	case s.IsWait():
-		hasOwnError := s.Stall != nil && s.Stall.Error != ""
-		return !hasOwnError && (endsNode || cause.isDamage() || cause.mayHang(s)) && cause.precedes(s)
+		return (endsNode || cause.isDamage() || cause.mayHang(s)) && cause.precedes(s)
 	case s.losesEntry():
 		return slices.Contains(logRules, cause.Name()) && cause.precedes(s)
 	case s.isDamage():
@@ -98,7 +100,7 @@ func (f Failure) lastsUntil(stall, wait Symptom) bool {
 
 	isLater := wait.Stall.From > stall.Stall.From || wait.Stall.From == stall.Stall.From && wait.Check.Is(verdict.Recovery)
 	goesOn := wait.Stall.From <= stall.Stall.To+settling || len(f.Of(verdict.Recovery)) > 0
-	return isLater && goesOn && wait.Stall.Error == ""
+	return isLater && goesOn
 }
 
 // CauseOf returns a symptom of the run from which another one follows.
@@ -128,7 +130,7 @@ func (f Failure) Accepted(isKnown func(Symptom) bool) Failure {
 		if f.isOnlyWhole(s) {
 			return len(f.kindsOf(s).Without(accepted.Names())) == 0
 		}
-		return slices.ContainsFunc(accepted, func(cause Symptom) bool { return f.explains(cause, s) })
+		return !s.HasOwnError() && slices.ContainsFunc(accepted, func(cause Symptom) bool { return f.explains(cause, s) })
 	}
 
 	for {
@@ -145,6 +147,6 @@ func (f Failure) Accepted(isKnown func(Symptom) bool) Failure {
 func (f Failure) Primary() Failure {
 	return sets.Filter(f, func(s Symptom) bool {
 		_, follows := f.CauseOf(s)
-		return !f.isOnlyWhole(s) && !(follows && s.IsWait())
+		return !f.isOnlyWhole(s) && !(follows && s.IsWait() && !s.HasOwnError())
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -39,6 +40,8 @@ type Symptom struct {
 
 	Stall *liveness.Stall // nil unless the rule of progress has a record of the wait
 	Exit  *diagnosis.Exit // nil unless a node has ended by itself with this kind, or without a reason
+
+	Callers []string // the functions on the stack of an endless loop
 }
 
 // Name tells the symptoms of one run apart. Up to 4b77d795, it was also the identity.
@@ -132,6 +135,8 @@ func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
 		return withMessages(whole, r.ServerErrors)
 	case c.Name == verdict.HealedCheck:
 		return exitsOf(whole, r.Exits)
+	case c.Name == checklist.Loops && r.Halt != nil:
+		return Failure{loopOf(whole, *r.Halt)}
 	case c.Name == checklist.Availability:
 		return stallsOf(whole, r)
 	case c.Name == checklist.Converged:
@@ -177,7 +182,7 @@ func separatedOf(c verdict.Check, r verdict.Result) Failure {
 // of Go has a check of its own.
 func exitsOf(whole Symptom, exits []diagnosis.Exit) (kinds Failure) {
 	for _, exit := range exits {
-		s := Symptom{Check: whole.Check, Kind: humanize.Printable(exit.Kind()), Exit: &exit}
+		s := Symptom{Check: whole.Check, Kind: humanize.Printable(panics.Named(exit.Kind(), exit.Function)), Exit: &exit}
 		s.Reason = humanize.Printable(s.Check.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line)
 		s.Moment = verdict.Moment{Check: s.Check.Name, Kind: s.Kind, At: exit.At}
 
@@ -198,6 +203,16 @@ func exitsOf(whole Symptom, exits []diagnosis.Exit) (kinds Failure) {
 		}
 	}
 	return append(kinds, whole)
+}
+
+// loopOf names an endless loop by its innermost function.
+func loopOf(whole Symptom, halt verdict.Halt) Symptom {
+	whole.Callers = halt.Functions
+	if len(halt.Functions) > 0 {
+		whole.Kind = humanize.Printable(halt.Functions[0])
+	}
+	whole.Moment = verdict.Moment{Check: whole.Check.Name, Kind: whole.Kind, At: halt.At}
+	return whole
 }
 
 // failsByExit reports whether the reason of a dead node is a symptom of the run.

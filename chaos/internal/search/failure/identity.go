@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/sets"
 )
 
@@ -17,16 +18,15 @@ import (
 //	linearizable: stale-read                          the class of a violation, without the role of the node
 //	everything healed: checksum mismatch in the log   the message of an exit
 //	everything healed: exit code 139                  an exit whose last message is not its reason
-//	availability: stuck-follower: cannot apply        a stall, and the error that the store has logged
-//	availability: no-leader (candidate)               a stall without such an error, and the state of the stuck node
+//	no panic in any log: panic … nil (in main.apply)  a message that the language has written, and its function
+//	no endless loop: main.apply                       the function of a loop
+//	availability: no-leader (candidate)               a stall, and the state of the stuck node
 func (s Symptom) Identity() string {
 	switch {
 	case s.Diagnosed() != "":
 		return ofRegisters + string(s.Diagnosed().Class())
 	case s.isWordless():
 		return ofExits + codeOf(*s.Exit)
-	case s.Stall != nil && s.Stall.Error != "":
-		return ofStalls + s.Stall.Kind() + ": " + s.Stall.Error
 	case s.Stall != nil && s.Stall.State != "":
 		return fmt.Sprintf("%s%s (%s)", ofStalls, s.Stall.Kind(), s.Stall.State)
 	}
@@ -38,6 +38,7 @@ const (
 	ofStalls = checklist.Availability + ": "
 	ofExits  = checklist.Healed + ": "
 	ofPanics = checklist.Panics + ": "
+	ofLoops  = checklist.Loops + ": "
 )
 
 func codeOf(exit diagnosis.Exit) string { return fmt.Sprintf("exit code %d", exit.Code) }
@@ -47,13 +48,28 @@ func (s Symptom) isWordless() bool {
 	return s.Exit != nil && (s.Exit.Kind() == "" || s.Exit.Graceful || s.Exit.Routine)
 }
 
-// HasMessage reports whether an identity has words of the store. These name a bug, whichever faults have led to it.
+// HasMessage reports whether an identity has a message or a function. Up to 126c3f8e, that of a stall could have a line of the log.
 func HasMessage(identity string) bool {
 	isReason := strings.HasPrefix(identity, ofExits) && !strings.HasPrefix(identity, ofExits+"exit code ")
-	isReport := slices.ContainsFunc([]string{checklist.Panics, checklist.Assertions, checklist.ServerErrors}, func(check string) bool {
+	isReport := slices.ContainsFunc([]string{checklist.Panics, checklist.Assertions, checklist.ServerErrors, checklist.Loops}, func(check string) bool {
 		return strings.HasPrefix(identity, check+": ")
 	})
 	return isReason || isReport || errorOfStall(identity) != ""
+}
+
+// IsClass reports whether an identity fits many bugs: it has no function, and no words of the store.
+func IsClass(identity string) bool {
+	_, function := panics.Unnamed(identity)
+	return !HasMessage(identity) || function == "" && panics.OfLanguage.MatchString(identity)
+}
+
+// WithoutState returns the name of a stall without the state of its node. Any other identity stays as it is.
+func WithoutState(identity string) string {
+	if !strings.HasPrefix(identity, ofStalls) || errorOfStall(identity) != "" {
+		return identity
+	}
+	name, _, _ := strings.Cut(identity, " (")
+	return name
 }
 
 func errorOfStall(identity string) string {
@@ -79,7 +95,7 @@ const (
 func Compare(identity string, s Symptom) Likeness {
 	known := Diagnosed(identity)
 	switch {
-	case identity == s.Identity() || slices.Contains(s.formerNames(), identity) || s.hasMessageOf(identity):
+	case identity == s.Identity() || slices.Contains(s.formerNames(), identity) || s.hasMessageOf(identity) || s.loopsIn(identity):
 		return Same
 	case known.Explains(s.Diagnosed()):
 		return Vaguer
@@ -91,7 +107,8 @@ func Compare(identity string, s Symptom) Likeness {
 
 // formerNames returns the names under which earlier releases have known the symptom.
 func (s Symptom) formerNames() []string {
-	names := []string{s.Name()}
+	withoutFunction, _ := panics.Unnamed(s.Name()) // as in 126c3f8e and earlier
+	names := []string{s.Name(), withoutFunction}
 	if s.Check.Name == checklist.Availability {
 		names = append(names, s.Check.Name)
 	}
@@ -111,12 +128,22 @@ func (s Symptom) formerNames() []string {
 	return names
 }
 
+// loopsIn accepts each function on the stack, because it is chance whether the lab meets a loop in one of its calls.
+func (s Symptom) loopsIn(identity string) bool {
+	function, isLoop := strings.CutPrefix(identity, ofLoops)
+	return isLoop && slices.Contains(s.Callers, function)
+}
+
 // hasMessageOf finds the error of a stall in a stall of any kind, and an assertion whether or not it has ended its node.
 func (s Symptom) hasMessageOf(identity string) bool {
 	if s.Stall != nil {
 		return slices.Contains(s.Stall.Errors, errorOfStall(identity))
 	}
-	return isReportOf(identity, s.Name()) || isReportOf(s.Name(), identity)
+
+	known, knownFunction := panics.Unnamed(identity)
+	shown, function := panics.Unnamed(s.Name())
+	fitsFunction := knownFunction == "" || knownFunction == function
+	return fitsFunction && (isReportOf(known, shown) || isReportOf(shown, known))
 }
 
 // isReportOf reports whether a report in a log has the reason of an exit. Its kind begins later in the line, and has no comparisons.
@@ -174,8 +201,8 @@ func (f Failure) Kept(smaller Failure) Failure {
 	}
 
 	first := f[0]
-	panics := f.kindsOf(first)
-	if first.Name() == checklist.Panics && len(panics) > 0 && !panics.Recurs(smaller) {
+	messages := f.kindsOf(first)
+	if first.Name() == checklist.Panics && len(messages) > 0 && !messages.Recurs(smaller) {
 		return nil
 	}
 

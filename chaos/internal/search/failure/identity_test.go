@@ -2,6 +2,7 @@ package failure
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,16 +27,16 @@ func stalled(stalls ...liveness.Stall) Failure {
 	return Of(r)
 }
 
-func TestStallsAreTheSameByTheirErrorOrElseByTheirState(t *testing.T) {
+func TestStallsAreTheSameByTheirStateWhateverTheNodesHaveLogged(t *testing.T) {
 	const follower, leader = liveness.StuckFollower, liveness.NoCommit
 	for name, c := range map[string]struct {
 		first, second liveness.Stall
 		want          Likeness
 	}{
-		"one error in two kinds": {stall(follower, 1, 20, "follower", "a"), stall(leader, 1, 20, "leader", "b", "a"), Same},
-		"two errors":             {stall(follower, 1, 20, "follower", "a"), stall(follower, 1, 20, "follower", "b"), Different},
-		"an error, and none":     {stall(follower, 1, 20, "follower", "a"), stall(follower, 1, 20, "follower"), Different},
-		"none, and an error":     {stall(follower, 1, 20, "follower"), stall(follower, 1, 20, "follower", "a"), Different},
+		"one error in two kinds": {stall(follower, 1, 20, "follower", "a"), stall(leader, 1, 20, "leader", "b", "a"), Different},
+		"two errors":             {stall(follower, 1, 20, "follower", "a"), stall(follower, 1, 20, "follower", "b"), Same},
+		"an error, and none":     {stall(follower, 1, 20, "follower", "a"), stall(follower, 1, 20, "follower"), Same},
+		"none, and an error":     {stall(follower, 1, 20, "follower"), stall(follower, 1, 20, "follower", "a"), Same},
 		"one state":              {stall(follower, 1, 20, "follower"), stall(follower, 5, 40, "follower"), Same},
 		"two states":             {stall(follower, 1, 20, "follower"), stall(follower, 1, 20, "candidate"), Different},
 		"an earlier release":     {stall(follower, 1, 20, ""), stall(follower, 1, 20, "follower", "a"), Same},
@@ -149,6 +150,35 @@ func TestTheFormerNameOfAnExitAcceptsEachCode(t *testing.T) {
 		all := twoCodes(line)
 		if accepted := all.Accepted(AnyOf([]string{name})); len(accepted) < len(all) {
 			t.Errorf("%q accepts only %q of %q", name, accepted.Names(), all.Names())
+		}
+	}
+}
+
+func TestAMessageOfTheLanguageIsKnownByItsFunction(t *testing.T) {
+	panicked, ended := failing(verdict.PanicsCheck), failing(verdict.HealedCheck)
+	panicked.Bugs = map[string]string{"panic runtime error invalid memory address or nil (in apply)": ""}
+	ended.Exits = []diagnosis.Exit{{Node: "n1", Line: "IndexError: list index out of range", Function: "apply"}}
+
+	for _, symptom := range []Symptom{Of(panicked)[1], Of(ended)[0]} {
+		former, _ := strings.CutSuffix(symptom.Identity(), " (in apply)")
+		for identity, want := range map[string]Likeness{former: Same, former + " (in apply)": Same, former + " (in vote)": Different} {
+			if got := Compare(identity, symptom); got != want {
+				t.Errorf("%q and %q: got %d, want %d", identity, symptom.Identity(), got, want)
+			}
+		}
+		if !IsClass(former) || IsClass(symptom.Identity()) {
+			t.Errorf("only %q should be a class, and not %q", former, symptom.Identity())
+		}
+	}
+}
+
+func TestALoopIsKnownByAFunctionOnItsStack(t *testing.T) {
+	r := failing("no endless loop")
+	r.Halt = &verdict.Halt{Endless: true, Functions: []string{"main.encode", "main.apply"}}
+
+	for function, want := range map[string]Likeness{"main.encode": Same, "main.apply": Same, "main.vote": Different} {
+		if got := Compare("no endless loop: "+function, Of(r)[0]); got != want {
+			t.Errorf("%s: got %d, want %d", function, got, want)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 )
@@ -27,7 +28,7 @@ func (s *Set[V]) standsAlone(p Part) bool {
 	if precise := s.explaining(p.Symptom); precise != nil {
 		return failure.Diagnosed(precise.Symptom).Independent()
 	}
-	return first.Diagnosed().Independent() || isExit(first) || first.Stall != nil
+	return first.Diagnosed().Independent() || isExit(first) || first.Stall != nil || first.Check.Name == checklist.Loops
 }
 
 // Split divides the symptoms of a run among the findings. The parts for new findings come last. Of equally grave new symptoms, the first
@@ -165,15 +166,5 @@ func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage dam
 	if damage.name != "" && symptom.IsWrongAnswer() {
 		return damage.name, true
 	}
-	return nameInRun(symptom, all), true
-}
-
-// nameInRun returns the identity of the first symptom of a run that is the same. One error in the log can come with several kinds of stalls.
-func nameInRun(symptom failure.Symptom, all failure.Failure) string {
-	for _, first := range all {
-		if first.Stall != nil && failure.Compare(first.Identity(), symptom) == failure.Same {
-			return first.Identity()
-		}
-	}
-	return symptom.Identity()
+	return symptom.Identity(), true
 }

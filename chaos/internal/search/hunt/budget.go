@@ -54,6 +54,9 @@ func (s *State) share() time.Duration {
 // CPUSpent reports whether the runs have used Hunt.CPU, with those that execute now. The caller holds the lock.
 func (s *State) CPUSpent() bool { return s.exceedsCPU(0) }
 
+// Pays reports whether Hunt.CPU has room for further work. The caller holds the lock.
+func (s *State) Pays(cpu time.Duration) bool { return s.CPU == 0 || s.metered+cpu <= s.CPU }
+
 func (s *State) exceedsCPU(by time.Duration) bool { return s.CPU > 0 && s.metered >= s.CPU+by }
 
 // meter counts the CPU time of a run, and enforces the budget. `interrupt` ends only this run.

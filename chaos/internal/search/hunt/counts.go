@@ -24,7 +24,7 @@ func (o *Outcome) word() string {
 	switch {
 	case o.IsWrong() || unexcused:
 		return string(verdict.Fail)
-	case len(o.Symptoms) > 0 || o.Expense != "":
+	case len(o.Symptoms) > 0 || o.Expense != "" || o.wasLooping():
 		return string(verdict.Unknown)
 	case o.Interrupted:
 		return summary.Stopped
@@ -101,6 +101,9 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	open := slices.IndexFunc(o.Checks, undecided)
 
 	switch {
+	case o.TroubleOfNode() != "":
+		u.Check = summary.NodeTrouble
+		u.Reason = o.TroubleOfNode()
 	case len(wrong) > 0:
 		u.Check = "excused: " + wrong[0].Name()
 		u.Reason = wrong[0].Reason
@@ -125,6 +128,39 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	if !s.Summary.JoinUndecided(u) {
 		o.Kept = true
 	}
+}
+
+// wasLooping reports whether an interrupt has met a process that had stopped virtual time. The lab does not measure the programs of an
+// image, so there only the cost of the run tells a loop from a busy machine.
+func (o *Outcome) wasLooping() bool {
+	return o.loop() != "" && !o.Halt.Endless && (o.Halt.Computed > 0 || o.Expense != "")
+}
+
+// silentNode returns a node in virtual time that did not report its status in the end, although nodes had done so.
+func (o *Outcome) silentNode() string {
+	if o.Speed == nil || o.Halt != nil || o.Observed.Samples <= o.Observed.Failed {
+		return ""
+	}
+	for _, node := range o.Nodes {
+		last, wasAsked := o.Observed.Last[node]
+		if wasAsked && last.Status == nil {
+			return node
+		}
+	}
+	return ""
+}
+
+// TroubleOfNode says how a node has hung, looped or died in a run without a verdict. It is empty if none has.
+func (o *Outcome) TroubleOfNode() string {
+	switch {
+	case o.wasLooping():
+		return o.loop()
+	case o.Obstacle == verdict.LostNode:
+		return cmp.Or(o.Reason, humanize.Error(o.Err))
+	case o.Verdict == verdict.Environment && len(o.Faults) == 0 && o.Obstacle == "" && o.silentNode() != "":
+		return o.silentNode() + " did not answer before the first fault: " + cmp.Or(o.Reason, humanize.Error(o.Err))
+	}
+	return o.Signalled
 }
 
 // addPace counts a run, even one that the end of the hunt has stopped: it may be the only one with faults.

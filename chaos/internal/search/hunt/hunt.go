@@ -199,11 +199,12 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 	case o.IsWrong(): // a finding, and the search may show others
 	case o.Err != nil:
 		return o, o.Err
-	case o.loop() != "":
+	case o.wasLooping():
 		return o, fmt.Errorf("the hunt ended during its first run, which has no faults: %s; see %s", o.loop(), o.Dir)
 	case o.Interrupted && len(o.Symptoms) == 0:
 		return o, ErrNoFirstRun
 	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && slices.ContainsFunc(o.Exceptions, diagnosis.Exception.MayStall): // a bug, and no wrong setup
+	case len(o.Symptoms) > 0 && o.Counts.OK > 0 && o.silentNode() != "": // the same
 	case o.Verdict != verdict.Pass && len(o.Exceptions) > 0:
 		return o, fmt.Errorf("the system does not work without faults: it logged an exception at %s; %s; see %s", o.Exceptions[0], o.Reason, o.Dir)
 	case o.Verdict != verdict.Pass:

@@ -40,6 +40,17 @@ func SuspectedOf(s failure.Symptom, run verdict.Result) Faults {
 	return Suspected(run.Faults, failure.Failure{s}.TimeIn(run))
 }
 
+// Accepting returns the faults with which a finding accepts a symptom of this run, and of no run without one of its special faults. If an
+// earlier round had one of them, the finding needs all faults of the failed round: see hasFaultsIn.
+func Accepting(s failure.Symptom, run verdict.Result) Faults {
+	at := failure.Failure{s}.TimeIn(run)
+	suspected := Suspected(run.Faults, at)
+	if (Finding{Faults: suspected.Special()}).hasFaultsIn(run.Faults, at) {
+		return suspected.Special()
+	}
+	return suspected.telling()
+}
+
 // Special leaves out the faults that only separate, delay or restart nodes, or move the leadership. Each of them causes elections and lets
 // followers lag, so a bug that one has shown comes again under the others.
 func (f Faults) Special() Faults {
@@ -92,7 +103,8 @@ func (f Faults) telling() Faults {
 // Covers reports whether the finding of a cluster stands for a symptom of a run.
 func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 	isFormerlyApart := !f.Complete && s.Diagnosed() == diagnosis.DeposedWrite && f.Check != s.Name() // from other lost writes
-	if f.OnlyHit() || failure.Compare(f.Check, s) < failure.Vaguer || isFormerlyApart {
+	wasKnownByError := !f.AnyLog && f.namesState() && s.HasOwnError()
+	if f.OnlyHit() || failure.Compare(f.Check, s) < failure.Vaguer || isFormerlyApart || wasKnownByError {
 		return false
 	}
 

@@ -45,6 +45,9 @@ type Finding struct {
 	Exact bool `yaml:"-" json:"exact,omitempty"`
 	// Complete means that Faults has each special type that the bug needs, also if it is empty. The version of its file tells.
 	Complete bool `yaml:"-" json:"complete,omitempty"`
+	// AnyLog means that the state of a stuck node, as in "no-leader (candidate)", also fits a stall with an error in the log. The version
+	// of its file tells.
+	AnyLog bool `yaml:"-" json:"any_log,omitempty"`
 }
 
 // Hit limits a finding to the requests that a fault has hit.
@@ -109,7 +112,7 @@ const head = `# Findings that the team has accepted for now. Name this file with
 #   reason   why it is accepted
 #   until    its last day, such as 2027-03-31
 #   requests with the value hit, only the requests that a fault hits may be wrong; earlier and later ones must be right
-#   faults   in a cluster, the types of faults that the bug needs; the same symptom without one of them is new, and so is one that needs more
+#   faults   in a cluster, the special faults of the runs that have failed; the same symptom without one of them is new, and so is one that needs more
 #   entries  a star stands for any text, as in "* at worker → db*"; in a cluster, they are scenarios, or random
 `
 

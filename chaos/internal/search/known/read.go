@@ -147,10 +147,12 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 		return nil, err
 	}
 
-	exact := !isNull(fields["version"])
-	complete := exact && fields["version"].Value == strconv.Itoa(completeVersion)
-	if exact && !complete && fields["version"].Value != strconv.Itoa(exactVersion) {
-		return nil, refuse(fields["version"], "this raftlab reads files with version: %d or %d, or without a version", exactVersion, completeVersion)
+	version := 1
+	if !isNull(fields["version"]) {
+		version, _ = strconv.Atoi(fields["version"].Value)
+		if version < exactVersion || version > anyLogVersion {
+			return nil, refuse(fields["version"], "this raftlab reads files with version: %d to %d, or without a version", exactVersion, anyLogVersion)
+		}
 	}
 
 	entries := 0
@@ -159,8 +161,9 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		f.Exact = exact && len(f.Faults) > 0
-		f.Complete = complete
+		f.Exact = version >= exactVersion && len(f.Faults) > 0
+		f.Complete = version >= completeVersion
+		f.AnyLog = version >= anyLogVersion
 		entries += len(f.Entries)
 		if entries > entriesMax {
 			return nil, refuse(item, "the file has more than %d entries; a star can stand for many", entriesMax)

@@ -7,7 +7,6 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
-	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/schedule"
 )
@@ -84,24 +83,4 @@ func (s *Search) Proves(ingredient string) bool {
 		lacksRepetition := slices.ContainsFunc(fault.Except(hunt.KindsOf(smallest), strings.Fields(ingredient)), hasFewer)
 		return lacksOnlyThis && !lacksRepetition && (len(hunt.KindsOf(run)) > 0 || run.End >= smallest.End)
 	})
-}
-
-// ProvenFaults returns the special types of faults in the smallest run without which a run has passed that had the others.
-func (s *Search) ProvenFaults() (proven known.Faults) {
-	if IsCrowded(s.Smallest.Schedule) {
-		return nil
-	}
-
-	special := known.Suspected(s.Best.Faults, s.Symptoms.TimeIn(s.Best)).Special()
-	for _, run := range s.Passed {
-		planned := run.Planned()
-		isPlanned := func(kind fault.Kind) bool {
-			return slices.ContainsFunc(planned, func(f fault.Fault) bool { return f.Kind == kind })
-		}
-		if lacked := slices.DeleteFunc(slices.Clone(special), isPlanned); len(lacked) == 1 {
-			proven = fault.Union(proven, lacked)
-		}
-	}
-	slices.Sort(proven)
-	return proven
 }

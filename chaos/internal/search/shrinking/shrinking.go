@@ -7,7 +7,7 @@
 //	smallest := search.Smallest
 //
 // The search has two stages, between which a hunt does other work. Begin has the few tries that gain most: the last storm alone, a cut at
-// the violation, no faults at all, and a kill in place of each power cut. Reduce then tries the candidates of a schedule.Shrinker.
+// the violation, no faults at all, and a run without each special fault. Reduce then tries the candidates of a schedule.Shrinker.
 package shrinking
 
 import (
@@ -21,6 +21,7 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
@@ -33,7 +34,7 @@ const (
 	commandsMax  = 2 // number of commands that a quick search tries by name
 	firstStorms  = 3 // tries of a part of the last storm before the whole run is cut
 	pinnedStorms = 4 // such tries with the nodes that its actions have hit
-	killSeeds    = 6 // for a shrunk storm with a kill in place of each power cut
+	killSeeds    = 6 // for a run with a kill in place of each power cut
 )
 
 // ErrSpent ends a search whose budget is used up.
@@ -65,9 +66,8 @@ type Search struct {
 	Best     verdict.Result  // the run of Smallest; zero if it is not known
 	Symptoms failure.Failure // those of that run that belong to the failure
 
-	Passed       []schedule.Schedule
-	SurvivesKill bool // a run has passed that had a kill in place of each power cut
-	NeedsValues  bool // the failure needs the padding of its values: see Needs
+	Passed      []schedule.Schedule
+	NeedsValues bool // the failure needs the padding of its values: see Needs
 
 	failure     failure.Failure // of the original
 	tried       []schedule.Candidate
@@ -134,8 +134,8 @@ func (s *Search) Begin(ctx context.Context, repeats bool) (err error) {
 	if err == nil && !s.Application {
 		err = s.dropAllFaults(ctx)
 	}
-	if repeats && err == nil && s.Exact && s.Smallest.Schedule.StormActions() == 0 {
-		err = s.keepPower(ctx, s.run)
+	if repeats && err == nil && s.Exact && !s.Application {
+		err = s.dropSpecialFaults(ctx)
 	}
 	return err
 }
@@ -243,6 +243,24 @@ func (s *Search) dropAllFaults(ctx context.Context) error {
 	return s.shrinkValues(ctx, s.run)
 }
 
+// dropSpecialFaults tries one run without each special fault, because known.yml names it until a run has failed without it.
+func (s *Search) dropSpecialFaults(ctx context.Context) error {
+	for _, kind := range known.Suspected(s.Best.Faults, s.Symptoms.TimeIn(s.Best)).Special() {
+		c := s.Smallest
+		c.Schedule = WithoutKinds(c.Schedule, known.Faults{kind})
+		isPossible := !(kind == fault.PowerCut && s.KeepsPower) && c.Schedule.Validate() == nil
+		if !isPossible || len(hunt.KindsOf(c.Schedule)) == 0 { // dropAllFaults has tried the latter
+			continue
+		}
+
+		_, err := s.run(ctx, c)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // attempt is run or try.
 type attempt func(context.Context, schedule.Candidate) (fails bool, _ error)
 
@@ -254,14 +272,12 @@ func (s *Search) keepPower(ctx context.Context, try attempt) error {
 		return nil
 	}
 
-	if c.Schedule.StormActions() == 0 {
-		passed := len(s.Passed)
+	if !s.Exact { // its runs are too slow for more
 		_, err := try(ctx, c)
-		s.SurvivesKill = s.SurvivesKill || len(s.Passed) > passed
 		return err
 	}
 
-	// A storm often passes by chance, so it gets further seeds, and proves no need.
+	// A run often passes by chance, so it gets further seeds, and proves no need.
 	run := c.Schedule
 	for n := range killSeeds {
 		c.Schedule = retest.Reseeded(run, n)

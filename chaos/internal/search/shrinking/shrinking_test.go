@@ -11,7 +11,6 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 )
@@ -158,7 +157,7 @@ func TestChanceSeldomMakesAFailureNeedAFault(t *testing.T) {
 	}
 }
 
-func TestAFaultIsProvenOnlyByARunThatHasPassedWithoutIt(t *testing.T) {
+func TestTheCheapTriesDropEachSpecialFaultThatTheFailureDoesNotNeed(t *testing.T) {
 	run := scheduleOf(t, "at 1s power-cut n1 for 1s", "at 3s clock-jump n2 for 1s")
 	s := searchIn(run, func(run schedule.Schedule) string {
 		if has(run, fault.PowerCut) {
@@ -166,11 +165,25 @@ func TestAFaultIsProvenOnlyByARunThatHasPassedWithoutIt(t *testing.T) {
 		}
 		return ""
 	})
-	if got := s.ProvenFaults(); len(got) > 0 {
-		t.Errorf("%q are proven without a run", got)
+
+	err := s.Begin(t.Context(), true)
+	if err != nil || has(s.Smallest.Schedule, fault.ClockJump) || !has(s.Smallest.Schedule, fault.PowerCut) {
+		t.Errorf("got %v and\n%s", err, s.Smallest.Schedule)
 	}
-	if err := s.Begin(t.Context(), true); err != nil || !slices.Equal(s.ProvenFaults(), known.Faults{fault.PowerCut}) {
-		t.Errorf("got %q and %v, want only the power cut", s.ProvenFaults(), err)
+}
+
+func TestOneLuckyPassWithAKillDoesNotKeepThePowerCut(t *testing.T) {
+	run := scheduleOf(t, "seed 1", "at 1s power-cut n1 for 1s")
+	s := searchIn(run, func(run schedule.Schedule) string {
+		if has(run, fault.PowerCut) || has(run, fault.Crash) && run.Seed != 1 {
+			return "lost-write"
+		}
+		return ""
+	})
+
+	err := s.Shrink(t.Context())
+	if err != nil || has(s.Smallest.Schedule, fault.PowerCut) {
+		t.Errorf("got %v and\n%s", err, s.Smallest.Schedule)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/chaos/fault"
@@ -62,8 +63,11 @@ func (f KnownFinding) limit() string {
 
 // knownClause ends the reason of a PASS with the limits of the known findings that have occurred.
 func (l *Scenarios) knownClause() string {
-	var weaker []string
+	var weaker, classes []string
 	for _, f := range l.Known {
+		if f.Runs > 0 && f.acceptsClass() {
+			classes = fault.Union(classes, []string{strconv.Quote(f.Check)})
+		}
 		weaker = fault.Union(weaker, strings.FieldsFunc(f.Weaker, func(r rune) bool { return r == ',' }))
 	}
 
@@ -71,14 +75,18 @@ func (l *Scenarios) knownClause() string {
 	if len(weaker) > 0 {
 		text += ", and has checked only the weaker model " + humanize.List(weaker)
 	}
+	if len(classes) > 0 {
+		text += "; accepted as a whole class: " + listSymptoms(classes)
+	}
 	return text
 }
 
 // Accepts reports whether its check may fail under an entry.
 func (f KnownFinding) Accepts(entry string) bool { return !f.Expired && f.Lists(entry) }
 
-func (f KnownFinding) acceptsEachLoss() bool {
-	return strings.HasSuffix(f.Check, ": "+string(linearizability.LostWrite)) && len(f.Faults) == 0 && !f.Complete && f.Accepts(known.Random)
+// acceptsClass reports whether the finding of a cluster would accept many other bugs, under any faults.
+func (f KnownFinding) acceptsClass() bool {
+	return failure.IsClass(f.Check) && len(f.Faults) == 0 && !f.Expired
 }
 
 // fate counts the entries of a known finding: all that the list has, those under which it has failed, and those that have passed.
@@ -158,8 +166,12 @@ func (s *Summary) KnownLines() (lines []string) {
 		if ofCluster && f.Runs > 0 {
 			text += f.limit()
 		}
-		if ofCluster && f.acceptsEachLoss() {
+		switch {
+		case !ofCluster || !f.acceptsClass():
+		case strings.HasSuffix(f.Check, ": "+string(linearizability.LostWrite)):
 			text += "; warning: it accepts every lost write, also that of a new bug, so name what it needs, such as faults: [power-cut]"
+		default:
+			text += "; warning: it accepts this whole class of failures, also those of a new bug"
 		}
 		lines = append(lines, fmt.Sprintf("%q %s", f.Check, text))
 	}
@@ -217,6 +229,7 @@ func (f *Finding) acceptingInCluster(listed []known.Finding) (added []known.Find
 			k := known.Finding{Check: nameBeside(listed, symptom), Faults: faults, Entries: []string{known.All}}
 			k.Exact = exact && len(faults) > 0
 			k.Complete = f.ProvesNeeds
+			k.AnyLog = f.ProvesNeeds
 
 			hasIt := func(other known.Finding) bool {
 				hasFaults := other.Faults.Within(faults) && len(other.Unnamed(faults.Special())) == 0
@@ -242,8 +255,13 @@ func (l *Scenarios) HasAccepted(f *Finding) bool {
 }
 
 // nameBeside returns the identity of a symptom. The role of its node stays if the team has accepted its class only in another role, or if
-// the file is too old to know that all lost writes are one class.
+// the file is too old to know that all lost writes are one class. In an old file, the state of a stuck node would exclude each stall with an
+// error in the log.
 func nameBeside(listed []known.Finding, symptom string) string {
+	if slices.ContainsFunc(listed, known.Finding.PrecedesAnyLog) {
+		symptom = failure.WithoutState(symptom)
+	}
+
 	class := failure.Widened(symptom)
 	narrows := func(other known.Finding) bool {
 		return other.Check != class && failure.Widened(other.Check) == class || !other.Complete && failure.Diagnosed(symptom).Loses()
@@ -256,29 +274,23 @@ func nameBeside(listed []known.Finding, symptom string) string {
 
 func (f *Finding) hasInexactNeeds() bool { return len(f.Needs) > 0 && !f.ExactNeeds }
 
-// faultsFor returns the sets of faults that a symptom needs: of the smallest sets under which runs have shown it, the faults without which
-// a run has passed. The hunts of earlier releases have no such proof, and the oldest have no sets.
-func (f *Finding) faultsFor(symptom string) (all []known.Faults) {
+// faultsFor returns the smallest sets of special faults under which runs have shown a symptom. The oldest hunts have no sets.
+func (f *Finding) faultsFor(symptom string) []known.Faults {
 	variants := sets.Filter(f.AllVariants(), (*Finding).Confirmed)
 	var needs known.Needs
-	var proven known.Faults
 	for _, v := range variants {
 		needs = needs.With(symptom, v.Needs[symptom]...)
-		proven = fault.Union(proven, v.ProvenFaults)
 	}
-	if len(needs[symptom]) == 0 || f.ProvesNeeds && failure.HasMessage(symptom) {
+	all := needs[symptom]
+	if len(all) == 0 {
 		return []known.Faults{nil}
 	}
-	if !f.ProvesNeeds {
-		return needs[symptom]
-	}
 
-	for _, faults := range needs[symptom] {
-		all = append(all, sets.Intersect(faults, proven))
-	}
 	for _, v := range variants { // a variant may be a second bug, which needs more than the first
-		if len(v.Needs[symptom]) > 0 && len(v.ProvenFaults) > 0 && slices.ContainsFunc(v.Needs[symptom], v.ProvenFaults.Within) {
-			all = append(all, v.ProvenFaults)
+		for _, faults := range v.Needs[symptom] {
+			if len(v.ProvenFaults) > 0 && v.ProvenFaults.Within(faults) {
+				all = append(all, faults)
+			}
 		}
 	}
 	return all

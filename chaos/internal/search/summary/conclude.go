@@ -11,7 +11,8 @@ import (
 )
 
 // Conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, a verdict for most
-// runs and most of their time, half of the tried scenarios reached, no type of fault that defeats the checks, and no open finding.
+// runs and most of their time, half of the tried scenarios reached, no type of fault that defeats the checks, no open finding, no run
+// that a node has left without a verdict, and no interrupt.
 func (s *Summary) Conclude() {
 	s.Proven = 0
 	for _, n := range s.Faults {
@@ -23,10 +24,14 @@ func (s *Summary) Conclude() {
 		s.Verdict, s.Reason = s.decideApplication()
 		s.Table = new(*s.Table)
 		s.Table.Data = s.dataChecked()
-		return
+	} else {
+		s.Verdict, s.Reason = s.decide()
 	}
 
-	s.Verdict, s.Reason = s.decide()
+	if s.Interrupted && s.Verdict == verdict.Pass {
+		s.Verdict = verdict.Unknown
+		s.Reason = "the hunt was interrupted; until then, " + s.Reason
+	}
 }
 
 func (s *Summary) judgedRuns() int {
@@ -66,6 +71,7 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	defeating := s.kinds(Injections.defeats)
 	expensive := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == TooExpensive })
 	livelock := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == Livelock })
+	trouble := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == NodeTrouble })
 	mostlyWasted := s.Pace.Unjudged > s.Pace.Judged
 
 	switch {
@@ -81,6 +87,8 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return "a run failed again alone: " + Excuses[cmp.Or(s.Findings[0].Excuse, Overloaded)]
 	case open:
 		return "progress stopped in a run, and the hunt could not repeat this run often enough"
+	case trouble >= 0:
+		return "a run has no verdict, because " + s.Undecided[trouble].Reason + "; see " + s.Undecided[trouble].Dir
 	case livelock >= 0:
 		return s.Undecided[livelock].Reason
 	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns() || mostlyWasted):

@@ -55,11 +55,10 @@ type Finding struct {
 	NeedsValues bool `json:"needs_values,omitempty"`
 	// PosixDisk means that its power cuts hit a disk that keeps no name without an fsync of its directory.
 	PosixDisk bool `json:"posix_disk,omitempty"`
-	// SurvivesKill means that a run has passed that had a kill in place of each power cut.
-	SurvivesKill bool `json:"survives_kill,omitempty"`
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
-	// ProvenFaults has the special types of faults without which a run has passed. ProvesNeeds is false in the hunts of 4b77d795 and earlier.
+	// ProvenFaults has the special types of faults that a comparison of many runs has shown it to need: see shrinking.Needs. ProvesNeeds
+	// is false in the hunts of 4b77d795 and earlier, whose Needs have more than the special faults.
 	ProvenFaults known.Faults `json:"proven_faults,omitempty"`
 	ProvesNeeds  bool         `json:"proves_needs,omitempty"`
 	// ExactNeeds is false in the hunts of earlier releases: see known.Finding.Exact.

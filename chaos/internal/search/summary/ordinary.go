@@ -36,7 +36,7 @@ func (r *Ordinary) String() string {
 	case r.Tries == 0 && r.Problem != "":
 		return "could not be tried with ordinary builds: " + r.Problem
 	case r.Tries == 0:
-		return "was not tried with ordinary builds, because the hunt ended before a try could finish"
+		return "was not tried with ordinary builds, because the hunt ended too soon for a try"
 	}
 
 	text := fmt.Sprintf("did not appear in %s with ordinary builds (backend %s), where timing differs each time",

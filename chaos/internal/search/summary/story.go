@@ -194,9 +194,6 @@ func (f *Finding) tries() (sentences []string) {
 
 // advice returns the sentences for a user whose system promises less than the hunt has asked.
 func (f *Finding) advice() (sentences []string) {
-	if f.SurvivesKill {
-		sentences = append(sentences, "It fails with a power cut, and not with a kill (1 try).")
-	}
 	if f.ValueSize > 0 && !f.NeedsValues {
 		sentences = append(sentences, "Its run has "+f.values()+", and shrinking has not shown whether it needs them.")
 	}
@@ -211,9 +208,9 @@ func (f *Finding) advice() (sentences []string) {
 	mayBeNeedless := len(f.Faults) > 1 && !f.faultsProven() || len(f.RoundFaults) > 1 || f.isCrowded()
 	switch {
 	case !f.needsPromise() || !f.Confirmed():
-	case f.Promise == "durability" && !f.SurvivesKill:
+	case f.Promise == "durability":
 		sentences = append(sentences, "A kill may suffice in place of the power cut; hunt with --not-promised durability to see.")
-	case mayBeNeedless && !f.SurvivesKill:
+	case mayBeNeedless:
 		sentences = append(sentences, fmt.Sprintf(
 			"One fault needs the promise %s; hunt with --not-promised %[1]s to see whether the others suffice.", f.Promise))
 	default:

@@ -105,6 +105,9 @@ type Undecided struct {
 // TooExpensive is the Undecided.Check of the runs that the hunt has ended because of their cost.
 const TooExpensive = "too expensive"
 
+// NodeTrouble is the Undecided.Check of the runs in which a node has hung, looped or died. One of them keeps a hunt from passing.
+const NodeTrouble = "a node has hung, looped or died"
+
 // Livelock is the Undecided.Check of the runs with a verdict.Summary.UnprovenFlood.
 const Livelock = "livelock"
 

@@ -1,0 +1,27 @@
+package verdict
+
+import (
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/observe/exits"
+)
+
+// checkProcesses adds what a hunt must know of the processes: an endless loop, a signal from outside, and the ends of the client.
+func (j *judge) checkProcesses() {
+	if j.Halt != nil && j.Halt.Endless {
+		j.add(checklist.Loops, func() Check {
+			const doubt = "; if another goroutine would end this loop, add a wait to it, because virtual time runs only one at a time"
+			return Check{Verdict: Fail, Looked: "the CPU time of each node between two waits", Reason: j.Halt.Loop + doubt}
+		})
+	}
+
+	signalled := j.firstExits(exits.Signalled)
+	j.result.Signalled = ""
+	if len(signalled) > 0 {
+		j.result.Signalled = signalled[0].String()
+	}
+
+	if j.ClientEnds != "" {
+		text := "the client program ended by itself, so wrong replies may have counted as unknown: " + j.ClientEnds + "; see client.log"
+		j.result.Warnings = append(j.result.Warnings, text)
+	}
+}

@@ -1,0 +1,31 @@
+package verdict
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestOnlyALoopThatHasEndedItsRunFailsIt(t *testing.T) {
+	for _, endless := range []bool{false, true} {
+		j := &judge{}
+		j.Halt = &Halt{At: time.Second, Loop: "n1 was in main.apply", Endless: endless}
+		j.checkProcesses()
+
+		fails := slices.ContainsFunc(j.result.Checks, func(c Check) bool { return c.Verdict == Fail && strings.Contains(c.Reason, "main.apply") })
+		if fails != endless {
+			t.Errorf("with Endless %t, got %+v", endless, j.result.Checks)
+		}
+	}
+}
+
+func TestAClientProgramThatHasEndedIsAWarning(t *testing.T) {
+	j := &judge{}
+	j.ClientEnds = "2 times; the last error: KeyError"
+	j.checkProcesses()
+
+	if len(j.result.Warnings) != 1 || !strings.Contains(j.result.Warnings[0], "KeyError") {
+		t.Errorf("got the warnings %q", j.result.Warnings)
+	}
+}
