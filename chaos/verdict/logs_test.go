@@ -132,7 +132,7 @@ func TestALogBeyondTheLimitCannotPassButCanFail(t *testing.T) {
 		}
 
 		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, nil).NodeLogs, "")
-		if got.Verdict != want || want == Unknown && !strings.Contains(got.Reason, "more than 128 MiB") {
+		if got.Verdict != want || want == Unknown && !strings.Contains(got.Reason, "more than 64 MiB") {
 			t.Errorf("%q: got %+v", start, got)
 		}
 	}

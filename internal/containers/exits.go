@@ -24,8 +24,9 @@ type Exit struct {
 // ExitLogMax limits Exit.Log, in bytes. A dump of all threads can follow the reason of a crash.
 const ExitLogMax = 1 << 20
 
-// LogMax is how much the lab reads of the log of one node, in bytes. A run with a longer log cannot pass.
-const LogMax = 128 << 20
+// LogMax is how much the lab reads of the log of one node, in bytes. A run with a longer log cannot pass. The story of a failed run needs
+// several times as much memory.
+const LogMax = 64 << 20
 
 // ExitRecorder is a cluster that sees each end of a process, whoever causes it, and whoever starts the next process.
 type ExitRecorder interface {
