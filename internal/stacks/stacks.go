@@ -2,18 +2,24 @@
 package stacks
 
 import (
-	"cmp"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-// Frame is a call in a stack of Go.
+// Frame is a call in a stack.
 type Frame struct {
 	Function string // such as main.Node.apply; a closure has the name of the function that contains it
-	Line     string // such as kv.go:12
+	Line     string // such as kv.go:12; may be empty
 	Inlined  bool
+}
+
+func (f Frame) String() string {
+	if f.Line == "" {
+		return f.Function
+	}
+	return f.Function + " (" + f.Line + ")"
 }
 
 var (
@@ -40,19 +46,26 @@ func Go(stack string) (frames []Frame) {
 	return frames
 }
 
-// In each of these patterns, the group is the function.
+// Each of these patterns has the group `function`, and may have `file` and `line`.
 var (
-	javaFrame   = regexp.MustCompile(`^\s+at (?:\S*/)?([\w.$<>]+)\(`)    // Throwable.printStackTrace
-	pythonFrame = regexp.MustCompile(`^  File ".*", line \d+, in (\S+)`) // traceback.format_list
-	rustFrame   = regexp.MustCompile(`^\s+\d+: (?:0x\w+ - )?(\S.*)`)     // with RUST_BACKTRACE
+	// Throwable.printStackTrace
+	javaFrame = regexp.MustCompile(`^\s+at (?:\S*/)?(?P<function>[\w.$<>]+)\((?:(?P<file>[^:)]+):(?P<line>\d+))?`)
+	// traceback.format_list
+	pythonFrame = regexp.MustCompile(`^  File "(?P<file>.*)", line (?P<line>\d+), in (?P<function>\S+)`)
+	// with RUST_BACKTRACE
+	rustFrame = regexp.MustCompile(`^\s+\d+: (?:0x\w+ - )?(?P<function>\S.*)`)
+	// the sanitizers of Clang and GCC, and GDB
+	cFrame = regexp.MustCompile(`^\s*#\d+ +0x\w+ in (?P<function>[^\s(]+).*?(?:(?P<file>\S+?):(?P<line>\d+)(?::\d+)?)?$`)
+	// backtrace_symbols(3)
+	glibcFrame = regexp.MustCompile(`^\S+\((?P<function>[^+)]+)\+0x\w+\) ?\[0x`)
 
 	// standard matches a line with a frame of these languages' own libraries.
 	standard = regexp.MustCompile(`\bat (\S*/)?(java|javax|jdk|sun)\.|/lib/python[\d.]+/([^/]+|(asyncio|collections|json)/[^/]+)"|` +
-		`: (0x\w+ - )?<?(std::|core::|alloc::|rust_begin_unwind|__rustc)`)
+		`: (0x\w+ - )?<?(std::|core::|alloc::|rust_begin_unwind|__rustc)|libc\.so| in (__\w+|_start|raise|abort)\b`)
 	// counter matches the numbers of Java's lambdas, and the hashes of Rust's symbols.
 	counter = regexp.MustCompile(`\$\d+|::h[0-9a-f]{16}$|::\{\{closure\}\}`)
 	// belongs matches the lines that can stand between a report and its stack.
-	belongs = regexp.MustCompile(`^(\s|$|Traceback |stack backtrace:|\[signal )`)
+	belongs = regexp.MustCompile(`^(\s|$|Traceback |stack backtrace:|\[signal |#\d+ |(READ|WRITE) of size|\S+\(\S*\) ?\[0x)`)
 )
 
 // linesMax limits the search for a stack.
@@ -60,6 +73,15 @@ const linesMax = 200
 
 // Function returns the innermost function in the stack that belongs to a report in a log. The result is empty if there is none.
 func Function(lines []string, report int) string {
+	frames := Of(lines, report)
+	if len(frames) == 0 {
+		return ""
+	}
+	return frames[0].Function
+}
+
+// Of returns the frames of the stack that belongs to a report in a log, the innermost first.
+func Of(lines []string, report int) []Frame {
 	below := lines[report+1 : min(len(lines), report+linesMax)]
 	end := slices.IndexFunc(below, func(line string) bool { return !belongs.MatchString(line) })
 	if strings.Contains(lines[report], "panicked at ") && end == 0 { // the message has a line of its own
@@ -70,7 +92,7 @@ func Function(lines []string, report int) string {
 		end = len(below)
 	}
 	if end < len(below) && strings.HasPrefix(below[end], "goroutine ") {
-		return firstOfGo(below[end+1:])
+		return framesOfGo(below[end+1:])
 	}
 
 	// Python prints the innermost frame last, and the exception after it.
@@ -81,28 +103,37 @@ func Function(lines []string, report int) string {
 	traceback := slices.Concat(lines[start:report], below[:end])
 	slices.Reverse(traceback)
 
-	return cmp.Or(first(below[:end], javaFrame), first(below[:end], rustFrame), first(traceback, pythonFrame))
+	for _, pattern := range []*regexp.Regexp{javaFrame, rustFrame, cFrame, glibcFrame} {
+		frames := framesIn(below[:end], pattern)
+		if len(frames) > 0 {
+			return frames
+		}
+	}
+	return framesIn(traceback, pythonFrame)
 }
 
-// firstOfGo takes the lines after the header of a goroutine.
-func firstOfGo(lines []string) string {
+// framesOfGo takes the lines after the header of a goroutine.
+func framesOfGo(lines []string) []Frame {
 	end := 0 // each frame has two lines
 	for end+1 < len(lines) && strings.HasPrefix(lines[end+1], "\t") {
 		end += 2
 	}
-	frames := Go(strings.Join(lines[:end], "\n"))
-	if len(frames) == 0 {
-		return ""
-	}
-	return frames[0].Function
+	return Go(strings.Join(lines[:end], "\n"))
 }
 
-func first(lines []string, frame *regexp.Regexp) string {
+func framesIn(lines []string, pattern *regexp.Regexp) (frames []Frame) {
 	for _, line := range lines {
-		match := frame.FindStringSubmatch(line)
-		if match != nil && !standard.MatchString(line) {
-			return counter.ReplaceAllString(match[1], "")
+		match := pattern.FindStringSubmatch(line)
+		if match == nil || standard.MatchString(line) {
+			continue
 		}
+
+		frame := Frame{Function: counter.ReplaceAllString(match[pattern.SubexpIndex("function")], "")}
+		file := pattern.SubexpIndex("file")
+		if file > 0 && match[file] != "" {
+			frame.Line = path.Base(match[file]) + ":" + match[pattern.SubexpIndex("line")]
+		}
+		frames = append(frames, frame)
 	}
-	return ""
+	return frames
 }
