@@ -319,22 +319,22 @@ func (d *damage) Verify(i *Injection, f *Findings) {
 		case len(done.Files) == 0:
 			continue
 		case i.Fault.Kind == BitFlip:
-			f.Say("flipped bit %d of byte %d in the file %s of %s", done.Bit, done.Offset, done.Files[0], node)
+			f.sayHarm("flipped bit %d of byte %d in the file %s of %s", done.Bit, done.Offset, done.Files[0], node)
 		case i.Fault.Kind == CutTail:
-			f.Say("cut the last %s off the file %s of %s", humanize.Count(int(done.Bytes), "byte"), done.Files[0], node)
+			f.sayHarm("cut the last %s off the file %s of %s", humanize.Count(int(done.Bytes), "byte"), done.Files[0], node)
 		case len(done.Files) == 1:
-			f.Say("set the file %s of %s back by %v", done.Files[0], node, i.Fault.Duration("age"))
+			f.sayHarm("set the file %s of %s back by %v", done.Files[0], node, i.Fault.Duration("age"))
 		default:
-			f.Say("set %s of %s back by %v, such as %s",
+			f.sayHarm("set %s of %s back by %v, such as %s",
 				humanize.Count(len(done.Files), "file"), node, i.Fault.Duration("age"), done.Files[0])
 		}
 
 		how, refused := d.refused[node]
 		f.Require(!refused || after.BitRepaired || after.AllRestored, "the files of %s were not repaired", node)
 		if refused {
-			f.Say("%s refused the damage and %s", node, how)
+			f.sayHarm("%s refused the damage and %s", node, how)
 		} else {
-			f.Say("%s started with the damage", node)
+			f.sayHarm("%s started with the damage", node)
 		}
 		if after.AllRestored {
 			f.Say("the lab put back all its files as they were before")

@@ -1,8 +1,10 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -385,6 +387,19 @@ func (b *brokenDisk) Verify(i *Injection, f *Findings) {
 			}
 		}
 
+		failed := int(during.Failed+during.Refused) - int(before.Failed+before.Refused)
+		if failed > 0 && i.trap == nil { // a trap names its call itself
+			f.harm = append(f.harm, failedCalls(node, failed, cmp.Or(after.LastFailed, during.LastFailed)))
+		}
 		f.Require(after.HeldNow == 0 || i.Fault.Kind != DiskHang, "an fsync of %s still waits after the heal", node)
 	}
+}
+
+// failedCalls has no last call if the disk cannot name it.
+func failedCalls(node string, count int, last string) string {
+	text := fmt.Sprintf("%s of %s failed", humanize.Count(count, "call"), node)
+	if last != "" {
+		text += ", the last being " + last
+	}
+	return text
 }

@@ -49,6 +49,8 @@ type Evidence struct {
 	Unreached bool `json:"unreached,omitempty"`
 	// At lists the targets at which the lab has observed the fault. Runs of db393ea3 and earlier lack it.
 	At []string `json:"observed_at,omitempty"`
+	// Harm says what a disk fault did to which file. Runs of 126c3f8e and earlier lack it.
+	Harm []string `json:"harm,omitempty"`
 	// IgnoresTerm is true if a target did not end in time after its stop signal, so that the lab killed it.
 	IgnoresTerm bool `json:"ignores_term,omitempty"`
 }
@@ -102,6 +104,7 @@ type Findings struct {
 	unmet     []string
 	skipped   []string
 	seen      []string
+	harm      []string
 	ids       map[int]string // of processes, by position in seen
 	dropped   uint64
 	waits     bool
@@ -188,6 +191,12 @@ func (f *Findings) Say(format string, args ...any) {
 	f.seen = append(f.seen, fmt.Sprintf(format, args...))
 }
 
+// sayHarm is Say for an observation that the story of a failure has too.
+func (f *Findings) sayHarm(format string, args ...any) {
+	f.Say(format, args...)
+	f.harm = append(f.harm, f.seen[len(f.seen)-1])
+}
+
 // identify continues the last observation with the ids of processes, which only the report shows.
 func (f *Findings) identify(format string, args ...any) {
 	if f.ids == nil {
@@ -240,7 +249,7 @@ func checkTargets(nodes []string, o Observations) *Findings {
 }
 
 func (f *Findings) evidence() Evidence {
-	e := Evidence{Outcome: Verified, Says: f.observations(), Dropped: f.dropped, Waits: f.waits, Unreached: f.unreached}
+	e := Evidence{Outcome: Verified, Says: f.observations(), Dropped: f.dropped, Waits: f.waits, Unreached: f.unreached, Harm: f.harm}
 	switch {
 	case len(f.skipped) > 0:
 		e.Outcome, e.Missing = Skipped, f.skipped

@@ -2,6 +2,8 @@ package fault
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"raftlab/chaos/internal/execute/chain"
@@ -115,6 +117,8 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 		lostBytes += lost
 		torn = torn || after.KeptSec > before.KeptSec
 
+		f.harm = append(f.harm, lossOf(node, after.LastCut, lost+after.LostNames-before.LostNames > 0))
+
 		names := after.LostNames - before.LostNames
 		if lost > 0 || names > 0 {
 			f.Say("%s lost %s in %s", node, humanize.Count(int(lost), "byte"), humanize.Count(int(after.LostSec-before.LostSec), "sector"))
@@ -144,4 +148,19 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 	// If the fault hits several nodes, only one of them must lose data: while no fsync returns, a store may write to only some nodes.
 	f.Met(!counted || lostBytes > 0, "no disk lost a written byte: all writes were fsynced")
 	f.Met(i.Fault.Word("keep") == "none" || torn, "no write was torn: no disk kept an unsynced sector")
+}
+
+// lossOf tells what a power cut has undone. The agent of an earlier release only counts it.
+func lossOf(node string, undone []string, hasLost bool) string {
+	const namedMax = 3
+
+	switch {
+	case len(undone) > namedMax:
+		return fmt.Sprintf("%s loses %s, and %d more", node, strings.Join(undone[:namedMax], ", "), len(undone)-namedMax)
+	case len(undone) > 0:
+		return node + " loses " + humanize.List(undone)
+	case hasLost:
+		return node + " loses unsynced changes"
+	}
+	return node + " loses nothing"
 }

@@ -84,6 +84,10 @@ type Counters struct {
 	Flips       []Flip    `json:"flips,omitempty"`   // every inverted bit
 	Stops       []Stop    `json:"stops,omitempty"`   // one for each request with a Call
 	Damages     []Damaged `json:"damages,omitempty"` // one for each Damage
+
+	// LastCut says what the last power cut has undone in which file, and LastFailed which call has last failed. Each may be empty.
+	LastCut    []string `json:"last_cut,omitempty"`
+	LastFailed string   `json:"last_failed,omitempty"`
 }
 
 // Flip is the position of a bit that a power cut has inverted.

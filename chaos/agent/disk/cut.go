@@ -8,9 +8,11 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 
 	"raftlab/harness/diskfault"
+	"raftlab/internal/undone"
 )
 
 // Cut simulates a power cut: it removes data that was not fsynced. Call Cut after the process that uses the disk has ended. The
@@ -23,6 +25,7 @@ func (d *Disk) Cut(c diskfault.PowerCut) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.counters.Cuts++
+	d.counters.LastCut = nil
 	rng := rand.New(rand.NewPCG(c.Seed, 0))
 	var err error
 	if c.Keep != "all" {
@@ -58,15 +61,20 @@ func (d *Disk) unsynced() (all []unsynced) {
 func (d *Disk) loseSectors(some bool, rng *rand.Rand) error {
 	all := d.unsynced()
 	kept := map[*inode][]int64{}
+	files := map[string]int{}
 	var err error
 	survives := survivors(some, len(all), rng)
 	for i, u := range all {
 		if survives[i] && !u.syncFailed {
 			kept[u.n] = append(kept[u.n], u.at)
 		} else {
+			before := d.counters.Lost
 			err = errors.Join(err, d.lose(u))
+			files[filepath.Base(nameOf(u.n.file)())] += int(d.counters.Lost - before)
 		}
 	}
+	d.counters.LastCut = undone.Bytes(files)
+
 	for _, n := range d.inodes {
 		err = errors.Join(err, d.resize(n, kept[n]))
 		d.counters.KeptSec += uint64(len(kept[n]))
@@ -141,6 +149,15 @@ func (d *Disk) loseNames(c diskfault.PowerCut, rng *rand.Rand) error {
 	for c.Journal && keep < len(d.names) && d.names[keep].journaled {
 		keep++
 	}
+
+	for _, s := range d.names[keep:] {
+		text := undone.Name(s.name, s.newName)
+		if s.created {
+			text = undone.Name("", s.name)
+		}
+		d.counters.LastCut = append(d.counters.LastCut, text)
+	}
+
 	var err error
 	for _, s := range slices.Backward(d.names[keep:]) {
 		err = errors.Join(err, s.undo())

@@ -26,6 +26,27 @@ type Lost struct {
 	Names          int // files whose creation, renaming or removal the power cut has reverted
 	Flips          []Flip
 	FailedSync     int // those of the Sectors that a failed fsync had left only in the page cache
+
+	// Files has the lost bytes of each file, and Steps the reverted changes of names, the oldest first. Both have base names.
+	Files map[string]int
+	Steps []Step
+}
+
+// Step is the creation of a file if From is empty, its removal if To is empty, and else its renaming.
+type Step struct{ From, To string }
+
+func (l *Lost) addStep(s dirStep) {
+	l.Names++
+	l.Steps = append(l.Steps, Step{From: s.from, To: s.to})
+}
+
+func (l *Lost) addBytes(name string, count int) {
+	l.Sectors++
+	l.Bytes += count
+	if l.Files == nil {
+		l.Files = map[string]int{}
+	}
+	l.Files[name] += count
 }
 
 // Flip is the position of an inverted bit.
@@ -40,16 +61,27 @@ func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if cut.Journal && !cut.All {
-		lost.Names = m.replayJournal(cut.Some, rng)
+		m.replayJournal(cut.Some, rng, &lost)
 	}
+
+	names := map[*inode]string{}
+	var pending []dirStep // in the order of Mem.after
+	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
+		d := m.dirs[path]
+		pending = append(pending, d.pending...)
+		for _, name := range slices.Sorted(maps.Keys(d.names)) {
+			names[d.names[name]] = name
+		}
+	}
+
 	var unsynced []sector
 	m.each(func(file *inode) {
-		lost.countFailedSync(file)
+		lost.countFailedSync(file, names[file])
 		for _, number := range slices.Sorted(maps.Keys(file.dirty)) {
 			unsynced = append(unsynced, sector{file, number})
 		}
 	})
-	choice := &onPurpose{some: cut.Some, rng: rng, kept: map[sector]bool{}, lost: &lost}
+	choice := &onPurpose{some: cut.Some, rng: rng, kept: map[sector]bool{}, pending: pending, lost: &lost}
 	switch {
 	case cut.All:
 		lost.Kept, unsynced = len(unsynced), nil
@@ -61,8 +93,7 @@ func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 		if choice.kept[s] {
 			lost.Kept++
 		} else {
-			lost.Sectors++
-			lost.Bytes += len(s.newest())
+			lost.addBytes(names[s.file], len(s.newest()))
 		}
 	}
 	m.losePower(choice)
@@ -71,7 +102,7 @@ func (m *Mem) CutPower(cut PowerCut, rng *rand.Rand) (lost Lost) {
 }
 
 // countFailedSync adds the sectors that a failed fsync has marked as clean, and that differ from the disk. Each power cut removes them.
-func (l *Lost) countFailedSync(file *inode) {
+func (l *Lost) countFailedSync(file *inode, name string) {
 	if !file.failed {
 		return
 	}
@@ -80,31 +111,30 @@ func (l *Lost) countFailedSync(file *inode) {
 		isDurable := number < len(file.synced) && bytes.Equal(cached, file.synced[number])
 		if !isDurable && file.dirty[int64(number)] == nil {
 			l.FailedSync++
-			l.Sectors++
-			l.Bytes += len(cached)
+			l.addBytes(name, len(cached))
 		}
 	}
 }
 
-// replayJournal decides which changes of names survive, and returns the number of the others. The present names stay, so that the unsynced
+// replayJournal decides which changes of names survive, and adds the others to `lost`. The present names stay, so that the unsynced
 // sectors of all files count.
-func (m *Mem) replayJournal(some bool, rng *rand.Rand) (lost int) {
+func (m *Mem) replayJournal(some bool, rng *rand.Rand, lost *Lost) {
 	last := m.journaled
 	if some {
 		last += rng.IntN(m.steps - last + 1)
 	}
-	for _, d := range m.dirs {
+	for _, path := range slices.Sorted(maps.Keys(m.dirs)) {
+		d := m.dirs[path]
 		for _, s := range d.pending {
 			if s.number <= last {
 				d.apply(s, d.synced)
 			} else {
-				lost++
+				lost.addStep(s)
 			}
 		}
 		d.pending = nil
 	}
 	m.journaled = m.steps
-	return lost
 }
 
 // sector is an unsynced sector of a file.
@@ -124,6 +154,8 @@ type onPurpose struct {
 	rng  *rand.Rand
 	kept map[sector]bool
 	lost *Lost
+
+	pending []dirStep // those that are not decided yet
 }
 
 // tear keeps at least one of the sectors, and loses at least one, as the disk of package chaos/agent/disk does. A single sector is lost.
@@ -144,9 +176,11 @@ func (c *onPurpose) survives() bool { return c.some && c.rng.IntN(2) == 0 }
 
 func (c *onPurpose) names() func(i, n int) bool {
 	return func(int, int) bool {
+		step := c.pending[0]
+		c.pending = c.pending[1:]
 		survives := c.survives()
 		if !survives {
-			c.lost.Names++
+			c.lost.addStep(step)
 		}
 		return survives
 	}

@@ -14,6 +14,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/internal/spread"
+	"raftlab/internal/undone"
 	"raftlab/node/storage/vfs"
 )
 
@@ -122,6 +123,10 @@ func (d *Disk) cut() {
 	d.counts.LostFailed += uint64(lost.FailedSync)
 	d.counts.KeptSec += uint64(lost.Kept)
 	d.counts.LostNames += uint64(lost.Names)
+	d.counts.LastCut = undone.Bytes(lost.Files)
+	for _, step := range lost.Steps {
+		d.counts.LastCut = append(d.counts.LastCut, undone.Name(plainName(step.From), plainName(step.To)))
+	}
 	for _, flip := range lost.Flips {
 		d.counts.Flipped++
 		d.counts.Flips = append(d.counts.Flips, harness.Flip(flip))

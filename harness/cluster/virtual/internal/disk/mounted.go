@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"path/filepath"
 	"syscall"
 
 	"raftlab/harness/cluster/virtual/internal/limit"
@@ -111,7 +112,7 @@ func (m *Mount) Create(name string) (f vfs.File, err error) {
 		f, err = d.mem.Create(name)
 		return d.named(err)
 	})
-	return m.file(f, err)
+	return m.file(f, name, err)
 }
 
 func (m *Mount) Open(name string) (f vfs.File, err error) {
@@ -119,7 +120,7 @@ func (m *Mount) Open(name string) (f vfs.File, err error) {
 		f, err = d.mem.Open(name)
 		return err
 	})
-	return m.file(f, err)
+	return m.file(f, name, err)
 }
 
 func (m *Mount) OpenWrite(name string) (f vfs.File, err error) {
@@ -127,14 +128,14 @@ func (m *Mount) OpenWrite(name string) (f vfs.File, err error) {
 		f, err = d.mem.OpenWrite(name)
 		return err
 	})
-	return m.file(f, err)
+	return m.file(f, name, err)
 }
 
-func (m *Mount) file(f vfs.File, err error) (vfs.File, error) {
+func (m *Mount) file(f vfs.File, name string, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &file{f, m}, nil
+	return &file{File: f, m: m, name: filepath.Base(name)}, nil
 }
 
 func (m *Mount) Rename(oldName, newName string) error {
@@ -163,7 +164,7 @@ func (m *Mount) MkdirAll(dir string) error {
 }
 
 func (m *Mount) SyncDir(dir string) error {
-	return m.sync(func(d *Disk) error { return d.mem.SyncDir(dir) }, func(*Disk) {})
+	return m.sync(func(d *Disk) error { return d.mem.SyncDir(dir) }, func(d *Disk) { d.counts.LastFailed = "an fsync of a directory" })
 }
 
 func (m *Mount) Lock(name string) (l io.Closer, err error) {
@@ -194,7 +195,8 @@ func (m *Mount) Space(dir string) (s vfs.Space, err error) {
 // file is an open file of a mounted disk.
 type file struct {
 	vfs.File
-	m *Mount
+	m    *Mount
+	name string // with which it was opened
 }
 
 func (f *file) WriteAt(b []byte, off int64) (int, error) {
@@ -207,6 +209,7 @@ func (f *file) writeWith(b []byte, off int64, write func(*Disk) (int, error)) (n
 		d.used = true
 		if d.faults.WriteError != "" {
 			d.counts.Failed++
+			d.counts.LastFailed = "a write to " + f.name
 			return errnos[d.faults.WriteError]
 		}
 
@@ -218,6 +221,7 @@ func (f *file) writeWith(b []byte, off int64, write func(*Disk) (int, error)) (n
 		n, err = write(d)
 		if errors.Is(err, syscall.ENOSPC) {
 			d.counts.Refused++
+			d.counts.LastFailed = "a write to " + f.name
 		}
 		d.counts.Written += uint64(n)
 		return err
@@ -240,4 +244,7 @@ func (f *file) syncWith(sync func() error) error {
 	return f.m.sync(func(*Disk) error { return sync() }, f.failSync)
 }
 
-func (f *file) failSync(d *Disk) { f.File.(interface{ FailSync(*rand.Rand) }).FailSync(d.random) }
+func (f *file) failSync(d *Disk) {
+	d.counts.LastFailed = "an fsync of " + f.name
+	f.File.(interface{ FailSync(*rand.Rand) }).FailSync(d.random)
+}

@@ -57,6 +57,12 @@ func memSubdir(dir int, name string, sub int) string {
 	return memFile(dir, name+"\x00"+strconv.Itoa(sub))
 }
 
+// plainName is the reverse of memSubdir for the base of a name.
+func plainName(stored string) string {
+	name, _, _ := strings.Cut(stored, "\x00")
+	return name
+}
+
 // Tree copies the disk to the real directory root. A new disk first gets the directories `first`. If the Tree cannot go on, it calls fail.
 func (m *Mount) Tree(root string, first []string, fail func(error)) (*Tree, error) {
 	var seeds []Seed
