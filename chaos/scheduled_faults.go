@@ -316,10 +316,13 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	p.subject.strike(t)
 	t.begin(p.moment())
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
-	if isProcedure(t.Fault) {
-		t.takeEffect()
+	announce := func() {
+		p.say("fault #%d %s%s%s", t.Number, inWords(t.Record), targetsInWords(t.Record), verdict.LeaderBefore(t.Record))
 	}
-	p.say("fault #%d %s%s%s", t.Number, inWords(t.Record), targetsInWords(t.Record), verdict.LeaderBefore(t.Record))
+	if isProcedure(t.Fault) { // it acts from its first step on
+		t.takeEffect()
+		announce()
+	}
 
 	calm := p.hurryFor(true)
 	if awaitsFsync(t.Fault) {
@@ -336,6 +339,9 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	}
 
 	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = p.recorder.Now() })
+	if !isProcedure(t.Fault) {
+		announce()
+	}
 	t.takeEffect()
 	p.load.Phase(p.active.phase(t.Number))
 	p.writeJournal(t, fault.Applied, injected)

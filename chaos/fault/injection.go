@@ -84,6 +84,9 @@ type RefusedCommand struct {
 // Voters returns the members that count for a majority.
 func (r Record) Voters() []string { return Except(r.Members, r.Learners) }
 
+// Began returns the time at which the fault was in force. The verdict and all output date a fault by it.
+func (r Record) Began() time.Duration { return max(r.From, r.InForce) }
+
 // SetEffects computes the effects of the fault. It uses Services, so set this field first. The parameter `others` is the effect of
 // all other faults in force.
 func (r *Record) SetEffects(members []string, others Effect) {

@@ -216,15 +216,15 @@ func (r Result) checkLines() []string {
 func (r Result) faultLines() []string {
 	var lines []string
 	for _, f := range r.Faults {
-		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.From.Seconds(), f.Number, f.Name())
+		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.Began().Seconds(), f.Number, f.Name())
 		if f.Evidence.Outcome != fault.Skipped {
-			line += fmt.Sprintf(": %s%s for %v", strings.Join(f.Nodes, " "), LeaderBefore(f), humanize.Duration(flat.End(f)-f.From))
+			line += fmt.Sprintf(": %s%s for %v", strings.Join(f.Nodes, " "), LeaderBefore(f), humanize.Duration(flat.End(f)-f.Began()))
 		}
 		lines = append(lines, fmt.Sprintf("%s; %s: %s", line, f.Evidence.Outcome.Word(), f.Evidence.Says))
 
 		for _, part := range sets.Filter(fault.Injections(f), fault.Record.IsPart) {
-			lines = append(lines, fmt.Sprintf("%6.1fs    %s for %v; %s: %s", part.From.Seconds(), flat.Name(part),
-				humanize.Duration(flat.End(part)-part.From), part.Evidence.Outcome.Word(), part.Evidence.Says))
+			lines = append(lines, fmt.Sprintf("%6.1fs    %s for %v; %s: %s", part.Began().Seconds(), flat.Name(part),
+				humanize.Duration(flat.End(part)-part.Began()), part.Evidence.Outcome.Word(), part.Evidence.Says))
 		}
 	}
 	return lines

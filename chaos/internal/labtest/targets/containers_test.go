@@ -182,10 +182,11 @@ func (k kept) inject(t *testing.T, ids containers, r row, targets []string) (res
 	}
 	run := test(t, k, r.at(targets...), lasts)
 	run.WarmUp = time.Second // so that no witness still waits for an answer that the previous fault has swallowed
+	warmedUp := time.Now().Add(run.WarmUp)
 	begun := make(chan time.Time, 1)
 	run.Say = func(line string) {
 		if strings.Contains(line, "fault #1 ") && len(begun) == 0 {
-			begun <- time.Now()
+			begun <- warmedUp // the line comes only when the fault is in force
 		}
 	}
 

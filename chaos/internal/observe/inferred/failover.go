@@ -32,7 +32,7 @@ func FailoverDuring(f fault.Record, elections []harness.Election, ops []lineariz
 		successor = elections[first]
 	}
 
-	after := max(f.From, f.InForce, successor.At)
+	after := max(f.Began(), successor.At)
 	write := slices.IndexFunc(ops, func(op linearizability.Operation) bool {
 		return op.Outcome == linearizability.OK && op.Kind != linearizability.Get && after < op.Call && op.Return < f.To
 	})
