@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -27,7 +28,14 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 	}
 
 	run := diagnosis.Run{System: r.System, Samples: r.Samples, Faults: r.Faults, Logs: r.timedLogs, Exceptions: r.exceptions}
-	run.Commands = r.commands
+	run.Commands = r.record.Commands.Commands
+	run.Roster = r.record.Members
+	run.Findings = r.Observed.Findings
+	run.Output = r.output
+	run.Waits = r.waits
+	if r.record.Ends != nil { // nil would say that the record lacks them
+		run.Exits = append([]exits.Judged{}, r.record.Ends.Judge()...)
+	}
 	run.Traffic = r.traffic
 	if r.Observed.Inferred { // they show a deposed leader as a follower
 		run.Inferred = r.Samples

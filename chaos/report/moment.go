@@ -149,7 +149,10 @@ func (r *Run) readTimedLogs(dir string) {
 		return
 	}
 	r.timedLogs = map[string][]records.LogLine{}
+	r.output = map[string]string{}
+	r.waits = records.Waits(dir)
 	for _, log := range r.logs {
+		r.output[log.Owner] = records.Log(dir, log.Owner)
 		r.timedLogs[log.Owner] = records.TimedLog(dir, log.Owner, r.History.Header.Started)
 		if len(r.timedLogs[log.Owner]) == 0 {
 			r.timedLogs[log.Owner] = records.UntimedLog(dir, log.Owner)

@@ -83,8 +83,7 @@ func Read(dir string) (Run, error) {
 	r.logs = readLogs(dir)
 	r.readTimedLogs(dir)
 	if r.Verdict == Fail {
-		record, _ := verdict.ReadRecord(dir) // without it, a story only lacks the answers
-		r.commands = record.Commands.Commands
+		r.record, _ = verdict.ReadRecord(dir) // without it, a story only lacks the answers, the exits and the voters
 	}
 	return r, nil
 }

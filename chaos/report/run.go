@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/observe/liveness"
@@ -48,7 +47,9 @@ type Run struct {
 	exits      []diagnosis.Exit
 	exceptions []diagnosis.Exception
 	timedLogs  map[string][]records.LogLine // only of a failed run
-	commands   []operator.Command           // only of a failed run
+	record     verdict.Record               // only of a failed run
+	output     map[string]string            // the logs of a failed run
+	waits      map[string]string            // see records.Waits
 	traffic    traffic.Record
 }
 

@@ -33,6 +33,9 @@ var commandNames = map[chain.Word]string{
 // lateMessages are the only faults without an injection.
 var lateMessages = []chain.Word{chain.Vote, chain.LateRequest, chain.LateSnapshot, chain.LateReply, chain.StaleReply}
 
+// bookkeeping has the notes that only say what the lab has demanded, or has not done.
+var bookkeeping = chain.Item{chain.Read, chain.Spared, chain.Heal, chain.Depend, chain.Calm}
+
 // reignsOf returns those of all chains, in order.
 func reignsOf(faults ...fault.Record) (all []chain.Reign) {
 	for _, f := range faults {
@@ -82,7 +85,7 @@ func notesOf(f fault.Record, sent []operator.Command) (all []event) {
 	for _, seen := range f.Chain.Events() {
 		command := commandNames[seen.What]
 		isInjection := slices.ContainsFunc(injections, func(i fault.Record) bool { return i.Place.Word == seen.What })
-		isRoutine := seen.What == chain.Read || seen.What == chain.Spared || seen.What == chain.Heal
+		isRoutine := bookkeeping.Has(seen.What)
 		if isRoutine || seen.What == chain.Injected || isInjection && command == "" {
 			continue
 		}
@@ -164,10 +167,11 @@ func partitionStarts(told []weighedLine) (starts []weighedLine) {
 // reignText leaves out an inferred term, which may differ from that in the logs.
 func (t *timeline) reignText(r chain.Reign, endsRound bool) string {
 	term := ""
-	if len(t.reports) > 0 {
+	if len(t.reports) > 0 && r.Term > 0 {
 		term = fmt.Sprintf(" in term %d", r.Term)
 	}
 	leads := fmt.Sprintf("%s leads%s with %s", r.Leader, term, humanize.List(fault.Except(r.Majority, []string{r.Leader})))
+	leads += t.logBefore(r.Leader, r.Elected)
 
 	switch {
 	case r.Leader == "":

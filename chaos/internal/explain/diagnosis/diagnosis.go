@@ -5,7 +5,8 @@
 //	}
 //
 // Separate tells the violations of one history apart, so that a stale read hides no lost write. Explain returns a title, a story, the log
-// lines that matter, and the likely causes. The title and the story say only what the record shows. The causes come from one table,
+// lines that matter, and the likely causes. The story follows the victim: it begins at the first moment at which the record shows
+// something wrong, and tells what that node did and suffered. The title and the story say only what the record shows. The causes come from one table,
 // which knows the usual bugs of Raft, and nothing about any store. Each rests on an observation of the store, because a wrong cause
 // is worse than none.
 package diagnosis
@@ -19,8 +20,10 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/explain/sequence"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -38,6 +41,11 @@ type Run struct {
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
 	Exceptions []Exception
 	Traffic    traffic.Record
+	Exits      []exits.Judged    // of all processes of the nodes
+	Findings   []harness.Finding // the breaches of Raft's rules, by time
+	Roster     roster.Record
+	// Output has the logs as they were written, and Waits what each node has printed when a repetition was stopped during the stall.
+	Output, Waits map[string]string
 	// Inferred has the samples of a store without a status. They tell which nodes ran and which seemed to lead, and prove nothing.
 	Inferred map[string][]harness.Sample
 }
@@ -155,6 +163,7 @@ func Explain(run Run, v Violation) Diagnosis {
 	if origin != c {
 		text := fmt.Sprintf("replicas already differ, at index %d", origin.states[1].Status.Applied)
 		c.proofs = append(c.proofs, Line{At: origin.At, Text: text})
+		c.suspects = origin.nodes
 	}
 
 	d := Diagnosis{Title: c.title, Window: c.window, Log: c.logLines(), Diagram: c.diagram()}
@@ -174,6 +183,11 @@ func Explain(run Run, v Violation) Diagnosis {
 	if v.Symptom == Crashed && v.Exit == nil {
 		d.Hints = append(d.Hints, "If the line reports no bug, declare it with --harmless or the field harmless of x-raftlab.")
 	}
+	if len(c.reports) == 0 && len(d.Hints) == 0 {
+		d.Hints = append(d.Hints, "The client has no function status, so the story lacks the roles, terms and indexes of the nodes.")
+	}
+
+	c.beginAtFirstWrong()
 	d.Story = c.story()
 	return d
 }

@@ -24,9 +24,9 @@ func (c *incident) diagram() *sequence.Cluster {
 	}
 
 	for _, e := range c.events {
-		note(sequence.Fault, e.From, e.text, e.nodes...)
+		note(sequence.Fault, e.toldAt(), e.text, e.nodes...)
 		if e.From < scene.From && scene.From < e.To {
-			note(sequence.Fault, scene.From, "since "+Line{At: e.From, Text: e.text}.String(), e.nodes...)
+			note(sequence.Fault, scene.From, "since "+Line{At: e.toldAt(), Text: e.text}.String(), e.nodes...)
 		}
 		if e.heal != "" {
 			note(sequence.Fault, e.To, e.heal, e.nodes...)

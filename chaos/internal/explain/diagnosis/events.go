@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -24,10 +26,17 @@ type event struct {
 	heal  string // the text for its end; empty if the end needs no line of its own
 	name  string // of its fault or command; empty for the work of clients
 
+	began     time.Duration           // when it was in force, if that is later than From
+	restarts  bool                    // the lab starts the nodes again at its end
+	harms     bool                    // it has done something to a file
+	isIdle    bool                    // the fault has met no packet and no call
 	downAt    time.Duration           // of a crash: when its node had ended, which takes a while after a stop signal
 	answer    linearizability.Outcome // of a command, if the record has it
 	partition *reignPartition         // nil unless the event is the reign of a leader
 }
+
+// toldAt returns the time of its line. The lab may have applied it for a while before.
+func (e event) toldAt() time.Duration { return max(e.From, e.began) }
 
 func (e event) overlaps(from, to time.Duration) bool { return e.From <= to && from <= e.To }
 
@@ -47,6 +56,9 @@ func (c *incident) exposedSyncs() []event {
 	})
 }
 
+// exitLag is how long after a disk error a node may exit because of it.
+const exitLag = time.Second
+
 // eventsOf leaves the partitions of reigns to reignEvents, and the commands of chains to notesOf.
 func eventsOf(run Run) (all []event) {
 	for _, f := range joined(fault.Injections(run.Faults...)) {
@@ -56,6 +68,16 @@ func eventsOf(run Run) (all []event) {
 	}
 	for _, f := range run.Faults {
 		all = append(all, notesOf(f, run.Commands)...)
+	}
+
+	for i, e := range all {
+		endsNode := func(exit exits.Judged) bool {
+			return slices.Contains(e.nodes, exit.Node) && e.overlaps(exit.At-exitLag, exit.At)
+		}
+		failsCalls := fault.Kind(e.name) == fault.DiskError || fault.Kind(e.name) == fault.DiskFull
+		if failsCalls && run.Exits != nil && !slices.ContainsFunc(run.Exits, endsNode) {
+			all[i].text += "; the process goes on"
+		}
 	}
 
 	slices.SortStableFunc(all, func(a, b event) int { return cmp.Compare(a.From, b.From) })
@@ -109,13 +131,15 @@ const never = time.Duration(math.MaxInt64 / 2)
 func eventOf(f fault.Record) event {
 	e := event{nodes: f.Nodes, clues: cluesOfKind(f.Fault.Kind), name: string(f.Fault.Kind)}
 	e.From = f.From
+	e.began = f.Began()
 	e.To = cmp.Or(f.To, never)
 	e.text, e.heal = sentencesOf(f)
+	e.restarts = f.Fault.Kind == fault.Crash || f.Fault.Kind == fault.PowerCut
 
 	moment := momentOf(f)
 	if moment != "" {
 		e.text += ", " + moment
-		e.From = max(f.From, f.InForce) // until then, it has only waited
+		e.From = e.began // until then, it has only waited
 	}
 	if e.heal == "" {
 		e.To = max(e.To, f.HealedAt)
@@ -125,14 +149,17 @@ func eventOf(f fault.Record) event {
 		e.clues |= syncFailed.given(f.Fault.Params["call"] != "write" && f.Evidence.Outcome != fault.Unmet)
 		e.clues |= restarted.given(f.Place.When != "")
 	}
-	if f.Fault.Params["keep"] == "some" {
-		e.text += "; the write may be torn"
+	e.harms = len(f.Evidence.Harm) > 0 || f.Fault.Kind == fault.DiskError
+	if len(f.Evidence.Harm) > 0 {
+		e.text += ": " + strings.Join(f.Evidence.Harm, "; ")
 	}
 	if f.Fault.Kind == fault.Crash {
 		e.downAt = f.InForce
 	}
-	if f.Evidence.Outcome != fault.Verified {
-		e.text += " (not proven)"
+	hasNoEffect := f.Evidence.Outcome == fault.Unmet || f.Evidence.Outcome == fault.Skipped
+	e.isIdle = hasNoEffect && !e.restarts
+	if f.Evidence.Outcome == fault.Indeterminate {
+		e.text += " (not verified)"
 	}
 	return e
 }
@@ -142,7 +169,7 @@ func sentencesOf(f fault.Record) (start, heal string) {
 	nodes := humanize.List(f.Nodes)
 	lasted := ""
 	if f.Done() {
-		lasted = fmt.Sprintf(" for %v", humanize.Duration(f.To-f.From))
+		lasted = fmt.Sprintf(" for %v", humanize.Duration(f.To-f.Began()))
 	}
 
 	link := ""
@@ -156,9 +183,12 @@ func sentencesOf(f fault.Record) (start, heal string) {
 	case fault.Pause:
 		return "the lab pauses " + nodes, "the lab resumes " + nodes
 	case fault.Crash:
-		return "the lab ends " + nodes, "the lab restarts " + nodes
+		if f.Fault.Params["signal"] == "TERM" {
+			return "the lab stops " + nodes + " with SIGTERM", "the lab restarts " + nodes
+		}
+		return "the lab kills " + nodes, "the lab restarts " + nodes
 	case fault.PowerCut:
-		return "a power cut begins at " + nodes, "the lab restarts " + nodes
+		return "a power cut at " + nodes, "the lab restarts " + nodes
 	case fault.DiskError:
 		if f.Place.When != "" {
 			return nodes + " gets a disk error", ""

@@ -29,6 +29,8 @@ type incident struct {
 	nodes  []string // that the violation names
 	proofs []Line   // the lines of the story that show the violation
 
+	suspects []string // the nodes at which something was wrong earlier
+
 	places map[Line]string // the node of a proof
 
 	missed *miss              // nil unless a reply has missed a write
@@ -277,12 +279,17 @@ func (c *incident) describeStates() {
 	for _, s := range c.states {
 		c.prove(s.At, s.Node, "%s has the hash %.16s at index %d", withRole(s.Node, *s.Status), s.Status.Hash, s.Status.Applied)
 	}
-	c.beginAt(c.lastAgreement())
+
+	agreed := c.lastAgreement()
+	c.beginAt(agreed.At)
+	if agreed.Status != nil {
+		c.prove(agreed.At, "", "the last index with equal hashes is %d", agreed.Status.Applied)
+	}
 }
 
-// lastAgreement returns when the first of the two replicas reached the last state that both have had. A restarted node passes through its
+// lastAgreement returns the first sample with the last state that both replicas have had, or zero. A restarted node passes through its
 // states again, so only the first report of each counts.
-func (c *incident) lastAgreement() (agreed time.Duration) {
+func (c *incident) lastAgreement() (agreed harness.Sample) {
 	firsts := map[uint64]harness.Sample{}
 	for _, s := range c.reports {
 		if s.At >= c.states[1].At || s.Status.Applied >= c.states[1].Status.Applied || !slices.Contains(c.nodes, s.Node) {
@@ -290,10 +297,11 @@ func (c *incident) lastAgreement() (agreed time.Duration) {
 		}
 
 		first, known := firsts[s.Status.Applied]
+		isPair := first.Node != s.Node || c.nodes[0] == c.nodes[1]
 		if !known {
 			firsts[s.Status.Applied] = s
-		} else if first.Node != s.Node || c.nodes[0] == c.nodes[1] {
-			agreed = max(agreed, first.At)
+		} else if isPair && first.At > agreed.At {
+			agreed = first
 		}
 	}
 	return agreed

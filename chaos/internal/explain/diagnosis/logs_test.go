@@ -40,11 +40,11 @@ func TestAStallNamesAnEndlessExceptionAndNoTimeout(t *testing.T) {
 	timeouts := strings.Repeat(traceback+"TimeoutError\n", 3*endlessMin)
 	for want, log := range map[string]string{
 		"": timeouts,
-		"The cluster stalled, and n1 logged KeyError: 'k'": strings.Repeat(traceback+"KeyError: 'k'\n", endlessMin) + timeouts,
+		"n1 logs KeyError: 'k'": strings.Repeat(traceback+"KeyError: 'k'\n", endlessMin) + timeouts,
 	} {
 		d := Explain(Run{Exceptions: Exceptions(map[string]string{"n1": log})}, Violation{Symptom: Stalled})
-		if d.Title != want {
-			t.Errorf("got %q, want %q", d.Title, want)
+		if story := strings.Join(d.StoryLines(), "\n"); story != want || d.Title != "" {
+			t.Errorf("got the title %q and the story %q, want only the story %q", d.Title, story, want)
 		}
 	}
 }
@@ -53,12 +53,12 @@ func TestAStallNamesNoHandledExceptionWhoseReplyWasLost(t *testing.T) {
 	const handled = traceback + "NotLeaderError: n2\n\nDuring handling of the above exception, another exception occurred:\n\n" + traceback
 	for next, want := range map[string]string{
 		"BrokenPipeError: [Errno 32] Broken pipe\n": "",
-		"KeyError: 'k'\n": "The cluster stalled, and n1 logged NotLeaderError: n2",
+		"KeyError: 'k'\n": "n1 logs NotLeaderError: n2",
 	} {
 		exceptions := Exceptions(map[string]string{"n1": strings.Repeat(handled+next, endlessMin)})
 		d := Explain(Run{Exceptions: exceptions}, Violation{Symptom: Stalled})
-		if d.Title != want {
-			t.Errorf("got %q, want %q", d.Title, want)
+		if story := strings.Join(d.StoryLines(), "\n"); story != want || d.Title != "" {
+			t.Errorf("got the title %q and the story %q, want only the story %q", d.Title, story, want)
 		}
 	}
 }

@@ -13,7 +13,9 @@ import (
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/observe/records"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // stallTitles have no node and no time, so that they are the same in each run.
@@ -61,7 +63,7 @@ func (c *incident) describeStall() {
 	}
 
 	if e, stuck := c.stuckAt(); stuck {
-		c.title = fmt.Sprintf("The cluster stalled, and %s logged %s", e.Node, gist(e.Line))
+		c.prove(c.window.To, e.Node, "%s logs %s", e.Node, gist(e.Line))
 	}
 }
 
@@ -147,8 +149,13 @@ func (c *incident) proveLastStatuses() {
 	nodes := map[string][]string{}
 	for _, node := range slices.Sorted(maps.Keys(c.Samples)) {
 		text := statusText(c.lastStatus(node))
-		if !c.isStalled(node) {
+		switch {
+		case c.Roster.Known(c.stalledUntil()).Last(node).Standing != roster.Voter:
+			text += "; no voter"
+		case !c.isStalled(node):
 			text += "; outside of the majority"
+		case c.Stall.Symptom == liveness.NoLeader || c.Stall.Symptom == liveness.EndlessElections:
+			text += c.campaignsOf(node)
 		}
 		if nodes[text] == nil {
 			texts = append(texts, text)
@@ -161,6 +168,22 @@ func (c *incident) proveLastStatuses() {
 	}
 }
 
+// campaignsOf returns the end of a node's last status in a stall without a leader, or nothing.
+func (c *incident) campaignsOf(node string) string {
+	during := sets.Filter(c.reports, func(s harness.Sample) bool {
+		return s.Node == node && c.Stall.From <= s.At && s.At <= c.stalledUntil()
+	})
+	if len(during) == 0 {
+		return ""
+	}
+
+	text := fmt.Sprintf("; began the stall in term %d", during[0].Status.Term)
+	if !slices.ContainsFunc(during, func(s harness.Sample) bool { return s.Status.Role != "follower" }) {
+		text += ", and was a follower in each status"
+	}
+	return text
+}
+
 func (c *incident) isStalled(node string) bool {
 	return slices.Contains(c.Stall.Connected, node) || node == c.Stall.Follower
 }
@@ -170,17 +193,8 @@ func statusText(s harness.Status) string {
 		return noStatus
 	}
 
-	text := fmt.Sprintf("%s in term %d", s.Role, s.Term)
-	add := func(name string, index uint64) {
-		if index > 0 {
-			text += fmt.Sprintf(", %s %d", name, index)
-		}
-	}
-	add("last index", s.LastIndex)
-	add("commit", s.Commit)
-	add("applied", s.Applied)
-	add("snapshot", s.Snapshot)
-	return text
+	indexes := changesOf(s, s, lastIndex, commitIndex, appliedIndex, snapshotIndex)
+	return strings.TrimSuffix(fmt.Sprintf("%s in term %d, %s", s.Role, s.Term, indexes), ", ")
 }
 
 // mostRepeated returns the first line of the shape that a connected node has logged most often during the stall. Errors of the network come

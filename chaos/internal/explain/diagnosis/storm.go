@@ -9,7 +9,6 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/execute/operator"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -18,9 +17,7 @@ import (
 // This file tells faults and commands that overlap: each has one line, with its end or its answer.
 
 const (
-	stormLinesMax   = 20 // of the story of a storm that is not shrunk
-	commandsToldMax = 6  // of those that the store has not refused
-	errorWidthMax   = 60
+	commandsToldMax = 6 // of those that the store has not refused
 	// sendingMax is the longest time between the note of a command and its start.
 	sendingMax = 100 * time.Millisecond
 )
@@ -37,15 +34,16 @@ func (c *incident) isCrowded() bool {
 }
 
 // lasting returns the indexes of the events whose effect can outlast them: the latest commands that the store has not refused, and the
-// last restart of each node. The story of a storm has them, however many faults lie between them and the violation.
-func (c *incident) lasting(events []event) (indexes []int) {
+// last restart and disk fault of each victim. The story of a storm has them, however many faults lie between them and the violation.
+func (c *incident) lasting(events []event, victims []string) (indexes []int) {
 	began := c.window.To
 	if c.Stall != nil {
 		began = c.Stall.From
 	}
 
 	commands := 0
-	var nodes []string
+	unrestarted := victims
+	unharmed := victims
 	for i, e := range slices.Backward(events) {
 		mayHaveEffect := e.answer == linearizability.OK || e.answer == linearizability.Unknown
 		switch {
@@ -53,8 +51,11 @@ func (c *incident) lasting(events []event) (indexes []int) {
 		case mayHaveEffect && commands < commandsToldMax:
 			commands++
 			indexes = append(indexes, i)
-		case e.clues.has(restarted) && len(fault.Except(e.nodes, nodes)) > 0:
-			nodes = fault.Union(nodes, e.nodes)
+		case e.clues.has(restarted) && (len(victims) == 0 || len(sets.Intersect(e.nodes, unrestarted)) > 0):
+			unrestarted = fault.Except(unrestarted, e.nodes)
+			indexes = append(indexes, i)
+		case e.harms && len(sets.Intersect(e.nodes, unharmed)) > 0:
+			unharmed = fault.Except(unharmed, e.nodes)
 			indexes = append(indexes, i)
 		}
 	}
@@ -119,5 +120,5 @@ func answerTo(asked chain.Event, sent []operator.Command) (outcome linearizabili
 	case linearizability.Failed:
 		answer = "refused"
 	}
-	return c.Outcome, fmt.Sprintf(": %s at %.3f s (%s)", answer, c.To.Seconds(), humanize.Shorten(c.Error, errorWidthMax))
+	return c.Outcome, fmt.Sprintf(": %s at %.3f s (%s)", answer, c.To.Seconds(), gist(c.Error))
 }

@@ -41,7 +41,7 @@ func TestTheStoryOfAStormHasEndsAndAnswers(t *testing.T) {
 func TestTheStoryOfALongStormHasItsEndAndTheFaultsInForce(t *testing.T) {
 	lines := Explain(pausedUnderTransfers(90), Violation{At: 80 * time.Second}).StoryLines()
 	story := strings.Join(lines, "\n")
-	if len(lines) > stormLinesMax+1 || !strings.Contains(story, "pauses n1") || !strings.Contains(story, "79.000 s") {
+	if len(lines) > storyLinesMax+1 || !strings.Contains(story, "pauses n1") || !strings.Contains(story, "79.000 s") {
 		t.Errorf("got:\n%s", story)
 	}
 }
@@ -58,5 +58,5 @@ func TestTheStoryOfALongStormHasAnEarlyAcceptedCommandAndTheLastRestart(t *testi
 	run.Commands[0].Outcome = linearizability.OK
 	run.Faults = append(run.Faults, injected(fault.Crash, "n2", 3000, 3500))
 
-	requireTold(t, Explain(run, Violation{At: 61 * time.Second}), "ok at 2.001 s", "the lab ends n2, until 3.500 s")
+	requireTold(t, Explain(run, Violation{At: 61 * time.Second}), "ok at 2.001 s", "the lab kills n2, until 3.500 s")
 }

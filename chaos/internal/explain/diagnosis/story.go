@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	storyLinesMax    = 10 // without the starts of the partitions of reigns, and the lines that say what the story leaves out
-	roundLinesMax    = 30 // to which it grows for its faults, and for the steps of a failed round
+	storyLinesMax    = 16 // without the starts of the partitions of reigns, and the lines that have no time
+	decisiveLinesMax = 28 // to which it grows for the victim, and for the steps of a failed round
 	faultsToldMax    = 8  // a shrunk run has no more, and each of them gets its line
+	repeatsToldMax   = 3  // of one series: its first line, and the last ones
 	omissionWidthMax = 90
 )
 
@@ -28,29 +29,32 @@ type weight int
 const (
 	earlier  weight = iota // a fault that was healed before the story begins
 	healing                // or a refused command
-	turning                // an election or a fault
-	decisive               // a step of the failed round, one of few faults, a failed fsync before a power cut, or a lasting event of a storm
+	turning                // an election, a fault, or what another node than a victim did
+	decisive               // what a victim did and suffered, a step of the failed round, or one of few faults
 	proving
 )
 
 type weighedLine struct {
 	Line
 	weight weight
-	fault  event // zero unless the line is the start of one
+	fault  event  // zero unless the line is the start of one
+	node   string // of an exit, a restart or a snapshot
+	// series is equal for lines that differ only in their numbers. They are folded, unless each has its own news.
+	series   string
+	isUnique bool
 }
 
-// story returns the proofs of the violation, with the elections and faults that have led to them. It names each fault before the violation,
-// because damage can show much later: in a line of its own, or else in the last lines.
+// story returns what the victims did and suffered until the violation, with the elections and faults around them. After the lines
+// with times, it tells where the victims have crashed or wait, and what their links carry.
 func (c *incident) story() (lines []Line) {
-	all := c.circumstances()
+	victims := c.victims()
+	all := slices.Concat(folded(c.circumstances(victims)), c.voterLines(), c.positionLines())
 	for _, line := range c.proofs {
 		all = append(all, weighedLine{Line: line, weight: proving})
 	}
 
-	usual := storyLinesMax
 	distance := func(l weighedLine) time.Duration { return c.distance(l.At, l.At) }
 	if c.isCrowded() {
-		usual = stormLinesMax
 		distance = func(l weighedLine) time.Duration { return c.distance(l.At, max(l.At, l.fault.To)) }
 	}
 	slices.SortStableFunc(all, func(a, b weighedLine) int {
@@ -60,7 +64,7 @@ func (c *incident) story() (lines []Line) {
 	count := func(least weight) int {
 		return len(sets.Filter(all, func(l weighedLine) bool { return l.weight >= least }))
 	}
-	length := min(max(usual, count(decisive)), count(healing), roundLinesMax)
+	length := min(max(storyLinesMax, count(decisive)), count(healing), decisiveLinesMax)
 	told := append(partitionStarts(all[:length]), all[:length]...)
 	slices.SortStableFunc(told, func(a, b weighedLine) int {
 		return cmp.Or(cmp.Compare(a.At, b.At), falseFirst(a.weight == proving, b.weight == proving))
@@ -69,7 +73,38 @@ func (c *incident) story() (lines []Line) {
 	for _, line := range told {
 		lines = append(lines, Line{At: line.At, Text: humanize.Printable(line.Text)})
 	}
+
+	details := c.crashLines()
+	if c.Stall != nil {
+		details = append(c.waitLines(victims), c.linkLines(victims)...)
+	}
+	for _, text := range details {
+		lines = append(lines, Line{Text: humanize.Printable(text)})
+	}
 	return append(lines, omission(all[length:])...)
+}
+
+// folded keeps the first and the last lines of each long series. The lines of a series are in the order of their times.
+func folded(all []weighedLine) (kept []weighedLine) {
+	lengths := map[string]int{}
+	for _, line := range all {
+		lengths[line.series]++
+	}
+
+	seen := map[string]int{}
+	for _, line := range all {
+		seen[line.series]++
+		left := lengths[line.series] - repeatsToldMax
+		switch {
+		case line.series == "" || line.isUnique || left <= 0 || seen[line.series] > left+1:
+		case seen[line.series] == 1:
+			line.Text += fmt.Sprintf(" (and %d more like this)", left)
+		default:
+			continue
+		}
+		kept = append(kept, line)
+	}
+	return kept
 }
 
 // distance returns the time between an interval and the nearest proof.
@@ -110,9 +145,9 @@ func omission(omitted []weighedLine) (lines []Line) {
 	return lines
 }
 
-// circumstances returns the faults and elections until the violation. A round with a proof is told from its start, unless it has
+// circumstances returns the faults, the elections and the lives of the nodes until the violation. A round with a proof is told from its start, unless it has
 // too many actions.
-func (c *incident) circumstances() []weighedLine {
+func (c *incident) circumstances(victims []string) []weighedLine {
 	whole := *c
 	var rounds []harness.Interval
 	for _, proof := range c.proofs {
@@ -123,28 +158,32 @@ func (c *incident) circumstances() []weighedLine {
 		}
 	}
 
-	lines := slices.Concat(whole.faultLines(), whole.electionLines())
-	if c.isCrowded() {
-		return lines
-	}
-
+	lives := whole.lifeLines(victims)
+	lines := slices.Concat(whole.faultLines(victims, lives), whole.electionLines())
 	for i, line := range lines {
 		hasLine := func(round harness.Interval) bool { return round.From <= line.At && line.At < round.To }
-		if slices.ContainsFunc(rounds, hasLine) {
+		if slices.ContainsFunc(rounds, hasLine) && !c.isCrowded() {
 			lines[i].weight = decisive
 		}
 	}
-	return lines
+	return append(lines, lives...)
 }
 
-func (c *incident) faultLines() (lines []weighedLine) {
-	events := sets.Filter(slices.Concat(c.reignEvents(c.window.To), c.events), func(e event) bool { return e.From <= c.window.To })
+// faultLines leaves out the faults without an effect, and the restarts that have a line among the lives.
+func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []weighedLine) {
+	events := sets.Filter(slices.Concat(c.reignEvents(c.window.To), c.events), func(e event) bool { return e.From <= c.window.To && !e.isIdle })
 	areFew := len(sets.Filter(events, func(e event) bool { return e.name != "" })) <= faultsToldMax
 	exposed := c.exposedSyncs()
 	overlap := slices.ContainsFunc(c.rounds(), hasStorm)
-	lasting := c.lasting(events)
+	lasting := c.lasting(events, victims)
 
 	for i, e := range events {
+		tellsRestart := func(node string) bool {
+			return slices.ContainsFunc(lives, func(l weighedLine) bool { return l.isUnique && l.node == node && l.At == e.To })
+		}
+		if e.restarts && len(sets.Filter(e.nodes, tellsRestart)) == len(e.nodes) {
+			e.heal = ""
+		}
 		if overlap {
 			e = e.withEnd()
 		}
@@ -164,7 +203,11 @@ func (c *incident) faultLines() (lines []weighedLine) {
 			w = healing
 		}
 
-		lines = append(lines, weighedLine{Line{e.From, e.text}, w, e})
+		line := weighedLine{Line: Line{e.toldAt(), e.text}, weight: w, fault: e}
+		if e.name == "" || e.answer == linearizability.Failed { // the work of clients, or a refused command
+			line.series = shape(e.text) + humanize.List(e.nodes)
+		}
+		lines = append(lines, line)
 		if w == turning {
 			w = healing
 		}
@@ -180,14 +223,14 @@ func (c *incident) electionLines() (lines []weighedLine) {
 	add := func(e harness.Election, text string) {
 		namesIt := func(r chain.Reign) bool { return r.Leader == e.Node && r.Term == e.Term && r.From <= c.window.To }
 		if !slices.ContainsFunc(c.reigns, namesIt) {
-			lines = append(lines, weighedLine{Line: Line{e.At, text}, weight: turning})
+			lines = append(lines, weighedLine{Line: Line{e.At, text}, weight: turning, series: "leader " + e.Node})
 		}
 	}
 
 	for _, e := range c.leaders() {
 		isProof := c.Symptom == TwoLeaders && e.At == c.window.To
 		if e.Term > 0 && !isProof {
-			add(e, fmt.Sprintf("%s leads in term %d", e.Node, e.Term))
+			add(e, fmt.Sprintf("%s leads in term %d", e.Node, e.Term)+c.logBefore(e.Node, e.At))
 		}
 	}
 

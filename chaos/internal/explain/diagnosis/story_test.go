@@ -42,21 +42,21 @@ func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
 func TestAStoryHasAFaultThatWasHealedBeforeTheLostWrite(t *testing.T) {
 	run := failover(put("n2", "b", 4500), final("a"))
 	run.Faults = append(run.Faults, injected(fault.PowerCut, "n3", 300, 400))
-	requireTold(t, explained(t, run), "0.300 s  a power cut begins at n3", "0.400 s  the lab restarts n3")
+	requireTold(t, explained(t, run), "0.300 s  a power cut at n3", "0.400 s  the lab restarts n3")
 }
 
 func TestAViolationWithoutATimeHasAllFaultsInItsStory(t *testing.T) {
 	run := Run{Faults: []fault.Record{chainOf(reign("n1", 1, 100, chain.Power))}}
-	requireTold(t, Explain(run, Violation{Symptom: Stalled}), "a power cut begins at n3")
+	requireTold(t, Explain(run, Violation{Symptom: Stalled}), "a power cut at n3")
 }
 
 func TestTheStoryOfADeadFollowerWithoutAStatusHasTheFaultThatEndedIt(t *testing.T) {
 	run := Run{Faults: []fault.Record{injected(fault.PowerCut, "n3", 4000, 4500)}}
 	exit := Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "EOF"}}
-	requireTold(t, Explain(run, exit), "a power cut begins at n3", "the lab restarts n3")
+	requireTold(t, Explain(run, exit), "a power cut at n3", "the lab restarts n3")
 
 	run.Logs = map[string][]records.LogLine{"n3": {{At: 4510 * ms, Text: "EOF"}}}
-	requireTold(t, Explain(run, exit), "n3 does not restart: EOF", "a power cut begins at n3", "4.510 s  n3 ends by itself")
+	requireTold(t, Explain(run, exit), "n3 does not restart: EOF", "a power cut at n3", "4.510 s  n3 ends by itself")
 }
 
 func TestATitleQuotesALineWithoutItsTimeAndProcessAndWithItsEnd(t *testing.T) {

@@ -181,7 +181,7 @@ func (t *timeline) writeAfterDeposal(term uint64) (operation, bool) {
 // isolatedUntil returns the end of the proven partition that kept the server from a majority at the call, or zero.
 func (t *timeline) isolatedUntil(op operation) time.Duration {
 	for _, f := range t.Faults {
-		during := f.Evidence.Outcome == fault.Verified && max(f.From, f.InForce) < op.Call && op.Call < f.To
+		during := f.Evidence.Outcome == fault.Verified && f.Began() < op.Call && op.Call < f.To
 		if during && f.Fault.Kind == fault.Partition && f.Effect.Loses(t.server(op), f.Members) {
 			return f.To
 		}

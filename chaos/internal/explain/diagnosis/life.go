@@ -1,0 +1,197 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/harness"
+)
+
+// This file tells what the nodes did: their exits, restarts and snapshots, each with the status before and after it.
+
+// index is a field of a status.
+type index struct {
+	name string
+	of   func(harness.Status) uint64
+}
+
+var (
+	termIndex     = index{"term", func(s harness.Status) uint64 { return s.Term }}
+	lastIndex     = index{"last index", func(s harness.Status) uint64 { return s.LastIndex }}
+	commitIndex   = index{"commit", func(s harness.Status) uint64 { return s.Commit }}
+	appliedIndex  = index{"applied", func(s harness.Status) uint64 { return s.Applied }}
+	snapshotIndex = index{"snapshot", func(s harness.Status) uint64 { return s.Snapshot }}
+)
+
+// changesOf returns a text such as "term 3, commit 20 → 18". It leaves out what the node does not report.
+func changesOf(before, after harness.Status, indexes ...index) string {
+	var parts []string
+	for _, i := range indexes {
+		from := i.of(before)
+		to := i.of(after)
+		switch {
+		case from != to:
+			parts = append(parts, fmt.Sprintf("%s %d → %d", i.name, from, to))
+		case to > 0:
+			parts = append(parts, fmt.Sprintf("%s %d", i.name, to))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// reportsAround returns the last status of a node until one time, and its first one after another. Each may be nil.
+func (t *timeline) reportsAround(node string, from, to time.Duration) (before, after *harness.Sample) {
+	for i, s := range t.reports {
+		switch {
+		case s.Node != node:
+		case s.At <= from:
+			before = &t.reports[i]
+		case s.At > to:
+			return before, &t.reports[i]
+		}
+	}
+	return before, nil
+}
+
+// restart is the end of a node's process, with the statuses of this process and of the next one that has answered.
+type restart struct {
+	node          string
+	endedAt, at   time.Duration
+	before, after harness.Status
+}
+
+// restarts returns those with a status on both sides, by time. Of several between the same two statuses, it returns the last.
+func (t *timeline) restarts() (all []restart) {
+	seen := map[*harness.Sample]int{}
+	add := func(node string, ended, started time.Duration) {
+		before, after := t.reportsAround(node, ended, max(ended, started))
+		if before == nil || after == nil {
+			return
+		}
+
+		r := restart{node: node, endedAt: ended, at: cmp.Or(started, after.At), before: *before.Status, after: *after.Status}
+		i, isKnown := seen[after]
+		switch {
+		case !isKnown:
+			seen[after] = len(all)
+			all = append(all, r)
+		case started > 0:
+			all[i].at = r.at
+		}
+	}
+
+	for _, e := range t.events {
+		for _, node := range e.nodes {
+			if e.restarts && e.To != never {
+				add(node, max(e.From, e.downAt), e.To)
+			}
+		}
+	}
+	for _, e := range t.Exits {
+		add(e.Node, e.At, 0)
+	}
+
+	slices.SortStableFunc(all, func(a, b restart) int { return cmp.Compare(a.at, b.at) })
+	return all
+}
+
+func (r restart) changesVote() bool {
+	hasVoted := r.before.Vote != nil && r.after.Vote != nil && *r.before.Vote != ""
+	return hasVoted && r.before.Term == r.after.Term && *r.before.Vote != *r.after.Vote
+}
+
+// forgets reports whether the node has come back without its term, its vote, or entries that it had committed.
+func (r restart) forgets() bool {
+	end := max(r.after.LastIndex, r.after.Snapshot)
+	lacksEntries := r.after.LastIndex > 0 && end < min(r.before.Commit, r.before.LastIndex)
+	return r.after.Term < r.before.Term && !r.after.TermMayFall || r.changesVote() || lacksEntries
+}
+
+func (r restart) String() string {
+	changes := changesOf(r.before, r.after, termIndex, lastIndex, commitIndex, appliedIndex, snapshotIndex)
+	if r.changesVote() {
+		changes += fmt.Sprintf(", vote %s → %s", *r.before.Vote, cmp.Or(*r.after.Vote, "none"))
+	}
+	return strings.TrimSuffix(r.node+" restarts: "+changes, ": ")
+}
+
+// lifeLines returns the exits, restarts and snapshots until the end of the story. The latest of each kind at a victim may have done the
+// damage, however long ago it was.
+func (c *incident) lifeLines(victims []string) []weighedLine {
+	lines := slices.Concat(c.exitLines(), c.restartLines(), c.snapshotLines())
+	lines = slices.DeleteFunc(lines, func(l weighedLine) bool { return l.At > c.window.To })
+
+	var told []weighedLine
+	hasLater := map[string]bool{}
+	for _, line := range slices.Backward(lines) {
+		isOfVictim := slices.Contains(victims, line.node)
+		isInStory := line.At >= c.window.From
+		isLatest := !hasLater[line.series]
+		hasLater[line.series] = true
+
+		switch {
+		case isOfVictim && (isLatest || isInStory && line.weight == decisive):
+			line.weight = decisive
+		case isInStory && (isOfVictim || line.weight == decisive):
+			line.weight = turning
+		default:
+			continue
+		}
+		told = append(told, line)
+	}
+	slices.Reverse(told)
+	return told
+}
+
+// exitLines leaves out the kills of the lab, and the exit that is the violation itself.
+func (c *incident) exitLines() (lines []weighedLine) {
+	for _, e := range c.Exits {
+		isViolation := c.Exit != nil && c.Exit.Node == e.Node && c.Exit.At == e.At
+		if e.Verdict == exits.Injected || isViolation {
+			continue
+		}
+
+		text := fmt.Sprintf("%s exits with code %d", e.Node, e.Code)
+		if e.Line != "" {
+			text += ": " + gist(e.Line)
+		}
+		lines = append(lines, weighedLine{Line: Line{e.At, text}, weight: decisive, node: e.Node, series: "exit " + e.Node})
+	}
+	return lines
+}
+
+func (c *incident) restartLines() (lines []weighedLine) {
+	for _, r := range c.restarts() {
+		lines = append(lines, weighedLine{Line: Line{r.at, r.String()}, weight: decisive, node: r.node, series: "restart " + r.node, isUnique: true})
+	}
+	return lines
+}
+
+// snapshotLines cannot tell a snapshot that a node has taken from one that it has received. The indexes before it often can.
+func (c *incident) snapshotLines() (lines []weighedLine) {
+	previous := map[string]harness.Status{}
+	for _, s := range c.reports {
+		before, known := previous[s.Node]
+		previous[s.Node] = *s.Status
+		if !known || s.Status.Snapshot == before.Snapshot || s.Status.Snapshot == 0 {
+			continue
+		}
+
+		text := s.Node + " has a new snapshot: " + changesOf(before, *s.Status, snapshotIndex, lastIndex, appliedIndex)
+		lines = append(lines, weighedLine{Line: Line{s.At, text}, weight: turning, node: s.Node, series: "snapshot " + s.Node})
+	}
+	return lines
+}
+
+// logBefore returns the end of a sentence about a new leader, or nothing.
+func (t *timeline) logBefore(node string, elected time.Duration) string {
+	before, _ := t.reportsAround(node, elected-1, elected)
+	if before == nil || before.Status.LastIndex == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (its log ended at %d)", before.Status.LastIndex)
+}
