@@ -94,7 +94,7 @@ func (r *Recorded) draw(ctx context.Context, result *Result) {
 			windows = append(windows, linearizability.Window{
 				Name:   fmt.Sprintf("#%d %s", f.Number, flat.Name(f)),
 				Detail: fmt.Sprintf("%s: %s", strings.Join(f.Nodes, " "), f.Evidence.Says),
-				From:   f.From,
+				From:   f.Began(),
 				To:     flat.End(f),
 			})
 		}
@@ -108,12 +108,28 @@ func (r *Recorded) draw(ctx context.Context, result *Result) {
 	}
 
 	for _, key := range drawn {
-		path, err := linearizability.DrawFile(ctx, r.test.Dir.Dir(), ops, key.Key, windows, linearizability.Options{})
+		marked := slices.Concat(windows, violationWindows(ops, key))
+		path, err := linearizability.DrawFile(ctx, r.test.Dir.Dir(), ops, key.Key, marked, linearizability.Options{})
 		if err != nil {
 			path = humanize.Error(err)
 		}
 		result.Drawings = append(result.Drawings, path)
 	}
+}
+
+// violationWindows marks the wrong reply that the report is about. Porcupine itself marks the first one of the key, which can be another.
+func violationWindows(ops []linearizability.Operation, key linearizability.KeyReport) (windows []linearizability.Window) {
+	if key.Explanation == nil || len(key.Explanation.Operations) == 0 {
+		return nil
+	}
+
+	for _, op := range ops {
+		if op.ID == key.Explanation.Operations[0] {
+			name := fmt.Sprintf("① wrong reply: %s", op.Name())
+			windows = append(windows, linearizability.Window{Name: name, Detail: key.Message, From: op.Call, To: op.Return})
+		}
+	}
+	return windows
 }
 
 // mostDisturbed returns at most one key: of those whose order porcupine has found alone, the one with the most operations without success.

@@ -87,10 +87,13 @@ type Report struct {
 // patterns after it.
 var severity = []Pattern{LostWrite, ResurrectedWrite, NeverWritten, FutureRead, DoubleSwap, StaleRead, PhantomFailure, WrongRefusal, Unordered}
 
-// Failing returns the keys that are not linearizable, the worst violation first.
+// Failing returns the keys that are not linearizable: the Example first, if there is one, and then the worst violations.
 func (r Report) Failing() []KeyReport {
 	failing := slices.DeleteFunc(slices.Clone(r.Keys), func(k KeyReport) bool { return k.Verdict != Fail })
 	rank := func(k KeyReport) int {
+		if k.Example {
+			return -1
+		}
 		if k.Explanation == nil {
 			return len(severity)
 		}
@@ -116,6 +119,8 @@ type KeyReport struct {
 	Explanation *Explanation  `json:"explanation,omitempty"`
 	// Lost means that the key also lost an acknowledged write, although Explanation shows another violation, such as an earlier stale read.
 	Lost bool `json:"lost,omitempty"`
+	// Example means that the judge of a run has chosen this key and its Explanation to show the failure. Check does not set it.
+	Example bool `json:"example,omitempty"`
 	// Porcupine is the verdict of porcupine. If it is Undecided, porcupine has reached its budget, and the own checker has decided alone.
 	Porcupine Verdict `json:"porcupine,omitempty"`
 	// Guided means that porcupine's search was too long, so it has checked the key with the order of writes that the own checker proposed.

@@ -275,7 +275,7 @@ func (d *keyDrawing) faults(r Run) {
 	labelled := 0.0 // where the last label ends
 	for _, f := range r.faultsDuring(first.at, last.at) {
 		f.To = flat.End(f)
-		f.From = min(max(f.From, f.InForce), f.To, last.at)
+		f.From = min(f.Began(), f.To, last.at)
 		from := d.position(f.From)
 		to := d.position(f.To)
 		if f.To > last.at {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
@@ -69,6 +70,8 @@ type page struct {
 	CSS            template.CSS
 	JS             template.JS
 	Policy         string
+
+	Facts, MoreFacts []Fact // those of the Story that are open, and folded
 }
 
 // Part is a section of the page with its entry in the navigation.
@@ -91,6 +94,19 @@ func Write(dir string) error {
 	return errors.Join(harness.ReplaceFile(dir, FileName, page.Bytes()), harness.ReplaceFile(dir, suiteName, suite.Bytes()))
 }
 
+// foldedFacts divides the facts of a story. Below a drawing, only those about its operations and the verdict stay open.
+func foldedFacts(all []Fact, hasDrawing bool) (open, folded []Fact) {
+	for _, f := range all {
+		isAside := slices.Contains([]string{lostLabel, "first violation", checklist.LogOrder, "node roles", "time between", "more", "not checked"}, f.Label)
+		if hasDrawing && isAside {
+			folded = append(folded, f)
+		} else {
+			open = append(open, f)
+		}
+	}
+	return open, folded
+}
+
 func (r Run) HTML(w io.Writer) error {
 	ops := r.History.Operations
 	p := page{
@@ -100,6 +116,7 @@ func (r Run) HTML(w io.Writer) error {
 		First: ops[:min(len(ops), firstMax)], Total: len(ops),
 		CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy,
 	}
+	p.Facts, p.MoreFacts = foldedFacts(p.Story.Facts, len(p.Keys) > 0)
 	if err := p.forApplication(); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}

@@ -289,7 +289,7 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 	}
 	for _, f := range last(faults, faultsShownMax) {
 		if f.IsPart() { // the table of faults has its evidence
-			words = append(words, fmt.Sprintf("%s from %s to %s, %s", flat.Name(f), clock(f.From), clock(flat.End(f)), f.Evidence.Outcome.Word()))
+			words = append(words, fmt.Sprintf("%s from %s to %s, %s", flat.Name(f), clock(f.Began()), clock(flat.End(f)), f.Evidence.Outcome.Word()))
 			continue
 		}
 
@@ -297,7 +297,7 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 		if f.Leader != "" && slices.Contains(f.Nodes, f.Leader) && !r.Observed.Inferred {
 			where += fmt.Sprintf(", the leader of term %d", f.Term)
 		}
-		times := clock(f.From) + " to " + clock(f.To)
+		times := clock(f.Began()) + " to " + clock(f.To)
 		if from > f.To {
 			times += ", completely healed at " + clock(f.HealedAt)
 		}

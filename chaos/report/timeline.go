@@ -129,7 +129,7 @@ func tickText(t time.Duration) string {
 func (t *timeline) shades(top, bottom float64) {
 	t.open("g", "clip-path", "url(#plot)")
 	for _, f := range fault.Injections(t.run.Faults...) {
-		inForce := max(f.From, f.InForce)
+		inForce := f.Began()
 		if inForce > f.From {
 			t.span("rect", f.From, inForce, "class", "shade pale", "y", top, "height", bottom-top)
 		}

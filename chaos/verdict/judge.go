@@ -180,13 +180,15 @@ func (j *judge) checkAll(ctx context.Context) {
 func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Check {
 	ops := j.History.Operations
 	f := checker.Check(judging.WithHeader(ctx, j.History.Header), ops)
-	j.result.Evidence.Found(ops, checker.Name, f)
 	j.noteFinding(ctx, checker.Name, f)
+	checked := f.Report
+	f = j.withExample(checker.Name, f)
+	j.result.Evidence.Found(ops, checker.Name, f)
 	j.result.Cause = j.result.Evidence.Cause()
 
 	if f.Report != nil {
 		j.result.Linearizable = *f.Report
-		j.result.Missed = MissedWrites(*f.Report, ops)
+		j.result.Missed = MissedWrites(*checked, ops)
 		if text := j.result.Missed.String(); text != "" {
 			f.Reason += "; " + text
 		}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
 )
@@ -44,6 +45,37 @@ func (j *judge) noteFinding(ctx context.Context, check string, f linearizability
 	default:
 		j.noteShown(Moment{Check: check, Explanation: linearizability.Explanation{Sentence: f.Reason, Operations: f.Operations}})
 	}
+}
+
+// withExample chooses the one violation of registers that all output shows: the earliest lost write, or else the earliest violation that
+// package diagnosis could name. Without one, the checker's own order stays.
+func (j *judge) withExample(check string, f linearizability.Finding) linearizability.Finding {
+	named := sets.Filter(j.result.Moments, func(m Moment) bool { return m.Check == check && m.Kind != "" })
+	if f.Verdict != Fail || f.Report == nil || len(named) == 0 {
+		return f
+	}
+
+	losses := sets.Filter(named, func(m Moment) bool { return diagnosis.Symptom(m.Kind).Loses() })
+	if len(losses) > 0 {
+		named = losses
+	}
+	example := slices.MinFunc(named, func(a, b Moment) int { return cmp.Compare(a.At, b.At) })
+
+	report := *f.Report
+	report.Keys = slices.Clone(report.Keys)
+	for i, k := range report.Keys {
+		if k.Key == example.Key && k.Verdict == Fail {
+			report.Keys[i].Example = true
+			report.Keys[i].Message = example.Sentence
+			report.Keys[i].Explanation = &example.Explanation
+		}
+	}
+
+	shown := report.Finding()
+	f.Report = shown.Report
+	f.Reason = shown.Reason
+	f.Operations = shown.Operations
+	return f
 }
 
 // noteShown adds a violation at the time at which the last of its operations has ended.
