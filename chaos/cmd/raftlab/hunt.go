@@ -389,6 +389,15 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		h.ExecuteAs = executeAs
 	}
 	if p.Virtual() {
+		h.ExecuteUntil = func(ctx context.Context, stopAt time.Duration, file, out string) (verdict.Result, error) {
+			request := h.request
+			request.Scenario = ""
+			request.Seed = ""
+			request.ScheduleFile = file
+			request.Out = out
+			request.StopAt = stopAt
+			return inChild(ctx, request, pool.Run)
+		}
 		h.Replay = func(ctx context.Context, run, out string) (verdict.Result, error) {
 			if err := p.OrdinaryCopy(ctx); err != nil {
 				return verdict.Result{}, err

@@ -86,6 +86,7 @@ func (s *searcher) examine(ctx context.Context, v *Variant) {
 		s.tryOrdinary(ctx, v)
 		next = complete
 	}
+	s.addWaits(ctx, v)
 
 	s.Lock()
 	defer s.Unlock()

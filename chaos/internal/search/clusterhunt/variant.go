@@ -32,6 +32,8 @@ type Variant struct {
 	shown        *hunt.Outcome   // the run in Dir
 	failure      failure.Failure // the part of that run that belongs to the finding; a smaller run must keep the first symptom
 
+	waitsOf *hunt.Outcome // the last run for which addWaits has looked for the stacks
+
 	atFirstTry bool         // see isFirstTry
 	measured   *retest.Test // nil until its rate was measured
 

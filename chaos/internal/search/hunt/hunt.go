@@ -38,6 +38,9 @@ type Hunt struct {
 	Packages func(context.Context) (map[string]string, error)
 	// Replay is like Execute, but repeats the run in a directory with ordinary builds. It is nil unless the hunt is in virtual time.
 	Replay func(ctx context.Context, run, out string) (verdict.Result, error)
+	// ExecuteUntil is like Execute, but ends the run at a time since the start of the cluster, with the stacks in the logs. It is nil unless
+	// the hunt is in virtual time.
+	ExecuteUntil func(ctx context.Context, stopAt time.Duration, file, out string) (verdict.Result, error)
 	// Pack writes a finding as a folder that can be sent to others.
 	Pack func(f *summary.Finding, dir string) error
 	// Overloaded reports whether the machine is so busy that it makes clients wait.

@@ -31,6 +31,7 @@ type Outcome struct {
 	Examines bool   // it repeats or shrinks another run
 
 	Within time.Duration     // in which its faults must begin; zero means no limit
+	StopAt time.Duration     // see Hunt.ExecuteUntil; zero means never
 	Guide  application.Guide // only for an application
 	// Prepare may change the run just before its start, when the hunt has so much time left. It is called with the lock.
 	Prepare func(o *Outcome, left time.Duration)
@@ -134,6 +135,9 @@ func (s *State) launch(ctx context.Context, o *Outcome) (verdict.Result, error) 
 	}
 	if o.Guide != nil {
 		return s.Guided(ctx, o.ScheduleFile(), o.parent, o.Guide)
+	}
+	if o.StopAt > 0 {
+		return s.ExecuteUntil(ctx, o.StopAt, o.ScheduleFile(), o.parent)
 	}
 	if o.Model != "" {
 		return s.ExecuteAs(ctx, o.Model, o.ScheduleFile(), o.parent, o.Within)

@@ -1,0 +1,57 @@
+package clusterhunt
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/records"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/internal/search/hunt"
+	"raftlab/chaos/report"
+	"raftlab/harness"
+)
+
+// virtualStart is when each cluster in virtual time starts, because the clock of a bubble does (package testing/synctest).
+var virtualStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// stopWithin is the time in a stall at which its repetition ends. All timeouts of the clients have passed by then.
+const stopWithin = 5 * time.Second
+
+// addWaits repeats the run of a stall until the middle of it, and adds the places where the nodes then wait to its story. This costs
+// less than the run itself, and is done even if the hunt has just ended.
+func (s *searcher) addWaits(ctx context.Context, v *Variant) {
+	s.Lock()
+	shown := v.shown
+	i := slices.IndexFunc(v.failure, func(symptom failure.Symptom) bool { return symptom.Stall != nil })
+	isDue := s.ExecuteUntil != nil && i >= 0 && shown.Replayed == "" && s.isExample(v) && v.waitsOf != shown
+	if !isDue {
+		s.Unlock()
+		return
+	}
+	stall := v.failure[i].Stall
+	v.waitsOf = shown
+	s.Unlock()
+
+	history, err := harness.ReadHistory(shown.Dir)
+	if err != nil { // its report says so
+		return
+	}
+	stopAt := history.Header.Started.Sub(virtualStart) + stall.From + min(stopWithin, (stall.To-stall.From)/2)
+	stopped := s.State.Run(context.WithoutCancel(ctx), hunt.Outcome{Run: shown.Run, Model: shown.Model, StopAt: stopAt, Examines: true})
+
+	s.Lock()
+	defer s.Unlock()
+	defer s.Release(stopped)
+	if stopped.Dir == "" || v.shown != shown {
+		return
+	}
+
+	err = errors.Join(records.WriteWaits(shown.Dir, stopped.Dir), report.Write(shown.Dir))
+	if err != nil {
+		s.Tell("the stacks of " + s.nameOf(v) + " were not saved: " + humanize.OneLine(err))
+	}
+	hunt.Narrate(&v.Finding, v.failure)
+}
