@@ -117,7 +117,10 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 		lostBytes += lost
 		torn = torn || after.KeptSec > before.KeptSec
 
-		f.harm = append(f.harm, lossOf(node, after.LastCut, lost+after.LostNames-before.LostNames > 0))
+		hasLost := lost > 0 || after.LostNames > before.LostNames
+		if hasLost {
+			f.harm = append(f.harm, lossOf(node, after.LastCut))
+		}
 
 		names := after.LostNames - before.LostNames
 		if lost > 0 || names > 0 {
@@ -132,6 +135,10 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 		if kept := after.KeptSec - before.KeptSec; kept > 0 {
 			f.Say("and kept %d", kept)
 		}
+	}
+
+	if counted && len(f.harm) == 0 {
+		f.harm = []string{"nothing is lost"}
 	}
 
 	if i.Fault.atCall() { // the moment is the point of this fault: after an fsync, there may be nothing to lose
@@ -151,7 +158,7 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 }
 
 // lossOf tells what a power cut has undone. The agent of an earlier release only counts it.
-func lossOf(node string, undone []string, hasLost bool) string {
+func lossOf(node string, undone []string) string {
 	const namedMax = 3
 
 	switch {
@@ -159,8 +166,6 @@ func lossOf(node string, undone []string, hasLost bool) string {
 		return fmt.Sprintf("%s loses %s, and %d more", node, strings.Join(undone[:namedMax], ", "), len(undone)-namedMax)
 	case len(undone) > 0:
 		return node + " loses " + humanize.List(undone)
-	case hasLost:
-		return node + " loses unsynced changes"
 	}
-	return node + " loses nothing"
+	return node + " loses unsynced changes"
 }

@@ -23,10 +23,10 @@ func TestThePageShowsTheCommandsAndLogLinesUntilTheViolationAsText(t *testing.T)
 	r.timedLogs = map[string][]records.LogLine{"n1": {{At: 6 * second, Text: "<i>before"}, {At: 7 * second, Text: "afterwards"}}}
 	page := rendered(t, r)
 	header, rest, _ := strings.Cut(page, "</header>")
-	drawing, timeline, _ := strings.Cut(rest, `id="timeline"`)
+	_, timeline, _ := strings.Cut(rest, `id="timeline"`)
 	contains(t, header, "The command compact at n1 began at 6.000 s, and failed with the error &#34;&lt;b&gt;busy")
 	contains(t, header, "6.000 s  n1  &lt;i&gt;before")
-	contains(t, drawing, "compact → failed · n1")
+	contains(t, header, "compact → failed · n1")
 	contains(t, timeline, "defragment · n1")
 	if strings.Contains(header, "afterwards") || strings.Contains(header, "defragment") {
 		t.Errorf("the first screen shows what followed the violation:\n%s", header[strings.Index(header, "<header"):])

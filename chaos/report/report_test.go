@@ -399,3 +399,11 @@ func TestEachGitHubAnnotationIsOneLine(t *testing.T) {
 		t.Errorf("for a run with the verdict PASS, Annotations returned %q, want none", got)
 	}
 }
+
+func TestTheDrawingOfTheHeadlineComesBeforeAllFacts(t *testing.T) {
+	page := rendered(t, violating(t))
+	drawing := strings.Index(page, `id="key-kx"`)
+	if drawing < 0 || drawing > strings.Index(page, `<dl class="facts">`) {
+		t.Errorf("the drawing is at byte %d, and the first facts at byte %d", drawing, strings.Index(page, `<dl class="facts">`))
+	}
+}

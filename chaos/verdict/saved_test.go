@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/exits"
 )
 
@@ -151,5 +152,19 @@ func TestWithoutAnyRuleForExitsASavedRunChanges(t *testing.T) {
 	undeclared := savedRecord(t, "exit-declared-excused", func(r *Record) { r.Ends.Deliberate = nil })
 	if Judge(t.Context(), undeclared).Verdict != Fail {
 		t.Error("exit-declared-excused does not fail without its declaration")
+	}
+}
+
+func TestTheReasonAndTheFirstKeyShowTheViolationOfTheHeadline(t *testing.T) {
+	r := Judge(t.Context(), savedRecord(t, "classic-figure-8"))
+	i := slices.IndexFunc(r.Moments, func(m Moment) bool { return diagnosis.Symptom(m.Kind).Loses() })
+	if i < 0 {
+		t.Fatalf("no write was lost: %s", r.Reason)
+	}
+
+	loss := r.Moments[i]
+	first := r.Linearizable.Failing()[0]
+	if !first.Example || first.Message != loss.Sentence || !strings.Contains(r.Reason, loss.Key+": "+loss.Sentence) {
+		t.Errorf("the headline is about %s: %s\nthe first key is %s: %s\nthe reason is %s", loss.Key, loss.Sentence, first.Key, first.Message, r.Reason)
 	}
 }

@@ -24,7 +24,8 @@ func (w Wait) Place() string {
 }
 
 var (
-	// goroutineHeader matches what goroutineheader prints in Go's runtime/traceback.go. The minutes follow a comma.
+	// goroutineHeader matches what goroutineheader prints in Go's runtime/traceback.go. The minutes follow a comma, and a wait
+	// in virtual time is marked as durable.
 	goroutineHeader = regexp.MustCompile(`(?m)^goroutine \d+ [^\[]*\[([^,\]]+)`)
 	// waitingThread matches what the supervisor of virtual time prints for a program from an image.
 	waitingThread = regexp.MustCompile(`(?m)^\tthread \d+ at \S+ waits in (.*) \[`)
@@ -45,7 +46,7 @@ func Waits(printed string) (all []Wait) {
 		header := goroutineHeader.FindStringSubmatch(stack)
 		frames := Go(stack)
 		if header != nil && len(frames) > 0 {
-			add(Wait{Unit: "goroutine", State: header[1], Frames: frames})
+			add(Wait{Unit: "goroutine", State: strings.TrimSuffix(header[1], " (durable)"), Frames: frames})
 		}
 	}
 	for _, thread := range waitingThread.FindAllStringSubmatch(printed, -1) {

@@ -9,7 +9,6 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/mask"
-	"raftlab/internal/sets"
 	"raftlab/internal/stacks"
 )
 
@@ -17,9 +16,17 @@ import (
 
 const (
 	framesToldMax = 4
-	waitsToldMax  = 4 // of all victims together
-	waitFramesMax = 3
+	waitsToldMax  = 5
+	waitFramesMax = 2
 )
+
+// codeLines returns where the victims have crashed or wait, the most telling line first.
+func (c *incident) codeLines(victims []string) []string {
+	if c.Stall != nil {
+		return c.waitLines(victims)
+	}
+	return c.crashLines()
+}
 
 // crashLines returns the top frames of the crash, as far as the log has them.
 func (c *incident) crashLines() (texts []string) {
@@ -55,37 +62,62 @@ func (c *incident) crashLines() (texts []string) {
 	return nil
 }
 
-// waitLines tells where the victims wait. First come the places at which the fewest other nodes wait, and of these the deepest, because
-// the owner of a lock is deeper in its work than those that wait for it.
-func (c *incident) waitLines(victims []string) (texts []string) {
-	type nodeWait struct {
-		stacks.Wait
-		node string
-	}
+// sharedWait is a place at which one or more victims wait.
+type sharedWait struct {
+	stacks.Wait
+	nodes     []string
+	isHealthy bool // another node waits there too
+}
 
-	var all []nodeWait
-	nodesAt := map[string]int{}
+// waitsOf returns the places of the victims. First come those at which no other node waits. Of these, the owner of a lock should come
+// before all that wait for it: it waits for something else, or it is alone and deeper in its work.
+func (c *incident) waitsOf(victims []string) (all []*sharedWait) {
+	byPlace := map[string]*sharedWait{}
 	for _, node := range slices.Sorted(maps.Keys(c.Waits)) {
 		for _, w := range stacks.Waits(c.Waits[node]) {
-			nodesAt[w.Place()]++
-			all = append(all, nodeWait{w, node})
+			shared := byPlace[w.Place()]
+			if shared == nil {
+				shared = &sharedWait{Wait: w}
+				byPlace[w.Place()] = shared
+				all = append(all, shared)
+			}
+
+			if !slices.Contains(victims, node) {
+				shared.isHealthy = true
+				continue
+			}
+			if len(shared.nodes) == 0 {
+				shared.Count = w.Count
+			}
+			shared.nodes = append(shared.nodes, node)
 		}
 	}
 
-	all = sets.Filter(all, func(w nodeWait) bool { return slices.Contains(victims, w.node) })
-	slices.SortStableFunc(all, func(a, b nodeWait) int {
-		return cmp.Or(nodesAt[a.Place()]-nodesAt[b.Place()], len(b.Frames)-len(a.Frames), a.Count-b.Count)
+	all = slices.DeleteFunc(all, func(w *sharedWait) bool { return len(w.nodes) == 0 })
+	isQueued := func(w *sharedWait) bool { return strings.Contains(w.State, "Mutex") }
+	slices.SortStableFunc(all, func(a, b *sharedWait) int {
+		return cmp.Or(falseFirst(a.isHealthy, b.isHealthy), falseFirst(a.Count > 1, b.Count > 1), falseFirst(isQueued(a), isQueued(b)),
+			len(b.Frames)-len(a.Frames))
 	})
+	return all
+}
 
+// waitLines tells where the victims wait. It tells the usual places only if there are no others.
+func (c *incident) waitLines(victims []string) (texts []string) {
+	all := c.waitsOf(victims)
 	for _, w := range all[:min(len(all), waitsToldMax)] {
-		text := fmt.Sprintf("%s has %s in %s", w.node, humanize.Count(w.Count, w.Unit), w.State)
-		separator := ": "
+		if w.isHealthy && !all[0].isHealthy {
+			break
+		}
+
+		text := fmt.Sprintf("%s: %s in %s", humanize.List(w.nodes), humanize.Count(w.Count, w.Unit), w.State)
+		separator := " at "
 		for _, frame := range w.Frames[:min(len(w.Frames), waitFramesMax)] {
 			text += separator + frame.String()
 			separator = " ← "
 		}
-		if others := nodesAt[w.Place()] - 1; others > 0 {
-			text += fmt.Sprintf("; like %s", humanize.Count(others, "other node"))
+		if w.isHealthy {
+			text += ", as at another node"
 		}
 		texts = append(texts, text)
 	}

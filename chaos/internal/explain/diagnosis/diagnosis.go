@@ -20,6 +20,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/explain/sequence"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
@@ -121,6 +122,7 @@ type Diagnosis struct {
 	Title  string           `json:"title,omitempty"` // empty if the record shows no more than the check says
 	Window harness.Interval `json:"window"`          // the time of the story
 	Story  []Line           `json:"story,omitempty"`
+	Place  string           `json:"place,omitempty"`  // the line of the story that says where the victim has crashed or waits
 	Log    []Line           `json:"log,omitempty"`    // the most telling line first
 	Causes []Cause          `json:"causes,omitempty"` // the likeliest first
 	Hints  []string         `json:"hints,omitempty"`
@@ -189,5 +191,9 @@ func Explain(run Run, v Violation) Diagnosis {
 
 	c.beginAtFirstWrong()
 	d.Story = c.story()
+	code := c.codeLines(c.victims())
+	if len(code) > 0 {
+		d.Place = humanize.Printable(code[0])
+	}
 	return d
 }

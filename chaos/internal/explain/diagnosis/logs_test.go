@@ -39,7 +39,7 @@ func TestOrdinaryLinesAreNoExceptions(t *testing.T) {
 func TestAStallNamesAnEndlessExceptionAndNoTimeout(t *testing.T) {
 	timeouts := strings.Repeat(traceback+"TimeoutError\n", 3*endlessMin)
 	for want, log := range map[string]string{
-		"": timeouts,
+		"":                      timeouts,
 		"n1 logs KeyError: 'k'": strings.Repeat(traceback+"KeyError: 'k'\n", endlessMin) + timeouts,
 	} {
 		d := Explain(Run{Exceptions: Exceptions(map[string]string{"n1": log})}, Violation{Symptom: Stalled})

@@ -74,9 +74,9 @@ func (c *incident) story() (lines []Line) {
 		lines = append(lines, Line{At: line.At, Text: humanize.Printable(line.Text)})
 	}
 
-	details := c.crashLines()
+	details := c.codeLines(victims)
 	if c.Stall != nil {
-		details = append(c.waitLines(victims), c.linkLines(victims)...)
+		details = append(details, c.linkLines(victims)...)
 	}
 	for _, text := range details {
 		lines = append(lines, Line{Text: humanize.Printable(text)})

@@ -104,12 +104,15 @@ func TestTheStoryOfACrashHasItsTopFrames(t *testing.T) {
 	requireTold(t, d, "n1 failed in main.Log.at (log.go:12)\n  called by main.Node.apply (kv.go:40)")
 }
 
-func TestTheStoryOfAStallShowsFirstWhereOnlyTheVictimWaits(t *testing.T) {
+func TestTheStoryOfAStallShowsWhereOnlyTheVictimWaits(t *testing.T) {
 	const usual = "goroutine 1 [select]:\nmain.(*Node).tick(0x1)\n\tstore/node.go:5 +0x1\nmain.main()\n\tstore/main.go:9 +0x1\n\n"
 	const stuck = "goroutine 2 [chan send, 2 minutes]:\nmain.(*Node).install(0x1)\n\tstore/snapshot.go:30 +0x1\n\n"
 	run := failover()
 	run.Waits = map[string]string{"n2": usual, "n3": usual + stuck}
-	requireTold(t, Explain(run, stuckFollower()), "n3 has 1 goroutine in chan send: main.Node.install (snapshot.go:30)\nn3 has 1 goroutine in select")
+
+	d := Explain(run, stuckFollower())
+	requireTold(t, d, "n3: 1 goroutine in chan send at main.Node.install (snapshot.go:30)")
+	requireUntold(t, d, "tick")
 }
 
 func TestTheStoryOfAStallHasTheRequestsOfItsVictim(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
@@ -26,7 +27,7 @@ const (
 // consoleLines returns the finding of a cluster. The reason of its check and its log lines get the room that the other parts leave.
 func (f *Finding) consoleLines() []string {
 	heading := []string{humanize.Printable(f.Heading())}
-	story := labelled("story", f.Diagnosis.StoryLines())
+	story := storyLines(f.Diagnosis)
 	rest := slices.Concat(causeLines(f.Diagnosis), labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
 	room := max(0, findingLinesMax-len(heading)-len(story)-len(rest))
 
@@ -51,6 +52,7 @@ func (f *Finding) briefLines() []string {
 	} else {
 		lines = append(lines, labelled("", wrapped(f.Reason, noteLinesMax))...)
 	}
+	lines = append(lines, labelled("where", wrapped(f.Diagnosis.Place, noteLinesMax))...)
 	return slices.Concat(lines, labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
 }
 
@@ -61,7 +63,27 @@ func (f *Finding) FirstLines() []string {
 
 // StoryLines returns the title, the story and the causes of a failed run for the console.
 func StoryLines(title string, d diagnosis.Diagnosis) []string {
-	return slices.Concat(labelled("title", wrapped(title, noteLinesMax)), labelled("story", d.StoryLines()), causeLines(d))
+	return slices.Concat(labelled("title", wrapped(title, noteLinesMax)), storyLines(d), causeLines(d))
+}
+
+// storyLines continues a long line below its text, because its end often has the news.
+func storyLines(d diagnosis.Diagnosis) []string {
+	const continued = "           "
+
+	var lines []string
+	for _, line := range d.StoryLines() {
+		for utf8.RuneCountInString(line) > textWidth {
+			head := string([]rune(line)[:textWidth])
+			end := strings.LastIndex(head, " ")
+			if end <= len(continued) {
+				end = len(head)
+			}
+			lines = append(lines, line[:end])
+			line = continued + strings.TrimLeft(line[end:], " ")
+		}
+		lines = append(lines, line)
+	}
+	return labelled("story", lines)
 }
 
 // causeLines has the fix only for the likeliest cause.
