@@ -14,7 +14,8 @@ import (
 
 // The room of a cluster's finding on the console, in lines. The pages have the rest.
 const (
-	findingLinesMax = 25
+	findingLinesMax = 25 // without the rows that continue a line of the story
+	storyRowsMax    = 3  // for one line of the story
 	reasonLinesMax  = 6
 	logLinesMax     = 3
 	noteLinesMax    = 3
@@ -29,7 +30,7 @@ func (f *Finding) consoleLines() []string {
 	heading := []string{humanize.Printable(f.Heading())}
 	story := storyLines(f.Diagnosis)
 	rest := slices.Concat(causeLines(f.Diagnosis), labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
-	room := max(0, findingLinesMax-len(heading)-len(story)-len(rest))
+	room := max(0, findingLinesMax-len(heading)-len(f.Diagnosis.StoryLines())-len(rest))
 
 	mostTelling := f.Diagnosis
 	mostTelling.Log = mostTelling.Log[:min(len(mostTelling.Log), logLinesMax, room)]
@@ -72,12 +73,14 @@ func storyLines(d diagnosis.Diagnosis) []string {
 
 	var lines []string
 	for _, line := range d.StoryLines() {
-		for utf8.RuneCountInString(line) > textWidth {
+		line = humanize.Printable(line)
+		for rows := 1; rows < storyRowsMax && utf8.RuneCountInString(line) > textWidth; rows++ {
 			head := string([]rune(line)[:textWidth])
 			end := strings.LastIndex(head, " ")
 			if end <= len(continued) {
 				end = len(head)
 			}
+
 			lines = append(lines, line[:end])
 			line = continued + strings.TrimLeft(line[end:], " ")
 		}

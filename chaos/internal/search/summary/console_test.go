@@ -16,10 +16,21 @@ func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {
 	f.Diagnosis = diagnosis.Diagnosis{Story: lines, Log: lines, Causes: make([]diagnosis.Cause, 3)}
 
 	text := strings.Join(f.consoleLines(), "\n")
+	linesMax := findingLinesMax + len(lines)*(storyRowsMax-1)
 	for _, label := range []string{"story", "logs", "likely", "note", "report", "repeat", "try fix", "send"} {
-		if strings.Count(text, "\n") >= findingLinesMax || !strings.Contains(text, "\n"+label) {
-			t.Fatalf("want at most %d lines, with %q:\n%s", findingLinesMax, label, text)
+		if strings.Count(text, "\n") >= linesMax || !strings.Contains(text, "\n"+label) {
+			t.Fatalf("want at most %d lines, with %q:\n%s", linesMax, label, text)
 		}
+	}
+}
+
+func TestALongLineOfAStoryKeepsItsEnd(t *testing.T) {
+	var f Finding
+	f.Diagnosis.Story = []diagnosis.Line{{Text: strings.Repeat("word ", 50) + "is lost"}}
+
+	text := strings.Join(f.consoleLines(), "\n")
+	if !strings.Contains(text, "is lost") {
+		t.Errorf("the end is cut off:\n%s", text)
 	}
 }
 
