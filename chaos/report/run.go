@@ -5,7 +5,7 @@
 // Read loads all files of a run, so a report can be created again without the cluster. New types of faults and checks need no
 // change here, because the report shows the names that the run directory contains.
 //
-// report.html is a single file that works offline and without JavaScript. harness/docs/reference/report.md explains the parts of report.html.
+// report.html is a single file that works offline and without JavaScript. harness/docs/reference/results.md explains the parts of report.html.
 package report
 
 import (

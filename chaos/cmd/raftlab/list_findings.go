@@ -78,7 +78,7 @@ func explainedPlan(text string) ([][]string, error) {
 	return rows, nil
 }
 
-// symptomRows says what findings.md and liveness.md say, which a test checks.
+// symptomRows says what results.md and checks.md say, which a test checks.
 var symptomRows = [][]string{
 	{"SYMPTOM", "OF THE CHECK", "THE RECORD SHOWS"},
 	{"stale-read", "linearizable", "a read missed a write that was not lost"},

@@ -50,7 +50,7 @@ func TestListExplainsTheWordsOfAFinding(t *testing.T) {
 
 func TestListExplainsEachSymptomAsTheManualDoes(t *testing.T) {
 	testenv.Slow(t)
-	for _, path := range []string{"../../../harness/docs/reference/findings.md", "../../../harness/docs/background/liveness.md"} {
+	for _, path := range []string{"../../../harness/docs/reference/results.md", "../../../harness/docs/reference/checks.md"} {
 		page, err := os.ReadFile(path)
 		table := regexp.MustCompile(`(?m)^\| symptom.*\n.*\n((?:\|.*\n)+)`).FindSubmatch(page)
 		if table == nil {
@@ -71,7 +71,8 @@ func TestListExplainsEachSymptomAsTheManualDoes(t *testing.T) {
 
 func TestListExplainsEachCheckAsTheManualDoes(t *testing.T) {
 	page, err := os.ReadFile("../../../harness/docs/reference/checks.md")
-	rows := regexp.MustCompile("(?m)^\\| `(.*?)` \\| (.*) \\|$").FindAllStringSubmatch(string(page), -1)
+	tables := regexp.MustCompile(`(?m)^\| check \| FAIL if \|\n(?:\|.*\n)+`).FindAllString(string(page), -1)
+	rows := regexp.MustCompile("(?m)^\\| `(.*?)` \\| (.*) \\|$").FindAllStringSubmatch(strings.Join(tables, ""), -1)
 	if len(rows) == 0 {
 		t.Fatalf("checks.md has no table; error %v", err)
 	}

@@ -33,7 +33,7 @@ Each table has the scenarios of one subject. A *bare majority* is a quorum witho
 `
 
 const scenariosLimits = `
-In the first six scenarios of liveness, each implementation of Raft must keep serving clients, and a stall is a FAIL. In the others, plain Raft may stall, which is [only a warning](../background/liveness.md#what-a-store-must-survive) unless you promise more.
+In the first six scenarios of liveness, each implementation of Raft must keep serving clients, and a stall is a FAIL. In the others, plain Raft may stall, which is [only a warning](checks.md#what-a-store-must-survive) unless you promise more.
 While the store stalls, the lab keeps the fault in force.
 
 The command raftlab list scenarios also has longer schedules for single runs, such as kill-leader.

@@ -132,7 +132,7 @@ var all = []Check{
 		FailsIf: "containers or processes of the run remain after its end"},
 	{Name: Availability, Class: Waiting, Excuse: Waits, Symptom: diagnosis.Stalled,
 		Headline: "The system did not serve its clients in time.",
-		FailsIf: "a connected majority breaks the [rule of progress](../background/liveness.md): for longer than the bound it has no " +
+		FailsIf: "a connected majority breaks the [rule of progress](#the-rule-of-progress): for longer than the bound it has no " +
 			"leader, serves no write or no read, or refuses a command, or a follower is stuck"},
 	{Name: Converged, Class: Recovery, Excuse: Converges, Symptom: diagnosis.Stalled,
 		Headline: "The healed nodes did not agree in time.",

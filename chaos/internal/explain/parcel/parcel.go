@@ -1,11 +1,3 @@
-// Package parcel writes a finding as one folder that a user can send to the authors of the tested system:
-//
-//	sources, err := parcel.Collect(project)
-//	err = sources.Write("runs/latest/finding", finding)
-//
-// The folder has a text for an issue, the report with its logs, the schedule, the files that a clone lacks, and a script that repeats the
-// run in such a clone. It has no local path, no file that Git ignores or that the run has not used, and no uncommitted secret that the
-// lab can recognise. It names what the receiver must supply. The package sends nothing.
 package parcel
 
 import (

@@ -8,6 +8,20 @@
 // not produce, such as a cluster with one voter (storm_extremes.go). Timed runs serve all other stores, and have what storms lack, such
 // as damaged files (aims.go).
 //
+// # Extremes
+//
+// Random faults mostly meet three voters, small values, and no slowness that lasts. But stores have special code for the other cases. So
+// about a tenth of a hunt goes to these conditions:
+//
+//   - a young cluster, whose log has only a few entries;
+//   - a graceful shutdown of a leader whose writes are replicated, but not yet acknowledged;
+//   - a node that takes a snapshot while it receives a newer one;
+//   - mild slowness of links or disks, far below the election timeout, under which the cluster must serve;
+//   - an empty node that joins a leader which has just had faults;
+//   - two membership changes at once, the change from two voters to one, and a single voter;
+//   - a backlog of about 1.5 MiB of entries;
+//   - a power cut on the disk of POSIX.
+//
 // # Timed runs
 //
 // Few bugs of a cluster show under one fault at an arbitrary moment. Most need the cluster to be in some state, such as a node that

@@ -1,7 +1,3 @@
-// Package liveness has the terms of the rule of progress: while a majority of the voters is up and connected for longer than the bound, it
-// has a leader, acknowledges writes, answers reads, and each connected member advances.
-//
-// Package pending says what a cluster still owes. Package verdict applies the rule to these waits, and package diagnosis explains a Stall.
 package liveness
 
 import (

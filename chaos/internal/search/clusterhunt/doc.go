@@ -13,4 +13,26 @@
 // A new finding is examined in stages (examine.go). First come the cheap tries, which no finding is refused: a
 // repetition, a cut at the violation, and a run without faults. Then comes the long search for a smaller run, as far as the time allows
 // (package shrinking, shrink.go, cost.go). A title names only the faults and settings that these runs have shown to be needed.
+//
+// # The budget
+//
+// Package hunt limits the CPU time of each run. Examining gets about a seventh of the budget, or two sevenths if a finding has a storm
+// (cost.go). The longest schedules come first. A short hunt examines only what can finish: in virtual time, the long search begins only
+// if this share pays for ten further runs, or thirty of a storm. The rest is left to `raftlab shrink`. In virtual time, the run of a
+// stall is also repeated until the middle of that stall, for the stacks of its nodes (waits.go).
+//
+// # The disk of POSIX
+//
+// A compose project normally gets a disk like ext4. Only some extremes get the strict disk, which loses the name of a new file unless its
+// directory was fsynced. A run that fails there is repeated on the usual disk (disks.go). If it fails in the same way, that is an
+// ordinary finding. Otherwise the hunt warns, and draws the strict disk no more, unless the project promises posix-disks. In containers,
+// one pass on the other disk proves little, so only a project with that promise gets the strict disk. Any other system, such as raftd,
+// gets it in all runs.
+//
+// # Earlier hunts
+//
+// A hunt runs the whole list again, beginning with the scenarios that have failed. It repeats the other findings of the last hunt, unless
+// they are known (earlier.go). Its rounds aim at the pairs and disk calls that no hunt has reached, and its storms grow longer sooner.
+// From a hunt with another backend, only the order of the scenarios carries over. A hunt with --until list runs no rounds, but passes on
+// how far they have come.
 package clusterhunt

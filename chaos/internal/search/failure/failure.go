@@ -1,14 +1,3 @@
-// Package failure says what has failed in a run, and whether another run has failed in the same way. The grouping of a hunt, shrinking,
-// known.yml and the test of a fix all ask Compare:
-//
-//	identity := failure.Of(result)[0].Identity()
-//	for _, symptom := range failure.Of(repetition) {
-//		if failure.Compare(identity, symptom) == failure.Same { ... }
-//	}
-//
-// A verdict has checks, but one check can fail in ways that have nothing to do with each other: a stream may miss an event, or repeat one.
-// So the unit here is the symptom, which is a check or one kind of violation within it. Its identity has only what the store has shown,
-// and no fault, node, key or time (identity.go). Within one run, some symptoms follow from others (consequence.go).
 package failure
 
 import (

@@ -1,15 +1,3 @@
-// Package known reads and writes known.yml: the findings that a team has accepted for now.
-//
-//	findings:
-//	  - check: mailer works again
-//	    reason: it never connects again
-//	    until: 2027-03-31
-//	    entries:
-//	      - kill at db
-//	      - "* at mailer → db*"
-//	  - check: all orders ship
-//	    requests: hit
-//	    entries: ["*"]
 package known
 
 import (

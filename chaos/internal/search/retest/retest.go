@@ -1,11 +1,3 @@
-// Package retest decides whether a changed program has lost a bug. Almost any change gives another run of the same seed, so one PASS shows
-// little. A hunt therefore measures how often other seeds show a finding, and stores this beside its run. `raftlab replay` then tries the
-// changed program until luck no longer explains its passes:
-//
-//	for s := test.Next(); s != nil; s = test.Next() {
-//		// execute s.Run with another seed, and count it in s.Now or s.Missed
-//	}
-//	fixed := test.Convinces()
 package retest
 
 import (

@@ -1,13 +1,3 @@
-// Package shrinking searches for a smaller run that fails in the same way. A hunt, `raftlab shrink` and package chaostest all use it, and
-// differ only in how they execute a run and in what they can afford:
-//
-//	search := shrinking.New(original, result, symptoms)
-//	search.Execute = func(ctx context.Context, c schedule.Candidate) (shrinking.Run, error) { ... search.Kept(...) ... }
-//	err := search.Shrink(ctx)
-//	smallest := search.Smallest
-//
-// The search has two stages, between which a hunt does other work. Begin has the few tries that gain most: the last storm alone, a cut at
-// the violation, no faults at all, and a run without each special fault. Reduce then tries the candidates of a schedule.Shrinker.
 package shrinking
 
 import (

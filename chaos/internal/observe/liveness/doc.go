@@ -1,0 +1,47 @@
+// Package liveness has the terms of the rule of progress: while a majority of the voters is up and connected for longer than the bound, it
+// has a leader, acknowledges writes, answers reads, and each connected member advances.
+//
+// Package pending says what a cluster still owes. Package verdict applies the rule to these waits, and package diagnosis explains a Stall.
+//
+// harness/docs/reference/checks.md has the bounds and the promises.
+//
+// # When the rule applies
+//
+//   - Under the lines of a schedule, it applies during the whole run. The run delays heals and new faults during a stall, except faults
+//     that last less than a second or wait for an event.
+//   - Under a plan, it applies while the plan waits for the store: at the actions serve, need and calm, at each election, and after each
+//     round. In between, the lab itself holds back clients and messages (chain.go).
+//   - Under a storm, it applies only afterwards. A stall during the storm is a warning.
+//
+// The first fault waits until each node has the leader's term, and has a log entry or a vote. If the cluster takes longer than its bound
+// to form, the fault begins anyway, with a warning.
+//
+// # What counts as a stall
+//
+// Only time in which clients tried counts. If they sent only reads, a write might have ended the stall, so the run is UNKNOWN.
+//
+// A follower that was away may stand still for as long again, up to 144 s, because its leader may back off between attempts to connect.
+// If it is still stuck when the run ends, the check "converged" fails in place of "availability".
+//
+// In virtual time, messages count as time (work.go). During a stall, 2,000 messages on one link are one second, or more under a high
+// load.
+//
+// A stall must not excuse itself. So only the election at the start and the first plain failover can raise the bound for a leader. In a
+// plain failover, the leader is killed, paused or cut off from all nodes, and a majority is undisturbed. A measured restart raises only
+// the bound for convergence, because any other would excuse a bug that keeps clients waiting through a slow restart.
+//
+// After a disk error, some stores stop their Raft but keep the process alive. The lab restarts such a node, as an operator would, if it
+// has no status, is not ready, or has a new role that is not one of Raft's. A stuck node whose status looks normal fails the run.
+//
+// # The audit
+//
+// A store can serve clients after a fault and still be damaged. The audit looks for such damage when the cluster has recovered, and
+// before a closing restart could repair it. It needs a status.
+//
+//   - After a membership change, it asks the leader and its followers who votes.
+//   - An interrupted command can leave a flag behind that blocks all later ones. So the audit lets a leader that has failed to hand over
+//     do so again, and asks the nodes for snapshots. A new snapshot would hide a damaged log, so before a restart it asks only the node
+//     with the oldest snapshot, and those whose last one failed.
+//   - It compares each node with itself before the fault, and with its peers (normal.go, leak.go). Raft forbids no such difference, so
+//     these are warnings.
+package liveness

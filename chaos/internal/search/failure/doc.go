@@ -1,0 +1,36 @@
+// Package failure says what has failed in a run, and whether another run has failed in the same way. The grouping of a hunt, shrinking,
+// known.yml and the test of a fix all ask Compare:
+//
+//	identity := failure.Of(result)[0].Identity()
+//	for _, symptom := range failure.Of(repetition) {
+//		if failure.Compare(identity, symptom) == failure.Same { ... }
+//	}
+//
+// A verdict has checks, but one check can fail in ways that have nothing to do with each other: a stream may miss an event, or repeat one.
+// So the unit here is the symptom, which is a check or one kind of violation within it. Its identity has only what the store has shown,
+// and no fault, node, key or time (identity.go). Within one run, some symptoms follow from others (consequence.go).
+//
+// # Identities
+//
+//	failure                    identity                       example
+//	a wrong answer             the class of the violation     linearizable: stale-read
+//	a broken invariant         its check                      one leader per term
+//	an exit or a panic         its message                    everything healed: the snapshot has an unknown version
+//	an exit without a reason   its exit code                  everything healed: exit code 139
+//	a message of the language  the message and its function   no panic in any log: panic runtime error ... (in main.Node.apply)
+//	an endless loop            its function                   no endless loop: main.Node.apply
+//	a stall                    its kind and the node's state  availability: no-leader (candidate)
+//
+// A wrong answer has only its class, because the lab samples the roles of the nodes. One bug can show as a stale read at a deposed leader
+// in one run, and at a new leader in the next.
+//
+// The message of an exit is the assertion, panic or exception at the end of the node's log, or else its last line. That line is probably
+// not the reason if the exit code is 0, or if nodes have logged such a line and kept running. The identity then has the exit code. Of a
+// line in JSON or logfmt, only the message and the error count. Words with digits are left out, so two assertions that differ only in a
+// value or in their line number are one finding.
+//
+// A message of the language, such as a nil pointer or an IndexError, is the same for many bugs. So its identity has the innermost
+// function of the store, or the source file if the log has no stack.
+//
+// An error that a node has logged around a stall is no part of the identity, because it may be harmless.
+package failure

@@ -1,0 +1,43 @@
+// Package known reads and writes known.yml: the findings that a team has accepted for now.
+//
+//	findings:
+//	  - check: mailer works again
+//	    reason: it never connects again
+//	    until: 2027-03-31
+//	    entries:
+//	      - kill at db
+//	      - "* at mailer → db*"
+//	  - check: all orders ship
+//	    requests: hit
+//	    entries: ["*"]
+//
+// harness/docs/guides/ci.md describes the fields for users.
+//
+// # The faults of a finding in a cluster
+//
+// A finding accepts a symptom only in a run that has had each of its faults. A hunt writes the special faults of the failed runs there,
+// such as power cuts, disk errors, wrong clocks and membership changes. A fault leaves that list only when a run has failed without it.
+//
+// A failure is also new if it needs a special fault that the finding does not list, such as a stale read that occurs only with a wrong
+// clock. A hunt tests this only in virtual time, where it repeats the run without that fault. A finding with a message of the store, or
+// with a function, may have no faults, and then accepts its failure under any.
+//
+// A known stall also hides a second stall that begins before the first has been over for 5 s, and any later stall of the same kind in
+// that run.
+//
+// # Versions
+//
+// A file keeps the meaning that it had when it was written. A hunt that has read an old file writes its own in the old version too,
+// because a later one would change what the findings accept. It writes version 4 only if a finding names the state of a stalled node.
+//
+//   - Version 4: a stall with a state, such as "availability: no-leader (candidate)", also accepts a stall around which a node has logged
+//     an error.
+//   - Version 3: such a finding accepts no stall with an error.
+//   - Version 2: in addition, a finding without faults accepts its failure, whichever special faults that needs. For the exit of a node,
+//     a listed fault may also have been injected after the exit.
+//   - No version: in addition, each plan counts as a partition, so "faults: [partition]" accepts the failure under any plan.
+//
+// The older values of the field check work in each version, such as "converged" or "linearizable: stale-read-at-follower". A message of
+// the language without a function accepts that message in any function. A stall with an error, such as "availability: no-commit: log not
+// found", accepts each stall with this error.
+package known
