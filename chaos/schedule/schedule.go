@@ -34,6 +34,7 @@ import (
 // Times and numbers of operations count from the end of the warm-up. Faults may overlap. The seed determines the faults and their
 // targets, but not the timing inside the nodes. The lines `load`, `workload`, `nodes` and `setting` are optional.
 // Without a line `seed`, ParseSchedule chooses a random seed. Without a line `end`, the schedule ends with its last heal.
+// A schedule needs this line if a fault waits without a limit, as with `at ops 500` or `when leader`.
 type Schedule struct {
 	Seed   uint64 // also determines which node a target such as `follower` selects
 	Load   Load   // zero fields get the values of DefaultLoad
@@ -299,25 +300,17 @@ func ParseSchedule(r io.Reader) (Schedule, error) {
 		}
 	}
 
-	if seen["end"] == 0 {
-		s.End = lastHeal(s.Events)
-	}
 	if seen["seed"] == 0 {
 		s.Seed = 1 + rand.Uint64N(1e6)
 	}
-	return s, s.Validate()
-}
-
-// lastHeal returns when the last fault is planned to end. A fault that waits for a number, such as `at ops 500`, has no planned time, and
-// counts as if it followed the others.
-func lastHeal(events []Event) time.Duration {
-	last := plannedEnd(events)
-	for _, e := range events {
-		if e.When.On != AtTime && !slices.Contains(whenSignals, e.When.On) {
-			last += e.For
+	if seen["end"] == 0 {
+		s.End = plannedEnd(s.Events)
+		i := slices.IndexFunc(s.Events, func(e Event) bool { return e.When.waitsUntilEnd() })
+		if i >= 0 {
+			return s, fmt.Errorf("%w: `%s` has no planned time, so the schedule needs an end; add a line such as `end 30s`", ErrSchedule, s.Events[i].When)
 		}
 	}
-	return last
+	return s, s.Validate()
 }
 
 // joinedLines returns the lines without their comments. The first line of a plan has all of it, and the others are empty.

@@ -209,11 +209,22 @@ func TestAScheduleWithoutAnEndEndsWithItsLastHeal(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"at 2s crash n1 for 9s\nat 3s pause n2 for 1s":         11 * time.Second,
 		"at 2s crash n1 for 3s\nwhen heal +1s pause n2 for 2s": 8 * time.Second,
-		"at ops 500 crash n1 for 3s":                           3 * time.Second,
+		"when leader within 4s crash n1 for 3s":                7 * time.Second,
 	} {
 		s, err := ParseSchedule(strings.NewReader(text))
 		if err != nil || s.End != want {
 			t.Errorf("%q ends at %v, want %v: %v", text, s.End, want, err)
+		}
+	}
+}
+
+func TestAScheduleWhoseFaultWaitsWithoutALimitNeedsAnEnd(t *testing.T) {
+	for _, trigger := range []string{"at ops 500", "at commit 1200", "at term 4", "when leader", "when snapshot +1s"} {
+		_, err := ParseSchedule(strings.NewReader("at 1s crash n1 for 1s\n" + trigger + " pause n2 for 3s"))
+
+		want := "`" + trigger + "` has no planned time, so the schedule needs an end"
+		if !errors.Is(err, ErrSchedule) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want %q", err, want)
 		}
 	}
 }

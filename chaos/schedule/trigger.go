@@ -130,6 +130,11 @@ func (t Trigger) validate(before []Event) error {
 	return nil
 }
 
+// waitsUntilEnd reports whether only the end of the schedule limits the wait for the trigger. The lab heals and restarts by its own plan.
+func (t Trigger) waitsUntilEnd() bool {
+	return t.Within == 0 && !slices.Contains([]Signal{AtTime, WhenHeal, WhenRestart}, t.On)
+}
+
 // plannedEnd estimates when the last fault ends. A line with `when` counts from the line before it.
 func plannedEnd(events []Event) (last time.Duration) {
 	var begins, ends time.Duration // of the previous line
