@@ -60,12 +60,24 @@ func (d declarations) readMaps(text string, parts []part) (t *table, torn string
 	}
 
 	r.Accepted = r.accepted()
-	r.IsOfOtherTool = d.isCSV || len(r.operations.records) > 0
+	r.IsOfOtherTool = d.isCSV || len(r.operations.records) > 0 || !r.hasWordsOfJepsen()
 	if err == nil {
 		err = r.arrange(parts)
 	}
 	r.reading = r.Reading
 	return r.table, torn, advice.Accepting(err, r.Accepted)
+}
+
+// hasWordsOfJepsen reports whether the events have the fields and the types that Jepsen writes. A rule for anything else, such as
+// error=ignore, does not make them the events of another tool.
+func (r *mapReader) hasWordsOfJepsen() bool {
+	for _, name := range []string{"process", "type", "f", "value"} {
+		f := r.root.inner[name]
+		if f == nil || f.inEvents != name {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(r.root.inner["type"].rules, func(rule mapping.Rule) bool { return rule.Word != "" })
 }
 
 func (d declarations) readParts(text string, parts []part, timeField string) (r *mapReader, torn string, err error) {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,16 +21,20 @@ func TestOnlyTheCountersOfJepsenKeepItsBounds(t *testing.T) {
 	const returning = `{"op":"add","value":1,"output":1,"call":0,"return":5} {"op":"add","value":1,"output":%d,"call":10,"return":20}`
 	events := "{:process 0 :type :invoke :f :add :value 1}\n" + history("1|read|nil|ok|1", "1|read|nil|ok|0")
 	ask(t, map[string]question{
-		"forwards":           {fmt.Sprintf(records, 1, 1, 2), Options{}, "PASS", "1 without a search"},
-		"backwards":          {fmt.Sprintf(records, 1, 2, 1), Options{}, "FAIL", "the count had reached 2"},
-		"two amounts":        {fmt.Sprintf(records, 5, 1, 6), Options{}, "PASS", "1 key checked by porcupine"},
-		"half an amount":     {fmt.Sprintf(records, 5, 1, 3), Options{}, "FAIL", "use --model counter"},
-		"only the bounds":    {fmt.Sprintf(records, 1, 2, 1), Options{Model: "counter"}, "PASS", ""},
-		"Jepsen":             {events, Options{}, "PASS", "--model linearizable-counter demands more"},
-		"Jepsen, strictly":   {events, Options{Model: linearizableCounter}, "FAIL", ""},
-		"counts":             {fmt.Sprintf(returning, 2), Options{}, "PASS", ""},
-		"one count twice":    {fmt.Sprintf(returning, 1), Options{}, "UNKNOWN", "--map add/output=MEANING"},
-		"declared as counts": {fmt.Sprintf(returning, 1), Options{Map: "add/output=current"}, "FAIL", ""},
+		"forwards":             {fmt.Sprintf(records, 1, 1, 2), Options{}, "PASS", "1 without a search"},
+		"backwards":            {fmt.Sprintf(records, 1, 2, 1), Options{}, "FAIL", "the count had reached 2"},
+		"two amounts":          {fmt.Sprintf(records, 5, 1, 6), Options{}, "PASS", "1 key checked by porcupine"},
+		"half an amount":       {fmt.Sprintf(records, 5, 1, 3), Options{}, "FAIL", "use --model counter"},
+		"only the bounds":      {fmt.Sprintf(records, 1, 2, 1), Options{Model: "counter"}, "PASS", ""},
+		"Jepsen":               {events, Options{}, "PASS", "--model linearizable-counter demands more"},
+		"Jepsen, strictly":     {events, Options{Model: linearizableCounter}, "FAIL", ""},
+		"Jepsen with a rule":   {strings.ReplaceAll(events, "}", " :node 1}"), Options{Map: "node=ignore"}, "PASS", "demands more"},
+		"other fields":         {strings.ReplaceAll(events, ":process", ":worker"), Options{Map: "worker=client"}, "FAIL", ""},
+		"other types":          {strings.ReplaceAll(events, ":invoke", ":begin"), Options{Map: "type:begin=invoke"}, "FAIL", ""},
+		"op in the place of f": {strings.ReplaceAll(events, ":f ", ":op "), Options{}, "FAIL", ""},
+		"counts":               {fmt.Sprintf(returning, 2), Options{}, "PASS", ""},
+		"one count twice":      {fmt.Sprintf(returning, 1), Options{}, "UNKNOWN", "--map add/output=MEANING"},
+		"declared as counts":   {fmt.Sprintf(returning, 1), Options{Map: "add/output=current"}, "FAIL", ""},
 	})
 }
 

@@ -17,16 +17,26 @@ import (
 // cannot blame a correct history. Only two meanings are tried, because most others can also make a wrong history pass:
 //
 //   - swapped, for a flag whose name says whether an operation took effect. No reading of a cas without effect demands more.
-//   - add, for the only function that writes, if a read returns a sum that no call has as its value.
+//   - add, for the only function that writes, if its name says so and a read returns a sum. The values alone prove nothing: a broken
+//     register may return 3 after the writes of 1 and 2.
+
+// additionNames may get the meaning add in a trial. The reader does not take them for synonyms.
+var additionNames = []string{"inc", "incr", "incrby"}
 
 // askFunction asks for the meaning of a function that no model has, if the history has one.
 func askFunction(err error, h jepsen.History) error {
 	field := h.Reading().FunctionField
 	for _, c := range h.EachCall() {
-		if field != "" && c.F != "" && !slices.Contains(mapping.Functions, c.F) {
-			rule := mapping.Rule{Field: field, Word: c.F, Meaning: "add"}
-			return advice.With(rule.Ask(advice.Functions, "%w", err), func(r *advice.Refusal) { r.Untried = rule.String() })
+		if field == "" || c.F == "" || slices.Contains(mapping.Functions, c.F) {
+			continue
 		}
+
+		rule := mapping.Rule{Field: field, Word: c.F, Meaning: "add"}
+		err = rule.Ask(advice.Functions, "%w", err)
+		if !slices.Contains(additionNames, c.F) {
+			return err
+		}
+		return advice.With(err, func(r *advice.Refusal) { r.Untried = rule.String() })
 	}
 	return err
 }
@@ -67,6 +77,7 @@ func (r Recorded) passesWith(ctx context.Context, rule mapping.Rule, o Options) 
 }
 
 // showsSums reports whether a history has one word for additions, no other writes, and a read that returns more than one addition.
+// All additions must have one amount, because different values may be the counts that they have returned.
 func showsSums(h jepsen.History) bool {
 	words := slices.DeleteFunc(slices.Clone(h.Reading().Words), func(r mapping.Rule) bool { return r.Meaning != "add" })
 	history, err := linearizability.FromJepsen(h)
@@ -74,15 +85,17 @@ func showsSums(h jepsen.History) bool {
 		return false
 	}
 
-	amounts := map[string]bool{"0": true}
+	amounts := map[string]bool{}
 	for _, op := range history.Operations {
-		if op.Kind != "read" && op.Origin.Function != "add" {
+		switch {
+		case op.Origin.Function == "add":
+			amounts[op.Value] = true
+		case op.Kind != "read":
 			return false
 		}
-		amounts[op.Value] = true
 	}
-	return slices.ContainsFunc(history.Operations, func(op operation) bool {
-		_, isNumber := parse[int64](output(&op))
-		return isNumber && !amounts[*op.Got]
+	return len(amounts) == 1 && slices.ContainsFunc(history.Operations, func(op operation) bool {
+		count, isNumber := parse[int64](output(&op))
+		return isNumber && count != 0 && !amounts[*op.Got]
 	})
 }

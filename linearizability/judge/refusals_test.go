@@ -79,8 +79,25 @@ func TestSkipLeavesOutNoOperation(t *testing.T) {
 	ask(t, map[string]question{
 		"beside a note":  {stale + `{"note":"heal"}`, Options{Map: "note=skip"}, "FAIL", "1 line that --map skips"},
 		"a declared one": {strings.Replace(stale, "get", "lookup", 1) + `{"note":"heal"}`, Options{Map: "note=skip,op:lookup=get"}, "FAIL", ""},
-		"without a note": {stale, Options{Map: "note=skip"}, "REFUSED", "names a function"},
+		"without a note": {stale, Options{Map: "note=skip"}, "REFUSED", "may belong to an operation"},
 		"with a word":    {stale, Options{Map: "note:late=skip"}, "REFUSED", "skip takes a text"},
+	})
+}
+
+// Each file has a stale read with the skipped text, and a note. Without the read, it would pass.
+func TestSkipKeepsTheOperationsOfEachForm(t *testing.T) {
+	const note = `{"remark":"late"}` + "\n"
+	const log = "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :write 2\n0 :ok :write 2\n0 :invoke :read nil\n0 :ok :read 2\n"
+	const sheet = "op,key,value,call,return,node\n1,x,a,1,2,n1\n1,x,b,3,4,n1\n0,x,b,5,6,n1\n"
+	const late = `a "node":"late"`
+	numbered := inTurn("1 a", "1 b", "7 b", "7 "+late)
+	indented := strings.ReplaceAll(inTurn("put a", "put b", "get b", "get late"), ",", ",\n  ")
+	ask(t, map[string]question{
+		"a log":                   {log + "1 :invoke :read nil\n1 :ok :read 1 late\nlate\n", Options{Map: "late=skip"}, "FAIL", "1 line that"},
+		"numbers":                 {numbered + note, Options{Map: "late=skip,op:7=get"}, "FAIL", "1 line that"},
+		"numbers in CSV":          {sheet + "0,x,a,7,8,late\nlate\n", Options{Map: "late=skip,op:0=get"}, "FAIL", "1 line that"},
+		"an unknown function":     {inTurn("put a", "put b", "get b", "lookup "+late) + note, Options{Map: "late=skip"}, "REFUSED", "op:lookup=MEANING"},
+		"a field in its own line": {indented + note, Options{Map: "late=skip"}, "FAIL", "1 line that"},
 	})
 }
 
@@ -184,6 +201,9 @@ func TestARefusalNamesAWholeOptionOnlyIfTheHistoryBearsItOut(t *testing.T) {
 	for text, want := range map[string]string{
 		inTurn("incr 1", "get 1", "incr 1", "get 2"):                                         "op:incr=add",
 		inTurn("incr 1", "get 1", "incr 1", "get 1"):                                         "",
+		inTurn("store 1", "store 2", "get 3"):                                                "",
+		inTurn("store 1", "store 1", "get 2"):                                                "",
+		inTurn("incr 1", "incr 2", "get 3"):                                                  "",
 		inTurn("store 1", "store 0", "get 1"):                                                "",
 		inTurn("add 2", "add 3", "reset 0", "get 5"):                                         "",
 		inTurn(`put a "applied":true`, refusedCas, "get a"):                                  "applied=swapped",

@@ -126,7 +126,7 @@ The first lines say what each field and word of a file was taken to mean. --map 
   FIELD=MEANING        bucket=key, or Output.Term=ignore
   FIELD:WORD=MEANING   status:stored=ok, or op:3=cas
   FUNCTION/...         put/output=previous, for the operations of one function
-  TEXT=skip            leaves out the lines that contain TEXT and name no function, such as the notes of a test
+  TEXT=skip            leaves out the lines that contain TEXT and are no operations, such as the notes of a test
 
 A field in the record of a whole operation can mean:
 ` + advice.Fields.String() + `
