@@ -45,7 +45,7 @@ type Options struct {
 	Run *harness.RunDir
 }
 
-// Backend starts clusters of local processes. Backend.Start sets Nodes, Dir and Run.
+// Backend starts clusters of local processes. Its Options may be empty: the test gives Nodes, and the run gives Dir and Run.
 type Backend struct{ Options }
 
 // Start starts the nodes. They store their data in a new folder below Dir, or by default in the folder data of the run.
