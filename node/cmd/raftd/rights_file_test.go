@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"raftlab/node/internal/loglimit"
 	"raftlab/node/server"
 )
 
@@ -66,6 +67,24 @@ func TestAWrongRightsFileKeepsTheOldRightsAndIsExplainedWithoutAToken(t *testing
 				t.Errorf("a start with the file %q has the error %v, want %q", text, err, says)
 			}
 		})
+	}
+}
+
+func TestEachProblemOfTheRightsFileIsLoggedAtOnceAndOnlyOnce(t *testing.T) {
+	t.Parallel()
+	o := withTokenFile(t, "--rights-file", writeTokens(t, filepath.Join(t.TempDir(), "rights"), shopRights))
+	var log bytes.Buffer
+	logger := loglimit.New(slog.New(slog.NewTextHandler(&log, nil)))
+
+	wrong := []string{"[", "null", `[{"name": "a b", "token": "t"}]`, `[{"name": "a", "token": "former"}]`}
+	for _, text := range wrong {
+		writeTokens(t, o.rightsFile, text)
+		o.tokenSources.reload(t.Context(), o.tokens, logger)
+		o.tokenSources.reload(t.Context(), o.tokens, logger)
+	}
+
+	if strings.Count(log.String(), "cannot load the new rights") != len(wrong) {
+		t.Errorf("the log must have one line for each of %d wrong files:\n%s", len(wrong), &log)
 	}
 }
 

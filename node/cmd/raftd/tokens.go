@@ -160,6 +160,9 @@ func (o *options) readTokens() error {
 	return o.tokenSources.apply(o.tokens)
 }
 
+// errRightsFile begins the error for grants that are invalid, or do not fit the other tokens.
+var errRightsFile = errors.New("--rights-file")
+
 // apply puts the tokens into use. Unlike server.Tokens.Set, it names the flags in its errors.
 func (n nodeTokens) apply(to *server.Tokens) error {
 	all, app, read := n.lists[0].tokens, n.lists[1].tokens, n.lists[2].tokens
@@ -178,7 +181,7 @@ func (n nodeTokens) apply(to *server.Tokens) error {
 
 	err := to.SetWithGrants(all, app, read, n.rights.grants)
 	if err != nil { // the lists have passed their checks
-		return fmt.Errorf("--rights-file: %s", strings.TrimPrefix(err.Error(), "server: "))
+		return fmt.Errorf("%w: %s", errRightsFile, strings.TrimPrefix(err.Error(), "server: "))
 	}
 	return nil
 }
@@ -201,8 +204,10 @@ func (n nodeTokens) watch(ctx context.Context, to *server.Tokens, logger *slog.L
 func (n *nodeTokens) reload(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
 	const (
 		failed       = "cannot load the new tokens; the node still uses the old ones"
-		failedRights = "cannot load the new rights; the node still uses the old ones" // the log suppresses repetitions of each message
+		failedRights = "cannot load the new rights; the node still uses the old ones"
 	)
+	// An operator who corrects the file must see its next problem at once, so the log suppresses only repetitions of the same one.
+	refuseRights := func(err error) { logger.Error(failedRights, "problem", err) }
 
 	next := *n
 	for i, source := range n.lists {
@@ -216,10 +221,11 @@ func (n *nodeTokens) reload(ctx context.Context, to *server.Tokens, logger *slog
 
 	grants, err := n.rights.read()
 	if err != nil {
-		logger.Error(failedRights, "error", err)
+		refuseRights(err)
 		grants = n.rights.grants
 	}
 	next.rights.grants = grants
+	rightsChanged := !reflect.DeepEqual(grants, n.rights.grants)
 
 	// If the files do not fit together, the new rights may still fit the old lists, or the old rights the new lists.
 	for i, candidate := range []nodeTokens{next, {n.lists, next.rights}, {next.lists, n.rights}} {
@@ -229,12 +235,14 @@ func (n *nodeTokens) reload(ctx context.Context, to *server.Tokens, logger *slog
 		}
 
 		err := candidate.apply(to)
-		if err == nil {
+		switch {
+		case err == nil:
 			*n = candidate
 			logger.Info("tokens replaced", "now", strings.Join(changes, ", "))
 			return
-		}
-		if i == 0 {
+		case i == 0 && rightsChanged && errors.Is(err, errRightsFile):
+			refuseRights(err)
+		case i == 0:
 			logger.Error(failed, "error", err)
 		}
 	}

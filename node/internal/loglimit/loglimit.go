@@ -4,7 +4,8 @@
 //	logger = loglimit.New(logger)
 //	logger.Warn("peer unreachable", "peer", id, "error", err) // at most once a minute for each peer
 //
-// A line repeats another one if both have the same message and the same values of the attributes "peer", "host", "status" and "token".
+// A line repeats another one if both have the same message and the same values of the attributes "peer", "host", "status", "token" and
+// "problem". Unlike "error", a "problem" must have the same text each time that it occurs.
 // The next line with this message has the attribute "suppressed": the number of suppressed lines. Info and debug lines are never
 // suppressed.
 package loglimit
@@ -27,6 +28,9 @@ const (
 	messagesMax = 1000
 )
 
+// distinguishing are the attributes by which lines with the same message differ.
+var distinguishing = []string{"peer", "host", "status", "token", "problem"}
+
 // New returns a logger that suppresses repeated warnings and errors. If logger already does this, New returns logger itself.
 func New(logger *slog.Logger) *slog.Logger {
 	if _, ok := logger.Handler().(*handler); ok {
@@ -48,7 +52,7 @@ type history struct {
 // recent describes the log lines of the current interval that have the same message text.
 type recent struct {
 	began      time.Time
-	lines      []string // the attributes "peer", "host", "status" and "token" of each logged line
+	lines      []string // the distinguishing attributes of each logged line
 	suppressed int
 }
 
@@ -70,7 +74,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 func (h *history) add(r slog.Record) (suppressed int, ok bool) {
 	line := ""
 	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == "peer" || a.Key == "host" || a.Key == "status" || a.Key == "token" {
+		if slices.Contains(distinguishing, a.Key) {
 			line += a.String() + " "
 		}
 		return true
