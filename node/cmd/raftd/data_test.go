@@ -3,6 +3,8 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -109,6 +111,22 @@ func TestAValueOutOfRangeIsRefusedAtOnceAndOnlyItsFlagIsNamed(t *testing.T) {
 		said, _ := cmd.CombinedOutput()
 		if code := cmd.ProcessState.ExitCode(); code != exitUsage || !strings.HasPrefix(string(said), "raftd: "+want+"; see ") {
 			t.Errorf("raftd %s: got the code %d and %q; want %d and %q", line, code, said, exitUsage, want)
+		}
+	}
+}
+
+func TestALongerTimeoutGivesASlowNodeMoreTimeForEachAttempt(t *testing.T) {
+	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Raft-Served-By", r.Host)
+		w.Header().Set("Etag", `"1"`)
+		_, _ = w.Write([]byte(r.URL.Query().Get("timeout")))
+	}))
+	defer echo.Close()
+
+	for limit, want := range map[string]string{"10s": "2s", "20s": "4s", "1h": "5s"} {
+		got := mustRun(t, "get", "k", "--timeout", limit, "--nodes", echo.URL)
+		if got != want {
+			t.Errorf("with --timeout %s, an attempt has %s, want %s", limit, got, want)
 		}
 	}
 }
