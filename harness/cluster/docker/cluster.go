@@ -24,7 +24,6 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
-	"github.com/testcontainers/testcontainers-go"
 	"golang.org/x/sync/errgroup"
 
 	"raftlab/harness"
@@ -57,7 +56,7 @@ type Options struct {
 	// If Start fails, it copies the logs of the nodes to the directory Run. Run may be nil.
 	Run *harness.RunDir
 
-	customizers *[]testcontainers.ContainerCustomizer // see Backend.With; a pointer keeps Options comparable
+	customizers *customizers // see Backend.With; a pointer keeps Options comparable
 }
 
 func (o *Options) defaults() error {

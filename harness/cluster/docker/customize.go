@@ -25,17 +25,25 @@ import (
 //
 //	docker.Backend{}.With(testcontainers.WithWaitStrategy(wait.ForLog("listening")))
 //
-// The start of the cluster waits for the strategy at each node, after all nodes have started. A node that restarts or joins later needs
-// only the method Ready of the system.
+// The start of the cluster waits for the strategy at one node after the other, when all have started. A node that restarts or joins
+// later needs only the method Ready of the system.
 //
 // The lab names, connects, starts and kills the containers itself. Start refuses an option that would change this, such as WithName,
 // a network, a restart policy, a log consumer or a hook around a start. It also refuses one that contradicts the Spec of the system.
 func (b Backend) With(options ...testcontainers.ContainerCustomizer) Backend {
+	added := &customizers{options: options, waiting: new(sync.Mutex)}
 	if b.customizers != nil {
-		options = slices.Concat(*b.customizers, options)
+		added.options = slices.Concat(b.customizers.options, options)
+		added.waiting = b.customizers.waiting
 	}
-	b.customizers = &options
+	b.customizers = added
 	return b
+}
+
+type customizers struct {
+	options []testcontainers.ContainerCustomizer
+	// All nodes of all clusters of a backend share one wait strategy, and a strategy such as ForLog or ForHTTP writes to its own fields.
+	waiting *sync.Mutex
 }
 
 // openFields has the fields of a request that an option may set.
@@ -65,7 +73,7 @@ func (o Options) customized(spec harness.Spec) (testcontainers.GenericContainerR
 	r := plain
 	r.Cmd = slices.Clone(plain.Cmd)
 	r.Env = maps.Clone(plain.Env)
-	for _, option := range *o.customizers {
+	for _, option := range o.customizers.options {
 		if option == nil {
 			return r, refuseOption("is nil")
 		}
@@ -227,18 +235,27 @@ func rewound(files []testcontainers.ContainerFile) ([]testcontainers.ContainerFi
 
 // awaitStrategies returns when each node meets the user's wait strategy.
 func (c *Cluster) awaitStrategies(ctx context.Context) error {
-	return harness.Parallel(harness.Names(c), func(name string) error {
+	if c.options.customizers == nil {
+		return nil
+	}
+	c.options.customizers.waiting.Lock()
+	defer c.options.customizers.waiting.Unlock()
+
+	for _, name := range harness.Names(c) {
 		m, err := c.node(name)
-		if err != nil || m.created.WaitingFor == nil {
+		if err != nil {
 			return err
+		}
+		if m.created.WaitingFor == nil {
+			continue
 		}
 
 		err = m.created.WaitingFor.WaitUntilReady(ctx, waitTarget{m.created, c, name})
 		if err != nil {
 			return fmt.Errorf("docker: %s does not meet the wait strategy: %w", name, err)
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // waitTarget lets a wait strategy reach a node as clients do. From a container, testcontainers would try a gateway, at which no port is
@@ -263,4 +280,19 @@ func (w waitTarget) MappedPort(ctx context.Context, port string) (network.Port, 
 		return network.ParsePort(port)
 	}
 	return w.DockerContainer.MappedPort(ctx, port)
+}
+
+// Inspect agrees with MappedPort. ForHTTP without a port takes the mapped port from here.
+func (w waitTarget) Inspect(ctx context.Context) (*container.InspectResponse, error) {
+	found, err := w.DockerContainer.Inspect(ctx)
+	if err != nil || w.cluster.self.network == "" || found.NetworkSettings == nil {
+		return found, err
+	}
+
+	for port, bindings := range found.NetworkSettings.Ports {
+		for i := range bindings {
+			bindings[i] = network.PortBinding{HostPort: port.Port()}
+		}
+	}
+	return found, nil
 }

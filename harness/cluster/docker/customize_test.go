@@ -1,16 +1,19 @@
 package docker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
 	"github.com/testcontainers/testcontainers-go"
 	"github.com/testcontainers/testcontainers-go/wait"
 
@@ -45,6 +48,36 @@ func TestTheOptionsOfTestcontainersReachEachNode(t *testing.T) {
 		if string(content) != "size=1" || !slices.Contains(found.Config.Env, "COLOUR=blue") || found.HostConfig.ShmSize != 1<<20 {
 			t.Errorf("%s has the file %q, the variables %q and %d bytes of shared memory", name, content, found.Config.Env, found.HostConfig.ShmSize)
 		}
+	}
+}
+
+func TestAWaitStrategyServesOneNodeAtATime(t *testing.T) {
+	var inUse sync.Mutex
+	strategy := wait.ForNop(func(ctx context.Context, target wait.StrategyTarget) error {
+		if !inUse.TryLock() {
+			return errors.New("two nodes use the strategy at once")
+		}
+		defer inUse.Unlock()
+		return wait.ForHTTP("/readyz").WaitUntilReady(ctx, target)
+	})
+
+	startWith(t, Backend{Options{Nodes: 2}}.With(testcontainers.WithWaitStrategy(strategy)).Options)
+}
+
+func TestAWaitStrategyWithoutAPortFindsItFromAContainer(t *testing.T) {
+	c, _ := startWith(t, Options{Nodes: 1})
+	fromContainer := &Cluster{}
+	fromContainer.self.network = "lab"
+	target := waitTarget{c.known["n1"].created, fromContainer, "n1"}
+
+	found, err := target.Inspect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	bindings := found.NetworkSettings.Ports[network.MustParsePort("8000/tcp")]
+	if len(bindings) == 0 || bindings[0].HostPort != "8000" {
+		t.Errorf("the port 8000 has the bindings %v, want the port itself, because the host is the node", bindings)
 	}
 }
 
