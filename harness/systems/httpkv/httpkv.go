@@ -6,7 +6,6 @@
 //		Args:   []string{"--listen={listen}", "--data={data}", "--peers={peers}", "--join={first}"},
 //	}
 //
-// Begin with [System], which goes into the field System of a chaos.Test.
 // A client sends GET, PUT and DELETE to /{key}, with the value as the body. A follower may redirect the client to the
 // leader.
 package httpkv
