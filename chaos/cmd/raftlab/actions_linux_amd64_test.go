@@ -31,12 +31,12 @@ func TestLeaderCannotReceiveFindsAMissingCheckQuorum(t *testing.T) {
 // The example store has neither PreVote nor CheckQuorum, so some of these runs fail.
 func TestAFaultHasOneVerdictAsALineAndAsAnActionOrTheManualSaysWhyNot(t *testing.T) {
 	testenv.Long(t)
-	manual, err := os.ReadFile("../../../harness/docs/reference/schedules.md")
+	manual, err := os.ReadFile("../../../harness/docs/reference/plans.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, differences, _ := strings.Cut(string(manual), "### A line or an action")
-	differences, _, _ = strings.Cut(differences, "###")
+	_, differences, _ := strings.Cut(string(manual), "## A line or an action")
+	differences, _, _ = strings.Cut(differences, "\n## ")
 
 	lines := []string{"one-way leader direction=in", "bridge follower"}
 	for _, kind := range fault.Kinds() {

@@ -87,11 +87,11 @@ func followTutorial(t *testing.T, path, dir, prefix string, lasting *regexp.Rege
 	return codes
 }
 
-func TestTheFirstTutorialFindsRepeatsAndMendsItsBug(t *testing.T) {
+func TestTheApplicationTutorialFindsRepeatsAndFixesItsBug(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 
-	codes := followTutorial(t, "../../../harness/docs/tutorials/first-bug.md", tutorialFolder(t), "", lastingLine)
+	codes := followTutorial(t, "../../../harness/docs/tutorials/application.md", tutorialFolder(t), "", lastingLine)
 	if want := []int{chaos.ExitFail, 0, chaos.ExitFail, 0, chaos.ExitPass}; !slices.Equal(codes, want) {
 		t.Errorf("the hunt, the copy, the run, the fix and the second run exit with %v, want %v", codes, want)
 	}

@@ -2,14 +2,9 @@ package launch
 
 import (
 	"errors"
-	"flag"
-	"os"
 	"reflect"
-	"regexp"
-	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
@@ -18,80 +13,10 @@ import (
 	"raftlab/harness/cluster/virtual"
 )
 
-var update = flag.Bool("update", false, "write the table of faults and backends into backends.md")
-
 // allBackends have no options set.
 var allBackends = []harness.Declarer{
 	process.Backend{}, docker.Backend{}, compose.Backend{}, kubernetes.Backend{},
 	virtual.Backend{}, virtual.Programs{},
-}
-
-// cell says whether a backend can inject a fault with its default parameters.
-func cell(t *testing.T, table harness.Abilities, kind fault.Type) string {
-	if kind.Uses == nil {
-		return "yes"
-	}
-	needs, err := kind.Uses(fault.Fault{Kind: kind.Kind}, nil)
-	if err != nil {
-		t.Fatalf("%s: %v", kind.Kind, err)
-	}
-	answer := "yes"
-	for _, a := range needs {
-		switch offer, listed := table.Offers[a]; {
-		case !listed || offer.Never != nil:
-			return "no"
-		case offer.Unset != nil:
-			answer = "option"
-		}
-	}
-	return answer
-}
-
-func TestTheReferenceSaysWhichBackendHasWhichFault(t *testing.T) {
-	want := "| faults |"
-	for _, b := range allBackends {
-		name := b.Abilities().Backend
-		switch b.(type) {
-		case virtual.Backend:
-			name = "Go functions"
-		case virtual.Programs:
-			name = "Go programs"
-		}
-		want += " " + name + " |"
-	}
-	head := want
-	want += "\n|---|" + strings.Repeat("---|", len(allBackends)) + "\n"
-	var rows []string
-	kinds := map[string][]string{} // by the cells of their row
-	for _, kind := range fault.Types() {
-		row := ""
-		for _, b := range allBackends {
-			row += " " + cell(t, b.Abilities(), kind) + " |"
-		}
-		if kinds[row] == nil {
-			rows = append(rows, row)
-		}
-		kinds[row] = append(kinds[row], "`"+string(kind.Kind)+"`")
-	}
-	for _, row := range rows {
-		want += "| " + strings.Join(kinds[row], ", ") + " |" + row + "\n"
-	}
-	const path = "../../../harness/docs/reference/backends.md"
-	page, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := regexp.MustCompile(`(?m)^\| faults \| process \|.*\n(\|.*\n)*`).FindString(string(page))
-	switch {
-	case got == "":
-		t.Fatalf("backends.md has no table that begins with %s", head)
-	case *update:
-		if err := os.WriteFile(path, []byte(strings.Replace(string(page), got, want, 1)), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	case got != want:
-		t.Errorf("run this test with -update; backends.md has\n%swant\n%s", got, want)
-	}
 }
 
 func TestEveryBackendRefusesAnAbilityThatItDoesNotList(t *testing.T) {

@@ -18,18 +18,13 @@ var update = flag.Bool("update", false, "write the generated files of the manual
 const folder = "../../../harness/docs/reference"
 
 func TestTheGeneratedFilesAreCurrent(t *testing.T) {
-	files, err := Files()
+	files, err := Files(os.DirFS(folder))
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for name, want := range files {
 		path := filepath.Join(folder, name)
-		old, _ := os.ReadFile(path) // a missing file is reported below
-		if written, _, found := strings.Cut(string(old), notice); found {
-			want = written + want
-		}
-
 		if *update {
 			writeFile(t, path, want)
 		}

@@ -1,15 +1,3 @@
-// Package watch follows the live containers of an application through a run.
-//
-// A goroutine for each container looks at it about once a second: at its process, its log, its connections, its health check and its
-// ports. Before the first fault, these looks make the baseline (start.go, baseline.go). After each heal, they show whether the baseline is
-// back (recover.go, judge.go). The messages of the services are a part of it (messages.go). The package also executes the user's load and
-// invariants, and single requests for the faults at steps (steps.go).
-//
-// Each check keeps its own observations, and judges them as a function of a moment (moment.go): the logBook, the health, the portBook, the
-// traffic, the asks and the restarts of a container, each load, each invariant, the work, and the damages. The Watch has the lock, reads
-// the clock, executes the commands, and applies what the checks return.
-//
-// Call AwaitStart, Learn, StartLoad and WarmUp; then Strike, Healed and Recover for each fault; then Settle; and in any case Stop.
 package watch
 
 import (

@@ -23,4 +23,40 @@
 // The package only decides when and where. It gives an [Order] for each fault to package fault, which injects, heals and proves it.
 //
 // The package judges nothing: the usual checks do. Its [Record] says who led, who was connected, and whether the situation of the plan arose.
+//
+// # Cuts
+//
+// In real time, a cut drops packets. In virtual time, the gate holds the messages back instead, so that it can deliver them singly, or
+// late. It holds both TCP and UDP. If the nodes use both, the words that delay single messages, such as late-reply, act only on those over
+// TCP. A power cut of a node resets its connections to the nodes that are cut off. The record of a fault says which mechanism it has used.
+//
+// The step link connects a node that is cut off with one other node only, so that node is still not healthy. While the outcome of a
+// membership change is unknown, a chain demands progress only if the healthy nodes are a majority of both the old and the new
+// configuration.
+//
+// In the number of faults that the output reports, a step that kills or pauses is one fault for each node that it hits.
+//
+// # Moments
+//
+// The number after the moments vote, snapshot and catch-up selects a disk call, and the step decides which calls are numbered. For kill and
+// power, these are the writes, fsyncs and renames, and the fault comes just after the call. For fail, they are the writes and fsyncs, and
+// for hang only the fsyncs. The number after the moment receive selects an amount of received data, for kill, power, pause or cut.
+//
+// At the moments call and rare, the calls that create, link, remove, truncate or allocate a file are numbered too. The moment rare begins
+// with the first call that the node does not make for each ordinary write, such as the creation of a log file. Outside of a storm, the
+// steps before the fault decide what the node does while the fault waits:
+//
+//	kill:b,fail:b@call-2               it starts, because it is down
+//	cut:b,write:leader,fail:b@call-2   it is healed and catches up, because it is cut off or paused
+//	cut:a,fail:b@call-2                it takes part in an election, because the leader is cut off
+//	fail:b@call-2                      it stores four writes
+//	fail:b@rare-2                      it stores 24 writes, or 240 if the store shows no snapshots
+//	fill:b,fail:b@rare-2               it takes a snapshot
+//
+// A power cut at these two moments keeps some of the sectors that the node has not fsynced. In a storm, the seed chooses whether it does.
+// The step fail returns an error that fits the call:
+//
+//	write, fallocate              EIO, or ENOSPC if the call needs a new block; a write of several pages can also be short
+//	create, mkdir, link, rename   ENOSPC
+//	fsync, truncate, unlink       EIO
 package chain

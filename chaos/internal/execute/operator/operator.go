@@ -1,12 +1,3 @@
-// Package operator sends the commands of an administrator, for scheduled faults and for the steps of chains.
-//
-// A command is an operation: the Log has its call, its answer and what the lab saw of its effect, and package verdict judges this record.
-// Commands may overlap, and their outcome may stay unknown.
-//
-// Send tries once, and Try also looks for the effect of a transfer or a snapshot. Insist and Complete repeat a command as a competent
-// operator does: they wait for a cautious store, and move the leadership away from a leader that does not remove itself. Audit asks the
-// nodes whether the acknowledged changes of the members still hold, and AuditAgreement whether they agree with their leader.
-// AuditSnapshots and AuditTransfers try whether these commands work again after a heal.
 package operator
 
 import (

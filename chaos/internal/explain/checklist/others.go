@@ -40,7 +40,7 @@ var Others = []Other{
 		FailsIf: "never; an [application](../guides/applications.md) without invariants lists it as not checked. Each invariant, service and " +
 			"load is a check of its own"},
 	{Names: []string{"accepted work is done"},
-		FailsIf: "a request to an application has succeeded, but [its usual writes](../background/hunts.md#lost-and-doubled-work) never follow"},
+		FailsIf: "a request to an application has succeeded, but [its usual writes](../guides/applications.md#lost-and-doubled-work) never follow"},
 	{Names: []string{"work is done once"},
 		FailsIf: "a request to an application has stored its work twice, and this work is not idempotent"},
 	{Names: []string{"the application catches up"},
