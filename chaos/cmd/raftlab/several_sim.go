@@ -31,8 +31,8 @@ type simResult struct {
 	Verdict chaos.Verdict
 	Reason  string
 	// The totals of all seeds.
-	Operations, Faults, PowerCuts int
-	Traces                        uint64 `json:",omitempty"` // the sum of their trace hashes
+	Seeds, Operations, Faults, PowerCuts int
+	Traces                               uint64 `json:",omitempty"` // the sum of their trace hashes
 
 	Repeat string // for a seed that has failed or hangs
 	// Only a failure has these.
@@ -46,6 +46,14 @@ func (r *simResult) write(path string) error {
 		return err
 	}
 	return os.WriteFile(path, text, 0o644)
+}
+
+func (r *simResult) read(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, r)
 }
 
 // saveSimulated keeps the verdict of the simulator beside the runs, because it has no run directory.
@@ -65,10 +73,7 @@ func savedSimulation(path string) (r simResult, ok bool) {
 	if filepath.Base(path) != simulatorJSON {
 		return r, false
 	}
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(text, &r)
-	}
+	err := r.read(path)
 	return r, err == nil && r.Verdict != ""
 }
 
@@ -132,8 +137,7 @@ func simulate(ctx context.Context, stdout io.Writer, p *launch.Plan, seeds int) 
 	return o
 }
 
-// judgeSeeds gives no PASS to a planted bug that has not run. Such a bug is in code that the simulator lacks, or leaves all events as they
-// are without it.
+// judgeSeeds gives no PASS to a planted bug in code that the simulator lacks. For other bugs, see confirmPass.
 func judgeSeeds(ctx context.Context, p *launch.Plan, first uint64, seeds int) (simResult, error) {
 	if p.Mutant == "" {
 		return runSimulator(ctx, p.Out, "", first, seeds)
@@ -145,17 +149,7 @@ func judgeSeeds(ctx context.Context, p *launch.Plan, first uint64, seeds int) (s
 	if !mutant.InSimulator() {
 		return simResult{Verdict: chaos.Nothing, Reason: notSimulated}, nil
 	}
-
-	planted, err := runSimulator(ctx, p.Out, p.Mutant, first, seeds)
-	if err != nil || planted.Verdict != chaos.Pass {
-		return planted, err
-	}
-	control, err := runSimulator(ctx, p.Out, "", first, seeds)
-	if err == nil && control.Traces == planted.Traces {
-		planted.Verdict = chaos.Nothing
-		planted.Reason = fmt.Sprintf("the bug has changed no event in %s", humanize.Count(seeds, "simulated cluster"))
-	}
-	return planted, err
+	return runSimulator(ctx, p.Out, p.Mutant, first, seeds)
 }
 
 // runSimulator executes `raftlab sim`, and returns an error if this has reached no verdict.
@@ -178,10 +172,9 @@ func runSimulator(ctx context.Context, out, mutant string, first uint64, seeds i
 		"--html", filepath.Join(out, simulatorHTML), "--result", path})
 	ended := exitFor(c.ExecuteContext(ctx))
 
-	text, err := os.ReadFile(path)
+	err = r.read(path)
 	if err != nil {
 		return r, cmp.Or(ended.err, fmt.Errorf("the simulator ended with code %d and without a result", ended.code))
 	}
-	err = json.Unmarshal(text, &r)
-	return r, err
+	return r, nil
 }

@@ -49,47 +49,12 @@ func simCommand(stdout io.Writer) *cobra.Command {
 determines everything that happens in a run, so the same seed gives the same result on every machine.
 
 Without --seed, --seeds or --for, sim runs 1000 seeds. It stops at the first failure with exit code 1, and prints the command that
-repeats this run. A seed that has not ended after a minute is UNKNOWN, with exit code 2.`,
+repeats this run. A seed that has not ended after a minute is UNKNOWN, with exit code 2.
+
+Seeds that pass with --mutant run again without the bug. If all events are the same, the result is NOTHING, with exit code 2.`,
 		Args: noWords,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if o.mutant != "" {
-				return simulateMutant(o.mutant, c.Flags(), stdout)
-			}
-
-			given := 0
-			for _, name := range []string{"seeds", "for", "seed", "plan"} {
-				if c.Flags().Changed(name) {
-					given++
-				}
-			}
-
-			seedIsFirst := given == 2 && c.Flags().Changed("seed") && !c.Flags().Changed("plan")
-			switch {
-			case given > 1 && !seedIsFirst:
-				return usage("give only one of --seeds, --for, --seed and --plan; " +
-					"exception: with --seeds or --for, --seed sets the first seed")
-			case c.Flags().Changed("for") && o.within <= 0:
-				return usage("--for %v must be above 0s", o.within)
-			}
-			if err := cmp.Or(within("seeds", o.seeds, 1, seedsMax), within("last", o.last, 0, launch.CountMax)); err != nil {
-				return err
-			}
-
-			if c.Flags().Changed("plan") || given == 1 && c.Flags().Changed("seed") {
-				if o.marks {
-					return usage("--marks needs many seeds, because a single seed cannot cover all rare events; use --seeds or --for")
-				}
-				p, how, err := o.readPlan()
-				if err != nil {
-					return err
-				}
-				return o.one(p, how, nil, stdout)
-			}
-
-			if o.trace || o.shrink {
-				return usage("--trace and --shrink need a single run: use --seed or --plan without --seeds and --for")
-			}
-			err := o.many(c.Context(), stdout, c.ErrOrStderr())
+			err := o.run(c, stdout)
 			if o.resultFile != "" && o.result.Verdict != "" {
 				return cmp.Or(o.result.write(o.resultFile), err)
 			}
@@ -113,6 +78,47 @@ repeats this run. A seed that has not ended after a minute is UNKNOWN, with exit
 	f.StringVar(&o.resultFile, "result", "", "write the result of several seeds to this file, for raftlab run --sim-seeds")
 	f.Lookup("result").Hidden = true
 	return c
+}
+
+func (o *simOptions) run(c *cobra.Command, stdout io.Writer) error {
+	if o.mutant != "" {
+		return o.simulateMutant(c.Flags(), stdout)
+	}
+
+	given := 0
+	for _, name := range []string{"seeds", "for", "seed", "plan"} {
+		if c.Flags().Changed(name) {
+			given++
+		}
+	}
+
+	seedIsFirst := given == 2 && c.Flags().Changed("seed") && !c.Flags().Changed("plan")
+	switch {
+	case given > 1 && !seedIsFirst:
+		return usage("give only one of --seeds, --for, --seed and --plan; " +
+			"exception: with --seeds or --for, --seed sets the first seed")
+	case c.Flags().Changed("for") && o.within <= 0:
+		return usage("--for %v must be above 0s", o.within)
+	}
+	if err := cmp.Or(within("seeds", o.seeds, 1, seedsMax), within("last", o.last, 0, launch.CountMax)); err != nil {
+		return err
+	}
+
+	if c.Flags().Changed("plan") || given == 1 && c.Flags().Changed("seed") {
+		if o.marks {
+			return usage("--marks needs many seeds, because a single seed cannot cover all rare events; use --seeds or --for")
+		}
+		p, how, err := o.readPlan()
+		if err != nil {
+			return err
+		}
+		return o.one(p, how, nil, stdout)
+	}
+
+	if o.trace || o.shrink {
+		return usage("--trace and --shrink need a single run: use --seed or --plan without --seeds and --for")
+	}
+	return o.many(c.Context(), stdout, c.ErrOrStderr())
 }
 
 // readPlan returns the plan that --plan or --seed selects, and the flags that repeat the run.
@@ -195,7 +201,8 @@ func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wr
 	case r.Failure == nil && o.shrink && undrawn == nil:
 		return usage("--shrink needs a failing run, and this run passes")
 	case r.Failure == nil:
-		fmt.Fprintln(stdout, "PASS")
+		o.result = simResult{Verdict: chaos.Pass, Seeds: 1, Traces: r.TraceHash}
+		o.printPass(stdout)
 		return undrawn
 	}
 
@@ -264,6 +271,7 @@ func (o *simOptions) many(ctx context.Context, stdout, progress io.Writer) error
 		}
 
 		t.add(r)
+		o.result.Seeds = t.seeds
 		o.result.Traces += r.TraceHash
 		o.result.Operations += r.Calls
 		o.result.Faults = t.faultCount()
@@ -342,10 +350,17 @@ func (t *simTotals) judgeMarks(o *simOptions, stdout io.Writer) error {
 	o.result.Verdict = chaos.Pass
 	o.result.Reason = fmt.Sprintf("no violation found in %s, with at least %s",
 		humanize.Count(t.seeds, "simulated cluster"), humanize.Count(o.result.PowerCuts, "power cut"))
-	if o.brief {
-		newConsole(stdout).result(chaos.Pass, o.result.Reason)
-		return nil
-	}
-	fmt.Fprintln(stdout, "PASS")
+	o.printPass(stdout)
 	return nil
+}
+
+// printPass is silent in a raftlab with a planted bug. The raftlab that has started it decides whether the bug has run.
+func (o *simOptions) printPass(stdout io.Writer) {
+	switch {
+	case os.Getenv(simCommandVariable) != "":
+	case o.brief && o.result.Reason != "":
+		newConsole(stdout).result(chaos.Pass, o.result.Reason)
+	default:
+		fmt.Fprintln(stdout, "PASS")
+	}
 }

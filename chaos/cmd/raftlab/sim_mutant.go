@@ -1,18 +1,24 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
+	"raftlab/chaos/campaign"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/mutants"
 	"raftlab/harness/scratch"
+	"raftlab/node/sim"
 )
 
 // simCommandVariable tells a temporary raftlab with a planted bug how its user repeats a seed.
@@ -21,7 +27,8 @@ const simCommandVariable = "RAFTLAB_SIM_COMMAND"
 const notSimulated = "the simulator does not run the code that this bug changes"
 
 // simulateMutant passes the other flags to a raftlab with the planted bug, because the simulator runs the nodes inside of this program.
-func simulateMutant(id string, flags *pflag.FlagSet, stdout io.Writer) error {
+func (o *simOptions) simulateMutant(flags *pflag.FlagSet, stdout io.Writer) error {
+	id := o.mutant
 	mutant, err := mutants.Find(id)
 	if err != nil {
 		return usage("%w", err)
@@ -52,9 +59,10 @@ func simulateMutant(id string, flags *pflag.FlagSet, stdout io.Writer) error {
 		return err
 	}
 
-	planted := exec.CommandContext(ctx, program, "sim")
+	resultFile := filepath.Join(temp.Path(), "result.json")
+	planted := exec.CommandContext(ctx, program, "sim", "--result", resultFile)
 	flags.Visit(func(f *pflag.Flag) {
-		if f.Name != "mutant" {
+		if f.Name != "mutant" && f.Name != "result" {
 			planted.Args = append(planted.Args, "--"+f.Name+"="+f.Value.String())
 		}
 	})
@@ -63,12 +71,58 @@ func simulateMutant(id string, flags *pflag.FlagSet, stdout io.Writer) error {
 	planted.Stderr = standardError
 
 	err = planted.Run()
+	unread := o.result.read(resultFile) // a run that ends with an error may have no result
 	var ended *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
 		return exit{code: chaos.ExitInterrupted}
 	case errors.As(err, &ended) && ended.Exited():
 		return exit{code: ended.ExitCode()}
+	case err != nil || unread != nil:
+		return cmp.Or(err, unread)
 	}
-	return err
+	return o.confirmPass(ctx, stdout)
+}
+
+// confirmPass gives no PASS to a planted bug that may not have run: one that leaves all events as they are without it.
+func (o *simOptions) confirmPass(ctx context.Context, stdout io.Writer) error {
+	control, err := o.tracesWithoutBug(ctx)
+	if err != nil {
+		o.result = simResult{}
+		if ctx.Err() != nil {
+			return exit{code: chaos.ExitInterrupted}
+		}
+		return fmt.Errorf("without the bug: %w", err)
+	}
+	if control != o.result.Traces {
+		o.printPass(stdout)
+		return nil
+	}
+
+	o.result.Verdict = chaos.Nothing
+	o.result.Reason = "the bug has changed no event in " + humanize.Count(o.result.Seeds, "simulated cluster")
+	newConsole(stdout).result(o.result.Verdict, o.result.Reason)
+	return exit{code: chaos.ExitUnknown}
+}
+
+// tracesWithoutBug repeats the runs of the result in this program, and returns the sum of their trace hashes.
+func (o *simOptions) tracesWithoutBug(ctx context.Context) (sum uint64, err error) {
+	first, _, err := o.readPlan()
+	if err != nil {
+		return 0, err
+	}
+	if o.plan != "" { // a plan can be long
+		r, err := sim.Run(first.Seed, sim.Options{Plan: &first})
+		return r.TraceHash, err
+	}
+
+	debug.SetGCPercent(campaign.GCPercent)
+	for n := range uint64(o.result.Seeds) {
+		r, err := runLimited(ctx, first.Seed+n, sim.Options{})
+		if err != nil {
+			return 0, err
+		}
+		sum += r.TraceHash
+	}
+	return sum, nil
 }

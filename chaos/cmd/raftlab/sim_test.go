@@ -80,3 +80,38 @@ func TestASimulatorRunThatIsNotDeterministicIsAFailure(t *testing.T) {
 		t.Errorf("got the error %v, want exit code 1; output:\n%s", err, said.String())
 	}
 }
+
+// A bug that never runs gives the result of this program, which has none.
+func TestAPlantedBugPassesOnlyIfItHasChangedAnEvent(t *testing.T) {
+	planFile := filepath.Join(t.TempDir(), "plan")
+	plan := sim.Draw(3)
+	err := os.WriteFile(planFile, []byte(plan.String()), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for flags, o := range map[string]simOptions{
+		"--seed 3 --trace":   {seed: "3"},
+		"--seed 3 --seeds 2": {seed: "3"},
+		"--plan " + planFile: {plan: planFile},
+	} {
+		resultFile := filepath.Join(t.TempDir(), "result.json")
+		t.Setenv(simCommandVariable, "raftlab sim --mutant idle")
+		planted := call(t, strings.Fields("sim --html none --result "+resultFile+" "+flags)...)
+		err := o.result.read(resultFile)
+		if err != nil || strings.Contains(planted.stdout, "PASS") {
+			t.Fatalf("%s: the program with the bug must write its result, and print no PASS: %v %s", flags, err, planted.stderr)
+		}
+		t.Setenv(simCommandVariable, "")
+
+		changed := o
+		changed.result.Traces++
+		var said strings.Builder
+		codes := []int{exitFor(o.confirmPass(t.Context(), &said)).code, exitFor(changed.confirmPass(t.Context(), &said)).code}
+
+		want := regexp.MustCompile(`^NOTHING the bug has changed no event in .*\nPASS\n$`)
+		if !slices.Equal(codes, []int{chaos.ExitUnknown, 0}) || !want.MatchString(said.String()) {
+			t.Errorf("%s: got the exit codes %v, want 2 for the same events and 0 for others:\n%s", flags, codes, said.String())
+		}
+	}
+}
