@@ -36,7 +36,7 @@ func (r Record) judgedExits() []exits.Judged {
 }
 
 func asDiagnosed(e exits.Judged) diagnosis.Exit {
-	return diagnosis.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At, Function: e.Function}
+	return diagnosis.Exit{Node: e.Node, Line: e.Line, Graceful: e.Code == 0, Code: e.Code, At: e.At, Function: e.Function, Calls: e.Calls}
 }
 
 // firstExits returns the first exit with this verdict for each node, reason and exit code.

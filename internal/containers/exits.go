@@ -19,6 +19,8 @@ type Exit struct {
 	Asked string
 	// Own means that the process has ended itself, whatever its code says. Only virtual time can tell.
 	Own bool
+	// Stack is that of the goroutine that has called os.Exit. Only virtual time has it.
+	Stack string
 }
 
 // ExitLogMax limits Exit.Log, in bytes. A dump of all threads can follow the reason of a crash.

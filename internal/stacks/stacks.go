@@ -10,9 +10,9 @@ import (
 
 // Frame is a call in a stack.
 type Frame struct {
-	Function string // such as main.Node.apply; a closure has the name of the function that contains it
-	Line     string // such as kv.go:12; may be empty
-	Inlined  bool
+	Function string `json:"function"`       // such as main.Node.apply; a closure has the name of the function that contains it
+	Line     string `json:"line,omitempty"` // such as kv.go:12
+	Inlined  bool   `json:"-"`
 }
 
 func (f Frame) String() string {
@@ -28,6 +28,8 @@ var (
 	// goStandard matches the usual packages of the standard library. A missing dot would not tell, because many modules have none.
 	goStandard = regexp.MustCompile(`^(bufio|bytes|compress|container|context|crypto|encoding|errors|fmt|hash|internal|io|iter|labguest|` +
 		`log|maps|math|net|os|reflect|regexp|runtime|slices|sort|strconv|strings|sync|syscall|time|unicode)[./]`)
+	// goLogger matches the usual libraries that panic or exit for their caller.
+	goLogger = regexp.MustCompile(`^(go\.uber\.org/zap|k8s\.io/klog|github\.com/(sirupsen/logrus|rs/zerolog|golang/glog))[./]`)
 	// goDetail matches the parts of a name that an edit elsewhere can change, and the punctuation of a receiver.
 	goDetail = regexp.MustCompile(`\.(func|gowrap|deferwrap)\d.*|-range\d.*|\[\.\.\.\]|[(*)]`)
 )
@@ -38,7 +40,7 @@ func Go(stack string) (frames []Frame) {
 		switch {
 		case match[1] == "panic":
 			frames = nil
-		case !goStandard.MatchString(match[1]):
+		case !goStandard.MatchString(match[1]) && !goLogger.MatchString(match[1]):
 			function := goDetail.ReplaceAllString(path.Base(match[1]), "")
 			frames = append(frames, Frame{Function: function, Line: path.Base(match[3]), Inlined: match[2] == "..."})
 		}

@@ -11,15 +11,19 @@ import (
 func (c *Cluster) TakeExits(context.Context) ([]containers.Exit, error) { return c.exits.Take(), nil }
 
 // exitRecorder returns the function that records the end of the next process of a node.
-func (c *Cluster) exitRecorder(node string, log *nodeLog) func(code int, own bool) {
+func (c *Cluster) exitRecorder(node string, log *nodeLog) func(containers.Exit) {
 	log.mu.Lock()
 	defer log.mu.Unlock()
 	begin := log.dropped + log.text.Len()
 
-	return func(code int, own bool) {
+	return func(exit containers.Exit) {
 		log.mu.Lock()
 		defer log.mu.Unlock()
 		written := log.text.Bytes()[max(begin-log.dropped, log.text.Len()-containers.ExitLogMax):]
-		c.exits.Add(containers.Exit{Node: node, At: time.Now(), Code: code, Log: string(written), Own: own})
+
+		exit.Node = node
+		exit.At = time.Now()
+		exit.Log = string(written)
+		c.exits.Add(exit)
 	}
 }

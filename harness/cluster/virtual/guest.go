@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/cluster/virtual/internal/supervisor"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
@@ -58,6 +60,8 @@ type guest struct {
 	quit     atomic.Bool  // the process has ended by itself
 	signaled atomic.Bool  // a real signal has ended it, which another program of this machine may have sent
 	told     atomic.Int64 // the last signal of the lab
+
+	exitStack atomic.Pointer[string] // of the goroutine that has called os.Exit
 
 	// Guarded by conductor.mu.
 	paused  bool
@@ -107,6 +111,16 @@ func (g *guest) post(m wire.Message) {
 func (g *guest) signal(s syscall.Signal) {
 	g.told.Store(int64(s))
 	g.post(wire.Message{Op: wire.Signal, A: int64(s)})
+}
+
+// exitOf returns what only virtual time knows of an exit.
+func (g *guest) exitOf(code int) containers.Exit {
+	exit := containers.Exit{Code: code, Own: g.hasEndedItself(code)}
+	stack := g.exitStack.Load()
+	if exit.Own && stack != nil {
+		exit.Stack = *stack
+	}
+	return exit
 }
 
 // hasEndedItself reports whether neither the lab nor another program has caused an exit. A supervisor ends the run if one of its processes
@@ -276,6 +290,10 @@ func (g *guest) endProcess(signal syscall.Signal) (exit int, printed []byte) {
 		g.k.unread = cmp.Or(g.k.unread, err)
 	}
 	exit, printed = end(g.process, signal)
+	printed, stack, hasExited := bytes.Cut(printed, []byte(wire.ExitMark))
+	if hasExited {
+		g.exitStack.Store(new(string(stack)))
+	}
 	g.signaled.Store(g.machine.Container == nil && g.process.Signaled)
 	g.k.cost.add(g)
 	g.process = nil

@@ -14,6 +14,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
+	"raftlab/internal/containers"
 )
 
 // member is a node with everything that survives its processes.
@@ -40,7 +41,7 @@ type process struct {
 	last       atomic.Bool   // the cluster is closing, so the process has no successor
 	done       chan struct{} // closed when the function has returned
 	guest      *guest        // nil if the node is a function
-	recordExit func(code int, own bool)
+	recordExit func(containers.Exit)
 
 	mu       sync.Mutex
 	ended    bool
@@ -61,7 +62,11 @@ func (p *process) endLocked(exit int) {
 
 	p.ended = true
 	p.exit = exit
-	p.recordExit(exit, p.guest != nil && p.guest.hasEndedItself(exit))
+	if p.guest != nil {
+		p.recordExit(p.guest.exitOf(exit))
+	} else {
+		p.recordExit(containers.Exit{Code: exit})
+	}
 	if exit == killedExit && hasFiles(p.data) {
 		p.limits.Add(limit.WholeWrites)
 	}

@@ -23,6 +23,7 @@ import (
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/kvd"
 	"raftlab/harness/testenv"
+	"raftlab/internal/containers"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -117,6 +118,19 @@ func TestANodeThatEndsForLackOfASystemCallIsNotToBlame(t *testing.T) {
 	})
 	if !regexp.MustCompile(`(?s)it ended after it had asked for a child process.*function not implemented`).MatchString(fmt.Sprint(err)) {
 		t.Errorf("want the refused call and the error of the node, got %v", err)
+	}
+}
+
+func TestTheCallerOfAnExitIsInItsRecordAndNotInTheLog(t *testing.T) {
+	var exits []containers.Exit
+	take := func(ctx context.Context, c harness.Cluster) (err error) {
+		exits, err = c.(containers.ExitRecorder).TakeExits(ctx)
+		return err
+	}
+
+	log, _ := guests(t, virtual.Programs{Binary: built(t, "./testdata/guest")}, take, "quit")
+	if len(exits) == 0 || !strings.Contains(exits[0].Stack, "main.quit(") || log != "" {
+		t.Errorf("got the exits %+v, and the log %q", exits, log)
 	}
 }
 

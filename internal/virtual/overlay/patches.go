@@ -106,6 +106,9 @@ var patches = []patch{
 	{"net", "interfaceTable", "", "return labInterfaces(ifindex), nil"},
 	{"net", "interfaceAddrTable", "", "return labAddresses(ifi), nil"},
 
+	// A program that ends itself, as with log.Fatal, tells the lab where.
+	{"os", "Exit", "", "if code != 0 { runtime.LabExit() }"},
+
 	// A real signal would arrive at an unknown time. Package os/signal keeps its table of handlers, but does not listen to the kernel.
 	{"os/signal", "loop", "", "return"},
 	{"os/signal", "enableSignal", "", "labIgnored[sig] = false; return"},

@@ -14,6 +14,9 @@ const Version = 0x7261_6674_6c61_0006
 // Mark is a text in each program that was built with the overlay. The program prints it if the lab has not started it.
 const Mark = "this program was built for the virtual time of raftlab, and does not run without the lab\n"
 
+// ExitMark precedes the stack that a program prints when it calls os.Exit. That stack is no part of its log.
+const ExitMark = "raftlab: os.Exit\n"
+
 // Page is the shared memory. Times are nanoseconds since 1970.
 type Page struct {
 	Version int64 // written by the lab, and inverted by a program that has the same version

@@ -28,8 +28,12 @@ func (c *incident) codeLines(victims []string) []string {
 	return c.crashLines()
 }
 
-// crashLines returns the top frames of the crash, as far as the log has them.
-func (c *incident) crashLines() (texts []string) {
+// crashLines returns the top frames of the crash, as far as the record of the exit or the log has them.
+func (c *incident) crashLines() []string {
+	if c.Exit != nil && len(c.Exit.Calls) > 0 {
+		return frameLines(c.Exit.Node+" exited", c.Exit.Calls)
+	}
+
 	node, reason, _ := strings.Cut(c.Sentence, ": ")
 	if c.Exit != nil {
 		node = c.Exit.Node
@@ -48,25 +52,26 @@ func (c *incident) crashLines() (texts []string) {
 		}
 
 		frames := stacks.Of(lines, i)
-		for n, frame := range frames[:min(len(frames), framesToldMax)] {
-			if n == 0 {
-				texts = append(texts, fmt.Sprintf("%s failed in %s", node, frame))
-			} else {
-				texts = append(texts, fmt.Sprintf("  called by %s", frame))
-			}
-		}
-		if len(texts) > 0 {
-			return texts
+		if len(frames) > 0 {
+			return frameLines(node+" failed", frames)
 		}
 	}
 	return nil
+}
+
+func frameLines(what string, frames []stacks.Frame) []string {
+	texts := []string{fmt.Sprintf("%s in %s", what, frames[0])}
+	for _, frame := range frames[1:min(len(frames), framesToldMax)] {
+		texts = append(texts, fmt.Sprintf("  called by %s", frame))
+	}
+	return texts
 }
 
 // sharedWait is a place at which one or more victims wait.
 type sharedWait struct {
 	stacks.Wait
 	nodes     []string
-	isHealthy bool // another node waits there too
+	isHealthy bool // another node, which still gives its status, waits there too
 }
 
 // waitsOf returns the places of the victims. First come those at which no other node waits. Of these, the owner of a lock should come
@@ -83,7 +88,8 @@ func (c *incident) waitsOf(victims []string) (all []*sharedWait) {
 			}
 
 			if !slices.Contains(victims, node) {
-				shared.isHealthy = true
+				isSilent := len(c.reports) > 0 && c.lastStatus(node).Role == ""
+				shared.isHealthy = shared.isHealthy || !isSilent
 				continue
 			}
 			if len(shared.nodes) == 0 {

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/sets"
+	"raftlab/internal/stacks"
 )
 
 // reportLinesMax is how far before the end of a log the report of a crash may begin. Dumps are long, and buffered output can follow them.
@@ -26,6 +27,8 @@ type Exit struct {
 	Routine bool `json:"routine,omitempty"`
 	// Function is where it has failed, if the language has written Line.
 	Function string `json:"function,omitempty"`
+	// Calls are the frames that have led to os.Exit, if the lab has seen them.
+	Calls []stacks.Frame `json:"calls,omitempty"`
 	// At is zero in runs of 4b77d795 and earlier, which recorded no exits.
 	At time.Duration `json:"at_ns,omitempty"`
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
+	"raftlab/internal/stacks"
 )
 
 // changing changes the statuses of a node from a time on.
@@ -134,4 +135,19 @@ func TestAStoryFoldsTheRepeatedElectionsOfOneNode(t *testing.T) {
 		s.Status.Term = uint64(3 + i)
 	}
 	requireTold(t, Explain(run, stuckFollower()), "more like this)")
+}
+
+func TestTheStoryOfAnExitHasTheCallerThatTheLabHasSeen(t *testing.T) {
+	exit := Exit{Node: "n1", Code: 1, Calls: []stacks.Frame{{Function: "main.Disk.save", Line: "disk.go:7"}}}
+	d := Explain(Run{}, Violation{Symptom: Crashed, Exit: &exit})
+	requireTold(t, d, "n1 exited in main.Disk.save (disk.go:7)")
+}
+
+func TestANodeWithoutAStatusIsNoHealthyExample(t *testing.T) {
+	const stuck = "goroutine 2 [chan send]:\nmain.(*Node).install(0x1)\n\tstore/snapshot.go:30 +0x1\n\n"
+	run := failover()
+	run.Samples["n2"] = nil
+	run.Waits = map[string]string{"n2": stuck, "n3": stuck}
+
+	requireUntold(t, Explain(run, stuckFollower()), "as at another node")
 }

@@ -11,6 +11,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/containers"
+	"raftlab/internal/stacks"
 )
 
 // Config is what a Log needs.
@@ -246,6 +247,7 @@ func (l *Log) collect(ctx context.Context) {
 		e := Exit{Node: seen.Node, At: seen.At.Sub(l.config.Zero), Code: seen.Code, Evicted: seen.Evicted, Asked: seen.Asked, Own: seen.Own}
 		e.Line, e.Reports = l.config.LastWords(telling(e, seen.Log))
 		e.Function = panics.FunctionOf(e.Line, telling(e, seen.Log))
+		e.Calls = stacks.Go(seen.Stack)
 		l.exits = append(l.exits, e)
 		l.judged = nil
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"raftlab/internal/stacks"
 )
 
 // Record has the exits of a run in their order, and all that can explain them. Its times are on the clock of the history.
@@ -27,6 +29,8 @@ type Exit struct {
 	Own     bool     `json:"own,omitempty"`     // no other program has ended it, whatever its code says
 	// Function is where it has failed, if the language has written its last words.
 	Function string `json:"function,omitempty"`
+	// Calls are the frames of the program that have led to os.Exit, the innermost first. Only virtual time has them.
+	Calls []stacks.Frame `json:"calls,omitempty"`
 }
 
 // Cause is something that the lab has done, and for which a correct node may end.

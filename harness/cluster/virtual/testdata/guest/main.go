@@ -26,7 +26,7 @@ func main() {
 		"linux": linux, "direct": direct, "lacking": lacking, "durable": durable, "lookups": lookups, "asserts": asserts, "timeouts": timeouts,
 		"machine": machine, "kept": kept, "late": late, "bypass": bypass, "names": names, "mapped": mapped, "race": race,
 		"unseeded": unseeded, "gossip": gossip, "later": later, "window": window, "reread": reread, "insist": insist, "latency": latency,
-		"unfinished": unfinished, "woken": woken, "replace": replace, "retries": retries,
+		"unfinished": unfinished, "woken": woken, "replace": replace, "retries": retries, "quit": quit,
 		"elapsed": func() { fmt.Println(time.Since(time.Now())) },
 	}[os.Args[1]]()
 	fmt.Println("done")
@@ -53,6 +53,11 @@ func say(what string, v any, err error) {
 func show(name string) {
 	text, err := os.ReadFile(name)
 	say(name, fmt.Sprintf("%q", text), err)
+}
+
+func quit() {
+	time.Sleep(time.Second)
+	os.Exit(3)
 }
 
 func replace() {

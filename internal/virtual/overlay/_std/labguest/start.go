@@ -41,12 +41,20 @@ func start() {
 	from, to := runtime.LabCounters()
 	page.Version, page.Counters, page.CountersSize = ^wire.Version, uint64(from), uint64(to-from)
 	runtime.LabAddress, runtime.LabStall = uint32(page.Address), stall
+	runtime.LabExit = printCaller
 	syscall.LabHook, poll.Lab = call, poller{}
 	realUser, _ = kernel(syscall.SYS_GETEUID)
 	kernel(syscall.SYS_UMASK, 0o022)
 	confine()
 	runtime.LabSetPreempt(uint32(page.Preempt))
 	runtime.LabRun(uint64(page.Seed), program, idle)
+}
+
+// printCaller writes where the runtime writes a panic.
+func printCaller() {
+	stack := make([]byte, 16<<10)
+	length := runtime.Stack(stack, false)
+	print(wire.ExitMark, string(stack[:length]))
 }
 
 func refuseToStart() {

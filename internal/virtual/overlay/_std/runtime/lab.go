@@ -48,6 +48,7 @@ type LabStats struct {
 var (
 	LabSignal  func(number int) (handled bool)  // set by package os/signal
 	LabStall   func(random uint32) (slept bool) // may let the caller of LabPreempt sleep
+	LabExit    func()                           // is called by os.Exit for a code other than 0
 	LabAddress uint32                           // IPv4 address of the machine
 )
 
