@@ -138,7 +138,7 @@ func (p *powerCut) Verify(i *Injection, f *Findings) {
 	}
 
 	if counted && len(f.harm) == 0 {
-		f.harm = []string{"nothing is lost"}
+		f.harm = []string{"no written byte is lost"}
 	}
 
 	if i.Fault.atCall() { // the moment is the point of this fault: after an fsync, there may be nothing to lose

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -21,6 +23,7 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 	}
 
 	v := diagnosis.Violation{Symptom: checklist.Named(m.Check).Symptom, At: m.At, Key: m.Key, Explanation: m.Explanation}
+	_, v.Function = panics.Unnamed(m.Kind)
 	v.Exit = r.exitOf(m)
 	v.Stall = r.stallOf(m)
 	if m.Check == linearizableCheck {
@@ -34,7 +37,9 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 	run.Output = r.output
 	run.Waits = r.waits
 	if r.record.Ends != nil { // nil would say that the record lacks them
-		run.Exits = append([]exits.Judged{}, r.record.Ends.Judge()...)
+		halt := r.record.Halt
+		isKillAtHalt := func(e exits.Judged) bool { return halt != nil && e.At >= halt.At }
+		run.Exits = slices.DeleteFunc(append([]exits.Judged{}, r.record.Ends.Judge()...), isKillAtHalt)
 	}
 	run.Traffic = r.traffic
 	if r.Observed.Inferred { // they show a deposed leader as a follower
@@ -46,6 +51,23 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 		run.Operations = append(run.Operations, op)
 	}
 	return diagnosis.Explain(run, v)
+}
+
+// bugInLog returns the report of a kind, or else any. The moment of the check has only the first report, and only in virtual time.
+func (r Run) bugInLog(first verdict.Moment, kind string) verdict.Moment {
+	if r.bugs[kind] == "" && first.Sentence == "" && len(r.bugs) > 0 {
+		kind = slices.Min(slices.Collect(maps.Keys(r.bugs)))
+	}
+	if r.bugs[kind] == "" {
+		return first
+	}
+
+	m := verdict.Moment{Check: first.Check, Kind: kind}
+	m.Sentence = r.bugs[kind]
+	if m.Sentence == first.Sentence {
+		m.At = first.At
+	}
+	return m
 }
 
 // stallOf returns the stall that a violation is about, or nil. A stall that has lasted to the end of the load, or after which no write
@@ -77,9 +99,10 @@ func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
 
 // exitOf returns the exit of the node that a violation is about, or nil.
 func (r Run) exitOf(m verdict.Moment) *diagnosis.Exit {
+	_, function := panics.Unnamed(m.Kind)
 	for _, exit := range r.exits {
-		ofKind := m.Check == verdict.HealedCheck && (m.Kind == "" || m.Kind == exit.Kind())
-		ofPanic := m.Check == verdict.PanicsCheck && exit.HasReason(exit.Node, m.Sentence)
+		ofKind := m.Check == verdict.HealedCheck && slices.Contains([]string{"", exit.Kind(), panics.Named(exit.Kind(), exit.Function)}, m.Kind)
+		ofPanic := m.Check == verdict.PanicsCheck && exit.HasReason(exit.Node, m.Sentence) && (function == "" || function == exit.Function)
 		if ofKind || ofPanic {
 			return &exit
 		}

@@ -42,6 +42,9 @@ func (r Run) StoryOf(check, kind string) Story {
 		s = r.failed(r.Checks[i])
 	}
 
+	if check == verdict.PanicsCheck {
+		m = r.bugInLog(m, kind)
+	}
 	if m.At > 0 {
 		s.Commands = r.commandsBefore(m.At)
 	}

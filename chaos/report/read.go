@@ -103,6 +103,7 @@ func (r *Run) judged(dir string, result verdict.Result) {
 	r.Checks, r.Linearizable, r.Observed = result.Checks, result.Linearizable, result.Observed
 	r.violations, r.cause, r.moments = result.Evidence, result.Cause, result.Moments
 	r.stalls = result.Stalls
+	r.bugs = result.Bugs
 	r.exits, r.exceptions = result.Exits, result.Exceptions
 	if r.Gaps == nil {
 		r.Gaps = r.Observed.Leaderless

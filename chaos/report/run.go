@@ -44,6 +44,7 @@ type Run struct {
 	logs       []logEnd
 	moments    []verdict.Moment
 	stalls     []liveness.Stall
+	bugs       map[string]string // see verdict.Result
 	exits      []diagnosis.Exit
 	exceptions []diagnosis.Exception
 	timedLogs  map[string][]records.LogLine // only of a failed run

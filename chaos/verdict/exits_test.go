@@ -2,7 +2,7 @@ package verdict
 
 import (
 	"os"
-	"slices"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -66,7 +66,7 @@ func TestARecordedCrashFailsAlthoughItsNodeRunsAgain(t *testing.T) {
 
 	got := Judge(t.Context(), r)
 	want := []diagnosis.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}
-	if verdictOf(got, HealedCheck).Verdict != Fail || !slices.Equal(got.Exits, want) {
+	if verdictOf(got, HealedCheck).Verdict != Fail || !reflect.DeepEqual(got.Exits, want) {
 		t.Errorf("got %+v and %+v", verdictOf(got, HealedCheck), got.Exits)
 	}
 }

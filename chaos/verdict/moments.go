@@ -107,6 +107,11 @@ func (j *judge) completeMoments() {
 		}
 	}
 
+	if j.Halt != nil && j.Halt.Endless {
+		shown := linearizability.Explanation{Sentence: j.Halt.Loop}
+		r.Moments = append(r.Moments, Moment{Check: checklist.Loops, At: j.Halt.At, Explanation: shown})
+	}
+
 	ops := j.History.Operations
 	if i := slices.IndexFunc(ops, func(op linearizability.Operation) bool { return op.Bug }); i >= 0 {
 		shown := linearizability.Explanation{Sentence: checkServerErrors(ops[i:i+1], j.answeredBy).Reason, Operations: []int64{ops[i].ID}}

@@ -52,7 +52,7 @@ func (c *incident) crashLines() []string {
 		}
 
 		frames := stacks.Of(lines, i)
-		if len(frames) > 0 {
+		if len(frames) > 0 && (c.Function == "" || c.Function == frames[0].Function) {
 			return frameLines(node+" failed", frames)
 		}
 	}

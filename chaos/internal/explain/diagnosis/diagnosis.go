@@ -115,6 +115,8 @@ type Violation struct {
 	linearizability.Explanation
 	Exit  *Exit           // of the node, if the violation is that it ended by itself
 	Stall *liveness.Stall // nil unless the rule of progress has found the violation
+
+	Function string // tells a crash apart from others with the same message; may be empty
 }
 
 // Diagnosis explains a violation.

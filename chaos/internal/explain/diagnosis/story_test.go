@@ -100,12 +100,12 @@ func TestAStoryTellsEachPartitionOnceFromItsStart(t *testing.T) {
 }
 
 func TestOnlyAnExitThatMayBeDeliberateGetsTheHintToDeclareIt(t *testing.T) {
-	for exit, want := range map[Exit]bool{
+	for exit, want := range map[*Exit]bool{
 		{Node: "n1", Code: 3, Line: "lifetime is over"}:                         true,
 		{Node: "n1", Code: 139, Line: "elected"}:                                false,
 		{Node: "n1", Code: 2, Line: "panic: runtime error: index out of range"}: false,
 	} {
-		d := Explain(Run{}, Violation{Symptom: Crashed, Exit: &exit})
+		d := Explain(Run{}, Violation{Symptom: Crashed, Exit: exit})
 		if strings.Contains(strings.Join(d.Hints, " "), "--exits") != want {
 			t.Errorf("%+v gets the hints %q", exit, d.Hints)
 		}

@@ -151,3 +151,14 @@ func TestANodeWithoutAStatusIsNoHealthyExample(t *testing.T) {
 
 	requireUntold(t, Explain(run, stuckFollower()), "as at another node")
 }
+
+func TestTheStoryOfASecondNilPointerHasItsOwnFrames(t *testing.T) {
+	const message = "panic: runtime error: invalid memory address or nil pointer dereference"
+	in := func(function string) string {
+		return message + "\n\ngoroutine 7 [running]:\n" + function + "()\n\tstore/kv.go:1 +0x1\n\n"
+	}
+
+	v := Violation{Symptom: Crashed, Function: "main.second"}
+	v.Sentence = "n1: " + message
+	requireTold(t, Explain(Run{Output: map[string]string{"n1": in("main.first") + in("main.second")}}, v), "n1 failed in main.second")
+}

@@ -20,14 +20,18 @@ var virtualStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 // stopWithin is the time in a stall at which its repetition ends. All timeouts of the clients have passed by then.
 const stopWithin = 5 * time.Second
 
+// cheapRun is CPU time for which a user does not notice the wait.
+const cheapRun = 2 * time.Second
+
 // addWaits repeats the run of a stall until the middle of it, and adds the places where the nodes then wait to its story. This costs
-// less than the run itself, and is done even if the hunt has just ended.
+// less than the run itself. After a cheap run, it is done even if the hunt has just ended.
 func (s *searcher) addWaits(ctx context.Context, v *Variant) {
 	s.Lock()
 	shown := v.shown
 	i := slices.IndexFunc(v.failure, func(symptom failure.Symptom) bool { return symptom.Stall != nil })
 	isDue := s.ExecuteUntil != nil && i >= 0 && shown.Replayed == "" && s.isExample(v) && v.waitsOf != shown
-	if !isDue {
+	isAfforded := shown.CPU <= cheapRun || ctx.Err() == nil && s.Pays(shown.CPU)
+	if !isDue || !isAfforded {
 		s.Unlock()
 		return
 	}

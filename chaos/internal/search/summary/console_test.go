@@ -26,7 +26,7 @@ func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {
 
 func TestALongLineOfAStoryKeepsItsEnd(t *testing.T) {
 	var f Finding
-	f.Diagnosis.Story = []diagnosis.Line{{Text: strings.Repeat("word ", 50) + "is lost"}}
+	f.Diagnosis.Story = []diagnosis.Line{{Text: strings.Repeat("word ", 40) + "is lost"}}
 
 	text := strings.Join(f.consoleLines(), "\n")
 	if !strings.Contains(text, "is lost") {
