@@ -34,8 +34,7 @@ func (p *run) measureFirstElection() {
 
 // keepFailover keeps the length of a plain failover, if it is the first.
 func (p *run) keepFailover(took time.Duration) {
-	isFirst := p.pace.now().Election == 0
-	if isFirst && p.pace.measured(&p.pace.election, took, true) {
+	if p.pace.measured(&p.pace.election, took, true) {
 		p.say("the election took %v, so the lab extends the faults and the timeouts", humanize.Duration(took))
 	}
 }
@@ -65,9 +64,25 @@ func (p *run) measureFailover(f fault.Record, elected time.Duration) {
 	}
 }
 
-// measureChain takes the plain failover that a chain has measured for its own waits.
+// measureChain takes the plain failover that a chain has measured for its own waits, unless the nodes may have spent it in a livelock.
 func (p *run) measureChain(f fault.Record) {
-	if f.Chain != nil && f.Chain.Election > 0 {
-		p.keepFailover(f.Chain.Election)
+	if f.Chain == nil || f.Chain.Election == 0 {
+		return
 	}
+
+	isSlow := f.Chain.Election > usualElection
+	if isSlow && p.monitor != nil && hasLivelock(p.monitor.Observed(), f.From, f.Chain.Election) {
+		return
+	}
+	p.keepFailover(f.Chain.Election)
+}
+
+// hasLivelock reports whether any time of this length, from a moment on, has too many terms for one election.
+func hasLivelock(seen harness.Observed, from, length time.Duration) bool {
+	for _, term := range seen.Terms {
+		if term.At >= from && liveness.Campaigns(seen, harness.Interval{From: term.At, To: term.At + length}) >= campaignsMax {
+			return true
+		}
+	}
+	return false
 }

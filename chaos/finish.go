@@ -161,6 +161,7 @@ func (p *run) describeRules(r *verdict.Record) {
 	r.NoState = unsupported(harness.ReportsState(p.System))
 	r.HasFailover = p.pace.election.declared
 	r.Election = p.pace.longestElection()
+	r.FirstRecovery = p.pace.now().Recovery - p.pace.declaredRecovery()
 	r.Tolerated = p.tolerated()
 	r.Members = p.commands.Roster().Record()
 	r.Autopilot = p.Autopilot

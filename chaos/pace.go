@@ -39,7 +39,7 @@ type pace struct {
 
 // reaction is the time that the system needs for an election, or for a recovery.
 type reaction struct {
-	time     time.Duration // declared by the system, or measured: the first plain failover, or the longest recovery; zero if unknown
+	time     time.Duration // declared by the system, or measured: the first plain failover, or the first recovery; zero if unknown
 	declared bool
 	failed   bool // whether a wait for this election or recovery has timed out
 }
@@ -65,14 +65,13 @@ func (p *pace) now() harness.Pace {
 	return harness.Pace{Election: p.election.time, Recovery: p.recovery.time, NoFailover: p.noFailover}
 }
 
-// measured stores how long the lab waited for an election or a recovery. It returns true if the caller must print this time: the
-// wait succeeded, was the longest so far, and took longer than usualElection. If the system declares its own time, measured
-// returns false.
+// measured stores how long the lab waited for an election or a recovery. Only the first wait that succeeds counts, so that no
+// wait allows a longer one. It returns true if the caller must print this time: it counts, and is longer than usualElection.
 func (p *pace) measured(r *reaction, took time.Duration, succeeded bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r.failed = r.failed || !succeeded
-	if !succeeded || r.declared || took <= r.time {
+	if !succeeded || r.time != 0 {
 		return false
 	}
 	r.time = took

@@ -93,6 +93,9 @@ func Judge(ctx context.Context, r Record) Result {
 		j.dropAfterHalt()
 		j.checkEarlyEnd()
 		s.Verdict = j.worst()
+		if j.hasHungStatus() {
+			s.Obstacle = LostNode
+		}
 	}
 
 	if s.Verdict != Pass && r.Application == nil {

@@ -65,8 +65,13 @@ func leads(s *harness.Status) bool { return s != nil && s.Role == "leader" && !s
 func logEnd(s *harness.Status) uint64 { return max(s.LastIndex, s.Snapshot, s.Applied) }
 
 // lacks reports whether a node cannot have had the index of a commit: one process has answered from before the commit until well after
-// it, and its log has never shrunk, and has never reached the index.
+// it, and its log has never shrunk, and has never reached the index. A node that has lost files may have confirmed the index before that.
 func (j *judge) lacks(node string, c commit) bool {
+	tookFiles := func(f fault.Record) bool { return f.From <= c.To && slices.Contains(f.Nodes, node) && losesFiles(f) }
+	if slices.ContainsFunc(j.injections(), tookFiles) {
+		return false
+	}
+
 	samples := j.samples[node]
 	byTime := func(s harness.Sample, at time.Duration) int { return cmp.Compare(s.At, at) }
 	first, _ := slices.BinarySearchFunc(samples, c.From, byTime)

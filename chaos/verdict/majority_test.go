@@ -74,13 +74,16 @@ func TestACommitFailsOnlyIfTheRecordShowsThatNoMajorityHadIt(t *testing.T) {
 		"a third does not answer":          {func(j *judge) { j.samples["n3"][11].Status = nil }, false},
 		"a third has no statuses":          {func(j *judge) { delete(j.samples, "n3") }, false},
 		"a third has restarted meanwhile":  {func(j *judge) { j.Ends.Exits = []exits.Exit{{Node: "n3", At: commitAt}} }, false},
-		"two may have been removed":        {removes(0), false},
-		"two are removed later":            {removes(2 * commitAt), true},
-		"the leader reports three voters":  {reportsVoters(3), false},
-		"the leader reports five voters":   {reportsVoters(5), true},
-		"the leader has unknown voters":    {reportsVoters(7), false},
-		"the store has an autopilot":       {func(j *judge) { j.Autopilot = true }, false},
-		"the cluster is still forming":     {func(j *judge) { j.Faults[0].From = 2 * commitAt }, false},
+		"a third has lost its files": {func(j *judge) {
+			j.Faults = append(j.Faults, fault.Record{Fault: fault.Fault{Kind: fault.Wipe}, Nodes: []string{"n3"}})
+		}, false},
+		"two may have been removed":       {removes(0), false},
+		"two are removed later":           {removes(2 * commitAt), true},
+		"the leader reports three voters": {reportsVoters(3), false},
+		"the leader reports five voters":  {reportsVoters(5), true},
+		"the leader has unknown voters":   {reportsVoters(7), false},
+		"the store has an autopilot":      {func(j *judge) { j.Autopilot = true }, false},
+		"the cluster is still forming":    {func(j *judge) { j.Faults[0].From = 2 * commitAt }, false},
 		"the only other holder is a learner": {func(j *judge) {
 			j.Members = roster.Record{{Node: "n2", Standing: roster.Learner}, {Node: "n5", Standing: roster.Outside}}
 		}, true},

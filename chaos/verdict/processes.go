@@ -25,3 +25,9 @@ func (j *judge) checkProcesses() {
 		j.result.Warnings = append(j.result.Warnings, text)
 	}
 }
+
+// hasHungStatus reports whether a run lacks a verdict while a node gives no status. In virtual time, no busy machine can cause this.
+func (j *judge) hasHungStatus() bool {
+	isUndecided := j.result.Verdict == Unknown && !j.Interrupted
+	return isUndecided && j.Speed != nil && j.Converged != nil && j.Converged.Unreadable != ""
+}

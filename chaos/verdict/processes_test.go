@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftlab/harness"
 )
 
 func TestOnlyALoopThatHasEndedItsRunFailsIt(t *testing.T) {
@@ -27,5 +29,28 @@ func TestAClientProgramThatHasEndedIsAWarning(t *testing.T) {
 
 	if len(j.result.Warnings) != 1 || !strings.Contains(j.result.Warnings[0], "KeyError") {
 		t.Errorf("got the warnings %q", j.result.Warnings)
+	}
+}
+
+func TestANodeWhoseStatusHangsIsLostOnlyInVirtualTime(t *testing.T) {
+	for _, speed := range []*harness.Speed{nil, {}} {
+		j := &judge{}
+		j.result.Verdict = Unknown
+		j.Converged = &Converged{Unreadable: "n1"}
+		j.Speed = speed
+
+		if j.hasHungStatus() != (speed != nil) {
+			t.Errorf("with the speed %v, got %t", speed, j.hasHungStatus())
+		}
+	}
+}
+
+func TestARecoveryThatHasRaisedItsBoundIsAWarning(t *testing.T) {
+	j := &judge{}
+	j.FirstRecovery = 25 * time.Second
+	j.Bounds = Bounds{}.Or(3, harness.Pace{Recovery: j.FirstRecovery})
+
+	if !strings.Contains(j.raisedCatchUp(), "--recovery") {
+		t.Errorf("got %q", j.raisedCatchUp())
 	}
 }

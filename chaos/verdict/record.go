@@ -51,6 +51,8 @@ type Record struct {
 	Interval    time.Duration `json:"interval_ns,omitempty"` // between two calls of one client, as the rate demands
 	// Election is the time that the system declares for an election, or else the longer of the first election and the first plain failover.
 	Election time.Duration `json:"election_ns,omitempty"`
+	// FirstRecovery is the time that the nodes needed after the first heal. It is zero if the system declares Recovery.
+	FirstRecovery time.Duration `json:"first_recovery_ns,omitempty"`
 	// Tolerated lists the situations in which an outage is only a warning, such as "partial-partitions".
 	Tolerated []string `json:"tolerated,omitempty"`
 	// Harmless matches the lines of the logs that only look like reports of bugs. It may be nil.

@@ -31,10 +31,13 @@ func (j *judge) mayBeUnwritten(s sighting) bool {
 
 func (j *judge) hasLostFiles(s sighting) bool {
 	return slices.ContainsFunc(j.injections(), func(f fault.Record) bool {
-		impact := f.Fault.Kind.Type().Impact
-		losesFiles := impact.Forgets || impact.Disk == fault.DamagedFiles || f.Fault.Kind == fault.Wipe
-		return losesFiles && meetsVote(f, *s.finding)
+		return losesFiles(f) && meetsVote(f, *s.finding)
 	})
+}
+
+func losesFiles(f fault.Record) bool {
+	impact := f.Fault.Kind.Type().Impact
+	return impact.Forgets || impact.Disk == fault.DamagedFiles || f.Fault.Kind == fault.Wipe
 }
 
 // meetsVote reports whether a finding is a forgotten vote, and its node had a fault between that vote and its loss.

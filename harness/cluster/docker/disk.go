@@ -182,10 +182,10 @@ func (c *Containers) SetDisk(ctx context.Context, node string, d harness.Disk) e
 	}
 
 	_, err := c.askDisk(ctx, node, diskfault.Request{Set: &d})
-	if err != nil || !heals {
+	if !heals {
 		return err
 	}
-	return c.restorePolicy(ctx, node)
+	return errors.Join(err, c.restorePolicy(ctx, node))
 }
 
 func (c *Containers) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {

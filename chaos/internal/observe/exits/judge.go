@@ -90,7 +90,7 @@ func (a *account) explain(e Exit) Judged {
 	switch {
 	case e.Evicted && e.isKill():
 		return Judged{Exit: e, Verdict: Injected}
-	case e.isClean() && e.Asked != "":
+	case e.Asked != "" && (e.isClean() || e.Code == 1 && len(e.Reports) == 0): // many programs return the error of their cancelled context
 		return Judged{Exit: e, Verdict: Signalled}
 	case e.isFromOutside() && !e.Own:
 		return Judged{Exit: e, Verdict: Signalled}

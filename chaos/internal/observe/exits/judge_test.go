@@ -197,6 +197,8 @@ func TestACleanExitAfterASignalFromOutsideIsNoCrash(t *testing.T) {
 		want Verdict
 	}{
 		{Exit{Asked: asked}, Signalled},
+		{Exit{Asked: asked, Code: 1}, Signalled},
+		{Exit{Asked: asked, Code: 1, Reports: []string{"KeyError: 7"}}, Crashed},
 		{Exit{Asked: asked, Code: 2}, Crashed},
 		{Exit{}, Crashed},
 	} {

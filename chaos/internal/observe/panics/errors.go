@@ -58,15 +58,15 @@ var (
 	// panicField has the value of a field that is named panic, with its quotes.
 	panicField = regexp.MustCompile(`(?:"panic":\s*|\bpanic=)("(?:[^"\\]|\\.)*"|[^\s,}]*)`)
 	emptyValue = regexp.MustCompile(`^"?(false|0|null|<?nil>?|)"?$`)
-	errorLevel = regexp.MustCompile(`\b(ERROR|ERRO?|FATAL|PANIC|CRIT(ICAL)?)\b|^[EF]\d{4} \d|(?i:(level|lvl)\W{1,3}(error|fatal|d?panic|crit))`)
+	errorLevel = regexp.MustCompile(`\b(ERROR|ERRO?|FATAL|PANIC|CRIT(ICAL)?)\b|^[EF]\d{4} \d|(?i:\b(level|lvl)\W{1,3}(error|fatal|d?panic|crit))`)
 	stack      = regexp.MustCompile(Stack + `|\.go:\d+\\n`)
 )
 
 // isSetting reports whether a field that is named panic has a setting, as in panic=abort. A logger reports a recovered panic as an error,
-// or with a stack, or with a message of several words.
+// or with a stack, or with a message of several words, or calls it recovered.
 func isSetting(line string) bool {
 	value := panicField.FindStringSubmatch(line)[1]
-	hasMessage := strings.ContainsAny(value, " {") || strings.Contains(line, "runtime error")
+	hasMessage := strings.ContainsAny(value, " {") || strings.Contains(line, "runtime error") || strings.Contains(strings.ToLower(line), "recovered")
 	isError := errorLevel.MatchString(line) || stack.MatchString(line)
 	return emptyValue.MatchString(value) || !hasMessage && !isError
 }

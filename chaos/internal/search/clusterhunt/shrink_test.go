@@ -52,6 +52,11 @@ func (b *timedBug) configure(h *hunt.Hunt, subject *swarm.Subject, _ context.Can
 	}
 }
 
+// withTimeToShrink is for a test of the long shrinking, which a short hunt does not begin.
+func withTimeToShrink(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+	h.Deadline = time.Now().Add(time.Hour)
+}
+
 func aimedIn(run schedule.Schedule) (positions []int) {
 	for i, e := range run.Events {
 		if e.Fault.Kind == fault.Crash {
@@ -63,7 +68,7 @@ func aimedIn(run schedule.Schedule) (positions []int) {
 
 func TestTheFirstTryIsCutAtTheViolationAndProvesTheRepeat(t *testing.T) {
 	var bug timedBug
-	s, _, err := hunted(t, healthy, bug.configure)
+	s, _, err := hunted(t, healthy, bug.configure, withTimeToShrink)
 	if err != nil || len(s.Findings) != 1 || len(aimedIn(bug.runs[1])) <= 2 {
 		t.Fatalf("want one finding in a run with more than two crashes (error %v):\n%s", err, s.Page())
 	}
@@ -182,7 +187,7 @@ func returningWrites(answer func(failedRuns int) int64) change {
 
 func TestAViolationThatIsALossWithoutItsLaterFaultsIsNoSecondFinding(t *testing.T) {
 	var bug timedBug
-	s, _, _ := hunted(t, healthy, bug.configure, returningWrites(func(int) int64 { return 1 }))
+	s, _, _ := hunted(t, healthy, bug.configure, withTimeToShrink, returningWrites(func(int) int64 { return 1 }))
 	if len(s.Findings) != 1 || s.Findings[0].Symptom != "linearizable: lost-write" || s.Findings[0].Runs < 3 {
 		t.Errorf("seed 1: want one finding of lost writes that counts all three runs:\n%s", s.Page())
 	}

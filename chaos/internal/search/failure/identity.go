@@ -57,10 +57,10 @@ func HasMessage(identity string) bool {
 	return isReason || isReport || errorOfStall(identity) != ""
 }
 
-// IsClass reports whether an identity fits many bugs: it has no function, and no words of the store.
+// IsClass reports whether an identity fits many bugs: it has no function and no words of the store, or it fits each loop below a function.
 func IsClass(identity string) bool {
 	_, function := panics.Unnamed(identity)
-	return !HasMessage(identity) || function == "" && panics.OfLanguage.MatchString(identity)
+	return !HasMessage(identity) || strings.HasPrefix(identity, ofLoops) || function == "" && panics.OfLanguage.MatchString(identity)
 }
 
 // WithoutState returns the name of a stall without the state of its node. Any other identity stays as it is.

@@ -64,7 +64,7 @@ func (s *State) AddRun(o *Outcome) (word string) {
 	uncompared := func(c verdict.Check) bool { return c.Name == verdict.CopiesCheck && c.Verdict == verdict.Nothing }
 
 	switch {
-	case word == summary.Stopped && !slices.ContainsFunc(o.Checks, excused):
+	case word == summary.Stopped && !slices.ContainsFunc(o.Checks, excused) && o.Signalled == "":
 	case o.Judged():
 		s.countKinds(o, summary.Injections{Judged: 1})
 		s.Summary.Operations += o.Counts.Operations
@@ -153,7 +153,7 @@ func (o *Outcome) silentNode() string {
 // TroubleOfNode says how a node has hung, looped or died in a run without a verdict. It is empty if none has.
 func (o *Outcome) TroubleOfNode() string {
 	switch {
-	case o.wasLooping():
+	case o.wasLooping(), o.Halt != nil && o.Halt.Endless && len(o.Symptoms) == 0:
 		return o.loop()
 	case o.Obstacle == verdict.LostNode:
 		return cmp.Or(o.Reason, humanize.Error(o.Err))

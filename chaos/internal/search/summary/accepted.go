@@ -84,9 +84,9 @@ func (l *Scenarios) knownClause() string {
 // Accepts reports whether its check may fail under an entry.
 func (f KnownFinding) Accepts(entry string) bool { return !f.Expired && f.Lists(entry) }
 
-// acceptsClass reports whether the finding of a cluster would accept many other bugs, under any faults.
+// acceptsClass reports whether the finding of a cluster would accept many other bugs, under the usual faults.
 func (f KnownFinding) acceptsClass() bool {
-	return failure.IsClass(f.Check) && len(f.Faults) == 0 && !f.Expired
+	return failure.IsClass(f.Check) && len(f.Faults.Special()) == 0 && !f.Expired
 }
 
 // fate counts the entries of a known finding: all that the list has, those under which it has failed, and those that have passed.
