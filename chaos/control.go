@@ -45,7 +45,7 @@ func (t Test) executeControlled(ctx context.Context) (*run, error) {
 		baseline, failed := t.control(ctx, seen.Baseline, age)
 		done()
 		if failed != nil {
-			p.say("the run without faults has no result: %s", humanize.OneLine(failed))
+			p.say("the run without faults is inconclusive: %s", humanize.OneLine(failed))
 			p.record.Interrupted = ctx.Err() != nil
 			break
 		}

@@ -105,7 +105,7 @@ func TestAnElectionDuringASlowKillIsAttributedToTheFault(t *testing.T) {
 	if last := result.Observed.Elections[len(result.Observed.Elections)-1]; last.At < w.From || last.At > w.InForce || result.Leaderless == 0 {
 		t.Errorf("the new leader was elected at %v, want a time during the injection from %v to %v; time without a leader: %v", last.At, w.From, w.InForce, result.Leaderless)
 	}
-	if len(said) < 3 || !strings.Contains(said[1], "fault #1 crash leader") || !strings.Contains(said[2], "leader n") {
+	if len(said) < 3 || !strings.Contains(said[1], "fault #1 kill leader") || !strings.Contains(said[2], "leader n") {
 		t.Errorf("want first the line about the fault, then the line about the election, got\n%s", strings.Join(said, "\n"))
 	}
 }

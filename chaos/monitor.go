@@ -119,17 +119,17 @@ func inWords(f fault.Record) string {
 	switch {
 	case f.Fault.Kind == fault.Add:
 		return "add " + humanize.Count(int(f.Fault.Value("count")), "new node")
-	case len(plan) == 0:
-		return f.Name()
+	case len(plan) == 0 || plan.HasStorm():
+		return flat.Name(f)
 	case !plan.HasSteps():
 		return fmt.Sprintf("partitions that force %s in a row", humanize.Count(len(plan), "leader"))
 	}
 
 	kinds := flat.PlannedKinds(f.Fault)
 	if len(kinds) == 0 {
-		return "sequence of client operations"
+		return "client operations in a fixed order"
 	}
-	return "sequence with " + humanize.List(kinds)
+	return strings.Join(kinds, " + ")
 }
 
 // targetsInWords continues inWords. It is empty if the fault finds or creates its nodes only later.

@@ -164,7 +164,7 @@ func (failingStarts) Start(context.Context, string) error {
 // The schedule ends before the killed nodes have elected a leader, so the load must continue until operations succeed again.
 func TestTheLoadContinuesUntilClientsAreServedAfterTheLastFault(t *testing.T) {
 	result := judged(t, virtualTest(t, raftd(t), "seed 1\nat 1s crash all for 200ms\nend 1200ms"))
-	if coverage := verdictOf(t, result, "coverage"); result.Verdict != chaos.Pass || !strings.Contains(coverage.Looked, "exempt because no node could lead: #1 (crash all)") {
+	if coverage := verdictOf(t, result, "coverage"); result.Verdict != chaos.Pass || !strings.Contains(coverage.Looked, "exempt because no node could lead: #1 (kill all)") {
 		t.Errorf("want PASS, because a cluster without running nodes cannot serve clients; got %s: %s; coverage: %s", result.Verdict, result.Reason, coverage.Looked)
 	}
 }

@@ -104,7 +104,7 @@ func isOnlyDeadlocked(result chaos.Result) bool {
 // done under the faults must have passed, and some of the faults must have tested it.
 func excused(result chaos.Result) (why string) {
 	if isOnlyDeadlocked(result) {
-		return "a storm met a change between two voters and one, after which a correct store may stop"
+		return "random faults met a change between two voters and one, after which a correct store may stop"
 	}
 
 	// A search asks what clients see. A real process would be killed, and heavy faults leave a deadlock in the shutdown of many libraries.
@@ -115,7 +115,7 @@ func excused(result chaos.Result) (why string) {
 	} else if result.LimitReached > 0 {
 		why = fmt.Sprintf("the faults ended at the limit of %v", result.LimitReached)
 	} else {
-		why = "some faults had no evidence or met no client"
+		why = "some faults were not verified, or met no client"
 	}
 
 	tested := func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified && f.Fault.Kind != fault.Idle }

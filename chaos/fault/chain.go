@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 )
 
@@ -86,7 +87,7 @@ func (f Fault) lacksStatus(s harness.System) error {
 	if f.Kind != Chain || s == nil || inspects || mayInspect {
 		return nil
 	}
-	return fmt.Errorf("a chain of leaders needs a status, and %s has none: %w", s.Name(), harness.ErrUnsupported)
+	return fmt.Errorf("forcing a change of the leader needs a status, and %s has none: %w", s.Name(), harness.ErrUnsupported)
 }
 
 type chained struct {
@@ -156,12 +157,12 @@ func verifyParts(whole Record, atGate bool, f *Findings) {
 
 	isStorm := whole.Fault.Plan().HasStorm() // it aims at no situation, so one proven fault suffices
 	if isStorm && len(proven) == 0 {
-		f.unmet = append(f.unmet, "no fault of the storm had an effect")
+		f.unmet = append(f.unmet, "none of the random faults had an effect")
 	}
 
 	for _, part := range whole.Parts {
 		kind := part.Fault.Kind
-		problem := part.Name() + ": " + part.Evidence.Says
+		problem := humanize.Fault(part.Name()) + ": " + part.Evidence.Says
 
 		switch {
 		case part.Evidence.Outcome == Verified, isCommand(part.Place.Word):

@@ -25,7 +25,7 @@ var ifParam = Param{Name: "if", Unit: Word, Default: "due", Words: []string{"due
 
 func init() {
 	Register(Type{
-		Kind: Crash, Does: "ends the process, and starts it again with its data",
+		Kind: Crash, Does: "kills the process, and starts it again with its data; kill is another name for it",
 		Impact: Impact{Nodes: Ended}, Timeout: restartMax, Services: true,
 		Params: append([]Param{signalParam, ifParam, {Name: "during", Unit: Word, Default: "anything", Words: []string{"anything", "snapshot"},
 			Means: "snapshot: kill the node while it takes a snapshot"}}, callParams...),

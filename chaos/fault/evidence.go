@@ -27,7 +27,7 @@ func (o Outcome) Word() string {
 	case Verified:
 		return "verified"
 	case Indeterminate:
-		return "not proven"
+		return "not verified"
 	case Unmet:
 		return "no effect seen"
 	}

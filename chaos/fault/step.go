@@ -126,7 +126,7 @@ func (a *atStep) Verify(i *Injection, f *Findings) {
 	case len(a.trials) == 0:
 		f.Met(false, "the lab knows no such step")
 	case len(struck) == 0:
-		f.Met(false, "not reached: %s", a.trials[0].Evidence)
+		f.Met(false, "inconclusive: %s", a.trials[0].Evidence)
 	case len(a.trials) > 1:
 		f.Require(!slices.ContainsFunc(a.trials, func(t steps.Trial) bool { return t.Cut }), "some steps were not tried, because requests failed")
 		f.Say("%d of %s got their fault", len(struck), humanize.Count(len(a.trials), "step"))

@@ -88,7 +88,7 @@ func Find(id string) (Mutant, error) {
 		}
 	}
 
-	hint := "`raftlab list mutants` prints all mutants; to add a mutant, write its file and run `make build`"
+	hint := "`raftlab list mutants` prints all planted bugs; to add one, write its file and run `make build`"
 	meant := resembling(id, all)
 	if len(meant) > 0 {
 		hint = "did you mean " + strings.Join(meant, " or ") + "?"

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/explain/sequence"
 	"raftlab/chaos/internal/humanize"
 )
@@ -93,7 +94,7 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 		s.Facts = []Fact{{Label: "command", Text: i.Service + ": " + i.Command.String()}}
 		var names []string
 		for _, f := range r.Application.Suspects(i, r.Faults) {
-			names = append(names, fmt.Sprintf("#%d %s", f.Number, f.Name()))
+			names = append(names, fmt.Sprintf("#%d %s", f.Number, flat.Name(f)))
 		}
 		if len(names) > 0 {
 			s.Facts = append(s.Facts, Fact{Label: "since it held", Text: strings.Join(names, "; ")})
@@ -145,7 +146,7 @@ func (r Run) otherCheck(c Check) Fact {
 	case r.Application == nil:
 		return Fact{Label: c.Name, Text: sentenced(c.Reason)}
 	case c.Verdict != Fail:
-		return Fact{Label: "not decided", Text: sentenced("the check “" + c.Name + "” has no result: " + c.Reason)}
+		return Fact{Label: "not decided", Text: sentenced("the check “" + c.Name + "” is inconclusive: " + c.Reason)}
 	case title == "":
 		return Fact{Label: "also failed", Text: sentenced("the check “" + c.Name + "” failed: " + c.Reason)}
 	}

@@ -13,7 +13,7 @@ func TestTheStoryTellsEachExcuseOnce(t *testing.T) {
 	r.Warnings = []string{"a stall in a storm"}
 	r.Excuses = []verdict.Excuse{
 		{Cause: "no node could lead", Quote: "no leader for 22s", Verdict: Pass},
-		{Cause: "a plan ran a storm", Quote: "no write for 20s", Verdict: Pass, Warning: r.Warnings[0]},
+		{Cause: "random faults followed each other without a pause", Quote: "no write for 20s", Verdict: Pass, Warning: r.Warnings[0]},
 	}
 
 	facts := r.Story().Facts

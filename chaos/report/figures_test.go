@@ -43,7 +43,7 @@ func TestTheTopTheChartAndTheTableHaveTheSameOutage(t *testing.T) {
 	}
 	r.Served = WholeRun(r.History.Operations)
 
-	contains(t, rendered(t, r), "<dt>longest outage</dt><dd>5.01 s</dd>", "no write succeeded for 5.01 s", "crash all</th><td>5.01 s</td>",
+	contains(t, rendered(t, r), "<dt>longest outage</dt><dd>5.01 s</dd>", "no write succeeded for 5.01 s", "kill all</th><td>5.01 s</td>",
 		fmt.Sprintf(`data-b="%v" class="shade"`, millis(5*second)))
 }
 
@@ -57,7 +57,7 @@ func TestThePageShowsTheFaultsOfAChainAndNotItsPlan(t *testing.T) {
 			Chain: &chain.Record{}, Parts: slices.Repeat([]fault.Record{kill}, count),
 		}}
 
-		contains(t, rendered(t, r), fmt.Sprintf("<dd>%d of %d</dd>", count, count), "n5 did not answer (crash)")
+		contains(t, rendered(t, r), fmt.Sprintf("<dd>%d of %d</dd>", count, count), "n5 did not answer (kill)")
 		chart := string(r.Timeline())
 		if strings.Contains(chart, "chain") || strings.Count(chart, `class="fault"`) != count {
 			t.Errorf("the chart must have %d bars, and not name the chain", count)

@@ -36,8 +36,8 @@ func TestTheTimelineShowsTheRolesOfEachNode(t *testing.T) {
 	}
 	r.Faults = append(r.Faults, fault.Record{Text: "loss n5", Number: 2, Nodes: []string{"n5"}, From: 8100 * ms, To: 9900 * ms},
 		fault.Record{Text: "crash n5", Number: 3, Nodes: []string{"n5"}, From: 8900 * ms, To: 9900 * ms}, fault.Record{Text: "delay n5", Number: 4, Nodes: []string{"n5"}, From: 9300 * ms, To: 9900 * ms})
-	if got := describe("n5")[2]; got != "9.0-10.0  0crash" {
-		t.Errorf("n5 did not answer because of a crash, but the report names another cause: %s", got)
+	if got := describe("n5")[2]; got != "9.0-10.0  0kill" {
+		t.Errorf("n5 did not answer because of a kill, but the report names another cause: %s", got)
 	}
 	r.Samples["n2"] = slices.DeleteFunc(r.Samples["n2"], func(s harness.Sample) bool { return s.At > 6*second && s.At < 10*second })
 	if got := describe("n2"); !slices.Contains(got, "6.0-10.0  0") {

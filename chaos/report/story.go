@@ -109,7 +109,7 @@ func (r Run) Story() Story {
 	}
 	judged := verdict.Result{Summary: r.Summary, Checks: r.Checks}
 	for _, limit := range judged.Caveats() {
-		s.Facts = append(s.Facts, Fact{Label: "limit", Text: sentenced(limit)})
+		s.Facts = append(s.Facts, Fact{Label: "not covered", Text: sentenced(limit)})
 	}
 	if r.Interrupted {
 		ending := "healed all faults"
@@ -302,7 +302,7 @@ func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
 			times += ", completely healed at " + clock(f.HealedAt)
 		}
 		words = append(words, fmt.Sprintf("#%d %s (%s) from %s; %s: %s",
-			f.Number, f.Name(), where, times, f.Evidence.Outcome.Word(), f.Evidence.Says))
+			f.Number, flat.Name(f), where, times, f.Evidence.Outcome.Word(), f.Evidence.Says))
 	}
 	return Fact{Label: "fault", Text: sentenced(strings.Join(words, "; "))}
 }

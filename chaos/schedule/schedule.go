@@ -153,7 +153,7 @@ func (s Schedule) Validate() error {
 		}
 	}
 	if s.End == 0 && len(s.Events) == 0 {
-		return fmt.Errorf("%w: there is no fault; add a line such as `at 2s crash leader for 4s`, "+
+		return fmt.Errorf("%w: there is no fault; add a line such as `at 2s kill leader for 4s`, "+
 			"or only `end 30s` for a run without faults", ErrSchedule)
 	}
 	if last := lastEnd(s.Events); s.End < last || s.End == 0 {
@@ -397,7 +397,7 @@ func (s *Schedule) parseLine(words []string) (err error) {
 			s.Events = append(s.Events, e)
 		}
 	default:
-		return fmt.Errorf("%q is not a line such as `seed 7`, `setting --batch=1`, `at 2s crash leader for 4s`, `limit 1m` or `end 20s`",
+		return fmt.Errorf("%q is not a line such as `seed 7`, `setting --batch=1`, `at 2s kill leader for 4s`, `limit 1m` or `end 20s`",
 			strings.Join(words, " "))
 	}
 	return err

@@ -125,7 +125,7 @@ func (t Trigger) validate(before []Event) error {
 	case t.On == WhenHeal && len(before) == 0:
 		return errors.New("`when heal` needs an earlier fault")
 	case t.On == WhenRestart && !slices.ContainsFunc(before, func(e Event) bool { return e.Fault.MayRestart() }):
-		return errors.New("`when restart` needs an earlier fault that ends a process, such as crash")
+		return errors.New("`when restart` needs an earlier fault that ends a process, such as kill")
 	}
 	return nil
 }

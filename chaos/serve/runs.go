@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/report"
 	"raftlab/linearizability"
@@ -247,7 +248,7 @@ func faults(r report.Run) map[string]string {
 		if len(f.Nodes) > 0 { // a skipped fault has no nodes
 			where = " at " + strings.Join(f.Nodes, " ")
 		}
-		all[fmt.Sprintf("#%d", f.Number)] = fmt.Sprintf("%s%s: %s", f.Name(), where, f.Evidence.Outcome.Word())
+		all[fmt.Sprintf("#%d", f.Number)] = fmt.Sprintf("%s%s: %s", flat.Name(f), where, f.Evidence.Outcome.Word())
 	}
 	return all
 }

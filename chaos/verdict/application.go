@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness"
@@ -88,7 +89,7 @@ func (j *judge) checkCatchingUp(a *application.Record) {
 	j.add(name, func() Check {
 		c := j.checkRecovery(a, name, evidence.Says)
 		if c.Verdict == Pass && (len(a.WithoutDamage().FailedChecks()) > 0 || evidence.Outcome != fault.Verified) {
-			return Check{Verdict: Nothing, Looked: notChecked("another check has failed, or the burst is not proven")}
+			return Check{Verdict: Nothing, Looked: notChecked("another check has failed, or the burst is not verified")}
 		}
 		if c.Verdict == Pass && !slices.Contains(a.CaughtUp, j.Faults[i].Number) {
 			return Check{Verdict: Nothing, Looked: notChecked("the burst has shown no clear trend")}
@@ -226,7 +227,7 @@ func afterFaults(faults []fault.Record) string {
 	for _, f := range faults {
 		name := fmt.Sprintf("#%d", f.Number)
 		if len(faults) <= namedMax {
-			name += " (" + f.Name() + ")"
+			name += " (" + flat.Name(f) + ")"
 		}
 		names = append(names, name)
 	}

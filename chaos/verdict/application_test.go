@@ -42,11 +42,11 @@ func TestAnApplicationPassesOnlyWithEvidenceForEachCheck(t *testing.T) {
 		says   string
 	}{
 		"all works":           {func(*Record) {}, Pass, "2 services worked again after 1 fault; no data was checked"},
-		"a service is sick":   {trouble(application.Unhealthy), Fail, "api does not work again: after fault #1 (crash db), api is unhealthy"},
+		"a service is sick":   {trouble(application.Unhealthy), Fail, "api does not work again: after fault #1 (kill db), api is unhealthy"},
 		"the lab cannot look": {trouble(application.Unseen), Unknown, "api is not seen"},
 		"no look at the end": {func(r *Record) { r.Application.Recoveries = r.Application.Recoveries[:1] }, Unknown,
 			"before the last look"},
-		"a fault is unproven":  {func(r *Record) { r.Faults[0].Evidence.Outcome = fault.Indeterminate }, Unknown, "not proven"},
+		"a fault is unproven":  {func(r *Record) { r.Faults[0].Evidence.Outcome = fault.Indeterminate }, Unknown, "not verified"},
 		"a fault is left out":  {func(r *Record) { r.Planned = append(r.Planned, "pause api") }, Unknown, "never injected"},
 		"an invariant holds":   {invariant(application.Invariant{Runs: 3, Final: true}), Pass, "1 invariant held"},
 		"it is violated":       {invariant(application.Invariant{Runs: 3, Output: "7\n9"}), Fail, `"charged once" is violated: 7, 9`},
@@ -80,7 +80,7 @@ func TestAServiceBesideAClusterThatIsNoLongerHealthyFailsTheRun(t *testing.T) {
 func TestATroubleNamesEveryFaultSinceTheLastRecovery(t *testing.T) {
 	for inside, want := range map[int]string{
 		0: "after fault #2 (pause api), api has ended",
-		1: "after faults #2 (pause api) and #3 (crash db), api has ended",
+		1: "after faults #2 (pause api) and #3 (kill db), api has ended",
 		4: "after faults #2, #3, #4, #5 and #6, api has ended",
 	} {
 		r := recovered()
@@ -116,8 +116,8 @@ func TestOnlyABurstWithAClearTrendShowsThatTheApplicationCatchesUp(t *testing.T)
 
 func TestASlowRecoveryIsToldFromNone(t *testing.T) {
 	for want, late := range map[string]application.Lateness{
-		"api works again too late: after fault #1 (crash db), api fails; back after 56 s; the limit is 30 s":         {BackAfter: 56 * time.Second},
-		"api does not work again: after fault #1 (crash db), api fails; still broken after 180 s; the limit is 30 s": {BrokenAfter: 3 * time.Minute},
+		"api works again too late: after fault #1 (kill db), api fails; back after 56 s; the limit is 30 s":         {BackAfter: 56 * time.Second},
+		"api does not work again: after fault #1 (kill db), api fails; still broken after 180 s; the limit is 30 s": {BrokenAfter: 3 * time.Minute},
 	} {
 		r := recovered()
 		sick := application.Trouble{Service: "api", Container: "api", Symptom: application.Unhealthy, Detail: "fails", Lateness: late}

@@ -178,7 +178,7 @@ func (p *progress) lookedAt() string {
 
 	directed := total(p.directed())
 	if directed > 0 {
-		text += fmt.Sprintf("; %v do not count, because the lab was staging a sequence of faults", humanize.Duration(directed))
+		text += fmt.Sprintf("; %v do not count, because the lab directed the clients and the messages", humanize.Duration(directed))
 	}
 	if bursts := len(p.bursts()); bursts > 0 {
 		text += fmt.Sprintf("; the waits began anew at %s that came before the store could recover", humanize.Count(bursts, "fault"))

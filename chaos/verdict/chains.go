@@ -58,7 +58,7 @@ func (j *judge) warnOfStorm(s sighting) warning {
 		w := *s.wait
 		w.Interval = harness.Interval{From: max(w.From, storm.From), To: min(w.To, storm.To)}
 		if w.lasted() > w.bound {
-			return warning{text: "during a storm of faults, " + w.String() + "; a storm demands no progress, so put serve:all after a fault to demand it"}
+			return warning{text: "during random faults, " + w.String() + "; they demand no progress, so put serve:all after a fault to demand it"}
 		}
 	}
 	return warning{}

@@ -91,7 +91,7 @@ func (v *coverage) examineFaults() {
 	shortOfVoters := v.shortOfVoters()
 
 	for _, f := range v.Faults {
-		name := fmt.Sprintf("#%d (%s)", f.Number, f.Name())
+		name := fmt.Sprintf("#%d (%s)", f.Number, flat.Name(f))
 		switch {
 		case f.Fault.Directs():
 			v.countChain(f)
@@ -373,7 +373,7 @@ func faultsProven(faults []fault.Record) Check {
 	var missing []string
 	for _, f := range faults {
 		if f.Evidence.Outcome != fault.Verified && !f.MadeUpFor(faults) {
-			missing = append(missing, fmt.Sprintf("fault #%d (%s) %s: %s", f.Number, f.Name(), f.Evidence.Outcome.Word(), f.Evidence.Says))
+			missing = append(missing, fmt.Sprintf("fault #%d (%s) %s: %s", f.Number, flat.Name(f), f.Evidence.Outcome.Word(), f.Evidence.Says))
 		}
 	}
 

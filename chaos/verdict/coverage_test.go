@@ -184,8 +184,8 @@ func TestFaultsThatTogetherLeaveNoMajorityAreExemptFromTheCoverageCheck(t *testi
 	}{
 		"each fault stops one node":                                  {12, 18, "n2", ""},
 		"the faults do not overlap":                                  {30, 40, "n2 n3", ""},
-		"three of five nodes are stopped for 5 s":                    {13, 18, "n2 n3", "#2 (crash n2,n3)"}, // during the first 3 s of fault #1, a majority is available, so it is not exempt
-		"three of five nodes are stopped almost all the time":        {11, 19, "n2 n3", "#1 (pause n1), #2 (crash n2,n3)"},
+		"three of five nodes are stopped for 5 s":                    {13, 18, "n2 n3", "#2 (kill n2,n3)"}, // during the first 3 s of fault #1, a majority is available, so it is not exempt
+		"three of five nodes are stopped almost all the time":        {11, 19, "n2 n3", "#1 (pause n1), #2 (kill n2,n3)"},
 		"both faults stop n1":                                        {11, 19, "n1", ""},
 		"the second fault begins before the first and ends after it": {9, 24, "n2 n3", "#1 (pause n1)"},
 	} {

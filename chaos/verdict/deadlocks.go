@@ -74,7 +74,7 @@ func (j *judge) keptLeader(during harness.Interval) bool {
 func (j *judge) warnOfDeadlock(s sighting) warning {
 	for _, d := range j.deadlocks() {
 		if overlap(timeOfDeadlock(d), s.Interval) {
-			return warning{text: fmt.Sprintf("the stall from %v on does not count, because a storm met %s, a change between two voters and one; "+
+			return warning{text: fmt.Sprintf("the stall from %v on does not count, because random faults met %s, a change between two voters and one; "+
 				"a correct store can then stop for good, so keep three voters", humanize.Duration(d.From), d.Command)}
 		}
 	}

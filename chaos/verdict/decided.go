@@ -32,7 +32,7 @@ func (j *judge) earlyEnd() string {
 
 	for _, f := range j.Faults {
 		if f.Chain.BrokeOff() && !j.NoFailover {
-			return fmt.Sprintf("the cluster did not recover after a round of fault #%d, but the record proves no stall", f.Number)
+			return fmt.Sprintf("the cluster did not recover after fault #%d, but the record proves no stall", f.Number)
 		}
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 )
 
@@ -39,5 +40,5 @@ func (s Summary) faultName(number int) string {
 	if i < 0 {
 		return fmt.Sprintf("#%d", number)
 	}
-	return fmt.Sprintf("#%d (%s)", number, s.Faults[i].Name())
+	return fmt.Sprintf("#%d (%s)", number, flat.Name(s.Faults[i]))
 }

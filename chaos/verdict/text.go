@@ -101,11 +101,11 @@ func (r Result) unshown() (sentences []string) {
 
 	verified, all := flat.Count(r.Faults)
 	if verified < all {
-		sentences = append(sentences, "no effect was seen of "+humanize.Count(all-verified, "further fault"))
+		sentences = append(sentences, humanize.Count(all-verified, "further fault")+" had no visible effect")
 	}
 	unreached := sets.Filter(r.Faults, func(f fault.Record) bool { return f.Chain != nil && f.Evidence.Outcome != fault.Verified })
 	if len(unreached) > 0 {
-		sentences = append(sentences, humanize.Count(len(unreached), "plan")+" did not bring about the intended situation")
+		sentences = append(sentences, "the intended situation did not arise in "+humanize.Count(len(unreached), "line")+" of the schedule")
 	}
 	if r.Observed.Inferred {
 		sentences = append(sentences, inferred.Caveat)
@@ -119,13 +119,13 @@ func (r Result) unshown() (sentences []string) {
 	return sentences
 }
 
-// Remarks returns the lines that follow the verdict in a terminal: its warnings and its caveats, each after a label of eight columns.
+// Remarks returns the lines that follow the verdict in a terminal: its warnings and its caveats, each after its label.
 func (r Result) Remarks() (lines []string) {
 	for _, text := range r.Warnings {
 		lines = append(lines, "warning "+text)
 	}
 	for _, text := range r.Caveats() {
-		lines = append(lines, "limit   "+text)
+		lines = append(lines, "not covered: "+text)
 	}
 	return lines
 }
@@ -216,7 +216,7 @@ func (r Result) checkLines() []string {
 func (r Result) faultLines() []string {
 	var lines []string
 	for _, f := range r.Faults {
-		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.Began().Seconds(), f.Number, f.Name())
+		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.Began().Seconds(), f.Number, flat.Name(f))
 		if f.Evidence.Outcome != fault.Skipped {
 			line += fmt.Sprintf(": %s%s for %v", strings.Join(f.Nodes, " "), LeaderBefore(f), humanize.Duration(flat.End(f)-f.Began()))
 		}

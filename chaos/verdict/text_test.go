@@ -13,7 +13,7 @@ func TestEachVerdictNamesTheLimitsOfTheRun(t *testing.T) {
 	const limit = "the program called sync, which was refused"
 	for _, v := range []Verdict{Pass, Fail, Unknown, Environment} {
 		r := Result{Summary: Summary{Verdict: v, Limits: []string{limit}}, Checks: []Check{{Name: "a", Verdict: v}}}
-		if strings.Contains(r.reason(false), limit) || !strings.Contains(r.Text(), "\nlimit   "+limit+"\n") {
+		if strings.Contains(r.reason(false), limit) || !strings.Contains(r.Text(), "\nnot covered: "+limit+"\n") {
 			t.Errorf("%s: want the limit on a line of its own, and not in %q:\n%s", v, r.reason(false), r.Text())
 		}
 	}

@@ -43,7 +43,7 @@ func TestAStoreWithoutSnapshotsIsAskedForOneOnlyOnce(t *testing.T) {
 	store := changedStore(t, `"snapshot-every", 200`, `"snapshot-every", 100000`)
 
 	_, said := withSeedOne(t, "hunt", store, "--faults", "partition", "--until", "list", "--parallel", "1")
-	if runs := strings.Count(said, "PARTLY late-snapshot"); runs != 1 {
+	if runs := strings.Count(said, "INCONCLUSIVE late-snapshot"); runs != 1 {
 		t.Errorf("seed 1: late-snapshot was missed in %d runs, want 1: %s", runs, said)
 	}
 }

@@ -165,12 +165,12 @@ func (o *bugsOptions) show(ctx context.Context, stdout io.Writer, m *mutants.Sui
 		}
 	}
 
-	fmt.Fprintf(stdout, "\n%d of %d mutants had the expected result\n", count["found"]+count["no alarm"], len(all))
+	fmt.Fprintf(stdout, "\n%d of %d planted bugs had the expected result\n", count["found"]+count["no alarm"], len(all))
 	switch {
 	case count["NOT FOUND"]+count["FALSE ALARM"] > 0:
 		return exit{code: chaos.ExitFail}
 	case count["NO RESULT"] > 0:
-		return fmt.Errorf("no result for %d mutants, because a layer could not run", count["NO RESULT"])
+		return fmt.Errorf("no result for %d planted bugs, because a layer could not run", count["NO RESULT"])
 	}
 	return nil
 }

@@ -152,7 +152,7 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 		fmt.Fprintln(stdout, "the original system never failed, so these tries do not show whether the other one is better"+advice)
 		worst = chaos.Worst(worst, chaos.Unknown)
 	} else if worst == chaos.Unknown && partly == counts[1][chaos.Unknown] {
-		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault has no evidence. "+
+		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault is not verified. "+
 			"A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. raftlab hunt tries more")
 	} else if worst == chaos.Pass && other.Virtual() {
 		fmt.Fprintln(stdout, "another program makes another run of the same seed, so this PASS is one sample; raftlab hunt tries more")

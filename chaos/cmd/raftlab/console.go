@@ -107,8 +107,7 @@ func (c *console) result(v chaos.Verdict, reason string) {
 // printRemarks wraps the lines of Result.Remarks.
 func printRemarks(out io.Writer, lines []string) {
 	for _, line := range lines {
-		label := line[:len(indent)]
-		fmt.Fprint(out, label, paragraph(line[len(indent):])[len(indent):])
+		fmt.Fprint(out, paragraph(line)[len(indent):])
 	}
 }
 

@@ -28,8 +28,8 @@ var commandGroups = []struct{ title, names string }{
 
 const toolsTitle = "Tools"
 
-const rootAbout = `Chaos testing for your compose project: raftlab starts a private copy, injects kills, pauses and network partitions, and checks
-that everything works again. In a replicated system, it also checks the answers for linearizability, or for a weaker guarantee.`
+const rootAbout = `A Raft key-value store in Go, and a Jepsen-style chaos testing lab for it and for your own systems. raftlab is the lab: it starts
+a system, injects kills, pauses and network partitions, and checks that the answers are linearizable and that everything works again.`
 
 const rootExamples = `  raftlab hunt .                     # search for bugs in the compose project
   raftlab init                       # for a cluster: write its client first

@@ -31,7 +31,7 @@ var shortHelps = map[string]shortHelp{
 
 	"raftlab hunt": {
 		about: `Searches for bugs in the compose project in FOLDER: goes through a list of faults or of Raft's scenarios, and narrows down
-each failure. summary.md then says what it found, what it tried, and what it could not try. The exit code is 1 if there is a finding.
+each failure. summary.md then says what it found, what it tested, and what it did not cover. The exit code is 1 if there is a finding.
 Without a project, it tests raftd, the store of the lab.`,
 		flags: []shortFlag{
 			{"for", "length of the hunt"},
@@ -39,7 +39,7 @@ Without a project, it tests raftd, the store of the lab.`,
 			{"until", "end after this `part`: first-pass or list"},
 			{"until-fail", "end when the first finding is confirmed"},
 			{"known", "`file` with the findings that you accept"},
-			{"faults", "only these `types`, such as crash,pause"},
+			{"faults", "only these `types`, such as kill,pause"},
 			{"not-promised", "leave out these `types` of faults, or promises"},
 			{"compose", "compose `file`, instead of FOLDER; can be repeated"},
 			{"profile", "enable the profile with this `name`"},

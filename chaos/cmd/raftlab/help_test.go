@@ -76,12 +76,12 @@ func TestTheShortHelpOfHuntHasTheFlagsThatTheReadmeUses(t *testing.T) {
 	}
 }
 
-func TestTheShortHelpBeginsWithAComposeProjectAndShowsTenCommands(t *testing.T) {
+func TestTheShortHelpBeginsWithTheProductAndShowsTenCommands(t *testing.T) {
 	t.Parallel()
 	help := outputOf(t, "--help")
 	first, _, _ := strings.Cut(help, "\n")
 	commands := regexp.MustCompile(`(?m)^  [a-z-]+  +[A-Z]`).FindAllString(help, -1)
-	if !strings.Contains(first, "compose project") || len(commands) != 10 {
+	if !strings.HasPrefix(first, "A Raft key-value store in Go, and a Jepsen-style") || len(commands) != 10 {
 		t.Errorf("got %d commands in:\n%s", len(commands), help)
 	}
 }

@@ -72,16 +72,16 @@ func huntCommand(stdout io.Writer) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "hunt [FOLDER]",
 		Short: "Search for bugs with many different runs, for a given time",
-		Long: `The hunt of a cluster begins with a list of scenarios, such as Figure 8 of the Raft paper. A scenario passes only with evidence that its
-situation arose. The hunt also generates short rounds that cover pairs of situations, and draws storms, in which faults and commands
-overlap at random. The hunt repeats and shrinks each run that fails. A flag such as --clients or --workload fixes this value for all runs.
+		Long: `The hunt of a cluster begins with a list of scenarios, such as Figure 8 of the Raft paper. A scenario passes only if the lab has verified
+that its situation arose. The hunt also injects random faults, and faults at disk calls. It repeats and shrinks each run that fails.
+A flag such as --clients or --workload fixes this value for all runs.
 
 The hunt of an application goes through a list of faults, and tries what fails alone in a fresh copy. A PASS needs the first pass: a kill of
 each service and a reset of each connection, unless you exclude them.
 It ends when the list is done, or after ten minutes, and continues after the hunts in --out.
 
-In the end, or after an interrupt, a hunt writes summary.md, junit.xml and known.yml: what it found and how to repeat it, what it tried, and
-what it could not try. The exit code is 1 if there is a finding.
+In the end, or after an interrupt, a hunt writes summary.md, junit.xml and known.yml: what it found and how to repeat it, what it tested, and
+what it did not cover. The exit code is 1 if there is a finding.
 
 FOLDER has a compose project, and means --system FOLDER; FOLDER:NAME selects a variant. Without a project, the hunt tests raftd.`,
 		Example: `  raftlab hunt .                                  # the application here
@@ -141,7 +141,7 @@ func (h *huntOptions) register() *pflag.FlagSet {
 			"(default for an application: list, unless --for is given)")
 	s.StringVar(&h.knownFile, "known", "", "`file` with the findings that do not fail the hunt, such as the known.yml of a hunt")
 	s.StringVar(&h.faults, "faults", "",
-		"draw only these types of faults, or these faults, for example 'crash,partition,pause leader' (default: all that fit)")
+		"draw only these types of faults, or these faults, for example 'kill,partition,pause leader' (default: all that fit)")
 	s.BoolVar(&h.UntilFail, "until-fail", false, "end when the first finding is confirmed and shrunk")
 	s.IntVar(&h.Runs, "count", 0, "end after this number of runs with faults (default: no limit)")
 	s.DurationVar(&h.CPU, "cpu", 0,

@@ -51,7 +51,7 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 		nodes := humanize.Count(len(space.Clusters[0]), "node")
 		head = append(head, "This assumes "+nodes+". A hunt learns the real ones from its first run.")
 	}
-	head = append(head, "faults: "+humanize.List(space.Kinds()), "workloads: "+humanize.List(space.Workloads))
+	head = append(head, "faults: "+humanize.Faults(space.Kinds()), "workloads: "+humanize.List(space.Workloads))
 
 	fitting, unfit := space.Scenarios()
 	var names []string
@@ -65,13 +65,13 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 		head = append(head, "not tried: "+gap.What+": "+gap.Why)
 	}
 	if generator := space.Rounds(h.Shard.HasName, nil); generator != nil {
-		head = append(head, "generated rounds: "+humanize.Count(generator.Coverage().Pairs, "pair")+" of situations fit")
+		head = append(head, "random faults: the hunt tries to bring about "+humanize.Count(generator.Coverage().Pairs, "pair")+" of situations")
 	}
 	if space.Sweep(h.Shard.HasName, nil) != nil {
-		head = append(head, "disk: the hunt learns the calls of the store, and tries faults at each")
+		head = append(head, "faults at disk calls: the hunt learns the calls of the store, and tries faults at each")
 	}
 	if space.DrawsStorms() {
-		head = append(head, "The storms below are examples. A hunt scales them to the failover that it measures, and aims them at unproven faults.")
+		head = append(head, "The random faults below are examples. A hunt scales them to the failover that it measures, and prefers untested types.")
 	}
 	return head, h.drawn(space.Draw)
 }

@@ -64,7 +64,7 @@ func catalogs() ([]catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	planted := [][]string{{"MUTANT", "BREAKS", "FOUND IN"}}
+	planted := [][]string{{"PLANTED BUG", "BREAKS", "FOUND IN"}}
 	for _, m := range bugs {
 		planted = append(planted, []string{m.ID, m.Breaks, m.Seen})
 	}
@@ -87,7 +87,7 @@ func listCommand(stdout io.Writer) *cobra.Command {
 		Short: "List scenarios, faults, workloads, systems and planted bugs",
 		Long: `Prints the names of all scenarios, faults, workloads, systems and planted bugs. To read the descriptions of some names, give the
 names: raftlab list partition-leader delay. To read the descriptions of a whole list, give its name: raftlab list scenarios.
-It also explains the words of a finding, such as a symptom or a plan: raftlab list no-commit mute:b,need:b.`,
+It also explains the words of a finding, such as a symptom or the actions in its schedule: raftlab list no-commit mute:b,need:b.`,
 		RunE: func(_ *cobra.Command, names []string) error {
 			if len(names) == 1 && strings.TrimSuffix(names[0], "s") == "schedule" {
 				_, err := fmt.Fprint(stdout, harness.ScheduleManual)

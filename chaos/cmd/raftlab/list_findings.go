@@ -41,8 +41,8 @@ func planRows() [][]string {
 	add("+%s", chain.Additions)
 	add("+%s=VALUE", chain.Timings)
 	return append(rows,
-		[]string{"round", "ITEM,ITEM,…", "one pass through the plan of a chain; a hunt also generates rounds"},
-		[]string{"storm", "ACTION:NODE+at=TIME,…", "a row of actions with times, so that faults and commands overlap; a hunt draws them"})
+		[]string{"round", "ITEM,ITEM,…", "one pass through the plan of a chain"},
+		[]string{"storm", "ACTION:NODE+at=TIME,…", "a row of actions with times, so that faults and commands overlap; the output calls it random faults"})
 }
 
 // explainedPlan returns a table with each word of each item, and then with the nodes.

@@ -165,7 +165,7 @@ For other runs, it tries the other system and then the original, and exits with 
 
 	c.Flags().IntVar(&count, "count", 1,
 		fmt.Sprintf("number of tries; the test of a cluster's fix takes as many as it needs, up to %d", fixTriesMax))
-	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time with ordinary builds, in containers or as local processes")
+	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time in real time, in containers or as local processes")
 	c.Flags().StringVar(&nodeArgs, "node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
 	c.Flags().StringVar(&nodeEnv, "node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")
 	c.Flags().DurationVar(&stopAt, "stop-at", 0,

@@ -210,7 +210,7 @@ func (x *fixTest) tryShifts(ctx context.Context, test *retest.Test) (err error) 
 				continue
 			}
 			tried[shift.String()] = true
-			fmt.Fprintf(x.stdout, "sweep   %s, because the change may have moved the bug to another number\n", shift)
+			fmt.Fprintf(x.stdout, "also    %s, because the change may have moved the bug to another number\n", shift)
 
 			shift.Each(s.SeedsOfShift(), func(run schedule.Schedule, nth, seed int) (result chaos.Result, _ bool) {
 				result, err = x.try(ctx, &s, seed, newVersion, &shiftedRun{nth, run.Events})

@@ -44,7 +44,7 @@ in --out, and to junit.xml with a test case for each row. raftlab help schedule 
 This command tests pods in Kubernetes:
 
   raftlab run kill-leader --selector app=mydb --client ./client.py`,
-		Example: `  raftlab run . --faults 'crash db'    # the application here
+		Example: `  raftlab run . --faults 'kill db'     # the application here
   raftlab run . partition-leader       # a cluster, after init
   raftlab run partition-leader         # try it on raftd`,
 		ValidArgsFunction: scenarioWords,
@@ -229,7 +229,7 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	}
 	if p.Virtual() && result.Verdict == chaos.Fail && !p.Reused && !result.Interrupted {
 		fmt.Fprint(stdout, "again   ", paragraph(p.Repeats(ctx, result, changes...))[len(indent):])
-		fmt.Fprintf(stdout, "real    not tried with ordinary builds; %s\n", howToTryOrdinary(p, result.Dir))
+		fmt.Fprintf(stdout, "not covered: the same run in real time; %s\n", howToTryOrdinary(p, result.Dir))
 	}
 	if p.KeepsFailure && result.Verdict == chaos.Fail && !result.Interrupted {
 		keepFailure(ctx, stdout, p, result)
@@ -243,7 +243,7 @@ func howToTryOrdinary(p *launch.Plan, dir string) string {
 	if _, err := p.Settings.Ordinary(); err != nil {
 		return oneLine(err)
 	}
-	return replayOf(dir) + " --ordinary --count 5"
+	return "try " + replayOf(dir) + " --ordinary --count 5"
 }
 
 // printCopy says what the private copy of a project contains.

@@ -68,7 +68,7 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 		reason += "; not met: " + humanize.List(unmet)
 	}
 	if shown.Verdict != chaos.Pass {
-		reason += "; not reached: " + shown.Reason
+		reason += "; inconclusive: " + shown.Reason
 	}
 	shown.Reason = reason
 	shown.Verdict = chaos.Pass

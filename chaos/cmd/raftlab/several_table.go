@@ -89,7 +89,7 @@ func verdictRows(all []outcome) [][]string {
 
 // clusterRows says what each run of one cluster has shown. It names only the faults with evidence.
 func clusterRows(all []outcome) [][]string {
-	rows := [][]string{{"SCENARIO", "FAULTS", "OPERATIONS", "OUTAGE", "RESULT"}}
+	rows := [][]string{{"SCENARIO", "FAULTS", "OPERATIONS", "LONGEST OUTAGE", "RESULT"}}
 	for _, o := range all {
 		var kinds []string
 		if o.simulated != nil && o.simulated.Faults > 0 {

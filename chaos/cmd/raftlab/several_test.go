@@ -197,7 +197,7 @@ func TestTheRowOfAClusterHasItsProvenFaultsAndItsTimeWithoutAWrite(t *testing.T)
 	}
 
 	row := strings.Join(clusterRows([]outcome{o})[1], " ")
-	if strings.Join(strings.Fields(row), " ") != "default crash 2,485 900ms PASS" {
+	if strings.Join(strings.Fields(row), " ") != "default kill 2,485 900ms PASS" {
 		t.Errorf("got %q", row)
 	}
 }

@@ -39,7 +39,7 @@ func shrinkCommand(stdout io.Writer) *cobra.Command {
 		Short: "Find a smaller schedule that makes a failed run fail again",
 		Long: `Repeats a failed run with fewer faults, nodes and clients, smaller values, and in less time. Each smaller schedule runs up to
 --tries times. It is accepted if enough of these runs (--rate) show the gravest violation of RUN. The smallest accepted schedule is
-written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change. A storm also gets other seeds.`,
+written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change. Random faults also get other seeds.`,
 		Args: oneRun,
 		RunE: func(_ *cobra.Command, args []string) error {
 			dir := args[0]

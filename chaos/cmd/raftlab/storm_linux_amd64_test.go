@@ -39,7 +39,7 @@ func TestAStormReadsAnAcknowledgedWriteAtTheDeposedLeader(t *testing.T) {
 func TestAStormWhoseFaultsMetNothingDoesNotPass(t *testing.T) {
 	testenv.Long(t)
 	code, said := runPlan(t, "kill:b@call-500+at=0s+for=100ms", "--system", storeWithClassicBugs)
-	if code != chaos.ExitUnknown || !strings.Contains(said, "no fault of the storm") {
+	if code != chaos.ExitUnknown || !strings.Contains(said, "none of the random faults") {
 		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the cause: %s", code, said)
 	}
 }

@@ -114,7 +114,7 @@ func TestTheRaftTutorialFindsAndFixesBothBugsWithoutDocker(t *testing.T) {
 	t.Parallel()
 
 	// The titles, the first causes and the verdicts do not depend on which node wins an election.
-	lasting := regexp.MustCompile(`(?m)^(Finding[^,\n]*|(likely|found|wrote|limit|PASS|FAIL) .*)`)
+	lasting := regexp.MustCompile(`(?m)^(Finding[^,\n]*|(likely|found|wrote|not covered:|PASS|FAIL) .*)`)
 	codes := followTutorial(t, "../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine, lasting)
 
 	failures := slices.DeleteFunc(slices.Clone(codes), func(code int) bool { return code == 0 })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/linearizability"
 )
 
@@ -164,8 +165,8 @@ func (i Invariant) Story(faults []fault.Record) []LogLine {
 	}
 	for _, f := range faults {
 		if f.Done() && f.HealedAt >= from-Steady && f.From <= to {
-			story = append(story, LogLine{f.From, lab, fmt.Sprintf("#%d %s begins", f.Number, f.Name())},
-				LogLine{f.To, lab, fmt.Sprintf("#%d %s ends", f.Number, f.Name())})
+			story = append(story, LogLine{f.From, lab, fmt.Sprintf("#%d %s begins", f.Number, humanize.Fault(f.Name()))},
+				LogLine{f.To, lab, fmt.Sprintf("#%d %s ends", f.Number, humanize.Fault(f.Name()))})
 		}
 	}
 	slices.SortStableFunc(story, func(a, b LogLine) int { return cmp.Compare(a.At, b.At) })

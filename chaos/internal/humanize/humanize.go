@@ -50,6 +50,25 @@ func Duration(d time.Duration) time.Duration {
 
 func List[T ~string](list []T) string { return strings.Join(Strings(list), ", ") }
 
+// Fault returns a text that begins with a type of fault, but says kill for the type crash. To the reader, a crash is what a node does
+// by itself. Schedules and flags take both words.
+func Fault(text string) string {
+	kind, _, _ := strings.Cut(text, " ")
+	if kind != "crash" {
+		return text
+	}
+	return "kill" + text[len(kind):]
+}
+
+// Faults is like List, for texts that Fault takes.
+func Faults[T ~string](list []T) string {
+	var words []string
+	for _, text := range list {
+		words = append(words, Fault(string(text)))
+	}
+	return List(words)
+}
+
 // SplitList splits a list at its commas. A part whose first word matches `continues` stays with the part before it, so that
 // `partition,pause n1,n2` has two items.
 func SplitList(list string, continues *regexp.Regexp) (items []string) {

@@ -169,7 +169,7 @@ func (p *Plan) fitsApplication(services []string) error {
 	}
 	for _, e := range p.Schedule.Events {
 		if e.Fault.Target.NeedsLeader() || fault.Target(e.Fault.Params["from"]).NeedsLeader() || e.Fault.HitsClients() {
-			return usage("%s: %s: an application has neither a leader nor clients of the lab; name its services, as in --faults 'crash %s'",
+			return usage("%s: %s: an application has neither a leader nor clients of the lab; name its services, as in --faults 'kill %s'",
 				p.origin, e.Fault, services[0])
 		}
 	}

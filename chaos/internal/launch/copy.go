@@ -35,7 +35,7 @@ func (c CopyPlan) Lines() (lines []string) {
 	add("services", strings.Join(c.Services, ", "))
 	add("left out", c.LeftOut...)
 	add("copied for each run", c.Folders...)
-	add("limit", c.Limits...)
+	add("not covered", c.Limits...)
 	return lines
 }
 

@@ -21,20 +21,25 @@ func (p *Plan) Title() string {
 	if p.Application() {
 		text := fmt.Sprintf("run     %s  seed=%d  application %s", p.Scenario, p.Schedule.Seed, p.open("", "").Name())
 		if p.Virtual() {
-			text += "  virtual"
+			text += "  in virtual time"
 		}
 		return text
 	}
 
+	where := p.Backend
+	if p.Virtual() {
+		where = "in virtual time"
+	}
+
 	text := fmt.Sprintf("run     %s  seed=%d  %s  %s  %s  %s", p.Scenario, p.Schedule.Seed, p.backend.describe(p),
-		humanize.Count(p.Clients, "client"), humanize.Count(p.Keys, "key")+" at a time", p.Backend)
+		humanize.Count(p.Clients, "client"), humanize.Count(p.Keys, "key")+" at a time", where)
 	if p.adapter.folder != nil {
 		text += "  system " + p.open("", "").Name()
 	} else if p.System != raftd.name && p.System != "" {
 		text += "  system " + p.System
 	}
 	if p.Mutant != "" {
-		text += "  mutant " + p.Mutant
+		text += "  planted bug " + p.Mutant
 	}
 	return text
 }

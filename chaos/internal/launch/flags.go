@@ -74,7 +74,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 		"what the system does not promise, so that a hunt does not test it: "+
 			strings.Join(promise.Names(), ", ")+", types of faults, or none")
 	s.StringVar(&f.Faults, "faults", "",
-		"run a random schedule of these faults instead of a scenario, for example 'partition,crash leader,delay all delay=80ms'")
+		"run a random schedule of these faults instead of a scenario, for example 'partition,kill leader,delay all delay=80ms'")
 	s.DurationVar(&f.For, "for", time.Minute, "length of a run with random faults: those of --faults, or else those of the scenario default")
 	s.StringVar(&f.ScheduleFile, "schedule", "",
 		"run the schedule in this file instead of a scenario, or each *.txt in this folder; to see an example of the format, use --dry-run")

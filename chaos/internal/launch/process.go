@@ -42,7 +42,7 @@ func (processBackend) accepts() []flagRule {
 
 func (processBackend) resolve(p *Plan) (harness.Able, error) {
 	if p.planted != nil && p.Binary != "" {
-		return nil, usage("give only one of --mutant and --binary, because raftlab compiles the mutant from source")
+		return nil, usage("give only one of --mutant and --binary, because raftlab compiles the planted bug from source")
 	}
 	return process.Backend{Options: process.Options{DiskAgent: diskAgent(), OldBinary: p.oldBuild()}}, nil
 }

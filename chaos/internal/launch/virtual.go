@@ -151,7 +151,7 @@ func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
 	case p.StopAt < 0:
 		return nil, usage("--stop-at %v must not be negative", p.StopAt)
 	case p.planted != nil && p.Go != "":
-		return nil, usage("give only one of --mutant and --go, because raftlab compiles the mutant from source")
+		return nil, usage("give only one of --mutant and --go, because raftlab compiles the planted bug from source")
 	case p.planted != nil && p.Cover:
 		return nil, usage("--cover is not possible with --mutant, because go build -cover would leave out the planted bug")
 	case !oneProgram && f == nil:

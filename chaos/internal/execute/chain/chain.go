@@ -101,11 +101,11 @@ func New(config Config, plan Plan) (*Chain, error) {
 	case config.Load == nil:
 		lacks = "the clients of a run"
 	case plan.Needs(Messages) && (!tapped || simulated == nil):
-		lacks = "--backend virtual, because its plan delivers single messages"
+		lacks = "--backend virtual, because it delivers single messages"
 	default:
 		return &Chain{Config: config, plan: plan, inspector: inspector, simulated: simulated, latest: statuses{}, stop: func() {}}, nil
 	}
-	return nil, fmt.Errorf("the chain of leaders needs %s: %w", lacks, harness.ErrUnsupported)
+	return nil, fmt.Errorf("the scenario needs %s: %w", lacks, harness.ErrUnsupported)
 }
 
 // NodesMin is the size of the smallest cluster that has two different majorities.
@@ -131,7 +131,7 @@ func (c *Chain) Run(ctx context.Context, rounds int) (*Record, error) {
 		c.runRound(ctx)
 		c.round().To = c.now()
 		if ctx.Err() != nil {
-			c.miss("the chain was stopped")
+			c.miss("the scenario was stopped")
 			break
 		}
 		hasLivelock := c.exhausted && c.flooded // a second wait would cost more than the first
@@ -150,7 +150,7 @@ func (c *Chain) prepare(ctx context.Context) (obstacle string) {
 		c.record = Record{Election: e.Election, SnapshotEvery: e.SnapshotEvery, NoSnapshots: e.NoSnapshots, Cautious: e.Cautious, Broken: e.Broken}
 	}
 	if c.record.Broken {
-		return "the cluster had not recovered from an earlier chain"
+		return "the cluster had not recovered from earlier faults"
 	}
 
 	seen := c.statusesSince(ctx, c.now()-2*reaction)

@@ -252,7 +252,7 @@ func (r Round) Leaders() string {
 // Evidence describes the first round whose situation arose, or else says why the last one was missed.
 func (r *Record) Evidence() (text string, reached bool) {
 	if len(r.Rounds) == 0 {
-		return "the chain did not begin", false
+		return "the scenario did not begin", false
 	}
 
 	complete := slices.DeleteFunc(slices.Clone(r.Rounds), func(round Round) bool { return round.Missed != "" })
@@ -262,7 +262,7 @@ func (r *Record) Evidence() (text string, reached bool) {
 
 	text = complete[0].outline()
 	if len(r.Rounds) > 1 {
-		text += fmt.Sprintf("; reached in %d of %d tries", len(complete), len(r.Rounds))
+		text += fmt.Sprintf("; the situation arose in %d of %d tries", len(complete), len(r.Rounds))
 	}
 	return text, true
 }

@@ -18,7 +18,7 @@ func (c *Chain) firstMajority(ctx context.Context) []string {
 
 	voters := c.voters()
 	if len(voters) < NodesMin || !slices.Contains(voters, c.leader) {
-		c.miss("a chain of leaders needs three voters, one of which leads")
+		c.miss("the scenario needs three voters, one of which leads")
 		return nil
 	}
 	c.electors = voters

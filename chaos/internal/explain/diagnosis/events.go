@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
@@ -199,9 +200,9 @@ func sentencesOf(f fault.Record) (start, heal string) {
 		return "each fsync fails at " + nodes + lasted, ""
 	}
 	if f.IsPart() { // its name has the nodes
-		return fmt.Sprintf("fault%s: %s", lasted, f.Name()), ""
+		return fmt.Sprintf("fault%s: %s", lasted, flat.Name(f)), ""
 	}
-	return fmt.Sprintf("fault at %s%s: %s", nodes, lasted, f.Name()), ""
+	return fmt.Sprintf("fault at %s%s: %s", nodes, lasted, flat.Name(f)), ""
 }
 
 // momentOf returns the call or the message for which an injection has waited, or nothing.

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/humanize"
 )
 
 // Faults is like fault.Injections, but keeps the order of the records, and the lines that the lab has skipped.
@@ -36,11 +37,15 @@ func Count(records []fault.Record) (verified, all int) {
 // End returns when the heal of a fault was complete. A killed node is down until then.
 func End(f fault.Record) time.Duration { return max(f.To, f.HealedAt) }
 
-// Name is like fault.Record.Name, but calls the command of a plan by what it asks for, such as "remove n4".
+// Name is like fault.Record.Name, but in the words of the reader. It calls the command of a plan by what it asks for, such as "remove n4".
 func Name(f fault.Record) string {
+	if f.Fault.Plan().HasStorm() {
+		return "random faults"
+	}
+
 	name := command(f.Place.Word)
 	if name == "" {
-		return f.Name()
+		return humanize.Fault(f.Name())
 	}
 	return name + " " + strings.Join(f.Nodes, " ")
 }
@@ -66,13 +71,13 @@ func Kind(f fault.Record) string {
 func PlannedKinds(f fault.Fault) (kinds []string) {
 	for _, part := range f.Planned() {
 		if part.Kind != fault.Leave && part.Kind != fault.Replace { // these stand for all commands
-			kinds = fault.Union(kinds, []string{string(part.Kind)})
+			kinds = fault.Union(kinds, []string{humanize.Fault(string(part.Kind))})
 		}
 	}
 	for _, step := range f.Plan().Actions() {
 		switch {
 		case step.NamesType():
-			kinds = fault.Union(kinds, []string{string(step.Does)})
+			kinds = fault.Union(kinds, []string{humanize.Fault(string(step.Does))})
 		case command(step.Does) != "":
 			kinds = fault.Union(kinds, []string{command(step.Does)})
 		}

@@ -119,6 +119,17 @@ const (
 	Failed      Status = "failed"
 )
 
+// Word returns the status as the console and the pages show it.
+func (s Status) Word() string {
+	switch s {
+	case Untried:
+		return "not covered"
+	case NoResult, NotReached:
+		return "inconclusive"
+	}
+	return string(s)
+}
+
 // An entry gets so many tries without evidence, and so many without any result.
 const (
 	missesMax = 2

@@ -145,7 +145,7 @@ func (c *DiskCoverage) WithoutNames() *DiskCoverage {
 
 func (c *DiskCoverage) String() string {
 	if c.Calls == 0 {
-		return humanize.Count(c.Trials, "round") + " saw no call with which the store changes a file"
+		return humanize.Count(c.Trials, "try") + " saw no call with which the store changes a file"
 	}
 	return fmt.Sprintf("%s of %s tried; %s of %s of a fault, a call and a phase", humanize.Thousands(c.CallsTried),
 		humanize.Count(c.Calls, "call"), humanize.Thousands(c.FaultsTried), humanize.Count(c.Faults, "combination"))

@@ -14,7 +14,7 @@ import (
 // Run is a drawn run.
 type Run struct {
 	Schedule schedule.Schedule
-	About    string       // its title, such as "catching up (pause): crash, command"
+	About    string       // its title, such as "random faults, catching up (pause): kill, command"
 	Aims     []fault.Kind // the types that a random run was drawn to have
 	Extremes []string     // of a run that DrawExtremes has drawn: one for each line, which may be empty
 
@@ -197,15 +197,18 @@ func (d *draft) finish() Run {
 
 // title names the state, the type of its setup, the strikes, and an unusual workload. It names no fault that the plan lacks.
 func (d *draft) title() string {
-	title := string(d.rule.state)
+	title := "random faults"
+	if d.rule.state != Plain {
+		title += ", " + string(d.rule.state)
+	}
 
 	stateNamesSetup := d.rule.state == InCommand
 	if len(d.setup) > 0 && !stateNamesSetup && d.plans(d.setup[0].Kind) {
-		title += fmt.Sprintf(" (%s)", d.setup[0].Kind)
+		title += fmt.Sprintf(" (%s)", humanize.Fault(string(d.setup[0].Kind)))
 	}
 
 	chosen := kindsOf(slices.Concat(d.dangerous, d.aimed))
-	title += ": " + humanize.List(where(chosen, func(kind fault.Kind) bool { return slices.Contains(d.struck, kind) }))
+	title += ": " + humanize.Faults(where(chosen, func(kind fault.Kind) bool { return slices.Contains(d.struck, kind) }))
 
 	if slices.Index(d.Workloads, d.plan.Workload) > 0 {
 		title += "; " + d.plan.Workload

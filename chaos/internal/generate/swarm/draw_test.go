@@ -28,7 +28,7 @@ func TestARunHasItsAimedStrikeAndAllThatItsTitleNames(t *testing.T) {
 			run := s.Draw(seed)
 			_, named, _ := strings.Cut(run.About, ": ")
 			named, _, _ = strings.Cut(named, ";")
-			strikes := strings.Split(named, ", ")
+			strikes := strings.Split(strings.ReplaceAll(named, "kill", string(fault.Crash)), ", ")
 			if !slices.Contains(strikes, string(run.Aims[0])) && !types[run.Aims[0]].once {
 				t.Errorf("seed %d aims at %s, but is %q:\n%s", seed, run.Aims[0], run.About, run.Schedule)
 			}

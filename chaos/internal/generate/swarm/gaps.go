@@ -73,7 +73,7 @@ func (s *Space) clusterGaps(wanted map[fault.Kind][]fault.Fault) (gaps []Gap) {
 		gaps = append(gaps, Gap{humanize.List(leftOut[why]), why})
 	}
 	if len(s.Only) > 0 && len(wanted[fault.Crash])+len(wanted[fault.Rolling]) == 0 {
-		gaps = append(gaps, Gap{"a last start of all nodes from their disks", "--faults has neither crash nor rolling"})
+		gaps = append(gaps, Gap{"a last start of all nodes from their disks", "--faults has neither kill nor rolling"})
 	}
 	if !s.Leader {
 		const why = "the system does not report its leader; " +
@@ -102,7 +102,7 @@ func (s *Space) noteRefused(leftOut map[string][]string, templates []fault.Fault
 		unpromised := s.NotPromised.excludes(f, len(nodes)) != ""
 		switch {
 		case len(possible) == 0 && f.Kind == fault.ClockRate && s.unfit(sampleOf("fast:X"), nodes) == "":
-			note(" outside of rounds and storms")
+			note(" as a fault of its own")
 			return
 		case len(possible) == 0:
 			note("")

@@ -72,11 +72,11 @@ func TestTheSeedsOfATestHaveAllSources(t *testing.T) {
 		switch about := s.Sample(seed).About; {
 		case strings.Contains(about, " extreme"):
 			seen[Extremes] = true
-		case strings.Contains(about, " storm"):
+		case strings.Contains(about, ", overlapping"):
 			seen[Storms] = true
 		case strings.Contains(about, " disk calls"):
 			seen[Sweep] = true
-		case strings.Contains(about, " round"):
+		case strings.Contains(about, ", one after another"):
 			seen[Rounds] = true
 		case strings.Contains(about, ": "):
 			seen[Timed] = true

@@ -8,7 +8,6 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/generate/rounds"
 	"raftlab/chaos/internal/generate/scenarios"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 )
 
@@ -79,7 +78,7 @@ func (s *Space) RoundsRun(g *rounds.Generator, seed uint64) (Run, rounds.Run) {
 		count = roundsInVirtualTime
 	}
 	drawn := g.Next(schedule.Random(seed, runStream), count)
-	return s.runOfRounds(drawn, seed, humanize.Count(len(drawn.Rounds), "generated round")), drawn
+	return s.runOfRounds(drawn, seed, "random faults, one after another"), drawn
 }
 
 // SweepSeed is like RoundsSeed.
@@ -92,7 +91,7 @@ func (s *Space) SweepRun(sweep *rounds.Sweep, seed uint64) (Run, rounds.Run) {
 }
 
 func (s *Space) runOfSweep(drawn rounds.Run, seed uint64) Run {
-	return s.runOfRounds(drawn, seed, humanize.Count(len(drawn.Rounds), "round")+" at disk calls")
+	return s.runOfRounds(drawn, seed, "faults at disk calls")
 }
 
 func (s *Space) runOfRounds(drawn rounds.Run, seed uint64, about string) Run {

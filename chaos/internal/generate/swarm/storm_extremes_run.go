@@ -63,7 +63,7 @@ func (s *Space) Extremes() (names []string) {
 // extremeGaps returns the extremes that the subject cannot have, grouped by the reason.
 func (s *Space) extremeGaps() (gaps []Gap) {
 	lacks := func(extreme) string {
-		return cmp.Or(s.unfit(scenarios.OfPlans("serve:all"), s.Clusters[0]), "needs a fault that a storm can have")
+		return cmp.Or(s.unfit(scenarios.OfPlans("serve:all"), s.Clusters[0]), "needs a fault that can overlap with others")
 	}
 	if s.HasStorms() {
 		lacks = s.newExtremeDraft(0).lacks
@@ -101,7 +101,7 @@ func (d *stormDraft) lacks(e extreme) string {
 
 	switch {
 	case slices.ContainsFunc([]extreme{lastChange, oneVoter, oneLearner}, e.is) && len(d.nodes) > 5:
-		return "a plan can name only five nodes"
+		return "a scenario can name only five nodes"
 	case e.is(backlog) && !d.directsClients():
 		return "needs the workload registers, whose values can be large"
 	case e.is(backlog) && (d.SmallBacklog || d.withFixedValues(d.bearable(backlogLoad)).ValueSize < BacklogValueSize):
@@ -134,7 +134,7 @@ func (s *Space) DrawExtremes(seed uint64, nth int) Run {
 
 	run := d.runOfPlans(plans, seed)
 	run.Extremes = names
-	run.About = humanize.Count(len(rounds), "extreme")
+	run.About = "random faults, in extreme conditions"
 	if d.JournalsNames && slices.ContainsFunc(rounds, posixDisk.is) {
 		run.Schedule = OnDisk(run.Schedule, fault.PosixNames)
 	}

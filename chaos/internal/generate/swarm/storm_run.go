@@ -10,7 +10,6 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/generate/scenarios"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 )
 
@@ -85,7 +84,7 @@ func (s *Space) drawStorms(seed uint64, aimed []fault.Kind) Run {
 
 	d.load = d.drawLoad()
 	run := d.runOfPlans(plans, seed)
-	run.About = humanize.Count(d.storms, "storm")
+	run.About = "random faults, overlapping"
 	if slices.Index(s.Workloads, d.workload) > 0 {
 		run.About += "; " + d.workload
 	}

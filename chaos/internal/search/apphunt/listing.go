@@ -257,7 +257,7 @@ func (l *listing) countRun(try *ledger.Try, o *hunt.Outcome) {
 	case try.Complete || len(try.Failures) > 0 || slices.ContainsFunc(try.Results, counts):
 		l.Broken = 0
 	default:
-		l.eventOnce("a copy has no result: " + humanize.Shorten(cmp.Or(humanize.Error(o.Err), o.Reason), summary.LineMax))
+		l.eventOnce("a copy is inconclusive: " + humanize.Shorten(cmp.Or(humanize.Error(o.Err), o.Reason), summary.LineMax))
 		l.NoteBroken()
 	}
 }

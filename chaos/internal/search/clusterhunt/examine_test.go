@@ -127,7 +127,7 @@ func TestEachFindingIsTriedWithoutFaultsBeforeAnyIsShrunk(t *testing.T) {
 
 func TestShrinkingFirstTriesToDropTheLastRestart(t *testing.T) {
 	const run = "at 1s pause n1 for 1s\nat 3s reset n2 for 1s\nat 5s crash all for 1s\nend 9s\n"
-	for needed, want := range map[fault.Kind]string{fault.Pause: "under pause", fault.Crash: "under crash of a majority"} {
+	for needed, want := range map[fault.Kind]string{fault.Pause: "under pause", fault.Crash: "under kill of a majority"} {
 		s, executed := examinedRuns(t, failsUnder(needed, "linearizable"), run)
 
 		smaller := slices.IndexFunc(executed, func(run schedule.Schedule) bool { return len(run.Events) == 1 || len(run.Events) == 2 })

@@ -113,7 +113,7 @@ func TestASystemThatDoesNotPromiseTheStrictDiskNeverGetsIt(t *testing.T) {
 func TestAShortHuntNamesTheExtremesAsNotTried(t *testing.T) {
 	_, dir, _ := hunted(t, healthy, withList, withRounds(1))
 
-	_, notTried, _ := strings.Cut(read(t, dir, "summary.md"), "## What was not tried")
+	_, notTried, _ := strings.Cut(read(t, dir, "summary.md"), "## What was not covered")
 	for _, want := range []string{"in no judged run of this hunt: SIGTERM with open writes", "shrunk to one voter", "No hunt draws"} {
 		if !strings.Contains(notTried, want) {
 			t.Errorf("seed 1: the section lacks %q:%s", want, notTried)

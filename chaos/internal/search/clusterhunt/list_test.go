@@ -139,7 +139,7 @@ func TestAShortHuntPassesAndSaysHowFarItHasCome(t *testing.T) {
 	s, _, _ := hunted(t, healthy, withList, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Runs = 4 })
 
 	all := len(scenarios.All())
-	if want := fmt.Sprintf("4 of %d scenarios passed, %d untried", all, all-4); s.Verdict != verdict.Pass || !strings.Contains(s.Reason, want) {
+	if want := fmt.Sprintf("4 of %d scenarios passed, %d not covered", all, all-4); s.Verdict != verdict.Pass || !strings.Contains(s.Reason, want) {
 		t.Errorf("seed 1: %s %s, want PASS with %s", s.Verdict, s.Reason, want)
 	}
 }
@@ -193,7 +193,7 @@ func TestASystemWithoutElectionsWaitsForThemOnlyOnce(t *testing.T) {
 				return r, err
 			}
 		})
-		saysWhy := strings.Contains(s.Reason, "not reached") && strings.Contains(s.Reason, "no election")
+		saysWhy := strings.Contains(s.Reason, "inconclusive") && strings.Contains(s.Reason, "no election")
 		if s.Verdict != verdict.Unknown || !saysWhy || chains != 1 || statusesOf(s)[figure8] != ledger.NotReached {
 			t.Errorf("seed 1, after %d chains:\n%s", chains, s.Page())
 		}
@@ -214,7 +214,7 @@ func TestARowHasItsTimeWithoutAWriteAndItsWarningInEachResult(t *testing.T) {
 
 	var said strings.Builder
 	s.Print(&said, dir)
-	ofSubject := regexp.MustCompile(`(?s)liveness +12\.3 s +\d+ passed \(4 with a warning\).*\nwarning [^\n]*use PreVote`)
+	ofSubject := regexp.MustCompile(`(?s)\nwarning [^\n]*use PreVote.*liveness +12\.3 s +\d+ passed \(4 with a warning\)`)
 	ofScenario := regexp.MustCompile(`leader-cannot-send.*passed.*12\.3 s.*warning: use PreVote`)
 	for text, row := range map[string]*regexp.Regexp{said.String(): ofSubject, s.Page(): ofScenario, read(t, dir, summary.IndexFile): ofScenario} {
 		if !row.MatchString(text) || !strings.Contains(text, "; 1 warning") {
@@ -229,7 +229,7 @@ func TestARowHasItsTimeWithoutAWriteAndItsWarningInEachResult(t *testing.T) {
 func TestTheLastLineCountsTheUnfitScenariosAndSaysWhatTheyNeed(t *testing.T) {
 	s, _, _ := hunted(t, healthy, withList, func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Leader = false })
 
-	want := fmt.Sprintf("%d unfit (needs a status", len(scenarios.All())-len(s.Scenarios.Cells))
+	want := fmt.Sprintf("%d more cannot run here (needs a status", len(scenarios.All())-len(s.Scenarios.Cells))
 	if !strings.Contains(s.Reason, want) {
 		t.Errorf("seed 1: got %q, want %q", s.Reason, want)
 	}

@@ -44,7 +44,7 @@ func (s *searcher) tryOrdinary(ctx context.Context, f *Variant) {
 	s.Lock()
 	r.Problem = s.noOrdinary
 	if slices.ContainsFunc(f.shown.Run.Events, deliversMessages) {
-		r.Problem = "its chain of leaders delivers single messages, which needs virtual time"
+		r.Problem = "its schedule delivers single messages, which needs virtual time"
 	}
 	s.Unlock()
 

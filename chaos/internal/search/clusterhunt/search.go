@@ -94,7 +94,7 @@ func (s *searcher) begin(ctx context.Context) error {
 	}
 	s.failedBefore = s.earlierFailures(last)
 	if len(s.list.ledger.Earlier)+len(s.failedBefore) > 0 {
-		s.Say("it continues after an earlier hunt: first what has failed, then what is untried; a new --out begins afresh")
+		s.Say("it continues after an earlier hunt: first what has failed, then what is not covered yet; a new --out begins afresh")
 	}
 	s.Say(fmt.Sprintf("drawing from %s of faults; %s", humanize.Count(len(s.Summary.Faults), "type"), atATime))
 	return nil
@@ -183,13 +183,16 @@ func (s *searcher) count(o *hunt.Outcome) {
 	word := s.AddRun(o)
 
 	at := time.Since(s.Began).Round(time.Second)
-	lines := []string{fmt.Sprintf("%6s  %-11s %-52s %8s operations", at, word, o.Label, humanize.Thousands(o.Counts.Operations))}
+	lines := []string{fmt.Sprintf("%6s  %-12s %-52s %8s operations", at, summary.OutcomeWord(word), o.Label, humanize.Thousands(o.Counts.Operations))}
 	if len(s.Summary.Undecided) > undecided && len(o.Symptoms) == 0 { // the first run that had no verdict for this reason
 		lines = append(lines, humanize.Shorten(s.Summary.Undecided[len(s.Summary.Undecided)-1].Reason, summary.LineMax))
 	}
 	if s.list != nil {
 		lines = append(lines, s.list.add(o)...)
 		defer s.advance(o)
+	}
+	if word == summary.Partly && s.Summary.Runs[word] == 1 && len(lines) == 1 { // once explains the word
+		lines = append(lines, "no check failed, but some faults had no visible effect")
 	}
 	lines = append(lines, s.file(o, o.Symptoms, nil)...)
 	s.Say(strings.Join(lines, "\n"+summary.Indent))

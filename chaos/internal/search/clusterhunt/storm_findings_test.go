@@ -37,7 +37,7 @@ func endingAtFirstViolation(h *hunt.Hunt, _ *swarm.Subject, end context.CancelFu
 
 func TestAStallInAStormIsAFindingWithoutTimeToExamineIt(t *testing.T) {
 	s, _, err := hunted(t, failsInStorms("availability"), withList, withRounds(40), endingAtFirstViolation)
-	if err != nil || s.Verdict != verdict.Fail || !strings.HasSuffix(s.Findings[0].Subject(), "after a storm") {
+	if err != nil || s.Verdict != verdict.Fail || !strings.HasSuffix(s.Findings[0].Subject(), "after random faults") {
 		t.Errorf("seed 1: %v:\n%s", err, s.Page())
 	}
 }

@@ -67,12 +67,12 @@ func TestWhatTheSweepHasLeftOutIsNamedAsNotTried(t *testing.T) {
 		backend change
 		want    string
 	}{
-		{1, inRealTime, "The sweep of the disk calls: needs virtual time"},
-		{1, withOneDiskCall, "in no judged run of this hunt: the sweep of the disk calls"},
-		{scenariosBeforeRounds + 10, withOneDiskCall, "Not reached by the sweep of the disk calls: "},
+		{1, inRealTime, "Faults at disk calls: they need virtual time"},
+		{1, withOneDiskCall, "in no judged run of this hunt: faults at disk calls"},
+		{scenariosBeforeRounds + 10, withOneDiskCall, "Faults at disk calls that are left: "},
 	} {
 		s, _, _ := hunted(t, healthy, withList, withRounds(c.runs), c.backend)
-		_, notTried, _ := strings.Cut(s.Page(), "## What was not tried")
+		_, notTried, _ := strings.Cut(s.Page(), "## What was not covered")
 		if !strings.Contains(notTried, c.want) {
 			t.Errorf("seed 1, after %d runs: the section lacks %q:%s", c.runs, c.want, notTried)
 		}

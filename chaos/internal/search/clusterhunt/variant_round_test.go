@@ -44,11 +44,11 @@ const inSecondRound = 1500 * time.Millisecond
 
 func TestTheTitleAndThePromiseComeFromTheFailedRound(t *testing.T) {
 	for _, c := range []struct{ plan, title, promise string }{
-		{"cut:a,transfer:b,power:b", "after a round with partition, transfer", ""},
-		{"kill:b@vote-1,serve:all", "after a round with crash", ""},
-		{"pause:b,serve:all", "after a round with pause", ""},
-		{"power:b,serve:all", "after a round with power-cut", "durability"},
-		{"write,serve:all", "under a chain of leaders", ""},
+		{"cut:a,transfer:b,power:b", "in a run with partition, transfer", ""},
+		{"kill:b@vote-1,serve:all", "in a run with kill", ""},
+		{"pause:b,serve:all", "in a run with pause", ""},
+		{"power:b,serve:all", "in a run with power-cut", "durability"},
+		{"write,serve:all", "under forced leader changes", ""},
 	} {
 		var o hunt.Outcome
 		o.Nodes = []string{"n1", "n2", "n3"}

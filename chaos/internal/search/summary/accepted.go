@@ -315,10 +315,7 @@ func (f *Finding) confirmedSymptoms() (names []string) {
 }
 
 // printKnown says what became of the known findings, and how to accept the new ones.
-func (s *Summary) printKnown(stdout io.Writer, dir string) {
-	for _, line := range s.KnownLines() {
-		paragraph(stdout, "known", line)
-	}
+func (s *Summary) printAccept(stdout io.Writer, dir string) {
 	if s.list() == nil || !slices.ContainsFunc(s.Findings, (*Finding).isAcceptable) {
 		return
 	}

@@ -2,16 +2,14 @@ package summary
 
 import (
 	"fmt"
-	"strings"
 
-	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/verdict"
 )
 
-// This file has the lines around the verdict of a hunt: its limits, and the next command.
+// This file says what the verdict of a hunt does not cover.
 
 // Caveats returns a sentence for each limit of the search in a cluster. Those of its backend are in Limits.
 func (s *Summary) Caveats() (lines []string) {
@@ -42,16 +40,16 @@ func (s *Summary) Caveats() (lines []string) {
 // unshown says what a PASS does not cover.
 func (s *Summary) unshown() (lines []string) {
 	types := len(s.kinds(func(n Injections) bool { return n.Proven > 0 }))
-	share := fmt.Sprintf("%d of %d possible types of faults proven", types, len(s.Faults))
+	share := fmt.Sprintf("%d of %d possible types of faults were verified", types, len(s.Faults))
 	switch {
 	case 2*types < len(s.Faults) && !s.Scenarios.mostlyReached():
-		lines = append(lines, "weak evidence, with only "+share)
+		lines = append(lines, "this PASS is weak: only "+share)
 	case types < len(s.Faults):
 		lines = append(lines, share)
 	}
 
 	if untried := s.Untried(); len(untried) > 0 {
-		lines = append(lines, "not proven yet: "+strings.Join(untried, ", "))
+		lines = append(lines, "not verified in any run: "+humanize.Faults(untried))
 	}
 	if s.InferredLeader {
 		lines = append(lines, inferred.Caveat)
@@ -101,17 +99,4 @@ func (s *Summary) excused() (parts []string) {
 		parts = append(parts, "further violations of "+humanize.List(s.LeftOut)+" did not fit into the results of the parts")
 	}
 	return parts
-}
-
-// next returns the command that searches further, or an empty string. A finding has its own commands.
-func (s *Summary) next() string {
-	switch {
-	case s.Again == "" || s.Scenarios == nil || s.Verdict == verdict.Fail || s.Verdict == verdict.Environment:
-		return ""
-	case len(WithStatus(s.Scenarios.Cells, ledger.Untried)) > 0:
-		return s.Again + " --until list    # begins with the untried scenarios"
-	case s.Verdict == verdict.Pass:
-		return s.Again + " --for 1h    # generated rounds and random faults"
-	}
-	return ""
 }

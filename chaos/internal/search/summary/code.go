@@ -54,7 +54,7 @@ func (c *Code) section() string {
 	b.WriteString("A process that exits by itself loses its counters, so what only such processes have executed is listed too.\n")
 
 	if len(c.Missed) > 0 {
-		b.WriteString("\n| function | place | not reached |\n|---|---|---|\n")
+		b.WriteString("\n| function | place | not covered |\n|---|---|---|\n")
 	}
 	for _, m := range c.Missed {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", humanize.Markdown(m.Function), humanize.Markdown(m.Place), m.what())

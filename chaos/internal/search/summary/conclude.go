@@ -43,7 +43,7 @@ func (s *Summary) decide() (verdict.Verdict, string) {
 	unjudged := s.Runs[string(verdict.Unknown)] + s.Runs[string(verdict.Environment)]
 	confirmed := len(slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return !f.Confirmed() }))
 
-	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(s.Proven, "proven fault"),
+	tried := fmt.Sprintf("%s with %s and %s", humanize.Count(judged, "run"), humanize.Count(s.Proven, "verified fault"),
 		humanize.Count(s.Operations, "operation"))
 
 	switch {
@@ -96,12 +96,12 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	case s.Scenarios.mostlyMissed() != "":
 		return s.Scenarios.mostlyMissed()
 	case s.Proven == 0:
-		return "no run with a proven fault was judged; give the hunt more time with --for"
+		return "no run with a verified fault was judged; give the hunt more time with --for"
 	case unjudged >= s.judgedRuns():
 		return fmt.Sprintf("%s had no verdict, and only %d were judged", humanize.Count(unjudged, "run"), s.judgedRuns())
 	case len(defeating) > 0:
 		return fmt.Sprintf("most runs with %s had no verdict, and the summary says why; the others found nothing in %s",
-			humanize.List(defeating), tried)
+			humanize.Faults(defeating), tried)
 	case s.Unrepeated > 0:
 		return "a run has excused a failed check or a slow start, and the hunt could not repeat this run alone"
 	case mostlyWasted:

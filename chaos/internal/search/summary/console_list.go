@@ -42,10 +42,9 @@ func (s *Summary) printScenarios(stdout io.Writer) {
 		fmt.Fprintf(table, "%s\t%14s\t%s\n", subject, worst.withoutWrite(), statusCounts(cells))
 	}
 	table.Flush()
-	fmt.Fprintln(stdout)
 }
 
-// statusCounts returns a text such as "12 passed (1 with a warning), 1 not reached".
+// statusCounts returns a text such as "12 passed (1 with a warning), 1 inconclusive".
 func statusCounts(cells []Cell) string {
 	var parts []string
 	if passed := WithStatus(cells, ledger.Passed); len(passed) > 0 {
@@ -58,26 +57,22 @@ func statusCounts(cells []Cell) string {
 	return strings.Join(append(parts, countsBesidePassed(cells)...), ", ")
 }
 
-// printUntried says what the hunt of a cluster has not tried. After a FAIL, it only points to the summary.
-func (s *Summary) printUntried(stdout io.Writer) {
-	if s.Scenarios != nil && s.Verdict != verdict.Fail {
-		printAtMost(stdout, "missed", s.Scenarios.missedLines(), missedMax)
-		printAtMost(stdout, "unfit", s.Scenarios.shortUnfitLines(), unfitMax)
+// uncoveredLines returns the scenarios without a verdict, and why they have none.
+func (l *Scenarios) uncoveredLines() (lines []string) {
+	if l == nil {
+		return nil
 	}
-
-	if len(s.NotPromised) > 0 {
-		paragraph(stdout, "untried", "what the system does not promise: "+strings.Join(s.NotPromised, ", "))
+	if untried := WithStatus(l.Cells, ledger.Untried); len(untried) > 0 {
+		lines = append(lines, "the hunt ended before it had run "+humanize.Count(len(untried), "scenario"))
 	}
-	paragraph(stdout, "untried", `the section "What was not tried" of the summary lists all that this hunt has left out`)
+	return slices.Concat(lines, atMost(l.missedLines(), missedMax), atMost(l.shortUnfitLines(), unfitMax))
 }
 
-func printAtMost(stdout io.Writer, label string, lines []string, most int) {
-	for _, line := range lines[:min(len(lines), most)] {
-		paragraph(stdout, label, line)
+func atMost(lines []string, most int) []string {
+	if len(lines) <= most {
+		return lines
 	}
-	if len(lines) > most {
-		paragraph(stdout, label, PageFile+" has "+humanize.Count(len(lines)-most, "further reason"))
-	}
+	return append(lines[:most], PageFile+" has "+humanize.Count(len(lines)-most, "further reason"))
 }
 
 // missedLines returns a sentence for each reason for which scenarios were tried in vain, the most frequent first.
@@ -99,7 +94,7 @@ func (l *Scenarios) missedLines() (lines []string) {
 		if len(group) > 1 {
 			line += " (and " + humanize.Count(len(group)-1, "similar scenario") + ")"
 		}
-		lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", line, first.Status, first.Evidence), ": "))
+		lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", line, first.Status.Word(), first.Evidence), ": "))
 	}
 	return lines
 }
@@ -111,7 +106,7 @@ func (l *Scenarios) shortUnfitLines() (lines []string) {
 		if names := namesOf(gap); len(names) > namesMax {
 			what = fmt.Sprintf("%s and %d further scenarios", names[0], len(names)-1)
 		}
-		lines = append(lines, what+": "+gap.Why)
+		lines = append(lines, what+" cannot run here: "+gap.Why)
 	}
 	return lines
 }

@@ -2,6 +2,7 @@ package summary
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -58,16 +59,43 @@ func TestTheConsoleHasALineForEachSubjectAndNamesOnlyTheMissedScenario(t *testin
 	missed.Evidence = "n1 never won"
 
 	end := strings.Join(strings.Fields(endOf(s)), " ")
-	for _, want := range []string{"reads – 2 passed, 1 not reached", "paused-leader: not reached: n1 never won", "What was not tried"} {
+	for _, want := range []string{"reads – 2 passed, 1 inconclusive", "paused-leader: inconclusive: n1 never won"} {
 		if !strings.Contains(end, want) || strings.Contains(end, "deposed-leader") {
 			t.Errorf("want %q, and no scenario that has passed, in\n%s", want, end)
 		}
 	}
 }
 
+func TestTheEndOfAHuntAnswersFourQuestionsInOrder(t *testing.T) {
+	cluster := afterTheList()
+	cluster.Scenarios.Cells[0].Status = ledger.Untried
+	application := &Summary{Table: &Table{List: cluster.Scenarios.List}}
+	order := regexp.MustCompile(`(?s)What is broken\n.+What was tested\n.+What was not covered\n.+What to do next\n.+--until list.+\nPASS `)
+
+	for _, s := range []*Summary{cluster, application} {
+		s.Again = "raftlab hunt"
+		if end := endOf(s); !order.MatchString(end) {
+			t.Errorf("want %s in\n%s", order, end)
+		}
+	}
+}
+
+func TestOnlyThePageCountsPairsAndCombinations(t *testing.T) {
+	s := afterTheList()
+	s.Rounds = &rounds.Coverage{Rounds: 1, Pairs: 765}
+	s.Disk = &rounds.DiskCoverage{Trials: 1, Calls: 25, Faults: 338}
+
+	end := endOf(s)
+	for _, count := range []string{"765 pairs", "338 combinations"} {
+		if strings.Contains(end, count) || !strings.Contains(s.Page(), count) {
+			t.Errorf("want %q only on the page, but the console has\n%s", count, end)
+		}
+	}
+}
+
 func TestFaultsWithoutEvidenceAreCountedApart(t *testing.T) {
 	s := Summary{Faults: map[string]Injections{"crash": {Proven: 2}, "truncate": {Proven: 5, Unproven: 34}, "reset": {Unproven: 1}}}
-	if got, want := s.faultCounts(), "truncate 5, crash 2; not counted, for lack of evidence: 35 injections"; got != want {
+	if got, want := s.faultCounts(), "truncate 5, kill 2; 35 more were not verified"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -97,7 +125,7 @@ func TestWhatWasNotTriedHasEachScenarioAndSituationWithoutAVerdict(t *testing.T)
 		wanted = append(wanted, s.Scenarios.Cells[i].Name())
 	}
 
-	_, section, _ := strings.Cut(s.Page(), "What was not tried")
+	_, section, _ := strings.Cut(s.Page(), "What was not covered")
 	for _, want := range wanted {
 		if !strings.Contains(section, want) {
 			t.Errorf("the section lacks %q:\n%s", want, section)

@@ -1,9 +1,7 @@
 package summary
 
 import (
-	"cmp"
 	"fmt"
-	"io"
 	"slices"
 
 	"raftlab/chaos/internal/humanize"
@@ -43,19 +41,5 @@ func (s *Summary) joinExcuses(e ExcusedRuns) {
 		s.Excuses = append(s.Excuses, e)
 	} else {
 		s.Excuses[i].Runs += e.Runs
-	}
-}
-
-// excusesShown keeps the verdict on the screen.
-const excusesShown = 2
-
-// printExcuses begins with the rarest, as printWarnings does.
-func (s *Summary) printExcuses(stdout io.Writer) {
-	sorted := slices.SortedStableFunc(slices.Values(s.Excuses), func(a, b ExcusedRuns) int { return cmp.Compare(a.Runs, b.Runs) })
-	for _, e := range sorted[:min(len(sorted), excusesShown)] {
-		paragraph(stdout, "excused", e.String())
-	}
-	if len(sorted) > excusesShown {
-		paragraph(stdout, "excused", fmt.Sprintf("%s has %d more", PageFile, len(sorted)-excusesShown))
 	}
 }

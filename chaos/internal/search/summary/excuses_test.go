@@ -14,9 +14,9 @@ func TestAHuntCountsEachRunOnceForEachExcuseWithoutAWarning(t *testing.T) {
 	s.AddExcuses("halves", []verdict.Excuse{silent})
 
 	var console strings.Builder
-	s.printExcuses(&console)
+	s.printUncovered(&console)
 	const want = "in 2 runs, because no node could lead; first in kill-all: no leader for 22s"
-	if console.String() != "excused "+want+"\n" || !strings.Contains(s.head(), want) {
+	if !strings.HasPrefix(console.String(), "excused 1 kind of ") || !strings.Contains(s.head(), want) {
 		t.Errorf("got %q, and the page %q", console.String(), s.head())
 	}
 }

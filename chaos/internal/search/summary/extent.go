@@ -78,9 +78,9 @@ func (s *Summary) applicationDoubt() string {
 	case len(untried) > 0:
 		return fmt.Sprintf("the first pass lacks %s, and needs %s", humanize.Count(len(untried), "entry"), t.Needs)
 	case len(noResult) > 0 && noResult[0].Link:
-		return "the first pass has no result for " + noResult[0].Name() + ", which needs a load that uses the connection"
+		return "the first pass is inconclusive for " + noResult[0].Name() + ", which needs a load that uses the connection"
 	case len(noResult) > 0:
-		return "the first pass has no result for " + noResult[0].Name() + ", and the summary says why"
+		return "the first pass is inconclusive for " + noResult[0].Name() + ", and the summary says why"
 	case showsNothing && len(WithStatus(t.Cells, ledger.NotObserved)) > 0:
 		return "no service shows a sign of work, so add a health check, a probe or a load"
 	case showsNothing:
@@ -91,12 +91,30 @@ func (s *Summary) applicationDoubt() string {
 	return ""
 }
 
-// Coverage returns sentences about what the passed entries do not show.
+// Coverage returns sentences about what the passed entries show, and what they do not.
 func (t *Table) Coverage() []string {
+	return fault.Except(append(t.uncoveredLines(), t.dataText()), []string{""})
+}
+
+// testedText counts the entries that have passed, and says what an entry is.
+func (t *Table) testedText() string {
+	passed := WithStatus(t.Listed(), ledger.Passed)
+	return fmt.Sprintf("%d of %s passed; an entry is one fault at one service, connection or message", len(passed), t.size("entry"))
+}
+
+// dataText says what a PASS shows about the data. Without an invariant, uncoveredLines has that with its advice.
+func (t *Table) dataText() string {
+	if t.NoInvariant {
+		return ""
+	}
+	return t.Data
+}
+
+func (t *Table) uncoveredLines() []string {
 	var rest []string
 	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NotObserved, ledger.NoResult, ledger.Untried} {
 		if n := len(WithStatus(t.Listed(), status)); n > 0 {
-			rest = append(rest, fmt.Sprintf("%s %d", status, n))
+			rest = append(rest, fmt.Sprintf("%d %s", n, status.Word()))
 		}
 	}
 
@@ -105,20 +123,18 @@ func (t *Table) Coverage() []string {
 		lines = append(lines, "entries that have not passed: "+humanize.List(rest))
 	}
 	if t.Alike > 0 {
-		lines = append(lines, "after the list, and untried: "+humanize.Count(t.Alike, "fault")+" like those in the list")
+		lines = append(lines, "not in the list: "+humanize.Count(t.Alike, "further fault")+" like those in it")
 	}
 
-	data := t.Data
-	if data != "" {
+	if t.Data != "" {
 		lines = slices.Concat(lines, notJudgedLines(t.Cells), []string{t.Steps.UncheckedText()})
 	}
-	if t.NoInvariant && data != "" {
-		data = strings.Join(t.Reservations, "; ")
+	if t.NoInvariant && t.Data != "" {
 		advice := application.Advice
 		if t.Steps.HasEffects() {
 			advice = application.AdviceWithWork
 		}
-		lines = append(lines, advice)
+		lines = append(lines, advice, strings.Join(t.Reservations, "; "))
 	}
-	return fault.Except(append(lines, t.unlisted(), data), []string{""})
+	return fault.Except(append(lines, t.unlisted()), []string{""})
 }

@@ -34,7 +34,7 @@ func (e Extremes) section() string {
 	if len(counts) == 0 {
 		return ""
 	}
-	return "\nRounds under extreme conditions: " + markdown(strings.Join(counts, "; ")) + ".\n"
+	return "\nRandom faults, in extreme conditions: " + markdown(strings.Join(counts, "; ")) + ".\n"
 }
 
 // notTried is for the hunt of a cluster.

@@ -110,7 +110,7 @@ func (page *index) addFindings() error {
 			shown.Others = append(shown.Others, OtherRun{Reason: "the run that showed it first", Dir: f.FirstDir})
 		}
 		if f.Ordinary != nil && f.Ordinary.Dir != "" {
-			shown.Others = append(shown.Others, OtherRun{Reason: "the try with ordinary builds", Dir: f.Ordinary.Dir})
+			shown.Others = append(shown.Others, OtherRun{Reason: "the try in real time", Dir: f.Ordinary.Dir})
 		}
 		page.Shown = append(page.Shown, shown)
 	}
@@ -154,7 +154,7 @@ func (page *index) addApplication() error {
 func (page *index) addRuns() {
 	for _, o := range outcomes {
 		if page.Runs[o.word] > 0 {
-			page.Outcomes = append(page.Outcomes, shownOutcome{Word: o.word, Means: o.means, Runs: page.Runs[o.word]})
+			page.Outcomes = append(page.Outcomes, shownOutcome{Word: OutcomeWord(o.word), Means: o.means, Runs: page.Runs[o.word]})
 		}
 	}
 
@@ -163,15 +163,18 @@ func (page *index) addRuns() {
 			page.Counts = append(page.Counts, report.Fact{Label: label, Text: text})
 		}
 	}
-	add("faults with evidence", page.faultCounts())
+	add("verified faults", page.faultCounts())
 	if len(page.Workloads) > 0 {
 		add("workloads", counted(page.Workloads))
 	}
+	if page.HasRounds() {
+		add("random faults, one after another", page.Rounds.String())
+	}
 	if page.HasDisk() {
-		add("disk", page.Disk.String())
+		add("faults at disk calls", page.Disk.String())
 	}
 	if page.Storms.Executed > 0 {
-		add("storms", page.Storms.String())
+		add("random faults, overlapping", page.Storms.String())
 	}
 	add("speed", page.Pace.String())
 	if page.Examining > 0 {

@@ -146,7 +146,7 @@ func (c Cell) test(findings []*Finding) verdict.Check {
 		return c.scenarioTest()
 	}
 	if len(c.NotJudged) > 0 {
-		return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: string(c.Status) + "; " + strings.Join(notJudgedLines([]Cell{c}), "; ")}
+		return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: c.Status.Word() + "; " + strings.Join(notJudgedLines([]Cell{c}), "; ")}
 	}
 	if c.Status == ledger.Passed {
 		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())}

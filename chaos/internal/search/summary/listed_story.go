@@ -105,10 +105,11 @@ func (f *Finding) listedEvidence() string {
 }
 
 // printApplication is the part of Print before the names of the pages.
-func (s *Summary) printApplication(stdout io.Writer, dir string) {
-	fmt.Fprint(stdout, "\n", s.Table.Text())
-
-	for _, f := range s.Findings {
+func (s *Summary) printApplicationFindings(stdout io.Writer) {
+	for i, f := range s.Findings {
+		if i > 0 {
+			fmt.Fprintln(stdout)
+		}
 		fmt.Fprintf(stdout, "%s\n", humanize.Printable(f.Heading()))
 		fmt.Fprint(stdout, f.ownStep().diagram(Indent))
 		paragraph(stdout, "", humanize.Shorten(f.Reason, 3*LineMax))
@@ -120,7 +121,7 @@ func (s *Summary) printApplication(stdout io.Writer, dir string) {
 		if f.Send != "" {
 			fmt.Fprintf(stdout, "send    %s\n", f.Send)
 		}
-		fmt.Fprintf(stdout, "try fix %s\n\n", f.fixCommand(f.Dir))
+		fmt.Fprintf(stdout, "try fix %s\n", f.fixCommand(f.Dir))
 	}
 
 	for _, suspicion := range s.Table.Suspicions {
@@ -128,10 +129,6 @@ func (s *Summary) printApplication(stdout io.Writer, dir string) {
 		if suspicion.Dir != "" {
 			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(suspicion.Dir, report.FileName))
 		}
-	}
-	s.printKnown(stdout, dir)
-	for _, line := range s.Table.Coverage() {
-		paragraph(stdout, "note", line)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 )
 
-// Ordinary says what became of a finding from virtual time with ordinary builds, in real time.
+// Ordinary says what became of a finding from virtual time in real time, in real time.
 type Ordinary struct {
 	Tries    int    `json:"tries"` // those that reached a verdict
 	Appeared bool   `json:"appeared"`
@@ -29,17 +29,17 @@ func (r *Ordinary) Passed() bool { return r.Tries > 0 && !r.Appeared && !r.Doubt
 func (r *Ordinary) String() string {
 	switch {
 	case r.Appeared:
-		return fmt.Sprintf("also appeared with ordinary builds (backend %s), in try %d", r.Backend, r.Tries)
+		return fmt.Sprintf("also appeared in real time (backend %s), in try %d", r.Backend, r.Tries)
 	case r.Doubtful:
-		return fmt.Sprintf("also appeared with ordinary builds (backend %s), but this machine or the lab may be to blame for that try",
+		return fmt.Sprintf("also appeared in real time (backend %s), but this machine or the lab may be to blame for that try",
 			r.Backend)
 	case r.Tries == 0 && r.Problem != "":
-		return "could not be tried with ordinary builds: " + r.Problem
+		return "could not be tried in real time: " + r.Problem
 	case r.Tries == 0:
-		return "was not tried with ordinary builds, because the hunt ended too soon for a try"
+		return "was not tried in real time, because the hunt ended too soon for a try"
 	}
 
-	text := fmt.Sprintf("did not appear in %s with ordinary builds (backend %s), where timing differs each time",
+	text := fmt.Sprintf("did not appear in %s in real time (backend %s), where timing differs each time",
 		humanize.Count(r.Tries, "try"), r.Backend)
 	if r.Other != "" {
 		text += "; a try had the verdict " + r.Other

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"path/filepath"
 	"regexp"
@@ -96,14 +95,21 @@ func (s *Summary) Annotations() []string { return s.asRun().Annotations() }
 // outcomes explains the keys of Summary.Runs, in the order of the page.
 var outcomes = []struct{ word, onConsole, means string }{
 	{string(verdict.Pass), "passed", "every check passed"},
-	{Partly, "had no violation but too little evidence",
-		"no violation, but some fault has no evidence or met no client; the run alone would be UNKNOWN"},
+	{Partly, "inconclusive", "no violation, but some fault is not verified or met no client; the run alone would be UNKNOWN"},
 	{Slow, "stalled", "no wrong answer, but the cluster or a follower stalled, which the system does not promise to avoid"},
 	{Accepted, "showed only known findings", "only violations that a known finding accepts"},
 	{string(verdict.Fail), "failed", "a violation"},
 	{string(verdict.Unknown), "had no verdict", "a check could not decide, or a long wait has an excuse"},
 	{string(verdict.Environment), "could not be executed", "could not be executed"},
 	{Stopped, "ended early", "the hunt ended it before its verdict"},
+}
+
+// OutcomeWord returns a key of Summary.Runs as the console and the pages show it.
+func OutcomeWord(key string) string {
+	if key == Partly {
+		return "INCONCLUSIVE"
+	}
+	return key
 }
 
 // codeSpan matches code in backticks. It has no character of a tag or a link, because the text may come from the tested system.
@@ -175,7 +181,7 @@ func (s *Summary) head() string {
 		text += "\n**Excused** " + markdown(e.String()) + "\n"
 	}
 	for _, limit := range s.Caveats() {
-		text += "\n**Limit:** " + markdown(limit) + "\n"
+		text += "\n**Not covered:** " + markdown(limit) + "\n"
 	}
 	return text
 }
@@ -240,7 +246,7 @@ func (s *Summary) tail() string {
 	b.WriteString(s.Storms.section())
 	b.WriteString(s.Extremes.section())
 
-	b.WriteString("\n## What was not tried\n\n")
+	b.WriteString("\n## What was not covered\n\n")
 	for _, line := range s.notTried() {
 		fmt.Fprintf(&b, "- %s\n", markdown(line))
 	}
@@ -253,14 +259,14 @@ func (s *Summary) tail() string {
 
 func (s *Summary) triedSection() string {
 	var b strings.Builder
-	b.WriteString("\n## What was tried\n\n| outcome | runs | meaning |\n|---|--:|---|\n")
+	b.WriteString("\n## What was tested\n\n| outcome | runs | meaning |\n|---|--:|---|\n")
 	for _, o := range outcomes {
 		if s.Runs[o.word] > 0 {
-			fmt.Fprintf(&b, "| %s | %d | %s |\n", o.word, s.Runs[o.word], o.means)
+			fmt.Fprintf(&b, "| %s | %d | %s |\n", OutcomeWord(o.word), s.Runs[o.word], o.means)
 		}
 	}
 
-	fmt.Fprintf(&b, "\n- Faults with evidence: %s.\n", s.faultCounts())
+	fmt.Fprintf(&b, "\n- Verified faults: %s.\n", s.faultCounts())
 	if len(s.Workloads) > 0 {
 		fmt.Fprintf(&b, "- Runs of each workload: %s.\n", counted(s.Workloads))
 	}
@@ -306,10 +312,10 @@ func (f *Finding) commands() []string {
 		code = append(code, "# see whether a fix helps; --system names its folder, which may be the same one", f.fixCommand(f.Dir))
 	}
 	if f.Ordinary != nil && f.Ordinary.Dir != "" {
-		code = append(code, "# read the report of the try with ordinary builds", filepath.Join(f.Ordinary.Dir, report.FileName))
+		code = append(code, "# read the report of the try in real time", filepath.Join(f.Ordinary.Dir, report.FileName))
 	}
 	if f.Ordinary != nil && !f.Ordinary.Appeared && f.Dir != "" {
-		code = append(code, "# try it with ordinary builds", "raftlab replay "+humanize.Quoted(f.Dir)+" --ordinary --count 10 --until-fail")
+		code = append(code, "# try it in real time", "raftlab replay "+humanize.Quoted(f.Dir)+" --ordinary --count 10 --until-fail")
 	}
 	if f.FirstDir != f.Dir {
 		code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug",
@@ -327,14 +333,14 @@ func (f *Finding) fixCommand(run string) string {
 	return "raftlab replay " + humanize.Quoted(run) + " --system " + humanize.Quoted(cmp.Or(f.Folder, "FIXED"))
 }
 
-// faultCounts returns a text such as "crash 57, pause 4", which begins with the most frequent type.
+// faultCounts returns a text such as "kill 57, pause 4", which begins with the most frequent type.
 func (s *Summary) faultCounts() string {
 	kinds := s.kinds(func(n Injections) bool { return n.Proven > 0 })
 	slices.SortStableFunc(kinds, func(a, b string) int { return s.Faults[b].Proven - s.Faults[a].Proven })
 
 	var parts []string
 	for _, kind := range kinds {
-		parts = append(parts, kind+" "+humanize.Thousands(s.Faults[kind].Proven))
+		parts = append(parts, humanize.Fault(kind)+" "+humanize.Thousands(s.Faults[kind].Proven))
 	}
 	text := cmp.Or(strings.Join(parts, ", "), "none")
 
@@ -343,7 +349,7 @@ func (s *Summary) faultCounts() string {
 		all = all.Plus(n)
 	}
 	if all.Unproven > 0 {
-		text += "; not counted, for lack of evidence: " + humanize.Count(all.Unproven, "injection")
+		text += "; " + humanize.Thousands(all.Unproven) + " more were not verified"
 	}
 	return text
 }
@@ -373,17 +379,17 @@ func counted(counts map[string]int) string {
 func (s *Summary) notTried() (lines []string) {
 	list := func(title string, items []string, rest string) {
 		if len(items) > 0 {
-			lines = append(lines, title+": "+strings.Join(items, ", ")+rest)
+			lines = append(lines, title+": "+humanize.Faults(items)+rest)
 		}
 	}
 
 	list("The system does not promise", s.NotPromised, "")
-	list("Possible, but not reached, without evidence or not judged", s.Untried(), "; a longer hunt tries more")
+	list("Possible, but not verified in any judged run", s.Untried(), "; a longer hunt tries more")
 	list("Only as the background of whole runs, and not as an aimed fault",
 		s.kinds(func(n Injections) bool { return n.Proven == 0 && n.Background > 0 }), "")
 
 	for _, gap := range s.Gaps {
-		lines = append(lines, gap.What+": "+gap.Why)
+		lines = append(lines, humanize.Fault(gap.What)+": "+gap.Why)
 	}
 	if s.Table == nil {
 		lines = slices.Concat(lines, s.Scenarios.notTried(), s.roundsNotTried(), s.diskNotTried(), s.Extremes.notTried())
@@ -392,70 +398,9 @@ func (s *Summary) notTried() (lines []string) {
 		lines = append(lines, "Not checked: "+check)
 	}
 	for _, limit := range s.Limits {
-		lines = append(lines, "A limit of the runs: "+limit)
+		lines = append(lines, "In the runs, "+limit)
 	}
 
 	list("Assertions that no run has reached", s.Unreached, "")
 	return append(lines, "A hunt tries a sample. It can miss bugs that need more time, more data, or requests that no client sends.")
 }
-
-// Print prints the end of a hunt.
-func (s *Summary) Print(stdout io.Writer, dir string) {
-	if s.Table != nil {
-		s.printApplication(stdout, dir)
-	} else {
-		s.printCluster(stdout)
-		s.printKnown(stdout, dir)
-	}
-
-	s.printWarnings(stdout)
-	s.printExcuses(stdout)
-	if s.Table == nil {
-		s.printUntried(stdout)
-	}
-	for _, limit := range slices.Concat(s.Caveats(), s.Limits) {
-		paragraph(stdout, "limit", limit)
-	}
-	fmt.Fprintf(stdout, "summary %s\npage    %s\n", filepath.Join(dir, PageFile), filepath.Join(dir, IndexFile))
-	if next := s.next(); next != "" {
-		fmt.Fprintf(stdout, "next    %s\n", next)
-	}
-	fmt.Fprintf(stdout, "%-7s %s\n", s.Verdict, humanize.Printable(s.Reason)) // one line, because CI may show only the last
-}
-
-func paragraph(stdout io.Writer, label, text string) {
-	lines := humanize.Wrap(humanize.Printable(text), humanize.LineMax-len(Indent))
-	fmt.Fprintf(stdout, "%-8s%s\n", label, strings.Join(lines, "\n"+Indent))
-}
-
-// printCluster prints the findings, and what the hunt has tried. Only the first finding has its story, so that the end fits one screen.
-// The hunt has printed the others' when it met them.
-func (s *Summary) printCluster(stdout io.Writer) {
-	for i, f := range s.Findings {
-		lines := f.briefLines()
-		if i == 0 {
-			lines = f.consoleLines()
-		}
-		fmt.Fprintf(stdout, "\n%s\n", strings.Join(lines, "\n"))
-	}
-
-	fmt.Fprintln(stdout)
-	s.printScenarios(stdout)
-	if s.HasRounds() {
-		paragraph(stdout, "rounds", s.Rounds.String())
-	}
-	if s.HasDisk() {
-		paragraph(stdout, "disk", s.Disk.String())
-	}
-	if s.Storms.Executed > 0 {
-		paragraph(stdout, "storms", s.Storms.String())
-	}
-	paragraph(stdout, "runs", s.runCounts())
-	paragraph(stdout, "faults", s.faultCounts())
-	if s.Code != nil {
-		paragraph(stdout, "code", "reached "+s.Code.counts())
-	}
-}
-
-// Indent begins a line that belongs to the line of a run.
-const Indent = "        "

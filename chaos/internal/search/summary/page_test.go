@@ -39,7 +39,7 @@ func TestTheFindingsOfAnEarlierReleaseOpenAndAreGroupedAgain(t *testing.T) {
 	}
 
 	s.Findings = regroup(s.Findings)
-	wanted := []string{"FAIL of streams, under crash", "in 3 runs", "also failed converged", "A variant under pause", "runs/0009"}
+	wanted := []string{"FAIL of streams, under kill", "in 3 runs", "also failed converged", "A variant under pause", "runs/0009"}
 	for _, want := range wanted {
 		if page := s.Page(); len(s.Findings) != 1 || !strings.Contains(page, want) {
 			t.Errorf("want one finding, and %q in\n%s", want, page)
@@ -82,8 +82,8 @@ func TestThePageShowsCodeAsCodeAndOtherMarkupAsText(t *testing.T) {
 
 func TestAPassSaysHowFewTypesOfFaultsWereProven(t *testing.T) {
 	for proven, want := range map[string]string{
-		"crash":                 "weak evidence, with only 1 of 3 possible types of faults proven; not proven yet: partition, pause",
-		"crash pause":           "2 of 3 possible types of faults proven; not proven yet: partition",
+		"crash":                 "this PASS is weak: only 1 of 3 possible types of faults were verified; not verified in any run: partition, pause",
+		"crash pause":           "2 of 3 possible types of faults were verified; not verified in any run: partition",
 		"crash partition pause": "",
 	} {
 		s := Summary{Runs: map[string]int{"PASS": 4}, Faults: map[string]Injections{"crash": {}, "partition": {Unproven: 1}, "pause": {}}}

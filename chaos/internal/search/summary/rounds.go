@@ -15,7 +15,7 @@ func (s *Summary) roundsSection() string {
 	if !s.HasRounds() {
 		return ""
 	}
-	return fmt.Sprintf("\nGenerated rounds: %s.\n", s.Rounds)
+	return fmt.Sprintf("\nRandom faults, one after another: %s.\n", s.Rounds)
 }
 
 // roundsNotTried returns what the generated rounds have not brought about.
@@ -23,7 +23,7 @@ func (s *Summary) roundsNotTried() []string {
 	if !s.HasRounds() || len(s.Rounds.Missing) == 0 {
 		return nil
 	}
-	return []string{"No round has evidence for these situations: " + strings.Join(s.Rounds.Missing, "; ")}
+	return []string{"Situations that random faults have not brought about: " + strings.Join(s.Rounds.Missing, "; ")}
 }
 
 // HasDisk reports whether the hunt has judged a trial of the sweep.
@@ -34,26 +34,25 @@ func (s *Summary) diskSection() string {
 	if !s.HasDisk() {
 		return ""
 	}
-	return fmt.Sprintf("\nFaults at the disk: %s.\n", s.Disk)
+	return fmt.Sprintf("\nFaults at disk calls: %s.\n", s.Disk)
 }
 
 // diskNotTried returns what the sweep has left out in the hunt of a cluster.
 func (s *Summary) diskNotTried() (lines []string) {
-	const sweep = "sweep of the disk calls"
 	switch {
 	case s.Disk == nil:
-		return []string{"The " + sweep + ": needs virtual time, three to five nodes that can have generated rounds, " +
+		return []string{"Faults at disk calls: they need virtual time, three to five nodes that can run the scenarios, " +
 			"and a kill, a power cut, a disk error or a hanging disk among the faults"}
 	case !s.HasDisk():
-		return []string{"Possible, but in no judged run of this hunt: the " + sweep}
+		return []string{"Possible, but in no judged run of this hunt: faults at disk calls"}
 	}
 
 	if untried := s.Disk.Faults - s.Disk.FaultsTried; untried > 0 {
-		lines = append(lines, fmt.Sprintf("Not reached by the %s: %s of a fault, a call and a phase; the next hunt goes on with the rest",
-			sweep, humanize.Count(untried, "combination")))
+		lines = append(lines, fmt.Sprintf("Faults at disk calls that are left: %s of a fault, a call and a phase; the next hunt goes on with the rest",
+			humanize.Count(untried, "combination")))
 	}
 	if len(s.Disk.Missing) > 0 {
-		lines = append(lines, "Phases in which no round has shown a disk call: "+strings.Join(s.Disk.Missing, "; "))
+		lines = append(lines, "Phases in which no run has shown a disk call: "+strings.Join(s.Disk.Missing, "; "))
 	}
 	return lines
 }

@@ -73,7 +73,7 @@ func (c Cell) scenarioTest() verdict.Check {
 	if c.Status == ledger.Passed {
 		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: c.Evidence}
 	}
-	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: strings.TrimSuffix(string(c.Status)+": "+c.note(), ": ")}
+	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: strings.TrimSuffix(c.Status.Word()+": "+c.note(), ": ")}
 }
 
 // mostlyReached reports whether at least half of all scenarios have been judged in their situations.
@@ -100,7 +100,7 @@ func (l *Scenarios) mostlyMissed() string {
 		return len(sets.Filter(missed, func(other Cell) bool { return alike(other.Evidence, c.Evidence) }))
 	}
 	usual := slices.MaxFunc(missed, func(a, b Cell) int { return frequency(a) - frequency(b) })
-	return fmt.Sprintf("%d of %s not reached, such as %s: %s", len(missed), humanize.Count(tried, "tried scenario"), usual.Name(),
+	return fmt.Sprintf("%d of %s inconclusive, such as %s: %s", len(missed), humanize.Count(tried, "tried scenario"), usual.Name(),
 		humanize.Shorten(usual.Evidence, LineMax/2))
 }
 
@@ -117,9 +117,9 @@ func (l *Scenarios) unfitClause() string {
 
 	largest := l.unfitBySize()[0]
 	if len(l.Unfit) == 1 {
-		return fmt.Sprintf("; %d unfit (%s)", all, largest.Why)
+		return fmt.Sprintf("; %d more cannot run here (%s)", all, largest.Why)
 	}
-	return fmt.Sprintf("; %d unfit (%d of them: %s)", all, len(namesOf(largest)), largest.Why)
+	return fmt.Sprintf("; %d more cannot run here (%d of them: %s)", all, len(namesOf(largest)), largest.Why)
 }
 
 // namesOf returns the scenarios of a group in Unfit.
@@ -138,7 +138,7 @@ func (l *Scenarios) occurred() int {
 	return len(sets.Filter(l.Known, func(f KnownFinding) bool { return f.Runs > 0 }))
 }
 
-// Extent says how far the hunt has come, as in "17 of 20 scenarios passed, 1 not reached, 2 untried". It is empty if no scenario fits.
+// Extent says how far the hunt has come, as in "17 of 20 scenarios passed, 1 inconclusive, 2 not covered". It is empty if no scenario fits.
 func (l *Scenarios) Extent() string {
 	if l == nil || len(l.Cells) == 0 {
 		return ""
@@ -148,14 +148,19 @@ func (l *Scenarios) Extent() string {
 	return strings.Join(append([]string{passed}, countsBesidePassed(l.Cells)...), ", ")
 }
 
-// countsBesidePassed returns a text such as "2 untried" for each other status that a cell has.
+// countsBesidePassed returns a text such as "2 not covered" for each other status that a cell has.
 func countsBesidePassed(cells []Cell) (counts []string) {
-	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NotReached, ledger.NoResult, ledger.Untried} {
-		if n := len(WithStatus(cells, status)); n > 0 {
-			counts = append(counts, fmt.Sprintf("%d %s", n, status))
+	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NoResult, ledger.Untried} {
+		if n := len(shownAs(cells, status)); n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", n, status.Word()))
 		}
 	}
 	return counts
+}
+
+// shownAs returns the cells whose status has the same word as this one.
+func shownAs(cells []Cell, status ledger.Status) []Cell {
+	return sets.Filter(cells, func(c Cell) bool { return c.Status.Word() == status.Word() })
 }
 
 // subject is "other" for a scenario of another release.
@@ -192,7 +197,7 @@ func (s *Summary) scenarioRows() (rows []scenarioRow) {
 	for _, subject := range s.Scenarios.subjects() {
 		for _, c := range s.Scenarios.about(subject) {
 			result := c.inGrid(s.Findings)
-			result.Text = string(c.Status)
+			result.Text = c.Status.Word()
 			rows = append(rows, scenarioRow{Subject: subject, Name: c.Name(), WithoutWrite: c.withoutWrite(), Note: c.note(), Result: result})
 		}
 	}
@@ -205,13 +210,13 @@ func (l *Scenarios) notTried() (lines []string) {
 		return nil
 	}
 
-	for _, status := range []ledger.Status{ledger.Untried, ledger.NotReached, ledger.NoResult} {
+	for _, status := range []ledger.Status{ledger.Untried, ledger.NoResult} {
 		var names []string
-		for _, c := range WithStatus(l.Cells, status) {
+		for _, c := range shownAs(l.Cells, status) {
 			names = append(names, c.Name())
 		}
 		if len(names) > 0 {
-			lines = append(lines, fmt.Sprintf("Scenarios, %s: %s", status, strings.Join(names, ", ")))
+			lines = append(lines, fmt.Sprintf("Scenarios, %s: %s", status.Word(), strings.Join(names, ", ")))
 		}
 	}
 
@@ -220,7 +225,7 @@ func (l *Scenarios) notTried() (lines []string) {
 		unfit = append(unfit, namesOf(gap)...)
 	}
 	if len(unfit) > 0 {
-		lines = append(lines, "Scenarios that do not fit: "+strings.Join(unfit, ", "))
+		lines = append(lines, "Scenarios that cannot run here: "+strings.Join(unfit, ", "))
 	}
 	return lines
 }
@@ -240,12 +245,12 @@ func (l *Scenarios) unfitLines() (lines []string) {
 func (s *Summary) scenariosSection() string {
 	var b strings.Builder
 	if extent := s.Scenarios.Extent(); extent != "" {
-		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `raftlab list NAME` explains one, and %s has its whole evidence.\n\n", markdown(extent), IndexFile)
-		b.WriteString("| subject | scenario | result | longest outage | evidence |\n|---|---|---|--:|---|\n")
+		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `raftlab list NAME` explains one, and %s says all that happened in it.\n\n", markdown(extent), IndexFile)
+		b.WriteString("| subject | scenario | result | longest outage | what happened |\n|---|---|---|--:|---|\n")
 	}
 	for _, row := range s.scenarioRows() {
 		b.WriteString(markdownRow([]string{row.Subject, row.Name, row.Result.Text, row.WithoutWrite, humanize.Shorten(row.Note, LineMax/2)}))
 	}
 
-	return b.String() + markdownList("Scenarios that do not fit", s.Scenarios.unfitLines())
+	return b.String() + markdownList("Scenarios that cannot run here", s.Scenarios.unfitLines())
 }

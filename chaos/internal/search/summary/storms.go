@@ -19,7 +19,7 @@ func (s Storms) plus(other Storms) Storms {
 }
 
 func (s Storms) String() string {
-	text := humanize.Count(s.Executed, "storm")
+	text := humanize.Count(s.Executed, "period")
 	if s.Failover > 0 {
 		text += fmt.Sprintf(", scaled to a failover of %v", humanize.Duration(s.Failover))
 	}
@@ -34,5 +34,5 @@ func (s Storms) section() string {
 	if s.Executed == 0 {
 		return ""
 	}
-	return fmt.Sprintf("\nThe random runs had %s.\n", s)
+	return fmt.Sprintf("\nRandom faults, overlapping: %s.\n", s)
 }

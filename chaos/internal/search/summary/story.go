@@ -69,17 +69,26 @@ func (f *Finding) faultsText() string {
 	case len(f.Entries) == 1:
 		return "after " + f.Entries[0]
 	case f.isCrowded():
-		return "after a storm"
+		return "after random faults"
 	case len(f.RoundFaults) > 0:
-		return "after a round with " + humanize.List(f.RoundFaults)
+		return "in a run with " + faultsInWords(f.RoundFaults)
 	case slices.Equal(f.Faults, []string{string(fault.Chain)}):
-		return "under a chain of leaders"
+		return "under forced leader changes"
 	case len(f.Faults) > 0:
-		return "under " + humanize.List(f.Faults)
+		return "under " + faultsInWords(f.Faults)
 	case f.Background:
 		return "with only latency or idle clients"
 	}
 	return "even without faults"
+}
+
+// faultsInWords lists some of Finding.Faults.
+func faultsInWords(names []string) string {
+	words := slices.Clone(names)
+	if i := slices.Index(words, string(fault.Chain)); i >= 0 {
+		words[i] = "faults in a fixed order"
+	}
+	return humanize.Faults(words)
 }
 
 // circumstances says what tells a variant from the others.
@@ -118,7 +127,7 @@ func (f *Finding) Evidence() string {
 func (f *Finding) standing() string {
 	switch {
 	case f.ofVirtualTime():
-		return "It needs no fault, and containers do not show it, so this is no finding. The limits of its run may name the cause."
+		return "It needs no fault, and containers do not show it, so this is no finding. What its run has not covered may name the cause."
 	case f.AwaitsContainers():
 		return "It needs no fault, and was not tried in containers, so virtual time may be to blame. It is no finding yet, but it prevents a PASS."
 	case f.Repeated > 0:
@@ -140,7 +149,7 @@ func (f *Finding) standing() string {
 // otherRuns returns the sentences about further symptoms and variants.
 func (f *Finding) otherRuns() (sentences []string) {
 	if f.OnlyOrdinary {
-		sentences = append(sentences, "It comes from a try with ordinary builds.")
+		sentences = append(sentences, "It comes from a try in real time.")
 	}
 	if also := fault.Except(f.Also, f.Consequences); len(also) > 0 {
 		sentences = append(sentences, "Its run also failed "+listSymptoms(also)+"; another finding has that, and both may have one cause.")
@@ -173,15 +182,15 @@ func listSymptoms(names []string) string {
 	return fmt.Sprintf("%s and %d more", humanize.List(names[:symptomsMax-1]), len(names)-symptomsMax+1)
 }
 
-// tries returns the sentences about shrinking and about ordinary builds.
+// tries returns the sentences about shrinking and about real time.
 func (f *Finding) tries() (sentences []string) {
 	if f.Shrunk != "" {
 		sentences = append(sentences, "Shrunk "+f.Shrunk+".")
 	}
 	if f.isCrowded() {
-		sentences = append(sentences, fmt.Sprintf("Its storms have %d actions, and shrinking has not shown which it needs.", f.StormActions))
+		sentences = append(sentences, fmt.Sprintf("Its random faults consist of %d actions, and shrinking has not shown which it needs.", f.StormActions))
 	} else if len(f.Unproven) > 0 && f.Step == nil {
-		sentences = append(sentences, "Its run has "+humanize.List(f.Unproven)+", but shrinking has not shown what it needs.")
+		sentences = append(sentences, "Its run has "+faultsInWords(f.Unproven)+", but shrinking has not shown what it needs.")
 	}
 	if f.ShrinkingCut {
 		sentences = append(sentences, "The time for shrinking ran out; you can go on with raftlab shrink.")

@@ -21,14 +21,14 @@ type sign struct {
 }
 
 var signs = []sign{
-	{ledger.Untried, "–", "not tried", "untried"},
-	{ledger.Passed, "ok", "the fault has evidence, and all worked again", "recovered"},
+	{ledger.Untried, "–", "not covered", "untried"},
+	{ledger.Passed, "ok", "the fault is verified, and all worked again", "recovered"},
 	{ledger.Failed, "FAIL", "a finding", "found"},
 	{ledger.Suspected, "fail?", "a check has failed, and no fresh copy has decided whether this fault is the cause", "doubtful"},
 	{ledger.Known, "known", "a known finding", "doubtful"},
 	{ledger.NotObserved, "not observed", "no check has failed, but the service shows no sign of work", "doubtful"},
-	{ledger.NotReached, "not reached", "the situation of the scenario did not arise", "doubtful"},
-	{ledger.NoResult, "?", "no evidence or no verdict, for example because the connection was not used, or the message did not come", "doubtful"},
+	{ledger.NotReached, "inconclusive", "the situation of the scenario did not arise", "doubtful"},
+	{ledger.NoResult, "?", "inconclusive, for example because the connection was not used, or the message did not come", "doubtful"},
 }
 
 func signOf(status ledger.Status) sign {
@@ -131,7 +131,7 @@ func (t *Table) section() string {
 	return b.String()
 }
 
-// Text returns the tables for a terminal, each with an empty line below it.
+// Text returns the tables for a terminal, and their legend.
 func (t *Table) Text() string {
 	tables := t.byClock()
 	isTried := func(c Cell) bool { return c.Status != ledger.Untried }
@@ -148,5 +148,5 @@ func (t *Table) Text() string {
 		w.Flush()
 		b.WriteString("\n")
 	}
-	return b.String() + strings.Join(humanize.Wrap(legendOf(slices.Concat(tables...)), humanize.LineMax), "\n") + "\n\n"
+	return b.String() + strings.Join(humanize.Wrap(legendOf(slices.Concat(tables...)), humanize.LineMax), "\n") + "\n"
 }
