@@ -29,14 +29,14 @@ func TestLeaderCannotReceiveFindsAMissingCheckQuorum(t *testing.T) {
 }
 
 // The example store has neither PreVote nor CheckQuorum, so some of these runs fail.
-func TestAFaultHasOneVerdictAsALineAndAsAnActionOrTheManualSaysWhyNot(t *testing.T) {
+func TestAFaultHasOneVerdictAsALineAndAsAnActionOrPackageChainSaysWhyNot(t *testing.T) {
 	testenv.Long(t)
-	manual, err := os.ReadFile("../../../harness/docs/reference/plans.md")
+	comment, err := os.ReadFile("../../internal/execute/chain/doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, differences, _ := strings.Cut(string(manual), "## A line or an action")
-	differences, _, _ = strings.Cut(differences, "\n## ")
+	_, differences, _ := strings.Cut(string(comment), "// # A line or a step")
+	differences, _, _ = strings.Cut(differences, "// # ")
 
 	lines := []string{"one-way leader direction=in", "bridge follower"}
 	for _, kind := range fault.Kinds() {
@@ -62,7 +62,7 @@ func TestAFaultHasOneVerdictAsALineAndAsAnActionOrTheManualSaysWhyNot(t *testing
 			asAction := exitCodeUnder(t, "chain all plan="+action+",serve:all for 100ms")
 			isNamed := strings.Contains(differences, "`"+action+"`")
 			if asLine != asAction && !isNamed {
-				t.Errorf("seed 1: exit code %d as a line and %d as an action, but the manual names no difference", asLine, asAction)
+				t.Errorf("seed 1: exit code %d as a line and %d as an action, but the comment of package chain names no difference", asLine, asAction)
 			}
 		})
 	}

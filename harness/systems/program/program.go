@@ -1,9 +1,3 @@
-// Package program serves the lab. Users begin at package chaos/chaostest.
-//
-// It tests a system with a client that is written in any language.
-//
-// The client is an executable. The client reads one operation per line as JSON from standard input, and writes one answer
-// per line as JSON to standard output. harness/docs/reference/client.md documents the protocol, with examples in Python and in shell.
 package program
 
 import (

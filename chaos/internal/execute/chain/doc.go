@@ -59,4 +59,20 @@
 //	write, fallocate              EIO, or ENOSPC if the call needs a new block; a write of several pages can also be short
 //	create, mkdir, link, rename   ENOSPC
 //	fsync, truncate, unlink       EIO
+//
+// # A line or a step
+//
+// Most faults give the same verdict as a line of a schedule, and as a step that is followed by serve:all. A test demands that each
+// exception is named here:
+//
+//   - `one-way:leader+direction=in`, and each other cut, deaf or mute in virtual time. The line drops packets, including the
+//     acknowledgements of TCP, so a leader that cannot receive soon cannot send either. The step holds messages back, so the leader's
+//     heartbeats go on, and a missing CheckQuorum shows.
+//   - `bridge:follower`, `ring:all`, and faults that make nodes or links very slow. A plan demands progress only after their heal.
+//   - `client-cut:leader` and `reset:leader`. If the fault keeps the nodes from serving, the round is inconclusive, and the run is UNKNOWN.
+//   - `truncate:leader` and `old-copy:leader`. A plan sends few writes, so the fault may meet too little data. The run is then UNKNOWN.
+//   - `add:b` and `remove:b` send a single command. They are not the types of faults with the same names.
+//
+// If the only fault in force is a line that leaves the leader its majority, and the nodes still begin more than --terms-max new terms, the
+// run fails even without a stall. During a step, such elections fail the run only together with a stall.
 package chain
