@@ -26,7 +26,7 @@
 //
 // # Signals from outside
 //
-// An exit by SIGKILL, SIGTERM, SIGINT or SIGHUP that the lab did not send makes the run UNKNOWN. So does the code 0 after such a signal
-// through Docker, or in a pod with a liveness probe. Other backends cannot see a signal that the node has handled. In virtual time, the
-// lab sees whether the node has ended itself, as with the code 137, and that fails the run.
+// An exit by SIGKILL, SIGTERM, SIGINT or SIGHUP that the lab did not send makes the run UNKNOWN. So does the code 0, or 1 without a
+// panic, after such a signal through Docker, or in a pod with a liveness probe. Other backends cannot see a signal that the node has
+// handled. In virtual time, the lab sees whether the node has ended itself, as with the code 137, and that fails the run.
 package exits

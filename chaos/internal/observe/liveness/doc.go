@@ -27,7 +27,7 @@
 // load.
 //
 // A stall must not excuse itself. So only the election at the start and the first plain failover can raise the bound for a leader. In a
-// plain failover, the leader is killed, paused or cut off from all nodes, and a majority is undisturbed. A measured restart raises only
+// plain failover, the leader is killed, paused or cut off from all nodes, and a majority is undisturbed. The first recovery raises only
 // the bound for convergence, because any other would excuse a bug that keeps clients waiting through a slow restart.
 //
 // After a disk error, some stores stop their Raft but keep the process alive. The lab restarts such a node, as an operator would, if it
