@@ -34,7 +34,7 @@ func keepFailure(ctx context.Context, stdout io.Writer, p *launch.Plan, result c
 		fmt.Fprintln(stdout, indent+"the finding has no folder to send: "+oneLine(err))
 		return
 	}
-	fmt.Fprintln(stdout, "send    "+dir)
+	fmt.Fprintln(stdout, "send    "+dir+"    # for a bug report")
 }
 
 // packer reads the files of a folder's project, and returns hunt.Hunt.Pack.

@@ -320,7 +320,7 @@ func (s *Summary) printAccept(stdout io.Writer, dir string) {
 		return
 	}
 
-	fmt.Fprintf(stdout, "accept  commit %s, and name it with --known\n", filepath.Join(dir, known.FileName))
+	fmt.Fprintf(stdout, "accept  to accept the findings for now, commit %s, and name it with --known\n", filepath.Join(dir, known.FileName))
 	listsEntries := func(f *Finding) bool { return f.isAcceptable() && len(f.Losing) < len(f.Entries) }
 	isOpen := func(c Cell) bool { return !IsDone(c.Status) }
 	if s.Table != nil && slices.ContainsFunc(s.Findings, listsEntries) && slices.ContainsFunc(s.Table.Listed(), isOpen) {

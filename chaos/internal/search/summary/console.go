@@ -126,10 +126,12 @@ func (f *Finding) commandLines() (lines []string) {
 		lines = append(lines, "try fix "+f.fixCommand(f.Dir))
 	}
 	if f.Send != "" {
-		lines = append(lines, "send    "+f.Send)
+		lines = append(lines, f.sendLine())
 	}
 	return lines
 }
+
+func (f *Finding) sendLine() string { return "send    " + f.Send + "    # for a bug report" }
 
 // wrapped leaves the rest of a long text in its last line, which labelled shortens.
 func wrapped(text string, linesMax int) []string {

@@ -119,7 +119,7 @@ func (s *Summary) printApplicationFindings(stdout io.Writer) {
 		}
 		fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
 		if f.Send != "" {
-			fmt.Fprintf(stdout, "send    %s\n", f.Send)
+			fmt.Fprintln(stdout, f.sendLine())
 		}
 		fmt.Fprintf(stdout, "try fix %s\n", f.fixCommand(f.Dir))
 	}
