@@ -18,6 +18,7 @@ const (
 	framesToldMax = 4
 	waitsToldMax  = 5
 	waitFramesMax = 2
+	placesMax     = 3
 )
 
 // codeLines returns where the victims have crashed or wait, the most telling line first.

@@ -124,7 +124,7 @@ type Diagnosis struct {
 	Title  string           `json:"title,omitempty"` // empty if the record shows no more than the check says
 	Window harness.Interval `json:"window"`          // the time of the story
 	Story  []Line           `json:"story,omitempty"`
-	Place  string           `json:"place,omitempty"`  // the line of the story that says where the victim has crashed or waits
+	Places []string         `json:"places,omitempty"` // the first lines of the story that say where the victim has crashed or waits
 	Log    []Line           `json:"log,omitempty"`    // the most telling line first
 	Causes []Cause          `json:"causes,omitempty"` // the likeliest first
 	Hints  []string         `json:"hints,omitempty"`
@@ -194,8 +194,8 @@ func Explain(run Run, v Violation) Diagnosis {
 	c.beginAtFirstWrong()
 	d.Story = c.story()
 	code := c.codeLines(c.victims())
-	if len(code) > 0 {
-		d.Place = humanize.Printable(code[0])
+	for _, line := range code[:min(len(code), placesMax)] {
+		d.Places = append(d.Places, humanize.Printable(line))
 	}
 	return d
 }

@@ -3,12 +3,11 @@ package clusterhunt
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
-	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/report"
 	"raftlab/harness"
@@ -23,19 +22,33 @@ const stopWithin = 5 * time.Second
 // cheapRun is CPU time for which a user does not notice the wait.
 const cheapRun = 2 * time.Second
 
+// stallOf returns the stall that the story of a variant tells, or nil. If the nodes have not recovered, that is the last one of the run.
+func stallOf(v *Variant) *liveness.Stall {
+	for _, symptom := range v.failure {
+		if symptom.Stall != nil {
+			return symptom.Stall
+		}
+	}
+
+	stalls := v.shown.Stalls
+	if v.Safety || len(stalls) == 0 {
+		return nil
+	}
+	return &stalls[len(stalls)-1]
+}
+
 // addWaits repeats the run of a stall until the middle of it, and adds the places where the nodes then wait to its story. This costs
 // less than the run itself. After a cheap run, it is done even if the hunt has just ended.
 func (s *searcher) addWaits(ctx context.Context, v *Variant) {
 	s.Lock()
 	shown := v.shown
-	i := slices.IndexFunc(v.failure, func(symptom failure.Symptom) bool { return symptom.Stall != nil })
-	isDue := s.ExecuteUntil != nil && i >= 0 && shown.Replayed == "" && s.isExample(v) && v.waitsOf != shown
+	stall := stallOf(v)
+	isDue := s.ExecuteUntil != nil && stall != nil && shown.Replayed == "" && s.isExample(v) && v.waitsOf != shown
 	isAfforded := shown.CPU <= cheapRun || ctx.Err() == nil && s.Pays(shown.CPU)
 	if !isDue || !isAfforded {
 		s.Unlock()
 		return
 	}
-	stall := v.failure[i].Stall
 	v.waitsOf = shown
 	s.Unlock()
 

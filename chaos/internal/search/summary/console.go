@@ -53,7 +53,7 @@ func (f *Finding) briefLines() []string {
 	} else {
 		lines = append(lines, labelled("", wrapped(f.Reason, noteLinesMax))...)
 	}
-	lines = append(lines, labelled("where", wrapped(f.Diagnosis.Place, noteLinesMax))...)
+	lines = append(lines, labelled("where", f.Diagnosis.Places)...)
 	return slices.Concat(lines, labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
 }
 
