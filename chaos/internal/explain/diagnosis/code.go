@@ -109,11 +109,15 @@ func (c *incident) waitsOf(victims []string) (all []*sharedWait) {
 	return all
 }
 
-// waitLines tells where the victims wait. It tells the usual places only if there are no others.
+// waitLines tells where only the victims wait.
 func (c *incident) waitLines(victims []string) (texts []string) {
 	all := c.waitsOf(victims)
+	if len(all) > 0 && all[0].isHealthy {
+		return []string{fmt.Sprintf("%s: each %s waits as at a healthy node", humanize.List(victims), all[0].Unit)}
+	}
+
 	for _, w := range all[:min(len(all), waitsToldMax)] {
-		if w.isHealthy && !all[0].isHealthy {
+		if w.isHealthy {
 			break
 		}
 
@@ -122,9 +126,6 @@ func (c *incident) waitLines(victims []string) (texts []string) {
 		for _, frame := range w.Frames[:min(len(w.Frames), waitFramesMax)] {
 			text += separator + frame.String()
 			separator = " ← "
-		}
-		if w.isHealthy {
-			text += ", as at another node"
 		}
 		texts = append(texts, text)
 	}

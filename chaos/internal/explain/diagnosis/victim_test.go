@@ -149,7 +149,7 @@ func TestANodeWithoutAStatusIsNoHealthyExample(t *testing.T) {
 	run.Samples["n2"] = nil
 	run.Waits = map[string]string{"n2": stuck, "n3": stuck}
 
-	requireUntold(t, Explain(run, stuckFollower()), "as at another node")
+	requireUntold(t, Explain(run, stuckFollower()), "as at a healthy node")
 }
 
 func TestTheStoryOfASecondNilPointerHasItsOwnFrames(t *testing.T) {

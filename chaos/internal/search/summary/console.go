@@ -14,8 +14,8 @@ import (
 
 // The room of a cluster's finding on the console, in lines. The pages have the rest.
 const (
-	findingLinesMax = 25 // without the rows that continue a line of the story
-	storyRowsMax    = 3  // for one line of the story
+	findingLinesMax = 25 // without the rows that continue a line of the story or of a log
+	storyRowsMax    = 3  // for one such line
 	reasonLinesMax  = 6
 	logLinesMax     = 3
 	noteLinesMax    = 3
@@ -42,7 +42,7 @@ func (f *Finding) consoleLines() []string {
 	}
 	reasonLines := wrapped(reason, min(reasonLinesMax, room-len(log)))
 
-	return slices.Concat(heading, labelled("", reasonLines), story, labelled("logs", log), rest)
+	return slices.Concat(heading, labelled("", reasonLines), story, labelled("logs", unshortened(log)), rest)
 }
 
 // briefLines returns a further finding of a cluster: what it is, its likeliest cause, and its commands.
@@ -53,7 +53,7 @@ func (f *Finding) briefLines() []string {
 	} else {
 		lines = append(lines, labelled("", wrapped(f.Reason, noteLinesMax))...)
 	}
-	lines = append(lines, labelled("where", f.Diagnosis.Places)...)
+	lines = append(lines, labelled("where", unshortened(f.Diagnosis.Places))...)
 	return slices.Concat(lines, labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
 }
 
@@ -67,12 +67,13 @@ func StoryLines(title string, d diagnosis.Diagnosis) []string {
 	return slices.Concat(labelled("title", wrapped(title, noteLinesMax)), storyLines(d), causeLines(d))
 }
 
-// storyLines continues a long line below its text, because its end often has the news.
-func storyLines(d diagnosis.Diagnosis) []string {
+func storyLines(d diagnosis.Diagnosis) []string { return labelled("story", unshortened(d.StoryLines())) }
+
+// unshortened continues a long line below its text, because its end often has the news.
+func unshortened(texts []string) (lines []string) {
 	const continued = "           "
 
-	var lines []string
-	for _, line := range d.StoryLines() {
+	for _, line := range texts {
 		line = humanize.Printable(line)
 		for rows := 1; rows < storyRowsMax && utf8.RuneCountInString(line) > textWidth; rows++ {
 			head := string([]rune(line)[:textWidth])
@@ -86,7 +87,7 @@ func storyLines(d diagnosis.Diagnosis) []string {
 		}
 		lines = append(lines, line)
 	}
-	return labelled("story", lines)
+	return lines
 }
 
 // causeLines has the fix only for the likeliest cause.

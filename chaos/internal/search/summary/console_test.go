@@ -16,7 +16,7 @@ func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {
 	f.Diagnosis = diagnosis.Diagnosis{Story: lines, Log: lines, Causes: make([]diagnosis.Cause, 3)}
 
 	text := strings.Join(f.consoleLines(), "\n")
-	linesMax := findingLinesMax + len(lines)*(storyRowsMax-1)
+	linesMax := findingLinesMax + (len(lines)+logLinesMax)*(storyRowsMax-1)
 	for _, label := range []string{"story", "logs", "likely", "note", "report", "repeat", "try fix", "send"} {
 		if strings.Count(text, "\n") >= linesMax || !strings.Contains(text, "\n"+label) {
 			t.Fatalf("want at most %d lines, with %q:\n%s", linesMax, label, text)
