@@ -67,7 +67,9 @@ func StoryLines(title string, d diagnosis.Diagnosis) []string {
 	return slices.Concat(labelled("title", wrapped(title, noteLinesMax)), storyLines(d), causeLines(d))
 }
 
-func storyLines(d diagnosis.Diagnosis) []string { return labelled("story", unshortened(d.StoryLines())) }
+func storyLines(d diagnosis.Diagnosis) []string {
+	return labelled("story", unshortened(d.StoryLines()))
+}
 
 // unshortened continues a long line below its text, because its end often has the news.
 func unshortened(texts []string) (lines []string) {

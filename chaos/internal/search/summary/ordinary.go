@@ -6,7 +6,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 )
 
-// Ordinary says what became of a finding from virtual time in real time, in real time.
+// Ordinary says what became of a finding from virtual time when it was repeated in real time.
 type Ordinary struct {
 	Tries    int    `json:"tries"` // those that reached a verdict
 	Appeared bool   `json:"appeared"`
