@@ -11,12 +11,15 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/mutants"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
 )
 
 var (
 	consoleBlock = regexp.MustCompile("(?s)```console(\n.*?)```")
+	// scheduleBlock matches a schedule that the reader saves in a file.
+	scheduleBlock = regexp.MustCompile("(?s)```\n(seed .*?)```")
 	// lastingLine matches what a tutorial teaches: findings, their messages, and verdicts. Lines of progress depend on the machine.
 	lastingLine = regexp.MustCompile(`(?m)^(Finding|PASS|FAIL|checks|broken| +\S+ → ).*`)
 	// figure matches a number or a duration, such as 1m12s.
@@ -94,6 +97,50 @@ func TestTheApplicationTutorialFindsRepeatsAndFixesItsBug(t *testing.T) {
 	codes := followTutorial(t, "../../../harness/docs/tutorials/application.md", tutorialFolder(t), "", lastingLine)
 	if want := []int{chaos.ExitFail, 0, chaos.ExitFail, 0, chaos.ExitPass}; !slices.Equal(codes, want) {
 		t.Errorf("the hunt, the copy, the run, the fix and the second run exit with %v, want %v", codes, want)
+	}
+}
+
+// linkedClone returns a folder with links to the source. The lab can plant a bug there, and writes its results outside of the clone.
+func linkedClone(t *testing.T) string {
+	t.Helper()
+	root, err := mutants.ModuleRoot(".")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	dir := t.TempDir()
+	for _, name := range []string{"go.mod", "go.sum", "chaos", "harness", "internal", "linearizability", "node", "raft"} {
+		err := os.Symlink(filepath.Join(root, name), filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// The test leaves out `make chaos`, which is a step of .ci/run.
+func TestTheRaftdTutorialPassesTwoRunsAndFindsThePlantedBug(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+
+	const path = "../../../harness/docs/tutorials/raftd.md"
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	schedule := scheduleBlock.FindSubmatch(page)
+	if schedule == nil {
+		t.Fatal("the page has no schedule")
+	}
+
+	dir := linkedClone(t)
+	writeFiles(t, dir, map[string]string{"mine.txt": string(schedule[1])})
+
+	// These are the lines that the page explains. Which node wins an election does not matter.
+	lasting := regexp.MustCompile(`(?m)^((run|clients|history|checks|PASS|title|likely|report|repeat) .*|FAIL)|(fault|healed) #\d \w+`)
+	codes := followTutorial(t, path, dir, withoutEngine, lasting)
+	if want := []int{chaos.ExitPass, chaos.ExitPass, chaos.ExitFail}; !slices.Equal(codes, want) {
+		t.Errorf("the scenario, the schedule and the planted bug exit with %v, want %v", codes, want)
 	}
 }
 
