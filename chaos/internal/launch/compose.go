@@ -86,7 +86,7 @@ func (composeBackend) describe(p *Plan) string {
 	if p.Services == "" {
 		return "all services"
 	}
-	return "nodes " + p.Services
+	return "nodes named " + p.Services
 }
 
 // adoptTimeout is the timeout for starting the containers of a compose project, or the agents in the pods of a StatefulSet. It

@@ -129,7 +129,7 @@ func omission(omitted []weighedLine) (lines []Line) {
 		}
 	}
 
-	text := "without " + humanize.Count(len(omitted), "further event")
+	text := "not shown: " + humanize.Count(len(omitted), "further event")
 	separator := ", among them "
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		text += separator + name

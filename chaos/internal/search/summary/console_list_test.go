@@ -95,7 +95,7 @@ func TestOnlyThePageCountsPairsAndCombinations(t *testing.T) {
 
 func TestFaultsWithoutEvidenceAreCountedApart(t *testing.T) {
 	s := Summary{Faults: map[string]Injections{"crash": {Proven: 2}, "truncate": {Proven: 5, Unproven: 34}, "reset": {Unproven: 1}}}
-	if got, want := s.faultCounts(), "truncate 5, kill 2; 35 more were not verified"; got != want {
+	if got, want := s.faultCounts(), "truncate 5, kill 2; 35 more had no verified effect"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

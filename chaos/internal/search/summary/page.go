@@ -349,7 +349,7 @@ func (s *Summary) faultCounts() string {
 		all = all.Plus(n)
 	}
 	if all.Unproven > 0 {
-		text += "; " + humanize.Thousands(all.Unproven) + " more were not verified"
+		text += "; " + humanize.Thousands(all.Unproven) + " more had no verified effect"
 	}
 	return text
 }
