@@ -125,7 +125,7 @@ func measure(seeds []string) (met bool, err error) {
 	failed := property{text: "it fired well apart from any fault of its node, and the hunt fails", aim: 0.9}
 	stays := property{text: "with another sabotage in known.yml, the hunt still fails", aim: 0.9}
 	quiet := property{text: "nothing fired, and the hunt does not fail", aim: 1}
-	named := property{text: "the hunt fails, and its console names the function"}
+	named := property{text: "the hunt fails, and its console names the function", aim: 0.9}
 
 	var failures []outcome
 	var cpu time.Duration
