@@ -19,6 +19,7 @@ COPY internal/sleep internal/sleep
 COPY internal/blocks internal/blocks
 COPY internal/tapwire internal/tapwire
 COPY internal/version internal/version
+COPY internal/undone internal/undone
 COPY harness/wallclock harness/wallclock
 COPY harness/cluster/links/rules harness/cluster/links/rules
 # `go build` downloads only the modules that these two programs import.
