@@ -198,8 +198,7 @@ func markWeaker(entries []ledger.Entry) {
 // markNamed puts into the list what --faults names, if nothing in the list stands for it.
 func (l *List) markNamed(entries []ledger.Entry) {
 	for _, text := range l.subject.Only {
-		whole, _ := fault.ParseFault(text)
-		isNamed := func(e ledger.Entry) bool { return l.names(text, e) || e.Events[0].Fault.String() == whole.String() }
+		isNamed := func(e ledger.Entry) bool { return l.names(text, e) || spells(text, e.Events[0].Fault) }
 		if slices.ContainsFunc(entries, func(e ledger.Entry) bool { return isNamed(e) && e.Part != ledger.Alike }) {
 			continue
 		}

@@ -130,6 +130,13 @@ func TestTheSettingsSelectTheFaultsOfAnApplication(t *testing.T) {
 	}
 }
 
+func TestTheKillOfAServiceSelectsNoOtherListedFault(t *testing.T) {
+	got := entryNames(spaceOfShop(t, Subject{Only: []string{"kill db"}}).List.Entries)
+	if !slices.Equal(got, []string{"kill at db"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestAKillOfAnApplicationTakesWhatACrashTakes(t *testing.T) {
 	for _, rest := range []string{"api-2", "one", "db signal=TERM"} {
 		got := entryNames(spaceOfShop(t, Subject{Only: []string{"kill " + rest}}).List.Entries)

@@ -100,10 +100,7 @@ func (l *List) refuses(e ledger.Entry) string {
 
 	isNamed := len(l.subject.Only) == 0 || slices.ContainsFunc(l.subject.Only, func(text string) bool { return l.names(text, e) })
 	for _, event := range e.Events {
-		names := func(text string) bool {
-			whole, _ := fault.ParseFault(text)
-			return text == string(event.Fault.Kind) || whole.String() == event.Fault.String()
-		}
+		names := func(text string) bool { return text == string(event.Fault.Kind) || spells(text, event.Fault) }
 		if !isNamed && !slices.ContainsFunc(l.subject.Only, names) {
 			return unnamed
 		}
@@ -112,6 +109,12 @@ func (l *List) refuses(e ledger.Entry) string {
 		}
 	}
 	return ""
+}
+
+// spells reports whether an element of Only is this fault of schedules. The listed fault "kill db" is none, although it reads as one.
+func spells(text string, f fault.Fault) bool {
+	whole, err := fault.ParseFault(text)
+	return err == nil && !IsListed(text) && whole.String() == f.String()
 }
 
 // names reports whether an element of Only has the name of an entry's fault, and no service or one that the fault hits.
