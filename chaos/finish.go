@@ -44,7 +44,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	}
 	if halt, ok := errors.AsType[machine.Halt](failed); ok {
 		r.Interrupted = !halt.Endless
-		r.Halt = &verdict.Halt{Loop: halt.Loop, Computed: halt.Computed, Endless: halt.Endless, Functions: halt.Functions}
+		r.Halt = &verdict.Halt{Loop: halt.Loop, Computed: halt.Computed, Endless: halt.Endless, Functions: strings.Join(halt.Functions, " ")}
 		if p.load != nil { // there is a history to judge
 			r.Halt.At = halt.At.Sub(p.zero)
 			failed = nil

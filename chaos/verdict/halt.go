@@ -14,7 +14,7 @@ type Halt struct {
 	// Computed is the CPU time of that loop. It is zero for an image, and in runs of 126c3f8e and earlier.
 	Computed  time.Duration `json:"computed_ns,omitempty"`
 	Endless   bool          `json:"endless,omitempty"`   // the loop has ended the run, and fails it
-	Functions []string      `json:"functions,omitempty"` // on the stack of such a loop, the innermost first
+	Functions string        `json:"functions,omitempty"` // on the stack of such a loop, the innermost first, with spaces between them
 }
 
 // dropAfterHalt removes the checks that say nothing about the system, because the lab has killed its nodes.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"container/list"
 	"crypto/sha256"
 	"errors"
 	"net/http"
@@ -16,7 +17,7 @@ type Tokens struct {
 	current atomic.Pointer[tokenSet]
 
 	mu      sync.Mutex // orders the changes of current, and guards streams
-	streams map[*openStream]bool
+	streams list.List  // of *openStream
 }
 
 // tokenSet is immutable, so a request needs no lock.
@@ -59,8 +60,10 @@ func (t *Tokens) SetWithGrants(all, app, read []string, grants []Grant) error {
 	}
 
 	t.current.Store(next)
-	for s := range t.streams {
-		t.endIfRefused(s)
+	for element := t.streams.Front(); element != nil; {
+		following := element.Next()
+		t.endIfRefused(element)
+		element = following
 	}
 	return nil
 }
@@ -146,27 +149,25 @@ func (t *Tokens) guardStream(r *http.Request, needs action, keys string, end fun
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.streams == nil {
-		t.streams = map[*openStream]bool{}
-	}
-	t.streams[s] = true
-	t.endIfRefused(s) // the tokens may have changed since the request began
+	element := t.streams.PushBack(s)
+	t.endIfRefused(element) // the tokens may have changed since the request began
 
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		delete(t.streams, s)
+		t.streams.Remove(element) // does nothing if the stream has ended
 	}
 }
 
-func (t *Tokens) endIfRefused(s *openStream) {
+func (t *Tokens) endIfRefused(element *list.Element) {
 	if !t.required() {
 		return
 	}
 
+	s := element.Value.(*openStream)
 	r := t.find(s.token)
 	if r == nil || r.permit(s.needs, s.keys) != nil {
-		delete(t.streams, s)
+		t.streams.Remove(element)
 		s.end()
 	}
 }

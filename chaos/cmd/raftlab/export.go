@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/report"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
@@ -46,7 +45,7 @@ If the history is cut off, or has changed since the run, export still prints it,
 
 			var windows []linearizability.Window
 			for _, f := range run.Faults {
-				windows = append(windows, linearizability.Window{Name: fmt.Sprintf("#%d %s", f.Number, flat.Name(f)), From: f.From, To: f.To})
+				windows = append(windows, linearizability.Window{Name: fmt.Sprintf("#%d %s", f.Number, f.Name()), From: f.From, To: f.To})
 			}
 			if !slices.ContainsFunc(run.History.Operations, func(op linearizability.Operation) bool { return key == "" || op.Key == key }) {
 				return usage("--key %q: the history has no operation on this key", key)

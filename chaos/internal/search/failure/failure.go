@@ -196,9 +196,9 @@ func exitsOf(whole Symptom, exits []diagnosis.Exit) (kinds Failure) {
 
 // loopOf names an endless loop by its innermost function.
 func loopOf(whole Symptom, halt verdict.Halt) Symptom {
-	whole.Callers = halt.Functions
-	if len(halt.Functions) > 0 {
-		whole.Kind = humanize.Printable(halt.Functions[0])
+	whole.Callers = strings.Fields(halt.Functions)
+	if len(whole.Callers) > 0 {
+		whole.Kind = humanize.Printable(whole.Callers[0])
 	}
 	whole.Moment = verdict.Moment{Check: whole.Check.Name, Kind: whole.Kind, At: halt.At}
 	return whole

@@ -174,7 +174,7 @@ func TestAMessageOfTheLanguageIsKnownByItsFunction(t *testing.T) {
 
 func TestALoopIsKnownByAFunctionOnItsStack(t *testing.T) {
 	r := failing("no endless loop")
-	r.Halt = &verdict.Halt{Endless: true, Functions: []string{"main.encode", "main.apply"}}
+	r.Halt = &verdict.Halt{Endless: true, Functions: "main.encode main.apply"}
 
 	for function, want := range map[string]Likeness{"main.encode": Same, "main.apply": Same, "main.vote": Different} {
 		if got := Compare("no endless loop: "+function, Of(r)[0]); got != want {
