@@ -132,7 +132,7 @@ func TestTheSettingsSelectTheFaultsOfAnApplication(t *testing.T) {
 
 func TestTheKillOfAServiceSelectsNoOtherListedFault(t *testing.T) {
 	got := entryNames(spaceOfShop(t, Subject{Only: []string{"kill db"}}).List.Entries)
-	if !slices.Equal(got, []string{"kill at db"}) {
+	if !slices.Equal(got, []string{"db: kill"}) {
 		t.Errorf("got %q", got)
 	}
 }
