@@ -54,3 +54,15 @@ func TestARecoveryThatHasRaisedItsBoundIsAWarning(t *testing.T) {
 		t.Errorf("got %q", j.raisedCatchUp())
 	}
 }
+
+func TestALongFirstStartIsAWarningUnlessItIsDeclared(t *testing.T) {
+	for declared, want := range map[time.Duration]bool{0: true, time.Minute: false} {
+		j := &judge{}
+		j.FirstStart = time.Minute
+		j.Recovery = declared
+
+		if (j.slowStart() != "") != want {
+			t.Errorf("with the recovery %v, got %q", declared, j.slowStart())
+		}
+	}
+}

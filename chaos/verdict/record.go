@@ -53,6 +53,8 @@ type Record struct {
 	Election time.Duration `json:"election_ns,omitempty"`
 	// FirstRecovery is the time that the nodes needed after the first heal. It is zero if the system declares Recovery.
 	FirstRecovery time.Duration `json:"first_recovery_ns,omitempty"`
+	// FirstStart is the time that the nodes needed to become ready for the first time. It is zero in real time.
+	FirstStart time.Duration `json:"first_start_ns,omitempty"`
 	// Tolerated lists the situations in which an outage is only a warning, such as "partial-partitions".
 	Tolerated []string `json:"tolerated,omitempty"`
 	// Harmless matches the lines of the logs that only look like reports of bugs. It may be nil.
