@@ -54,6 +54,9 @@ func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) {
 		s.search(ctx)
 		s.trustVirtualTime()
 		s.merge()
+		for _, v := range s.variants() { // a variant can become an example after its last stage
+			s.addWaits(ctx, v)
+		}
 		s.list.update(s.variants())
 		return nil
 	})

@@ -37,15 +37,24 @@ func stallOf(v *Variant) *liveness.Stall {
 	return &stalls[len(stalls)-1]
 }
 
-// addWaits repeats the run of a stall until the middle of it, and adds the places where the nodes then wait to its story. This costs
-// less than the run itself. After a cheap run, it is done even if the hunt has just ended.
+func stopIn(stall *liveness.Stall) time.Duration {
+	return stall.From + min(stopWithin, (stall.To-stall.From)/2)
+}
+
+// affordsWaits allows a cheap repetition even if the hunt has just ended. The caller holds the lock.
+func (s *searcher) affordsWaits(ctx context.Context, run *hunt.Outcome, stall *liveness.Stall) bool {
+	share := float64(stopIn(stall)) / float64(max(stall.To, 1))
+	cpu := costOf(run).times(share).cpu
+	return cpu <= cheapRun || ctx.Err() == nil && s.Pays(cpu)
+}
+
+// addWaits repeats the run of a stall until the middle of it, and adds the places where the nodes then wait to its story.
 func (s *searcher) addWaits(ctx context.Context, v *Variant) {
 	s.Lock()
 	shown := v.shown
 	stall := stallOf(v)
 	isDue := s.ExecuteUntil != nil && stall != nil && shown.Replayed == "" && s.isExample(v) && v.waitsOf != shown
-	isAfforded := shown.CPU <= cheapRun || ctx.Err() == nil && s.Pays(shown.CPU)
-	if !isDue || !isAfforded {
+	if !isDue || !s.affordsWaits(ctx, shown, stall) {
 		s.Unlock()
 		return
 	}
@@ -56,7 +65,7 @@ func (s *searcher) addWaits(ctx context.Context, v *Variant) {
 	if err != nil { // its report says so
 		return
 	}
-	stopAt := history.Header.Started.Sub(virtualStart) + stall.From + min(stopWithin, (stall.To-stall.From)/2)
+	stopAt := history.Header.Started.Sub(virtualStart) + stopIn(stall)
 	stopped := s.State.Run(context.WithoutCancel(ctx), hunt.Outcome{Run: shown.Run, Model: shown.Model, StopAt: stopAt, Examines: true})
 
 	s.Lock()
