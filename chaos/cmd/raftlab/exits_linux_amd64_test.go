@@ -48,7 +48,7 @@ func TestAChangeOfTheMembersExplainsNoKillOfABystander(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	wantSaid(t, "run --system . --schedule leave.txt --seed 1 --rate 10", chaos.ExitUnknown, "n2 was ended by a signal")
+	wantSaid(t, "run --system . --schedule leave.txt --seed 1 --rate 10", chaos.ExitFail, "n2 ended by itself, with exit code 137")
 }
 
 // A new node exits once after it has joined, and so do n1 and n2 after a restart. No majority is left until the lab starts them.
