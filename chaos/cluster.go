@@ -31,15 +31,11 @@ func (p equalNodes) start(ctx context.Context, system *startingSystem) (err erro
 	defer p.waiting("the nodes to be ready", system.why)()
 	ready, cancel := context.WithTimeout(ctx, p.StartTimeout)
 	defer cancel()
-	began := time.Now()
 	if err := p.awaitJoined(ready); err != nil {
 		return err
 	}
 	if err := harness.AwaitReady(ready, p.Cluster, system); err != nil {
 		return err
-	}
-	if _, isExact := p.Cluster.(harness.Exact); isExact { // otherwise the machine may be to blame
-		p.record.FirstStart = time.Since(began)
 	}
 
 	found, err := fault.Probe(ready, p.Cluster, harness.Names(p.Cluster))

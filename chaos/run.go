@@ -73,6 +73,8 @@ func (p *run) startSystem(ctx context.Context) (err error) {
 	if !isApplication(p.System) {
 		system.witness = &p.traffic
 	}
+
+	began := time.Now()
 	if p.Cluster == nil {
 		if err := p.startBackend(ctx, system); err != nil {
 			return err
@@ -80,7 +82,11 @@ func (p *run) startSystem(ctx context.Context) (err error) {
 	}
 
 	p.active.started = map[string]time.Time{}
-	return p.subject.start(ctx, system)
+	err = p.subject.start(ctx, system)
+	if _, isExact := p.Cluster.(harness.Exact); isExact { // in real time, the machine may be to blame
+		p.record.FirstStart = time.Since(began)
+	}
+	return err
 }
 
 // preparer is a backend with work that StartTimeout does not limit, such as a pull.

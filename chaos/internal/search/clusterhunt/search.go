@@ -57,6 +57,7 @@ func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) {
 		for _, v := range s.variants() { // a variant can become an example after its last stage
 			s.addWaits(ctx, v)
 		}
+		s.publish()
 		s.list.update(s.variants())
 		return nil
 	})
