@@ -79,6 +79,7 @@ func (p *run) announce(m *harness.Monitor) (end func()) {
 
 			seen := m.Observed()
 			for _, e := range seen.Elections[printed:] {
+				p.announceFaults()
 				p.say("leader %s term %d", e.Node, e.Term)
 			}
 			printed = len(seen.Elections)
@@ -91,6 +92,13 @@ func (p *run) announce(m *harness.Monitor) (end func()) {
 	return func() {
 		close(stop)
 		done.Wait()
+	}
+}
+
+// announceFaults prints the faults whose injection has not returned yet. An election can be faster, but must not precede its cause.
+func (p *run) announceFaults() {
+	for _, announce := range p.unannounced.Range {
+		announce.(func())()
 	}
 }
 

@@ -316,9 +316,11 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	p.subject.strike(t)
 	t.begin(p.moment())
 	p.active.change(&t.Injection, func(f *fault.Record) { f.From = p.recorder.Now() })
-	announce := func() {
-		p.say("fault #%d %s%s%s", t.Number, inWords(t.Record), targetsInWords(t.Record), verdict.LeaderBefore(t.Record))
-	}
+
+	line := fmt.Sprintf("fault #%d %s%s%s", t.Number, inWords(t.Record), targetsInWords(t.Record), verdict.LeaderBefore(t.Record))
+	announce := sync.OnceFunc(func() { p.say("%s", line) })
+	p.unannounced.Store(t.Number, announce)
+	defer p.unannounced.Delete(t.Number)
 	if isProcedure(t.Fault) { // it acts from its first step on
 		t.takeEffect()
 		announce()
@@ -339,9 +341,7 @@ func (p *run) inject(ctx context.Context, t *scheduledFault) {
 	}
 
 	p.active.change(&t.Injection, func(f *fault.Record) { f.InForce = p.recorder.Now() })
-	if !isProcedure(t.Fault) {
-		announce()
-	}
+	announce()
 	t.takeEffect()
 	p.load.Phase(p.active.phase(t.Number))
 	p.writeJournal(t, fault.Applied, injected)
