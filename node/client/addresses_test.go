@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -261,6 +262,72 @@ func TestASlowClusterGetsMoreThanItsShareOfADeadline(t *testing.T) {
 		defer cancel()
 		if err := errors.Join(before, calls["get"](ctx, c)); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// slowDisk is a node that is ready, but needs 3 s for each write. Like raftd, it gives up after the timeout of the request.
+var slowDisk http.HandlerFunc = func(w http.ResponseWriter, r *http.Request) {
+	const write = 3 * time.Second
+
+	node := nodeOf{cluster: ours}
+	if r.Method == http.MethodPut {
+		node.takes = write
+	}
+
+	limit, _ := time.ParseDuration(r.URL.Query().Get("timeout"))
+	if limit < node.takes {
+		time.Sleep(limit)
+		answerAs(w, r.Host)
+		w.WriteHeader(http.StatusGatewayTimeout)
+		return
+	}
+	node.ServeHTTP(w, r)
+}
+
+// putWithin10s has the default --timeout of raftd put.
+func putWithin10s(t *testing.T, config client.Config, programs ...http.Handler) error {
+	c, _ := listing(t, config, programs...)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	return calls["put"](ctx, c)
+}
+
+func TestAWriteSucceedsAtNodesWithSlowDisks(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3, 5} {
+		synctest.Test(t, func(t *testing.T) {
+			err := putWithin10s(t, client.Config{}, slices.Repeat([]http.Handler{slowDisk}, nodes)...)
+			if err != nil {
+				t.Errorf("%d nodes: %v", nodes, err)
+			}
+		})
+	}
+}
+
+func TestAnAttemptNeverExceedsTheLimitOfTheUser(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		err := putWithin10s(t, client.Config{Attempt: 2 * time.Second}, slowDisk)
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got the error %v, want the end of the deadline", err)
+		}
+	})
+}
+
+func TestAMinorityThatHangsGetsOnlyShortAttempts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		node := nodeOf{cluster: ours}
+		c, places := listing(t, client.Config{}, node, node, node, node, node)
+		before := calls["get"](within(t), c)
+		places[0].run(hanging)
+		places[1].run(hanging)
+
+		began := time.Now()
+		err := errors.Join(before, calls["get"](within(t), c))
+		if took := time.Since(began); err != nil || took > 5*time.Second {
+			t.Errorf("the read has ended with the error %v after %v, want success after two attempts of 2 s", err, took)
 		}
 	})
 }

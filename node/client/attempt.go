@@ -32,6 +32,8 @@ type call struct {
 	level        int  // the format level from which nodes understand the request; 0 if all do
 	hurries      bool // the first attempts get only a part of Config.Attempt
 	tokenRefused bool // by a node, in an earlier attempt
+
+	patience time.Duration // of the present attempt
 }
 
 func (w *call) checkConditions() error {
@@ -111,6 +113,7 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 	patience := c.patience(ctx, w)
 	addresses := round{addresses: len(c.nodes)}
 	var full shortage
+	var late int // attempts that have run out of time
 	for {
 		began := time.Now()
 		last := try{err: c.findCluster(ctx, patience)}
@@ -140,7 +143,8 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 
 		if took := time.Since(began); took >= patience {
 			c.needed.Store(int64(took))
-			patience = min(2*patience, c.config.Attempt)
+			late++
+			patience = min(2*patience, c.patienceMax(late))
 		}
 
 		goesOnAtOnce := last.refused() && addresses.isAfterRefusal() && ctx.Err() == nil
@@ -188,6 +192,15 @@ func (c *Client) patience(ctx context.Context, w *call) time.Duration {
 	}
 	share := time.Until(deadline) / time.Duration(len(c.nodes))
 	return min(patience, max(share, 2*time.Duration(c.needed.Load())))
+}
+
+// patienceMax limits the attempts of a call after `late` of them have run out of time. While only a minority of the nodes may hang, short
+// attempts soon reach another one. After that, the whole cluster is slow, as with slow disks, and no number of short attempts gets an answer.
+func (c *Client) patienceMax(late int) time.Duration {
+	if late <= len(c.nodes)/2 {
+		return c.config.Attempt
+	}
+	return c.slowAttempt
 }
 
 // tryAt makes one attempt of a call, and reports whether this attempt of a write may take effect. `unknown` tells the same about the
@@ -261,6 +274,7 @@ func (c *Client) attempt(ctx context.Context, node int, w *call, patience time.D
 	defer cancel(nil)
 	silence := time.AfterFunc(patience, func() { cancel(errSilent) })
 	defer silence.Stop()
+	w.patience = patience
 
 	var connected atomic.Int32 // the transport may call GotConn in another goroutine
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Add(1) }})
@@ -331,7 +345,7 @@ func (c *Client) noteAge(ctx context.Context, node int, w *call, a *answer, pati
 }
 
 func (c *Client) newRequest(ctx context.Context, node string, w *call, token string) (*http.Request, error) {
-	query := url.Values{"timeout": {c.config.Attempt.String()}}
+	query := url.Values{"timeout": {max(c.config.Attempt, w.patience).String()}}
 	if w.isLarge() {
 		query.Set("timeout", attemptMax.String()) // a node reads the whole body within this time
 	}

@@ -30,6 +30,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"raftlab/node/internal/timeout"
 )
 
 // Config describes the cluster.
@@ -45,8 +47,9 @@ type Config struct {
 	// CurrentTLS replaces TLS if the CA or the certificate can change. The client calls it for each new connection. It must be safe for
 	// concurrent use.
 	CurrentTLS func() *tls.Config
-	// Attempt is the silence of a node that ends an attempt, at most a minute; zero means 2 s. An attempt goes on while a large value moves.
+	// Attempt is the silence of a node that ends an attempt, at most a minute. An attempt goes on while a large value moves.
 	// If the deadline of a call is too short for such a silence at each node, the client divides it.
+	// Zero means 2 s, and up to 5 s once a call has had more attempts without an answer than a minority of the nodes can explain.
 	Attempt time.Duration
 	// Dial opens the connections to the nodes. If Dial is nil, the client uses DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -68,6 +71,8 @@ type Client struct {
 	seen   atomic.Uint64               // highest value of the header Raft-Index in all answers; 1 before the first answer
 	needed atomic.Int64                // the time.Duration of the last attempt that has ended its call or has run out of time
 	token  atomic.Pointer[string]      // the last one that a node has accepted
+
+	slowAttempt time.Duration // see patienceMax
 
 	cluster   atomic.Pointer[string] // see clusterName; nil until a node has answered
 	doubts    atomic.Bool            // a node of another cluster has answered since the last survey
@@ -108,8 +113,10 @@ func New(config Config) (*Client, error) {
 	if config.TLS != nil && config.CurrentTLS != nil {
 		return nil, errors.New("client: set either TLS or CurrentTLS")
 	}
+	slowAttempt := config.Attempt
 	if config.Attempt == 0 {
 		config.Attempt = 2 * time.Second
+		slowAttempt = timeout.Default // a node is ready while its requests need less
 	}
 	if config.Attempt < 0 || config.Attempt > attemptMax {
 		return nil, fmt.Errorf("client: Attempt %v must be above 0 and at most %v", config.Attempt, attemptMax)
@@ -118,6 +125,7 @@ func New(config Config) (*Client, error) {
 		config.Dial = (&net.Dialer{Timeout: time.Second}).DialContext
 	}
 	c := &Client{config: config, scheme: "http", nodes: slices.Clone(config.Nodes), silent: make([]atomic.Pointer[time.Time], len(config.Nodes))}
+	c.slowAttempt = slowAttempt
 	c.unfit = make([]atomic.Pointer[time.Time], len(config.Nodes))
 	c.background.ctx, c.background.cancel = context.WithCancel(context.Background())
 	c.random.source = config.Random

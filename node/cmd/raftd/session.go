@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"raftlab/node/client"
-	"raftlab/node/internal/timeout"
 )
 
 // clientCommands use the Go client. For them, a variable such as RAFTD_NODES replaces each of the variableFlags.
@@ -35,7 +34,6 @@ type session struct {
 	args           []string
 	stdout, stderr io.Writer
 	prepare        func() error // optional; runs after the command line is parsed, and before a timeout begins
-	isRequest      bool         // --timeout limits the whole command
 
 	remote
 	json     bool
@@ -72,8 +70,7 @@ func (s *session) warn(err error) { fmt.Fprintf(s.stderr, "raftd: warning: %v\n"
 
 // request is run for a command that needs an answer within --timeout.
 func (s *session) request(synopsis string, least, most int, do func(context.Context) error) error {
-	s.isRequest = true
-	s.flags.DurationVar(&s.timeout, "timeout", 10*time.Second, "how long to try; each attempt gets a fifth of it, from 2s to 5s")
+	s.flags.DurationVar(&s.timeout, "timeout", 10*time.Second, "how long to try")
 	return s.run(synopsis, least, most, func() error {
 		if s.timeout <= 0 {
 			return misused("--timeout %v must be above zero", s.timeout)
@@ -171,9 +168,6 @@ func (s *session) connect() error {
 		}
 	}
 	config, secure, err := s.addresses()
-	if s.isRequest {
-		config.Attempt = attemptWithin(s.timeout)
-	}
 	if err == nil {
 		s.tokens, err = mainTokens(s.token, s.tokenFile)
 		config.Tokens = s.tokens.read
@@ -188,12 +182,6 @@ func (s *session) connect() error {
 		TLSHandshakeDone: func(_ tls.ConnectionState, err error) { s.handshake.Store(&err) },
 	})
 	return err
-}
-
-// attemptWithin returns client.Config.Attempt for a command. With slow disks, a ready node may need timeout.Default for each write, so no
-// number of shorter attempts would get an answer. A fifth leaves time for the other nodes if some hang.
-func attemptWithin(limit time.Duration) time.Duration {
-	return min(max(limit/5, 2*time.Second), timeout.Default)
 }
 
 // addresses reads --nodes. An address without a scheme uses TLS if another address or a flag asks for it.
