@@ -3,8 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -76,6 +74,7 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "delete --prefix", code: exitUsage, stderr: "use --all"},
 		{line: "delete --prefix ", code: exitUsage, stderr: "use --all"},
 		{line: "delete --all a/", code: exitUsage, stderr: "no key and no prefix"},
+		{line: "delete --prefix=a/", code: exitUsage, stderr: "write a space instead"},
 		{line: "delete --prefix a/ --token only-reads", code: exitFailure, stderr: "too few rights"},
 		{line: "list a/ --count", stdout: `3\n`},
 		{line: "delete --prefix a/", stdout: `3\n`},
@@ -111,22 +110,6 @@ func TestAValueOutOfRangeIsRefusedAtOnceAndOnlyItsFlagIsNamed(t *testing.T) {
 		said, _ := cmd.CombinedOutput()
 		if code := cmd.ProcessState.ExitCode(); code != exitUsage || !strings.HasPrefix(string(said), "raftd: "+want+"; see ") {
 			t.Errorf("raftd %s: got the code %d and %q; want %d and %q", line, code, said, exitUsage, want)
-		}
-	}
-}
-
-func TestALongerTimeoutGivesASlowNodeMoreTimeForEachAttempt(t *testing.T) {
-	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Raft-Served-By", r.Host)
-		w.Header().Set("Etag", `"1"`)
-		_, _ = w.Write([]byte(r.URL.Query().Get("timeout")))
-	}))
-	defer echo.Close()
-
-	for limit, want := range map[string]string{"10s": "2s", "20s": "4s", "1h": "5s"} {
-		got := mustRun(t, "get", "k", "--timeout", limit, "--nodes", echo.URL)
-		if got != want {
-			t.Errorf("with --timeout %s, an attempt has %s, want %s", limit, got, want)
 		}
 	}
 }
