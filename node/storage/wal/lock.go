@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"raftlab/node/storage/vfs"
@@ -15,6 +16,7 @@ import (
 type directoryLock struct {
 	directory io.Closer // nil if the file system cannot lock one
 	file      io.Closer
+	taken     error // see renew
 }
 
 // Lock locks the directory of a log until the caller closes the result. An open log holds the same lock. If the directory is already
@@ -60,20 +62,36 @@ func (l *directoryLock) Close() (err error) {
 	return err
 }
 
-// renew locks the file LockName again if it was deleted or replaced. After an error, the next call tries again.
-func (l *directoryLock) renew(fsys vfs.FS, dir string) {
+// renew locks the file LockName again if it was deleted or replaced; if it cannot, the next call tries again. The result is ErrLost once another
+// process has been faster. It stays so after that process has ended, because the log may have its writes.
+func (l *directoryLock) renew(fsys vfs.FS, dir string) error {
 	name := filepath.Join(dir, LockName)
 	locked, err := fsys.Locked(name)
-	if locked || err != nil {
-		return
+	if locked && l.holdsAnotherFile(name) {
+		l.taken = fmt.Errorf("%w: %s is gone, and another process has locked a new one, and may have written to this log", ErrLost, name)
+	}
+	if locked || err != nil || l.taken != nil {
+		return l.taken
 	}
 
 	file, err := fsys.Lock(name)
-	if err != nil {
-		return
+	if err == nil {
+		_ = l.file.Close() // it has no name any more
+		l.file = file
 	}
-	_ = l.file.Close() // it has no name any more
-	l.file = file
+	return nil
+}
+
+// holdsAnotherFile reports whether the file with this name is certainly not the one that l has locked.
+func (l *directoryLock) holdsAnotherFile(name string) bool {
+	file, onDisk := l.file.(*os.File)
+	if !onDisk {
+		return false
+	}
+
+	held, heldErr := file.Stat()
+	named, namedErr := os.Stat(name)
+	return heldErr == nil && namedErr == nil && !os.SameFile(held, named)
 }
 
 // isInUse reports whether a process holds one of the two locks.

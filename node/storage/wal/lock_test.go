@@ -42,6 +42,19 @@ func TestADeletedLockFileIsLockedAgainForEarlierReleases(t *testing.T) {
 	}
 }
 
+func TestALogIsLostOnceAnEarlierReleaseHasTakenItsLock(t *testing.T) {
+	l := withoutLockFile(t)
+	earlier, err := vfs.OS{}.Lock(filepath.Join(l.dir, LockName))
+	must(t, err)
+
+	meanwhile := l.CheckFiles()
+	must(t, earlier.Close())
+	afterwards := l.CheckFiles()
+	if !errors.Is(meanwhile, ErrLost) || !errors.Is(afterwards, ErrLost) {
+		t.Errorf("CheckFiles returned %v, and after the end of the other process %v; want ErrLost both times", meanwhile, afterwards)
+	}
+}
+
 func TestALogThatAnEarlierReleaseHasLockedOpensOnlyAfterItsEnd(t *testing.T) {
 	l := withoutLockFile(t)
 	must(t, l.Close())

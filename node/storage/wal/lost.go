@@ -15,7 +15,7 @@ var ErrLost = errors.New("wal: the data directory has lost files while the node 
 	"if they are gone and other nodes have lost theirs too, save the data with raftd backup before you stop any node; otherwise replace this node")
 
 // CheckFiles returns ErrLost if the directory certainly lacks a file that the log needs, and nil otherwise. It also works after the log has failed.
-// If only the file LockName is missing, CheckFiles makes it again.
+// If only the file LockName is missing, CheckFiles makes it again, unless another process has done so.
 func (l *Log) CheckFiles() error {
 	for _, needed := range l.begins {
 		name := filepath.Join(l.dir, segmentName(needed.number))
@@ -42,8 +42,7 @@ func (l *Log) CheckFiles() error {
 		}
 	}
 
-	l.lock.renew(l.fs, l.dir)
-	return nil
+	return l.lock.renew(l.fs, l.dir)
 }
 
 // wasEmptied reports whether a file has certainly lost its first record, whose length and type are never zero. The size does not tell, because a
