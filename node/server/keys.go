@@ -142,6 +142,7 @@ func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *fai
 			}
 			return false, f
 		}
+		return false, k.tokens.recheckRead(x)
 	}
 	return false, nil
 }

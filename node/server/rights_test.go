@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -116,6 +117,26 @@ func TestAWatchEndsExactlyWhenItsRightIsWithdrawn(t *testing.T) {
 	end := withdrawn("end")
 	if end.Reason != "unauthorized" {
 		t.Errorf("the watch has ended with %+v, want the reason unauthorized", end)
+	}
+}
+
+func TestAReadThatWaitsGetsNothingAfterItsRightIsWithdrawn(t *testing.T) {
+	for kept, want := range map[string]int{"a/": 200, "b/": 503} {
+		tokens := new(Tokens)
+		setGrants(t, tokens, Grant{Name: "shop", Token: "secret", Read: []string{"a/"}})
+		m := startOne(t, func(c *Config) { c.Tokens = tokens })
+		do(t, m, "PUT", "/v1/kv/a/k", "old", "Authorization", "Bearer all").want(t, 200)
+
+		status := make(chan int)
+		path := fmt.Sprintf("/v1/kv/a/k?timeout=60s&min_index=%d", m.server.keys.store.Applied()+1)
+		go func() { status <- callHandler(m.server, "GET", path, "", "Authorization", "Bearer secret").code }()
+		eventually(t, "the read waits", func() bool { return m.server.keys.waiting.Load() > 0 })
+
+		setGrants(t, tokens, Grant{Name: "shop", Token: "secret", Read: []string{kept}})
+		do(t, m, "PUT", "/v1/kv/a/k", "new", "Authorization", "Bearer all").want(t, 200)
+		if got := <-status; got != want {
+			t.Errorf("with the right to %s, the read of a/k got the status %d, want %d", kept, got, want)
+		}
 	}
 }
 

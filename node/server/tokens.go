@@ -134,6 +134,21 @@ func challenges(r *http.Request) []string {
 	return []string{bearer}
 }
 
+// recheckRead refuses a read whose token has lost a prefix while the read waited. Like a watch, a read that waits for a future index could
+// otherwise return what was written after that.
+func (t *Tokens) recheckRead(x *exchange) *failure {
+	if !t.required() {
+		return nil
+	}
+
+	now := t.find(sumOfRequest(x.r))
+	hasLost := func(prefix string) bool { return now.permit(readKeys, prefix) != nil }
+	if now == nil || slices.ContainsFunc(x.rights.read, hasLost) {
+		return unavailable("rights_changed", "the token has lost rights while this read waited; try again")
+	}
+	return nil
+}
+
 // openStream is a watch or an event stream, with the right that it needs.
 type openStream struct {
 	token tokenSum
