@@ -271,7 +271,7 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 
 	changesMembers := f.Fault.Kind.Type().Impact.Members != fault.Unchanged
 	if changesMembers && !f.Quorum && len(a.inForce) > 0 {
-		return fmt.Errorf("%w: during %s, no majority could commit the membership change", errNotNow, f.Fault)
+		return fmt.Errorf("%w: during %s, no majority could commit the membership change", errNotNow, humanize.Fault(f.Fault.String()))
 	}
 	a.inForce = append(a.inForce, f.Record)
 	return nil
@@ -300,7 +300,7 @@ func (a *activeFaults) barred(kind fault.Kind, leaving []string) map[string]stri
 			continue
 		}
 		for _, node := range o.Nodes {
-			barred[node] = fmt.Sprintf("fault #%d (%s) is in force", o.Number, o.Fault)
+			barred[node] = fmt.Sprintf("fault #%d (%s) is in force", o.Number, humanize.Fault(o.Fault.String()))
 		}
 	}
 

@@ -432,7 +432,7 @@ func (p *run) heal(ctx context.Context, t *scheduledFault) {
 
 func (p *run) noteUnhealed(t *scheduledFault, why error) {
 	t.Unhealed = true
-	problem := fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, t.Fault, humanize.Error(why))
+	problem := fmt.Sprintf("fault #%d (%s) may still be in force: %s", t.Number, humanize.Fault(t.Fault.String()), humanize.Error(why))
 
 	p.active.mu.Lock()
 	defer p.active.mu.Unlock()

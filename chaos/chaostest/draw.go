@@ -55,7 +55,7 @@ func spaceOf(ctx context.Context, test chaos.Test) (_ *swarm.Space, err error) {
 		SmallValues: true, // an adapter may store values as numbers
 		Possible: func(f fault.Fault) error {
 			if f.Kind == fault.Chain && hasOwnWorkload {
-				return errors.New("a chain asks for single reads and writes, which it cannot tell apart in this workload")
+				return errors.New("forced leader changes need single reads and writes, which the lab cannot tell apart in this workload")
 			}
 			if virtual && slices.ContainsFunc(f.Planned(), delaysDisk) {
 				return errors.New("a node that holds a mutex during a slow fsync stops the virtual clock")

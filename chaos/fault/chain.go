@@ -22,7 +22,7 @@ const (
 
 func init() {
 	Register(Type{
-		Kind: Chain, Does: "executes a plan: short-lived leaders with bare majorities, faults and commands in a fixed order, or a storm of timed faults",
+		Kind: Chain, Does: "executes a plan: short-lived leaders with bare majorities, faults and commands in a fixed order, or overlapping faults at given times",
 		Impact: Impact{Nodes: Ended, Directs: true}, Target: All, Uses: usesOfPlan, Timeout: changeTimeout + restartMax,
 		Params: []Param{
 			{Name: "plan", Unit: Text, Default: "write,write,write", Means: "its items: what happens under each leader, or actions such as kill:b"},

@@ -28,7 +28,7 @@ func init() {
 				return errors.New("name the failpoint: name=NAME")
 			}
 			if strings.Contains(f.Word("terms"), "panic") {
-				return errors.New("terms must not contain panic, which ends the node; use the fault crash instead")
+				return errors.New("terms must not contain panic, which ends the node; use the fault kill instead")
 			}
 			return nil
 		},

@@ -61,9 +61,9 @@ func KindOf(word string) (_ Kind, known bool) {
 
 // insteadOf has the advice for words that are no types of faults, but whose meaning is clear.
 var insteadOf = map[string]string{
-	"stop":       "write crash TARGET signal=TERM",
+	"stop":       "write kill TARGET signal=TERM",
 	"cut":        "write partition",
-	"restart":    "write crash",
+	"restart":    "write kill",
 	"member":     "write add, remove or replace",
 	"members":    "write add, remove or replace",
 	"membership": "write add, remove or replace",

@@ -132,7 +132,7 @@ func TestARandomTargetAvoidsNodesWithAnActiveFault(t *testing.T) {
 func TestTheErrorForAnUnknownFaultOrTargetListsTheKnownNames(t *testing.T) {
 	for _, c := range []struct{ fault, want string }{
 		{"kil leader", `fault "kil" is not known; use `},
-		{"restart db", `fault "restart" is not known; write crash`},
+		{"restart db", `fault "restart" is not known; write kill`},
 		{"all", "raftlab run everything"},
 		{"member", "write add, remove or replace"},
 		{"none", "raftlab run no-faults"},

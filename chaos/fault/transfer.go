@@ -66,7 +66,7 @@ const transferMax = 20 * time.Second
 
 func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 	if i.Leader == "" {
-		return fmt.Errorf("%w: the nodes do not report their leader, so nothing could prove a transfer", harness.ErrUnsupported)
+		return fmt.Errorf("%w: the nodes do not report their leader, so the lab could not verify a transfer", harness.ErrUnsupported)
 	}
 	others := slices.DeleteFunc(Except(i.Members, i.Nodes), func(node string) bool { return i.With.Loses(node, i.Members) })
 	others = i.Commands.Roster().Record().With(others, roster.Voter)

@@ -295,7 +295,7 @@ func (b *Project) Status(ctx context.Context) error {
 	}
 	open, err := fault.Unfinished(b.journal)
 	for _, e := range open {
-		lines = append(lines, fmt.Sprintf("since %s: %s", e.Wall.Format(time.TimeOnly), e.Fault))
+		lines = append(lines, fmt.Sprintf("since %s: %s", e.Wall.Format(time.TimeOnly), humanize.Fault(fmt.Sprint(e.Fault))))
 	}
 	for _, line := range lines {
 		fmt.Fprintln(b.stdout, line)

@@ -30,7 +30,7 @@ import (
 //go:embed *.patch
 var files embed.FS
 
-var ErrMutant = errors.New("mutant")
+var ErrMutant = errors.New("planted bug")
 
 // Kind is the condition under which a test can detect a mutant, for example a disk that loses data.
 type Kind string

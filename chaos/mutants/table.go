@@ -64,7 +64,7 @@ func Cheapest(root string, of []Mutant) (map[string][]string, error) {
 		cheapest[m.ID] = names
 	}
 	if len(unknown) > 0 {
-		return nil, fmt.Errorf("findings.json names no layer that is enough for some mutants; run: raftlab bugs --write %s", strings.Join(unknown, " "))
+		return nil, fmt.Errorf("findings.json names no layer that is enough for some planted bugs; run: raftlab bugs --write %s", strings.Join(unknown, " "))
 	}
 	return cheapest, nil
 }
@@ -98,7 +98,7 @@ func Keep(root string, findings map[string][]Finding) error {
 // Table returns the results as a Markdown table with a row for each mutant. If no layer found a mutant, its name is bold.
 func Table(all []Mutant, kept map[string][]Finding) string {
 	var b strings.Builder
-	b.WriteString("| mutant | broken property | found by | not found by |\n|---|---|---|---|\n")
+	b.WriteString("| planted bug | broken property | found by | not found by |\n|---|---|---|---|\n")
 	for _, m := range all {
 		var found, missed []string
 		for _, l := range layers {

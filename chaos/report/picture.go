@@ -82,7 +82,7 @@ func (r Run) outcome(result judge.Result) string {
 		return headline
 	}
 	if result.Verdict != Pass && result.Verdict != Fail {
-		return "Evidence is missing, so the verdict is unknown."
+		return "The test is inconclusive, so the verdict is unknown."
 	}
 	for _, k := range result.Keys {
 		if e := k.Explanation; result.Verdict == Fail && e != nil && checklist.Headlines[e.Pattern] != "" {

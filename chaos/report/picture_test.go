@@ -37,7 +37,7 @@ func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 func TestAnyHistoryIsDrawnAndItsTextStaysText(t *testing.T) {
 	const evil = `</text><script>alert(1)</script>`
 	for name, c := range map[string]struct{ history, headline, want string }{
-		"a violation": {`{:process 0 :type :invoke :f :write :value "V" :time 1000000} {:process 0 :type :ok :f :write :value "V" :time 2000000} {:process 0 :type :invoke :f :read :time 3000000} {:process 0 :type :ok :f :read :time 4000000}`, "Evidence is missing, so the verdict is unknown.", "nearest to the violation"},
+		"a violation": {`{:process 0 :type :invoke :f :write :value "V" :time 1000000} {:process 0 :type :ok :f :write :value "V" :time 2000000} {:process 0 :type :invoke :f :read :time 3000000} {:process 0 :type :ok :f :read :time 4000000}`, "The test is inconclusive, so the verdict is unknown.", "nearest to the violation"},
 		"a stale read": {`{:process 0 :type :invoke :f :write :value 1} {:process 0 :type :ok :f :write :value 1} {:process 0 :type :invoke :f :write :value 2} {:process 0 :type :ok :f :write :value 2}
 			{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 1} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value 2}`, "A stale read returned an old value.", "nearest to the violation"},
 		"no violation": {`{:process 0 :type :invoke :f :write :value "V"} {:process 0 :type :ok :f :write :value "V"} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value "V"}`, "The history is correct as the model registers.", "The first 2 operations"},

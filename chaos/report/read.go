@@ -199,7 +199,7 @@ func readJournal(dir string, end time.Duration) ([]fault.Record, error) {
 		case e.Step == fault.Applied:
 			f.InForce = e.At
 		case e.Step == fault.Healed && e.At > f.From:
-			f.To, f.Evidence.Says = e.At, "the lab has not checked the evidence"
+			f.To, f.Evidence.Says = e.At, "the lab has not verified the fault"
 		case e.Step == fault.Observed && e.Evidence.Outcome != "":
 			f.Evidence = e.Evidence
 		}

@@ -95,7 +95,7 @@ func (r Run) Story() Story {
 		s.Headline = "The run could not be judged."
 		s.Lead = sentenced(r.Reason)
 	default:
-		s.Headline = "Evidence is missing, so the verdict is unknown."
+		s.Headline = "The test is inconclusive, so the verdict is unknown."
 		s.Lead = sentenced(r.Reason)
 	}
 

@@ -202,7 +202,7 @@ func TestEachVerdictIsExplained(t *testing.T) {
 		"unknown": {func(r *Run) {
 			r.Verdict, r.Reason = Unknown, `"every fault proven" is unknown: fault #1 indeterminate`
 			r.Checks[1] = Check{Name: "every fault proven", Verdict: Unknown, Reason: "fault #1 indeterminate"}
-		}, "Evidence is missing, so the verdict is unknown. \"every fault proven\" is unknown: fault #1 indeterminate."},
+		}, "The test is inconclusive, so the verdict is unknown. \"every fault proven\" is unknown: fault #1 indeterminate."},
 		"environment": {func(r *Run) { r.Verdict, r.Reason = Environment, "run: n1 ended with code 7" }, "The run could not be judged. Run: n1 ended with code 7."},
 		"a broken invariant": {func(r *Run) {
 			r.Verdict = Fail

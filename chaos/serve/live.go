@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/linearizability"
@@ -157,7 +158,7 @@ func (l *LiveCluster) Inject(ctx context.Context, what, node string) (string, er
 	defer l.mu.Unlock()
 	for _, f := range l.inForce {
 		if slices.Contains(f.Nodes, node) {
-			return "", fmt.Errorf("%s already has the fault %s; heal all faults first", node, f.Fault)
+			return "", fmt.Errorf("%s already has the fault %s; heal all faults first", node, nameOf(f.Fault))
 		}
 	}
 
@@ -176,13 +177,15 @@ func (l *LiveCluster) Inject(ctx context.Context, what, node string) (string, er
 	}
 
 	l.inForce = append(l.inForce, injected) // list the fault even if its injection fails, because a part of it may be in force
-	said := fmt.Sprintf("injected %s", f)
+	said := fmt.Sprintf("injected %s", nameOf(f))
 	if err = injected.Inject(ctx); err != nil {
-		said = fmt.Sprintf("the injection of %s failed: %v", f, err)
+		said = fmt.Sprintf("the injection of %s failed: %v", nameOf(f), err)
 	}
 	l.tell(said)
 	return said, err
 }
+
+func nameOf(f fault.Fault) string { return humanize.Fault(f.String()) }
 
 // Heal heals all faults, the latest first, and returns the evidence of each fault.
 func (l *LiveCluster) Heal(ctx context.Context) (string, error) {
@@ -198,14 +201,14 @@ func (l *LiveCluster) Heal(ctx context.Context) (string, error) {
 	for _, f := range slices.Backward(l.inForce) {
 		_ = f.Observe(ctx) // Observe adds its error to the evidence
 		if err := f.Heal(ctx); err != nil {
-			err = fmt.Errorf("the heal of %s failed: %w", f.Fault, err)
+			err = fmt.Errorf("the heal of %s failed: %w", nameOf(f.Fault), err)
 			said = append(said, err.Error())
 			failed = append(failed, err)
 			left = append(left, f)
 			continue
 		}
 		evidence := f.Verify()
-		said = append(said, fmt.Sprintf("healed %s; %s: %s", f.Fault, evidence.Outcome.Word(), evidence.Says))
+		said = append(said, fmt.Sprintf("healed %s; %s: %s", nameOf(f.Fault), evidence.Outcome.Word(), evidence.Says))
 	}
 
 	slices.Reverse(left)
@@ -218,7 +221,7 @@ func (l *LiveCluster) Heal(ctx context.Context) (string, error) {
 func (l *LiveCluster) tell(sentence string) {
 	list := []string{}
 	for _, f := range l.inForce {
-		list = append(list, f.Fault.String())
+		list = append(list, nameOf(f.Fault))
 	}
 	l.watcher.Keep("faults", list)
 	l.watcher.Tell("lab", live.Event{Time: time.Now(), Sentence: sentence})

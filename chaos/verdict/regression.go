@@ -29,7 +29,7 @@ func (j *judge) checkRegression(a *application.Record) {
 
 		switch {
 		case isKnown && isOpenRule && !slices.Contains(a.Regression.Known, c.Name): // only its damage is known
-			c = Check{Name: c.Name, Class: c.Class, Verdict: Unknown, Reason: "it has failed as known, and then gave no result at the end"}
+			c = Check{Name: c.Name, Class: c.Class, Verdict: Unknown, Reason: "it has failed as known, and then was inconclusive at the end"}
 		case isKnown && slices.Contains(failed, c.Name):
 			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: "a known finding: " + c.Reason}
 		case onlyKnown && a.IsShadowed(c.Name):

@@ -169,8 +169,8 @@ func (o *bugsOptions) show(ctx context.Context, stdout io.Writer, m *mutants.Sui
 	switch {
 	case count["NOT FOUND"]+count["FALSE ALARM"] > 0:
 		return exit{code: chaos.ExitFail}
-	case count["NO RESULT"] > 0:
-		return fmt.Errorf("no result for %d planted bugs, because a layer could not run", count["NO RESULT"])
+	case count["INCONCLUSIVE"] > 0:
+		return fmt.Errorf("%d planted bugs are inconclusive, because a layer could not run", count["INCONCLUSIVE"])
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func printMutant(stdout io.Writer, m mutants.Mutant, findings []mutants.Finding)
 	case m.Kind == mutants.Trap && found:
 		word = "FALSE ALARM"
 	case !found && !complete:
-		word = "NO RESULT"
+		word = "INCONCLUSIVE"
 	case m.Kind == mutants.Trap:
 		word = "no alarm"
 	case !found:

@@ -73,7 +73,7 @@ func TestInterruptedMutationSuiteLeavesNoFiles(t *testing.T) {
 	}
 }
 
-// If a layer could not run, the output must be `NO RESULT`, not `NOT FOUND`.
+// If a layer could not run, the output must be `INCONCLUSIVE`, not `NOT FOUND`.
 func TestLayerThatCannotRunGivesNoResult(t *testing.T) {
 	testenv.Long(t)
 	root, err := mutants.ModuleRoot(".")
@@ -89,7 +89,7 @@ func TestLayerThatCannotRunGivesNoResult(t *testing.T) {
 		{[]string{"no-log-check", "--explore", "-members 99"}, chaos.ExitEnvironment, "members 99 must be between 1 and 5"},
 		{[]string{"no-log-check", "--explore", "-slow-disk -1"}, chaos.ExitEnvironment, "slow-disk -1 must be between 0 and 100"},
 		{[]string{"no-log-check", "--explore", "-frob 3"}, chaos.ExitEnvironment, "flag provided but not defined: -frob"},
-		{[]string{"duplicate-vote-skips-check", "--explore", "-frob 3"}, chaos.ExitEnvironment, "NO RESULT"}, // a harmless change of raftd
+		{[]string{"duplicate-vote-skips-check", "--explore", "-frob 3"}, chaos.ExitEnvironment, "INCONCLUSIVE"}, // a harmless change of raftd
 		{[]string{"checker-unknown-is-pass", "--layers", "explorer"}, chaos.ExitEnvironment, "none of these layers runs the changed code"},
 	} {
 		cmd := exec.CommandContext(t.Context(), lab, append([]string{"bugs"}, c.args...)...)

@@ -171,7 +171,7 @@ off, has changed since the run, or contains too little to find a violation.`,
 	}
 
 	flags.add(c)
-	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its evidence as JSON")
+	c.Flags().BoolVar(&flags.json, "json", false, "print the verdict and its details as JSON")
 	return c
 }
 

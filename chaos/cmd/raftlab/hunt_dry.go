@@ -38,7 +38,7 @@ func (h *huntOptions) print(ctx context.Context, stdout io.Writer, p *launch.Pla
 		fmt.Fprintf(stdout, "# %s\n", line)
 	}
 	for _, gap := range space.Gaps {
-		fmt.Fprintf(stdout, "# not tried: %s: %s\n", gap.What, gap.Why)
+		fmt.Fprintf(stdout, "# not covered: %s: %s\n", gap.What, gap.Why)
 	}
 	for _, run := range runs[:min(len(runs), cmp.Or(h.Runs, len(runs)))] {
 		fmt.Fprintf(stdout, "\n# %s\n%s", run.About, run.Schedule)
@@ -62,7 +62,7 @@ func (h *huntOptions) previewCluster(_ context.Context, _ *launch.Plan, space *s
 	}
 	head = append(head, "scenarios: "+cmp.Or(humanize.List(names), "none"))
 	for _, gap := range unfit {
-		head = append(head, "not tried: "+gap.What+": "+gap.Why)
+		head = append(head, "not covered: "+gap.What+": "+gap.Why)
 	}
 	if generator := space.Rounds(h.Shard.HasName, nil); generator != nil {
 		head = append(head, "random faults: the hunt tries to bring about "+humanize.Count(generator.Coverage().Pairs, "pair")+" of situations")

@@ -386,7 +386,7 @@ func (x *fixTest) conclusion(test *retest.Test, interrupted bool) (chaos.Verdict
 		counts += "; the count before leaves out the failed run itself"
 	}
 	if missed > 0 {
-		counts += fmt.Sprintf("; %d more did not reach the situation", missed)
+		counts += fmt.Sprintf("; %d more were inconclusive, because the situation did not arise", missed)
 	}
 
 	v := chaos.Unknown

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/kubernetes"
@@ -167,7 +168,7 @@ func closeJournal(stdout io.Writer, path string, healed func(backend string) boo
 			what = "Docker does not answer; start Docker and run raftlab clean again"
 		}
 		fmt.Fprintf(stdout, "%s: fault #%d %s on %s (%s) was not healed by the run; %s\n",
-			filepath.Dir(path), e.Number, e.Fault, strings.Join(e.Nodes, " "), e.Backend, what)
+			filepath.Dir(path), e.Number, humanize.Fault(fmt.Sprint(e.Fault)), strings.Join(e.Nodes, " "), e.Backend, what)
 	}
 
 	if len(gone) == 0 {

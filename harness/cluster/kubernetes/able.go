@@ -84,7 +84,7 @@ func (b prober) Can(ctx context.Context, a harness.Ability) error {
 				p.Metadata.Name, harness.ErrUnsupported)
 		}
 		if !p.keepsData() {
-			return fmt.Errorf("kubernetes: the fault crash would delete pod %s and its data, because the pod has no persistent volume; "+
+			return fmt.Errorf("kubernetes: a kill would delete pod %s and its data, because the pod has no persistent volume; "+
 				"use the fault rolling, which keeps the pod: %w",
 				p.Metadata.Name, harness.ErrUnsupported)
 		}

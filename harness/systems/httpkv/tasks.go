@@ -90,7 +90,9 @@ func (s *System) perform(ctx context.Context, c harness.Cluster, t harness.Task,
 	if request == nil {
 		return 0, fmt.Errorf("%w: %s has no task %s", harness.ErrUnsupported, s.Name(), t)
 	}
-	method, path, body := request[1], request[2], []byte(request[3])
+	method := request[1]
+	path := request[2]
+	body := []byte(request[3])
 
 	header := s.header()
 	if json.Valid(body) {

@@ -17,7 +17,7 @@ func TestMyStore(t *testing.T) {
 		Nodes: 3,
 		Schedule: chaostest.Schedule(t, `
 			at 500ms pause n2 for 1500ms
-			at 2500ms crash all for 500ms
+			at 2500ms kill all for 500ms
 			at 5s partition n3 for 1500ms
 			end 8s`),
 	})

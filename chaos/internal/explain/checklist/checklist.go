@@ -146,7 +146,7 @@ var all = []Check{
 		FailsIf: "the command `transfer`, `snapshot`, `remove` or `learner` has worked earlier in the run, but now fails for " +
 			"`--converge-within` while no fault is in force"},
 	{Name: Proven, Class: Testing,
-		FailsIf: "never; the verdict is UNKNOWN if a fault lacks evidence at one of its targets, or if the final reads did not succeed"},
+		FailsIf: "never; the verdict is UNKNOWN if a fault is not verified at one of its targets, or if the final reads did not succeed"},
 	{Name: WholeSchedule, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if the run has reached the `limit` of its schedule, or has ended early because of a " +
 			"failure that no check confirms in the end"},

@@ -100,7 +100,7 @@ func (s *searcher) begin(ctx context.Context) error {
 	if len(s.list.ledger.Earlier)+len(s.failedBefore) > 0 {
 		s.Say("it continues after an earlier hunt: first what has failed, then what is not covered yet; a new --out begins afresh")
 	}
-	s.Say(fmt.Sprintf("drawing from %s of faults; %s", humanize.Count(len(s.Summary.Faults), "type"), atATime))
+	s.Say(fmt.Sprintf("the hunt injects %s; %s", humanize.Count(len(s.Summary.Faults), "fault type"), atATime))
 	return nil
 }
 

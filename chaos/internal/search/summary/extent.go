@@ -84,7 +84,7 @@ func (s *Summary) applicationDoubt() string {
 	case showsNothing && len(WithStatus(t.Cells, ledger.NotObserved)) > 0:
 		return "no service shows a sign of work, so add a health check, a probe or a load"
 	case showsNothing:
-		return "no entry has a result, so give the hunt more time"
+		return "each entry is inconclusive or not covered, so give the hunt more time"
 	case s.Interrupted:
 		return "no new finding so far, but the hunt has not come to its end"
 	}

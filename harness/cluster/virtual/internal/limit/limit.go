@@ -13,7 +13,7 @@ import (
 
 // The verdict of a run contains these sentences.
 const (
-	WholeWrites = "a crash in virtual time never interrupts a write of a node that has files in Node.Data " +
+	WholeWrites = "a kill in virtual time never interrupts a write of a node that has files in Node.Data " +
 		"(use only Node.FS, or real processes)"
 	WeakPause   = "a pause in virtual time stops only the network, and timers continue, which hides bugs with leases (use real processes)"
 	LargeBuffer = "a connection held more data than Linux would, because of Backend.Buffer, so a write did not block"
@@ -21,8 +21,8 @@ const (
 	FreeNames   = "a full disk accepted a new file or directory, because names need no space in virtual time (use real processes)"
 	EarlySync   = "a power cut kept the data of an unfinished fsync, because virtual time makes it durable " +
 		"when the program changes the file or a name again (add disk-slow)"
-	OldTimers = "a timer never delivered an old value after Reset or Stop, although it can in an ordinary build of the program, " +
-		"which has asynctimerchan=1, as with go 1.22 or older in go.mod (use containers)"
+	OldTimers = "a timer never delivered an old value after Reset or Stop, although it can in real time, " +
+		"where the program has asynctimerchan=1, as with go 1.22 or older in go.mod (use containers)"
 )
 
 // Refused is the limit for a call that has failed. The function that made the call may be unknown.
