@@ -25,14 +25,19 @@ const (
 	composeProject = "com.docker.compose.project"
 	composeService = "com.docker.compose.service"
 	composeNumber  = "com.docker.compose.container-number"
+	composeVersion = "com.docker.compose.version"
 	composeOneOff  = "com.docker.compose.oneoff" // "True" for containers of `docker compose run`
 	// composeHook marks the container of a hook such as pre_start: HookLabel in pkg/api/labels.go of Compose 5.
 	composeHook = "com.docker.compose.hook"
 )
 
 // isReplica reports whether a container runs its service. Hooks and `docker compose run` have the label of the service too.
+//
+// So has each container of an image that Compose 2 has built, such as an agent. That image has the project, the service and the version, but
+// no number (getImageBuildLabels in pkg/compose/build.go).
 func isReplica(labels map[string]string) bool {
-	return labels[composeOneOff] != "True" && labels[composeHook] == ""
+	onlyFromImage := labels[composeVersion] != "" && labels[composeNumber] == ""
+	return !onlyFromImage && labels[composeOneOff] != "True" && labels[composeHook] == ""
 }
 
 // Adoption selects the containers of a compose project that become nodes. The other containers become services: see

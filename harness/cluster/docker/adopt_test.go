@@ -20,6 +20,17 @@ func TestTheErrorForAPortThatMustBePublishedSaysWhatToWrite(t *testing.T) {
 	}
 }
 
+func TestAContainerWithOnlyTheLabelsOfItsImageIsNoReplica(t *testing.T) {
+	labels := map[string]string{composeProject: "shop", composeService: "n1", composeVersion: "2.40.3"}
+	ofImage := isReplica(labels)
+
+	labels[composeNumber] = "1"
+	ofCompose := isReplica(labels)
+	if ofImage || !ofCompose {
+		t.Errorf("a container of docker run is a replica: %v; one of docker compose up: %v", ofImage, ofCompose)
+	}
+}
+
 func TestAPortOnTheLoopbackOfARemoteEngineIsRefused(t *testing.T) {
 	ports := network.PortMap{network.MustParsePort("80"): {{HostIP: netip.MustParseAddr("127.0.0.1")}}}
 	found := container.InspectResponse{HostConfig: &container.HostConfig{PortBindings: ports}}
