@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftlab/node/client"
+	"raftlab/node/internal/timeout"
 )
 
 // Names of clusters. A restore keeps the first half.
@@ -303,6 +304,19 @@ func TestAWriteSucceedsAtNodesWithSlowDisks(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnAttemptGrowsToTheTimeoutOfAReadyNode(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		slowest := nodeOf{cluster: ours, takes: timeout.Default - time.Millisecond}
+		c, _ := listing(t, client.Config{}, slowest)
+
+		err := calls["get"](within(t), c)
+		if err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestAnAttemptNeverExceedsTheLimitOfTheUser(t *testing.T) {

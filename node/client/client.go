@@ -30,8 +30,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"raftlab/node/internal/timeout"
 )
 
 // Config describes the cluster.
@@ -89,6 +87,9 @@ type Client struct {
 // attemptMax is the longest timeout that a node accepts for a request.
 const attemptMax = time.Minute
 
+// slowAttemptDefault is the default timeout of a node's requests. A node is ready while they need less.
+const slowAttemptDefault = 5 * time.Second
+
 // idleConnectionsMax is the number of connections to each node that the client keeps for later requests.
 const idleConnectionsMax = 64
 
@@ -116,7 +117,7 @@ func New(config Config) (*Client, error) {
 	slowAttempt := config.Attempt
 	if config.Attempt == 0 {
 		config.Attempt = 2 * time.Second
-		slowAttempt = timeout.Default // a node is ready while its requests need less
+		slowAttempt = slowAttemptDefault
 	}
 	if config.Attempt < 0 || config.Attempt > attemptMax {
 		return nil, fmt.Errorf("client: Attempt %v must be above 0 and at most %v", config.Attempt, attemptMax)

@@ -128,25 +128,18 @@ func valueOf(operands []string, stdin *os.File) ([]byte, error) {
 
 func deleteKey(s *session) error {
 	s.printsJSON()
-	var prefix bool
-	s.flags.BoolFunc("prefix", "delete all keys that begin with the operand, and print their number", func(value string) (err error) {
-		prefix, err = strconv.ParseBool(value)
-		if err != nil {
-			return errors.New("the prefix is an operand, so write a space instead of the equals sign")
-		}
-		return nil
-	})
+	prefix := s.flags.Bool("prefix", false, "delete all keys that begin with the operand, and print their number")
 	all := s.flags.Bool("all", false, "delete all keys, and print their number")
 	const synopsis = "KEY, or --prefix PREFIX, or --all"
 	return s.request(synopsis, 0, 1, func(ctx context.Context) error {
 		switch {
-		case *all && (prefix || len(s.operands) > 0):
+		case *all && (*prefix || len(s.operands) > 0):
 			return misused("--all deletes all keys, so it allows no key and no prefix; nothing was done")
 		case *all:
 			return s.printDeleted(s.client.DeleteAll(ctx))
-		case prefix && s.prefix() == "":
+		case *prefix && s.prefix() == "":
 			return misused("the prefix is missing or empty, so nothing was done; to delete all keys, use --all")
-		case prefix:
+		case *prefix:
 			return s.printDeleted(s.client.DeletePrefix(ctx, s.prefix()))
 		case len(s.operands) == 0:
 			return misused("use raftd delete %s", synopsis)

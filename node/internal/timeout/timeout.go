@@ -1,4 +1,4 @@
-// Package timeout has the time limit that requests, the probes of readiness and the Go client share.
+// Package timeout has the time limit that requests and the probes of readiness share.
 package timeout
 
 import "time"
