@@ -128,7 +128,7 @@ func valueOf(operands []string, stdin *os.File) ([]byte, error) {
 
 func deleteKey(s *session) error {
 	s.printsJSON()
-	prefix := s.flags.Bool("prefix", false, "delete all keys that begin with the operand, and print their number")
+	prefix := s.flags.Bool("prefix", false, "delete all keys that begin with the operand, as in --prefix app/, and print their number")
 	all := s.flags.Bool("all", false, "delete all keys, and print their number")
 	const synopsis = "KEY, or --prefix PREFIX, or --all"
 	return s.request(synopsis, 0, 1, func(ctx context.Context) error {

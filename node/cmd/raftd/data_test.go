@@ -74,7 +74,7 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "delete --prefix", code: exitUsage, stderr: "use --all"},
 		{line: "delete --prefix ", code: exitUsage, stderr: "use --all"},
 		{line: "delete --all a/", code: exitUsage, stderr: "no key and no prefix"},
-		{line: "delete --prefix=a/", code: exitUsage, stderr: "write a space instead"},
+		{line: "delete --prefix=a/", code: exitUsage, stderr: "as in --prefix app/"},
 		{line: "delete --prefix a/ --token only-reads", code: exitFailure, stderr: "too few rights"},
 		{line: "list a/ --count", stdout: `3\n`},
 		{line: "delete --prefix a/", stdout: `3\n`},

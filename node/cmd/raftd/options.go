@@ -133,7 +133,7 @@ func plainMessage(flags *flag.FlagSet, s string) string {
 			case int:
 				rule = "must be a whole number"
 			case bool:
-				rule = "must be true or false"
+				rule = "must be true or false; the flag alone means: " + rule
 			}
 		}
 		return fmt.Sprintf("invalid value %s for --%s: %s", m[1], m[2], rule)
