@@ -69,6 +69,14 @@ func TestIdleClientsEndNoNode(t *testing.T) {
 	}
 	for _, n := range nodes {
 		n.awaitReady()
-		n.expect("early", value)
+
+		// A node refuses new clients until the others have been idle for a moment.
+		await(t, func() string {
+			status, got := n.request("GET", "/early", "")
+			if status != 200 || got != value {
+				return fmt.Sprintf("%s answers with the status %d and %.200q", n.address, status, got)
+			}
+			return ""
+		})
 	}
 }

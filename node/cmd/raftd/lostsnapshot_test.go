@@ -46,6 +46,8 @@ func TestTheLeaderReplacesALostSnapshot(t *testing.T) {
 			mustRun(t, "backup", "--from", "http://"+first.address, "--out", filepath.Join(t.TempDir(), "backup"))
 			damage()
 			start(t, freeAddress(t), t.TempDir(), "--join", first.address).expect("k7", strings.Repeat("v", 1000))
+
+			first.kill() // its log is written until then
 			if lines := strings.Count(first.stderr.String(), "cannot send snapshot"); lines > 5 {
 				t.Errorf("the leader logged %d times that it cannot send a snapshot, want a few lines", lines)
 			}
