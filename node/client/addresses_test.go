@@ -310,9 +310,9 @@ func TestAnAttemptGrowsToTheTimeoutOfAReadyNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		slowest := nodeOf{cluster: ours, takes: timeout.Default - time.Millisecond}
-		c, _ := listing(t, client.Config{}, slowest)
+		disk := onKey(slowest.ServeHTTP)
 
-		err := calls["get"](within(t), c)
+		err := putWithin10s(t, client.Config{}, disk, disk, disk)
 		if err != nil {
 			t.Error(err)
 		}

@@ -144,7 +144,7 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 		if took := time.Since(began); took >= patience {
 			c.needed.Store(int64(took))
 			late++
-			patience = min(2*patience, c.patienceMax(late))
+			patience = c.nextPatience(patience, late)
 		}
 
 		goesOnAtOnce := last.refused() && addresses.isAfterRefusal() && ctx.Err() == nil
@@ -194,13 +194,14 @@ func (c *Client) patience(ctx context.Context, w *call) time.Duration {
 	return min(patience, max(share, 2*time.Duration(c.needed.Load())))
 }
 
-// patienceMax limits the attempts of a call after `late` of them have run out of time. While only a minority of the nodes may hang, short
+// nextPatience returns the patience after `late` attempts of a call have run out of time. While only a minority of the nodes may hang, short
 // attempts soon reach another one. After that, the whole cluster is slow, as with slow disks, and no number of short attempts gets an answer.
-func (c *Client) patienceMax(late int) time.Duration {
-	if late <= len(c.nodes)/2 {
-		return c.config.Attempt
+func (c *Client) nextPatience(last time.Duration, late int) time.Duration {
+	clusterIsSlow := last >= c.config.Attempt && late > len(c.nodes)/2
+	if clusterIsSlow {
+		return c.slowAttempt
 	}
-	return c.slowAttempt
+	return min(2*last, c.config.Attempt)
 }
 
 // tryAt makes one attempt of a call, and reports whether this attempt of a write may take effect. `unknown` tells the same about the

@@ -47,7 +47,7 @@ type Config struct {
 	CurrentTLS func() *tls.Config
 	// Attempt is the silence of a node that ends an attempt, at most a minute. An attempt goes on while a large value moves.
 	// If the deadline of a call is too short for such a silence at each node, the client divides it.
-	// Zero means 2 s, and up to 5 s once a call has had more attempts without an answer than a minority of the nodes can explain.
+	// Zero means 2 s, and 5 s once a call has had more attempts without an answer than a minority of the nodes can explain.
 	Attempt time.Duration
 	// Dial opens the connections to the nodes. If Dial is nil, the client uses DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -70,7 +70,7 @@ type Client struct {
 	needed atomic.Int64                // the time.Duration of the last attempt that has ended its call or has run out of time
 	token  atomic.Pointer[string]      // the last one that a node has accepted
 
-	slowAttempt time.Duration // see patienceMax
+	slowAttempt time.Duration // see nextPatience
 
 	cluster   atomic.Pointer[string] // see clusterName; nil until a node has answered
 	doubts    atomic.Bool            // a node of another cluster has answered since the last survey
