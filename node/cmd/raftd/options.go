@@ -118,6 +118,8 @@ func parse(flags *flag.FlagSet, args []string, stdout io.Writer) (warnings []str
 	return settle(flags, args)
 }
 
+const flagNotKnown = "flag not known: "
+
 var badValue = regexp.MustCompile(`^invalid (?:boolean )?value ("(?:[^"\\]|\\.)*") for (?:flag )?-([^:]+): `)
 
 // plainMessage rewrites an error message of package flag, so that flags have two dashes and the message says which values are
@@ -138,7 +140,7 @@ func plainMessage(flags *flag.FlagSet, s string) string {
 		}
 		return fmt.Sprintf("invalid value %s for --%s: %s", m[1], m[2], rule)
 	}
-	s = strings.Replace(s, "flag provided but not defined: -", "flag not known: --", 1)
+	s = strings.Replace(s, "flag provided but not defined: -", flagNotKnown+"--", 1)
 	return strings.Replace(s, "flag needs an argument: -", "a value is missing after --", 1)
 }
 

@@ -122,7 +122,7 @@ func (s *session) parse() error {
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return misused("-h and --help allow no operand, so nothing was done; %s", advice)
-	case err != nil && s.dashes < 0:
+	case err != nil && s.dashes < 0 && strings.HasPrefix(err.Error(), flagNotKnown):
 		return misused("%v; %s", err, advice)
 	}
 	return err
