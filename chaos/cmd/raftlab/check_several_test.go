@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -77,8 +79,18 @@ func TestCheckShowsItsReadingAndACommandThatDrawsAFail(t *testing.T) {
 	}
 }
 
-func TestCheckRefusesACSVThatDoesNotFitTheMemoryInOneLine(t *testing.T) {
+// needsUlimit skips a test that limits the memory of the lab, where that cannot work.
+func needsUlimit(t *testing.T) {
 	testenv.Linux(t)
+
+	build, _ := debug.ReadBuildInfo()
+	if slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector cannot map its own memory under ulimit -d")
+	}
+}
+
+func TestCheckRefusesACSVThatDoesNotFitTheMemoryInOneLine(t *testing.T) {
+	needsUlimit(t)
 	testenv.Slow(t)
 	var rows strings.Builder
 	rows.WriteString("client,op,key,value,call,return\n")
@@ -113,7 +125,7 @@ func TestTheFlagMemoryAlsoLimitsTheReading(t *testing.T) {
 
 // Porcupine must try each subset of the writes of unknown outcome, before it knows that none explains the read.
 func TestASearchEndsBeforeTheMemoryOfTheMachine(t *testing.T) {
-	testenv.Linux(t)
+	needsUlimit(t)
 	testenv.Slow(t)
 	rows := "op,value,call,return\nget,z,50,51\n"
 	for i := range 40 {
