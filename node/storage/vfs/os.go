@@ -138,7 +138,16 @@ func (OS) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", name, err), f.Close())
 	}
-	return f, nil
+	return lockedFile{f}, nil
+}
+
+type lockedFile struct{ *os.File }
+
+// IsReplaced reports whether the name of the file certainly leads to another file now.
+func (f lockedFile) IsReplaced() bool {
+	held, heldErr := f.Stat()
+	named, namedErr := os.Stat(f.Name())
+	return heldErr == nil && namedErr == nil && !os.SameFile(held, named)
 }
 
 // LockDirectory locks a directory itself, like FS.Lock. No deletion of a file undoes this lock. The error is errors.ErrUnsupported if the

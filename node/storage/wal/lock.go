@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"raftlab/node/storage/vfs"
@@ -67,7 +66,8 @@ func (l *directoryLock) Close() (err error) {
 func (l *directoryLock) renew(fsys vfs.FS, dir string) error {
 	name := filepath.Join(dir, LockName)
 	locked, err := fsys.Locked(name)
-	if locked && l.holdsAnotherFile(name) {
+	held, knowsItsFile := l.file.(interface{ IsReplaced() bool }) // that of vfs.OS does
+	if locked && knowsItsFile && held.IsReplaced() {
 		l.taken = fmt.Errorf("%w: %s is gone, and another process has locked a new one, and may have written to this log", ErrLost, name)
 	}
 	if locked || err != nil || l.taken != nil {
@@ -80,18 +80,6 @@ func (l *directoryLock) renew(fsys vfs.FS, dir string) error {
 		l.file = file
 	}
 	return nil
-}
-
-// holdsAnotherFile reports whether the file with this name is certainly not the one that l has locked.
-func (l *directoryLock) holdsAnotherFile(name string) bool {
-	file, onDisk := l.file.(*os.File)
-	if !onDisk {
-		return false
-	}
-
-	held, heldErr := file.Stat()
-	named, namedErr := os.Stat(name)
-	return heldErr == nil && namedErr == nil && !os.SameFile(held, named)
 }
 
 // isInUse reports whether a process holds one of the two locks.
