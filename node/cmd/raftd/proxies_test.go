@@ -116,10 +116,13 @@ func (proxy *member) leaveHungNode(hung *member) {
 		if err != nil {
 			proxy.t.Fatal(err)
 		}
+		request.Header.Set("Padding", strings.Repeat("p", paddingBytes))
 		if reply, err := client.Do(request); err == nil { // an error is what this test expects of one request
 			reply.Body.Close()
 		}
 	}
+
+	await(proxy.t, hung.openPaddedRequest) // the proxy closes a moment after the client
 	hung.resume()
 	await(proxy.t, func() string {
 		if hung.handledPuts() == handled {
@@ -130,6 +133,27 @@ func (proxy *member) leaveHungNode(hung *member) {
 	if now := hung.donePuts(); now != done {
 		proxy.t.Errorf("the node that hung has executed a write whose client had left: its metric changed from %s to %s", done, now)
 	}
+}
+
+// paddingBytes gives a request a size by which it differs from the unread messages of other nodes.
+const paddingBytes = 6000
+
+// openPaddedRequest names an established connection on which such a request waits for the node. The columns of /proc/net/tcp are in
+// Documentation/networking/proc_net_tcp.rst.
+func (m *member) openPaddedRequest() (problem string) {
+	const established = 1
+
+	table, _ := os.ReadFile("/proc/net/tcp") // only Linux has it
+	for line := range strings.Lines(string(table)) {
+		var ignored, port, state, unread uint32
+		_, err := fmt.Sscanf(line, "%d: %x:%x %x:%x %x %x:%x", &ignored, &ignored, &port, &ignored, &ignored, &state, &ignored, &unread)
+
+		isPadded := unread > paddingBytes && unread < paddingBytes+500
+		if err == nil && state == established && isPadded && strings.HasSuffix(m.address, fmt.Sprint(":", port)) {
+			return "the proxy keeps the connection of a client that has left: " + line
+		}
+	}
+	return ""
 }
 
 var donePuts = regexp.MustCompile(`raftd_proposals_total{operation="put",outcome="done"} (\d+)`)
