@@ -24,7 +24,7 @@ func ReadAny(path string) (History, error) {
 		}
 		return FromJepsen(recorded)
 	}
-	if file := largeRecord(path); file != nil {
+	if file := unchangedRecord(path); file != nil {
 		defer file.Close()
 		h, err := Read(file)
 		if err != nil {
@@ -43,12 +43,10 @@ func ReadAny(path string) (History, error) {
 	return h, nil
 }
 
-// largeRecordBytes is the size from which the text of a history should not be in memory beside its operations.
-const largeRecordBytes = 16 << 20
-
-// largeRecord opens a large file that is as a Recorder wrote it, so that it can be read line by line. For any other file, it returns nil.
-func largeRecord(path string) *os.File {
-	if info, err := os.Stat(path); err != nil || info.Size() < largeRecordBytes || info.Size() > plaintext.BytesMax {
+// unchangedRecord opens a file that begins as a Recorder wrote it, and returns nil for any other one. Such a file is read line by line:
+// its text need not be in memory beside its operations, and its last line may end in the middle of a character.
+func unchangedRecord(path string) *os.File {
+	if info, err := os.Stat(path); err != nil || info.Size() > plaintext.BytesMax {
 		return nil
 	}
 	if start, _ := plaintext.Start(path); !strings.HasPrefix(start, `{"type":"history"`) || !strings.Contains(start, "}\n") {

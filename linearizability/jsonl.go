@@ -233,11 +233,7 @@ func (p *reader) take(line []byte) error {
 		Type string `json:"type"`
 	}
 	if !utf8.Valid(line) { // the decoder of JSON would replace the bytes, so that different values become equal
-		text, err := plaintext.Decode(line)
-		if err != nil {
-			return err
-		}
-		line = []byte(text)
+		return errors.New("it is not valid UTF-8; save the text as UTF-8")
 	}
 	if err := json.Unmarshal(line, &kind); err != nil {
 		return fmt.Errorf("not a JSON record: %w", err)

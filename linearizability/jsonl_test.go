@@ -98,3 +98,14 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestARecordedFileMayEndInTheMiddleOfACharacter(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "history.jsonl")
+	text := head + "\n" + callPut + "\n" + `{"type":"return","id":1,"error":"caf` + "\xc3"
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if h, err := ReadAny(path); err != nil || len(h.Operations) != 1 || h.Torn == "" {
+		t.Errorf("ReadAny returned %+v and the error %v, want one operation and a cut line", h, err)
+	}
+}

@@ -17,8 +17,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
-	"raftlab/harness/plaintext"
 	"raftlab/harness/workload"
+	"raftlab/internal/plaintext"
 	"raftlab/internal/setting"
 )
 

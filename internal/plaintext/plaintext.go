@@ -1,10 +1,10 @@
-// Package plaintext decodes text files as people save them: UTF-8 with or without a byte order mark, UTF-16 as Windows
-// programs write it, Windows-1252, with any line end, and compressed with gzip.
+// Package plaintext reads text files: UTF-8, or UTF-16 with a byte order mark, with any line end, and compressed with gzip or not.
+//
+// It refuses every other encoding. The bytes of a file do not show its code page, and a wrong guess changes keys and values.
 package plaintext
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"compress/gzip"
 	"errors"
@@ -14,8 +14,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // BytesMax is the largest text that Decode accepts, counted after decompression. A history of Jepsen has about 100 bytes for
@@ -27,10 +27,6 @@ func ReadFile(path string) (string, error) { return Reader{}.File(path) }
 
 // Read reads and decodes a text. A text that needs no change is in memory only once.
 func Read(r io.Reader) (string, error) { return Reader{}.Read(r) }
-
-// ReadFileIn reads and decodes a regular file in a directory that may come from another person. It follows no link out of this
-// directory.
-func ReadFileIn(dir, name string) (string, error) { return Reader{}.FileIn(dir, name) }
 
 // Reader reads texts that may be too large for the memory.
 type Reader struct {
@@ -47,7 +43,8 @@ func (r Reader) File(path string) (string, error) {
 	return r.Read(file)
 }
 
-// FileIn is ReadFileIn.
+// FileIn reads and decodes a regular file in a directory that may come from another person. It follows no link out of this
+// directory.
 func (r Reader) FileIn(dir, name string) (string, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -143,35 +140,37 @@ func Start(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := toUTF8(start)
-	if err != nil { // the limit can cut a character
-		text = start
-	}
-	return string(text), nil
+	return toUTF8(string(start))
 }
 
-// Decode returns the text with "\n" as line end. If the encoding is ambiguous, the error says where.
+// Decode returns the text with "\n" as line end. If the text is not UTF-8, the error names the line.
 func Decode(data []byte) (string, error) { return Reader{}.decode(string(data)) }
 
 func (r Reader) decode(text string) (_ string, err error) {
+	if err := r.admit(int64(len(text)), 0); err != nil {
+		return "", err
+	}
 	if strings.HasPrefix(text, "\x1f\x8b") {
 		if text, err = r.unpack(text); err != nil {
 			return "", err
 		}
 	}
+
 	size := int64(len(text))
-	if size <= BytesMax && utf8.ValidString(text) && strings.IndexByte(text, 0) < 0 {
-		text = strings.TrimPrefix(text, "\ufeff")
-	} else {
+	marked := strings.HasPrefix(text, "\ufeff")
+	wide := strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff")
+	if marked || wide { // any other text stays as it is, and needs no copy
 		if err := r.admit(size, 3*size); err != nil {
 			return "", err
 		}
-		data, err := toUTF8([]byte(text))
-		if err != nil {
+		if text, err = toUTF8(text); err != nil {
 			return "", err
 		}
-		text = string(data)
 	}
+	if err := validate(text, wide); err != nil {
+		return "", err
+	}
+
 	if !strings.Contains(text, "\r") {
 		return text, nil
 	}
@@ -200,58 +199,32 @@ func (r Reader) unpack(packed string) (string, error) {
 	return r.all(stream, size)
 }
 
-// MixedError means that a text is neither UTF-8 nor Windows-1252.
-type MixedError struct {
-	Text string // as it is in the file
-	at   int    // the first byte that is no UTF-8
+// toUTF8 follows the byte order mark. Without one it changes nothing, whereas the decoder of UTF-8 would replace each wrong byte by
+// U+FFFD.
+func toUTF8(data string) (string, error) {
+	text, _, err := transform.String(unicode.BOMOverride(transform.Nop), data)
+	return text, err
 }
 
-func (e *MixedError) Error() string {
-	return fmt.Sprintf("line %d has the byte 0x%02X, which is not valid UTF-8; save the text as UTF-8", 1+strings.Count(e.Text[:e.at], "\n"), e.Text[e.at])
-}
+// validate refuses what is no text in UTF-8. If the file was in UTF-16, it also refuses U+FFFD: the decoder puts this character for
+// each half of a surrogate pair and for an odd last byte, so different values would be equal.
+func validate(text string, wide bool) error {
+	refuse := func(at int, problem string) error {
+		return fmt.Errorf("line %d has %s; save the text as UTF-8", 1+strings.Count(text[:at], "\n"), problem)
+	}
 
-func toUTF8(data []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(data, []byte{0xef, 0xbb, 0xbf}):
-		data = data[3:]
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}), bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		return unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Bytes(data)
+	if utf8.ValidString(text) && !wide && !strings.Contains(text, "\x00") {
+		return nil
 	}
-	start := data[:min(len(data), 512)]
-	if zeros := bytes.Count(start, []byte{0}); zeros > 0 && zeros*3 > len(start) {
-		return nil, errors.New("the text looks like UTF-16 without a byte order mark; save it as UTF-8")
-	}
-	if utf8.Valid(data) {
-		return data, nil
-	}
-	return fromWindows(data)
-}
-
-// fromWindows decodes Windows-1252, the usual encoding of old Windows programs. Any bytes are valid Windows-1252, except
-// five. fromWindows therefore refuses text that is UTF-8 in other places.
-func fromWindows(data []byte) ([]byte, error) {
-	invalid, mixed := -1, false
-	for i := 0; i < len(data); {
-		r, size := utf8.DecodeRune(data[i:])
+	for at, r := range text {
 		switch {
-		case r == utf8.RuneError && size == 1 && invalid < 0:
-			invalid = i
-		case size > 1:
-			mixed = true
-		}
-		i += size
-	}
-	if mixed || bytes.IndexByte(data, 0) >= 0 || undefined(data) {
-		return nil, &MixedError{string(data), invalid}
-	}
-	return charmap.Windows1252.NewDecoder().Bytes(data)
-}
-
-func undefined(data []byte) bool {
-	for _, b := range []byte{0x81, 0x8d, 0x8f, 0x90, 0x9d} { // these bytes have no character in Windows-1252
-		if bytes.IndexByte(data, b) >= 0 {
-			return true
+		case r == 0:
+			return refuse(at, "a zero byte, like UTF-16 without a byte order mark")
+		case r == utf8.RuneError && wide:
+			return refuse(at, "bytes that are no character in UTF-16")
+		case r == utf8.RuneError && !strings.HasPrefix(text[at:], "\ufffd"):
+			return refuse(at, fmt.Sprintf("the byte 0x%02X, which is not valid UTF-8", text[at]))
 		}
 	}
-	return false
+	return nil
 }

@@ -26,7 +26,6 @@ func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
 		"byte order mark":    []byte("\ufeff" + sample),
 		"UTF-16":             little,
 		"UTF-16, big endian": big,
-		"Windows-1252":       []byte("at 1s crash n1\nname caf\xe9 \x80\n"),
 		"Windows line ends":  []byte(strings.ReplaceAll(sample, "\n", "\r\n")),
 		"old Mac line ends":  []byte(strings.ReplaceAll(sample, "\n", "\r")),
 		"gzip":               packed.Bytes(),
@@ -37,12 +36,18 @@ func TestATextIsTheSameHoweverItWasSaved(t *testing.T) {
 	}
 }
 
-func TestAnAmbiguousEncodingIsRefusedWithItsCause(t *testing.T) {
+func TestAnyOtherEncodingIsRefusedWithItsLine(t *testing.T) {
 	for data, want := range map[string]string{
-		"caf\xc3\xa9\ncaf\xe9\n":     "line 2 has the byte 0xE9, which is not valid UTF-8",
-		"a\x81b":                     "line 1 has the byte 0x81",
-		"\x1f\x8bnot gzip":           "cannot be unpacked",
-		"a\x00b\x00c\x00d\x00\n\x00": "UTF-16 without a byte order mark",
+		"caf\xc3\xa9\ncaf\xe9\n":             "line 2 has the byte 0xE9, which is not valid UTF-8",
+		"a\n\xe8aj/":                         "line 2 has the byte 0xE8, which is not valid UTF-8; save the text as UTF-8",
+		"\ufeff\ufffd\n\xe8aj/":              "line 2 has the byte 0xE8",
+		"\xff\xfe\n\x00\x00\xd8a\x00":        "line 2 has bytes that are no character in UTF-16",
+		"\xfe\xff\x00a\x00":                  "line 1 has bytes that are no character in UTF-16",
+		"\xff\xfe\x00\x00a\x00\x00\x00":      "line 1 has a zero byte",
+		strings.Repeat("a\n", 600) + "b\x00": "line 601 has a zero byte",
+		"a\x81b":                             "line 1 has the byte 0x81",
+		"\x1f\x8bnot gzip":                   "cannot be unpacked",
+		"a\x00b\x00c\x00d\x00\n\x00":         "UTF-16 without a byte order mark",
 	} {
 		if text, err := Decode([]byte(data)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Decode(%q) returned %q and the error %v, want an error with %q", data, text, err, want)

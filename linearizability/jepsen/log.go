@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"raftlab/internal/advice"
 )
@@ -57,10 +56,7 @@ func readLog(text string) (t *table, torn string, err error) {
 		default:
 			return nil, "", advice.At(number, "%w", unfinished(err))
 		}
-		if process != "nemesis" && !(utf8.ValidString(value) && utf8.ValidString(f)) {
-			return nil, "", advice.At(number, "the operation is not valid UTF-8; save the text as UTF-8")
-		}
-		cause := strings.ToValidUTF8(strings.TrimPrefix(strings.TrimSpace(p.text[p.at:]), ":"), "\ufffd")
+		cause := strings.TrimPrefix(strings.TrimSpace(p.text[p.at:]), ":")
 		t.add(row{line: int32(number), index: noIndex, process: t.name(process), kind: kind, f: t.name(f), err: t.name(cause),
 			from: uint32(p.at - len(value)), to: uint32(p.at)}, p.spellings)
 	}

@@ -202,16 +202,15 @@ func logged(process, f, value string) string {
 	return fmt.Sprintf("INFO jepsen.util - %s\t:invoke\t:%s\t%s\nINFO jepsen.util - %[1]s\t:ok\t:%[2]s\t%[3]s\n", process, f, value)
 }
 
-func TestALogHasOneTestAndAnyEncodingOutsideItsOperations(t *testing.T) {
+func TestALogHasOneTestInUTF8(t *testing.T) {
 	const begin, end, foreign = "INFO jepsen.core - Running test:\n", "INFO jepsen.core - Run complete, writing\n", "é \x81\xfe"
 	test := logged("0", "write", "1") + logged("0", "read", "1")
 	ask(t, map[string]question{
 		"one test":          {begin + test + end, Options{}, "PASS", ""},
 		"two tests":         {begin + test + begin + test, Options{}, "REFUSED", "split the log at line 6"},
 		"without the start": {test + end + test, Options{}, "REFUSED", "second test"},
-		"a stack trace":     {test + "IOException: " + foreign + "\n", Options{}, "PASS", ""},
-		"an error":          {test + "INFO jepsen.util - 0\t:invoke\t:read\tnil\nINFO jepsen.util - 0\t:fail\t:read\tnil\t" + foreign + "\n", Options{}, "PASS", ""},
-		"a value":           {test + logged("0", "write", `"`+foreign+`"`), Options{}, "REFUSED", "line 5: the operation is not valid UTF-8"},
+		"a stack trace":     {test + "IOException: " + foreign + "\n", Options{}, "REFUSED", "line 5 has the byte 0x81"},
+		"a value":           {test + logged("0", "write", `"`+foreign+`"`), Options{}, "REFUSED", "line 5 has the byte 0x81"},
 		"EDN":               {history(`0|write|"` + foreign + `"|ok|nil`), Options{}, "REFUSED", "not valid UTF-8"},
 	})
 }

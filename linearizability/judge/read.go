@@ -75,6 +75,12 @@ func (o Options) scanPaths(paths []string) (r Recorded, err error) {
 		return r, err
 	}
 
+	if path != "-" && linearizability.RecordedFile(path) {
+		own, err := linearizability.ReadAny(path)
+		r.Own = &own
+		return r, err
+	}
+
 	var text string
 	if path == "-" {
 		path = "standard input"

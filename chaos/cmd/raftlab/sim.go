@@ -19,7 +19,7 @@ import (
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/harness/plaintext"
+	"raftlab/internal/plaintext"
 	"raftlab/node/sim"
 )
 

@@ -18,7 +18,6 @@ import (
 	"raftlab/chaos/mutants"
 	"raftlab/harness"
 	"raftlab/harness/carried"
-	"raftlab/harness/plaintext"
 	"raftlab/harness/suggest"
 	"raftlab/harness/systems/etcd"
 	"raftlab/harness/systems/folder"
@@ -28,6 +27,7 @@ import (
 	"raftlab/harness/workload"
 	"raftlab/internal/composefile"
 	"raftlab/internal/ownsource"
+	"raftlab/internal/plaintext"
 )
 
 // adapter describes a system that --system can select: its client, and the program or image of its nodes.

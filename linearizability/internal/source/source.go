@@ -16,22 +16,13 @@ import (
 var reader = plaintext.Reader{Admit: memory.Room}
 
 // File reads a file, which may be a pipe.
-func File(path string) (string, error) { return tolerant(reader.File(path)) }
+func File(path string) (string, error) { return reader.File(path) }
 
 // FileIn reads a regular file, and follows no link out of its directory.
-func FileIn(dir, name string) (string, error) { return tolerant(reader.FileIn(dir, name)) }
+func FileIn(dir, name string) (string, error) { return reader.FileIn(dir, name) }
 
 // Read reads a stream.
-func Read(r io.Reader) (string, error) { return tolerant(reader.Read(r)) }
-
-// tolerant accepts a log with bytes that are no UTF-8, because it has the messages of many programs, each in its own encoding. The reader of
-// logs refuses such bytes in an operation.
-func tolerant(text string, err error) (string, error) {
-	if mixed, ok := errors.AsType[*plaintext.MixedError](err); ok && IsLog(mixed.Text) && strings.Contains(mixed.Text, ":invoke") {
-		return mixed.Text, nil
-	}
-	return text, err
-}
+func Read(r io.Reader) (string, error) { return reader.Read(r) }
 
 // Part is one of the files of a history, whose lines are counted as in one file.
 type Part struct {
