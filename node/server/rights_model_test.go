@@ -193,7 +193,7 @@ func (m *rightsModel) rules() map[string]func() *modelRequest {
 	add(modelRequest{open: true}, "GET /livez", "GET /healthz", "GET /readyz", "GET /readyz/leader", "GET /robots.txt")
 	add(modelRequest{metrics: true}, "GET /metrics")
 	add(modelRequest{operator: true},
-		"GET /", "GET /version", "GET /__pyraft/identity", "GET /__pyraft/peers", "GET /__pyraft/status", "GET /__pyraft/events",
+		"GET /", "GET /version", "GET /v1/status", "GET /__pyraft/identity", "GET /__pyraft/peers", "GET /__pyraft/status", "GET /__pyraft/events",
 		"GET /__pyraft/view", "GET /__pyraft/live", "GET /__pyraft/snapshot/data", "POST /__pyraft/snapshot", "POST /__pyraft/leader",
 		"PUT /__pyraft/peer/{address}", "DELETE /__pyraft/peer/{address}", "GET /__pyraft/stream", "POST /__pyraft/snapshot/stream")
 	return rules

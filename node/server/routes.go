@@ -166,6 +166,7 @@ func (s *Server) systemRoutes() *httprouter.Router {
 	get("/robots.txt", s.health.robots)
 	get(IdentityPath, s.admin.identity)
 	get("/__pyraft/peers", s.admin.peers)
+	get("/v1/status", s.health.status)
 	get("/__pyraft/status", s.health.status)
 	get(eventsPath, s.admin.serveEvents)
 	get(backupPath, s.admin.serveBackup)

@@ -92,7 +92,7 @@ type Config struct {
 
 const (
 	timeoutDefault = timeout.Default
-	timeoutMax     = 60 * time.Second
+	timeoutMax     = timeout.Max
 	// connectionTimeout must be longer than any request, because net/http cancels a request that still runs after this time. A PUT
 	// can use its timeout four times: for both parts of the body, for the memory of a large value, and for the proposal.
 	connectionTimeout = 4*timeoutMax + 15*time.Second

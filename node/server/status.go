@@ -8,7 +8,7 @@ import (
 	"raftlab/raft"
 )
 
-// statusReply is the reply to GET /__pyraft/status, and a part of the JSON reply to GET /.
+// statusReply is the reply to GET /v1/status, and a part of the JSON reply to GET /.
 type statusReply struct {
 	ID      string `json:"id"`
 	Cluster string `json:"cluster"`

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"time"
 
 	"raftlab/node/storage"
@@ -17,42 +18,46 @@ import (
 )
 
 // backup executes raftd backup, which saves all data of a running cluster to a file.
-func backup(args []string, stdout, stderr io.Writer) error {
-	flags := flag.NewFlagSet("raftd backup", flag.ContinueOnError)
-	out := flags.String("out", "", "`file` to create, or a pipe; - is the standard output")
-	overwrite := flags.Bool("overwrite", false, "replace the file if it exists")
-	timeout := flags.Duration("timeout", time.Hour, "timeout of the whole backup")
-	var from remote
-	from.flags(flags, "from", "")
-	if err := parseCommand(flags, args, stdout, stderr); err != nil {
-		return err
+func backup(s *session) error {
+	out := s.flags.String("out", "", "`file` to create, or a pipe; - is the standard output")
+	overwrite := s.flags.Bool("overwrite", false, "replace the file if it exists")
+	s.spellsNodes("from")
+	s.timeout = time.Hour
+
+	// A backup of whichever node has the default port would look like one of the cluster.
+	s.flags.Lookup("nodes").DefValue, s.flags.Lookup("from").DefValue = "", ""
+	s.prepare = func() error {
+		if !s.isGiven("nodes") && !s.isGiven("from") {
+			return misused("raftd backup needs --nodes")
+		}
+		return required(s.flags, "out")
 	}
-	if err := required(flags, "from", "out"); err != nil {
-		return err
-	}
-	if *timeout <= 0 {
-		return misused("--timeout %v must be above zero", *timeout)
-	}
-	to, err := destinationOf(*out, stdout)
+	return s.request("--nodes HOST:PORT --out FILE", 0, 0, func(ctx context.Context) error { return s.saveBackup(ctx, *out, *overwrite) })
+}
+
+func (s *session) saveBackup(ctx context.Context, out string, overwrite bool) error {
+	to, err := destinationOf(out, s.stdout)
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	report, remains := stdout, "nothing was saved"
+	report, remains := s.stdout, "nothing was saved"
 	if to.isStream() {
-		report, remains = stderr, "discard what was written"
+		report, remains = s.stderr, "discard what was written"
 	}
 	if to.receives(report) {
 		report = io.Discard
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), *timeout)
-	defer cancel()
-	reply, err := from.get(ctx, "/__pyraft/snapshot/data")
+	host, err := s.bestNode(ctx)
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	reply, err := s.ask(ctx, http.MethodGet, host, "/__pyraft/snapshot/data")
 	if err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
 	defer reply.Body.Close()
-	s, size, err := to.save(ctx, *overwrite, reply.Body)
+	saved, size, err := to.save(ctx, overwrite, reply.Body)
 	switch {
 	case errors.Is(err, errTerminal):
 		return fmt.Errorf("backup: %w", err)
@@ -61,12 +66,12 @@ func backup(args []string, stdout, stderr io.Writer) error {
 	case errors.Is(err, storage.ErrExists):
 		return fmt.Errorf("backup: %w; choose another --out, or replace it with --overwrite", err)
 	case errors.Is(err, snapshot.ErrDamaged):
-		return fmt.Errorf("backup: the reply of %s is not a complete backup: %w; %s, try again", from.url, err, remains)
+		return fmt.Errorf("backup: the reply of %s is not a complete backup: %w; %s, try again", host, err, remains)
 	case err != nil:
 		return fmt.Errorf("backup: %w; %s", err, remains)
 	}
-	fmt.Fprintf(report, "saved     %s, %d bytes\n", *out, size)
-	fmt.Fprintf(report, "contains  all writes up to entry %d of term %d\n", s.Index, s.Term)
+	fmt.Fprintf(report, "saved     %s, %d bytes\n", out, size)
+	fmt.Fprintf(report, "contains  all writes up to entry %d of term %d\n", saved.Index, saved.Term)
 	return nil
 }
 

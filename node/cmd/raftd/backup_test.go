@@ -230,13 +230,13 @@ func TestBackupCommandsExplainBadInput(t *testing.T) {
 		code int
 		says string
 	}{
-		"no --from":                         {[]string{"backup", "--out", "x"}, 64, "raftd backup needs --from"},
+		"no --from":                         {[]string{"backup", "--out", "x"}, 64, "raftd backup needs --nodes"},
 		"no --out":                          {[]string{"backup", "--from", "n1:8000"}, 64, "raftd backup needs --out"},
 		"unknown flag":                      {[]string{"backup", "--to", "x"}, 64, "flag not known: --to"},
 		"a URL that is not HTTP":            {[]string{"backup", "--from", "ftp://n1:8000", "--out", "x"}, 64, "must be like http://n1:8000"},
 		"a URL of a key":                    {[]string{"backup", "--from", running.address + "/k", "--out", "x"}, 64, "must be like http://n1:8000"},
 		"no node at --from":                 {[]string{"backup", "--from", "127.0.0.1:1", "--out", "x"}, 1, "connection refused"},
-		"a node of an old release":          {[]string{"backup", "--from", another.URL, "--out", "x"}, 1, "an older release without this function; upgrade it"},
+		"another program":                   {[]string{"backup", "--from", another.URL, "--out", "x"}, 1, "is not raftd"},
 		"no token":                          {[]string{"backup", "--from", running.address, "--out", "x"}, 1, "set --token-file"},
 		"a wrong token":                     {[]string{"backup", "--from", running.address, "--token", "open-barley", "--out", "x"}, 1, "the node refused this token"},
 		"no TLS":                            {[]string{"backup", "--from", "https://" + running.address, "--out", "x"}, 1, "use http://"},

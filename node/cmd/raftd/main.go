@@ -15,9 +15,9 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	ownversion "raftlab/internal/version"
 	"raftlab/node/storage"
@@ -28,7 +28,7 @@ import (
 const (
 	exitOK      = 0
 	exitFailure = 1
-	exitNoKey   = 2 // raftd get has not found the key
+	exitNoKey   = 2 // raftd get has not found the key, or raftd members remove the member
 	exitUnknown = 3 // a write may have taken effect
 	exitUsage   = 64
 	exitLocked  = 75 // raftd lock has given up behind another holder
@@ -62,15 +62,18 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case "serve":
 		err = serve(args, stdout, stderr)
 	case "health":
-		err = health(args, stdout, stderr)
+		err = health(newSession(command, args, stdout, stderr))
+	case "status":
+		err = showStatus(newSession(command, args, stdout, stderr))
+	case "members":
+		err = members(args, stdout, stderr)
 	case "version":
-		if len(args) > 0 {
-			err = misused("unexpected argument %q", args[0])
-			break
+		err = parseCommand(flag.NewFlagSet("raftd version", flag.ContinueOnError), args, stdout, stderr)
+		if err == nil {
+			fmt.Fprintln(stdout, version())
 		}
-		fmt.Fprintln(stdout, version())
 	case "backup":
-		err = backup(args, stdout, stderr)
+		err = backup(newSession(command, args, stdout, stderr))
 	case "restore":
 		err = restore(args, stdout, stderr)
 	case "recover":
@@ -91,13 +94,14 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = lockAndRun(newSession(command, args, stdout, stderr))
 	case guardCommand:
 		err = runGuard(args)
-	case "status":
-		err = misused(`unknown command "status"; raftd health --ready says whether a node serves, and GET /__pyraft/status has its state`)
 	case "help":
-		err = serve([]string{"--help"}, stdout, stderr)
+		if len(args) > 0 && args[0] == "help" {
+			args = nil
+		}
+		return run(append(slices.Clone(args), "--help"), stdout, stderr)
 	default:
 		err = misused("unknown command %q; the commands are serve, get, put, delete, list, watch, lock, "+
-			"health, backup, restore, recover, wal and version", command)
+			"status, members, health, backup, restore, recover, wal and version", command)
 	}
 	return report(err, stderr)
 }
@@ -159,8 +163,9 @@ func serve(args []string, stdout, stderr io.Writer) error {
 
 // inspectLog executes raftd wal, which reads the log without changing it.
 func inspectLog(args []string, stdout io.Writer) error {
-	if len(args) == 1 && (args[0] == "--help" || args[0] == "-h") {
-		return serve(args, stdout, stdout)
+	if slices.ContainsFunc(args, isHelp) {
+		printUsage("raftd wal", stdout)
+		return nil
 	}
 	if len(args) != 2 || args[0] != "dump" && args[0] != "verify" {
 		return usageError{errors.New("use raftd wal dump DIR to print every record, or raftd wal verify DIR to check the log for damage")}
@@ -169,34 +174,6 @@ func inspectLog(args []string, stdout io.Writer) error {
 		return wal.Dump(vfs.OS{}, args[1], stdout)
 	}
 	return storage.Verify(vfs.OS{}, args[1], stdout)
-}
-
-// health checks whether a node is alive or ready. The container image uses raftd health as its health check.
-func health(args []string, stdout, stderr io.Writer) error {
-	flags := flag.NewFlagSet("raftd health", flag.ContinueOnError)
-	ready := flags.Bool("ready", false, "check whether the node can serve requests, not only whether it runs")
-	timeout := flags.Duration("timeout", 2*time.Second, "how long to wait for the answer")
-	var to remote
-	to.flags(flags, "url", "http://127.0.0.1:8000")
-	if err := parseCommand(flags, args, stdout, stderr); err != nil {
-		return err
-	}
-	if *timeout <= 0 {
-		return misused("--timeout %v must be above zero", *timeout)
-	}
-	path := "/livez"
-	if *ready {
-		path = "/readyz"
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), *timeout)
-	defer cancel()
-	reply, err := to.get(ctx, path)
-	if err != nil {
-		return fmt.Errorf("health: %w", err)
-	}
-	defer reply.Body.Close()
-	fmt.Fprintln(stdout, "ok")
-	return nil
 }
 
 func version() string { return "raftd " + ownversion.String() + " " + runtime.Version() }

@@ -66,29 +66,6 @@ type options struct {
 	warnings []string // about settings that have no effect
 }
 
-const usage = `raftd runs one node of a replicated key-value store.
-
-  raftd --host 127.0.0.1 --port 8000                        start a cluster of one node
-  raftd --host 127.0.0.1 --port 8001 --join 127.0.0.1:8000  add a node to this cluster
-  raftd serve ...                                           the same as raftd ...
-  raftd get KEY [--json]                                    print a value
-  raftd put KEY VALUE [--ttl 10s]                           write a value; - is the standard input
-  raftd delete KEY [--json]                                 delete a key
-  raftd delete --prefix PREFIX [--json]                     delete all keys with a prefix, and print their number
-  raftd list PREFIX [--json]                                print the keys with a prefix; with --json also their values
-  raftd list PREFIX --count | --delimiter /                 print their number, or one level of their tree
-  raftd watch PREFIX [--json]                               print the keys with a prefix, and then each change
-  raftd lock NAME -- COMMAND ARGS...                        run a command under a lock, with the fencing token in RAFTD_LOCK_TOKEN
-  raftd health [--ready] [--url URL]                        ask a node whether it is alive, or ready
-  raftd backup --from URL --out FILE                        save all data of a running cluster
-  raftd restore --in FILE --data DIR --advertise HOST:PORT  create a cluster of one node from a backup
-  raftd restore --in FILE --verify                          check a backup, and write nothing
-  raftd recover --data DIR --advertise HOST:PORT            create a cluster of one node after the majority is lost
-  raftd wal dump|verify DIR                                 print or check the log in a data directory
-  raftd version                                             print the version
-
-`
-
 const (
 	snapshotEntriesDefault = 100_000
 	snapshotBytesDefault   = 64 << 20
@@ -106,7 +83,7 @@ func parse(flags *flag.FlagSet, args []string, stdout io.Writer) (warnings []str
 	err = flags.Parse(args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprint(stdout, usage)
+		printUsage(flags.Name(), stdout)
 		flags.SetOutput(stdout)
 		flags.PrintDefaults()
 		return nil, err

@@ -118,12 +118,12 @@ func (m *member) url() string {
 
 func (m *member) awaitReady() {
 	m.t.Helper()
-	args := []string{"--ready", "--url", m.url()}
+	args := []string{"--ready", "--nodes", m.url()}
 	if m.ca != "" {
 		args = append(args, "--tls-ca", m.ca)
 	}
 	await(m.t, func() string {
-		if err := health(args, io.Discard, io.Discard); err != nil { // in this process: a new one for each try needs more CPU time than the nodes
+		if err := health(newSession("health", args, io.Discard, io.Discard)); err != nil { // in this process: a new one for each try needs more CPU time than the nodes
 			return fmt.Sprintf("%s is not ready: %v", m.address, err)
 		}
 		return ""

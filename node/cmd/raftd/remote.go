@@ -4,14 +4,17 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -19,16 +22,20 @@ import (
 	"raftlab/node/internal/authorized"
 )
 
-// remote is the running node to which a command such as raftd backup sends requests.
+// remote is the running cluster to which a command sends its requests.
 type remote struct {
-	flag, url        string // name of the flag that sets the URL, and the URL
+	nodes            string // addresses or URLs, with commas between them
 	ca, cert, key    string
 	token, tokenFile string
+
+	hosts      []string // each of the nodes as host:port
+	secure     bool
+	currentTLS func() *tls.Config // set if secure
+	tokens     tokenSource
 }
 
-func (n *remote) flags(flags *flag.FlagSet, name, url string) {
-	n.flag = name
-	flags.StringVar(&n.url, name, url, "`URL` of the node")
+func (n *remote) flags(flags *flag.FlagSet) {
+	flags.StringVar(&n.nodes, "nodes", "127.0.0.1:8000", "`host:port,...` or URLs of some or all nodes; may be given several times")
 	flags.StringVar(&n.ca, "tls-ca", "", "PEM `file` with the CA of the cluster, if the URL is https")
 	flags.StringVar(&n.cert, "tls-cert", "", "PEM `file` with a client certificate, in case a proxy in front of the node requires one")
 	flags.StringVar(&n.key, "tls-key", "", "PEM `file` with the key of --tls-cert")
@@ -36,60 +43,106 @@ func (n *remote) flags(flags *flag.FlagSet, name, url string) {
 	flags.StringVar(&n.token, "token", "", tokenUsage)
 }
 
-// get sends a GET request. If the status is 200, get returns the reply. The caller must then close the body.
+// readNodes fills hosts and secure from the flag with this name. An address without a scheme uses TLS if another address or a flag asks
+// for it.
+func (n *remote) readNodes(flagName string) error {
+	var schemes []string
+	for address := range strings.SplitSeq(n.nodes, ",") {
+		address = strings.TrimSpace(address)
+		scheme, host, isURL := strings.Cut(address, "://")
+		if !isURL {
+			scheme, host = "", address
+		}
+
+		u, err := url.Parse("//" + host)
+		defaultPort, known := map[string]string{"": "", "http": ":80", "https": ":443"}[strings.ToLower(scheme)]
+		if err != nil || !known || u.Host == "" || u.Host != strings.TrimSuffix(host, "/") {
+			return fmt.Errorf("--%s %q must be like http://n1:8000, https://n1:8000 or n1:8000", flagName, address)
+		}
+		if u.Port() == "" {
+			u.Host += defaultPort
+		}
+
+		port, err := strconv.ParseUint(u.Port(), 10, 16)
+		if u.Port() == "" {
+			return fmt.Errorf("--%s %q must be host:port", flagName, address)
+		}
+		if err != nil || port == 0 {
+			return fmt.Errorf("--%s %q: the port must be a number from 1 to 65535", flagName, u.Host)
+		}
+		n.hosts = append(n.hosts, u.Host)
+		schemes = append(schemes, strings.ToLower(scheme))
+	}
+
+	n.secure = slices.Contains(schemes, "https") || n.ca+n.cert+n.key != ""
+	if n.secure && slices.Contains(schemes, "http") {
+		return fmt.Errorf("--%s has a URL with http://, but another URL or a --tls flag asks for TLS; use https://", flagName)
+	}
+	return nil
+}
+
+// ask sends a request without a body to one node. If the status is 200, ask returns the reply. The caller must then close the body.
 //
-// Unlike nodes, get uses the proxy in HTTP_PROXY or HTTPS_PROXY, because an operator's machine may reach the cluster only through it. If the
+// Unlike nodes, ask uses the proxy in HTTP_PROXY or HTTPS_PROXY, because an operator's machine may reach the cluster only through it. If the
 // request fails, the error names the proxy.
-func (n *remote) get(ctx context.Context, path string) (*http.Response, error) {
-	var proxy *url.URL
-	reply, err := n.send(ctx, path, func(r *http.Request) (_ *url.URL, err error) {
-		proxy, err = http.ProxyFromEnvironment(r)
-		return proxy, err
-	})
+func (n *remote) ask(ctx context.Context, method, host, target string) (*http.Response, error) {
+	scheme := "http://"
+	if n.secure {
+		scheme = "https://"
+	}
+	request, err := http.NewRequestWithContext(ctx, method, scheme+host+target, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	proxy, err := http.ProxyFromEnvironment(request)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := n.send(request, proxy)
 	if err != nil && proxy != nil {
 		err = fmt.Errorf("%w; the request went through the proxy %s, which HTTP_PROXY or HTTPS_PROXY names: to connect directly, add the host to NO_PROXY", err, proxy.Redacted())
 	}
 	return reply, err
 }
 
-func (n *remote) send(ctx context.Context, path string, proxy func(*http.Request) (*url.URL, error)) (*http.Response, error) {
-	if !strings.Contains(n.url, "://") {
-		n.url = "http://" + n.url
-	}
-	u, err := url.Parse(n.url)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.Path != "" && u.Path != "/" {
-		return nil, usageError{fmt.Errorf("--%s %q must be like http://n1:8000 or https://n1:8000", n.flag, n.url)}
-	}
-	u.Path = path
-	source, err := mainTokens(n.token, n.tokenFile)
+// askJSON is ask for a reply in JSON.
+func (n *remote) askJSON(ctx context.Context, method, host, target string, result any) error {
+	reply, err := n.ask(ctx, method, host, target)
 	if err != nil {
-		return nil, usageError{err}
+		return err
 	}
-	config, err := n.tls()
+	defer reply.Body.Close()
+
+	err = json.NewDecoder(io.LimitReader(reply.Body, 1<<20)).Decode(result)
 	if err != nil {
-		return nil, usageError{err}
+		return fmt.Errorf("%s: the reply is not that of raftd: %w", host, err)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
-	if err != nil {
-		return nil, err
+	return nil
+}
+
+func (n *remote) send(request *http.Request, proxy *url.URL) (*http.Response, error) {
+	transport := &http.Transport{Proxy: http.ProxyURL(proxy), DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext, DisableKeepAlives: true}
+	if n.secure {
+		transport.TLSClientConfig = n.currentTLS()
 	}
-	client := &http.Client{Transport: &http.Transport{
-		Proxy: proxy, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
-		TLSClientConfig: config, DisableKeepAlives: true,
-	}}
-	reply, err := authorized.Send(client.Do, request, source.tokens)
+	client := &http.Client{Transport: transport, CheckRedirect: followToLeader}
+
+	reply, err := authorized.Send(client.Do, request, n.tokens.tokens)
 	if err != nil {
 		return nil, fmt.Errorf("%w%s", err, adviceFor(err))
 	}
 	if reply.StatusCode == http.StatusOK {
 		return reply, nil
 	}
+
 	defer reply.Body.Close()
 	refused := refusal(reply, "use https://, and name the CA of the cluster with --tls-ca")
 	if reply.StatusCode == http.StatusNotFound {
-		refused.reason = "the program at this address is not raftd, or is an older release without this function; upgrade it, or ask another node"
+		refused.reason = errNotRaftd.reason
 	}
-	return nil, fmt.Errorf("%s: %w", u, refused)
+	refused.status = reply.StatusCode
+	return nil, fmt.Errorf("%s: %w", request.URL.Host, refused)
 }
 
 func (n *remote) tls() (*tls.Config, error) {

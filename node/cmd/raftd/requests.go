@@ -32,17 +32,18 @@ type joiner struct {
 }
 
 func newJoiner(o options, dial dialFunc, logger *slog.Logger) *joiner {
-	// With --not-leader redirect, a follower sends this node to the leader. For another host, package net/http removes the token. The URL of
-	// a node with TLS begins with https, but `dial` uses TLS already.
-	follow := func(r *http.Request, via []*http.Request) error {
-		if len(via) > 3 {
-			return errors.New("the leader changes")
-		}
-		r.URL.Scheme = "http"
-		r.Header["Authorization"] = via[0].Header["Authorization"]
-		return nil
+	return &joiner{o, &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, CheckRedirect: followToLeader}, logger}
+}
+
+// followToLeader follows the redirect of a node with --not-leader redirect. For another host, package net/http removes the token. The scheme
+// stays that of the first request: a joiner writes http, because its dial function uses TLS already.
+func followToLeader(r *http.Request, via []*http.Request) error {
+	if len(via) > 3 {
+		return errors.New("the leader changes")
 	}
-	return &joiner{o, &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, CheckRedirect: follow}, logger}
+	r.URL.Scheme = via[0].URL.Scheme
+	r.Header["Authorization"] = via[0].Header["Authorization"]
+	return nil
 }
 
 // request sends a request without a body to the node at address. If result is not nil, request decodes the JSON reply into
@@ -82,12 +83,18 @@ func (j *joiner) request(ctx context.Context, method, address, path string, resu
 // cluster, for example a node that is reading its log or stopping.
 type refusedError struct {
 	reason string
+	status int  // of the reply to a command
 	final  bool // the cluster has refused the request, so every node would send this reply
 	cause  error
 }
 
 func (e *refusedError) Error() string { return e.reason }
 func (e *refusedError) Unwrap() error { return e.cause }
+
+// hadNoEffect reports whether the status proves that the node has not executed the request.
+func (e *refusedError) hadNoEffect() bool {
+	return e.status/100 == 4 || e.status == http.StatusServiceUnavailable
+}
 
 var errNotRaftd = &refusedError{reason: "the program at this address is not raftd"}
 

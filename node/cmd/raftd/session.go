@@ -7,14 +7,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptrace"
-	"net/url"
 	"os"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -22,13 +18,10 @@ import (
 	"raftlab/node/client"
 )
 
-// clientCommands use the Go client. For them, a variable such as RAFTD_NODES replaces each of the variableFlags.
-var (
-	clientCommands = []string{"raftd get", "raftd put", "raftd delete", "raftd list", "raftd watch", "raftd lock"}
-	variableFlags  = []string{"nodes", "token-file", "tls-ca", "tls-cert", "tls-key"}
-)
+// variableFlags are the flags of a session that a variable such as RAFTD_NODES can replace.
+var variableFlags = []string{"nodes", "token-file", "tls-ca", "tls-cert", "tls-key"}
 
-// session is one of the clientCommands. The command adds its own flags, and then calls run or request.
+// session is a command that asks running nodes. The command adds its own flags, and then calls run or request.
 type session struct {
 	flags          *flag.FlagSet
 	args           []string
@@ -36,25 +29,30 @@ type session struct {
 	prepare        func() error // optional; runs after the command line is parsed, and before a timeout begins
 
 	remote
+	synonym  string // another name of --nodes, if the command has one
 	json     bool
-	timeout  time.Duration
+	timeout  time.Duration // a command may set another default
 	operands []string
 	dashes   int // number of operands before "--"; -1 without it
 
-	tokens    tokenSource
 	client    *client.Client
 	ctx       context.Context
 	handshake atomic.Pointer[error] // why the last TLS handshake has failed
 }
 
 func newSession(command string, args []string, stdout, stderr io.Writer) *session {
-	s := &session{flags: flag.NewFlagSet("raftd "+command, flag.ContinueOnError), args: args, stdout: stdout, stderr: stderr}
-	s.remote.flags(s.flags, "nodes", "127.0.0.1:8000")
-	s.flags.Lookup("nodes").Usage = "`host:port,...` or URLs of some or all nodes; may be given several times"
+	s := &session{flags: flag.NewFlagSet("raftd "+command, flag.ContinueOnError), args: args, stdout: stdout, stderr: stderr, timeout: 10 * time.Second}
+	s.remote.flags(s.flags)
 	for _, name := range variableFlags {
 		s.flags.Lookup(name).Usage += "; also from " + variableOf(name)
 	}
 	return s
+}
+
+// spellsNodes gives --nodes a second name.
+func (s *session) spellsNodes(synonym string) {
+	s.synonym = synonym
+	s.flags.Var(s.flags.Lookup("nodes").Value, synonym, "the same as --nodes `URL`")
 }
 
 func (s *session) printsJSON() {
@@ -70,7 +68,7 @@ func (s *session) warn(err error) { fmt.Fprintf(s.stderr, "raftd: warning: %v\n"
 
 // request is run for a command that needs an answer within --timeout.
 func (s *session) request(synopsis string, least, most int, do func(context.Context) error) error {
-	s.flags.DurationVar(&s.timeout, "timeout", 10*time.Second, "how long to try")
+	s.flags.DurationVar(&s.timeout, "timeout", s.timeout, "how long to try")
 	return s.run(synopsis, least, most, func() error {
 		if s.timeout <= 0 {
 			return misused("--timeout %v must be above zero", s.timeout)
@@ -154,11 +152,20 @@ func (s *session) takeOperands() (flags []string) {
 }
 
 func (s *session) connect() error {
+	nodesFlag := "nodes"
+	if s.isGiven(s.synonym) {
+		if s.isGiven("nodes") {
+			return fmt.Errorf("--%s is another name of --nodes: give only one of them", s.synonym)
+		}
+		nodesFlag = s.synonym
+	}
+
 	tokenGiven := s.isGiven("token")
 	for _, name := range variableFlags {
 		value, set := os.LookupEnv(variableOf(name))
 		switch {
-		case !set || s.isGiven(name) || name == "token-file" && tokenGiven:
+		case !set, s.isGiven(name):
+		case name == "token-file" && tokenGiven, name == "nodes" && s.isGiven(s.synonym):
 		case value == "":
 			return fmt.Errorf("the variable %s is empty: give it a value, or unset it", variableOf(name))
 		case name == "token-file" && os.Getenv(tokenVariable) != "":
@@ -167,53 +174,21 @@ func (s *session) connect() error {
 			_ = s.flags.Set(name, value) // a string is always valid
 		}
 	}
-	config, secure, err := s.addresses()
+
+	err := s.readNodes(nodesFlag)
 	if err == nil {
 		s.tokens, err = mainTokens(s.token, s.tokenFile)
-		config.Tokens = s.tokens.read
 	}
-	if err == nil && secure {
-		config.CurrentTLS, err = s.reloadingTLS()
+	if err == nil && s.secure {
+		s.currentTLS, err = s.reloadingTLS()
 	}
 	if err == nil {
-		s.client, err = client.New(config)
+		s.client, err = client.New(client.Config{Nodes: s.hosts, Tokens: s.tokens.read, CurrentTLS: s.currentTLS})
 	}
 	s.ctx = httptrace.WithClientTrace(context.Background(), &httptrace.ClientTrace{
 		TLSHandshakeDone: func(_ tls.ConnectionState, err error) { s.handshake.Store(&err) },
 	})
 	return err
-}
-
-// addresses reads --nodes. An address without a scheme uses TLS if another address or a flag asks for it.
-func (s *session) addresses() (config client.Config, secure bool, err error) {
-	var schemes []string
-	for address := range strings.SplitSeq(s.url, ",") {
-		address = strings.TrimSpace(address)
-		if !strings.Contains(address, "://") {
-			config.Nodes = append(config.Nodes, address)
-			continue
-		}
-		u, err := url.Parse(address)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || strings.TrimSuffix(address, "/") != u.Scheme+"://"+u.Host {
-			return config, false, fmt.Errorf("--nodes %q must be like n1:8000, http://n1:8000 or https://n1:8000", address)
-		}
-		if u.Port() == "" {
-			u.Host += map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
-		}
-		config.Nodes, schemes = append(config.Nodes, u.Host), append(schemes, u.Scheme)
-	}
-	for _, node := range config.Nodes {
-		_, port, err := net.SplitHostPort(node) // client.New reports this error
-		number, invalid := strconv.ParseUint(port, 10, 16)
-		if err == nil && (invalid != nil || number == 0) {
-			return config, false, fmt.Errorf("--nodes %q: the port must be a number from 1 to 65535", node)
-		}
-	}
-	secure = slices.Contains(schemes, "https") || s.ca+s.cert+s.key != ""
-	if secure && slices.Contains(schemes, "http") {
-		return config, false, errors.New("--nodes has a URL with http://, but another URL or a --tls flag asks for TLS; use https://")
-	}
-	return config, secure, nil
 }
 
 // explain adds to an error of the client what a user of the command line can do.

@@ -33,7 +33,7 @@ func settle(flags *flag.FlagSet, args []string) (warnings []string, err error) {
 		default:
 			warnings = append(warnings, fmt.Sprintf("--%s is given %d times; only the last value counts: %s", f.Name, len(values), values[len(values)-1]))
 		}
-		read := slices.Contains(clientCommands, flags.Name()) && slices.Contains(variableFlags, f.Name)
+		read := flags.Lookup("nodes") != nil && slices.Contains(variableFlags, f.Name)
 		if w := ignoredVariable(f.Name, given); w != "" && !read {
 			warnings = append(warnings, w)
 		}

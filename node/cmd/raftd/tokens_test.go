@@ -130,7 +130,7 @@ func TestTokensAreSwitchedOnNodeByNode(t *testing.T) {
 		m.stop()
 		nodes[i] = launch(t, m.address, m.data, "--token-file", file)
 		await(t, func() string {
-			if health([]string{"--url", m.url()}, io.Discard, io.Discard) != nil {
+			if run([]string{"health", "--nodes", m.url()}, io.Discard, io.Discard) != exitOK {
 				return m.address + " does not run"
 			}
 			return ""
