@@ -32,7 +32,7 @@ func (p project) writeStored(s stored) {
 // levelOf returns the latest format level of a release.
 func levelOf(release string) int {
 	level := 0
-	for _, first := range []string{oldest, oldest, level3, level4, level5} { // the first release with each level
+	for _, first := range []string{oldest, oldest, level3, level4, level5, level6} { // the first release with each level
 		if slices.Index(releases, release) >= slices.Index(releases, first) {
 			level++
 		}
@@ -139,8 +139,8 @@ type write struct {
 }
 
 // fill writes values of all types and deletes some, which takes several snapshots. It returns the writes with idempotency keys.
-// The header Idempotency-Since needs the format level 2, a transaction the level 3, a ttl or a counter the level 4, and a
-// renewal the level 5.
+// The header Idempotency-Since needs the format level 2, a transaction the level 3, a ttl or a counter the level 4, a
+// renewal the level 5, and the deletion of a prefix the level 6.
 func (c *cluster) fill(level int) (retries []write) {
 	c.t.Helper()
 	types := []string{"text/plain", "application/json", "application/octet-stream"}
@@ -188,7 +188,27 @@ func (c *cluster) fill(level int) (retries []write) {
 			c.t.Fatalf("DELETE: status %d, %s, %v", r.Status, r.Body, err)
 		}
 	}
+	if level >= 6 {
+		c.deleteTreeWithALock()
+	}
 	return retries
+}
+
+// deleteTreeWithALock leaves the deletion of a prefix at the end of the log. At level 6, it deletes the key of a lock too, so a replay that
+// spared this key would give another state.
+func (c *cluster) deleteTreeWithALock() {
+	c.t.Helper()
+	for _, key := range []string{"tree/leaf", "tree/lock/holder?ttl=24h"} {
+		r, err := c.ask(0, http.MethodPut, "/v1/kv/"+key, nil, []byte(`{"token":0}`))
+		if err != nil || r.Status != http.StatusOK {
+			c.t.Fatalf("PUT %s: status %d, %s, %v", key, r.Status, r.Body, err)
+		}
+	}
+
+	r, err := c.ask(0, http.MethodDelete, "/v1/kv?prefix=tree/", nil, nil)
+	if err != nil || r.Status != http.StatusOK {
+		c.t.Fatalf("DELETE of a prefix: status %d, %s, %v", r.Status, r.Body, err)
+	}
 }
 
 // writeUntilKilled kills all nodes while clients write, and returns the acknowledged writes.

@@ -27,12 +27,13 @@ const (
 	rounds = "b8737008" // generated rounds, the rule of progress, and version 1 of known.yml
 	storms = "4b77d795" // storms, and version 2 of known.yml
 	known3 = "126c3f8e" // version 3 of known.yml
+	level6 = "770ae26e" // also version 4 of known.yml
 
 	today = "today"
 )
 
 var (
-	releases = []string{oldest, level2, level3, level4, level5, steps, ledger, chains, rounds, storms, known3}
+	releases = []string{oldest, level2, level3, level4, level5, steps, ledger, chains, rounds, storms, known3, level6}
 	previous = releases[len(releases)-1]
 )
 

@@ -61,29 +61,6 @@ func TestARunHasTheFieldsOfThePreviousRelease(t *testing.T) {
 	}
 }
 
-// The raftd of level 3 has no keys that expire, so today's raftlab must build its locks from registers, as that release did.
-func TestTheWorkloadLockRunsOnEarlierReleasesOfRaftd(t *testing.T) {
-	t.Parallel()
-	compiled := []string{previous}
-	if writesAnew(level3) {
-		compiled = append(compiled, level3)
-	}
-
-	for _, release := range compiled {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			p := newProject(t, release)
-			p.install(release, "raftd-lab")
-			p.runInRealTime(today, "runs", unknownVerdict, append(killLeader, "--workload", "lock")...)
-
-			history := p.read("runs/latest/history.jsonl")
-			if !strings.Contains(history, `"kind":"release"`) {
-				t.Errorf("no client has got a lock and called release:\n%.2000s", history)
-			}
-		})
-	}
-}
-
 // compareOperations compares two exports of the same history. Each line is a map such as {:index 3, :type :ok}, and may have new fields.
 func compareOperations(t *testing.T, old, new string) {
 	t.Helper()
