@@ -15,3 +15,16 @@ contents:
     dst: /usr/share
     type: tree
     expand: true
+  - src: node/deploy/systemd/raftd.service
+    dst: /usr/lib/systemd/system/raftd.service
+    file_info: {mode: 0644}
+  - src: node/deploy/systemd/raftd.sysusers
+    dst: /usr/lib/sysusers.d/raftd.conf
+    file_info: {mode: 0644}
+  - src: node/deploy/systemd/raftd.default
+    dst: /etc/default/raftd
+    type: config|noreplace
+    file_info: {mode: 0644}
+scripts:
+  postinstall: node/deploy/systemd/postinstall
+  preremove: node/deploy/systemd/preremove
