@@ -37,4 +37,5 @@ VOLUME /data
 ENV RAFTD_IMAGE_VOLUME=/data
 EXPOSE 8000
 ENTRYPOINT ["/raftd"]
+# The node listens beyond loopback, so docker run must add -e RAFTD_TOKEN, or -e RAFTD_OPEN=true.
 CMD ["--listen", ":8000", "--advertise", "{hostname}:8000", "--data", "/data"]

@@ -1,6 +1,7 @@
 # Five nodes: one starts the cluster, the others join it. Works with `docker compose` and with docker-compose 1.29.
 #   docker compose up -d          then: curl localhost:8000/
 #   docker compose kill n1        and watch: curl localhost:8001/
+# With --open, the nodes need no token, so their ports are published only on loopback. To publish them further, replace it with a token.
 # node/OPERATIONS.md shows how to replace a node, back up and restore.
 
 x-node: &node
@@ -29,27 +30,27 @@ services:
       args:
         GO_IMAGE: ${GO_IMAGE:-golang:1.26}
         GOPROXY: # from the environment, if it is set
-    command: ["--listen", ":8000", "--advertise", "n1:8000", "--data", "/data", "--join", *join, "--bootstrap"]
+    command: ["--listen", ":8000", "--advertise", "n1:8000", "--data", "/data", "--join", *join, "--bootstrap", "--open"]
     ports: ["127.0.0.1:${N1_PORT:-8000}:8000"]
     volumes: ["n1:/data"]
   n2:
     <<: *node
-    command: ["--listen", ":8000", "--advertise", "n2:8000", "--data", "/data", "--join", *join, "--bootstrap"]
+    command: ["--listen", ":8000", "--advertise", "n2:8000", "--data", "/data", "--join", *join, "--bootstrap", "--open"]
     ports: ["127.0.0.1:${N2_PORT:-8001}:8000"]
     volumes: ["n2:/data"]
   n3:
     <<: *node
-    command: ["--listen", ":8000", "--advertise", "n3:8000", "--data", "/data", "--join", *join, "--bootstrap"]
+    command: ["--listen", ":8000", "--advertise", "n3:8000", "--data", "/data", "--join", *join, "--bootstrap", "--open"]
     ports: ["127.0.0.1:${N3_PORT:-8002}:8000"]
     volumes: ["n3:/data"]
   n4:
     <<: *node
-    command: ["--listen", ":8000", "--advertise", "n4:8000", "--data", "/data", "--join", *join, "--bootstrap"]
+    command: ["--listen", ":8000", "--advertise", "n4:8000", "--data", "/data", "--join", *join, "--bootstrap", "--open"]
     ports: ["127.0.0.1:${N4_PORT:-8003}:8000"]
     volumes: ["n4:/data"]
   n5:
     <<: *node
-    command: ["--listen", ":8000", "--advertise", "n5:8000", "--data", "/data", "--join", *join, "--bootstrap"]
+    command: ["--listen", ":8000", "--advertise", "n5:8000", "--data", "/data", "--join", *join, "--bootstrap", "--open"]
     ports: ["127.0.0.1:${N5_PORT:-8004}:8000"]
     volumes: ["n5:/data"]
 

@@ -264,7 +264,8 @@ func (n *Node) openBackup(s raft.Snapshot) (io.ReadCloser, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	backup, size, err := snapshot.WithOrigin(file, size, snapshot.Origin{Cluster: n.Status().Cluster, Level: n.usedLevel()})
+	origin := snapshot.Origin{Cluster: n.Status().Cluster, Level: n.usedLevel(), Guarded: n.lineage != nil && n.lineage.Guarded()}
+	backup, size, err := snapshot.WithOrigin(file, size, origin)
 	if err != nil {
 		return nil, 0, errors.Join(err, file.Close())
 	}

@@ -152,7 +152,7 @@ func (a *adminHandler) backupOfMemory(x *exchange, p parameters) (backup, *failu
 
 	status := a.node.Status()
 	s := raft.Snapshot{Index: at.Index, Term: at.Term, Configuration: status.Configuration, ConfigurationIndex: min(status.ConfigurationIndex, at.Index)}
-	origin := snapshot.Origin{Cluster: status.Cluster, Level: status.FormatLevel}
+	origin := snapshot.Origin{Cluster: status.Cluster, Level: status.FormatLevel, Guarded: a.tokens.required()}
 	size, err := snapshot.WriteBackup(io.Discard, s, origin, writeState)
 	if err != nil {
 		stopObserving()

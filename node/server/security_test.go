@@ -125,6 +125,7 @@ func TestAWebPageCannotReachANodeWithoutATokenThroughDNSRebinding(t *testing.T) 
 	const own = "db1.example"
 	named := func(c *Config) {
 		c.Node.(*fakeNode).status = func(s node.Status) node.Status { s.Address = own + ":8000"; return s }
+		c.Open, c.Hosts = true, []string{"Allowed.example"}
 	}
 	open, _ := startFake(t, named)
 	secured, _ := startFake(t, func(c *Config) { named(c); c.Token = token })
@@ -139,8 +140,8 @@ func TestAWebPageCannotReachANodeWithoutATokenThroughDNSRebinding(t *testing.T) 
 		m.server.ServeHTTP(w, r.WithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(local)})))
 		return reply{method + " http://" + host + path, w.Code, w.Header(), w.Body.String()}
 	}
-	for _, local := range []string{"127.0.0.1", "127.0.1.1", "::1"} {
-		for _, route := range [][2]string{{"PUT", "/k"}, {"GET", "/k"}, {"GET", "/__pyraft/snapshot/data"}, {"POST", transport.SnapshotPath}, {"GET", "/"}} {
+	for _, local := range []string{"127.0.0.1", "127.0.1.1", "::1", "10.0.0.7"} {
+		for _, route := range [][2]string{{"PUT", "/k"}, {"GET", "/k"}, {"GET", IdentityPath}, {"GET", "/__pyraft/snapshot/data"}, {"POST", transport.SnapshotPath}, {"GET", "/"}} {
 			send(open, local, "evil.example:8000", route[0], route[1]).wantError(t, 403, "unknown_host")
 		}
 	}
@@ -148,17 +149,17 @@ func TestAWebPageCannotReachANodeWithoutATokenThroughDNSRebinding(t *testing.T) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, host := range []string{"localhost:8000", "LocalHost", "127.0.0.1:8000", "10.0.0.7", "[::1]:8000", "[::1]", own, own + ":9000", machine + ":8000"} {
+	for _, host := range []string{"localhost:8000", "LocalHost", "127.0.0.1:8000", "10.0.0.7", "[::1]:8000", "[::1]", own, own + ":9000", "allowed.example:80", machine + ":8000"} {
 		send(open, "127.0.0.1", host, "PUT", "/k").want(t, 200)
 	}
 	send(open, "127.0.0.1", "evil.example", "GET", "/readyz").want(t, 200) // a probe through a proxy
-	send(open, "10.0.0.7", "store.example", "GET", "/k").want(t, 200)      // from another machine
+	send(open, "10.0.0.7", "store", "GET", "/k").want(t, 200)              // from another container
 	send(secured, "127.0.0.1", "store.example", "PUT", "/k").want(t, 200)  // from a proxy that knows the token
 }
 
 // A request to the published port of a container arrives at an address that is not loopback.
 func TestAForeignPageCannotWriteThroughAPublishedPort(t *testing.T) {
-	m := startOne(t, func(c *Config) { c.Snapshot = http.NotFoundHandler() })
+	m := startOne(t, func(c *Config) { c.Snapshot, c.Open = http.NotFoundHandler(), true })
 	send := func(method, url, origin string) reply {
 		container := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(172, 18, 0, 2)})
 		r := httptest.NewRequestWithContext(container, method, url, strings.NewReader("v"))
@@ -217,9 +218,46 @@ func TestANodeCanReachAnotherNodeThroughAnyHostName(t *testing.T) {
 	if reply.StatusCode != http.StatusOK {
 		t.Errorf("a request of a node got status %d, want 200", reply.StatusCode)
 	}
-	older := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}} // like a node of an older release
-	doWith(t, older, "http://"+alias, "GET", IdentityPath, "").want(t, 200)
-	doWith(t, older, "http://"+alias, "GET", "/__pyraft/status", "").wantError(t, 403, "unknown_host")
+}
+
+func TestAServerWithoutATokenAnswersOnlyOnLoopbackUnlessItIsOpen(t *testing.T) {
+	for open, want := range map[bool]int{false: 403, true: 200} {
+		m, _ := startFake(t, func(c *Config) { c.Open = open })
+		outside := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 7)})
+		w := httptest.NewRecorder()
+
+		m.server.ServeHTTP(w, httptest.NewRequestWithContext(outside, "GET", "http://10.0.0.7/__pyraft/status", nil))
+		if w.Code != want {
+			t.Errorf("with Open %t, the status is %d, want %d", open, w.Code, want)
+		}
+	}
+}
+
+func TestAPageOfAnotherSiteCannotEmbedAValue(t *testing.T) {
+	m := startOne(t, nil)
+	do(t, m, "PUT", "/k", "v").want(t, 200)
+
+	for _, site := range []string{"cross-site", "same-site"} {
+		do(t, m, "GET", "/k", "", "Sec-Fetch-Mode", "no-cors", "Sec-Fetch-Site", site).wantError(t, 403, "cross_origin")
+		do(t, m, "GET", "/k", "", "Sec-Fetch-Mode", "navigate", "Sec-Fetch-Site", site).want(t, 200) // a link
+	}
+}
+
+func TestANodeWithoutATokenRefusesThePeersThatHaveOneUnlessItIsOpen(t *testing.T) {
+	ca := testca.New(t, time.Hour)
+	ours := newTLS(t, ca, "node")
+	peer := tlsClient(ca, ours.current.Load().certificate)
+
+	for open, want := range map[bool]int{false: 403, true: 200} {
+		configure := func(c *Config) {
+			c.Open, c.Stream = open, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+		}
+		plain, _ := startFake(t, configure)
+		do(t, plain, "GET", transport.Path, "", bearer...).want(t, want)
+
+		secure, _ := startFake(t, func(c *Config) { configure(c); c.TLS = ours })
+		doWith(t, peer, "https://"+secure.address, "GET", transport.Path, "", bearer...).want(t, want)
+	}
 }
 
 func TestNodesAuthenticateWithCertificates(t *testing.T) {

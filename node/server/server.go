@@ -65,6 +65,11 @@ type Config struct {
 	AppToken, ReadToken string
 	// Tokens replaces Token, AppToken and ReadToken for a node whose tokens change while it runs, or that has a Grant.
 	Tokens *Tokens
+	// Open lets a server without a token answer requests that arrive beyond loopback, and nodes that have a token. Every program that reaches
+	// the port can then read and write all data.
+	Open bool
+	// Hosts are further host names by which clients may address a server that has neither a token nor TLS.
+	Hosts []string
 	// If TLS is not nil, all connections with clients and other nodes use TLS, including the connections that Dial opens.
 	TLS *TLS
 	// NotLeader selects how a follower handles a request that needs the leader: "forward" (default) or "redirect".

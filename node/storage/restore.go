@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node/format"
 	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
@@ -105,7 +104,7 @@ func restore(fsys vfs.FS, dir string, id *wal.Identity, backup io.Reader, machin
 	old := lineage.Succession{Old: origin.Cluster, New: id.Cluster, Members: s.Configuration, Address: id.Address, First: first.Index}
 	s.Configuration, s.ConfigurationIndex = soleMember(id.ID, id.Address), s.Index
 	first.Configuration, first.ConfigurationIndex = s.Configuration, first.Index
-	return s, create(fsys, dir, *id, old, origin.Level, first, write)
+	return s, create(fsys, dir, *id, old, origin, first, write)
 }
 
 // LoadBackup checks a whole backup, and replaces the state of the machine with it. It writes no file.
@@ -197,13 +196,19 @@ func isUnfinished(fsys vfs.FS, dir string) (bool, error) {
 }
 
 // create writes the snapshot and then the log. At the end, create deletes the file wal.UnfinishedRestore, so that a node can start.
-func create(fsys vfs.FS, dir string, id wal.Identity, old lineage.Succession, level format.Level, s raft.Snapshot, write func(io.Writer) error) error {
+func create(fsys vfs.FS, dir string, id wal.Identity, old lineage.Succession, origin snapshot.Origin, s raft.Snapshot, write func(io.Writer) error) error {
 	snapshots := filepath.Join(dir, wal.SnapshotDir)
 	if err := removeOthers(fsys, snapshots); err != nil {
 		return err
 	}
-	if err := lineage.WriteLevel(fsys, snapshots, level); err != nil {
+	if err := lineage.WriteLevel(fsys, snapshots, origin.Level); err != nil {
 		return err
+	}
+	if origin.Guarded {
+		err := lineage.WriteGuarded(fsys, snapshots)
+		if err != nil {
+			return err
+		}
 	}
 	if err := errors.Join(old.Write(fsys, snapshots), writeSnapshot(fsys, snapshots, s, write)); err != nil {
 		return err

@@ -62,3 +62,14 @@ func shake(t *testing.T, n *testNode, from raft.ID) net.Conn {
 	}
 	return conn
 }
+
+func TestListenNeedsATokenBeyondLoopback(t *testing.T) {
+	for _, c := range []Config{{}, {Token: " "}, {Tokens: func() []string { return nil }}} {
+		c.Address = ":0"
+		peers, err := Listen(c)
+		if err == nil {
+			peers.Close()
+			t.Errorf("Listen has accepted the token %q", c.Token)
+		}
+	}
+}

@@ -25,12 +25,17 @@ func (t *Transport) tokens() []string {
 	return tokens
 }
 
+// acceptedTokens is like tokens, but has no empty token.
+func (t *Transport) acceptedTokens() []string {
+	return slices.DeleteFunc(slices.Clone(t.tokens()), func(token string) bool { return strings.TrimSpace(token) == "" })
+}
+
 // requireToken refuses requests without a token of this node. If Config.Tokens has had a token and then returns none, as when its file is
 // being written, the port stays closed.
 func (t *Transport) requireToken(next http.Handler) http.Handler {
 	var required atomic.Bool
 	current := func() []string {
-		tokens := slices.DeleteFunc(slices.Clone(t.tokens()), func(token string) bool { return token == "" })
+		tokens := t.acceptedTokens()
 		if len(tokens) > 0 {
 			required.Store(true)
 		}

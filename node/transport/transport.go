@@ -61,6 +61,8 @@ type Config struct {
 	Token   string // sent to peers as Authorization: Bearer, if not empty; Listen also requires it of them
 	// Tokens replaces Token for a node whose tokens change. If a peer refuses one of them, the transport tries the next.
 	Tokens func() []string
+	// Open lets Listen serve beyond loopback without a token. Every program that reaches the port can then change the data.
+	Open bool
 
 	// Dial opens connections to peers [net.Dialer].
 	Dial   func(ctx context.Context, network, address string) (net.Conn, error)
@@ -167,13 +169,19 @@ func New(cfg Config) *Transport {
 }
 
 // Listen returns a transport with its own HTTP server, which listens on c.Address until Close. Peers must send c.Token, or one of c.Tokens.
-// Without a token, every program that reaches the port can change the data. The connections are not encrypted.
+// Beyond loopback, Listen needs a token or c.Open. The connections are not encrypted.
 func Listen(c Config) (*Transport, error) {
 	listener, err := net.Listen("tcp", c.Address)
 	if err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}
+
 	t := New(c)
+	if !c.Open && len(t.acceptedTokens()) == 0 && !listener.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		err := fmt.Errorf("transport: %s is beyond loopback, so set Config.Token; or set Config.Open, which lets every program that reaches the port change the data", c.Address)
+		return nil, errors.Join(err, listener.Close(), t.Close())
+	}
+
 	mux := http.NewServeMux()
 	mux.Handle(Path, t)
 	mux.HandleFunc(SnapshotPath, t.ServeSnapshot)

@@ -22,9 +22,9 @@ import (
 const userProject = `# three nodes of my store
 version: "2.4"
 services:
-  db1: {image: "IMAGE", command: ["--listen", ":8000", "--advertise", "db1:8000", "--data", "/data", "--join", "db1:8000,db2:8000,db3:8000", "--bootstrap"]}
-  db2: {image: "IMAGE", command: ["--listen", ":8000", "--advertise", "db2:8000", "--data", "/data", "--join", "db1:8000,db2:8000,db3:8000", "--bootstrap"]}
-  db3: {image: "IMAGE", command: ["--listen", ":8000", "--advertise", "db3:8000", "--data", "/data", "--join", "db1:8000,db2:8000,db3:8000", "--bootstrap"]}
+  db1: {image: "IMAGE", command: ["--listen", ":8000", "--advertise", "db1:8000", "--data", "/data", "--join", "db1:8000,db2:8000,db3:8000", "--bootstrap", "--open"]}
+  db2: {image: "IMAGE", command: ["--listen", ":8000", "--advertise", "db2:8000", "--data", "/data", "--join", "db1:8000,db2:8000,db3:8000", "--bootstrap", "--open"]}
+  db3: {image: "IMAGE", command: ["--listen", ":8000", "--advertise", "db3:8000", "--data", "/data", "--join", "db1:8000,db2:8000,db3:8000", "--bootstrap", "--open"]}
 `
 
 func userFolder(t *testing.T) (dir, file string) {

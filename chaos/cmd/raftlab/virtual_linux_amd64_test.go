@@ -78,12 +78,12 @@ func TestAReplayGivesTheNodesFurtherArgumentsAndVariables(t *testing.T) {
 	}
 	var said strings.Builder
 	run([]string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "1", "--out", dir}, &said, &said)
-	code := run([]string{"replay", latest, "--node-args", "--log-level debug", "--node-env", "RAFTD_JOIN=x", "--out", dir}, &said, &said)
+	code := run([]string{"replay", latest, "--node-args", "--log-level debug", "--node-env", "RAFTD_LOG=text", "--out", dir}, &said, &said)
 	if code != chaos.ExitPass || !strings.Contains(said.String(), "the further arguments") {
 		t.Fatalf("exit code %d:\n%s", code, &said)
 	}
 	log, err := os.ReadFile(filepath.Join(latest, "nodes", "n1", "log"))
-	for _, want := range []string{`"level":"DEBUG"`, "the variable RAFTD_JOIN has no effect"} {
+	for _, want := range []string{`"level":"DEBUG"`, "the variable RAFTD_LOG has no effect"} {
 		if !strings.Contains(string(log), want) {
 			t.Errorf("the log lacks %s (%v):\n%.2000s", want, err, log)
 		}

@@ -22,7 +22,7 @@ func TestAnInterruptedRunInAPodHasTimeToHealEveryFault(t *testing.T) {
 	}
 }
 
-// The manifest of raftd reads its token from this Secret, which need not exist.
+// The manifest of raftd reads its token from this Secret. The lab also tests clusters that have none.
 func TestARunInAPodReadsTheTokenOfRaftd(t *testing.T) {
 	p := planned(t, "any-node --in-cluster raftlab/lab:dev")
 	job, err := json.Marshal(p.JobSpec())
@@ -31,7 +31,7 @@ func TestARunInAPodReadsTheTokenOfRaftd(t *testing.T) {
 		t.Fatal(err, unread)
 	}
 	const inPod = `{"name":"RAFTLAB_TOKEN","valueFrom":{"secretKeyRef":{"key":"token","name":"raftd-token","optional":true}}}`
-	if !strings.Contains(string(job), inPod) || !strings.Contains(string(manifest), "secretKeyRef: {name: raftd-token, key: token, optional: true}") {
+	if !strings.Contains(string(job), inPod) || !strings.Contains(string(manifest), "secretKeyRef: {name: raftd-token, key: token}") {
 		t.Errorf("the pod of the lab and raftd must read the same Secret, want %s in\n%s", inPod, job)
 	}
 }

@@ -26,7 +26,7 @@ func deploy(t *testing.T) *Cluster {
 	kubectlOrFail(t, "", "create", "namespace", namespace)
 	t.Cleanup(func() { kubectlOrFail(t, "", "delete", "namespace", namespace, "--wait=false") })
 	image := "raftlab/node:dev"
-	manifests := kubectlOrFail(t, "", "kustomize", "../../../node/deploy/kubernetes")
+	manifests := kubectlOrFail(t, "", "kustomize", "../../../node/deploy/kubernetes-open")
 	if given := os.Getenv("RAFTLAB_IMAGE"); given != "" {
 		manifests, image = strings.ReplaceAll(manifests, image, given), given
 	}

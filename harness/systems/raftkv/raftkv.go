@@ -111,6 +111,9 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	s.located.Store(self.Address != "")
 	s.addresses.Store(self.Name, self.Address)
 	spec.Args = append(args, s.args...)
+
+	// A rolling upgrade starts the previous release too, which would refuse the flag --open, but ignores the variable.
+	spec.Env = []string{"RAFTD_OPEN=true"}
 	if s.Token != "" {
 		spec.Env = []string{"RAFTD_TOKEN=" + s.Token}
 	}

@@ -41,7 +41,7 @@ func TestOtherNodesJoinTheFirstOne(t *testing.T) {
 
 func TestTheNodesDemandTheTokenOfTheClients(t *testing.T) {
 	node := harness.Node{Name: "n1"}
-	for token, want := range map[string]string{"": "", "secret": "RAFTD_TOKEN=secret"} {
+	for token, want := range map[string]string{"": "RAFTD_OPEN=true", "secret": "RAFTD_TOKEN=secret"} {
 		t.Setenv("RAFTLAB_TOKEN", token)
 		s := New(Options{Binary: "b"})
 		defer s.Close()

@@ -155,9 +155,6 @@ func serve(args []string, stdout, stderr io.Writer) error {
 	if onLoopback(o.listen) && !onLoopback(o.advertise) {
 		logger.Warn("this node listens only on loopback, so other machines cannot reach it; add --listen :PORT", "listen", o.listen, "advertise", o.advertise)
 	}
-	if !onLoopback(o.listen) && len(o.tokens.Own()) == 0 { // TLS alone does not keep clients out, because they need no certificate
-		logger.Warn("every program that reaches this port can read and write all data; set --token-file, and TLS with --tls-cert, --tls-key and --tls-ca", "listen", o.listen)
-	}
 	return runNode(ctx, o, hangups, logger)
 }
 

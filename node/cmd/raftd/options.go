@@ -54,6 +54,10 @@ type options struct {
 	tokenSources                nodeTokens     // as at the start
 	tokens                      *server.Tokens // in use now
 
+	open      bool // the node may serve without a token
+	allowHost string
+	hosts     []string // the names in `allowHost`
+
 	tlsCert, tlsKey, tlsCA string
 	tlsOptional            bool
 
@@ -147,6 +151,8 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.StringVar(&o.appTokenFile, "app-token-file", "", "`file` with a further token for applications, which may only use keys")
 	flags.StringVar(&o.readTokenFile, "read-token-file", "", "`file` with a further token that may only read and watch keys, and fetch /metrics")
 	flags.StringVar(&o.rightsFile, "rights-file", "", "JSON `file` with further tokens that may only use the keys with some prefixes, such as "+rightsExample+"; the node reloads it")
+	flags.BoolVar(&o.open, "open", false, "serve without a token, also beyond loopback or with data that had a token: every program that reaches the port can read and write all data")
+	flags.StringVar(&o.allowHost, "allow-host", "", "further host `name,...` that clients may use for a node without a token; other names are refused, because a web page could use them")
 	flags.StringVar(&o.tlsCert, "tls-cert", "", "PEM `file` with this node's certificate, which turns TLS on; the node reloads changed TLS files")
 	flags.StringVar(&o.tlsKey, "tls-key", "", "PEM `file` with the key of --tls-cert")
 	flags.StringVar(&o.tlsCA, "tls-ca", "", "PEM `file` with the CA of all nodes; turns on client certificates between nodes")
@@ -156,8 +162,15 @@ func parseOptions(args []string, stdout io.Writer) (options, error) {
 	flags.StringVar(&o.peerProxy, "peer-proxy", "", "`host:port` of an HTTP CONNECT proxy for connections to other nodes")
 	flags.StringVar(&o.logFormat, "log", "text", "`format` of the log: text or json")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "lowest `level` that is logged: debug, info, warn or error")
-	var err error
-	if o.warnings, err = parse(flags, args, stdout); err != nil {
+	for _, name := range nodeVariableFlags {
+		flags.Lookup(name).Usage += "; also from " + variableOf(name)
+	}
+
+	added, err := flagsFromVariables(flags, args)
+	if err != nil {
+		return o, err
+	}
+	if o.warnings, err = parse(flags, append(added, args...), stdout); err != nil {
 		return o, err
 	}
 	if name := emptyFlag(flags); name != "" {
@@ -293,6 +306,14 @@ func (o *options) addresses() error {
 	if _, err := server.Address(o.peerProxy); o.peerProxy != "" && err != nil {
 		return misused("--peer-proxy %q must be host:port: %v", o.peerProxy, err)
 	}
+
+	o.hosts = strings.FieldsFunc(o.allowHost, func(c rune) bool { return c == ',' })
+	for _, name := range o.hosts {
+		_, err := server.Address(name + ":80")
+		if err != nil {
+			return misused("--allow-host %q must be a host name, without a port or a pattern", name)
+		}
+	}
 	return nil
 }
 
@@ -330,8 +351,11 @@ func (o *options) secrets() error {
 	if err := o.readTokens(); err != nil {
 		return err
 	}
+	if o.open && o.hasToken() { // otherwise, the node would be open on the day on which its token is missing
+		return fmt.Errorf("--open (RAFTD_OPEN) and %s exclude each other: remove --open to require the token", o.tokenSources.lists[0].name)
+	}
 	if (o.tlsCert == "") != (o.tlsKey == "") || o.tlsCA != "" && o.tlsCert == "" {
-		return errors.New("TLS needs --tls-cert and --tls-key together; --tls-ca also needs both")
+		return errors.New("TLS needs --tls-cert and --tls-key together; --tls-ca also needs both. A node also reads RAFTD_TLS_CERT, RAFTD_TLS_KEY and RAFTD_TLS_CA: unset them if they are for commands")
 	}
 	if o.tlsOptional && o.tlsCert == "" {
 		return errors.New("--tls-optional needs --tls-cert and --tls-key")

@@ -89,7 +89,6 @@ func TestEachProblemOfTheRightsFileIsLoggedAtOnceAndOnlyOnce(t *testing.T) {
 }
 
 func TestARightsFileNeedsATokenWithAllRightsEvenIfItIsEmpty(t *testing.T) {
-	t.Setenv(tokenVariable, "")
 	_, err := parseOptions([]string{"--rights-file", writeTokens(t, filepath.Join(t.TempDir(), "rights"), "[]")}, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "needs --token-file") {
 		t.Errorf("got the error %v", err)

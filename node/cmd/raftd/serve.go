@@ -47,6 +47,10 @@ func runNode(ctx context.Context, o options, hangups <-chan os.Signal, logger *s
 		return fmt.Errorf("cannot listen on %s: %w", o.listen, err)
 	}
 	defer port.Close()
+	err = o.checkAccess(port.Addr().(*net.TCPAddr))
+	if err != nil {
+		return err
+	}
 	listener := newStartupServer(port.(*net.TCPListener), o)
 	links, err := o.links()
 	if err != nil {
@@ -101,6 +105,12 @@ func runNode(ctx context.Context, o options, hangups <-chan os.Signal, logger *s
 	}
 	if err := directory.Begin(lineage.Start(randomID())); err != nil {
 		return fmt.Errorf("data directory %s: %w", o.data, err)
+	}
+	if o.hasToken() {
+		err := directory.Lineage().Guard()
+		if err != nil {
+			return fmt.Errorf("data directory %s: %w", o.data, err)
+		}
 	}
 	if err := join.awaitOthers(ctx, listener, pods, links.tls, directory); err != nil {
 		return stopped(err)
@@ -273,7 +283,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 		Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: node.SnapshotStat,
 		WatchesPerConnection: watchesPerConnection(connectionsMax(o.heap), openFilesMax()),
 		Tokens:               o.tokens, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics), certificateExpiry(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
-		Logger: logger, Version: version(), PeerStats: peers.Stats,
+		Open: o.open, Hosts: o.hosts, Logger: logger, Version: version(), PeerStats: peers.Stats,
 	})
 	if err != nil {
 		node.Stop()

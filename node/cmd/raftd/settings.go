@@ -13,7 +13,7 @@ import (
 // last value wins, and a warning says so. A setting that another one overrides gets a warning too.
 
 // listFlags are the flags whose value is a list with commas.
-var listFlags = []string{"join", "nodes"}
+var listFlags = []string{"join", "nodes", "allow-host"}
 
 // overrides has the flags that have no effect beside another flag.
 var overrides = [][2]string{{"host", "listen"}, {"port", "listen"}}
@@ -95,15 +95,16 @@ func variableOf(flagName string) string {
 // ignoredVariable returns a warning if the environment has a variable for this flag that has no effect, such as RAFTD_JOIN.
 func ignoredVariable(flagName string, given map[string][]string) string {
 	name := variableOf(flagName)
-	switch value, set := os.LookupEnv(name); {
-	case !set, strings.HasPrefix(value, "tcp://"): // Kubernetes sets RAFTD_PORT=tcp://… for a Service with the name raftd
+	value, set := lookupVariable(name)
+	switch {
+	case !set, slices.Contains(given[flagName], value):
 		return ""
+	case name == tokenVariable && (given["token"] != nil || given["token-file"] != nil):
+		return "the variable " + name + " has no effect, because --token or --token-file is given"
+	case given[flagName] != nil:
+		return fmt.Sprintf("the variable %s has no effect, because --%s is given", name, flagName)
 	case name != tokenVariable:
 		return fmt.Sprintf("the variable %s has no effect; use the flag --%s", name, flagName)
-	case given["token"] != nil || given["token-file"] != nil:
-		return "the variable " + name + " has no effect, because --token or --token-file is given"
-	case value == "":
-		return "the variable " + name + " is empty, so no token is used"
 	}
 	return ""
 }

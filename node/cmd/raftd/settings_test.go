@@ -22,8 +22,8 @@ func TestEachSettingWithoutEffectGetsAWarning(t *testing.T) {
 		{"--token secret1 --token secret2", "", "--token is given 2 times; only the last value counts"},
 		{"--port 1 --listen 127.0.0.1:2", "", "--port has no effect, because --listen is given"},
 		{"--token secret1", "RAFTD_TOKEN=secret2", "the variable RAFTD_TOKEN has no effect, because --token or --token-file is given"},
-		{"", "RAFTD_TOKEN=", "the variable RAFTD_TOKEN is empty, so no token is used"},
-		{"", "RAFTD_JOIN=a:1", "the variable RAFTD_JOIN has no effect; use the flag --join"},
+		{"--join b:1", "RAFTD_JOIN=a:1", "the variable RAFTD_JOIN has no effect, because --join is given"},
+		{"--join a:1", "RAFTD_JOIN=a:1", ""},
 		{"--memory 1GiB", "GOMEMLIMIT=100MiB", "the variable GOMEMLIMIT has no effect, because --memory is given"},
 		{"--join a:1 --join b:1", "RAFTD_PORT=tcp://10.0.0.1:8000", ""},
 	} {

@@ -28,7 +28,7 @@ type tokenSource struct {
 
 // mainTokens reads --token, --token-file or RAFTD_TOKEN. Without them, the source has no token.
 func mainTokens(token, file string) (tokenSource, error) {
-	variable := os.Getenv(tokenVariable)
+	variable, set := os.LookupEnv(tokenVariable)
 	switch {
 	case token != "" && file != "":
 		return tokenSource{}, errors.New("--token and --token-file exclude each other")
@@ -36,8 +36,10 @@ func mainTokens(token, file string) (tokenSource, error) {
 		return openTokenFile("--token-file", file)
 	case token != "":
 		return tokenSource{name: "--token", tokens: []string{token}}, checkToken(token)
-	case variable == "":
+	case !set:
 		return tokenSource{}, nil
+	case variable == "":
+		return tokenSource{}, fmt.Errorf("the variable %s is empty: give it a value, or unset it", tokenVariable)
 	}
 
 	var err error

@@ -45,7 +45,8 @@ func deploy(t *testing.T) *deployment {
 		d.kubectl("delete", "namespace", d.namespace, "--wait=false")
 	})
 	d.proxy()
-	manifests := strings.ReplaceAll(d.kubectl("kustomize", "."), "raftlab/node:dev", nodeImage())
+	// The API server does not pass the header Authorization on, so the nodes can have no token.
+	manifests := strings.ReplaceAll(d.kubectl("kustomize", "../kubernetes-open"), "raftlab/node:dev", nodeImage())
 	file := filepath.Join(t.TempDir(), "manifests.yaml")
 	if err := os.WriteFile(file, []byte(manifests), 0o600); err != nil {
 		t.Fatal(err)

@@ -46,8 +46,8 @@ spec:
         - --statefulset=raftd
         env:
         - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-        # The Secret is optional. Without it, nodes and clients need no token.
-        - {name: RAFTD_TOKEN, valueFrom: {secretKeyRef: {name: raftd-token, key: token, optional: true}}}
+        # Without this Secret, the pod does not start.
+        - {name: RAFTD_TOKEN, valueFrom: {secretKeyRef: {name: raftd-token, key: token}}}
         ports: [{name: http, containerPort: 8000}]
         # When Kubernetes stops a pod, the Service still sends it requests for a moment. The node serves them for 3 s, before it gets
         # SIGTERM.

@@ -43,6 +43,7 @@ type Store struct {
 	dir         string
 	atStart     LogEnd // the end of the log when this node started
 	predecessor atomic.Pointer[Predecessor]
+	guarded     atomic.Bool // see guardedName
 
 	mu     sync.Mutex
 	record record
@@ -73,6 +74,11 @@ func Open(fsys vfs.FS, dir string, start Start, cluster raft.ClusterID, atStart 
 		return nil, err
 	}
 	s.predecessor.Store(old)
+	guarded, err := IsGuarded(fsys, dir)
+	if err != nil {
+		return nil, err
+	}
+	s.guarded.Store(guarded)
 	if found != nil && found.isOf(cluster) {
 		s.record = *found
 		if identity != "" && found.File != "" && identity != found.File {
@@ -130,6 +136,9 @@ func (s *Store) Rewrite() error {
 		return err
 	}
 	err = s.Predecessor().Write(s.fs, s.dir)
+	if err == nil && s.Guarded() {
+		err = WriteGuarded(s.fs, s.dir)
+	}
 	if err != nil {
 		return err
 	}

@@ -15,26 +15,35 @@ import (
 // Origin is what a backup says about its cluster, in addition to the snapshot. It is zero in the backups of earlier releases.
 //
 // Earlier releases must be able to restore a backup, and their format has no free field. The Origin therefore takes the form of two more
-// ids in Configuration.Removed, which no restore uses: originMark with the level as its last byte, and the cluster id.
+// ids in Configuration.Removed, which no restore uses: originMark with the level as its last byte, and the cluster id. If the data
+// is guarded, guardedMark stands before them.
 type Origin struct {
 	Cluster raft.ClusterID
 	Level   format.Level // the highest format level that the cluster has used
+	Guarded bool         // the data was served with a token
 }
 
-const originMark raft.ID = 0x6f726967696e0000 // "origin"
+const (
+	originMark  raft.ID = 0x6f726967696e0000 // "origin"
+	guardedMark raft.ID = 0x6775617264656400 // "guarded"
+)
 
 // OriginOf returns the Origin of a backup with this header.
 func OriginOf(s raft.Snapshot) Origin {
 	ids := s.Configuration.Removed
 	if n := len(ids); n >= 2 && ids[n-2]&^0xff == originMark {
-		return Origin{Cluster: raft.ClusterID(ids[n-1]), Level: format.Level(ids[n-2])}
+		return Origin{Cluster: raft.ClusterID(ids[n-1]), Level: format.Level(ids[n-2]), Guarded: n >= 3 && ids[n-3] == guardedMark}
 	}
 	return Origin{}
 }
 
 // header returns the header of a backup.
 func (o Origin) header(s raft.Snapshot) ([]byte, error) {
-	s.Configuration.Removed = append(slices.Clone(s.Configuration.Removed), originMark|raft.ID(o.Level), raft.ID(o.Cluster))
+	ids := slices.Clone(s.Configuration.Removed)
+	if o.Guarded {
+		ids = append(ids, guardedMark)
+	}
+	s.Configuration.Removed = append(ids, originMark|raft.ID(o.Level), raft.ID(o.Cluster))
 	return appendHeader(nil, s)
 }
 

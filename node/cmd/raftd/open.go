@@ -1,0 +1,35 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"path/filepath"
+
+	"raftlab/node/storage/lineage"
+	"raftlab/node/storage/vfs"
+	"raftlab/node/storage/wal"
+)
+
+func (o *options) hasToken() bool { return len(o.tokenSources.lists[0].tokens) > 0 }
+
+// checkAccess returns an error if the node would serve without a token where only --open may allow that. TLS does not replace the token,
+// because clients need no certificate. `port` is the address that the node has bound, so a host name counts as what it resolves to.
+func (o *options) checkAccess(port *net.TCPAddr) error {
+	if o.hasToken() || o.open {
+		return nil
+	}
+
+	const advice = "set --token-file; or add --open (RAFTD_OPEN=true), which lets every program that reaches the port read and write all data"
+	if !port.IP.IsLoopback() {
+		return misused("this node listens on %s, beyond loopback, but has no token: %s", o.listen, advice)
+	}
+
+	guarded, err := lineage.IsGuarded(vfs.OS{}, filepath.Join(o.data, wal.SnapshotDir))
+	switch {
+	case err != nil:
+		return fmt.Errorf("data directory %s: %w", o.data, err)
+	case guarded:
+		return misused("the data in %s was served with a token, but this node has none: %s", o.data, advice)
+	}
+	return nil
+}
