@@ -131,6 +131,7 @@ work() {
 			until curl -fs $url/readyz >/dev/null; do sleep 0.2; done
 	done
 }
+noticed() { until [ "$(grep -lE 'status=000|shutting_down' replies.$1.* | wc -l)" = 3 ]; do sleep 0.1; done; }
 clients=
 for port in 8001 8002 8003; do
 	work $port get '' & clients="$clients $!"
@@ -147,6 +148,9 @@ func TestARollingRestartByTheGuideFailsNoRequestAtTheOtherNodes(t *testing.T) {
 		return string(regexp.MustCompile(`(?s)\n## ` + title + `\n.*?\n## `).Find(guide))
 	}
 	page := section("Start a cluster") + "```sh" + curlLoad + "```" + section("Rolling restart")
+
+	// A client that has missed the stop of its own node would ask it before it is ready again.
+	page = regexp.MustCompile(`wait \$n(\d);`).ReplaceAllString(page, "$0 noticed 800$1;")
 	page = strings.ReplaceAll(page, "raftd --port", "raftd --election 2s --port") // a busy machine must cause no election
 	dir := runPage(t, []byte(page), "touch done; wait $clients\n")
 
