@@ -1,18 +1,43 @@
 package promises
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
+// exampleClient is the function for which the examples of package client show a call of client.New.
+const exampleClient = `package client_test
+
+import (
+	"context"
+	"time"
+
+	"%s/node/client"
+)
+
+func exampleClient() (*client.Client, context.Context, context.CancelFunc) {
+	c, err := client.New(client.Config{Nodes: []string{%q}})
+	if err != nil {
+		panic(err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	return c, ctx, func() { cancel(); c.Close() }
+}
+`
+
+func moduleOf(t *testing.T, source string) string {
+	return strings.TrimSpace(output(t, source, "go", "list", "-m"))
+}
+
 // goInUsersModule runs the go command in a module that imports today's source, as a user does after an upgrade.
 func goInUsersModule(t *testing.T, dir string, args ...string) {
 	t.Helper()
 	source, err := filepath.EvalSymlinks(path(today, "source"))
 	must(t, err)
-	module := strings.TrimSpace(output(t, source, "go", "list", "-m"))
+	module := moduleOf(t, source)
 	output(t, dir, "go", "mod", "edit", "-require", module+"@v0.0.0", "-replace", module+"="+source)
 
 	sums, err := os.ReadFile(filepath.Join(source, "go.sum"))
@@ -40,6 +65,13 @@ func TestThePackageExamplesOfThePreviousReleasePassInAnotherModule(t *testing.T)
 		must(t, os.MkdirAll(filepath.Dir(copied), 0o755))
 		output(t, release, "cp", file, copied)
 	}
+
+	output(t, release, "cp", "-R", "linearizability/testdata", filepath.Join(dir, "linearizability"))
+
+	c := newCluster(t, t.TempDir(), randomSubnet(), 1)
+	c.start(today)
+	connect := fmt.Sprintf(exampleClient, moduleOf(t, release), c.addresses[0])
+	must(t, os.WriteFile(filepath.Join(dir, "node", "client", "connect_test.go"), []byte(connect), 0o644))
 
 	// The tests of the guide want a PASS in real time, which a busy machine may deny. They are only compiled.
 	goInUsersModule(t, dir, "test", "-vet=off", "-ldflags=-s", "-run", "Example", "./...")
