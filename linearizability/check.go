@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"raftlab/internal/memory"
@@ -128,7 +126,7 @@ type KeyReport struct {
 }
 
 // Check decides for each key whether its operations have an order that respects real time and explains every result. If ctx
-// ends, the remaining keys are UNKNOWN.
+// ends, the remaining keys are UNKNOWN. So are the keys that would need a long search when another key has failed.
 func Check(ctx context.Context, ops []Operation, options Options) Report {
 	return checker{newRegister: newRegister}.check(ctx, ops, options)
 }
@@ -141,6 +139,8 @@ type checker struct {
 	newRegister func(absent *content) register
 	own         func(part, context.Context) opinion // default part.opinion
 	spareSteps  int64                               // the share of each key in stepsPerHistory
+	turn        *turn
+	withoutJIT  bool // porcupine alone searches keys whose values repeat
 }
 
 func (c checker) check(ctx context.Context, ops []Operation, options Options) (report Report) {
@@ -173,27 +173,17 @@ func (c checker) check(ctx context.Context, ops []Operation, options Options) (r
 	c.spareSteps = stepsPerHistory / int64(max(1, len(keys)))
 	report.Keys = make([]KeyReport, len(keys))
 	buffers := sync.Pool{New: func() any { return new([]Operation) }}
-	inParallel(options.Parallel, len(keys), func(i int) {
+	inRounds(ctx, options, "key", len(keys), func(ctx context.Context, i int, t *turn) Verdict {
 		buffer := buffers.Get().(*[]Operation)
 		defer buffers.Put(buffer)
+
+		c := c
+		c.turn = t
 		report.Keys[i] = c.checkKey(ctx, gather(buffer, ops, keys[i]), options)
+		return report.Keys[i].Verdict
 	})
 	report.Verdict, report.Message = summarise(report.Keys, ops, options.Initial)
 	return report
-}
-
-// inParallel calls do(0) to do(n-1). It runs at most `parallel` calls at the same time, and at most one for each CPU.
-func inParallel(parallel, n int, do func(i int)) {
-	var all sync.WaitGroup
-	var taken atomic.Int64
-	for range min(parallel, runtime.GOMAXPROCS(0)) {
-		all.Go(func() {
-			for i := int(taken.Add(1)); i <= n; i = int(taken.Add(1)) {
-				do(i - 1)
-			}
-		})
-	}
-	all.Wait()
 }
 
 // checkKey decides whether the operations on one key have a correct order. If it finds none, a direct search looks for a few operations
@@ -210,9 +200,6 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 		}
 		k.Took = time.Since(start)
 	}()
-	ctx, cancel := context.WithTimeoutCause(ctx, options.KeyTimeout,
-		fmt.Errorf("the key reached its time limit of %v", options.KeyTimeout))
-	defer cancel()
 
 	h := newKeyHistory(k.Key, ops)
 	k.Judged, k.InFlight = len(h.search), inFlight(h)
@@ -226,6 +213,8 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 	}
 
 	versions, numbered := h.revisions()
+	p.repeats = p.repeats && !c.withoutJIT
+	p.turn, versions.turn = c.turn, c.turn
 	byVersions := opinion{verdict: Undecided}
 	if numbered {
 		byVersions = c.own(versions, ctx)
@@ -251,29 +240,34 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 		}
 	}
 
-	var why error
+	d := decision{fails: anyTime}
 	if verdict == Undecided {
 		limits := options
 		if byVersions.verdict == Fail { // the search can only improve the explanation
 			limits = options.brief()
 		}
-		verdict, steps, why = p.search(ctx, p.ops, limits)
-		k.Porcupine = verdict
+		d = p.searchInTurns(ctx, limits)
+		verdict, steps = d.verdict, d.steps
+		if d.byPorcupine {
+			k.Porcupine = verdict
+		} else if verdict != Undecided && !k.confirm(ctx, p, d.opinion, c.spareSteps, options) {
+			return k
+		}
 	}
 	k.Steps += steps
 
 	switch {
 	case verdict == Fail && found == nil:
-		e := p.explain(ctx, options)
+		e := p.explain(ctx, options, d.fails)
 		k.Verdict, k.Explanation, k.Message = Fail, &e, e.Sentence
 	case verdict == Fail:
 		k.Verdict, k.Explanation, k.Message = Fail, found, found.Sentence
 	case verdict == Undecided && found != nil:
 		k.Verdict, k.Explanation = Fail, found
-		k.Message = fmt.Sprintf("%s (the search for an order did not finish: %v)", found.Sentence, why)
+		k.Message = fmt.Sprintf("%s (the search for an order did not finish: %v)", found.Sentence, d.why)
 	case verdict == Undecided && byVersions.verdict != Fail:
 		k.Message = fmt.Sprintf("not decided: %v; the key has %d operations, and up to %d were open at the same time",
-			why, k.Judged, k.InFlight)
+			d.why, k.Judged, k.InFlight)
 	case found != nil:
 		k.Explanation = found
 		k.Message = disagreement(Pass, Fail) + ": " + found.Sentence

@@ -155,7 +155,7 @@ func rename(prefix, value string) string {
 	return prefix + value
 }
 
-// hard returns a linearizable history that takes too long to check: 40 writes and a delete overlap. In every correct
+// hard returns a linearizable history that takes too long for porcupine: 40 writes and a delete overlap. In every correct
 // order, the delete is last. But the search puts the delete first, and then tries 2^40 sets of writes in vain. The search is needed,
 // because one value is written twice.
 func hard() []Operation {
@@ -166,19 +166,21 @@ func hard() []Operation {
 	return append(ops, ok(101, Get, "", 2001, 2002))
 }
 
+var withoutJIT = checker{newRegister: newRegister, withoutJIT: true}
+
 func TestASearchThatTimesOutGetsTheVerdictUnknown(t *testing.T) {
 	ops := hard()
-	report := Check(t.Context(), ops, Options{KeyTimeout: 100 * time.Millisecond, MemoryBytes: 4 << 30})
+	report := withoutJIT.check(t.Context(), ops, Options{KeyTimeout: 100 * time.Millisecond, MemoryBytes: 4 << 30})
 	if report.Verdict != Undecided || !strings.Contains(report.Keys[0].Message, "the key reached its time limit of 100ms; the key has 43 operations, and up to 41 were open at the same time") {
 		t.Errorf("got %s: %s, want UNKNOWN because of KeyTimeout: %+v", report.Verdict, report.Message, report.Keys)
 	}
-	report = Check(t.Context(), ops, Options{Timeout: 100 * time.Millisecond, MemoryBytes: 4 << 30})
+	report = withoutJIT.check(t.Context(), ops, Options{Timeout: 100 * time.Millisecond, MemoryBytes: 4 << 30})
 	if report.Verdict != Undecided || !strings.Contains(report.Keys[0].Message, "the check reached its time limit of 100ms") {
 		t.Errorf("got %s: %s, want UNKNOWN because of Timeout: %+v", report.Verdict, report.Message, report.Keys)
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("interrupted"))
-	report = Check(ctx, ops, Options{})
+	report = withoutJIT.check(ctx, ops, Options{})
 	if report.Verdict != Undecided || !strings.Contains(report.Keys[0].Message, "interrupted") {
 		t.Errorf("got %s: %s, want UNKNOWN because of the interrupt: %+v", report.Verdict, report.Message, report.Keys)
 	}
@@ -229,7 +231,7 @@ func TestMemoryOfASearchIsBounded(t *testing.T) {
 		}
 		t.Logf("%d operations, %d entries: %d bytes each, %d calculated; heap grew by %d MB of %d",
 			n, s.entriesMax, alive/s.entriesMax, entryBytes(n), most>>20, limit>>20)
-		report := Check(t.Context(), ops, o)
+		report := withoutJIT.check(t.Context(), ops, o)
 		if report.Verdict != Undecided || !strings.Contains(report.Keys[0].Message, "memory limit reached") {
 			t.Errorf("got %s, want UNKNOWN because of the memory limit: %+v", report.Verdict, report.Keys)
 		}
@@ -381,7 +383,7 @@ func TestPackageImportsOnlyPorcupineAndTheReadersOfFiles(t *testing.T) {
 			}
 			standard := !strings.Contains(strings.Split(name, "/")[0], ".") && name != "raftlab" && !strings.HasPrefix(name, "raftlab/")
 			allowed := []string{"github.com/anishathalye/porcupine", "raftlab/linearizability/jepsen", "raftlab/linearizability/internal/source", "raftlab/internal/plaintext",
-				"raftlab/internal/advice", "raftlab/internal/memory"}
+				"raftlab/linearizability/internal/jit", "raftlab/internal/advice", "raftlab/internal/memory"}
 			if !standard && !slices.Contains(allowed, name) {
 				t.Errorf("%s imports %s, but may import only the standard library and %v", path, name, allowed)
 			}

@@ -48,47 +48,62 @@ func CheckModel(ctx context.Context, ops []Operation, model porcupine.Model, opt
 	}
 	parts := partition(history)
 	model.Partition = nil
-	findings := make([]Finding, len(parts))
-	inParallel(options.Parallel, len(parts), func(i int) {
-		p := part{model: tolerant(model, options.MemoryBytes), ops: parts[i], open: func(op porcupine.Operation) (porcupine.Operation, bool) {
+	newPart := func(i int) part {
+		return part{model: tolerant(model, options.MemoryBytes), ops: parts[i], open: func(op porcupine.Operation) (porcupine.Operation, bool) {
 			op.Output = Result{Outcome: Unknown}
 			return op, true
 		}}
-		findings[i] = p.judge(ctx, options)
+	}
+	decisions := make([]decision, len(parts))
+	inRounds(ctx, options, "object", len(parts), func(ctx context.Context, i int, t *turn) Verdict {
+		p := newPart(i)
+		p.turn = t
+		decisions[i] = p.decide(ctx, p.ops, options)
+		return decisions[i].verdict
 	})
-	return worst(findings, fmt.Sprintf("%s on %s", plural(len(ops), "operation"), plural(len(parts), "object")))
+
+	examined := fmt.Sprintf("%s on %s", plural(len(ops), "operation"), plural(len(parts), "object"))
+	if len(parts) == 0 {
+		return Finding{Verdict: Undecided, Examined: examined, Reason: "the history has no operation that can be checked"}
+	}
+
+	ctx, cancel = context.WithTimeoutCause(ctx, options.KeyTimeout, fmt.Errorf("the object reached its time limit of %v", options.KeyTimeout))
+	defer cancel()
+	i, decided := worst(decisions)
+	f := newPart(i).finding(ctx, decisions[i], options)
+	f.CheckedBy = fmt.Sprintf("%d of %s checked by porcupine", decided, plural(len(parts), "object"))
+	f.Examined = examined + "; " + f.CheckedBy
+	return f
 }
 
 func (p part) judge(ctx context.Context, options Options) Finding {
-	ctx, cancel := context.WithTimeoutCause(ctx, options.KeyTimeout, fmt.Errorf("the object reached its time limit of %v", options.KeyTimeout))
-	defer cancel()
-	switch verdict, _, err := p.decide(ctx, p.ops, options); verdict {
+	return p.finding(ctx, p.decide(ctx, p.ops, options), options)
+}
+
+// finding explains a decision on the part.
+func (p part) finding(ctx context.Context, d decision, options Options) Finding {
+	switch d.verdict {
 	case Pass:
 		return Finding{Verdict: Pass}
 	case Fail:
-		e := p.explain(ctx, options)
+		e := p.explain(ctx, options, d.fails)
 		return Finding{Verdict: Fail, Reason: e.Sentence, Operations: e.Operations}
 	default:
-		return Finding{Verdict: Undecided, Reason: fmt.Sprintf("no result for an object with %s: %v", plural(len(p.ops), "operation"), err)}
+		return Finding{Verdict: Undecided, Reason: fmt.Sprintf("no result for an object with %s: %v", plural(len(p.ops), "operation"), d.why)}
 	}
 }
 
-// The function worst returns the first finding with the worst verdict. If there are no findings, the verdict is Undecided.
-func worst(findings []Finding, examined string) Finding {
-	if len(findings) == 0 {
-		return Finding{Verdict: Undecided, Examined: examined, Reason: "the history has no operation that can be checked"}
-	}
-	result := findings[0]
-	for _, f := range findings[1:] {
-		if f.Verdict != result.Verdict && f.Verdict.Worse(result.Verdict) == f.Verdict {
-			result = f
+// The function worst returns the position of the first decision with the worst verdict, and the number of those that have a verdict.
+func worst(decisions []decision) (first, decided int) {
+	for i, d := range decisions {
+		if d.verdict.Worse(decisions[first].verdict) != decisions[first].verdict {
+			first = i
+		}
+		if d.verdict != Undecided {
+			decided++
 		}
 	}
-
-	decided := slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return f.Verdict == Undecided })
-	result.CheckedBy = fmt.Sprintf("%d of %s checked by porcupine", len(decided), plural(len(findings), "object"))
-	result.Examined = examined + "; " + result.CheckedBy
-	return result
+	return first, decided
 }
 
 // tolerant returns a model that accepts an operation of unknown outcome in every state: if Step refuses the operation, the

@@ -8,6 +8,7 @@ import (
 	"math"
 	"runtime/debug"
 	"slices"
+	"sort"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -38,8 +39,12 @@ type search struct {
 	entriesMax int64
 	steps      int64
 	stepsMax   int64 // zero means no limit
-	growth     memory.Growth
-	spoilt     error // why the result is invalid
+	// If `extend` is not nil, the search calls it at stepsMax, and goes on if it has raised this limit.
+	extend func() bool
+	growth memory.Growth
+	spoilt error // why the result is invalid
+	// latestCall is the latest call of an operation that the search has tried. All operations that returned before it have an order.
+	latestCall int64
 }
 
 // growthSteps is the number of steps after which a search looks at the memory of the process.
@@ -57,11 +62,12 @@ func entryBytes(n int) int64 {
 	return int64(set) + 48 + 96
 }
 
+// searchOperationBytes is the memory for the list nodes and the stack that each operation needs besides the cache.
+const searchOperationBytes = 512
+
 // entryBudget returns the number of cache entries that fit into the memory limit.
 func entryBudget(shareBytes int64, n int) int64 {
-	// operationBytes is the memory for the list nodes and the stack that each operation needs besides the cache.
-	const operationBytes = 512
-	return max(0, (shareBytes-int64(n)*operationBytes)/entryBytes(n))
+	return max(0, (shareBytes-int64(n)*searchOperationBytes)/entryBytes(n))
 }
 
 // run searches for an order of ops until it has a result, ctx ends, or the memory limit is reached. If verbose is set, run
@@ -119,11 +125,13 @@ func (s *search) limited() porcupine.Model {
 			s.spoilt = *cause
 			return false, state
 		}
-		if s.stepsMax > 0 && s.steps == s.stepsMax {
+		atLimit := s.stepsMax > 0 && s.steps == s.stepsMax
+		if atLimit && (s.extend == nil || !s.extend()) {
 			s.spoilt = errSteps
 			return false, state
 		}
 		s.steps++
+		s.latestCall = max(s.latestCall, callOf(input))
 		if s.steps%growthSteps == 0 {
 			s.spoilt = s.growth.Room()
 		}
@@ -145,6 +153,18 @@ func (s *search) limited() porcupine.Model {
 	return m
 }
 
+// callOf returns the time of the call for an input of a model: of the register, or one that CheckModel has got.
+func callOf(input any) int64 {
+	switch in := input.(type) {
+	case *step:
+		return int64(in.op.Call)
+	case Operation:
+		return int64(in.Call)
+	default: // the Partition of a model has replaced it
+		return dawn
+	}
+}
+
 // part is a set of operations that the search must put into one order, such as all operations on one key.
 type part struct {
 	model porcupine.Model
@@ -154,17 +174,24 @@ type part struct {
 	open func(porcupine.Operation) (porcupine.Operation, bool)
 	// If `order` is not nil, it tries to order the writes without a search. With the verdict Pass, it returns their order.
 	order func(context.Context, []porcupine.Operation) (Verdict, []placed)
+	// repeats means that the part is a register in which a value is written twice, so that the search for repeated values fits it.
+	repeats bool
+	turn    *turn
+}
+
+func (p part) newSearch(options Options) *search {
+	return &search{model: p.model, entriesMax: entryBudget(options.shareBytes(), len(p.ops)), stepsMax: options.Steps, latestCall: dawn}
 }
 
 // search asks porcupine whether an order of ops exists.
 func (p part) search(ctx context.Context, ops []porcupine.Operation, options Options) (Verdict, int64, error) {
-	s := search{model: p.model, entriesMax: entryBudget(options.shareBytes(), len(p.ops)), stepsMax: options.Steps}
+	s := p.newSearch(options)
 	verdict, _, err := s.run(ctx, ops, false)
 	return verdict, s.steps, err
 }
 
 // explain describes the first result for which no order exists, and the operations around it.
-func (p part) explain(ctx context.Context, options Options) (e Explanation) {
+func (p part) explain(ctx context.Context, options Options, fails span) (e Explanation) {
 	e = Explanation{Pattern: Unordered, Sentence: "no order of the operations explains their results"}
 	defer func() {
 		// A panic in the explanation must not change the verdict, which is already certain.
@@ -172,7 +199,7 @@ func (p part) explain(ctx context.Context, options Options) (e Explanation) {
 			e.Sentence += fmt.Sprintf(" (the search for an explanation panicked: %v)", p)
 		}
 	}()
-	culprit, err := p.culprit(ctx, options)
+	culprit, err := p.culprit(ctx, options, fails)
 	if err != nil {
 		e.Sentence += fmt.Sprintf(" (the search for the first impossible result failed: %v)", err)
 		return e
@@ -194,8 +221,8 @@ func (p part) explain(ctx context.Context, options Options) (e Explanation) {
 }
 
 // culprit returns the first operation, by time of return, after which the history is no longer linearizable. A binary search finds
-// it, because every prefix of a linearizable history is linearizable.
-func (p part) culprit(ctx context.Context, options Options) (*Operation, error) {
+// it, because every prefix of a linearizable history is linearizable. The culprit returns within `fails`, most likely at its beginning.
+func (p part) culprit(ctx context.Context, options Options, fails span) (*Operation, error) {
 	var ends []*Operation
 	for _, op := range p.ops {
 		if o := op.Metadata.(*Operation); ended(o) {
@@ -206,17 +233,25 @@ func (p part) culprit(ctx context.Context, options Options) (*Operation, error) 
 		return nil, errors.New("no operation returned")
 	}
 	sortByReturn(ends)
-	low, high := 0, len(ends)-1 // the culprit is in ends[low:high+1]
+	firstFrom := func(at int64) int {
+		return sort.Search(len(ends)-1, func(i int) bool { return int64(ends[i].Return) >= at })
+	}
+	low, high := firstFrom(fails.call), firstFrom(fails.ret) // the culprit is in ends[low:high+1]
+	stride := 1
+	if fails == anyTime {
+		stride = len(ends)
+	}
+
+	p.turn = nil // the verdict is certain, so no other part waits for this search
 	for low < high {
-		middle := (low + high) / 2
-		verdict, _, err := p.decide(ctx, p.until(ends[middle].Return), options)
-		switch {
-		case err != nil:
-			return nil, err
-		case verdict == Fail:
+		middle := min((low+high)/2, low+stride-1)
+		switch d := p.decide(ctx, p.until(ends[middle].Return), options); d.verdict {
+		case Undecided:
+			return nil, d.why
+		case Fail:
 			high = middle
 		default:
-			low = middle + 1
+			low, stride = middle+1, 2*stride
 		}
 	}
 	return ends[low], nil

@@ -13,17 +13,6 @@ type placed struct {
 	at int64
 }
 
-// decide reports whether an order of ops exists. It searches only if it cannot construct the answer.
-func (p part) decide(ctx context.Context, ops []porcupine.Operation, options Options) (Verdict, int64, error) {
-	prefix := p
-	prefix.ops = ops
-	own := prefix.opinion(ctx)
-	if own.verdict != Undecided {
-		return own.verdict, own.steps, nil
-	}
-	return p.search(ctx, ops, options)
-}
-
 // opinion decides without a search, if it can. It returns Pass only after the model has accepted the order, so a bug in the
 // construction cannot cause a wrong PASS.
 func (p part) opinion(ctx context.Context) (own opinion) {
@@ -63,7 +52,7 @@ func replay(model porcupine.Model, ops []porcupine.Operation, line []placed) (ve
 		}
 		for n := sort.Search(len(line), func(n int) bool { return line[n].at >= op.Call }); ; n++ {
 			steps++
-			if ok, next := model.Step(states[n], op.Input, nil); ok && next == states[n] && !writes(op.Input.(*step)) {
+			if ok, next := model.Step(states[n], op.Input, nil); ok && next == states[n] {
 				break
 			}
 			if n == len(line) || line[n].at > op.Return {

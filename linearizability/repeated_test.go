@@ -1,0 +1,110 @@
+package linearizability
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+// traffic describes the clients of a correct register whose values repeat.
+type traffic struct {
+	operations, values int
+	spread             int // how many operations can take effect between the call and the effect of an operation, and again before its return
+	unknowns, cas      int // of 100 writes, and of 100 operations
+}
+
+// repeating returns a linearizable history with get, put, delete, cas and refused cas.
+func repeating(roll dice, s traffic) []Operation {
+	const point = 1000
+	value := func() string { return fmt.Sprint("v", roll(s.values)) }
+	var holds *string
+	ops := make([]Operation, s.operations)
+	for i := range ops {
+		at, reach := (i+s.spread+1)*point, s.spread*point+point/2
+		op := &ops[i]
+		*op = Operation{Key: "k", Call: time.Duration(at - roll(reach)), Return: time.Duration(at + roll(reach)), Result: Result{Outcome: OK}}
+		switch n := roll(10); {
+		case roll(100) < s.cas:
+			op.Kind, op.Expect, op.Value = CAS, value(), value()
+			if holds != nil && roll(3) > 0 {
+				op.Expect = *holds
+			}
+		case n == 0:
+			op.Kind = Delete
+		case n < 5:
+			op.Kind, op.Value = Put, value()
+		default:
+			op.Kind = Get
+		}
+
+		if op.Kind != Get && roll(100) < s.unknowns {
+			op.Outcome = Unknown
+		}
+		if op.Outcome == OK || roll(3) > 0 {
+			holds = takeEffect(op, holds)
+		}
+	}
+	number(ops)
+	return ops
+}
+
+// falsify changes one result, or turns a write into one that never happened.
+func falsify(roll dice, ops []Operation, values int) {
+	switch op := &ops[roll(len(ops))]; {
+	case op.Kind == Get && op.Outcome == OK && roll(values+1) == 0:
+		op.Got = nil
+	case op.Kind == Get && op.Outcome == OK:
+		op.Got = Value(fmt.Sprint("v", roll(values)))
+	case op.Kind == CAS && op.Outcome == OK:
+		op.Swapped = !op.Swapped
+	default:
+		op.Result = Result{Outcome: Failed}
+	}
+}
+
+func searchRepeated(t *testing.T, ops []Operation) (part, decision) {
+	p := newKeyHistory("k", ops).part(newRegister)
+	return p, p.searchJIT(t.Context(), Options{}.withDefaults(), func(int64) bool { return true })
+}
+
+// With -rounds 50, this test compares a million histories.
+func TestTheSearchForRepeatedValuesAgreesWithPorcupine(t *testing.T) {
+	histories := 20_000 * *rounds
+	verdicts := map[Verdict]uint64{}
+	for seed := range histories {
+		random := rand.New(rand.NewPCG(seed, 8))
+		roll := random.IntN
+		s := traffic{operations: 4 + roll(18), values: 2 + roll(3), spread: roll(5), unknowns: roll(40), cas: roll(80)}
+		if seed%20 == 0 { // long enough for a relaxation to leave out the beginning
+			s.operations, s.spread, s.unknowns = 60+roll(40), roll(3), roll(8)
+		}
+		ops := repeating(roll, s)
+		for range roll(6) {
+			falsify(roll, ops, s.values)
+		}
+		if roll(3) == 0 {
+			coarsen(ops)
+		}
+
+		want, _, err := porcupineAlone(t, ops)
+		p, got := searchRepeated(t, ops)
+		if err != nil || got.verdict != want {
+			t.Fatalf("seed %d: the search says %s, and porcupine says %s, %v:\n%s", seed, got.verdict, want, err, transcript(ops))
+		}
+		verdicts[want]++
+
+		if want == Fail && seed%4 == 0 {
+			p.repeats = false // so porcupine finds both culprits
+			blamed, _ := p.culprit(t.Context(), Options{}.withDefaults(), got.fails)
+			first, _ := p.culprit(t.Context(), Options{}.withDefaults(), anyTime)
+			if blamed != first {
+				t.Fatalf("seed %d: the search blames %s, but the first impossible result is %s:\n%s", seed, blamed.Says(), first.Says(), transcript(ops))
+			}
+		}
+	}
+	if min(verdicts[Pass], verdicts[Fail]) < histories*2/5 {
+		t.Errorf("the verdicts are %v, want at least two fifths of each", verdicts)
+	}
+	t.Log(verdicts)
+}
