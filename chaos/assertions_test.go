@@ -114,11 +114,7 @@ func TestAssertionsOfContainersAreChecked(t *testing.T) {
 	}
 	faults := parsed(t, "seed 1\nat 100ms crash n2 for 500ms\nend 1s")
 	system := asserting{kvd.New(image, "/kvd"), "", []string{"VIOLATED=/violated"}}
-	copied := filepath.Join(t.TempDir(), "docker-compose.yml") // otherwise the run with `file` would test the running project
-	if err := os.Link(file, copied); err != nil {
-		t.Fatal(err)
-	}
-	earlier := startProject(t, copied)
+	earlier := startProject(t, file)
 	for name, c := range map[string]struct {
 		backend harness.Backend
 		want    chaos.Verdict

@@ -234,11 +234,13 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 	return reported
 }
 
-// freshKeys returns the workload of the test. If the cluster was already running before this test, the store may contain keys of
-// earlier runs. The names of all keys then begin with a new prefix.
+// freshKeys returns the workload of the test. If the cluster was already running before this test, or began with copies of the user's
+// files, the store may contain keys. The names of all keys then begin with a new prefix.
 func (p *run) freshKeys() workload.Workload {
 	w := p.Workload
-	if c, ok := p.Cluster.(harness.Adopter); ok && !c.Started() {
+	adopter, adopts := p.Cluster.(harness.Adopter)
+	copied, isCopy := p.Cluster.(interface{ Seeded() bool })
+	if adopts && !adopter.Started() || isCopy && copied.Seeded() {
 		w.New = func(c workload.Config) (workload.Generator, error) {
 			c.Prefix = strconv.FormatInt(p.began.UnixMilli(), 36) + "-"
 			return p.Workload.New(c)

@@ -4,6 +4,7 @@ package projectcopy
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 )
@@ -31,15 +32,17 @@ func IsForeign(n types.NetworkConfig) bool {
 	return bool(n.External) || n.Driver == "macvlan" || n.Driver == "ipvlan"
 }
 
-// Replaced returns a sentence for each volume and network through which the services would reach data or programs outside the project.
-func Replaced(project *types.Project) (limits []string) {
+// Replaced returns a sentence for each volume and network through which the services would reach data or programs outside the project,
+// except for the volumes that the copy has `kept`.
+func Replaced(project *types.Project, kept ...string) (limits []string) {
 	used := project.WithoutUnnecessaryResources()
 
 	for _, name := range used.VolumeNames() {
 		volume := used.Volumes[name]
 		hasPlugin := volume.Driver != "" && volume.Driver != "local"
 		onDevice := volume.DriverOpts["device"] != "" && volume.DriverOpts["type"] != "tmpfs" && BoundDir(volume) == ""
-		if bool(volume.External) || hasPlugin || onDevice {
+		isOutside := bool(volume.External) || hasPlugin || onDevice
+		if isOutside && !slices.Contains(kept, name) {
 			limits = append(limits, fmt.Sprintf("the copy had a new, empty volume in place of the external volume %s", name))
 		}
 	}

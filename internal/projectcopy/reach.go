@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,8 +15,8 @@ import (
 // This file keeps the services of a copy away from what is not a part of it.
 
 // WithoutTools returns the project without the services that reach out of it, such as a monitor or an updater. It refuses a service
-// without which the test would mean little: one that the project builds, or that another one needs.
-func WithoutTools(project *types.Project) (_ *types.Project, leftOut []Omission, err error) {
+// without which the test would mean little: a node, one that the project builds, or one that another needs. `isNode` may be nil.
+func WithoutTools(project *types.Project, isNode func(string) bool) (_ *types.Project, leftOut []Omission, err error) {
 	for _, name := range project.ServiceNames() {
 		config := project.Services[name]
 		how, advice := reachesOut(project, config)
@@ -23,7 +25,7 @@ func WithoutTools(project *types.Project) (_ *types.Project, leftOut []Omission,
 		}
 
 		_, built := builderOf(project, config)
-		if built || needed(project, name) || len(project.Services) == 1 {
+		if built || isNode != nil && isNode(name) || needed(project, name) || len(project.Services) == 1 {
 			return nil, nil, fmt.Errorf("%s %s, so the test could change your other programs and their data; %s", name, how, advice)
 		}
 		project = project.WithServicesDisabled(name)
@@ -66,22 +68,43 @@ func reachesOut(project *types.Project, config types.ServiceConfig) (how, advice
 		return "joins the network " + mode + " by its network_mode", "name this network in the field networks"
 	case slices.ContainsFunc(config.VolumesFrom, foreign):
 		return "uses the volumes of a container outside the project", "name a service in volumes_from"
+	case foreign(config.Pid) || foreign(config.Ipc):
+		return "shares the processes or the memory of a container outside the project", "write service:NAME in pid and ipc"
 	case config.UseAPISocket:
 		return "uses the socket of the engine", profile
 	}
 
-	for _, m := range config.Volumes { // :ro does not protect a socket, so it is only the promise of the user
-		if m.Type == types.VolumeTypeBind && !m.ReadOnly && IsSocket(m.Source) {
+	for _, device := range config.Devices {
+		mayWrite := device.Permissions == "" || strings.Contains(device.Permissions, "w")
+		if mayWrite && strings.HasPrefix(device.Source, "/") && !statelessDevice.MatchString(device.Source) {
+			return "can write to the device " + device.Source, "use a volume in its place, or " + profile
+		}
+	}
+
+	for _, m := range config.Volumes {
+		switch {
+		case m.Type != types.VolumeTypeBind || !IsSocket(m.Source):
+		case !IsEngineSocket(m.Source): // :ro does not protect a socket
+			return "mounts the socket " + m.Source, "make its server a service of the project, or " + profile
+		case !m.ReadOnly: // :ro is only the promise of the user
 			return "mounts the socket " + m.Source, "add :ro if it only reads, as Traefik does, or " + profile
 		}
 	}
 	return "", ""
 }
 
-// IsSocket also trusts the name, because the socket may exist only on the machine of the engine.
+// statelessDevice matches the devices in which a container cannot change what others keep there.
+var statelessDevice = regexp.MustCompile(`^/dev/(null|zero|full|u?random|fuse|net/tun|kvm|kfd|dri(/.*)?|nvidia.*)$`)
+
+// IsSocket is also true for a named pipe. It trusts the name too, because the socket may exist only on the machine of the engine.
 func IsSocket(path string) bool {
 	info, err := os.Stat(path)
-	return strings.HasSuffix(path, ".sock") || err == nil && info.Mode()&fs.ModeSocket != 0
+	return strings.HasSuffix(path, ".sock") || err == nil && info.Mode()&(fs.ModeSocket|fs.ModeNamedPipe) != 0
+}
+
+// IsEngineSocket reports whether a path has the usual name of the socket of an engine.
+func IsEngineSocket(path string) bool {
+	return slices.Contains([]string{"docker.sock", "podman.sock"}, filepath.Base(path))
 }
 
 // needed reports whether another service requires this one. The loader of compose also counts links, network_mode and volumes_from.

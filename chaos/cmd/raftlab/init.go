@@ -52,7 +52,7 @@ If the nodes are built from a Go module, the section also names their package fo
 in Go is cheapest there: --language go. A store in Go needs no compose file: give --command for each node.
 
 Then init starts a copy of the project, asks its containers for their ports and roles, and corrects its own guesses. It tests the client, and
-runs it for 15 seconds without faults. If the project already runs, init uses it as it is, and writes only keys of its own.
+runs it for 15 seconds without faults. It starts a copy, so your own containers and data stay as they are.
 If the system lacks cas or delete, init adds the field functions. Without Docker, it runs Go source in virtual time instead.
 If the client has no status, init isolates the inferred leader once in its copy, and adds the fields leader-log and election.
 

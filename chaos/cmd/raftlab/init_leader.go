@@ -45,7 +45,7 @@ const onePartition = "at 1s partition leader for 5s\nend 7s\n"
 // propose isolates the inferred leader. If another node takes over, the section gets the pattern and the time, so that later runs know both.
 func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.Flags) error {
 	if i.adopted {
-		fmt.Fprintln(stdout, "unsure  init injects no fault into your running project; stop it, and run init again to measure a failover")
+		fmt.Fprintln(stdout, "unsure  init injects no fault into your running project; remove the field project, and run init again to measure a failover")
 		return nil
 	}
 

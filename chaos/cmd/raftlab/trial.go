@@ -33,8 +33,7 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 		return nil, err
 	}
 	if adopted, ok := c.(harness.Adopter); ok && !adopted.Started() {
-		t.say("your project runs, so the lab uses its containers, and faults will hit them; " +
-			"after docker compose down, the lab starts a copy instead")
+		t.say("the field project of x-raftlab selects running containers, and faults will hit them; without it, the lab starts a copy")
 	}
 	if err := t.await(ctx, launch.ReadyTimeout, func() error { return t.test(ctx, c) }); err != nil {
 		return nil, errors.Join(err, run.CollectLogs(ctx, c), c.Close(ctx))

@@ -30,11 +30,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
 		return groups, nil, nil
 	}
 
-	why, err := p.startedByOthers(context.Background())
-	if err != nil {
-		return nil, nil, err
-	}
-	if why != "" {
+	if why := p.startedByOthers(); why != "" {
 		return nil, []swarm.Gap{{What: "the alternatives of x-raftlab", Why: why}}, nil
 	}
 
@@ -46,28 +42,26 @@ func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
 }
 
 // startedByOthers says why the lab cannot give settings to containers, or returns an empty string.
-func (p *Plan) startedByOthers(ctx context.Context) (why string, err error) {
+func (p *Plan) startedByOthers() (why string) {
 	_, composed := p.backend.(composeBackend)
 	if !composed || p.Application() {
-		return "only the nodes of a compose file with a client, and nodes in virtual time, can get settings", nil
+		return "only the nodes of a compose file with a client, and nodes in virtual time, can get settings"
 	}
-	project, err := compose.Running(ctx, p.composeOptions())
-	if project != "" {
-		why = fmt.Sprintf("the project %s runs already, but nodes get settings only at their start; run `docker compose down`", project)
+	if p.Project != "" {
+		return fmt.Sprintf("the project %s runs already, but nodes get settings only at their start; omit --project", p.Project)
 	}
-	return why, err
+	return ""
 }
 
 // checkSettings refuses a schedule whose settings would not reach the nodes.
-func (p *Plan) checkSettings(ctx context.Context) error {
+func (p *Plan) checkSettings() error {
 	if len(p.Schedule.Settings) == 0 || p.Virtual() {
 		return nil
 	}
-	why, err := p.startedByOthers(ctx)
-	if why != "" {
+	if why := p.startedByOthers(); why != "" {
 		return usage("%s has a line `setting`: %s", p.origin, why)
 	}
-	return err
+	return nil
 }
 
 // overrideFor returns the source of the project, and the text of one more compose file, which gives the settings to the nodes.

@@ -139,7 +139,7 @@ func (p *Plan) checkApplication() error {
 		set  bool
 	}{
 		{"--backend " + p.Backend, p.Backend != composeBackend{}.name() && !p.Virtual()},
-		{"--client", p.Client != ""}, {"--nodes", p.Services != ""},
+		{"--project", p.Project != ""}, {"--client", p.Client != ""}, {"--nodes", p.Services != ""},
 		{"--port", p.Port != 0 || p.Ports != ""}, {"--workload", p.ExactWorkload}, {"--level", p.Level != ""},
 		{"--model", p.Model != ""}, {"--operation-timeout", p.OperationTimeout != 0},
 	} {

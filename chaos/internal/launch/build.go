@@ -62,14 +62,14 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 		fmt.Fprintln(stdout, whyNoDocker(p.noDocker)+"; using local processes. `raftlab doctor` says why.")
 	}
 	p.Backend = p.backend.name()
-	if err := p.checkSettings(ctx); err != nil {
+	if err := p.checkSettings(); err != nil {
 		return test, nil, err
 	}
 
 	if err := p.removeLeftovers(ctx, stdout); err != nil {
 		fmt.Fprintf(stdout, "not removed: %s\n", humanize.OneLine(err))
 	}
-	buildsImages := p.Application() || len(p.imaged) > 0
+	buildsImages := p.Compose != "" || len(p.imaged) > 0
 	if buildsImages && !prepared() {
 		_, _ = docker.RemoveOldImages(ctx, projectcopy.Repository, usercache.UnusedMax) // what stays only takes space
 	}

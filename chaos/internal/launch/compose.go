@@ -35,7 +35,7 @@ func (composeBackend) register(f *Flags, s *pflag.FlagSet) {
 	s.VarP(&list{to: &f.Compose}, "compose", "f",
 		"test the services of this compose `file`; can be repeated, like the option -f of docker compose")
 	s.Var(&list{to: &f.Profile}, "profile", "with --compose or a folder: enable this `profile` of the project")
-	s.StringVar(&f.Project, "project", "", "test a compose project that is running already")
+	s.StringVar(&f.Project, "project", "", "inject the faults into the running containers of this compose project, instead of a copy")
 	s.Var(port{&f.Settings}, "port",
 		"with --compose and --selector: the `port` of a node in its container; with --compose also a port for each node, "+
 			"such as db*=5432,etcd*=2379 (default: the only port of the container)")
@@ -120,6 +120,7 @@ func (composeBackend) build(ctx context.Context, p *Plan, s *setup) error {
 
 	backend := compose.Backend{Options: whole.composeOptions()}
 	backend.Spares = spare.services
+	backend.Build = backend.Build || len(spare.services) > 0 // the first run of a hunt has not built their images
 	backend.AgentImage = p.agentImage()
 	backend.ReadyTimeout = ready
 	backend.Disks = p.Schedule.BreaksDisks()
@@ -168,6 +169,7 @@ func systemOfFiles(text string) (string, error) {
 func (p *Plan) composeOptions() compose.Options {
 	c := optionsWithFiles(p.Compose)
 	c.Project, c.Port = p.Project, p.Port
+	c.CopyMax = int64(p.CopyMax)
 	if p.Ports != "" {
 		c.Ports, _ = portsOf(p.Ports) // the flag has checked the text
 	}
@@ -180,12 +182,12 @@ func (p *Plan) composeOptions() compose.Options {
 
 	if f := p.adapter.folder; f != nil {
 		c.Env = f.Env()
-		c.Build = !prepared()
+		c.Built = prepared()
+		c.Build = !c.Built
 	}
 	if p.Application() {
 		c.Application = true
 		c.Nodes = p.onDisks()
-		c.CopyMax = int64(p.CopyMax)
 	}
 	return c
 }
@@ -225,7 +227,7 @@ func (composeBackend) fits(p *Plan) error {
 
 	for _, name := range nodes {
 		if _, err := (docker.Adoption{Services: []string{name}}).Select(services); errors.Is(err, harness.ErrOption) {
-			if files, err := readProject(project); err == nil { // they show whether the service needs a profile
+			if files, err := readProject(project); err == nil && p.Project == "" { // they show whether the service needs a profile
 				return usage("%w", notInProject("--nodes", name, files))
 			}
 			return usage("--nodes: service %q is not in the %s; %s", name, strings.TrimSpace("compose project "+project.Project),
@@ -266,8 +268,7 @@ func (p *Plan) Exclusive(ctx context.Context) (why string, err error) {
 	return "", nil
 }
 
-// OrdinaryCopy returns an error unless the ordinary builds of a run in virtual time would have nodes of their own. A user who has asked for
-// virtual time does not expect faults in the project that runs beside it.
+// OrdinaryCopy returns an error unless the ordinary builds of a run in virtual time can start.
 func (p *Plan) OrdinaryCopy(ctx context.Context) (err error) {
 	ordinary := *p
 	if ordinary.Settings, err = p.Ordinary(); err != nil || ordinary.Compose == "" {
@@ -278,13 +279,7 @@ func (p *Plan) OrdinaryCopy(ctx context.Context) (err error) {
 		return err
 	}
 
-	project, err := compose.Running(ctx, ordinary.composeOptions())
-	if project != "" {
-		return fmt.Errorf("the project %s runs, and would get the faults; stop it, and use raftlab replay --ordinary", project)
-	} else if err != nil { // without an engine, docker-compose 1 prints a stack of Python
-		return cmp.Or(docker.Available(ctx), err)
-	}
-	return nil
+	return docker.Available(ctx)
 }
 
 // names reports whether a name or pattern selects a service, or one container of a service, such as db-2.

@@ -99,7 +99,7 @@ func (p *Plan) ignoredFields() (limits []string) {
 // unreadSections returns the files in --compose that have a section x-raftlab, but are not files of --system.
 func (p *Plan) unreadSections() (files []string) {
 	f := p.adapter.folder
-	if f == nil || p.Compose == f.Values()["compose"] {
+	if f == nil || p.Project != "" || p.Compose == f.Values()["compose"] {
 		return nil
 	}
 	own, _ := locateProject(optionsWithFiles(f.Values()["compose"])) // the folder is open already

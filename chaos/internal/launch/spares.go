@@ -37,7 +37,7 @@ func sparesIn(f *folder.Folder, project *types.Project) (s spares) {
 
 func (p *Plan) spares() spares {
 	f := p.adapter.folder
-	if f == nil || f.Application() {
+	if f == nil || f.Application() || p.Project != "" {
 		return spares{}
 	}
 

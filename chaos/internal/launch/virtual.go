@@ -101,6 +101,10 @@ func (f Flags) forBackend(values map[string]string) {
 		delete(values, "compose")
 		return
 	}
+	if cmp.Or(f.Project, values["project"]) != "" { // its containers exist already
+		delete(values, "compose")
+		delete(values, "profile")
+	}
 	for _, name := range []string{"go", "go-old", "go-client", "node-args", "node-env", "cover", "date"} {
 		delete(values, name)
 	}

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -222,25 +220,6 @@ func TestAFolderForVirtualTimeStillRunsInContainers(t *testing.T) {
 	values := map[string]string{"compose": "x", "go": "."}
 	if f.forBackend(values); values["compose"] == "" || values["go"] != "" {
 		t.Errorf("without --backend, the folder sets %v", values)
-	}
-}
-
-func TestAHuntInVirtualTimeLeavesARunningProjectAlone(t *testing.T) {
-	p := planned(t, "no-faults --backend virtual --system "+goFolder(t, inGo+", port: 80", "  db1: {image: mydb}\n"))
-	programs := t.TempDir()
-	if err := os.WriteFile(filepath.Join(programs, "docker"), []byte("#!/bin/sh\necho db1\n"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", programs)
-	for _, runs := range []bool{false, true} {
-		engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprintf(w, `{"State": {"Running": %v}, "Config": {"Labels": {"com.docker.compose.project": "mine"}}}`, runs)
-		}))
-		defer engine.Close()
-		t.Setenv("DOCKER_HOST", "tcp://"+engine.Listener.Addr().String())
-		if err := p.OrdinaryCopy(t.Context()); (err != nil) != runs || runs && !strings.Contains(err.Error(), "the project mine runs") {
-			t.Errorf("the project runs: %v; got %v", runs, err)
-		}
 	}
 }
 

@@ -107,7 +107,7 @@ func readMachines(f *folder.Folder, s Settings, built map[string]images.Image) (
 	}
 
 	var tools []projectcopy.Omission
-	rest, leftOut, refused := projectcopy.WithoutTools(project)
+	rest, leftOut, refused := projectcopy.WithoutTools(project, nil)
 	if f.Application() && refused == nil { // otherwise, the obstacles name the service
 		project = rest
 		tools = leftOut

@@ -18,7 +18,6 @@ func (b Backend) Abilities() harness.Abilities { return b.abilities(b.probeDisks
 // Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
 func (c *Cluster) Abilities() harness.Abilities {
 	table := Backend{c.options}.abilities(nil)
-	table.Offers[harness.Resize] = harness.Offer{Unset: table.Offers[harness.Resize].Unset} // Start has refused a running project
 	table.Cluster = c
 	return table
 }

@@ -1,7 +1,7 @@
 // Package compose serves the lab. Users begin at package chaos/chaostest.
 //
-// It injects faults into the services of a user's own docker compose project. The package starts the project,
-// or attaches to a running project. Options.Nodes selects the services that are nodes. Partitions also separate a node from the other
+// It injects faults into the services of a user's own docker compose project. The package starts a private copy of the project,
+// or attaches to the running project in Options.Project. Options.Nodes selects the services that are nodes. Partitions also separate a node from the other
 // services, and a fault can hit one of these by its name.
 package compose
 
@@ -26,8 +26,8 @@ import (
 
 // Options select the project and its nodes. Either File, Files or Project is required.
 type Options struct {
-	// File is a compose file, or a directory that contains one. If the project of this file already runs, Start attaches to it.
-	// Otherwise, Start starts the project under a new name and with new volumes, so that the user's data stays unchanged.
+	// File is a compose file, or a directory that contains one. Start starts a private copy of its project, which shares no container,
+	// volume, network or writable file with the machine.
 	//
 	// Compose resolves the project as usual: if File has a default name such as docker-compose.yml, it adds the override file beside it.
 	File string
@@ -39,8 +39,9 @@ type Options struct {
 	Project string
 	// Env has variables for File, as KEY=value.
 	Env []string
-	// If Build is true, Start first rebuilds the images that File describes.
-	Build bool
+	// If Build is true, Start first builds the images that File describes, under names of the lab. If Built is true, it takes those of an
+	// earlier Start. With neither, a cluster runs the images that File names.
+	Build, Built bool
 	// Nodes selects the services that can get faults. Each element is the name of a service, or a pattern such as db*. If a
 	// service has several containers, each container is a node, such as db-1 and db-2. By default, all services can get faults.
 	Nodes []string
@@ -57,14 +58,12 @@ type Options struct {
 	RunID string
 	// AgentImage (required) contains the agent that injects network faults.
 	AgentImage string
-	// If Disks is true, the volumes of each node are on a simulated disk: see docker.PutOnDisks. This needs a project that does not
-	// run yet.
+	// If Disks is true, the volumes of each node are on a simulated disk: see docker.PutOnDisks. This needs a File.
 	Disks bool
 	// If Application is true, all containers are nodes, with or without a port, and Start does not wait until they are ready. Nodes then
-	// selects only those with simulated disks. Start always starts a copy, which shares no name, port or writable file with the project.
+	// selects only those with simulated disks. This needs a File.
 	Application bool
-	// CopyMax limits the bytes of all folders that the copy of an application can write to, and that Start therefore copies;
-	// default 512 MiB.
+	// CopyMax limits the bytes of all folders that the copy can write to, and that Start therefore copies; default 512 MiB.
 	CopyMax int64
 	// If Start fails, it copies the logs of all containers to the directory Run. Run may be nil.
 	Run *harness.RunDir
@@ -95,7 +94,7 @@ type Cluster struct {
 	started bool // Start has started the project, so Close removes it
 	ran     bool // Start has told compose to start the containers, so they may have logs
 	ready   bool // Start has succeeded, so faults may be in force
-	copied  bool // a simulated disk began with a copy of the user's data
+	seeded  bool // the copy began with files of the user to which it can write
 	command command
 	spares  spares
 	private *scratch.Dir // has the compose files that the lab writes
@@ -137,9 +136,8 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	defer tell(nil)
 	tell(fixed("docker compose reads the project"))
 	if o.Project == "" {
-		if err := c.find(ctx, o); err != nil {
-			return nil, err
-		}
+		c.started = true
+		c.project = docker.ProjectName(c.runID)
 	}
 
 	nodes := docker.Adoption{Project: c.project, Services: o.Nodes, Port: o.Port, Ports: o.Ports, RunID: o.RunID, AgentImage: o.AgentImage}
@@ -220,10 +218,11 @@ func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
 // startProject starts a new copy of the project. It returns an error before any container runs if a node is not in the file, or if
 // the copy could change the user's data.
 func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adoption, tell func(describe)) error {
-	config, private, err := c.read(ctx, o)
+	private, err := c.makePrivate(ctx, o)
 	if err != nil {
 		return err
 	}
+	config := resolved{private.project}
 	if _, err := nodes.Select(config.names()); err != nil {
 		return err
 	}
@@ -231,15 +230,15 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		return err
 	}
 
-	if private != nil && len(private.bases) > 0 {
+	if len(private.bases) > 0 {
 		tell(fixed("docker builds the images with which other images begin"))
 		if err := private.buildBases(ctx, o.Build); err != nil {
 			return err
 		}
 	}
-	mayBuild := o.Build || private == nil // `up` builds an image without a name again for each copy
+	mayBuild := o.Build || private.usesNamedImages // `up` builds an image without a name again for each copy
 	if mayBuild && config.builds() {
-		if err := c.hideResults(ctx, config.Project); err != nil {
+		if err := c.hideResults(ctx); err != nil {
 			return err
 		}
 	}
@@ -250,7 +249,7 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 		}
 	}
 
-	if err := c.useEnginePaths(ctx, config.Project); err != nil { // after the build, which reads its secrets here
+	if err := c.useEnginePaths(ctx); err != nil { // after the build, which reads its secrets here
 		return err
 	}
 
@@ -263,16 +262,13 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 			return errors.Join(err, c.awaitCreations(ctx, config, nodes))
 		}
 	} else if err != nil {
-		if stopped, _ := c.command.run(ctx, "ps", "--all", "--quiet"); strings.TrimSpace(stopped) != "" {
-			err = fmt.Errorf("%w: your project is stopped, but its containers still have their names and addresses; "+
-				"run `docker compose down`, which keeps named volumes, "+
-				"or start the project to test it as it is: %w",
-				harness.ErrOption, err)
+		if subnetTaken(err) { // the client of a cluster may know the addresses of the nodes, so they cannot move
+			err = subnetInUse(err)
 		}
 		return errors.Join(err, c.awaitCreations(ctx, config, nodes))
 	}
 
-	if private != nil && len(private.copies) > 0 {
+	if len(private.copies) > 0 {
 		tell(fixed("the lab copies the directories that the services can write to"))
 		if err := docker.FillVolumes(ctx, nodes, private.copies); err != nil {
 			return err
@@ -280,25 +276,22 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	}
 	if o.Disks {
 		tell(fixed("the lab puts the volumes of the nodes on simulated disks"))
-		if c.copied, err = docker.PutOnDisks(ctx, nodes); err != nil {
+		if err := docker.PutOnDisks(ctx, nodes); err != nil {
 			return err
 		}
 	}
 
-	if private != nil {
+	if o.Application {
 		tell(fixed("the lab gives the containers their addresses"))
 		if err := c.settle(ctx, private.project); err != nil {
 			return err
 		}
 	}
-	if o.Disks || private != nil {
+	if o.Disks || o.Application {
 		up = append(up, "--no-recreate")
 	}
 
-	if err := docker.CheckProject(ctx, c.project); err != nil {
-		return err
-	}
-	if private != nil && c.listener != nil { // after settle, which creates the networks again
+	if o.Application && c.listener != nil { // after settle, which creates the networks again
 		tell(fixed("the lab starts to watch the connections between the containers"))
 		if c.closeTap, err = docker.StartTap(ctx, nodes, c.listener); err != nil {
 			c.listener.Tapped(nil, err)
@@ -313,28 +306,6 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 	}
 	_, err = c.command.run(ctx, up...)
 	return err
-}
-
-// read returns the project to start, and for an application also its copy.
-func (c *Cluster) read(ctx context.Context, o Options) (_ resolved, _ *privateCopy, err error) {
-	c.paths, err = docker.Paths(ctx)
-	if err != nil && !errors.Is(err, docker.ErrUnavailable) { // an error in the project comes first
-		return resolved{}, nil, err
-	}
-
-	if o.Application {
-		private, err := c.makePrivate(ctx, o)
-		if err != nil {
-			return resolved{}, nil, err
-		}
-		return resolved{private.project}, private, nil
-	}
-	config, err := c.command.accepted(ctx)
-	if err != nil {
-		return config, nil, err
-	}
-	useLabPaths(config.Project, c.paths)
-	return config, nil, config.checkMounts(ctx)
 }
 
 // ourImage is the image of raftd, without its tag.
@@ -394,7 +365,7 @@ func (c *Cluster) Backend() string { return "compose" }
 func (c *Cluster) Project() string { return c.project }
 
 // Limits names the selected nodes that have no port, because a forgotten `expose` must not shrink a cluster without a word.
-// It also says what the copy of an application lacks.
+// It also says what the copy lacks.
 func (c *Cluster) Limits() (limits []string) {
 	limits = slices.Clone(c.limits)
 	if c.Containers == nil {
@@ -421,8 +392,11 @@ func selects(pattern, service string) bool {
 	return match
 }
 
-// Started returns false if the project already ran before the call of Start, or if a node began with a copy of the user's data.
-func (c *Cluster) Started() bool { return c.started && !c.copied }
+// Started returns false for the running project in Options.Project.
+func (c *Cluster) Started() bool { return c.started }
+
+// Seeded reports whether the nodes began with copies of the user's files, which may contain keys.
+func (c *Cluster) Seeded() bool { return c.seeded }
 
 // Close removes the project and its volumes if Start has started the project. Otherwise, Close heals all faults and leaves
 // the project running. If this fails, the agents stay, because `raftlab clean` needs them to heal the faults.
@@ -450,18 +424,3 @@ func (c *Cluster) Close(ctx context.Context) error {
 
 // Leftovers removes the objects that Close failed to remove, and returns their names.
 func (c *Cluster) Leftovers(ctx context.Context) ([]string, error) { return docker.Sweep(ctx, c.runID) }
-
-// find sets c.project to the running project of the compose files, or to the name of a new project.
-func (c *Cluster) find(ctx context.Context, o Options) (err error) {
-	if c.command, err = open(ctx, o); err != nil {
-		return err
-	}
-	if !o.Application {
-		c.project, err = c.command.running(ctx)
-	}
-	if err == nil && c.project == "" {
-		c.started = true
-		c.project = docker.ProjectName(c.runID)
-	}
-	return err
-}

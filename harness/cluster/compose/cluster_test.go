@@ -102,10 +102,23 @@ func start(t *testing.T, file string) *Cluster {
 
 func startNodes(t *testing.T, file string, nodes ...string) *Cluster {
 	t.Helper()
-	system := kvdtest.New(image, "")
-	c, err := Start(kvdtest.Deadline(t, 3*time.Minute), system, Options{
-		File: file, Nodes: nodes, RunID: cmp.Or(os.Getenv(killedRunEnv), unique("test")), AgentImage: image,
-	})
+	return startWith(t, Options{File: file, Nodes: nodes})
+}
+
+// projectOf returns the name that compose gives to the project of a file from writeProject.
+func projectOf(file string) string { return filepath.Base(filepath.Dir(file)) }
+
+// attach tests the containers that `up` has started.
+func attach(t *testing.T, file string) *Cluster {
+	t.Helper()
+	return startWith(t, Options{Project: projectOf(file), Nodes: []string{"db*"}})
+}
+
+func startWith(t *testing.T, o Options) *Cluster {
+	t.Helper()
+	o.RunID = cmp.Or(os.Getenv(killedRunEnv), unique("test"))
+	o.AgentImage = image
+	c, err := Start(kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, ""), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +272,7 @@ func TestAFailedStartDoesNotStartTheStoppedContainersOfARunningProject(t *testin
 	compose := up(t, file)
 	compose("stop", "--timeout", "0", "db3")
 	_, err := Start(kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, ""), Options{
-		File: file, Nodes: []string{"db*"}, RunID: fmt.Sprintf("stopped-%d", os.Getpid()), AgentImage: image,
+		Project: projectOf(file), Nodes: []string{"db*"}, RunID: fmt.Sprintf("stopped-%d", os.Getpid()), AgentImage: image,
 	})
 	if err == nil || !strings.Contains(err.Error(), "db3 ended") {
 		t.Errorf("Start returned %v, want an error that says that db3 has ended", err)
@@ -269,46 +282,25 @@ func TestAFailedStartDoesNotStartTheStoppedContainersOfARunningProject(t *testin
 	}
 }
 
-func TestStartRefusesAProjectThatWouldChangeTheDataOfTheUser(t *testing.T) {
-	t.Parallel()
-	file := writeProject(t)
-	data := filepath.Join(filepath.Dir(file), "conf")
-	text := strings.NewReplacer("IMAGE", image, "/conf/log", "/conf").Replace(ordered)
-	if err := errors.Join(os.Mkdir(data, 0o755), os.WriteFile(file, []byte(text), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	_, err := Start(kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, ""), Options{File: file, Port: 8000, RunID: fmt.Sprintf("data-%d", os.Getpid()), AgentImage: image})
-	if err == nil || !strings.Contains(err.Error(), data) {
-		t.Errorf("Start returned %v, want an error that names %s", err, data)
-	}
-	if written, err := os.ReadDir(data); len(written) > 0 || err != nil {
-		t.Errorf("the node has written %v to %s (error %v), want no files", written, data, err)
-	}
-}
-
-// built is a project with a named image. Some versions of docker compose also label the image with the name of the project.
+// built is a project whose image has a name of the user.
 const built = `
 version: "2.4"
 services:
-  db: {image: "IMAGE-built", build: {context: ., labels: {com.docker.compose.project: PROJECT}}, command: [--listen, "0.0.0.0:8000", --data, /], expose: ["8000"]}
+  db: {image: "IMAGE-built", build: ., command: [--listen, "0.0.0.0:8000", --data, /], expose: ["8000"]}
 `
 
-func TestCloseKeepsAnImageThatComposeHasBuiltUnderANameOfTheUser(t *testing.T) {
+func TestTheBuildOfAClusterLeavesTheNamesOfTheUsersImagesAlone(t *testing.T) {
 	t.Parallel()
-	file, id := writeProject(t), fmt.Sprintf("built-%d", os.Getpid())
-	text := strings.NewReplacer("IMAGE", image, "PROJECT", docker.ProjectName(id)).Replace(built)
-	if err := errors.Join(os.WriteFile(file, []byte(text), 0o600), os.WriteFile(filepath.Join(filepath.Dir(file), "Dockerfile"), []byte("FROM "+image), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	c, err := Start(kvdtest.Deadline(t, 3*time.Minute), kvdtest.New(image, ""), Options{File: file, Build: true, RunID: id, AgentImage: image})
+	file := writeProject(t)
+	err := errors.Join(os.WriteFile(file, []byte(strings.ReplaceAll(built, "IMAGE", image)), 0o600),
+		os.WriteFile(filepath.Join(filepath.Dir(file), "Dockerfile"), []byte("FROM "+image), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Close(context.Background()); err != nil {
-		t.Error(err)
-	}
-	if err := docker.RemoveImage(context.Background(), image+"-built"); err != nil {
-		t.Errorf("the image of the user is gone: %v", err)
+
+	startWith(t, Options{File: file, Build: true})
+	if _, err := docker.FindImage(t.Context(), image+"-built"); !errors.As(err, &docker.ImageMissing{}) {
+		t.Errorf("the search for the user's image gives the error %v, want that it is missing", err)
 	}
 }
 
@@ -373,7 +365,7 @@ const killedEnv, killedRunEnv = "RAFTLAB_COMPOSE_TEST_FILE", "RAFTLAB_COMPOSE_TE
 func TestAfterAKilledLabTheFaultsInAComposeProjectAreHealed(t *testing.T) {
 	t.Parallel()
 	if file := os.Getenv(killedEnv); file != "" {
-		c := start(t, file)
+		c := attach(t, file)
 		_, err := c.Cut(t.Context(), []harness.Link{{From: "db2", To: "db1"}})
 		if err := errors.Join(err, c.Pause(t.Context(), "db2"), c.Kill(t.Context(), "db3", syscall.SIGKILL)); err != nil {
 			t.Fatal(err)
@@ -402,10 +394,7 @@ func TestAfterAKilledLabTheFaultsInAComposeProjectAreHealed(t *testing.T) {
 	if _, err := docker.Sweep(t.Context(), run); err != nil {
 		t.Fatalf("Sweep failed: %v\n%s", err, said.String())
 	}
-	c := start(t, file)
-	if c.Started() {
-		t.Error("the project no longer runs after the lab was killed")
-	}
+	c := attach(t, file)
 	for _, node := range []string{"db2", "db3"} {
 		if code, body := kvdtest.Call(t, c, node, "PUT", "/k", "v", 5*time.Second); code != 200 {
 			t.Errorf("a put through %s after the heal returned status %d, want 200: %s\n%s", node, code, body, said.String())

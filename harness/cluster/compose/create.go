@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -56,12 +55,7 @@ func (c *Cluster) awaitCreations(ctx context.Context, project resolved, nodes do
 	var names []string
 	for _, service := range project.Services {
 		for i := range service.GetScale() {
-			numbered := strings.Join([]string{c.project, service.Name, strconv.Itoa(i + 1)}, separator)
-			if c.options.Application { // its copy has no container_name
-				names = append(names, numbered)
-			} else {
-				names = append(names, cmp.Or(service.ContainerName, numbered))
-			}
+			names = append(names, strings.Join([]string{c.project, service.Name, strconv.Itoa(i + 1)}, separator))
 		}
 	}
 	return docker.ClaimNames(ctx, nodes, names)

@@ -1,13 +1,13 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -23,8 +23,7 @@ var errNoDisks = fmt.Errorf("compose: the nodes have no simulated disks, because
 
 func errRuns(project string) error {
 	return fmt.Errorf("compose: %w: disk faults need nodes that the lab starts on simulated disks, "+
-		"but the project %s runs already; run `docker compose down`, which keeps named volumes, "+
-		"and give its file with --compose",
+		"but the project %s runs already; omit --project, and give its folder or its file, so that the lab starts a copy",
 		harness.ErrUnsupported, project)
 }
 
@@ -46,27 +45,16 @@ func (b Backend) probeDisks(ctx context.Context) error {
 		return err
 	}
 
-	var runs, engine error
+	var engine error
 	var probing sync.WaitGroup
-	probing.Go(func() {
-		var project string
-		if ids, err := c.run(ctx, "ps", "--quiet"); err == nil { // Start reports an error
-			project, runs = docker.RunningProject(ctx, strings.Fields(ids))
-		}
-		if project != "" && !b.Application {
-			runs = errRuns(project)
-		}
-	})
 	probing.Go(func() {
 		engine = docker.Backend{Options: docker.Options{AgentImage: b.AgentImage, Disks: true}}.Can(ctx, harness.SimulateDisks)
 	})
 	err = checkVolumes(ctx, c, b.Nodes)
 	probing.Wait()
 
-	for _, refusal := range []error{runs, err, engine} {
-		if refusal != nil {
-			return refusal
-		}
+	if refusal := cmp.Or(err, engine); refusal != nil {
+		return refusal
 	}
 	proven.Store(key, true)
 	return nil

@@ -76,14 +76,14 @@ func TestTheVolumesOfAComposeProjectLoseOnlyUnsyncedWrites(t *testing.T) {
 			t.Errorf("a get of %s at %s returned %d, want %d: %s", want.path, want.node, code, want.code, body)
 		}
 	}
-	if text, err := os.ReadFile(log); err != nil || string(text) != mine || c.Started() {
-		t.Errorf("the user's file contains %q (%v), and Started is %v; want an unchanged file, and false because of its keys", text, err, c.Started())
+	if text, err := os.ReadFile(log); err != nil || string(text) != mine || !c.Seeded() {
+		t.Errorf("the user's file contains %q (%v), and Seeded is %v; want an unchanged file, and true because of its keys", text, err, c.Seeded())
 	}
 }
 
 func TestDiskFaultsAreRefusedWithWhatTheyWouldTake(t *testing.T) {
 	t.Parallel()
-	for want, o := range map[string]Options{"volumes: [/data]": {File: writeProject(t)}, "docker compose down": {Project: "mine"}} {
+	for want, o := range map[string]Options{"volumes: [/data]": {File: writeProject(t)}, "omit --project": {Project: "mine"}} {
 		o.Disks, o.AgentImage = true, image
 		if err := (Backend{o}).Can(t.Context(), harness.SimulateDisks); !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), want) {
 			t.Errorf("the answer is %v, want a refusal that contains %q", err, want)

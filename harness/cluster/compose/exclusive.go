@@ -3,94 +3,108 @@ package compose
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/projectcopy"
 )
 
-// Running returns the name of the project that Start would test as it is, or an empty string if Start would start a copy.
-func Running(ctx context.Context, o Options) (string, error) {
+// This file decides whether a copy can run beside its project, and beside other copies.
+
+// Exclusive says why two runs cannot test the project at the same time, or returns an empty string if they can.
+func Exclusive(ctx context.Context, o Options) (why string, err error) {
+	if o.Project != "" {
+		return fmt.Sprintf("the project %s runs already, so there is only one copy", o.Project), nil
+	}
+
 	ctx, cancel := resolving(ctx)
 	defer cancel()
-	if o.Project != "" {
-		return o.Project, nil
-	}
 	c, err := open(ctx, o)
 	if err != nil {
 		return "", err
 	}
-	return c.running(ctx)
-}
-
-// Exclusive says why two runs cannot test the project at the same time, or returns an empty string if they can. Each run starts its own
-// copy under a new name, so only what the files fix for the whole machine is in the way, or a project that runs already.
-func Exclusive(ctx context.Context, o Options) (why string, err error) {
-	ctx, cancel := resolving(ctx)
-	defer cancel()
-
-	project, c := o.Project, command{}
-	if project == "" {
-		if c, err = open(ctx, o); err == nil && !o.Application {
-			project, err = c.running(ctx)
-		}
-	}
-	if err != nil {
-		return "", err
-	} else if project != "" {
-		return fmt.Sprintf("the project %s runs already, so there is only one copy", project), nil
-	}
-
-	// The default names of networks and volumes begin with the name of the project.
-	c.source.Env = append(slices.Clone(c.source.Env), "COMPOSE_PROJECT_NAME="+anyCopy)
-	p, err := c.resolve(ctx)
+	project, err := c.resolve(ctx)
 	if err != nil {
 		return "", err
 	}
-
-	if reader := engineReader(p.Project); o.Application && reader != "" {
-		return reader + " has the socket of the engine, so it would find the containers of another copy", nil
-	}
-	if subnets := fixedSubnets(p.Project); o.Application && len(subnets) > 0 { // files may have its addresses, so it moves only if it must
-		return fmt.Sprintf("the project has the fixed subnet %v", subnets[0]), nil
-	} else if o.Application {
-		return "", nil
-	}
-	return p.fixed(), nil
+	return newCopy(project.Project, o).exclusive(), nil
 }
 
-// anyCopy is a name of a project that no user's name for a network or volume begins with.
-const anyCopy = "raftlab-any-copy"
+func (p *privateCopy) exclusive() string {
+	if subnets := fixedSubnets(p.project); len(subnets) > 0 { // files may have its addresses, so it moves only if it must
+		return fmt.Sprintf("the project has the fixed subnet %v", subnets[0])
+	}
+	return p.rivalry()
+}
 
-// fixed names the first thing that two copies of the project cannot both have, or returns an empty string.
-func (p resolved) fixed() string {
-	for _, name := range p.names() {
-		if p.Services[name].ContainerName != "" {
-			return name + " has a container_name"
-		}
-		for _, port := range p.Services[name].Ports {
-			if port.Published != "" && port.Published != "0" {
-				return fmt.Sprintf("%s publishes the fixed port %s", name, port.Published)
+// rivalry says why the copy would use the containers of its project or of another copy, or returns an empty string.
+func (p *privateCopy) rivalry() string {
+	if reader := engineReader(p.project); reader != "" {
+		return reader + " has the socket of the engine, with which it finds all containers"
+	}
+	if publisher, port := p.keptPort(); port != "" {
+		return fmt.Sprintf("%s publishes the fixed port %s, and the nodes have an address of this machine in their settings", publisher, port)
+	}
+	return ""
+}
+
+// engineReader returns a service that stays in the copy although it has the socket of the engine, or an empty string. Such a service, as
+// Traefik or Ofelia, finds containers by their labels, and so cannot tell the copy from the project or from another copy.
+func engineReader(project *types.Project) string {
+	for _, name := range project.ServiceNames() {
+		for _, m := range project.Services[name].Volumes {
+			if m.ReadOnly && projectcopy.IsEngineSocket(m.Source) {
+				return name
 			}
 		}
 	}
-
-	used := p.WithoutUnnecessaryResources()
-	for _, name := range used.NetworkNames() {
-		network := used.Networks[name]
-		if bool(network.External) || !strings.HasPrefix(network.Name, anyCopy) {
-			return "the network " + name + " has a fixed name"
-		} else if len(network.Ipam.Config) > 0 && network.Ipam.Config[0].Subnet != "" {
-			return "the network " + name + " has a fixed subnet"
-		}
-	}
-
-	for _, name := range p.VolumeNames() { // docker-compose 1 also creates volumes that no service uses
-		if volume := p.Volumes[name]; bool(volume.External) || !strings.HasPrefix(volume.Name, anyCopy) {
-			return "the volume " + name + " has a fixed name"
-		}
-	}
 	return ""
+}
+
+// machineAddress matches the names by which a client or a container reaches the published ports.
+var machineAddress = regexp.MustCompile(`\b(localhost|127\.0\.0\.1|172\.17\.0\.1|host\.(docker|containers)\.internal|host-gateway)\b`)
+
+// keptPort returns a fixed port if the copy keeps the published ports of the project. It does so for nodes that may advertise them, as
+// Kafka and Redis Cluster do. With other ports, the clients and the peers would follow these addresses out of the copy.
+func (p *privateCopy) keptPort() (service, port string) {
+	if !p.isCluster() {
+		return "", ""
+	}
+
+	advertises := false
+	for _, name := range slices.Backward(p.project.ServiceNames()) {
+		s := p.project.Services[name]
+		settings := slices.Concat(s.Entrypoint, s.Command, s.Environment.ToMapping().Values(), s.ExtraHosts.AsList(":"))
+		advertises = advertises || p.isNode(name) && slices.ContainsFunc(settings, machineAddress.MatchString)
+		for _, published := range s.Ports {
+			if published.Published != "" && published.Published != "0" {
+				service, port = name, published.Published
+			}
+		}
+	}
+	if !advertises {
+		return "", ""
+	}
+	return service, port
+}
+
+// refuseBeside returns an error if the project runs, and its copy could act on its containers.
+func (c command) refuseBeside(ctx context.Context, p *privateCopy) error {
+	why := p.rivalry()
+	if why == "" {
+		return nil
+	}
+	running, err := c.running(ctx)
+	if err != nil || running == "" {
+		return err
+	}
+	return fmt.Errorf("compose: %w: %s, so a copy would use the containers of the project %s; stop this project first",
+		harness.ErrOption, why, running)
 }
 
 // running returns the name of the project if one of its containers runs.

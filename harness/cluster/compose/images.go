@@ -23,6 +23,9 @@ func (p *privateCopy) keepImages(s object, config types.ServiceConfig) error {
 	if config.PullPolicy != types.PullPolicyNever {
 		delete(s, "pull_policy")
 	}
+	if p.usesNamedImages {
+		return nil
+	}
 	if image := projectcopy.Image(p.project, config); image != "" {
 		s["image"] = image
 	}
@@ -48,11 +51,8 @@ func (p *privateCopy) keepImages(s object, config types.ServiceConfig) error {
 }
 
 // hideResults adds a compose file to c.command in which no build context has results of the lab.
-func (c *Cluster) hideResults(ctx context.Context, project *types.Project) error {
-	err := c.makeScratch()
-	if err == nil && c.options.Application {
-		project, err = c.loadCopy(ctx)
-	}
+func (c *Cluster) hideResults(ctx context.Context) error {
+	project, err := c.loadCopy(ctx)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/internal/kvdtest"
+	"raftlab/harness/scratch"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"
 	"raftlab/internal/projectcopy"
@@ -179,14 +180,14 @@ func TestComposeGetsTheFilesOfALabInAContainerByThePathsOfTheEngine(t *testing.T
 secrets: {key: {file: ./key}}`)
 	command, err := open(t.Context(), Options{File: dir})
 	testenv.Require(t, err)
-	original, err := command.resolve(t.Context())
+	private, err := scratch.Make()
 	if err != nil {
 		t.Fatal(err)
 	}
 	mounted, _ := filepath.EvalSymlinks(dir)
 
-	c := &Cluster{command: command, paths: projectcopy.Paths{mounted: "/home/me/shop"}}
-	if err := c.useEnginePaths(t.Context(), original.Project); err != nil {
+	c := &Cluster{command: command, private: private, paths: projectcopy.Paths{mounted: "/home/me/shop"}}
+	if err := c.useEnginePaths(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	defer c.private.Close()
@@ -204,13 +205,13 @@ func TestComposeAcceptsAProjectWithoutMountsFromALabInAContainer(t *testing.T) {
 	t.Parallel()
 	command, err := open(t.Context(), Options{File: write(t, "compose.yaml: "+kvdService("db"))})
 	testenv.Require(t, err)
-	original, err := command.resolve(t.Context())
+	private, err := scratch.Make()
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	c := &Cluster{command: command, paths: projectcopy.Paths{}}
-	err = c.useEnginePaths(t.Context(), original.Project)
+	c := &Cluster{command: command, private: private, paths: projectcopy.Paths{}}
+	err = c.useEnginePaths(t.Context())
 	_, refused := c.command.accepted(t.Context())
 
 	if err := errors.Join(err, refused, c.private.Close()); err != nil {

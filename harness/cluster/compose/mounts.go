@@ -32,6 +32,27 @@ func isTransient(path string) bool {
 		projectcopy.Within(path, "/run", "/var/run") && !projectcopy.Within(path, "/run/media")
 }
 
+// holdsSocket reports whether a directory has a socket or a named pipe, through which even a read-only mount reaches a program.
+func holdsSocket(dir string) bool {
+	entries, _ := os.ReadDir(dir) // a file has none
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Type()&(fs.ModeSocket|fs.ModeNamedPipe) != 0 })
+}
+
+// keptVolumes returns the external volumes that a cluster only reads, such as those with certificates.
+func (p *privateCopy) keptVolumes() (names []string) {
+	for _, name := range p.project.VolumeNames() {
+		isWritten := false
+		for _, s := range p.project.Services {
+			writes := func(m types.ServiceVolumeConfig) bool { return m.Source == name && !m.ReadOnly }
+			isWritten = isWritten || slices.ContainsFunc(s.Volumes, writes)
+		}
+		if p.isCluster() && bool(p.project.Volumes[name].External) && !isWritten {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // inWritable reports whether a service can write to a path through a mount of the path, or of a directory above it.
 func (p *privateCopy) inWritable(path string) bool {
 	for _, s := range p.project.Services {
@@ -89,8 +110,11 @@ func (p *privateCopy) replaceMounts() {
 	p.files = map[string]string{}
 	for _, name := range p.project.ServiceNames() {
 		for _, m := range p.project.Services[name].Volumes {
-			kept := ofMachine(m.Source) && (m.ReadOnly || !isTransient(m.Source)) // it becomes read-only
-			if m.Type != types.VolumeTypeBind || kept || p.volumes[m.Source]+p.files[m.Source] != "" {
+			if m.Type != types.VolumeTypeBind || p.volumes[m.Source]+p.files[m.Source] != "" {
+				continue
+			}
+			onlyReads := m.ReadOnly && !holdsSocket(m.Source)
+			if ofMachine(m.Source) && (onlyReads || !isTransient(m.Source)) { // it becomes read-only
 				continue
 			}
 
@@ -98,7 +122,7 @@ func (p *privateCopy) replaceMounts() {
 			missing := errors.Is(err, fs.ErrNotExist) && p.local // Docker would create it
 			isDir := err == nil && info.IsDir()
 			switch {
-			case m.ReadOnly && !missing && !(isDir && p.inWritable(m.Source)):
+			case onlyReads && !missing && !(isDir && p.inWritable(m.Source)):
 			case m.ReadOnly && projectcopy.IsSocket(m.Source):
 			case err == nil && info.Mode().IsRegular(), err != nil && !missing && p.isFile != nil && p.isFile(m.Source):
 				p.files[m.Source] = fmt.Sprintf("file-%d", len(p.files)+1)

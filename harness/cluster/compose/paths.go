@@ -12,7 +12,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/harness"
-	"raftlab/harness/scratch"
 	"raftlab/internal/projectcopy"
 )
 
@@ -31,32 +30,20 @@ func useLabPaths(project *types.Project, paths projectcopy.Paths) {
 
 // useEnginePaths adds a compose file to c.command that names the files of the project as the engine sees them. Otherwise, the engine would
 // mount empty directories in their place.
-func (c *Cluster) useEnginePaths(ctx context.Context, project *types.Project) (err error) {
+func (c *Cluster) useEnginePaths(ctx context.Context) error {
 	if c.paths == nil {
 		return nil
 	}
-	if c.options.Application {
-		if project, err = c.loadCopy(ctx); err != nil {
-			return err
-		}
+	project, err := c.loadCopy(ctx)
+	if err != nil {
+		return err
 	}
 
 	text, err := overridePaths(project, c.paths)
 	if err != nil {
 		return fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
 	}
-	err = c.makeScratch()
-	if err != nil {
-		return err
-	}
 	return c.addOverride("paths.yaml", text)
-}
-
-func (c *Cluster) makeScratch() (err error) {
-	if c.private == nil {
-		c.private, err = scratch.Make()
-	}
-	return err
 }
 
 // addOverride adds a compose file to c.command.

@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -31,6 +32,9 @@ type privateCopy struct {
 	paths   projectcopy.Paths
 	isFile  func(path string) bool // asks the engine about a path that the user cannot see; nil in a mere plan
 
+	isNode          func(service string) bool // nil for an application
+	usesNamedImages bool                      // see Options.Build
+
 	// The method `decide` sets these.
 	projectcopy.Plan
 	volumes map[string]string // by the directory that each replaces
@@ -40,6 +44,22 @@ type privateCopy struct {
 	copiedTo map[string]string     // where the engine finds the copies of files, by their originals; see copyFiles
 	bases    []types.ServiceConfig // with whose images other builds begin; the method `rewrite` finds them
 }
+
+// newCopy returns an undecided copy of a project.
+func newCopy(project *types.Project, o Options) *privateCopy {
+	p := &privateCopy{project: project, sizeMax: o.CopyMax}
+	if o.Application {
+		return p
+	}
+
+	p.usesNamedImages = !o.Build && !o.Built
+	p.isNode = func(service string) bool {
+		return len(o.Nodes) == 0 || slices.ContainsFunc(o.Nodes, func(pattern string) bool { return selects(pattern, service) })
+	}
+	return p
+}
+
+func (p *privateCopy) isCluster() bool { return p.isNode != nil }
 
 // PlanCopy returns what Start would decide about the copy of an application, or its refusal. It changes nothing, and needs no Docker. The
 // directory `out` has the runs of the lab.
@@ -55,15 +75,16 @@ func PlanCopy(ctx context.Context, o Options, out string) (projectcopy.Plan, err
 		return projectcopy.Plan{}, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
 	}
 
+	p := newCopy(project, o)
 	hasEngine := unusable == nil && docker.Available(ctx) == nil
 	if hasEngine {
-		err = c.refuseBeside(ctx, project)
+		err = c.refuseBeside(ctx, p)
 	}
 	if err != nil {
 		return projectcopy.Plan{}, err
 	}
 
-	p := &privateCopy{project: project, local: !hasEngine || docker.Local(ctx), sizeMax: o.CopyMax}
+	p.local = !hasEngine || docker.Local(ctx)
 	p.run, _ = filepath.Abs(filepath.Join(out, "run")) // without it, the copy is only larger
 	err = p.decide()
 	return p.Plan, err
@@ -71,13 +92,13 @@ func PlanCopy(ctx context.Context, o Options, out string) (projectcopy.Plan, err
 
 // decide makes all decisions that can refuse the project, or that the user should know before the start.
 func (p *privateCopy) decide() (err error) {
-	p.project, p.LeftOut, err = projectcopy.WithoutTools(p.project)
+	p.project, p.LeftOut, err = projectcopy.WithoutTools(p.project, p.isNode)
 	if err != nil {
 		return fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
 	}
 	idle := func(name string) bool { return new(p.project.Services[name]).GetScale() == 0 }
 	p.Services = slices.DeleteFunc(p.project.ServiceNames(), idle)
-	p.Limits = projectcopy.Replaced(p.project)
+	p.Limits = slices.Concat(projectcopy.Replaced(p.project, p.keptVolumes()...), ownNamespaces(p.project))
 
 	p.replaceMounts()
 	p.sizeMax = cmp.Or(p.sizeMax, projectcopy.UsualSizeMax)
@@ -89,8 +110,21 @@ func (p *privateCopy) decide() (err error) {
 }
 
 // makePrivate lets c.command run a private copy of the project.
-func (c *Cluster) makePrivate(ctx context.Context, o Options) (*privateCopy, error) {
-	text, err := c.command.config(ctx)
+func (c *Cluster) makePrivate(ctx context.Context, o Options) (_ *privateCopy, err error) {
+	c.command, err = open(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	c.paths, err = docker.Paths(ctx)
+	if err != nil && !errors.Is(err, docker.ErrUnavailable) { // an error in the project comes first
+		return nil, err
+	}
+
+	var named []string // the nodes may name each other with ${COMPOSE_PROJECT_NAME}; in an application, `settle` keeps such names
+	if !o.Application {
+		named = []string{"--project-name", c.project}
+	}
+	text, err := c.command.config(ctx, named...)
 	if err != nil {
 		return nil, err
 	}
@@ -98,13 +132,16 @@ func (c *Cluster) makePrivate(ctx context.Context, o Options) (*privateCopy, err
 	if err != nil {
 		return nil, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
 	}
-	if err := c.command.refuseBeside(ctx, project); err != nil {
+	p := newCopy(project, o)
+	if err := c.command.refuseBeside(ctx, p); err != nil {
 		return nil, err
 	}
 
 	useLabPaths(project, c.paths)
 	run := docker.Adoption{RunID: o.RunID, AgentImage: o.AgentImage}
-	p := &privateCopy{project: project, name: c.project, local: c.paths != nil || docker.Local(ctx), sizeMax: o.CopyMax, paths: c.paths}
+	p.name = c.project
+	p.local = c.paths != nil || docker.Local(ctx)
+	p.paths = c.paths
 	p.isFile = func(path string) bool { return docker.IsFile(ctx, run, path) }
 	if o.Run != nil {
 		p.run, _ = filepath.Abs(o.Run.Dir()) // without it, the copy is only larger
@@ -116,6 +153,7 @@ func (c *Cluster) makePrivate(ctx context.Context, o Options) (*privateCopy, err
 		c.limits = append(c.limits, omission.Limit())
 	}
 	c.limits = append(c.limits, p.Limits...)
+	c.seeded = slices.ContainsFunc(p.Folders, func(f projectcopy.Folder) bool { return f.Size > 0 || f.Partial })
 
 	c.private, err = scratch.Make() // only the user can read it, and the file contains the values of .env
 	if err != nil {
@@ -144,32 +182,4 @@ func (c *Cluster) loadCopy(ctx context.Context) (*types.Project, error) {
 		return nil, fmt.Errorf("compose: read the file of the copy: %w", err)
 	}
 	return copied, nil
-}
-
-// engineReader returns a service that stays in the copy although it has the socket of the engine, or an empty string. Such a service, as
-// Traefik or Ofelia, finds containers by their labels, and so cannot tell the copy from the project or from another copy.
-func engineReader(project *types.Project) string {
-	for _, name := range project.ServiceNames() {
-		for _, m := range project.Services[name].Volumes {
-			if m.ReadOnly && slices.Contains([]string{"docker.sock", "podman.sock"}, filepath.Base(m.Source)) {
-				return name
-			}
-		}
-	}
-	return ""
-}
-
-// refuseBeside returns an error if the project runs, and a service of its copy could act on its containers.
-func (c command) refuseBeside(ctx context.Context, project *types.Project) error {
-	reader := engineReader(project)
-	if reader == "" {
-		return nil
-	}
-	running, err := c.running(ctx)
-	if err != nil || running == "" {
-		return err
-	}
-	return fmt.Errorf("%s: %w: it has the socket of the engine, so its copy would use the containers of the project %s; "+
-		"stop this project first",
-		reader, harness.ErrOption, running)
 }

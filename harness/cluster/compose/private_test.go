@@ -36,6 +36,9 @@ networks:
   default: {name: shared, external: true}
 `
 
+// anyCopy is the name of the projects that `load` returns.
+const anyCopy = "raftlab-any-copy"
+
 func load(t *testing.T, path, text string) *types.Project {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
@@ -61,10 +64,11 @@ func TestAPrivateCopySharesNothingThatItCanChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	copied := load(t, filepath.Join(temp, "compose.yaml"), string(text))
-	if why := (resolved{copied}).fixed(); why != "" {
-		t.Errorf("in the copy, %s", why)
-	}
 	api, proxy := copied.Services["api"], copied.Services["proxy"]
+	ownsResources := strings.HasPrefix(copied.Volumes["old"].Name, anyCopy) && strings.HasPrefix(copied.Networks["default"].Name, anyCopy)
+	if !ownsResources || api.ContainerName != "" || api.Ports[0].Published != "" {
+		t.Errorf("the copy has a name or a port of the project:\n%s", text)
+	}
 	for _, m := range slices.Concat(api.Volumes, proxy.Volumes) {
 		if m.Type == types.VolumeTypeBind && !m.ReadOnly && !strings.HasPrefix(m.Source, temp) {
 			t.Errorf("the copy can write to %s", m.Source)
@@ -107,14 +111,19 @@ func privateOf(t *testing.T, dir, text string) (*types.Project, error) {
 func TestAServiceThatCouldChangeOtherContainersIsRefused(t *testing.T) {
 	t.Parallel()
 	for field, want := range map[string]string{
-		`volumes: ["./docker.sock:/var/run/docker.sock"]`:    "socket",
-		`volumes: ["./docker.sock:/var/run/docker.sock:ro"]`: "",
-		`use_api_socket: true`:                               "socket",
-		`volumes_from: ["container:shop-data"]`:              "volumes of",
-		`network_mode: shop_default`:                         "network_mode",
-		`network_mode: host`:                                 "network of the host",
-		`network_mode: "container:vpn"`:                      "outside the project",
-		`network_mode: bridge`:                               "",
+		`volumes: ["./docker.sock:/var/run/docker.sock"]`:       "socket",
+		`volumes: ["./docker.sock:/var/run/docker.sock:ro"]`:    "",
+		`volumes: ["./db.sock:/db.sock:ro"]`:                    "socket",
+		`devices: ["/dev/made-up-disk:/dev/disk"]`:              "device",
+		`devices: ["/dev/made-up-disk:/dev/disk:r", /dev/fuse]`: "",
+		`pid: "container:other"`:                                "outside the project",
+		`ipc: "container:other"`:                                "outside the project",
+		`use_api_socket: true`:                                  "socket",
+		`volumes_from: ["container:shop-data"]`:                 "volumes of",
+		`network_mode: shop_default`:                            "network_mode",
+		`network_mode: host`:                                    "network of the host",
+		`network_mode: "container:vpn"`:                         "outside the project",
+		`network_mode: bridge`:                                  "",
 	} {
 		_, err := privateOf(t, t.TempDir(), "services: {api: {image: api, "+field+"}}")
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -131,8 +130,8 @@ func resolving(ctx context.Context) (context.Context, context.CancelFunc) {
 type resolved struct{ *types.Project }
 
 // config returns the project as compose understands it, in the format of a compose file.
-func (c command) config(ctx context.Context) (string, error) {
-	text, err := c.run(ctx, "config")
+func (c command) config(ctx context.Context, options ...string) (string, error) {
+	text, err := c.run(ctx, append(options, "config")...)
 	if err != nil && ctx.Err() == nil {
 		if c.old != "" {
 			err = fmt.Errorf("%w; this is docker-compose %s, which does not know newer features such as `include`: "+
@@ -184,23 +183,6 @@ func (p resolved) names() []string { return p.ServiceNames() }
 // builds reports whether the project describes how to build an image.
 func (p resolved) builds() bool {
 	return slices.ContainsFunc(p.names(), func(name string) bool { return p.Services[name].Build != nil })
-}
-
-// checkMounts returns an error if Docker would create a missing directory of the host, which would then belong to root.
-func (p resolved) checkMounts(ctx context.Context) error {
-	if !docker.Local(ctx) {
-		return nil // the directories are on another machine
-	}
-	for _, name := range p.names() {
-		for _, m := range p.Services[name].Volumes {
-			if _, err := os.Stat(m.Source); m.Type == types.VolumeTypeBind && filepath.IsAbs(m.Source) && errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("compose: %s: %w: the directory %s does not exist, so Docker would create it with the data of the test; "+
-					"replace it by a named volume, which is new for each test, or create it",
-					name, harness.ErrOption, m.Source)
-			}
-		}
-	}
-	return nil
 }
 
 // Services returns the names of the services of a project, without starting it. If a name in o.Nodes is not a service, Services returns

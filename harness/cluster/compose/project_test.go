@@ -102,15 +102,8 @@ func TestAComposeProjectThatTheLabCannotTestIsRefusedAtOnceWithTheReason(t *test
 	testenv.Require(t, docker.Available(t.Context()))
 	node := "docker-compose.yml: version: '2.4'\nservices:\n  db1: {image: \"" + image + "\", command: [--listen, \"0.0.0.0:8000\", --data, /tmp], %s}\n"
 	host := write(t, fmt.Sprintf(node, "network_mode: host"))
-	if err := refusal(t, host, Options{Port: 8000}); !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "db1: wrong option: it uses the network of the host") {
+	if err := refusal(t, host, Options{Port: 8000}); !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "db1 uses the network of the host") {
 		t.Errorf("for a node in the network of the host, Start returned %v, want this reason", err)
-	}
-	missing := write(t, fmt.Sprintf(node, `volumes: ["./data/x:/data"]`))
-	if err := refusal(t, missing, Options{Port: 8000}); !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "data/x does not exist") {
-		t.Errorf("for a mount of a missing directory, Start returned %v, want an error that names it", err)
-	}
-	if _, err := os.Stat(filepath.Join(missing, "data")); err == nil {
-		t.Error("the refused project has left the directory data, which belongs to root")
 	}
 }
 

@@ -123,7 +123,7 @@ func TestTheLogOfAComposeProjectThatRunsBeginsWithTheRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	compose.source.Env = []string{fmt.Sprintf("COMPOSE_PROJECT_NAME=old-log-%d", os.Getpid())}
-	o.Env = compose.source.Env
+	o.File, o.Project = "", fmt.Sprintf("old-log-%d", os.Getpid())
 	t.Cleanup(func() { compose.run(context.Background(), "down", "--timeout", "0") })
 	if _, err := compose.run(ctx, "up", "--detach"); err != nil {
 		t.Fatal(err)

@@ -37,7 +37,11 @@ func (p *privateCopy) rewrite(config string) ([]byte, error) {
 	}
 
 	volumes := inner(file, "volumes")
+	kept := p.keptVolumes()
 	for name := range volumes {
+		if slices.Contains(kept, name) {
+			continue
+		}
 		volumes[name] = object{}
 		if options := p.project.Volumes[name].DriverOpts; options["type"] == "tmpfs" {
 			volumes[name] = object{"driver_opts": options}
@@ -80,7 +84,7 @@ func literal(text string) string { return strings.ReplaceAll(text, "$", "$$") }
 
 func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
 	// Other drivers of logging hide the log.
-	for _, field := range []string{"container_name", "profiles", "logging", "external_links", "ports", "volumes"} {
+	for _, field := range []string{"container_name", "profiles", "logging", "external_links", "volumes", "volume_driver"} {
 		delete(s, field)
 	}
 	if dependencies, has := s["depends_on"].(object); has { // an absent service is one with `required: false`
@@ -93,6 +97,29 @@ func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
 	for name, value := range config.Labels {
 		labels[name] = literal(value)
 	}
+	if !p.isCluster() {
+		p.addLabels(labels, config)
+	}
+	s["labels"] = labels
+
+	if _, kept := p.keptPort(); kept == "" && len(config.Ports) > 0 {
+		s["ports"] = p.freePorts(config)
+	}
+
+	var mounts []any
+	for _, m := range p.mountsOf(config) {
+		mounts = append(mounts, p.mount(m))
+	}
+	if config.ReadOnly && !p.isCluster() {
+		mounts = append(mounts, object{"type": types.VolumeTypeVolume, "target": containers.SpareDir})
+	}
+	if len(mounts) > 0 {
+		s["volumes"] = mounts
+	}
+}
+
+// addLabels tells the tests of an application what only the compose file knows about a service.
+func (p *privateCopy) addLabels(labels object, config types.ServiceConfig) {
 	if composefile.LooksLikeJob(p.project, config) {
 		labels[containers.OnceLabel] = "true"
 	}
@@ -102,8 +129,10 @@ func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
 	if p.isMovable(config) {
 		labels[containers.MovableLabel] = "true"
 	}
-	s["labels"] = labels
+}
 
+// freePorts returns the field `ports` with which the engine chooses the ports of the machine.
+func (p *privateCopy) freePorts(config types.ServiceConfig) []string {
 	var ports []string
 	for _, port := range config.Ports {
 		text := fmt.Sprintf("%d/%s", port.Target, cmp.Or(port.Protocol, "tcp"))
@@ -112,20 +141,7 @@ func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
 		}
 		ports = append(ports, text)
 	}
-	if len(ports) > 0 {
-		s["ports"] = slices.Compact(slices.Sorted(slices.Values(ports)))
-	}
-
-	var mounts []any
-	for _, m := range p.mountsOf(config) {
-		mounts = append(mounts, p.mount(m))
-	}
-	if config.ReadOnly {
-		mounts = append(mounts, object{"type": types.VolumeTypeVolume, "target": containers.SpareDir})
-	}
-	if len(mounts) > 0 {
-		s["volumes"] = mounts
-	}
+	return slices.Compact(slices.Sorted(slices.Values(ports)))
 }
 
 // isMovable reports whether a service has addresses of its own, none of which the copy takes from the compose file.
@@ -159,11 +175,35 @@ func (p *privateCopy) rewriteNetworks(s object, config types.ServiceConfig) {
 	}
 }
 
-// joinCopies lets a service share the network and the volumes of a container of the copy, where it names one of the project.
-func (p *privateCopy) joinCopies(s object, config types.ServiceConfig) {
-	if other := projectcopy.ServiceNamed(p.project, config.NetworkMode); other != "" {
-		s["network_mode"] = types.ServicePrefix + other
+// namespaces returns the fields with which a service can join a namespace of the machine or of another container.
+func namespaces(config types.ServiceConfig) map[string]string {
+	return map[string]string{"network_mode": config.NetworkMode, "pid": config.Pid, "ipc": config.Ipc, "uts": config.Uts}
+}
+
+// ownNamespaces returns a limit for each namespace of the machine that a service does not get.
+func ownNamespaces(project *types.Project) (limits []string) {
+	for name, config := range project.Services {
+		for field, value := range namespaces(config) {
+			if value == "host" {
+				limits = append(limits, fmt.Sprintf("the copy of %s ran without `%s: host`", name, field))
+			}
+		}
 	}
+	slices.Sort(limits)
+	return limits
+}
+
+// joinCopies lets a service share the namespaces and the volumes of a container of the copy, where it names one of the project. In place
+// of a namespace of the machine, it gets its own.
+func (p *privateCopy) joinCopies(s object, config types.ServiceConfig) {
+	for field, value := range namespaces(config) {
+		if other := projectcopy.ServiceNamed(p.project, value); other != "" {
+			s[field] = types.ServicePrefix + other
+		} else if value == "host" {
+			delete(s, field)
+		}
+	}
+
 	var sources []string
 	for _, from := range config.VolumesFrom {
 		container, mode := projectcopy.WithoutMode(from)

@@ -29,12 +29,10 @@ func (b Backend) offerSpares() harness.Offer {
 	if len(b.Spares) == 0 {
 		return harness.Offer{Unset: fmt.Errorf("%w: %w", containers.ErrNoSpares, harness.ErrUnsupported)}
 	}
-	return harness.Offer{Probe: func(ctx context.Context) error {
-		if project, _ := Running(ctx, b.Options); project != "" { // Start reports an error
-			return errSparesOfCopy
-		}
-		return nil
-	}}
+	if b.Project != "" {
+		return harness.Offer{Unset: errSparesOfCopy}
+	}
+	return harness.Offer{}
 }
 
 // isSpare takes the name of a service, or of a replica such as db-2.

@@ -45,6 +45,11 @@ func subnetTaken(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "Pool overlaps") || strings.Contains(err.Error(), "have overlapping IPv4"))
 }
 
+func subnetInUse(failed error) error {
+	return fmt.Errorf("%w: another network has a subnet of the project; `docker compose down` frees those of your project, and "+
+		"keeps its named volumes: %w", harness.ErrOption, failed)
+}
+
 // createElsewhere creates the copy of an application with other subnets, if its own ones were the reason why create has `failed`.
 func (c *Cluster) createElsewhere(ctx context.Context, project resolved, failed error) error {
 	if !subnetTaken(failed) {
@@ -61,8 +66,7 @@ func (c *Cluster) createElsewhere(ctx context.Context, project resolved, failed 
 	for spare := spareRanges(); subnetTaken(failed); spare = spare[1:] {
 		moved, fits := moveSubnets(string(text), subnets, spare)
 		if !fits {
-			return fmt.Errorf("%w: another network has a subnet of the project; `docker compose down` frees those of your project, and "+
-				"keeps its named volumes: %w", harness.ErrOption, failed)
+			return subnetInUse(failed)
 		}
 		if _, err := c.command.run(ctx, "--project-name", c.project, "down"); err != nil { // the networks that were free
 			return err

@@ -1,16 +1,13 @@
 package docker
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
 	"raftlab/harness"
@@ -97,66 +94,6 @@ func Projects(ctx context.Context, imagePrefix string) ([]string, error) {
 		slices.Sort(names)
 		return slices.Compact(names), nil
 	})
-}
-
-// anonymous matches the names that the engine gives to new volumes without a name.
-var anonymous = regexp.MustCompile("^[0-9a-f]{64}$")
-
-// CheckData calls CheckProject.
-//
-// Deprecated: use CheckProject, which also checks the networks.
-func CheckData(ctx context.Context, project string) error { return CheckProject(ctx, project) }
-
-// CheckProject returns an error if the lab cannot test the created containers of the project. They must have a network of their own,
-// and must not write to data that existed before the project: to a directory of the host, or to a volume that the project has not
-// created.
-func CheckProject(ctx context.Context, project string) error {
-	_, err := withEngine(ctx, func(e *engine) (any, error) {
-		containers, err := e.containersOf(ctx, project)
-		if err != nil {
-			return nil, err
-		}
-		for _, found := range containers {
-			inspected, err := e.api.ContainerInspect(ctx, found.ID, client.ContainerInspectOptions{})
-			if err == nil {
-				err = e.checkContainer(ctx, project, inspected.Container)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("docker: %s: %w", found.Labels[composeService], late(err))
-			}
-		}
-		return nil, nil
-	})
-	return err
-}
-
-func (e *engine) checkContainer(ctx context.Context, project string, found container.InspectResponse) error {
-	if err := checkNetwork(found); err != nil {
-		return err
-	}
-	for _, m := range found.Mounts {
-		if shared, err := e.shared(ctx, project, found.ID, m); err != nil {
-			return err
-		} else if shared {
-			return fmt.Errorf("%w: the test could change your data in %s; add :ro to this volume in the compose file, "+
-				"or replace it by a named volume. To test with the existing data, run `docker compose up` first",
-				harness.ErrOption, cmp.Or(m.Name, m.Source))
-		}
-	}
-	return nil
-}
-
-func (e *engine) shared(ctx context.Context, project, id string, m container.MountPoint) (bool, error) {
-	switch {
-	case m.RW && m.Type == mount.TypeBind:
-		found, err := e.api.ContainerStatPath(ctx, id, client.ContainerStatPathOptions{Path: m.Destination})
-		return found.Stat.Mode.IsDir(), err
-	case m.RW && m.Type == mount.TypeVolume && !anonymous.MatchString(m.Name):
-		found, err := e.api.VolumeInspect(ctx, m.Name, client.VolumeInspectOptions{})
-		options := found.Volume.Options // a volume with a device is a directory of the host or of a file server
-		return found.Volume.Labels[composeProject] != project || options["device"] != "" && options["type"] != "tmpfs", err
-	}
-	return false, nil
 }
 
 // ProjectName returns the name of the compose project that a run starts. Sweep removes every object of the project with

@@ -31,44 +31,36 @@ const (
 // PutOnDisks replaces the containers of the nodes, which compose has created but not started, by copies whose volumes are on a
 // simulated disk. The copies have the same names and labels, so that `docker compose up --no-recreate` starts them.
 //
-// The disk begins with a copy of the volumes, and never writes to them. The result is true if one of them is a directory of the host or a
-// volume that existed before.
-func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
+// The disk begins with a copy of the volumes.
+func PutOnDisks(ctx context.Context, a Adoption) error {
 	if a.Project != ProjectName(a.RunID) {
-		return false, fmt.Errorf("docker: the project %s does not belong to this run, so the lab does not replace its containers",
+		return fmt.Errorf("docker: the project %s does not belong to this run, so the lab does not replace its containers",
 			a.Project)
 	}
 
-	return withEngine(ctx, func(e *engine) (copied bool, err error) {
+	_, err := withEngine(ctx, func(e *engine) (any, error) {
 		c := &Containers{}
 		c.init(e, a.RunID, a.AgentImage, cmp.Or(a.AgentPath, defaultAgentPath))
 		nodes, others, err := e.created(ctx, a)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 
 		chosen := make([][]string, len(nodes))
 		for i, n := range nodes {
-			var foreign bool
-			if chosen[i], foreign, err = e.ownVolumes(ctx, a.Project, n, nodes, others); err != nil {
-				return false, fmt.Errorf("docker: %s: %w", n.Config.Labels[composeService], late(err))
+			if chosen[i], err = ownVolumes(n, nodes, others); err != nil {
+				return nil, fmt.Errorf("docker: %s: %w", n.Config.Labels[composeService], err)
 			}
-			copied = copied || foreign
 		}
 
 		if err := c.prepareDisks(ctx); err != nil {
-			return false, err
+			return nil, err
 		}
 
 		var replacing errgroup.Group
 		for _, o := range others {
 			if slices.ContainsFunc(nodes, func(n container.InspectResponse) bool { return refersTo(o.HostConfig, n.ID) }) {
-				replacing.Go(func() error { // compose creates it again, but only after CheckProject
-					if err := e.checkContainer(ctx, a.Project, o); err != nil {
-						return fmt.Errorf("docker: %s: %w", o.Config.Labels[composeService], late(err))
-					}
-					return e.removeAgent(ctx, o.ID)
-				})
+				replacing.Go(func() error { return e.removeAgent(ctx, o.ID) }) // compose creates it again
 			}
 		}
 
@@ -80,8 +72,9 @@ func PutOnDisks(ctx context.Context, a Adoption) (copied bool, err error) {
 				return nil
 			})
 		}
-		return copied, replacing.Wait()
+		return nil, replacing.Wait()
 	})
+	return err
 }
 
 // created returns the containers of a project.
@@ -119,9 +112,7 @@ var ErrNoVolume = fmt.Errorf("%w: disk faults need a writable volume that no oth
 
 // ownVolumes returns the directories of a node that go on its disk. No other container sees what the node writes there. So a volume that
 // another service uses, such as a job that prepares it, counts only if the node has no other.
-func (e *engine) ownVolumes(
-	ctx context.Context, project string, n container.InspectResponse, nodes, others []container.InspectResponse,
-) (dirs []string, foreign bool, err error) {
+func ownVolumes(n container.InspectResponse, nodes, others []container.InspectResponse) (dirs []string, err error) {
 	// A hook has all volumes of its service.
 	others = slices.DeleteFunc(slices.Clone(others), func(o container.InspectResponse) bool { return !isReplica(o.Config.Labels) })
 	for _, rivals := range [][]container.InspectResponse{slices.Concat(nodes, others), nodes} {
@@ -130,41 +121,16 @@ func (e *engine) ownVolumes(
 			alsoMounts := func(o container.InspectResponse) bool {
 				return o.ID != n.ID && slices.ContainsFunc(o.Mounts, sameVolume)
 			}
-			if !m.RW || m.Destination == containers.SpareDir || slices.ContainsFunc(rivals, alsoMounts) {
-				continue
-			}
-
-			users, err := e.shared(ctx, project, n.ID, m) // false for a single file of the host
-			if err != nil {
-				return nil, false, err
-			}
-			if users || m.Type == mount.TypeVolume {
+			isData := m.RW && m.Type == mount.TypeVolume && m.Destination != containers.SpareDir
+			if isData && !slices.ContainsFunc(rivals, alsoMounts) {
 				dirs = append(dirs, m.Destination)
-				foreign = foreign || users
-			}
-			if users {
-				protect(n.HostConfig, m.Destination)
 			}
 		}
 		if len(dirs) > 0 {
-			return dirs, foreign, nil
+			return dirs, nil
 		}
 	}
-	return nil, false, ErrNoVolume
-}
-
-// protect makes a mount read-only. CheckProject finds one that it misses.
-func protect(hc *container.HostConfig, dir string) {
-	for i, m := range hc.Mounts {
-		hc.Mounts[i].ReadOnly = m.ReadOnly || path.Clean(m.Target) == dir
-	}
-	for i, bind := range hc.Binds {
-		if parts := strings.Split(bind, ":"); len(parts) > 1 && path.Clean(parts[1]) == dir { // SOURCE:TARGET:OPTIONS
-			options := strings.FieldsFunc(strings.Join(parts[2:], ","), func(r rune) bool { return r == ',' })
-			options = append(slices.DeleteFunc(options, func(o string) bool { return o == "rw" }), "ro")
-			hc.Binds[i] = parts[0] + ":" + parts[1] + ":" + strings.Join(options, ",")
-		}
-	}
+	return nil, ErrNoVolume
 }
 
 // replace creates a container like `old` in which the agent mounts a disk over the volumes, and then starts the program as its user.

@@ -74,7 +74,7 @@ func TestTheContainerOfAHookIsNoNode(t *testing.T) {
 	if nodes := c.Nodes(); len(nodes) != 1 || nodes[0].Name != "db" {
 		t.Errorf("the nodes are %v, want only db", nodes)
 	}
-	_, err = docker.PutOnDisks(t.Context(), a)
+	err = docker.PutOnDisks(t.Context(), a)
 	if err != nil {
 		t.Errorf("the node gets no simulated disk: %v", err)
 	}
