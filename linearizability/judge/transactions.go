@@ -26,7 +26,9 @@ func Transactional(h jepsen.History) bool {
 			return false
 		}
 		for _, step := range steps {
-			if s, _ := step.(jepsen.List); len(s) != 3 || len(jepsen.Name(s[0])) == 0 || digits(jepsen.Name(s[0])) {
+			s, _ := step.(jepsen.List)
+			isShortRead := len(s) == 2 && (jepsen.Name(s[0]) == "r" || jepsen.Name(s[0]) == "read")
+			if len(s) != 3 && !isShortRead || len(jepsen.Name(s[0])) == 0 || digits(jepsen.Name(s[0])) {
 				return false
 			}
 		}
@@ -162,7 +164,7 @@ func Isolated(ctx context.Context, h *transactions.History, o Options) (Result, 
 		defer cancel()
 		ctx = limited
 	}
-	r, err := transactions.Check(ctx, h)
+	r, err := transactions.Limits{Needed: append(level.demanded(), level.enough), MemoryBytes: o.Limits.MemoryBytes}.Check(ctx, h)
 	if err != nil {
 		return Result{}, err
 	}
@@ -223,6 +225,9 @@ func (i *Isolation) verdict() Check {
 	switch enough := r.Verdict(i.level.enough); {
 	case undecided || enough == transactions.Undecided:
 		c.Verdict, c.Reason = linearizability.Undecided, "the search for an order of the writes reached its limit; use lists, or let each transaction read a register before it writes it"
+		if err := r.OutOfMemory(); err != nil {
+			c.Reason = err.Error()
+		}
 	case enough == transactions.Fail:
 		c.Verdict, c.Reason = linearizability.Undecided, fmt.Sprintf("%[2]v holds and %[3]v does not, and raftlab cannot decide %[1]s, which lies between them; "+
 			"use --level %[2]v, or --level %[3]v", i.level.name, i.level.needs, i.level.enough)

@@ -171,6 +171,19 @@ func TestAWholeNumberIsTheSameInEachSpelling(t *testing.T) {
 	}
 }
 
+func TestAReadMayLeaveOutItsNil(t *testing.T) {
+	appends := history("0|txn|[[:append :x 1]]|ok|[[:append :x 1]]", "0|txn|[[:append :x 2]]|ok|[[:append :x 2]]")
+	read := func(end string) string { return appends + history("0|txn|[[:r :x]]|"+end) }
+	ask(t, map[string]question{
+		"correct":          {read("ok|[[:r :x [1 2]]]"), Options{}, "PASS", ""},
+		"stale":            {read("ok|[[:r :x [1]]]"), Options{}, "FAIL", ""},
+		"a short result":   {read("ok|[[:r :x]]"), Options{}, "FAIL", ""},
+		"an unknown end":   {read("ok|[[:r :x [1 2]]]") + history("1|txn|[[:r :x]]|info|[[:r :x]]"), Options{}, "PASS", ""},
+		"another key":      {read("ok|[[:r :y [1 2]]]"), Options{}, "REFUSED", "must repeat"},
+		"another function": {strings.ReplaceAll(read("ok|[[:r :x [1 2]]]"), ":txn", ":apply"), Options{}, "PASS", ""},
+	})
+}
+
 func TestAnEmptyListOfOperationsBreaksNoLevelAndDoesNotPass(t *testing.T) {
 	r := judgeText(t, "history.json", "[ ]\n", Options{})
 	if r.Verdict != linearizability.Undecided || len(r.Breaks) != 0 || r.Holds.RealTime != "serializable" || !strings.Contains(r.Reason, "no operation") {

@@ -3,7 +3,10 @@ package transactions
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+
+	"raftlab/internal/memory"
 )
 
 // Report says which isolation levels a history keeps.
@@ -15,7 +18,11 @@ type Report struct {
 	Anomalies    []Anomaly
 	levels       [orders][isolations]Verdict
 	text         func(value int64) string
+	noRoom       error
 }
+
+// OutOfMemory returns an error if a level is Undecided for lack of memory.
+func (r *Report) OutOfMemory() error { return r.noRoom }
 
 // Verdict says whether the history keeps a level.
 func (r *Report) Verdict(l Level) Verdict { return r.levels[l.Order][l.Isolation] }
@@ -81,7 +88,13 @@ func (r *Report) weakest(v Verdict) (levels []Level) {
 // Check finds out which isolation levels the history keeps. It returns an error that wraps ErrHistory if the clients broke a rule of
 // the workload, such as writing a value twice. When ctx ends, the levels that need a search stay Undecided, and a cycle
 // in the report may not be the shortest one.
-func Check(ctx context.Context, h *History) (*Report, error) {
+func Check(ctx context.Context, h *History) (*Report, error) { return Limits{}.Check(ctx, h) }
+
+// Check is the function Check within these limits.
+func (limits Limits) Check(ctx context.Context, h *History) (*Report, error) {
+	if err := memory.Room(versionBytes*int64(len(h.ops)) + clockBytes*int64(len(h.txns))); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrHistory, err)
+	}
 	v, err := readVersions(h)
 	if err != nil {
 		return nil, err
@@ -90,7 +103,7 @@ func Check(ctx context.Context, h *History) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := judge{versions: v, clock: c, r: &Report{Transactions: len(h.txns), Anomalies: v.found.list, text: h.text}}
+	j := judge{versions: v, clock: c, limits: limits, r: &Report{Transactions: len(h.txns), Anomalies: v.found.list, text: h.text}}
 	for t := range h.txns {
 		if h.txns[t].outcome == Aborted {
 			j.r.Aborted++
@@ -115,6 +128,7 @@ func Check(ctx context.Context, h *History) (*Report, error) {
 	}
 	j.judge(ctx)
 	j.explain(ctx)
+	j.r.noRoom = cmp.Or(j.noRoom, j.r.noRoom)
 	return j.r, nil
 }
 
@@ -134,6 +148,12 @@ type judge struct {
 	*clock
 	r       *Report
 	answers [orders][isolations]answer
+	limits  Limits
+	noRoom  error // see hasRoom
+
+	guessed    bool      // guess is set
+	guess      [][]int32 // see likelyOrders
+	staleReads int       // transactions that likelyOrders has excused from the start
 }
 
 // set enters the verdict for a level, and for the levels that follow from it.
@@ -149,7 +169,7 @@ func (j *judge) decide(ctx context.Context, l Level) {
 	if j.r.Verdict(l) != Undecided {
 		return
 	}
-	a := decide(ctx, j.versions, j.clock, l)
+	a := j.answer(ctx, l)
 	j.answers[l.Order][l.Isolation] = a
 	if a.verdict != Undecided {
 		j.set(l, a.verdict)
@@ -180,7 +200,7 @@ func (j *judge) explain(ctx context.Context) {
 		}
 		a := j.answers[l.Order][l.Isolation]
 		if a.verdict != Fail { // a single read has broken the level, and a cycle may break it too
-			a = decide(ctx, j.versions, j.clock, l)
+			a = j.answer(ctx, l)
 		}
 		if a.verdict == Fail {
 			j.r.Anomalies = append(j.r.Anomalies, j.describe(l, a))
@@ -207,13 +227,16 @@ func (j *judge) explainOthers(ctx context.Context) {
 			j.r.Anomalies = append(j.r.Anomalies, j.describe(l, known))
 			continue
 		}
+		if !j.hasRoom() {
+			return
+		}
 		n := newNodes(&graph{versions: j.versions, clock: j.clock, level: l})
 		_, rest := n.peel()
 		if rest == nil {
 			continue
 		}
 		var best []link
-		newSearch(ctx, n, rest, searchWork/10).find(func(cycle []link) int {
+		newSearch(ctx, n, rest, min(searchSteps/10, j.budgetOf(l).cycleSteps)).find(func(cycle []link) int {
 			if j.h.weakest(cycle) != l {
 				return len(j.h.txns)
 			}

@@ -17,6 +17,7 @@ type search struct {
 	component []int32
 	members   [][]int32 // by component: its transactions in the order of their calls
 	seen      []int32   // by state: the search that has reached it last
+	origins   []bool    // by transaction: find begins a cycle there; nil for all
 	round     int32
 	hops      []hop
 	work      int // edges that the search may still follow
@@ -47,7 +48,7 @@ func newSearch(ctx context.Context, n *nodes, rest []bool, work int) *search {
 
 // everything returns a search that is not limited to one component.
 func everything(ctx context.Context, n *nodes) *search {
-	return &search{nodes: n, component: make([]int32, n.total), members: [][]int32{n.byCall}, seen: make([]int32, 2*len(n.h.txns)), work: searchWork, ctx: ctx}
+	return &search{nodes: n, component: make([]int32, n.total), members: [][]int32{n.byCall}, seen: make([]int32, 2*len(n.h.txns)), work: searchSteps, ctx: ctx}
 }
 
 // continues reports whether the search may follow more edges. After the end of ctx, it stops as soon as it has a cycle, and has only a
@@ -58,7 +59,7 @@ func (s *search) continues() bool {
 	case s.found:
 		s.work = 0
 	case s.level.Isolation > ReadCommitted:
-		s.work = min(s.work, lateWork)
+		s.work = min(s.work, lateSteps)
 	}
 	return s.work > 0
 }
@@ -71,6 +72,9 @@ func (s *search) find(yield func([]link) (longest int)) {
 		for _, t := range members {
 			if longest < 2 || !s.continues() {
 				return
+			}
+			if s.origins != nil && !s.origins[t] {
+				continue
 			}
 			// What the history proves has no cycle without anti-dependencies here, because it keeps read committed.
 			if (s.level.Isolation != ConsistentView || s.tried) && s.component[s.commits+t] == int32(c) {

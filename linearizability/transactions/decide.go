@@ -1,6 +1,7 @@
 package transactions
 
 import (
+	"cmp"
 	"context"
 	"slices"
 )
@@ -25,21 +26,25 @@ const (
 
 func (v Verdict) String() string { return [...]string{"UNKNOWN", "PASS", "FAIL"}[v] }
 
-const (
-	searchWork = 100_000_000 // edges that the search for short cycles may follow
-	lateWork   = 1_000_000   // edges that it may still follow after the time limit, if it has no cycle yet
-)
-
-// decide finds out whether the history keeps a level. For consistent view and above, it must already keep read committed.
+// answer finds out whether the history keeps a level. For consistent view and above, it must already keep read committed.
 //
 // Read uncommitted and read committed need no search: if what the history proves has no cycle, then the free versions can follow any
 // order that agrees with it. For lists, the same is true for serializable, because nobody read the free versions.
-func decide(ctx context.Context, v *versions, c *clock, level Level) answer {
+func (j *judge) answer(ctx context.Context, level Level) answer {
+	if !j.hasRoom() {
+		return answer{}
+	}
+
+	v, c, b := j.versions, j.clock, j.budgetOf(level)
 	proven := newNodes(&graph{versions: v, clock: c, level: level})
 	order, rest := proven.peel()
 	if rest != nil {
-		s := newSearch(ctx, proven, rest, searchWork)
-		if cycle := s.shortest(); cycle != nil {
+		s := newSearch(ctx, proven, rest, b.cycleSteps)
+		cycle := s.shortest()
+		if cycle == nil && !s.complete {
+			cycle = s.through(v.staleReaders(), b.steps)
+		}
+		if cycle != nil {
 			return answer{verdict: Fail, cycle: cycle, proven: true}
 		}
 		if !s.complete {
@@ -58,7 +63,17 @@ func decide(ctx context.Context, v *versions, c *clock, level Level) answer {
 		proven = newNodes(&graph{versions: v, clock: c, level: Level{ReadCommitted, level.Order}})
 		order, _ = proven.peel()
 	}
-	return newTrial(proven, order, level).decide(ctx, c)
+
+	var first [][]int32
+	if level != StrictSerializable {
+		first = j.likelyOrders(ctx)
+	}
+	t := newTrial(proven, order, level, first, j.budgetOf(level))
+	a := t.decide(ctx, c)
+	if a.verdict == Undecided {
+		j.r.noRoom = cmp.Or(j.r.noRoom, t.noRoom)
+	}
+	return a
 }
 
 func (s *search) shortest() (best []link) {
@@ -67,6 +82,18 @@ func (s *search) shortest() (best []link) {
 		return len(cycle) - 1
 	})
 	return best
+}
+
+// through returns a cycle that begins at one of the suspects, or nil. The read of a very old version puts most of a history into one
+// component, whose other transactions can use up the search.
+func (s *search) through(suspects []bool, steps int) (found []link) {
+	s.work, s.origins = steps, suspects
+	s.find(func(cycle []link) int {
+		found = cycle
+		return 0
+	})
+	s.complete = false
+	return found
 }
 
 func (v *versions) freeVersionsWereRead() bool {

@@ -18,6 +18,7 @@
 //	graph.go, peel.go                   derive the dependencies, and look for cycles in linear time
 //	components.go, cycles.go            find a shortest cycle
 //	decide.go, pairs.go, schedule.go    search for an order of the writes that the reads leave open
+//	likely.go, limits.go                give this search its first order, and its budget
 //	check.go, explain.go, draw.go       decide all levels, and explain the result
 //
 // README.md lists the levels and anomalies, the limits and the speed.

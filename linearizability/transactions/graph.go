@@ -37,8 +37,9 @@ const group = none
 type graph struct {
 	*versions
 	*clock
-	level Level
-	tried bool
+	level   Level
+	tried   bool
+	excused []bool // by transaction: its anti-dependencies are left out; nil for a graph that decides a level
 }
 
 // counts reports whether the transaction has edges. For read uncommitted, a transaction of unknown outcome may have aborted,
@@ -60,7 +61,7 @@ func (g *graph) each(t int32, yield func(edge)) {
 		case o.kind == Append || o.kind == Write:
 			g.after(t, version, ww, o.key, yield)
 			g.toReaders(t, version, o.key, yield)
-		case g.level.Isolation > ReadCommitted:
+		case g.level.Isolation > ReadCommitted && (g.excused == nil || !g.excused[t]):
 			g.after(t, version, rw, o.key, yield)
 		}
 	}

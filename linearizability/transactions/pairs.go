@@ -12,6 +12,7 @@ type pairs struct {
 	variables map[[2]int32]*variable // by the two versions, the lower one first
 	of        map[int32][]*variable  // by version
 	changed   []*problem             // the problems with new clauses
+	bytes     int64                  // an estimate of the memory
 }
 
 // variable is the order of two versions.
@@ -38,6 +39,8 @@ func unordered(pair [2]int32) [2]int32 { return [2]int32{min(pair[0], pair[1]), 
 
 // forbid adds a clause with at least one pair.
 func (p *pairs) forbid(c clause) {
+	p.bytes += int64(clauseBytes + pairBytes*len(c.pairs) + linkBytes*len(c.cycle))
+
 	var joint *problem
 	for _, pair := range c.pairs {
 		x := p.variables[unordered(pair)]
@@ -81,7 +84,7 @@ func join(a, b *problem) *problem {
 
 // solve chooses an order for the pairs of each changed problem, and returns a version of each pair that it has swapped. If every order of a
 // problem is excluded, solve returns this problem.
-func (p *pairs) solve() (swapped []int32, unsolvable *problem) {
+func (p *pairs) solve(steps *int) (swapped []int32, unsolvable *problem) {
 	for _, q := range p.changed {
 		if !q.changed {
 			continue // it has joined another problem
@@ -95,6 +98,7 @@ func (p *pairs) solve() (swapped []int32, unsolvable *problem) {
 		for i, c := range q.clauses {
 			for _, pair := range c.pairs {
 				x := p.variables[unordered(pair)]
+				*steps -= literalSteps
 				literal := x.number
 				if x.order != pair {
 					literal = -literal
@@ -106,7 +110,7 @@ func (p *pairs) solve() (swapped []int32, unsolvable *problem) {
 		}
 		s := solver.New(solver.ParseSliceNb(clauses, len(q.variables)))
 		if s.Solve() != solver.Sat {
-			return nil, q
+			return swapped, q
 		}
 		for i, swap := range s.Model() {
 			if x := q.variables[i]; swap {

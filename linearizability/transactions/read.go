@@ -3,7 +3,6 @@ package transactions
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"raftlab/internal/advice"
@@ -25,6 +24,7 @@ func FromJepsen(recorded jepsen.History) (*History, error) {
 	h := &History{txns: slices.Grow([]txn(nil), recorded.Len())}
 	var operations []Operation
 	processes := map[string]int64{}
+	keywords := keywordKeys{}
 	var calls, completions jepsen.Values
 	var elements []int64 // of all reads of a transaction; Add copies them
 	for i, c := range recorded.EachCall() {
@@ -34,8 +34,8 @@ func FromJepsen(recorded jepsen.History) (*History, error) {
 		}
 		process, known := processes[c.Process]
 		if !known || c.Process == "" { // without processes, no order of a client is known
-			var err error
-			if process, err = strconv.ParseInt(c.Process, 10, 64); err != nil {
+			process, known = whole(c.Process)
+			if !known || process < 0 {
 				process = -int64(i) - 1
 			}
 			processes[c.Process] = process
@@ -60,6 +60,9 @@ func FromJepsen(recorded jepsen.History) (*History, error) {
 		elements = elements[:0]
 		for _, step := range list {
 			o, err := h.operation(step, &elements)
+			if err == nil {
+				err = keywords.check(o.Key, step.(jepsen.List)[1])
+			}
 			if err != nil {
 				return nil, refuse(c, "%w", err)
 			}
@@ -73,12 +76,29 @@ func FromJepsen(recorded jepsen.History) (*History, error) {
 	return h, nil
 }
 
+// keywordKeys says for the name of each key whether the file writes it with a colon.
+type keywordKeys map[string]bool
+
+// check refuses a file with both :x and "x", because reports name both keys x.
+func (k keywordKeys) check(name string, key any) error {
+	hasColon := strings.HasPrefix(jepsen.Text(key), ":")
+	hadColon, known := k[name]
+	if known && hadColon != hasColon {
+		return fmt.Errorf("the file has the keys :%s and %[1]s, which would count as one; rename one of them", name)
+	}
+	if !known {
+		k[strings.Clone(name)] = hasColon
+	}
+	return nil
+}
+
 // repeats reports whether a completion has the operations of its call. Only the results of reads can differ.
 func repeats(call, done any) bool {
 	given, ok := call.(jepsen.List)
 	return !ok || slices.EqualFunc(given, done.(jepsen.List), func(a, b any) bool {
 		before, _ := a.(jepsen.List)
 		after, _ := b.(jepsen.List)
+		before, after = withResult(before), withResult(after)
 		if len(before) != 3 || len(after) != 3 {
 			return len(before) == len(after)
 		}
@@ -87,8 +107,20 @@ func repeats(call, done any) bool {
 	})
 }
 
+// withResult returns [:r x nil] for [:r x], because Clojure reads the missing part as nil.
+func withResult(step jepsen.List) jepsen.List {
+	if len(step) != 2 {
+		return step
+	}
+	if f := jepsen.Name(step[0]); f != "r" && f != "read" {
+		return step
+	}
+	return jepsen.List{step[0], step[1], nil}
+}
+
 func (h *History) operation(step any, into *[]int64) (Operation, error) {
 	parts, _ := step.(jepsen.List)
+	parts = withResult(parts)
 	if len(parts) != 3 {
 		return Operation{}, fmt.Errorf("an operation must have three parts, such as [:append x 1], not %s", jepsen.Text(step))
 	}

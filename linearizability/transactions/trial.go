@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"slices"
+
+	"raftlab/internal/memory"
 )
 
 const (
-	roundsMax = 400  // orders of the free versions that are tried
-	cyclesMax = 1000 // cycles that one order contributes, besides one for every four transactions
-	nearby    = 32   // how many calls away from a cycle the next order probably has its cycles
+	roundsMax  = 400  // orders of the free versions that are tried
+	cyclesMax  = 1000 // cycles that one order contributes, besides one for every four transactions
+	nearby     = 32   // how many calls away from a cycle the next order probably has its cycles
+	roomCycles = 256  // cycles after which a search looks at the memory
 )
 
 // trial tries orders of the free versions. Each cycle in the graph of an order excludes the pairs of versions that cause it. A SAT
@@ -21,11 +24,16 @@ type trial struct {
 	level  Level
 	proven *nodes  // the graph of what the history proves
 	order  []int32 // its nodes, sorted
+
+	budget budget
+	growth memory.Growth
+	noRoom error
 }
 
-func newTrial(proven *nodes, order []int32, level Level) *trial {
+// newTrial begins with the given orders. If there are none, it begins with those that the times suggest.
+func newTrial(proven *nodes, order []int32, level Level, first [][]int32, b budget) *trial {
 	v := proven.versions
-	t := &trial{versions: v, orders: make([][]int32, len(v.groups)), level: level, proven: proven, order: order,
+	t := &trial{versions: v, orders: make([][]int32, len(v.groups)), level: level, proven: proven, order: order, budget: b,
 		pairs: pairs{variables: map[[2]int32]*variable{}, of: map[int32][]*variable{}}}
 	v.next = make([]int32, len(v.writer))
 	for version := range v.next {
@@ -34,6 +42,14 @@ func newTrial(proven *nodes, order []int32, level Level) *trial {
 			v.next[version] = none
 		}
 	}
+	if first != nil {
+		copy(t.orders, first) // reorder replaces an order, and does not change it
+		for group := range first {
+			t.link(group)
+		}
+		return t
+	}
+
 	moments, position := proven.moments(order), proven.positions(order)
 	for i, first := range v.groups {
 		v.eachFree(first, func(version int32) { t.orders[i] = append(t.orders[i], version) })
@@ -72,22 +88,23 @@ func (t *trial) link(group int) {
 // decide looks for the cycles of each order first near the cycles of the order before, so that a round takes little time in a long
 // history. Only a look at the whole graph can pass the level.
 func (t *trial) decide(ctx context.Context, c *clock) answer {
-	n := newNodes(&graph{versions: t.versions, clock: c, level: t.level, tried: true})
-	work := searchWork + 200*len(t.h.txns)
+	n := newNodes(&graph{versions: t.versions, clock: c, level: t.level, tried: true, excused: t.proven.excused})
 	var near []bool
 	for range roundsMax {
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || !t.hasBudget() {
 			return answer{}
 		}
+		t.budget.steps -= len(t.h.txns) / 4 // even a search near a few cycles has arrays for all nodes
 		rest := near
 		if near == nil {
+			t.budget.steps -= peelStepsEach * len(t.h.txns)
 			if _, rest = n.peel(); rest == nil {
 				return answer{verdict: Pass}
 			}
 		}
-		s := newSearch(ctx, n, rest, work)
+		s := newSearch(ctx, n, rest, t.budget.steps)
 		involved, proven := t.exclude(s)
-		work = s.work
+		t.budget.steps = s.work
 		switch {
 		case proven != nil:
 			return answer{verdict: Fail, cycle: proven, proven: true}
@@ -99,7 +116,8 @@ func (t *trial) decide(ctx context.Context, c *clock) answer {
 		case involved == nil:
 			return answer{}
 		}
-		if unsolvable := t.reorder(ctx); unsolvable != nil {
+		unsolvable := t.reorder(ctx)
+		if unsolvable != nil {
 			cycle := t.natural(unsolvable)
 			return answer{verdict: Fail, cycle: cycle, either: !t.implied(ctx, c, t.causes(cycle))}
 		}
@@ -108,27 +126,44 @@ func (t *trial) decide(ctx context.Context, c *clock) answer {
 	return answer{}
 }
 
+// hasBudget reports whether the search may go on.
+func (t *trial) hasBudget() bool { return t.budget.steps > 0 && t.hasRoom() }
+
+func (t *trial) hasRoom() bool {
+	switch {
+	case t.noRoom != nil:
+	case t.bytes > t.budget.clauseBytes:
+		t.noRoom = errClauses
+	default:
+		t.noRoom = t.growth.Room()
+	}
+	return t.noRoom == nil
+}
+
 // exclude forbids the causes of the cycles that the search finds, and marks their transactions. If a cycle has no causes, the history
 // proves it, and exclude returns it.
 func (t *trial) exclude(s *search) (involved []bool, proven []link) {
 	cycles := 0
 	s.find(func(cycle []link) int {
 		causes := t.causes(cycle)
-		if causes == nil {
+		if causes == nil && !t.excuse(cycle) {
 			proven = cycle
 			return 0
 		}
 		if involved == nil {
 			involved = make([]bool, len(t.h.txns))
 		}
-		if !slices.ContainsFunc(cycle, func(l link) bool { return !involved[l.from] }) && t.forbidden(causes) {
+		if !slices.ContainsFunc(cycle, func(l link) bool { return !involved[l.from] }) && causes != nil && t.forbidden(causes) {
 			return len(t.h.txns)
 		}
 		for _, l := range cycle {
 			involved[l.from] = true
 		}
-		t.forbid(clause{causes, cycle})
-		if cycles++; cycles == cyclesMax+len(t.h.txns)/4 {
+		if causes != nil {
+			t.forbid(clause{causes, cycle})
+		}
+		cycles++
+		if cycles == cyclesMax+len(t.h.txns)/4 || cycles%roomCycles == 0 && !t.hasRoom() {
 			return 0
 		}
 		return len(t.h.txns)
@@ -188,9 +223,9 @@ func (t *trial) implied(ctx context.Context, c *clock, pairs [][2]int32) bool {
 // reorder changes the orders to the next choice of the solver. If there is none, it returns the problem that has no solution.
 func (t *trial) reorder(ctx context.Context) *problem {
 	var pending []int // the groups whose order contradicts their pairs
-	for len(t.changed) > 0 && ctx.Err() == nil {
-		swapped, unsolvable := t.solve()
-		if unsolvable != nil {
+	for len(t.changed) > 0 && ctx.Err() == nil && t.hasBudget() {
+		swapped, unsolvable := t.solve(&t.budget.steps)
+		if unsolvable != nil && !t.excuseProblem(unsolvable) {
 			return unsolvable
 		}
 		for _, version := range swapped {
