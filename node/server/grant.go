@@ -46,7 +46,7 @@ func (s *tokenSet) addGrants(grants []Grant) error {
 		}
 		s.known[sumOf(g.Token)] = &rights{name: g.Name, ofGrant: true, read: slices.Concat(g.Write, g.Read), write: slices.Clone(g.Write)}
 	}
-	return nil
+	return checkNeighbours(grants)
 }
 
 func fitsNoKey(prefix string) bool { return len(prefix) > kv.KeyBytesMax || !utf8.ValidString(prefix) }

@@ -96,6 +96,9 @@ func (m *rightsModel) drawGrants() (grants []Grant) {
 	}
 	for i := range 8 {
 		g := Grant{Name: fmt.Sprint("name", m.IntN(5)), Token: fmt.Sprint("token", i), Read: prefixes(), Write: prefixes()}
+		for checkNeighbours(append(slices.Clip(grants), g)) != nil {
+			g.Read, g.Write = prefixes(), prefixes()
+		}
 		grants = append(grants, g)
 		m.tokens = append(m.tokens, modelToken{Grant: g, space: g.Name})
 	}
