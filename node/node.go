@@ -60,7 +60,8 @@ type Node struct {
 	levels   driver.LevelKeeper     // may be nil
 	lineage  *lineage.Store         // may be nil
 	outdated atomic.Pointer[string] // reason why another member refuses this data directory, or nil
-	waits    atomic.Bool            // this node must not lead yet; see awaitPredecessor
+	waits    atomic.Bool            // this node must not lead yet; see awaitPredecessor and awaitClaim
+	claimed  atomic.Bool            // another cluster has a member at the address of this lone founder
 
 	stranger atomic.Pointer[founding.Sighting] // the latest node of another cluster that has connected to this node, or nil
 
@@ -103,6 +104,7 @@ func Start(config Config) (*Node, error) {
 	if sized, ok := config.StateMachine.(SizedMachine); ok && config.Memory.State > 0 {
 		n.done.Go(func() { n.watchMemory(sized, config.Memory.State) })
 	}
+	n.awaitClaim(config.Transport)
 	n.awaitPredecessor(config.Transport, config.Address)
 	n.done.Add(3)
 	go n.apply(n.applier)

@@ -11,7 +11,8 @@ import (
 	"raftlab/raft"
 )
 
-// This file gives founding.Replace its clock and its network.
+// This file keeps the first node of a new cluster from serving beside an old one. It gives the rules of package founding their clock and
+// their network.
 
 // clusterAsker is a Transport that can ask to which cluster a node belongs. The result is zero if the node belongs to none. If no node
 // answers, `hangs` reports whether a program accepts connections there.
@@ -28,7 +29,33 @@ func (n *Node) Predecessor() *lineage.Predecessor {
 }
 
 // NotifyStranger reports that a node of another cluster has connected to this node.
-func (n *Node) NotifyStranger(s founding.Sighting) { n.stranger.Store(&s) }
+func (n *Node) NotifyStranger(s founding.Sighting) {
+	n.stranger.Store(&s)
+
+	status := n.Status()
+	if s.Claims && founding.IsLone(status.Configuration, status.ConfigurationIndex) && !n.claimed.Swap(true) {
+		n.fail(fmt.Errorf("node: %w", founding.ClaimError(status.Address, s)))
+	}
+}
+
+// awaitClaim prevents that a lone founder leads before another cluster could claim its address. It waits at each start, because a service
+// manager starts a node again that a claim has stopped.
+func (n *Node) awaitClaim(transport Transport) {
+	status := n.Status()
+	_, hearsStrangers := transport.(clusterAsker)
+	if !hearsStrangers || !founding.IsLone(status.Configuration, status.ConfigurationIndex) {
+		return
+	}
+
+	n.waits.Store(true)
+	n.done.Go(func() {
+		select {
+		case <-n.stop:
+		case <-time.After(founding.ClaimPatience):
+			n.waits.Store(n.claimed.Load())
+		}
+	})
+}
 
 // awaitPredecessor prevents that this node leads before it has looked for the nodes of the cluster that its own cluster has replaced.
 func (n *Node) awaitPredecessor(transport Transport, address string) {

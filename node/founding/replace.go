@@ -27,6 +27,7 @@ type Sighting struct {
 	Address string
 	Cluster raft.ClusterID // zero if no node runs there, or if the node belongs to no cluster
 	Hangs   bool           // a program accepts connections there, but does not answer
+	Claims  bool           // the node has connected because its cluster has a member at the address of this node
 }
 
 // Replace decides whether the first node of the cluster `ours`, which raftd restore or raftd recover has created, may lead. `seen` has the

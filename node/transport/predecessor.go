@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"raftlab/node/founding"
 	"raftlab/node/storage/lineage"
@@ -24,7 +25,9 @@ func (t *Transport) greet(h http.Header, in *inbound, to raft.ID, own raft.Clust
 	hello := founding.Hello{From: in.from, To: to, Cluster: in.cluster, Dialled: in.dialled}
 	if n, ok := t.node.(replacer); ok && in.cluster != own {
 		self.Predecessor, hello.Last = n.Predecessor(), lastIndexOf(h)
-		n.NotifyStranger(founding.Sighting{Address: in.address, Cluster: in.cluster})
+		// A node opens a stream for messages only to its members. A name that leads here by mistake is no claim.
+		claims := in.ended != nil && strings.EqualFold(in.dialled, t.cfg.Address)
+		n.NotifyStranger(founding.Sighting{Address: in.address, Cluster: in.cluster, Claims: claims})
 	}
 	return self.Greet(hello)
 }
@@ -45,7 +48,7 @@ func (t *Transport) AskCluster(ctx context.Context, at raft.Member) (cluster raf
 	if !t.attached() {
 		return 0, false, ErrClosed
 	}
-	opened, err := t.open(ctx, at.ID, at.Address, Protocol)
+	opened, err := t.open(ctx, at.ID, at.Address, RequestProtocol) // which claims no address
 	if refused := (*refusedError)(nil); errors.As(err, &refused) {
 		return refused.cluster, false, nil
 	}

@@ -1,0 +1,30 @@
+package main
+
+import "testing"
+
+const claimed = "has a member at its address"
+
+// The second start is that of a service manager, and finds the directory of the first.
+func TestAFirstNodeWithoutItsDataDoesNotServeBesideItsCluster(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 3)
+	nodes[0].put("k", "v")
+	nodes[0].stop()
+
+	empty := t.TempDir()
+	launch(t, nodes[0].address, empty).awaitFailure(claimed)
+	launch(t, nodes[0].address, empty).awaitFailure(claimed)
+
+	start(t, nodes[0].address, nodes[0].data).expect("k", "v")
+}
+
+func TestALoneFounderStopsWhenItsOldClusterReturns(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 2)
+	nodes[0].kill()
+	nodes[1].kill()
+	lone := start(t, nodes[0].address, t.TempDir())
+
+	launch(t, nodes[1].address, nodes[1].data)
+	lone.awaitFailure(claimed)
+}
