@@ -33,6 +33,8 @@
 //
 // # Access
 //
+// Without a token, a Server answers only on loopback, unless Config.Open is set.
+//
 // With Config.Token, every route except openPaths requires the token. Config.AppToken and Config.ReadToken open only the routes
 // for keys and /metrics; a Grant opens only the keys with its prefixes. rights.permit decides each case. Without TLS a token is sent unencrypted.
 //

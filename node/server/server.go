@@ -295,6 +295,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refused = rights.permit(operate, "")
 	}
 	if handler != nil && refused == nil {
+		if !s.guard.certificate {
+			defer s.tokens.guardNodeStream(r)()
+		}
 		handler.ServeHTTP(w, r) // the handler needs the original writer to hijack the connection or set deadlines
 		return
 	}

@@ -28,6 +28,7 @@ type TLS struct {
 	address string    // the certificate must be valid for this address; see Covers
 	plain   bool      // AllowPlain was called
 	current atomic.Pointer[credentials]
+	stale   atomic.Bool // the last change of the files was refused
 
 	mu   sync.Mutex // guards address and read
 	read [3]string  // contents of the three files at the last Reload
@@ -75,6 +76,7 @@ func (t *TLS) Reload() (changed bool, err error) {
 		return false, nil
 	}
 	t.read = read
+	defer func() { t.stale.Store(err != nil) }()
 	if failed != nil {
 		return false, failed
 	}
@@ -137,6 +139,9 @@ func (t *TLS) Watch(ctx context.Context, signals <-chan os.Signal, logger *slog.
 		}
 	}
 }
+
+// Stale reports whether the files are invalid, so that the node uses an older certificate and CA.
+func (t *TLS) Stale() bool { return t.stale.Load() }
 
 // Expires returns the time at which the certificate or the CA that signed it expires, whichever comes first.
 func (t *TLS) Expires() time.Time { return t.current.Load().expires }

@@ -56,8 +56,11 @@ func TestNewCertificatesAreUsedWithoutARestart(t *testing.T) {
 	if got := shown(); got != old {
 		t.Errorf("after a failed Reload, the server uses certificate %s, want the old certificate %s", got, old)
 	}
+	if !loaded.Stale() {
+		t.Error("Stale does not report the failed Reload")
+	}
 	move("-key")
-	if changed, err := loaded.Reload(); !changed || err != nil {
+	if changed, err := loaded.Reload(); !changed || err != nil || loaded.Stale() {
 		t.Errorf("Reload of a new certificate with its key returned %t and error %v, want true and no error", changed, err)
 	}
 	if got := shown(); got != next.SerialNumber.String() || got == old {

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"raftlab/node/transport"
 )
 
 // Tokens holds the tokens of a node, which can be replaced while the node runs. The zero value has no token, so every caller has all
@@ -22,8 +25,9 @@ type Tokens struct {
 
 // tokenSet is immutable, so a request needs no lock.
 type tokenSet struct {
-	known map[tokenSum]*rights
-	own   []string // the tokens with all rights
+	known    map[tokenSum]*rights
+	own      []string // the tokens with all rights
+	required bool     // this set or an earlier one has a token
 }
 
 // tokenSum is the hash of a token. The duration of a search for the hash reveals nothing about the token.
@@ -35,20 +39,22 @@ func sumOf(token string) tokenSum { return sha256.Sum256([]byte(token)) }
 func (t *Tokens) Set(all, app, read []string) error { return t.SetWithGrants(all, app, read, nil) }
 
 // SetWithGrants replaces all tokens. The three lists give the rights of Config.Token, Config.AppToken and Config.ReadToken. It ends each
-// watch and event stream whose token no longer has the right to it. After an error, the old tokens stay.
+// stream whose token no longer has the right to it. After an error, the old tokens stay. Once there was a token, callers always need one,
+// so empty lists admit no caller.
 func (t *Tokens) SetWithGrants(all, app, read []string, grants []Grant) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if len(all) == 0 && (t.required() || len(grants) > 0) {
-		return errors.New("server: a token with all rights must remain, because without it every caller has all rights")
+	required := t.required() || len(all) > 0
+	if !required && len(app)+len(read)+len(grants) > 0 {
+		return errors.New("server: AppToken, ReadToken and a Grant need Token, because without it every caller has all rights")
 	}
 	err := checkTokens(all, app, read)
 	if err != nil {
 		return err
 	}
 
-	next := &tokenSet{known: map[tokenSum]*rights{}, own: slices.Clone(all)}
+	next := &tokenSet{known: map[tokenSum]*rights{}, own: slices.Clone(all), required: required}
 	for r, tokens := range map[*rights][]string{operatorRights: all, appRights: app, readerRights: read} {
 		for _, token := range tokens {
 			next.known[sumOf(token)] = r
@@ -77,8 +83,6 @@ func checkTokens(all, app, read []string) error {
 	switch {
 	case slices.ContainsFunc(slices.Concat(all, lesser), unfitForHeader):
 		return errors.New("server: each Token must be printable ASCII without spaces around it, because it is sent in a header")
-	case len(all) == 0 && len(lesser) > 0:
-		return errors.New("server: AppToken and ReadToken need Token, because without it every caller has all rights")
 	case overlap(all, lesser), overlap(app, read):
 		return errors.New("server: Token, AppToken and ReadToken must differ")
 	}
@@ -102,7 +106,7 @@ func (t *Tokens) Own() []string {
 // required reports whether callers need a token. Once it is true, it stays true.
 func (t *Tokens) required() bool {
 	set := t.current.Load()
-	return set != nil && len(set.known) > 0
+	return set != nil && set.required
 }
 
 // find returns the rights of a token, or nil if it is missing or wrong. Callers must need a token.
@@ -142,14 +146,32 @@ func (t *Tokens) recheckRead(x *exchange) *failure {
 	}
 
 	now := t.find(sumOfRequest(x.r))
-	hasLost := func(prefix string) bool { return now.permit(readKeys, prefix) != nil }
-	if now == nil || slices.ContainsFunc(x.rights.read, hasLost) {
-		return unavailable("rights_changed", "the token has lost rights while this read waited; try again")
+	if now == x.rights || now != nil && coversAll(now.read, x.rights.read) { // rights are immutable
+		return nil
 	}
-	return nil
+	return unavailable("rights_changed", "the token has lost rights while this read waited; try again")
 }
 
-// openStream is a watch or an event stream, with the right that it needs.
+// coversAll reports whether each of `wanted` begins with one of the prefixes. A token may have thousands of them.
+func coversAll(prefixes, wanted []string) bool {
+	// If no prefix covers another one, only the last prefix up to a text can cover this text.
+	var shortest []string
+	for _, prefix := range slices.Sorted(slices.Values(prefixes)) {
+		if len(shortest) == 0 || !strings.HasPrefix(prefix, shortest[len(shortest)-1]) {
+			shortest = append(shortest, prefix)
+		}
+	}
+
+	for _, text := range wanted {
+		after, found := slices.BinarySearch(shortest, text)
+		if !found && (after == 0 || !strings.HasPrefix(text, shortest[after-1])) {
+			return false
+		}
+	}
+	return true
+}
+
+// openStream is a watch, an event stream or the stream of another node, with the right that it needs.
 type openStream struct {
 	token tokenSum
 	needs action
@@ -172,6 +194,19 @@ func (t *Tokens) guardStream(r *http.Request, needs action, keys string, end fun
 		defer t.mu.Unlock()
 		t.streams.Remove(element) // does nothing if the stream has ended
 	}
+}
+
+// guardNodeStream closes the connection of another node when its token is removed. The caller must call release after the stream.
+func (t *Tokens) guardNodeStream(r *http.Request) (release func()) {
+	conn, ok := r.Context().Value(connectionKey{}).(*connection)
+	if !ok {
+		return func() {}
+	}
+
+	// A node that also has a valid token moves its requests to a new stream meanwhile, so that none of them gets an unknown outcome.
+	return t.guardStream(r, operate, "", func() {
+		time.AfterFunc(3*transport.TokenCheckInterval, func() { _ = conn.TCPConn.Close() })
+	})
 }
 
 func (t *Tokens) endIfRefused(element *list.Element) {

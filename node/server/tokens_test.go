@@ -3,9 +3,14 @@ package server
 import (
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"pgregory.net/rapid"
+
+	"raftlab/node/transport"
 )
 
 func setTokens(t *testing.T, tokens *Tokens, all, read string) {
@@ -62,9 +67,80 @@ func TestNoChangeOfTokensOpensANode(t *testing.T) {
 	tokens := new(Tokens)
 	setTokens(t, tokens, "all", "")
 
-	for _, all := range [][]string{nil, {""}, {"new", ""}} {
+	for _, all := range [][]string{{""}, {"new", ""}} {
 		if err := tokens.Set(all, nil, nil); err == nil || tokens.Own()[0] != "all" {
 			t.Errorf("after the tokens %q, the node has %q, and the error is %v", all, tokens.Own(), err)
+		}
+	}
+
+	setTokens(t, tokens, "", "")
+	m, _ := startFake(t, func(c *Config) { c.Tokens = tokens })
+	do(t, m, "GET", "/k", "").want(t, 401)
+	do(t, m, "GET", "/k", "", "Authorization", "Bearer all").want(t, 401)
+}
+
+func TestTheStreamOfANodeEndsWhenItsTokenIsRemoved(t *testing.T) {
+	t.Parallel()
+	tokens := new(Tokens)
+	setTokens(t, tokens, "old", "")
+	m, _ := startFake(t, func(c *Config) {
+		c.Tokens = tokens
+		c.Stream = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n")
+			io.Copy(io.Discard, conn)
+		})
+	})
+	request, _ := http.NewRequest("GET", "http://"+m.address+transport.Path, nil)
+	request.Header.Set("Authorization", "Bearer old")
+	reply, err := (&http.Client{Timeout: time.Minute}).Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reply.Body.Close()
+
+	setTokens(t, tokens, "new", "")
+	_, err = io.Copy(io.Discard, reply.Body)
+	if err != nil {
+		t.Errorf("the stream has not ended: %v", err)
+	}
+}
+
+func TestCoversAllAgreesWithASearchOfEachPrefix(t *testing.T) {
+	texts := rapid.SliceOfN(rapid.StringOfN(rapid.RuneFrom([]rune("ab/")), 0, 3, -1), 0, 6)
+	rapid.Check(t, func(t *rapid.T) {
+		prefixes, wanted := texts.Draw(t, "prefixes"), texts.Draw(t, "wanted")
+		lacks := slices.ContainsFunc(wanted, func(text string) bool { return !covers(prefixes, text) })
+		if coversAll(prefixes, wanted) == lacks {
+			t.Errorf("coversAll returns %t", lacks)
+		}
+	})
+}
+
+func TestAPrefixMayNotEndWithinAWordOfAnotherName(t *testing.T) {
+	for _, c := range []struct {
+		write, read, other string
+		valid              bool
+	}{
+		{"shop", "", "shopping/", false},
+		{"", "shop", "shopping/", false},
+		{"shop", "", "shop-eu/", false},
+		{"t/1", "", "t/10/", false},
+		{"café", "", "cafés/", false},
+		{"shop", "shopping/", "shopping/", false},
+		{"shop shopping/", "", "shopping/", true},
+		{"shopping/", "shop", "shopping/", true},
+		{"shop/", "", "shopping/", true},
+		{"shop", "", "shop/cart/", true},
+		{"shop", "", "shop", true},
+		{"shop:", "", "shop:cart:", true},
+	} {
+		err := new(Tokens).SetWithGrants([]string{"all"}, nil, nil, []Grant{
+			{Name: "a", Token: "of-a", Write: strings.Fields(c.write), Read: strings.Fields(c.read)},
+			{Name: "b", Token: "of-b", Write: []string{c.other}},
+		})
+		if (err == nil) != c.valid {
+			t.Errorf("%+v has the error %v", c, err)
 		}
 	}
 }

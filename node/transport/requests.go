@@ -38,6 +38,7 @@ type requester struct {
 
 	waiting map[uint64]*call // calls by number; guarded by frameQueue.mu
 	next    uint64
+	retired bool // see closeIfIdle
 }
 
 // call is a request that waits for its reply. reply, sent and err are valid after done is closed.
@@ -112,19 +113,22 @@ func (t *Transport) EndRequests(except raft.ID) {
 }
 
 // forget makes the next request open a new stream.
-func (t *Transport) forget(key requestKey) {
+func (t *Transport) forget(key requestKey, r *requester) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.requesters, key)
+	if t.requesters[key] == r {
+		delete(t.requesters, key)
+	}
 }
 
 func (r *requester) run(ctx context.Context, t *Transport, key requestKey, address string) {
 	defer r.end()
+	tokens := t.tokens()
 	opened, err := t.openRequests(ctx, key.to, address)
 	if err != nil {
 		r.err = explain(err)
 		close(r.opened)
-		t.forget(key)
+		t.forget(key, r)
 		return
 	}
 	conn := opened.conn
@@ -134,6 +138,9 @@ func (r *requester) run(ctx context.Context, t *Transport, key requestKey, addre
 	close(r.opened)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
+	if t.cfg.Tokens != nil && tokens[0] != "" {
+		t.running.Go(func() { t.renewForTokens(ctx, key, r, tokens) })
+	}
 	var writing sync.WaitGroup
 	writing.Go(func() { r.write(conn) })
 	for err == nil {
@@ -143,7 +150,7 @@ func (r *requester) run(ctx context.Context, t *Transport, key requestKey, addre
 		}
 	}
 	_ = conn.Close()
-	t.forget(key)
+	t.forget(key, r)
 	r.close()
 	writing.Wait() // fail needs the final value of r.written
 	r.fail(err)
@@ -161,11 +168,19 @@ func (t *Transport) openRequests(ctx context.Context, to raft.ID, address string
 	return opened, err
 }
 
+// closeIfIdle makes begin refuse further requests, unless a request waits for its reply.
+func (r *requester) closeIfIdle() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.retired = len(r.waiting) == 0
+	return r.retired
+}
+
 // begin queues a request, or returns nil if the stream has ended.
 func (r *requester) begin(request []byte) *call {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.closed {
+	if r.closed || r.retired {
 		return nil
 	}
 	r.next++

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"raftlab/raft"
 )
@@ -28,6 +30,33 @@ func (t *Transport) tokens() []string {
 // acceptedTokens is like tokens, but has no empty token.
 func (t *Transport) acceptedTokens() []string {
 	return slices.DeleteFunc(slices.Clone(t.tokens()), func(token string) bool { return strings.TrimSpace(token) == "" })
+}
+
+// TokenCheckInterval is how often a node looks whether its request streams still have a token that will stay.
+const TokenCheckInterval = 500 * time.Millisecond
+
+// renewForTokens replaces a request stream while a token is being replaced, or after that. A peer closes a stream whose token it has removed,
+// and the requests on this stream would get an unknown outcome. `before` are the tokens that this node had when it opened the stream.
+func (t *Transport) renewForTokens(ctx context.Context, key requestKey, r *requester, before []string) {
+	ticker := time.NewTicker(TokenCheckInterval)
+	defer ticker.Stop()
+
+	for replaced := false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+
+		switch {
+		case replaced && r.closeIfIdle():
+			r.end()
+			return
+		case len(before) > 1 || !slices.Equal(before, t.tokens()):
+			t.forget(key, r)
+			replaced = true
+		}
+	}
 }
 
 // requireToken refuses requests without a token of this node. If Config.Tokens has had a token and then returns none, as when its file is

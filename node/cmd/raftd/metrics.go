@@ -78,15 +78,27 @@ func (m *peerMetrics) Collect(to chan<- prometheus.Metric) {
 	m.roundTrip.Collect(to)
 }
 
-// certificateExpiry returns a metric with the expiry time of this node's certificate, or nil without TLS.
-func certificateExpiry(secure *server.TLS) []prometheus.Collector {
+// certificateMetrics returns a metric with the expiry time of this node's certificate, or nil without TLS.
+func certificateMetrics(secure *server.TLS) []prometheus.Collector {
 	if secure == nil {
 		return nil
 	}
-	return []prometheus.Collector{prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+
+	expiry := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "raft_certificate_expiry_timestamp_seconds",
 		Help: "Unix time at which the certificate of this node or the CA that signed it expires, whichever comes first.",
-	}, func() float64 { return float64(secure.Expires().Unix()) })}
+	}, func() float64 { return float64(secure.Expires().Unix()) })
+
+	stale := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "raft_certificate_files_invalid",
+		Help: "1 if the node cannot load its TLS files, and so uses an older certificate and CA.",
+	}, func() float64 {
+		if secure.Stale() {
+			return 1
+		}
+		return 0
+	})
+	return []prometheus.Collector{expiry, stale}
 }
 
 type timings struct{ append, sync prometheus.Histogram }

@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -109,5 +110,17 @@ func TestAVariableThatTheNodeCannotUseStopsItsStart(t *testing.T) {
 				t.Errorf("the error is %v, want %q", err, c.says)
 			}
 		})
+	}
+}
+
+func TestANodeOnAllInterfacesWithoutATokenEndsAndCreatesNoFile(t *testing.T) {
+	t.Parallel()
+	address, data := freeAddress(t), filepath.Join(t.TempDir(), "new")
+	_, port, _ := net.SplitHostPort(address)
+
+	launch(t, ":"+port, data, "--advertise", address).awaitFailure("beyond loopback")
+	_, err := os.Stat(data)
+	if err == nil {
+		t.Error("the node has created its data directory")
 	}
 }

@@ -93,7 +93,7 @@ func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range metricNames.FindAllString(string(page), -1) {
-		withTLS := name == "raft_certificate_expiry_timestamp_seconds" // tested in secure_test.go
+		withTLS := strings.HasPrefix(name, "raft_certificate_") // tested in secure_test.go
 		if !withTLS && !bytes.Contains(metrics, []byte("\n"+name)) {
 			t.Errorf("OPERATIONS.md names the metric %s, which does not exist", name)
 		}

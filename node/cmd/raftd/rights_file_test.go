@@ -19,7 +19,7 @@ const shopRights = `[{"name": "shop", "token": "s3cret", "write": ["shop/"], "re
 
 var shopGrants = []server.Grant{{Name: "shop", Token: "s3cret", Write: []string{"shop/"}, Read: []string{""}}}
 
-func TestAWrongRightsFileKeepsTheOldRightsAndIsExplainedWithoutAToken(t *testing.T) {
+func TestAWrongRightsFileKeepsTheOldRightsAtFirstAndIsExplainedWithoutAToken(t *testing.T) {
 	t.Parallel()
 	with := func(old, new string) string { return strings.Replace(shopRights, old, new, 1) }
 	for text, says := range map[string]string{

@@ -104,29 +104,6 @@ func TestARefusedNodeReportsTheReason(t *testing.T) {
 	}
 }
 
-func TestANodeWarnsIfItsPortIsOpenToOtherMachinesWithoutProtection(t *testing.T) {
-	t.Parallel()
-	ca := testca.New(t, time.Hour)
-	for name, c := range map[string]struct {
-		host  string
-		args  []string
-		warns bool
-	}{
-		"all interfaces":        {"", nil, true},
-		"loopback":              {"127.0.0.1", nil, false},
-		"all interfaces, token": {"", []string{"--token", "open-sesame"}, false},
-		"all interfaces, TLS":   {"", issue(t, ca), true},
-	} {
-		address := freeAddress(t)
-		_, port, _ := strings.Cut(address, ":")
-		args := append([]string{"--listen", c.host + ":" + port, "--advertise", address, "--data", "new", "--join", "127.0.0.1:1", "--join-timeout", "10ms"}, c.args...)
-		out, err := command(t, args...)
-		if err == nil || strings.Contains(out, "can read and write all data") != c.warns {
-			t.Errorf("%s: raftd exited with %v (want an error, because no node answers); its log must contain the warning: %t\n%s", name, err, c.warns, out)
-		}
-	}
-}
-
 func TestSIGHUPReloadsTheCertificates(t *testing.T) {
 	t.Parallel()
 	ca := testca.New(t, time.Hour)

@@ -282,7 +282,7 @@ func serveNode(ctx context.Context, join *joiner, pods *statefulSet, links links
 		Node: node, Store: store, Dial: links.direct, Stream: peers, NotLeader: o.notLeader, LargeValuesMax: o.measuredLimits().bodies, ConnectionsMax: connectionsMax(o.heap),
 		Snapshot: http.HandlerFunc(peers.ServeSnapshot), SnapshotStat: node.SnapshotStat,
 		WatchesPerConnection: watchesPerConnection(connectionsMax(o.heap), openFilesMax()),
-		Tokens:               o.tokens, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics), certificateExpiry(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
+		Tokens:               o.tokens, TLS: links.tls, Collectors: append(append(timings.collectors(), metrics, o.tokenSources.invalidFiles), certificateMetrics(links.tls)...), Clock: hooks.clock, Lab: hooks.handler,
 		Open: o.open, Hosts: o.hosts, Logger: logger, Version: version(), PeerStats: peers.Stats,
 	})
 	if err != nil {

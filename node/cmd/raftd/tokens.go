@@ -5,17 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
-	"os/signal"
-	"reflect"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"raftlab/internal/plaintext"
-	"raftlab/node/internal/reload"
 	"raftlab/node/server"
 )
 
@@ -24,6 +21,8 @@ type tokenSource struct {
 	name   string   // of the flag or the variable
 	file   string   // empty if the tokens cannot change
 	tokens []string // the last valid content
+
+	withdrawn []string // what an invalid file has lost after graceTime
 }
 
 // mainTokens reads --token, --token-file or RAFTD_TOKEN. Without them, the source has no token.
@@ -105,8 +104,9 @@ func (s tokenSource) parse(text string) (tokens []string, err error) {
 
 // isCutOff reports whether a text is only the beginning of a known token, as in a file whose writer has met a full disk.
 func (s tokenSource) isCutOff(text string) bool {
-	begins := slices.ContainsFunc(s.tokens, func(token string) bool { return strings.HasPrefix(token, text) })
-	return begins && !slices.Contains(s.tokens, text)
+	known := slices.Concat(s.tokens, s.withdrawn)
+	begins := slices.ContainsFunc(known, func(token string) bool { return strings.HasPrefix(token, text) })
+	return begins && !slices.Contains(known, text)
 }
 
 // settleTime is how long a changed file must stay the same before a node uses it. A writer may be half way through a token, and a node
@@ -141,6 +141,9 @@ func checkToken(token string) error {
 type nodeTokens struct {
 	lists  [3]tokenSource // for all rights, for applications, and for readers
 	rights rightsSource
+
+	invalidSince [sourceCount]time.Time // zero for a valid file
+	invalidFiles prometheus.Gauge
 }
 
 // readTokens reads the tokens of a node for the first time.
@@ -156,22 +159,17 @@ func (o *options) readTokens() error {
 	if len(all.tokens) == 0 && o.rightsFile != "" {
 		return errors.New("--rights-file needs --token-file, because without it every caller has all rights")
 	}
+	if len(all.tokens) == 0 && o.appTokenFile+o.readTokenFile != "" {
+		return errors.New("--app-token-file and --read-token-file need --token-file, because without it every caller has all rights")
+	}
 
-	o.tokenSources = nodeTokens{[3]tokenSource{all, app, read}, rights}
+	o.tokenSources = nodeTokens{lists: [3]tokenSource{all, app, read}, rights: rights, invalidFiles: newInvalidFilesMetric()}
 	o.tokens = new(server.Tokens)
 	return o.tokenSources.apply(o.tokens)
 }
 
-// errRightsFile begins the error for grants that are invalid, or do not fit the other tokens.
-var errRightsFile = errors.New("--rights-file")
-
 // apply puts the tokens into use. Unlike server.Tokens.Set, it names the flags in its errors.
 func (n nodeTokens) apply(to *server.Tokens) error {
-	all, app, read := n.lists[0].tokens, n.lists[1].tokens, n.lists[2].tokens
-	if len(all) == 0 && len(app)+len(read) > 0 {
-		return errors.New("--app-token-file and --read-token-file need --token-file, because without it every caller has all rights")
-	}
-
 	for i, first := range n.lists {
 		for _, second := range n.lists[i+1:] {
 			if slices.ContainsFunc(first.tokens, func(token string) bool { return slices.Contains(second.tokens, token) }) {
@@ -181,84 +179,9 @@ func (n nodeTokens) apply(to *server.Tokens) error {
 		}
 	}
 
-	err := to.SetWithGrants(all, app, read, n.rights.grants)
+	err := to.SetWithGrants(n.lists[0].tokens, n.lists[1].tokens, n.lists[2].tokens, n.rights.grants)
 	if err != nil { // the lists have passed their checks
-		return fmt.Errorf("%w: %s", errRightsFile, strings.TrimPrefix(err.Error(), "server: "))
+		return fmt.Errorf("--rights-file: %s", strings.TrimPrefix(err.Error(), "server: "))
 	}
 	return nil
-}
-
-// watch reloads the files at the same times as server.TLS.Watch, until ctx ends.
-func (n nodeTokens) watch(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
-	if n.lists[0].file+n.lists[1].file+n.lists[2].file+n.rights.file == "" {
-		return
-	}
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	defer signal.Stop(hangups)
-
-	for reload.Await(ctx, hangups) {
-		n.reload(ctx, to, logger)
-	}
-}
-
-// reload reads the files again. An invalid file keeps its old tokens, and does not hold up the other files.
-func (n *nodeTokens) reload(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
-	const (
-		failed       = "cannot load the new tokens; the node still uses the old ones"
-		failedRights = "cannot load the new rights; the node still uses the old ones"
-	)
-	// An operator who corrects the file must see its next problem at once, so the log suppresses only repetitions of the same one.
-	refuseRights := func(err error) { logger.Error(failedRights, "problem", err) }
-
-	next := *n
-	for i, source := range n.lists {
-		tokens, err := source.readSettled(ctx)
-		if err != nil {
-			logger.Error(failed, "error", err)
-			continue
-		}
-		next.lists[i].tokens = tokens
-	}
-
-	grants, err := n.rights.read()
-	if err != nil {
-		refuseRights(err)
-		grants = n.rights.grants
-	}
-	next.rights.grants = grants
-	rightsChanged := !reflect.DeepEqual(grants, n.rights.grants)
-
-	// If the files do not fit together, the new rights may still fit the old lists, or the old rights the new lists.
-	for i, candidate := range []nodeTokens{next, {n.lists, next.rights}, {next.lists, n.rights}} {
-		changes := candidate.changesSince(*n)
-		if len(changes) == 0 {
-			continue
-		}
-
-		err := candidate.apply(to)
-		switch {
-		case err == nil:
-			*n = candidate
-			logger.Info("tokens replaced", "now", strings.Join(changes, ", "))
-			return
-		case i == 0 && rightsChanged && errors.Is(err, errRightsFile):
-			refuseRights(err)
-		case i == 0:
-			logger.Error(failed, "error", err)
-		}
-	}
-}
-
-// changesSince describes each source that has changed.
-func (n nodeTokens) changesSince(old nodeTokens) (changes []string) {
-	for i, source := range n.lists {
-		if !slices.Equal(source.tokens, old.lists[i].tokens) {
-			changes = append(changes, fmt.Sprintf("%s has %d", source.name, len(source.tokens)))
-		}
-	}
-	if !reflect.DeepEqual(n.rights.grants, old.rights.grants) {
-		changes = append(changes, fmt.Sprintf("--rights-file has %d", len(n.rights.grants)))
-	}
-	return changes
 }

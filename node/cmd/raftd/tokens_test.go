@@ -221,7 +221,6 @@ func TestAllTokensAreReplacedUnderLoadWhileALockIsHeld(t *testing.T) {
 		t.Errorf("raftd watch has printed %q", got)
 	}
 
-	// Only new streams between the nodes need a token.
 	nodes[2].stop()
 	start(t, nodes[2].address, nodes[2].data, install(secrets[2], "new")...)
 

@@ -1,5 +1,5 @@
 # Each node reads which pods the StatefulSet should have (spec.replicas and spec.ordinals.start). This tells a stopping node whether it
-# must leave the cluster. Nodes of the first release read only statefulsets/scale.
+# must leave the cluster.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: raftd}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"reflect"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"raftlab/node/internal/reload"
+	"raftlab/node/server"
+)
+
+// graceTime is how long an invalid file keeps its old tokens. An editor or a deployment may remove a file for a moment. After that time, a
+// token works only if the node can read it in the file, because the operator may have meant to remove it.
+const graceTime = 10 * time.Second
+
+// The sources of a node have numbers: first nodeTokens.lists, and then the file of rights.
+const (
+	rightsNumber = 3
+	sourceCount  = 4
+)
+
+func newInvalidFilesMetric() prometheus.Gauge {
+	return prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "raftd_token_files_invalid",
+		Help: "Files with tokens or rights that the node cannot load. Their tokens stop working after 10 seconds.",
+	})
+}
+
+// watch reloads the files at the same times as server.TLS.Watch, until ctx ends.
+func (n nodeTokens) watch(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
+	if n.lists[0].file+n.lists[1].file+n.lists[2].file+n.rights.file == "" {
+		return
+	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+
+	for reload.Await(ctx, hangups) {
+		n.reload(ctx, to, logger)
+	}
+}
+
+// reload reads the files again. An invalid file does not hold up the other files.
+func (n *nodeTokens) reload(ctx context.Context, to *server.Tokens, logger *slog.Logger) {
+	before := *n
+	files, problems := n.readFiles(ctx)
+
+	for i, since := range n.invalidSince {
+		if !since.IsZero() && time.Since(since) >= graceTime {
+			n.withdraw(i, files)
+		}
+	}
+
+	// Tokens may change places between files, so the files are first tried together. In the second round of single files, one can take a
+	// token that another has given up in the first.
+	together := *n
+	for i, problem := range problems {
+		if problem == nil {
+			together = together.with(i, files)
+		}
+	}
+	if together.check() == nil {
+		*n = together
+	} else {
+		n.takeEachThatFits(files, problems)
+		problems = n.takeEachThatFits(files, problems)
+	}
+
+	changes := n.changesSince(before)
+	if len(changes) > 0 {
+		_ = n.apply(to) // the tokens have passed check, or are a part of the old ones
+		logger.Info("tokens replaced", "now", strings.Join(changes, ", "))
+	}
+	n.report(problems, logger)
+}
+
+// readFiles returns what the sources have now. A file with a problem has no token.
+func (n nodeTokens) readFiles(ctx context.Context) (files nodeTokens, problems [sourceCount]error) {
+	files = n
+	for i, source := range n.lists {
+		files.lists[i].tokens, problems[i] = source.readSettled(ctx)
+	}
+	files.rights.grants, problems[rightsNumber] = n.rights.read()
+	return files, problems
+}
+
+// with returns n with one source of `files`.
+func (n nodeTokens) with(source int, files nodeTokens) nodeTokens {
+	if source == rightsNumber {
+		n.rights.grants = files.rights.grants
+	} else {
+		n.lists[source].tokens = files.lists[source].tokens
+	}
+	return n
+}
+
+// check returns an error if the sources do not fit together.
+func (n nodeTokens) check() error {
+	trial := new(server.Tokens)
+	_ = trial.Set([]string{"a node that has had a token"}, nil, nil) // may lose all of them
+	return n.apply(trial)
+}
+
+// takeEachThatFits takes each file without a problem that fits the tokens in use. It returns the problems with those of the other files.
+func (n *nodeTokens) takeEachThatFits(files nodeTokens, problems [sourceCount]error) [sourceCount]error {
+	for i := range problems {
+		if problems[i] != nil {
+			continue
+		}
+
+		candidate := n.with(i, files)
+		problems[i] = candidate.check()
+		if problems[i] == nil {
+			*n = candidate
+		}
+	}
+	return problems
+}
+
+// withdraw removes the tokens of a source that are not in its file, or have other rights there.
+func (n *nodeTokens) withdraw(source int, files nodeTokens) {
+	if source == rightsNumber {
+		n.rights.grants = slices.DeleteFunc(slices.Clone(n.rights.grants), func(old server.Grant) bool {
+			return !slices.ContainsFunc(files.rights.grants, func(g server.Grant) bool { return g.Token == old.Token && reflect.DeepEqual(g, old) })
+		})
+		return
+	}
+
+	list := &n.lists[source]
+	var kept []string
+	for _, token := range list.tokens {
+		if slices.Contains(files.lists[source].tokens, token) {
+			kept = append(kept, token)
+		} else {
+			list.withdrawn = append(list.withdrawn, token)
+		}
+	}
+	list.tokens = kept
+}
+
+// report notes, logs and counts the invalid files. An operator who corrects a file must see its next problem at once, so the log suppresses
+// only repetitions of the same one.
+func (n *nodeTokens) report(problems [sourceCount]error, logger *slog.Logger) {
+	invalid := 0
+	for i, problem := range problems {
+		if problem == nil {
+			n.invalidSince[i] = time.Time{}
+			continue
+		}
+
+		invalid++
+		if n.invalidSince[i].IsZero() {
+			n.invalidSince[i] = time.Now()
+		}
+
+		content := "tokens"
+		if i == rightsNumber {
+			content = "rights"
+		}
+		logger.Error(fmt.Sprintf("cannot load the new %s; after %v, the old ones stop working until the file is valid", content, graceTime), "problem", problem)
+	}
+	n.invalidFiles.Set(float64(invalid))
+}
+
+// changesSince describes each source that has changed.
+func (n nodeTokens) changesSince(old nodeTokens) (changes []string) {
+	for i, source := range n.lists {
+		if !slices.Equal(source.tokens, old.lists[i].tokens) {
+			changes = append(changes, fmt.Sprintf("%s has %d", source.name, len(source.tokens)))
+		}
+	}
+
+	sameGrant := func(a, b server.Grant) bool { return reflect.DeepEqual(a, b) }
+	if !slices.EqualFunc(n.rights.grants, old.rights.grants, sameGrant) {
+		changes = append(changes, fmt.Sprintf("--rights-file has %d", len(n.rights.grants)))
+	}
+	return changes
+}
