@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/calls"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
@@ -85,6 +86,7 @@ func Judge(ctx context.Context, r Record) Result {
 		if r.Application != nil {
 			j.checkApplication()
 		} else {
+			s.Calls = calls.Of(r.Functions, r.History.Operations, r.Commands.Commands)
 			j.checkAll(ctx)
 			j.recordExits()
 		}

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/chaos/internal/observe/calls"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/harness"
@@ -70,6 +71,7 @@ type Summary struct {
 	Faults     []fault.Record         `json:"faults"`
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
+	Calls      calls.Counts           `json:"calls,omitempty"`  // of the functions and commands of a cluster
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
 	// WithoutWrite is the longest outage of a cluster, and equals Served.LongestGap. Runs of 4b77d795 and earlier left out some times.
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`

@@ -137,7 +137,7 @@ func (h *huntOptions) register() *pflag.FlagSet {
 	s.SortFlags = false
 	s.DurationVar(&h.lasts, "for", 10*time.Minute, "length of the hunt, with all builds and repetitions")
 	s.StringVar(&h.until, "until", "",
-		"end the hunt after its list, or after the first-pass of an application; only a --for that you give ends it earlier "+
+		"end the hunt after its list, or after the first-pass of an application; if a budget ends it earlier, it cannot pass "+
 			"(default for an application: list, unless --for is given)")
 	s.StringVar(&h.knownFile, "known", "", "`file` with the findings that do not fail the hunt, such as the known.yml of a hunt")
 	s.StringVar(&h.faults, "faults", "",
@@ -256,6 +256,9 @@ func (h *huntOptions) again() string {
 	}
 	if h.faults != "" {
 		words = append(words, "--faults", h.faults)
+	}
+	if h.Shard.Count > 0 {
+		words = append(words, "--shard", h.Shard.String())
 	}
 	if h.out != "runs" {
 		words = append(words, "--out", h.out)

@@ -26,6 +26,7 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 	}
 
 	h.Until = summary.Until(h.until)
+	h.DemandsList = h.Until == summary.UntilList
 	switch {
 	case own.Changed("until") && h.Until != summary.UntilFirstPass && h.Until != summary.UntilList:
 		return usage("--until %q is neither %s nor %s; for a time, use --for", h.until, summary.UntilFirstPass, summary.UntilList)

@@ -24,9 +24,10 @@ type Case struct {
 type Standing int
 
 const (
-	Explained Standing = iota // another case stands for it
-	Accepted                  // by a known finding
-	Dismissed                 // a slow recovery that has not come again
+	Explained  Standing = iota // another case stands for it
+	Accepted                   // by a known finding
+	Dismissed                  // a slow recovery on an overloaded machine that has not come again
+	Unrepeated                 // a failure without that excuse that has not come again; it may be a rare race
 	Open
 	Joined // to the finding of its check, without a probe
 	Confirmed
@@ -161,8 +162,10 @@ func (l *Ledger) followProbes(c *Case, failure int) Standing {
 		return Confirmed
 	case undecided:
 		return Open
+	case c.Overloaded:
+		return Dismissed
 	}
-	return Dismissed
+	return Unrepeated
 }
 
 // joinFindings spares the probes of the failures whose check has its finding. The entries of a batch get a round each instead. If a check

@@ -91,10 +91,11 @@ const (
 
 // Failure is a check that has failed in a try. Only with Hit can a try have several of one check.
 type Failure struct {
-	Check    string
-	Blamed   []string // the entries that may have caused it, the likeliest first; none if no fault had begun
-	Proven   bool     // by the record of the run, as wrong data is
-	Doubtful bool     // the machine may be to blame, or the control has not become as old
+	Check      string
+	Blamed     []string // the entries that may have caused it, the likeliest first; none if no fault had begun
+	Proven     bool     // by the record of the run, as wrong data is
+	Doubtful   bool     // the machine may be to blame, or the control has not become as old
+	Overloaded bool     // the lab has measured an overload in its run
 
 	// Hit means that only requests which the blamed entries have hit are wrong. The copy has gone on.
 	Hit bool
@@ -263,7 +264,7 @@ func (t *Tally) blame(c Case) {
 	switch c.Standing {
 	case Confirmed, Joined:
 		t.Failed = fault.Union(t.Failed, check)
-	case Open:
+	case Open, Unrepeated:
 		t.Suspected = fault.Union(t.Suspected, check)
 	case Accepted:
 		t.Known = fault.Union(t.Known, check)

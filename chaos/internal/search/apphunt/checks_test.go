@@ -115,6 +115,7 @@ func TestEachFailureOfAMovedShardHasItsOwnCommand(t *testing.T) {
 func TestAShardThatCannotStartLeavesItsResults(t *testing.T) {
 	h := hunt.Hunt{Dir: t.TempDir(), Parallel: 1, Deadline: time.Now().Add(time.Hour), Shard: summary.Shard{Number: 1, Count: 2}}
 	h.Say = func(string) {}
+	h.Overloaded = func() bool { return false }
 	h.Unseen = &swarm.List{}
 	h.Guided = func(context.Context, string, string, application.Guide) (verdict.Result, error) {
 		return verdict.Result{}, errors.New("mailer has ended")

@@ -21,7 +21,9 @@ import (
 
 // This file makes the findings of an application's summary from those of its ledger, and keeps the runs that they name.
 
-var standings = map[ledger.Standing]summary.Standing{ledger.Confirmed: summary.Confirmed, ledger.Open: summary.Unconfirmed, ledger.Dismissed: summary.Dismissed}
+var standings = map[ledger.Standing]summary.Standing{
+	ledger.Confirmed: summary.Confirmed, ledger.Open: summary.Unconfirmed, ledger.Unrepeated: summary.Unrepeated, ledger.Dismissed: summary.Dismissed,
+}
 
 // failedRun is a run with a failure that no known finding accepts.
 type failedRun struct {

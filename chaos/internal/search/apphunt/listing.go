@@ -232,7 +232,7 @@ func (l *listing) countRun(try *ledger.Try, o *hunt.Outcome) {
 	l.Summary.DropChecked(o.Checks)
 	l.AddSignals(o)
 	if o.Examines {
-		l.Summary.Examining++
+		l.AddExamining(o)
 	} else {
 		l.AddRun(o)
 	}

@@ -120,11 +120,30 @@ func TestWrongDataIsAFindingEvenIfItNeverComesAgain(t *testing.T) {
 	wantResult(t, s, verdict.Fail, violated+" after kill at db")
 }
 
-func TestASlowRecoveryThatNeverComesAgainIsOnlyASuspicion(t *testing.T) {
+func TestASlowRecoveryThatNeverComesAgainIsUnknownUntilItIsAccepted(t *testing.T) {
 	for _, kill := range []string{killOfAPI, killOfDB} {
-		s, _ := newApp().failing(onlyOnce(after(kill)), workerWorks).hunt(t, untilFirstPass)
-		if s.Verdict != verdict.Pass || !strings.Contains(s.Reason, "1 suspicion") {
-			t.Errorf("after %s: %s %s", kill, s.Verdict, s.Reason)
+		rare := func() *app { return newApp().failing(onlyOnce(after(kill)), workerWorks) }
+		red, dir := rare().hunt(t, untilFirstPass)
+		green, _ := rare().hunt(t, untilFirstPass, accepting(knownOf(t, dir)...))
+		if red.Verdict != verdict.Unknown || green.Verdict != verdict.Pass {
+			t.Errorf("after %s: %s %s, and then %s %s", kill, red.Verdict, red.Reason, green.Verdict, green.Reason)
+		}
+	}
+}
+
+func TestASlowRecoveryOnAnOverloadedMachineThatNeverComesAgainIsOnlyASuspicion(t *testing.T) {
+	busy := func(h *hunt.Hunt, _ *swarm.Subject) { h.Overloaded = func() bool { return true } }
+	s, _ := newApp().failing(onlyOnce(after(killOfDB)), workerWorks).hunt(t, untilFirstPass, busy)
+	if s.Verdict != verdict.Pass || !strings.Contains(s.Reason, "1 suspicion") {
+		t.Errorf("%s %s", s.Verdict, s.Reason)
+	}
+}
+
+func TestAnUnfinishedListIsUnknownOnlyIfTheUserHasAskedForIt(t *testing.T) {
+	for demanded, want := range map[bool]verdict.Verdict{false: verdict.Pass, true: verdict.Unknown} {
+		s, _ := newApp().hunt(t, lasting(5*time.Minute), func(h *hunt.Hunt, _ *swarm.Subject) { h.DemandsList = demanded })
+		if s.Verdict != want || strings.Contains(s.Reason, "the list is not finished") != demanded {
+			t.Errorf("%s %s; want %s", s.Verdict, s.Reason, want)
 		}
 	}
 }
@@ -364,5 +383,5 @@ func TestAPassNamesAConnectionOnWhichOnlyALaterCopyWasBlind(t *testing.T) {
 func TestTwoSlowRecoveriesAtDifferentEntriesDoNotConfirmEachOther(t *testing.T) {
 	a := newApp().failing(onlyOnce(after(killOfDB)), workerWorks).failing(onlyOnce(after("crash db 1m5s")), workerWorks)
 	s, _ := a.hunt(t)
-	wantResult(t, s, verdict.Pass)
+	wantResult(t, s, verdict.Unknown)
 }

@@ -98,7 +98,7 @@ func withoutDamage(o *hunt.Outcome) *hunt.Outcome {
 func (l *listing) failuresOf(c *copyRun, begun []begunEntry, o *hunt.Outcome) (all []ledger.Failure) {
 	seen := o.Application
 	for _, check := range failedChecks(o) {
-		f := ledger.Failure{Check: check.Name}
+		f := ledger.Failure{Check: check.Name, Overloaded: o.Overloaded}
 		f.Proven = check.Verdict == verdict.Fail && check.Is(verdict.Safety)
 		hasExcuse := !f.Proven && o.Excuse != ""
 		f.Doubtful = check.Verdict != verdict.Fail || !c.controlled || hasExcuse

@@ -14,8 +14,8 @@ import (
 // This file decides whether a variant counts against the system.
 //
 // A wrong answer or a livelock is confirmed at once, because the record of its run proves it. A long wait can come from this machine, so it
-// is repeated alone, and is confirmed if it recurs. It is dismissed if it recurs in none of its tries, and only a repetition that was judged
-// is a try. Replicas that have differed are never dismissed. A busy machine cannot cause a wait in virtual time, so there it counts even if the
+// is repeated alone, and is confirmed if it recurs. Only a repetition that was judged is a try. If it recurs in none of its tries,
+// it may be a rare race, so it is dismissed only if its run had an overload. Replicas that have differed are never dismissed. A busy machine cannot cause a wait in virtual time, so there it counts even if the
 // hunt ends before its first try.
 //
 // A long wait has an excuse if the machine was overloaded, or if the system does not promise availability. An excused wait confirms

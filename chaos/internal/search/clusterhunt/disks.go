@@ -11,13 +11,15 @@ import (
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/verdict"
 )
 
 // POSIX makes the name of a file durable only with an fsync of its directory. Ext4 and XFS also save it with an fsync of the file, and
 // many stores rely on that. Some runs of a compose project get the strict disk, and this file decides what their failures mean.
 
-// compareDisks repeats a run that has failed on the strict disk on the usual one, and returns the run that counts. A failure that needs
-// the strict disk is a warning, unless the project promises to survive it. After the warning, the hunt draws this disk no more.
+// compareDisks repeats a run that has failed on the strict disk on the usual one, and returns the run that counts. A failure that does
+// not repeat there may need the strict disk, or be a rare race. So it keeps the hunt from passing until the project says whether it promises
+// to survive that disk. The hunt draws this disk no more.
 func (s *searcher) compareDisks(ctx context.Context, strict *hunt.Outcome) *hunt.Outcome {
 	if len(strict.Symptoms) == 0 || !swarm.HasPosixDisk(strict.Run) || !isDrawnStrict(strict) {
 		return strict
@@ -36,7 +38,9 @@ func (s *searcher) compareDisks(ctx context.Context, strict *hunt.Outcome) *hunt
 
 	if !failsAnyway {
 		s.Space.NeedsJournal = true
-		strict.Kept = s.Summary.Warn(summary.Warning{Run: strict.Label, Kind: promise.PosixDisks, Dir: strict.Dir, Text: strictWarning(strict, usual)})
+		strict.Kept = !s.Summary.JoinUndecided(summary.Undecided{
+			Outcome: string(verdict.Unknown), Runs: 1, Check: summary.PosixDisk, Reason: strictReason(strict, usual), Dir: strict.Dir, Unexcused: true,
+		})
 	}
 	s.Release(strict)
 	return usual
@@ -45,7 +49,7 @@ func (s *searcher) compareDisks(ctx context.Context, strict *hunt.Outcome) *hunt
 // isDrawnStrict is false for a fault that the user has named in --faults, which is a promise.
 func isDrawnStrict(o *hunt.Outcome) bool { return !swarm.HasPosixDisk(swarm.OnDisk(o.Run, "")) }
 
-func strictWarning(strict, usual *hunt.Outcome) string {
+func strictReason(strict, usual *hunt.Outcome) string {
 	comparison := "and not on one like ext4 (1 try)"
 	switch {
 	case usual.Interrupted || usual.Err != nil:

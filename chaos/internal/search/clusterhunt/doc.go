@@ -1,7 +1,7 @@
 // Package clusterhunt is the hunt of a cluster. Several workers take turns at two kinds of work (search.go): they execute new runs,
 // and they examine the runs that have failed. The first new runs are the named scenarios, whose results a ledger keeps (list.go). Then
 // these take turns (queue.go) with generated rounds (rounds.go) and random runs (drawing.go).
-// A symptom that the team has accepted is only counted (known.go).
+// A function or a command without a success gets a run of its own (smoke.go). A symptom that the team has accepted is only counted (known.go).
 //
 // No failed run is lost, whether it comes from the search, a repetition, a shrink or a try with ordinary builds, or was interrupted. Each
 // goes through searcher.file, which asks three separate questions:
@@ -25,7 +25,7 @@
 //
 // A compose project normally gets a disk like ext4. Only some extremes get the strict disk, which loses the name of a new file unless its
 // directory was fsynced. A run that fails there is repeated on the usual disk (disks.go). If it fails in the same way, that is an
-// ordinary finding. Otherwise the hunt warns, and draws the strict disk no more, unless the project promises posix-disks. In containers,
+// ordinary finding. Otherwise the hunt is UNKNOWN, and draws the strict disk no more, unless the project promises posix-disks. In containers,
 // one pass on the other disk proves little, so only a project with that promise gets the strict disk. Any other system, such as raftd,
 // gets it in all runs.
 //

@@ -148,15 +148,15 @@ func (s *searcher) tryLast(ctx context.Context, v *Variant) {
 
 // examined files a run that has examined the variant, which may be nil. The caller holds the lock.
 func (s *searcher) examined(o *hunt.Outcome, v *Variant) {
-	s.Summary.Examining++
 	if v != nil && isCrowded(o.Run) {
 		s.crowdedRuns++
 	}
 	if v != nil && len(failure.Excused(o.Result).Of(verdict.Safety)) > 0 {
+		s.Summary.Examining++
 		s.Summary.Excused++
 		s.AddUndecided(string(verdict.Unknown), o)
-	} else if o.TroubleOfNode() != "" {
-		s.AddUndecided(string(verdict.Unknown), o)
+	} else {
+		s.AddExamining(o)
 	}
 
 	s.Tell(s.file(o, o.Symptoms, v)...)

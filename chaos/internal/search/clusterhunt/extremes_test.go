@@ -30,7 +30,7 @@ func withBothDisks(promisesStrict bool) func(*hunt.Hunt, *swarm.Subject, context
 	}
 }
 
-func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T) {
+func TestAFailureThatNeedsTheStrictDiskIsADoubtUnlessItIsPromised(t *testing.T) {
 	testenv.Slow(t)
 	var strictSeed uint64
 	needsStrictDisk := func(run schedule.Schedule) bool { return swarm.HasPosixDisk(run) }
@@ -42,13 +42,13 @@ func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T
 	}
 
 	for _, c := range []struct {
-		name           string
-		fails          func(schedule.Schedule) bool
-		promised       bool
-		want           verdict.Verdict
-		warns, namesIt bool
+		name            string
+		fails           func(schedule.Schedule) bool
+		promised        bool
+		want            verdict.Verdict
+		doubts, namesIt bool
 	}{
-		{"not promised", needsStrictDisk, false, verdict.Pass, true, false},
+		{"not promised", needsStrictDisk, false, verdict.Unknown, true, false},
 		{"promised", needsStrictDisk, true, verdict.Fail, false, true},
 		{"fails on both disks", failsOnBothDisks, false, verdict.Fail, false, false},
 	} {
@@ -60,10 +60,10 @@ func TestAFailureThatNeedsTheStrictDiskIsAWarningUnlessItIsPromised(t *testing.T
 		}
 		s, dir, err := hunted(t, store, withList, withRounds(40), withBothDisks(c.promised))
 
-		warns := slices.ContainsFunc(s.Warnings, func(w summary.Warning) bool { return w.Kind == promise.PosixDisks })
+		doubts := strings.Contains(read(t, dir, summary.PageFile), "    not-promised: posix-disks\n")
 		namesIt := strings.Contains(read(t, dir, "summary.md"), "(names=posix)")
-		if err != nil || s.Verdict != c.want || warns != c.warns || namesIt != c.namesIt {
-			t.Errorf("seed 1, %s: %v: %s: %s; a warning: %v; the finding names the disk: %v", c.name, err, s.Verdict, s.Reason, warns, namesIt)
+		if err != nil || s.Verdict != c.want || doubts != c.doubts || namesIt != c.namesIt {
+			t.Errorf("seed 1, %s: %v: %s: %s; a doubt: %v; the finding names the disk: %v", c.name, err, s.Verdict, s.Reason, doubts, namesIt)
 		}
 	}
 }

@@ -93,10 +93,10 @@ func stallsFirst(again verdict.Check) system {
 	}
 }
 
-func TestALongWaitIsDismissedOnlyByRepetitionsThatPass(t *testing.T) {
+func TestTheRepetitionsOfALongWaitDecideBetweenFailAndUnknown(t *testing.T) {
 	testenv.Slow(t)
 	for again, want := range map[verdict.Check]verdict.Verdict{
-		{}: verdict.Pass,
+		{}: verdict.Unknown,
 		{Name: "linearizable", Verdict: verdict.Fail}:    verdict.Fail,
 		{Name: "converged", Verdict: verdict.Fail}:       verdict.Fail,
 		{Name: "run", Verdict: verdict.Environment}:      verdict.Unknown,
@@ -192,7 +192,7 @@ func TestAFaultAfterWhichEachRunExcusesAWrongAnswerPreventsAPass(t *testing.T) {
 
 func TestARunThatExcusesItsFinalReadsIsTriedAgainAlone(t *testing.T) {
 	unread := verdict.Check{Name: "final reads", Verdict: verdict.Unknown, Excused: true}
-	for times, want := range map[int]string{1: "excused because it did not appear again alone", 2: "UNKNOWN a run failed again alone"} {
+	for times, want := range map[int]string{1: "UNKNOWN a run failed with", 2: "UNKNOWN a run failed again alone"} {
 		s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {
 			if len(run.Events) > 0 && times > 0 {
 				c, times = unread, times-1

@@ -286,8 +286,9 @@ func TestAWrongAnswerIsAFindingEvenIfItNeverRepeats(t *testing.T) {
 	}
 }
 
-func TestALongWaitThatNeverRepeatsIsListedButIsNoFinding(t *testing.T) {
-	if s, _, _ := hunted(t, once("availability")); s.Verdict != verdict.Pass || !strings.Contains(s.Page(), "Unconfirmed violation 1") {
+func TestALongWaitOnABusyMachineThatNeverRepeatsIsListedButIsNoFinding(t *testing.T) {
+	busy := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Overloaded = func() bool { return true } }
+	if s, _, _ := hunted(t, once("availability"), busy); s.Verdict != verdict.Pass || !strings.Contains(s.Page(), "Unconfirmed violation 1") {
 		t.Error(s.Page())
 	}
 }

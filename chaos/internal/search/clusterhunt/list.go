@@ -251,6 +251,7 @@ func (l *list) update(variants []*Variant) {
 		if lacksResult && (c.Unproven > 0 || r.skipped) {
 			c.Status = ledger.NotReached
 		}
+		c.Unjudged = l.DemandsList && c.Status == ledger.NoResult
 		if c.Status == ledger.Passed && r.weaker != "" {
 			c.Status = ledger.NoResult
 			c.Evidence = "no violation of the weaker model " + r.weaker

@@ -33,6 +33,11 @@ func (s *searcher) nextRun(left time.Duration) (swarm.Run, bool) {
 		longest = left - s.drawing.calm - shortest
 	}
 
+	hasTime := s.drawing.fits(left)
+	if run, isDue := s.smoke.begin(func(t *smokeTest) bool { return hasTime && s.smoke.hasOnlyFailed(t) }); isDue {
+		return run, true
+	}
+
 	scenario := s.list.waiting(longest)
 	shares := s.Space.Shares(scenario != nil)
 	for _, source := range s.queue.Order(shares) {
@@ -48,7 +53,7 @@ func (s *searcher) nextRun(left time.Duration) (swarm.Run, bool) {
 			run = s.generating.next()
 		case source == swarm.Sweep:
 			run = s.sweeping.next()
-		case source != swarm.Rounds && s.drawing.fits(left):
+		case source != swarm.Rounds && hasTime:
 			run = s.drawing.next(source, left)
 		default:
 			continue
@@ -57,7 +62,7 @@ func (s *searcher) nextRun(left time.Duration) (swarm.Run, bool) {
 		s.turns[runKey{run.Schedule.Seed, run.About}] = s.queue.Begin(source, shares)
 		return run, true
 	}
-	return swarm.Run{}, false
+	return s.smoke.begin(func(t *smokeTest) bool { return hasTime && s.list.isDone() && s.smoke.endsList(t) })
 }
 
 // isOpen reports whether the hunt takes runs from a source by now.
@@ -86,7 +91,7 @@ func (s *searcher) needsSpare() bool {
 			return false
 		}
 	}
-	random := s.Drawn - len(s.list.rowOf)
+	random := s.Drawn - len(s.list.rowOf) - s.smoke.begun
 	return len(s.list.running) == 0 && len(s.Summary.Findings) == 0 && random < sparesMax
 }
 

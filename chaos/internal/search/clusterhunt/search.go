@@ -22,6 +22,7 @@ type searcher struct {
 	generating *generating // the same
 	sweeping   *sweeping   // the same
 	storming   *storming   // the same
+	smoke      *smokeTests // the same
 
 	queue swarm.Queue
 	turns map[runKey]swarm.Turn // of the runs that execute now
@@ -90,6 +91,7 @@ func (s *searcher) begin(ctx context.Context) error {
 	s.generating = newGenerating(s.State)
 	s.sweeping = newSweeping(s.State)
 	s.storming = newStorming(s.State, last)
+	s.smoke = newSmokeTests(s.State)
 	s.drawing.add(o)
 	s.count(o)
 
@@ -193,6 +195,7 @@ func (s *searcher) count(o *hunt.Outcome) {
 	}
 	if s.list != nil {
 		lines = append(lines, s.list.add(o)...)
+		s.smoke.add(o)
 		defer s.advance(o)
 	}
 	if word == summary.Partly && s.Summary.Runs[word] == 1 && len(lines) == 1 { // once explains the word

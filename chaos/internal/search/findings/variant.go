@@ -35,8 +35,8 @@ type Traits struct {
 type Status int
 
 const (
-	Dismissed  Status = iota // a long wait that has not come again
-	Open                     // a long wait that has not had all its repetitions
+	Dismissed  Status = iota // a long wait on an overloaded machine that has not come again
+	Open                     // any other long wait that has not come again so far
 	Persistent               // a long wait that has come again, but with an excuse
 	Repeated                 // a long wait that has come again
 	Proven                   // by the record of its run

@@ -107,6 +107,7 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	case len(wrong) > 0:
 		u.Check = "excused: " + wrong[0].Name()
 		u.Reason = wrong[0].Reason
+		u.Unexcused = wrong[0].Check.Verdict == verdict.Environment // the run broke off, and no fault of the lab explains the violation
 	case o.UnprovenFlood != nil && !slices.Contains(s.Summary.NotPromised, swarm.Availability):
 		u.Check = summary.Livelock
 		u.Reason = "progress stopped in a run without a verdict, perhaps by " + o.UnprovenFlood.String()
@@ -123,6 +124,11 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	case open >= 0:
 		u.Check = o.Checks[open].Name
 		u.Reason = o.Checks[open].Name + ": " + o.Checks[open].Reason
+	}
+
+	isNamed := u.Unexcused || u.Check == summary.NodeTrouble || u.Check == summary.Livelock
+	if check, reason := s.unexcused(o); check != "" && !isNamed {
+		u.Check, u.Reason, u.Unexcused = check, reason, true
 	}
 
 	if !s.Summary.JoinUndecided(u) {

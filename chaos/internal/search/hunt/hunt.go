@@ -55,10 +55,11 @@ type Hunt struct {
 	CPU       time.Duration // of all runs after the first: see budget.go; 0 means no limit
 	UntilFail bool          // end after the first finding
 
-	Until   summary.Until
-	Shard   summary.Shard
-	Known   []known.Finding
-	Earlier []string // the folders of earlier hunts
+	Until       summary.Until
+	DemandsList bool // see summary.List.Demanded
+	Shard       summary.Shard
+	Known       []known.Finding
+	Earlier     []string // the folders of earlier hunts
 	// Status shows the line of progress in a terminal. Without it, the hunt says this line after a silence.
 	Status func(line string)
 

@@ -10,7 +10,7 @@ import (
 
 // NewList returns the stored list of a hunt that has tried nothing yet.
 func (s *State) NewList() summary.List {
-	list := summary.List{Until: s.Until, Shard: s.Shard.String()}
+	list := summary.List{Until: s.Until, Demanded: s.DemandsList, Shard: s.Shard.String()}
 	for _, f := range s.Known {
 		list.Known = append(list.Known, summary.KnownFinding{Finding: f, Expired: f.Expired(s.Began)})
 	}

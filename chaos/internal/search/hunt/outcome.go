@@ -36,16 +36,17 @@ type Outcome struct {
 	// Prepare may change the run just before its start, when the hunt has so much time left. It is called with the lock.
 	Prepare func(o *Outcome, left time.Duration)
 
-	parent   string          // contains the schedule and the run directory
-	Err      error           // why there is no verdict
-	Elapsed  time.Duration   // in real time
-	CPU      time.Duration   // of its processes
-	Expense  string          // empty unless the hunt has ended the run because it was too expensive
-	Busy     bool            // clients waited too long, but the machine was overloaded
-	Symptoms failure.Failure // the symptoms that count for this system
-	Accepted failure.Failure // the symptoms that known findings of a cluster have taken from these
-	Excuse   summary.Excuse  // of the long waits among them
-	Kept     bool            // the summary names the run, so its files stay
+	parent     string          // contains the schedule and the run directory
+	Err        error           // why there is no verdict
+	Elapsed    time.Duration   // in real time
+	CPU        time.Duration   // of its processes
+	Expense    string          // empty unless the hunt has ended the run because it was too expensive
+	Overloaded bool            // the run is in real time and has not passed, and the lab has measured an overload of the machine
+	Busy       bool            // clients waited too long, but the machine was overloaded
+	Symptoms   failure.Failure // the symptoms that count for this system
+	Accepted   failure.Failure // the symptoms that known findings of a cluster have taken from these
+	Excuse     summary.Excuse  // of the long waits among them
+	Kept       bool            // the summary names the run, so its files stay
 }
 
 // ScheduleFile is beside the directory of a run.
@@ -93,7 +94,8 @@ func (s *State) Run(ctx context.Context, o Outcome) *Outcome {
 
 		o.Result = o.DespiteOverload()
 		waited := len(failure.Of(o.Result).Of(verdict.Waiting, verdict.Recovery)) > 0
-		o.Busy = waited && !exact && (!o.Overload.IsZero() || s.Overloaded())
+		o.Overloaded = o.Verdict != verdict.Pass && !exact && (!o.Overload.IsZero() || s.Overloaded())
+		o.Busy = waited && o.Overloaded
 		s.machine.Release(share)
 	}
 
@@ -164,7 +166,9 @@ func (s *State) weigh(o *Outcome) {
 		o.Excuse = summary.LabsDoubt
 	case waited && !promised:
 		o.Excuse = summary.Unpromised
-	case waited && o.Busy:
+	}
+
+	if o.Overloaded && (waited || o.Excuse != "") {
 		o.Excuse = summary.Overloaded
 	}
 }

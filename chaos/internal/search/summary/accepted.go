@@ -133,10 +133,12 @@ func (s *Summary) KnownLines() (lines []string) {
 
 		var text string
 		switch {
-		case listed > 0 && passed == listed && !ofCluster:
+		case listed > 0 && passed == listed && !ofCluster && !s.acceptsDoubt(f):
 			text = "no longer occurs: its " + humanize.Count(passed, "entry") + " in this list passed, so you can remove it"
 		case f.Expired:
 			text = "has passed its last day, " + f.Until + ", and is no longer accepted"
+		case s.acceptsDoubt(f):
+			text = "is still true"
 		case f.Runs > 0:
 			text = "still fails, in " + humanize.Count(f.Runs, "run")
 		case ofCluster:
@@ -276,7 +278,7 @@ func (f *Finding) hasInexactNeeds() bool { return len(f.Needs) > 0 && !f.ExactNe
 
 // faultsFor returns the smallest sets of special faults under which runs have shown a symptom. The oldest hunts have no sets.
 func (f *Finding) faultsFor(symptom string) []known.Faults {
-	variants := sets.Filter(f.AllVariants(), (*Finding).Confirmed)
+	variants := f.countingVariants()
 	var needs known.Needs
 	for _, v := range variants {
 		needs = needs.With(symptom, v.Needs[symptom]...)
@@ -296,9 +298,14 @@ func (f *Finding) faultsFor(symptom string) []known.Faults {
 	return all
 }
 
+// countingVariants returns those that keep the hunt from passing until the team accepts them.
+func (f *Finding) countingVariants() []*Finding {
+	return sets.Filter(f.AllVariants(), func(v *Finding) bool { return v.Confirmed() || v.isUnexplained() })
+}
+
 // confirmedSymptoms returns what a team must accept. A vague symptom needs no line beside one that explains it.
 func (f *Finding) confirmedSymptoms() (names []string) {
-	for _, v := range sets.Filter(f.AllVariants(), (*Finding).Confirmed) {
+	for _, v := range f.countingVariants() {
 		if v.ProvesNeeds {
 			names = fault.Union(names, slices.Sorted(maps.Keys(v.Needs)))
 		} else {
@@ -314,9 +321,11 @@ func (f *Finding) confirmedSymptoms() (names []string) {
 	})
 }
 
-// printKnown says what became of the known findings, and how to accept the new ones.
+// printAccept says how to accept the doubts and the new findings.
 func (s *Summary) printAccept(stdout io.Writer, dir string) {
-	if s.list() == nil || !slices.ContainsFunc(s.Findings, (*Finding).isAcceptable) {
+	s.printDoubts(stdout)
+	hasLines := slices.ContainsFunc(s.doubts(), func(d doubt) bool { return len(d.known) > 0 })
+	if s.list() == nil || !hasLines && !slices.ContainsFunc(s.Findings, (*Finding).isAcceptable) {
 		return
 	}
 
@@ -331,13 +340,12 @@ func (s *Summary) printAccept(stdout io.Writer, dir string) {
 // writeKnown writes the known findings as the team has written them, and the new ones. A hunt with other flags may still meet one that this
 // hunt has not, so it drops none.
 func (s *Summary) writeKnown(dir string) error {
-	var all []known.Finding
-	for _, f := range s.list().Known {
-		all = append(all, f.Finding)
-	}
-
+	all := s.knownFindings()
 	for _, f := range sets.Filter(withFollowers(s.Findings), (*Finding).isAcceptable) {
 		all = append(all, f.accepting(all)...)
+	}
+	for _, d := range s.doubts() {
+		all = append(all, d.known...)
 	}
 	if s.Table != nil {
 		all = append(all, s.Table.acceptingShadowed(all)...)

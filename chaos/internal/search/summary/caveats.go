@@ -86,7 +86,7 @@ func (s *Summary) excused() (parts []string) {
 		rest string
 	}{
 		{open, "failed with a long wait that is not confirmed"},
-		{dismissed, "failed with a long wait, excused because it did not appear again alone"},
+		{dismissed, "failed with a long wait, excused because the machine was overloaded, and it did not appear again alone"},
 		{s.Runs[Slow], "failed with a long wait, excused because availability is not promised"},
 		{s.Excused, "failed a check, excused because the system may not be to blame"},
 	} {

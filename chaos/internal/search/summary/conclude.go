@@ -11,8 +11,8 @@ import (
 )
 
 // Conclude sets the verdict, and its reason, which is the last line of the hunt. PASS needs faults with evidence, a verdict for most
-// runs and most of their time, half of the tried scenarios reached, no type of fault that defeats the checks, no open finding, no run
-// that a node has left without a verdict, and no interrupt.
+// runs and most of their time, half of the tried scenarios reached, no type of fault that defeats the checks, no open finding, no doubt
+// (doubts.go), the end of a list that the user has asked for, and no interrupt.
 func (s *Summary) Conclude() {
 	s.Proven = 0
 	for _, n := range s.Faults {
@@ -70,8 +70,6 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	open := len(s.Findings) > 0 && !s.Findings[0].IsDismissed()
 	defeating := s.kinds(Injections.defeats)
 	expensive := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == TooExpensive })
-	livelock := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == Livelock })
-	trouble := slices.IndexFunc(s.Undecided, func(u Undecided) bool { return u.Check == NodeTrouble })
 	mostlyWasted := s.Pace.Unjudged > s.Pace.Judged
 
 	switch {
@@ -81,16 +79,12 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 		return s.Scenarios.stoppedText()
 	case s.Lost > 0:
 		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
-	case slices.ContainsFunc(s.Findings, (*Finding).ofCopies):
-		return "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
-	case open && s.Findings[0].isPersistent():
-		return "a run failed again alone: " + Excuses[cmp.Or(s.Findings[0].Excuse, Overloaded)]
-	case open:
-		return "progress stopped in a run, and the hunt could not repeat this run often enough"
-	case trouble >= 0:
-		return "a run has no verdict, because " + s.Undecided[trouble].Reason + "; see " + s.Undecided[trouble].Dir
-	case livelock >= 0:
-		return s.Undecided[livelock].Reason
+	case open && !s.Findings[0].isUnexplained():
+		return s.Findings[0].openText()
+	case s.doubtsText() != "":
+		return s.doubtsText()
+	case s.list().unfinishedText() != "":
+		return s.list().unfinishedText()
 	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns() || mostlyWasted):
 		return "a run was " + s.Undecided[expensive].Reason
 	case s.Scenarios.mostlyMissed() != "":
@@ -111,6 +105,19 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 	return ""
 }
 
+// openText says why a finding is neither confirmed nor dismissed.
+func (f *Finding) openText() string {
+	switch {
+	case f.ofCopies():
+		return "the replicas differed at the end of a run, and the hunt could not tell whether one was wrong or only behind"
+	case f.isPersistent():
+		return "a run failed again alone: " + Excuses[cmp.Or(f.Excuse, Overloaded)]
+	case f.isUnexplained():
+		return fmt.Sprintf("a run failed with %q, and no overload was measured; it %s", f.Symptom, f.Repetitions())
+	}
+	return "progress stopped in a run, and the hunt could not repeat this run often enough"
+}
+
 // Ended returns the number of runs that had the time to end, with the run without faults.
 func (s *Summary) Ended() (runs int) {
 	for _, n := range s.Runs {
@@ -126,6 +133,10 @@ func (s *Summary) passed(tried string) string {
 	}
 	if len(s.Warnings) > 0 {
 		tried += "; " + humanize.Count(len(s.Warnings), "warning")
+	}
+
+	if accepted := len(s.namedDoubts()); accepted > 0 {
+		tried += "; " + humanize.Count(accepted, "accepted doubt")
 	}
 
 	if known := s.Scenarios.occurred(); known > 0 {

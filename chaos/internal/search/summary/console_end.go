@@ -127,6 +127,8 @@ func (s *Summary) next() string {
 		return fmt.Sprintf("%s    # when you have fixed finding %d", first.fixCommand(first.Dir), first.Number)
 	case s.Again == "" || s.list() == nil || s.Verdict == verdict.Fail || s.Verdict == verdict.Environment:
 		return ""
+	case len(s.list().rest()) > 0:
+		return s.Again + " " + wholeList + "    # finishes the list"
 	case len(WithStatus(s.list().Listed(), ledger.Untried)) > 0:
 		return s.Again + " --until list    # runs the rest of the list"
 	case s.Verdict == verdict.Pass:

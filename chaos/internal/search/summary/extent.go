@@ -55,7 +55,7 @@ const useContainers = "the application fails in virtual time without any fault, 
 // applicationDoubt says why a hunt without a confirmed finding cannot pass. It is empty if it can.
 func (s *Summary) applicationDoubt() string {
 	t := s.Table
-	undecided := sets.Filter(s.Findings, func(f *Finding) bool { return !f.IsDismissed() })
+	undecided := sets.Filter(s.Findings, func(f *Finding) bool { return !f.IsDismissed() && !f.isUnexplained() })
 	firstPass := sets.Filter(t.Cells, func(c Cell) bool { return c.FirstPass })
 	untried := WithStatus(firstPass, ledger.Untried)
 	noResult := WithStatus(firstPass, ledger.NoResult)
@@ -73,6 +73,8 @@ func (s *Summary) applicationDoubt() string {
 		return "the application fails in virtual time without any fault, and this " + undecided[0].Ordinary.String()
 	case len(undecided) > 0:
 		return cmp.Or(Excuses[undecided[0].Excuse], "a failure is not confirmed yet, so give the hunt more time with --for")
+	case s.doubtsText() != "":
+		return s.doubtsText()
 	case len(t.unanswered()) > 0:
 		return "the invariant " + notJudgedLines(t.unanswered())[0]
 	case len(untried) > 0:
@@ -88,7 +90,7 @@ func (s *Summary) applicationDoubt() string {
 	case s.Interrupted:
 		return "no new finding so far, but the hunt has not come to its end"
 	}
-	return ""
+	return t.unfinishedText()
 }
 
 // Coverage returns sentences about what the passed entries show, and what they do not.

@@ -20,10 +20,16 @@ type List struct {
 	Until Until          `json:"until,omitempty"`
 	Known []KnownFinding `json:"known,omitempty"`
 
-	Shard     string   `json:"shard,omitempty"`
-	Elsewhere []Cell   `json:"other_shards,omitempty"`   // the entries that this shard leaves to the others
-	Missing   []string `json:"missing_shards,omitempty"` // of a merged hunt
-	Stopped   []string `json:"stopped_shards,omitempty"` // those that were interrupted
+	// Demanded means that the user has asked for the whole list. An application also ends with its list by default.
+	Demanded bool `json:"demanded,omitempty"`
+	// SmokeTests names those that a demanded list still lacks: see swarm.SmokeTest.
+	SmokeTests []string `json:"smoke_tests,omitempty"`
+
+	Shard      string   `json:"shard,omitempty"`
+	Elsewhere  []Cell   `json:"other_shards,omitempty"`      // the entries that this shard leaves to the others
+	Missing    []string `json:"missing_shards,omitempty"`    // of a merged hunt
+	Stopped    []string `json:"stopped_shards,omitempty"`    // those that were interrupted
+	Unfinished []string `json:"unfinished_shards,omitempty"` // those that have not finished a demanded list
 }
 
 // list is nil in the hunts of a cluster up to de35cb05.
@@ -74,6 +80,7 @@ type Cell struct {
 	Suspect    bool          `json:"suspect,omitempty"`    // a check has failed, and this or another fault of the run is to blame
 
 	Evidence string `json:"evidence,omitempty"` // that the situation of a scenario arose, or why it has no result
+	Unjudged bool   `json:"unjudged,omitempty"` // a scenario of a demanded list has had all its runs, and none had a verdict
 	// WithoutWrite is the longest verdict.Summary.WithoutWrite of a scenario's runs, and Warning their first warning.
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	Warning      string        `json:"warning,omitempty"`
@@ -174,6 +181,10 @@ func (l *List) join(shard List) {
 	l.Elsewhere = append(l.Elsewhere, shard.Elsewhere...)
 	l.Missing = fault.Union(l.Missing, shard.Missing)
 	l.Stopped = fault.Union(l.Stopped, shard.Stopped)
+	l.Unfinished = fault.Union(l.Unfinished, shard.Unfinished)
+	if len(shard.rest()) > 0 {
+		l.Unfinished = fault.Union(l.Unfinished, []string{cmp.Or(shard.Shard, "1/1")})
+	}
 
 	for _, f := range shard.Known {
 		same := func(other KnownFinding) bool {
@@ -203,6 +214,36 @@ func (l *List) missingText() string {
 
 func (l *List) stoppedText() string {
 	return "interrupted: shard " + humanize.Shorten(humanize.List(l.Stopped), LineMax)
+}
+
+// rest returns what a demanded list still has to run. A scenario whose situation did not arise has a second try.
+func (l *List) rest() (names []string) {
+	if !l.Demanded {
+		return nil
+	}
+	for _, c := range l.Listed() {
+		if c.Status == ledger.Untried || c.Status == ledger.NotReached && !c.GivenUp {
+			names = append(names, c.Name())
+		}
+	}
+	return append(names, l.SmokeTests...)
+}
+
+// wholeList are the flags with which a hunt finishes its list. They replace a field `for` of the project too.
+const wholeList = "--until list --for 24h"
+
+// unfinishedText is empty unless a list was demanded, and has not come to its end. The list may be nil.
+func (l *List) unfinishedText() string {
+	switch {
+	case l == nil:
+		return ""
+	case len(l.Unfinished) > 0:
+		return fmt.Sprintf("the list is not finished in shard %s; hunt again with --shard %s %s, and without --cpu or --count",
+			humanize.Shorten(humanize.List(l.Unfinished), LineMax), l.Unfinished[0], wholeList)
+	case len(l.rest()) > 0:
+		return fmt.Sprintf("the list is not finished: the hunt ended with %d left, such as %s", len(l.rest()), l.rest()[0])
+	}
+	return ""
 }
 
 // size counts the entries, as in "5 scenarios of shard 1/4".

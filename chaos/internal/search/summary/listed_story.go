@@ -81,6 +81,8 @@ func (f *Finding) listedEvidence() string {
 		sentences = append(sentences, "No single fault has shown it in a fresh copy, so it may need luck, or the earlier faults of its run.")
 	case f.IsDismissed():
 		sentences = append(sentences, "It did not come again in "+humanize.Count(f.Tries, "fresh copy")+", so this is no finding.")
+	case f.isUnexplained():
+		sentences = append(sentences, "It did not come again in "+humanize.Count(f.Tries, "fresh copy")+". It may be a rare race, so it prevents a PASS.")
 	default:
 		why := cmp.Or(Excuses[f.Excuse], "no fresh copy has confirmed or dismissed it")
 		sentences = append(sentences, "It is no finding yet, but it prevents a PASS: "+why+".")

@@ -174,6 +174,7 @@ func (s *Summary) head() string {
 		text += "It was interrupted, or still runs.\n"
 	}
 
+	text += s.doubtsSection()
 	for _, w := range s.Warnings {
 		text += "\n**Warning:** " + markdown(w.withRun()) + "\n"
 	}

@@ -58,6 +58,7 @@ func (s Summary) withoutFiles() Summary {
 	for i := range s.Warnings {
 		s.Warnings[i].Dir = ""
 	}
+	s.Calls = s.Calls.Brief(LineMax / 3)
 	s.Undecided = slices.Clone(s.Undecided)
 	for i := range s.Undecided {
 		s.Undecided[i].Dir = ""
@@ -100,6 +101,7 @@ const limitsLeftOut = "the summary of a pod was too large to say what it has not
 func (s *Summary) leaveOut() bool {
 	withVariants := slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return len(f.Variants) == 0 })
 	withDiagram := slices.DeleteFunc(slices.Clone(s.Findings), func(f *Finding) bool { return f.Diagnosis.Diagram == nil })
+	unexcused := sets.Filter(s.Undecided, Undecided.isUnexcused)
 
 	switch {
 	case s.Rounds != nil && len(s.Rounds.Done())+len(s.Rounds.Missing) > 0:
@@ -108,8 +110,10 @@ func (s *Summary) leaveOut() bool {
 		s.Disk = s.Disk.WithoutNames()
 	case len(s.States) > 0:
 		s.States = nil
-	case len(s.Undecided) > 0:
-		s.Undecided = s.Undecided[:len(s.Undecided)-1]
+	case len(unexcused) < len(s.Undecided):
+		s.Undecided = unexcused
+	case len(unexcused) > 1: // one of them decides the verdict
+		s.Undecided = unexcused[:len(unexcused)-1]
 	case len(s.Gaps)+len(s.NotChecked)+len(fault.Except(s.Limits, []string{limitsLeftOut}))+len(s.Unreached)+len(s.Excuses) > 0:
 		s.Excuses = nil
 		s.Gaps = nil
@@ -203,6 +207,7 @@ func (s *Summary) join(part Summary) {
 	s.Signals = max(s.Signals, part.Signals)
 	s.CPU = s.CPU.plus(part.CPU)
 	s.Pace.Join(part.Pace)
+	s.Calls = s.Calls.Plus(part.Calls)
 	s.States.join(part.States)
 	s.Storms = s.Storms.plus(part.Storms)
 	s.Extremes = s.Extremes.plus(part.Extremes)

@@ -24,13 +24,13 @@ func (f *Finding) Status() findings.Status {
 		return findings.Proven
 	case f.Repeated > 0 || f.Livelock || f.VirtualWait:
 		return findings.Repeated
-	case f.Standing == Unconfirmed:
+	case f.Standing == Unconfirmed || f.Standing == Unrepeated:
 		return findings.Open
 	case f.Standing == Dismissed:
 		return findings.Dismissed
 	case f.Persists > 0:
 		return findings.Persistent
-	case f.Tries >= f.TriesMax() && !f.ofCopies():
+	case f.Tries >= f.TriesMax() && f.Excuse == Overloaded && !f.ofCopies():
 		return findings.Dismissed
 	}
 	return findings.Open
@@ -38,8 +38,17 @@ func (f *Finding) Status() findings.Status {
 
 func (f *Finding) isPersistent() bool { return f.Status() == findings.Persistent }
 
-// IsDismissed reports whether it was a long wait that has not come again.
+// IsDismissed reports whether it was a long wait on an overloaded machine, and has not come again.
 func (f *Finding) IsDismissed() bool { return f.Status() == findings.Dismissed }
+
+// isUnexplained reports whether repetitions have not confirmed a failure, and the machine gives it no excuse. It may be a rare race.
+func (f *Finding) isUnexplained() bool {
+	if f.ofLedger() {
+		return f.Standing == Unrepeated
+	}
+	isUnconfirmed := f.Status() == findings.Open || f.isPersistent()
+	return isUnconfirmed && f.Tries >= f.TriesMax() && f.Excuse != Overloaded
+}
 
 // ofVirtualTime reports whether an application has failed without any fault, but not in containers.
 func (f *Finding) ofVirtualTime() bool {
@@ -84,6 +93,7 @@ type Standing string
 const (
 	Confirmed   Standing = "confirmed"
 	Unconfirmed Standing = "unconfirmed"
+	Unrepeated  Standing = "unrepeated"
 	Dismissed   Standing = "dismissed"
 )
 

@@ -142,6 +142,8 @@ func (f *Finding) standing() string {
 		return "It is no finding, but it prevents a PASS: " + Excuses[cmp.Or(f.Excuse, Overloaded)] + "."
 	case f.IsDismissed():
 		return "A busy machine can make clients wait, so this is no finding."
+	case f.isUnexplained():
+		return "It may be a rare race, so it prevents a PASS."
 	}
 	return "A long wait must repeat, so this is no finding yet, but it prevents a PASS."
 }

@@ -9,6 +9,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/generate/rounds"
 	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/observe/calls"
+	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/verdict"
 )
 
@@ -38,7 +40,8 @@ type Summary struct {
 	Signals    int            `json:"signals"` // the assertions and blocks of code that the runs have reached or declared
 	// Faults has an entry for each type that fits the system.
 	Faults    map[string]Injections `json:"faults"`
-	Workloads map[string]int        `json:"workloads"` // number of judged runs, for each that fits
+	Workloads map[string]int        `json:"workloads"`       // number of judged runs, for each that fits
+	Calls     calls.Counts          `json:"calls,omitempty"` // in the runs of the search
 	States    States                `json:"states,omitempty"`
 	Storms    Storms                `json:"storms,omitzero"`
 	Extremes  Extremes              `json:"extremes,omitempty"`
@@ -100,6 +103,12 @@ type Undecided struct {
 	Reason  string `json:"reason"` // of the first one
 	Dir     string `json:"run,omitempty"`
 	Check   string `json:"check"`
+	// Unexcused means that neither the lab nor the machine explains these runs, so that they keep the hunt from passing.
+	Unexcused bool `json:"unexcused,omitempty"`
+}
+
+func (u Undecided) isUnexcused() bool {
+	return u.Unexcused || u.Check == NodeTrouble || u.Check == Livelock
 }
 
 // TooExpensive is the Undecided.Check of the runs that the hunt has ended because of their cost.
@@ -110,6 +119,12 @@ const NodeTrouble = "a node has hung, looped or died"
 
 // Livelock is the Undecided.Check of the runs with a verdict.Summary.UnprovenFlood.
 const Livelock = "livelock"
+
+// NoTakeover is the Undecided.Check of the runs with verdict.Summary.NoTakeover.
+const NoTakeover = "no takeover"
+
+// PosixDisk is the Undecided.Check of a run that has failed on the disk of POSIX, and not in its repetition on the usual one.
+const PosixDisk = promise.PosixDisks
 
 // The outcomes of runs, beside the verdicts PASS, FAIL, UNKNOWN and ENVIRONMENT.
 const (
@@ -159,7 +174,7 @@ func (n Injections) Plus(m Injections) Injections {
 
 // JoinUndecided adds runs to their group, and reports whether it has existed.
 func (s *Summary) JoinUndecided(u Undecided) (known bool) {
-	i := slices.IndexFunc(s.Undecided, func(other Undecided) bool { return other.Check == u.Check })
+	i := slices.IndexFunc(s.Undecided, func(other Undecided) bool { return other.Check == u.Check && other.isUnexcused() == u.isUnexcused() })
 	if i < 0 {
 		s.Undecided = append(s.Undecided, u)
 	} else {

@@ -1,0 +1,70 @@
+package hunt
+
+import (
+	"cmp"
+	"io/fs"
+	"os"
+	"slices"
+
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/verdict"
+)
+
+// This file decides whether the system has kept a run from a verdict. It has, unless the lab knows a cause of its own.
+
+// unexcused names what the system has left open in a run without a verdict, and says why. The name is empty if the lab, the machine, a
+// finding or a known finding accounts for the run.
+func (s *State) unexcused(o *Outcome) (check, reason string) {
+	isAccounted := len(o.Symptoms)+len(o.Accepted) > 0
+	if isAccounted || o.Interrupted || o.Overloaded || o.Obstacle == verdict.ClientProgram || o.lacksLargeValues() {
+		return "", ""
+	}
+
+	isRun := func(c verdict.Check) bool { return c.Name == checklist.Run }
+	hasBrokenOff := o.Err != nil || slices.ContainsFunc(o.Checks, isRun)
+	promisesAvailability := !slices.Contains(s.Summary.NotPromised, swarm.Availability)
+	open := slices.IndexFunc(o.Checks, func(c verdict.Check) bool {
+		return isLeftOpenBySystem(c) && (promisesAvailability || !c.Is(verdict.Waiting))
+	})
+
+	switch {
+	case hasBrokenOff && o.hasNodeLogs():
+		return "the run broke off", cmp.Or(o.Reason, humanize.Error(o.Err))
+	case hasBrokenOff, o.Verdict == verdict.Environment:
+	case o.Application != nil: // the ledger has the checks without a result
+	case open >= 0:
+		return o.Checks[open].Name, o.Checks[open].Name + ": " + o.Checks[open].Reason
+	case o.NoTakeover && promisesAvailability:
+		return summary.NoTakeover, "no node took over from one that was stopped or cut off, although a majority was left"
+	}
+	return "", ""
+}
+
+// isLeftOpenBySystem is false if a fault of the lab excuses the check, or if a checker of the history has met its own limits.
+func isLeftOpenBySystem(c verdict.Check) bool {
+	isOfChecker := checklist.Named(c.Name).FailsIf == "" // a workload names its checkers itself
+	return undecided(c) && !c.Excused && !isOfChecker
+}
+
+// lacksLargeValues reports whether a run with values that the lab has padded did not get past its warm-up. No store must take any size.
+func (o *Outcome) lacksLargeValues() bool {
+	return o.Run.Load.ValueSize > 0 && o.Backend != "" && len(o.Faults) == 0
+}
+
+// hasNodeLogs reports whether the backend came as far as to start a node or a service.
+func (o *Outcome) hasNodeLogs() bool {
+	logs, _ := fs.Glob(os.DirFS(o.parent), "*/nodes/*/log") // the pattern is valid
+	return len(logs) > 0
+}
+
+// AddExamining counts a run that has repeated or shrunk another one, or the control of an application. The caller holds the lock.
+func (s *State) AddExamining(o *Outcome) {
+	s.Summary.Examining++
+	check, _ := s.unexcused(o)
+	if o.TroubleOfNode() != "" || check != "" && !o.Judged() && o.Replayed == "" {
+		s.AddUndecided(string(verdict.Unknown), o)
+	}
+}
