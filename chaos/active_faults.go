@@ -205,7 +205,7 @@ func (a *activeFaults) electionDue(f fault.Record) bool {
 // restart, these nodes still have all values.
 func (a *activeFaults) mayLoseData(f fault.Record) bool {
 	stopped := effect(a.now()).And(fault.Effect{Down: f.Nodes})
-	return f.Fault.MayRestart() && !stopped.Quorum(f.Members)
+	return f.Fault.MayRestart() && !stopped.Quorum(f.Voters())
 }
 
 // markAllDown changes the record of a fault that stops or isolates the leader. If the system has no failover, the record then says

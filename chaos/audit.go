@@ -19,6 +19,8 @@ func (p *run) audit(ctx context.Context, restartFollows bool) {
 	ctx, end := p.lastLook(ctx)
 	defer end()
 
+	p.awaitFunctions(ctx)
+
 	sender := operator.Operator{
 		Cluster: p.Cluster, System: p.System, Log: p.commands, TryMax: p.electionMax(), Patience: p.stallMax,
 	}

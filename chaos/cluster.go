@@ -52,7 +52,7 @@ func (p equalNodes) start(ctx context.Context, system *startingSystem) (err erro
 func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err error) {
 	defer p.recordExits(ctx)()
 
-	config.Recorder = trackingRecorder{config.Recorder, &p.tracker}
+	config.Recorder = trackingRecorder{config.Recorder, p.run}
 	config.Timeout = p.OperationTimeout
 	config.Generator = p.clients.Generator
 	config.Leader = p.leaderTarget

@@ -184,7 +184,7 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	final := &finalOperations{Generator: p.clients.Generator, load: p.load, nodes: f.Nodes, bound: f.Bound, end: end}
 	final.executed = map[string]linearizability.Kind{}
 	final.refusals = map[string][]string{}
-	recorder := refusalRecorder{Recorder: trackingRecorder{p.recorder, &p.tracker}, final: final, timeout: p.OperationTimeout}
+	recorder := refusalRecorder{Recorder: trackingRecorder{p.recorder, p}, final: final, timeout: p.OperationTimeout}
 	defer p.waiting("the final reads on every node", nil)()
 	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, recorder, final, p.Clients, p.OperationTimeout, f.Bound)
 

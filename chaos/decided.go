@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/liveness/pending"
+	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -139,8 +140,9 @@ func (p *run) allPending() []pending.Wait {
 	demand := pending.Demand{Services: []pending.Lack{pending.Write, pending.Read, pending.Answer}, Nodes: nodes}
 
 	lost := p.active.atWorst()
-	if lost.Quorum(nodes) {
-		demand.Nodes = sets.Filter(nodes, func(node string) bool { return !lost.Loses(node, nodes) })
+	voters := p.nodesWith(roster.Voter)
+	if lost.Quorum(voters) {
+		demand.Nodes = sets.Filter(nodes, func(node string) bool { return !lost.Loses(node, fault.Union(voters, []string{node})) })
 	}
 	return p.pending(demand)
 }
@@ -184,7 +186,6 @@ func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) 
 		r.Healed = &verdict.Healed{}
 		if p.Dir.CollectLogs(ctx, p.Cluster) == nil {
 			r.Logged = harness.NamesWithDropped(p.Cluster)
-			r.LoggedBefore = p.record.LoggedBefore
 		}
 	}
 

@@ -40,7 +40,7 @@ func (t Test) declaredExits() (d exits.Declarations, err error) {
 func (p *run) recordExits(ctx context.Context) (joined func()) {
 	declared, _ := p.declaredExits() // checkOptions has reported the error
 	p.exits = exits.NewLog(ctx, exits.Config{
-		Cluster: p.Cluster, Zero: p.zero, Began: p.began, Declarations: declared, LastWords: diagnosis.LastWords,
+		Cluster: p.Cluster, Zero: p.zero, Began: p.began, Early: p.earlyExits, Declarations: declared, LastWords: diagnosis.LastWords,
 	})
 	p.commands.SetExits(p.exits)
 	return p.exits.Begin(exits.Cause{Kind: exits.Joining})

@@ -14,7 +14,8 @@ import (
 // judge may set it: the lab measures the election at the start and the first plain failover, and keeps both for the whole run.
 //
 // In a plain failover, the leader is suddenly dead, paused or cut off from all nodes, and a majority is undisturbed. Each store elects a
-// new leader then, as fast as its timers allow.
+// new leader then, as fast as its timers allow. A leader that stops or leaves gracefully may hand over, which shows nothing about those
+// timers. So that failover counts only if it is slow.
 
 // campaignsMax is the most terms that an election may need to count as slow. With more it is a livelock.
 const campaignsMax = 25
@@ -39,18 +40,26 @@ func (p *run) keepFailover(took time.Duration) {
 	}
 }
 
-// losesLeaderPlainly reports whether a fault at the leader gives it no chance to hand over, or to hold up its successor.
+// losesLeaderPlainly reports whether a fault at the leader gives it no chance to hold up its successor.
 func losesLeaderPlainly(f fault.Record) bool {
 	impact := f.Fault.Kind.Type().Impact
-	isGone := slices.Contains([]fault.State{fault.Ended, fault.Paused, fault.Isolated}, impact.Nodes)
-	isGraceful := f.Fault.Params["signal"] == "TERM" || impact.Members == fault.Leaves
-	return f.Quorum && isGone && !isGraceful && len(liveness.Needed([]fault.Record{f})) == 0
+	isGone := slices.Contains([]fault.State{fault.Ended, fault.Paused, fault.Isolated, fault.Removed}, impact.Nodes)
+	hinders := func(needed liveness.Promise) bool { return needed != liveness.RemovedNodes }
+	return f.Quorum && isGone && !slices.ContainsFunc(liveness.Needed([]fault.Record{f}), hinders)
+}
+
+func mayHandOver(f fault.Record) bool {
+	return f.Fault.Params["signal"] == "TERM" || f.Fault.Kind.Type().Impact.Nodes == fault.Removed
 }
 
 // measureFailover follows a fault at the leader, after which a node was elected at a time.
 func (p *run) measureFailover(f fault.Record, elected time.Duration) {
 	gap := harness.Interval{From: f.From, To: elected}
 	isPlain := losesLeaderPlainly(f) && liveness.Campaigns(p.monitor.Observed(), gap) <= campaignsMax
+	if mayHandOver(f) {
+		gap.From = f.Began()
+		isPlain = isPlain && gap.To-gap.From > usualElection
+	}
 
 	// The change of another fault may have ended a stall. So only the time since then counts, and only if it shows a slow store.
 	if p.active.disturbed(f.Number) {

@@ -149,6 +149,7 @@ func (p *run) describeRules(r *verdict.Record) {
 	r.Level = p.Workload.Level
 	r.Model = p.Workload.Promise
 	r.Functions = p.clients.Functions
+	r.Declared = p.declaredFunctions()
 	r.Interval = p.interval()
 	r.OperationTimeout = p.OperationTimeout
 	for i := p.AtLeader; i < p.Clients; i++ {

@@ -2,11 +2,14 @@ package chaos
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster/joining"
+	"raftlab/internal/containers"
 )
 
 // joiningSystem is the system of a run while its cluster forms.
@@ -17,13 +20,18 @@ type joiningSystem struct {
 
 func (s joiningSystem) Unwrap() harness.System { return s.System }
 
-// StartsAgain implements joining.Witness. No check searches the log so far, because some stores panic if they cannot join.
+// StartsAgain implements joining.Witness. It keeps the exit, because a backend may record none before the load.
 func (s joiningSystem) StartsAgain(node string, exit int, log string) {
-	if _, said := s.run.record.LoggedBefore[node]; !said {
+	p := s.run
+	p.active.mu.Lock()
+	isFirst := !slices.ContainsFunc(p.earlyExits, func(e containers.Exit) bool { return e.Node == node })
+	p.earlyExits = append(p.earlyExits, containers.Exit{Node: node, At: time.Now(), Code: exit, Log: log})
+	p.active.mu.Unlock()
+
+	if isFirst {
 		lastLine := humanize.Printable(joining.LastWords(log))
-		s.run.say("%s ended with code %d while the cluster formed, so the lab starts it again: %s", node, exit, lastLine)
+		p.say("%s ended with code %d while the cluster formed, so the lab starts it again: %s", node, exit, lastLine)
 	}
-	s.run.markLog(node, len(log))
 }
 
 // awaitJoined is for nodes that had opened their ports before they failed to join.

@@ -19,6 +19,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/workload"
+	"raftlab/internal/containers"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -46,8 +47,9 @@ type run struct {
 	traffic     traffic.Recorder
 	journal     *fault.Journal
 	commands    *operator.Log
-	exits       *exits.Log    // nil for an application
-	reviving    chan struct{} // the lock of reviveExcused; a wait for a mutex would stop virtual time
+	exits       *exits.Log        // nil for an application
+	earlyExits  []containers.Exit // of the nodes that the lab has started again while the cluster formed
+	reviving    chan struct{}     // the lock of reviveExcused; a wait for a mutex would stop virtual time
 	load        *harness.Load
 	calmLoad    atomic.Pointer[harness.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor
 	clients     harness.Clients
@@ -62,6 +64,7 @@ type run struct {
 	unannounced sync.Map // for the number of each fault that is being injected, the function that prints its line once
 	pace        *pace
 	tracker     pending.Tracker
+	functions   functionTracker
 	undecided   context.Context // see untilDecided; nil if the run does not end early
 	subject     subject
 	healthy     []string // the services beside a cluster that passed a health check before the faults

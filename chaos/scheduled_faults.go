@@ -270,7 +270,7 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	defer cancel()
 	defer p.waiting(fmt.Sprintf("a leader before fault #%d, at most %v", t.Number, timeout), p.lastStatuses)()
 
-	t.obstructed.Store(needsLeader && !effect(p.active.now()).Quorum(v.Members))
+	t.obstructed.Store(needsLeader && !effect(p.active.now()).Quorum(p.nodesWith(roster.Voter)))
 	node, status, err := harness.AwaitLeader(ctx, p.commands.Roster().VotersOf(p.Cluster), presentNodes{p.System, p})
 	t.obstructed.Store(false)
 	v.Leader = node
@@ -476,7 +476,7 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 		return next >= 0 || !p.active.electionDue(f) || carriesOn
 	})
 
-	isInVain := losesLeaderPlainly(f) && !p.active.disturbed(f.Number) && !mayStall && ctx.Err() != nil
+	isInVain := losesLeaderPlainly(f) && !mayHandOver(f) && !p.active.disturbed(f.Number) && !mayStall && ctx.Err() != nil
 	switch {
 	case next >= 0:
 		p.measureFailover(f, seen[next].At)

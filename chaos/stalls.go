@@ -28,10 +28,10 @@ const (
 	beyondFlood = 1500 * time.Millisecond
 )
 
-// trackingRecorder shows each operation to a tracker.
+// trackingRecorder shows each operation to the trackers of a run.
 type trackingRecorder struct {
 	harness.Recorder
-	tracker *pending.Tracker
+	run *run
 }
 
 // Return implements harness.Recorder.
@@ -42,12 +42,14 @@ func (r trackingRecorder) Return(id int64, result linearizability.Result) (linea
 		return op, err
 	}
 
+	r.run.functions.note(&op, r.run.OperationTimeout)
+
 	try := pending.Try{Call: op.Call, Return: op.Return, OK: op.Outcome == linearizability.OK}
-	r.tracker.Try(pending.Answer, try)
+	r.run.tracker.Try(pending.Answer, try)
 	if liveness.IsWrite(&op) {
-		r.tracker.Try(pending.Write, try)
+		r.run.tracker.Try(pending.Write, try)
 	} else if liveness.IsRead(&op) {
-		r.tracker.Try(pending.Read, try)
+		r.run.tracker.Try(pending.Read, try)
 	}
 	return op, err
 }

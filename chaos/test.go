@@ -156,7 +156,6 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 
 	err := p.startSystem(ctx)
 	if err == nil {
-		p.markLogs(ctx)
 		err = p.startLoad(ctx)
 	}
 	if err == nil {

@@ -92,11 +92,9 @@ func (b *anyBitFlip) Prepare(ctx context.Context, i *Injection) error {
 	return nil
 }
 
-// Refusal is a time in which a node refused to run with damaged files. This is right, so a panic in this part of its log is no bug.
+// Refusal is a time in which a node refused to run with damaged files.
 type Refusal struct {
-	Node    string `json:"node"`
-	LogFrom int    `json:"log_from"` // offsets in the log of the node
-	LogTo   int    `json:"log_to"`
+	Node string `json:"node"`
 	// Undone is true if the lab put back all files of a node that had been ready, or had called fsync, with the damage. The node
 	// may have forgotten votes and entries.
 	Undone bool `json:"undone,omitempty"`
@@ -107,7 +105,6 @@ type damage struct {
 	endCause map[string]func() // by node: called when its files are whole again
 
 	before, damaged, after disks
-	logged                 map[string]int    // length of the log before the start with damaged files
 	refused                map[string]string // how a node has refused
 	worked                 map[string]bool   // a node has been ready, or has called fsync, with the damage
 }
@@ -123,7 +120,6 @@ func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
 
 	d.damaged = disks{}
 	d.endCause = map[string]func(){}
-	d.logged = map[string]int{}
 	d.refused = map[string]string{}
 	d.worked = map[string]bool{}
 
@@ -144,24 +140,11 @@ func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
 		if d.damaged[node], err = damager.DiskCounters(ctx, node); err != nil {
 			return err
 		}
-		if d.logged[node], err = logLength(ctx, i, node); err != nil {
-			return err
-		}
 		if len(d.done(d.damaged, node).Files) > 0 {
 			d.endCause[node] = i.noteCause(exits.Cause{Kind: exits.Damage, Node: node})
 		}
 		return i.Cluster.Start(ctx, node)
 	})
-}
-
-type length int
-
-func (n *length) Write(b []byte) (int, error) { *n += length(len(b)); return len(b), nil }
-
-func logLength(ctx context.Context, i *Injection, node string) (int, error) {
-	var n length
-	err := i.Cluster.Log(ctx, node, &n)
-	return int(n), err
 }
 
 // done returns what the disk of a node has damaged, according to one reading of the counters.
@@ -229,11 +212,7 @@ func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
 			}
 		}
 
-		logged, err := logLength(ctx, i, node)
-		if err != nil {
-			return err
-		}
-		i.Refusals = append(i.Refusals, Refusal{Node: node, LogFrom: d.logged[node], LogTo: logged})
+		i.Refusals = append(i.Refusals, Refusal{Node: node})
 
 		if err := damager.RepairFiles(ctx, node); err != nil {
 			return err

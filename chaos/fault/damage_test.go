@@ -109,16 +109,13 @@ func finish(t *testing.T, i *Injection) Evidence {
 	return i.Verify()
 }
 
-func TestANodeThatRefusesAFlippedBitGetsItsDataBackAndOnlyItsRefusalIsExcused(t *testing.T) {
+func TestANodeThatRefusesAFlippedBitGetsItsDataBack(t *testing.T) {
 	for needs, says := range []string{"started with the damage, the lab repaired the bit", "ended with exit code 2, the lab repaired the bit", "put back all its files"} {
 		c := &oneDisk{process: running, log: "early\n", needs: needs}
 		i := begin(t, c, "bit-flip n1")
-		e, excused := finish(t, i), ""
-		for _, r := range i.Refusals {
-			excused = c.log[r.LogFrom:r.LogTo]
-		}
-		if e.Outcome != Verified || !strings.Contains(e.Says, says) || excused != strings.Repeat("panic\n", needs) {
-			t.Errorf("with %d refusals, the evidence is %+v, and %q is excused; want %q and only the panics", needs, e, excused, says)
+		e := finish(t, i)
+		if e.Outcome != Verified || !strings.Contains(e.Says, says) || len(i.Refusals) != needs {
+			t.Errorf("got the evidence %+v and %d refusals, want %q and %d", e, len(i.Refusals), says, needs)
 		}
 	}
 }

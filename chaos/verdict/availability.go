@@ -37,7 +37,19 @@ func (j *judge) checkAvailability() Check {
 	case j.NoMonitor == "" && !j.leaderKnown():
 		return c.with(Unknown, "no node ever reported its status, so the times without a leader are not known")
 	}
-	return c
+	return p.unlessUnjudged(c)
+}
+
+// unlessUnjudged keeps an outage from passing only because the lab does not know whether the store holds elections.
+func (p *progress) unlessUnjudged(c Check) Check {
+	owed := p.withoutWrite(slices.Concat(p.slowed(), p.bursts(), p.tolerated)...)
+	if len(p.provenStalls()) > 0 || owed <= p.Bounds.Client || p.NoFailover || p.holdsElections() {
+		return c
+	}
+
+	reason := fmt.Sprintf("no write for %v although a majority was connected; the lab does not know whether this system fails over, "+
+		"so set --election to demand it", humanize.Duration(owed))
+	return c.with(Unknown, reason+toAccept("it does not", `no-failover: "true"`))
 }
 
 func (p *progress) checkStalls() Check {

@@ -1,18 +1,13 @@
 package verdict
 
 import (
-	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
-	"testing/fstest"
-	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/diagnosis"
-	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/linearizability"
 )
@@ -32,50 +27,15 @@ func TestReportsOfBugsHaveOneKindForEachMessage(t *testing.T) {
 
 const rustPanic = "started\nthread 'worker' panicked at src/log.rs:7:5:\nno entry\n"
 
-func TestAPanicOfRustFailsUnlessTheLabHasBrokenTheDiskOfItsNode(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.CopyFS(dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(rustPanic)}}); err != nil {
-		t.Fatal(err)
-	}
-
-	for broken, want := range map[string]Verdict{"n1": Pass, "n2": Fail} {
-		faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{broken}}}
-		j := judgeOfLogs(dir, []string{"n1"}, faults)
-		got := checkPanics(j.NodeLogs, "")
-		warns := len(j.result.Warnings) > 0
-		if got.Verdict != want || warns != (want == Pass) {
-			t.Errorf("with a disk error at %s, got %+v", broken, got)
+func TestAPanicOfRustFailsUnlessItNamesAnErrorThatTheLabHasInjectedIntoItsNode(t *testing.T) {
+	stop := strings.Replace(rustPanic, "no entry", "sync: Input/output error (os error 5)", 1)
+	for _, c := range []struct {
+		log, broken string
+		fails       bool
+	}{{stop, "n1", false}, {stop, "n2", true}, {rustPanic, "n1", true}} {
+		if got := bugIn(t, c.log, "n1", hitting(fault.DiskError, c.broken)); (got != "") != c.fails {
+			t.Errorf("%q with a disk error at %s: got the bug %q", c.log, c.broken, got)
 		}
-	}
-}
-
-// The disk fails from 10 s to 12 s, and the process that has met it ends at 20 s.
-func TestADiskErrorExcusesOnlyThePanicsOfTheProcessThatHasMetIt(t *testing.T) {
-	faults := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}, From: 10 * time.Second, To: 12 * time.Second}}
-	end := exits.Judged{Exit: exits.Exit{Node: "n1", At: 20 * time.Second}, Verdict: exits.Injected}
-
-	for seconds, want := range map[[2]time.Duration]Verdict{{11, 20}: Pass, {9, 11}: Fail, {11, 21}: Fail} {
-		dir := t.TempDir()
-		times := fmt.Appendf(nil, "0 %d\n%d %d\n", seconds[0]*time.Second, len(rustPanic), seconds[1]*time.Second)
-		err := os.CopyFS(dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(rustPanic + rustPanic)}, "nodes/n1/log-times": {Data: times}})
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, faults, end).NodeLogs, "")
-		if got.Verdict != want {
-			t.Errorf("with panics in the seconds %d, got %+v", seconds, got)
-		}
-	}
-}
-
-func TestEachKindOfExcusedPanicIsAWarning(t *testing.T) {
-	other := strings.Replace(rustPanic, "no entry", "wrong offset", 1)
-	r := withLog(t, Record{Summary: Summary{Faults: hitting(fault.DiskError, "n1")}}, rustPanic+other+rustPanic)
-
-	got := Judge(t.Context(), r).Warnings
-	if len(got) != 2 || !strings.Contains(got[0], "no entry") || !strings.Contains(got[1], "wrong offset") {
-		t.Errorf("got %q", got)
 	}
 }
 

@@ -105,7 +105,7 @@ func (j *judge) starved() (times []harness.Interval) {
 
 		limited := harness.Interval{From: f.From, To: max(f.To, f.HealedAt)}
 		switch {
-		case 2*len(fault.Except(f.Members, f.Nodes)) <= len(f.Members):
+		case 2*len(fault.Except(f.Voters(), f.Nodes)) <= len(f.Voters()):
 			times = append(times, limited)
 		case !j.HasFailover && (f.Leader == "" || slices.Contains(f.Nodes, f.Leader)):
 			for _, e := range j.Observed.Elections {

@@ -26,8 +26,7 @@ func (j *judge) addCommands() {
 	if len(j.Commands.Views) > 0 {
 		j.violation(checklist.Members, func() Check { return j.checkMembers(writes) })
 	}
-	j.add(checklist.Commands, func() Check { return j.checkCommands(writes) })
-	j.warnOfIdleCommands()
+	j.add(checklist.Commands, func() Check { return j.unlessIdle(j.checkCommands(writes)) })
 }
 
 // checkMembers compares each view with that of its leader, and with the command that decides it.
@@ -49,7 +48,11 @@ func (j *judge) checkMembers(writes load) Check {
 			contradiction: &contradiction{v, command, writes},
 		}
 		if j.excuse(seen)[0].verdict == Fail {
-			return j.failMembers(check, v, seen.quote)
+			check = j.failMembers(check, v, seen.quote)
+			if j.mayBePromoted(seen) || j.mayHaveJoined(seen) || j.wasUndoneOnPurpose(seen) {
+				check.Reason += toAccept("the store changes its members by itself", autopilotLine)
+			}
+			return check
 		}
 	}
 	return check
@@ -114,20 +117,6 @@ func (j *judge) wasUndoneOnPurpose(s sighting) bool {
 		}
 	}
 	return wasCommitted && isOfLeader && len(remembering) > 0
-}
-
-// mayHaveSeemedDone reports whether the receiver of a change may have seen nothing to do: it has missed another change, or has the same
-// in its log, uncommitted.
-func (j *judge) mayHaveSeemedDone(s sighting) bool {
-	c := s.contradiction.command
-	leader := cmp.Or(j.lastElected(c.To+noticedWithin), c.At)
-
-	return slices.ContainsFunc(j.Commands.Commands, func(earlier operator.Command) bool {
-		isEarlierChange := earlier.From < c.From && earlier.Other == c.Other && earlier.Name != harness.TransferTask
-		mayBeMissed := earlier.At != c.At && leader != c.At
-		mayBeUncommitted := earlier.Name == c.Name && earlier.Fault == c.Fault && earlier.Outcome == linearizability.Unknown
-		return isEarlierChange && (mayBeMissed || mayBeUncommitted)
-	})
 }
 
 // lastElected is empty if the lab has seen no election until that time.
@@ -199,6 +188,9 @@ func (j *judge) checkCommands(writes load) Check {
 			seen := sighting{Interval: calm, kind: refusedTransfer, check: checklist.Commands, quote: reason, tries: &vainTries{first, last}}
 			if first.Name == harness.TransferTask && j.excuse(seen)[0].verdict == Pass {
 				break
+			}
+			if first.Name == harness.TransferTask && j.mayBePreferred(seen) {
+				reason += toAccept("the store prefers one node as its leader", autopilotLine)
 			}
 
 			seen.kind = checklist.Converges
@@ -279,8 +271,12 @@ func tookEffectLate(c, next operator.Command) bool {
 // idleMin is how often a command must lack its effect. A single transfer can lose its election.
 const idleMin = 2
 
-// warnOfIdleCommands warns of a command that the store acknowledges, and mostly does not execute.
-func (j *judge) warnOfIdleCommands() {
+// unlessIdle keeps a command from passing that the store acknowledges, and mostly does not execute.
+func (j *judge) unlessIdle(check Check) Check {
+	if check.Verdict != Pass {
+		return check
+	}
+
 	for _, name := range []harness.Task{harness.TransferTask, operator.Snapshot} {
 		acknowledged := 0
 		idle := 0
@@ -294,13 +290,18 @@ func (j *judge) warnOfIdleCommands() {
 			}
 		}
 
+		var reason string
+		if name == operator.Snapshot {
+			reason = j.ignoredSnapshots()
+		}
 		if idle >= idleMin && 2*idle > acknowledged {
-			warning := fmt.Sprintf("the command %s had no effect in %d of the %d tries that the store acknowledged", name, idle, acknowledged)
-			j.result.Warnings = append(j.result.Warnings, warning)
-		} else if warning := j.ignoredSnapshots(); name == operator.Snapshot && warning != "" {
-			j.result.Warnings = append(j.result.Warnings, warning)
+			reason = fmt.Sprintf("the command %s had no effect in %d of the %d tries that the store acknowledged", name, idle, acknowledged)
+		}
+		if reason != "" {
+			return check.with(Unknown, fmt.Sprintf("%s; if the store may ignore it, take %s out of client-commands in x-raftlab", reason, name))
 		}
 	}
+	return check
 }
 
 // leftOldSnapshot reports whether a node that tells its snapshots still had the same a second after the command.

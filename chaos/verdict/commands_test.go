@@ -66,11 +66,11 @@ func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
 		"an add overlaps it":           {sentEarlier(linearizability.OK, 21), Pass},
 		"a later add was refused":      {alsoSent(harness.AddTask, linearizability.Failed, 23, 24), Pass},
 		"an add still runs":            {alsoSent(harness.AddTask, linearizability.Unknown, 29, 0), Pass},
-		"its node had missed an add":   {missedAnAdd, Pass},
+		"its node had missed an add":   {missedAnAdd, Fail},
 		"the view is brief":            {func(j *judge) { j.Commands.Views[0].Interval = fromSecond(30, 35) }, Pass},
 		"nothing was committed":        {func(j *judge) { j.History.Operations = j.History.Operations[:30] }, Pass},
 		"the leader was deposed":       {func(j *judge) { j.Observed.Elections = []harness.Election{{Term: 3}} }, Pass},
-		"the node may have rejoined":   {func(j *judge) { j.Commands.Views[0].Started = 25 * time.Second }, Pass},
+		"the node may have rejoined":   {func(j *judge) { j.Commands.Views[0].Started = 25 * time.Second }, Fail},
 	} {
 		j := withCommands(commandAboutN3(harness.RemoveTask, linearizability.OK, 20, 22))
 		j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n2", Term: 2, Node: "n3", Votes: true}}
@@ -92,9 +92,10 @@ func TestEachExcuseOfAContradictedCommandIsAWarning(t *testing.T) {
 		{Interval: fromSecond(60, 71), Witness: "n1", Term: 2, Node: "n3", Votes: true},
 	}
 
+	j.Autopilot = true
 	j.addCommands()
 	got := j.result.Warnings
-	if len(got) != 2 || !strings.Contains(got[0], "joins by itself") || !strings.Contains(got[1], "promotes a learner") {
+	if len(got) != 2 || !strings.Contains(got[0], "add a node") || !strings.Contains(got[1], "promote a learner") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -130,7 +131,7 @@ func TestACommandFailsOnlyIfItHasWorkedAndThenNeverAgain(t *testing.T) {
 	}
 }
 
-func TestALeaderThatTheStoreMayPreferGetsOnlyAWarning(t *testing.T) {
+func TestALeaderThatAnAutopilotMayPreferGetsOnlyAWarning(t *testing.T) {
 	for name, change := range map[string]func(*judge){
 		"only its peer has handed over": func(j *judge) { j.Commands.Commands[0].At = "n2" },
 		"it has passed a transfer on":   func(j *judge) { j.Observed.Elections = []harness.Election{{Term: 1, Node: "n2"}} },
@@ -146,6 +147,7 @@ func TestALeaderThatTheStoreMayPreferGetsOnlyAWarning(t *testing.T) {
 		}
 		change(j)
 
+		j.Autopilot = true
 		j.addCommands()
 		if j.worst() != Pass || len(j.result.Warnings) != 1 {
 			t.Errorf("%s: got %+v with the warnings %q, want PASS with one", name, j.result.Checks, j.result.Warnings)
@@ -153,30 +155,30 @@ func TestALeaderThatTheStoreMayPreferGetsOnlyAWarning(t *testing.T) {
 	}
 }
 
-func TestOnlyTransfersThatMostlyLackTheirEffectGetAWarning(t *testing.T) {
+func TestOnlyTransfersThatMostlyLackTheirEffectAreUnknown(t *testing.T) {
 	worked := commandAboutN3(harness.TransferTask, linearizability.OK, 1, 2)
 	idle := worked
 	idle.Effect = operator.None
 
-	for warnings, j := range []*judge{withCommands(idle, worked, idle, worked), withCommands(idle, idle)} {
+	for want, j := range map[Verdict]*judge{Pass: withCommands(idle, worked, idle, worked), Unknown: withCommands(idle, idle)} {
 		j.addCommands()
-		if len(j.result.Warnings) != warnings {
-			t.Errorf("got the warnings %q, want %d", j.result.Warnings, warnings)
+		if j.worst() != want {
+			t.Errorf("got %+v, want %s", j.result.Checks, want)
 		}
 	}
 }
 
-func TestALearnerThatVotesIsOnlyAWarning(t *testing.T) {
+func TestALearnerThatVotesFailsWithTheLineForAnAutopilot(t *testing.T) {
 	j := withCommands(commandAboutN3(harness.LearnerTask, linearizability.OK, 20, 22))
 	j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n2", Term: 2, Node: "n3", Votes: true}}
 
 	j.addCommands()
-	if j.worst() != Pass || len(j.result.Warnings) != 1 {
-		t.Errorf("got %+v with the warnings %q, want PASS with one", j.result.Checks, j.result.Warnings)
+	if j.worst() != Fail || !strings.HasSuffix(j.result.Checks[0].Reason, autopilotLine) {
+		t.Errorf("got %+v", j.result.Checks)
 	}
 }
 
-func TestSkippedSnapshotsAreAWarningAndRefusedOnesFail(t *testing.T) {
+func TestSkippedSnapshotsAreUnknownAndRefusedOnesFail(t *testing.T) {
 	snapshot := func(outcome linearizability.Outcome, effect operator.Effect, at int) operator.Command {
 		c := commandAboutN3(operator.Snapshot, outcome, at, at+1)
 		c.Before = &harness.Status{Role: "leader", Applied: 9, Snapshot: 5}
@@ -184,15 +186,15 @@ func TestSkippedSnapshotsAreAWarningAndRefusedOnesFail(t *testing.T) {
 		return c
 	}
 
-	for outcome, want := range map[linearizability.Outcome]Verdict{linearizability.OK: Pass, linearizability.Failed: Fail} {
+	for outcome, want := range map[linearizability.Outcome]Verdict{linearizability.OK: Unknown, linearizability.Failed: Fail} {
 		j := withCommands(snapshot(linearizability.OK, operator.Seen, 1))
 		for at := 10; at < 50; at++ {
 			j.Commands.Commands = append(j.Commands.Commands, snapshot(outcome, operator.None, at))
 		}
 
 		j.addCommands()
-		if j.worst() != want || want == Pass && len(j.result.Warnings) != 1 {
-			t.Errorf("%v: got %+v with the warnings %q, want %s", outcome, j.result.Checks, j.result.Warnings, want)
+		if j.worst() != want {
+			t.Errorf("%v: got %+v, want %s", outcome, j.result.Checks, want)
 		}
 	}
 }
@@ -228,6 +230,7 @@ func TestAChangeThatALaterLeaderHasCommittedIsNotLost(t *testing.T) {
 		add.Confirmed = confirmed
 
 		j := withCommands(add)
+		j.Autopilot = true
 		j.Nodes = five[:3]
 		j.Observed.Elections = []harness.Election{{At: 23 * time.Second, Term: 2, Node: "n2"}}
 		j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n2", Leads: true, Term: 2, Node: "n3"}}

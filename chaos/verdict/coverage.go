@@ -70,8 +70,8 @@ func (j *judge) checkCoverage() Check {
 		v.missing = append(v.missing, "no fault was injected")
 	}
 
-	if len(v.missing) > 0 {
-		reasons := append(v.missing, neverSucceeded(j.Functions, j.History.Operations)...)
+	reasons := slices.Concat(v.missing, j.droppedByStore(), j.neverSucceeded())
+	if len(reasons) > 0 {
 		c = c.with(Unknown, strings.Join(reasons, "; "))
 	}
 	if v.fixed && !j.NoFailover && !j.holdsElections() {
@@ -215,20 +215,32 @@ func (v *coverage) lacks(f fault.Record) (lacks []string) {
 	return lacks
 }
 
-// neverSucceeded returns a text for each kind of operation that never succeeded during the run. The text contains its most frequent error.
-func neverSucceeded(kinds []linearizability.Kind, ops []linearizability.Operation) (texts []string) {
-	for _, kind := range kinds {
+// neverSucceeded returns a text for each function that never succeeded during the run. The text contains its most frequent error.
+func (j *judge) neverSucceeded() (texts []string) {
+	working := j.Declared
+	for _, kind := range j.Functions {
 		var errs frequent.Errors
 		ok := false
-		for i := range ops {
-			if ops[i].Kind == kind {
-				errs.Add(ops[i].Error)
-				ok = ok || ops[i].Outcome == linearizability.OK
+		for _, op := range j.History.Operations {
+			if op.Kind == kind {
+				errs.Add(op.Error)
+				ok = ok || op.Outcome == linearizability.OK
 			}
 		}
-		if !ok && errs.String() != "" {
-			texts = append(texts, fmt.Sprintf("no %s succeeded in the whole run; the most frequent error was: %s", kind, &errs))
+		if ok {
+			continue
 		}
+
+		working = fault.Except(working, []string{string(kind)})
+		text := fmt.Sprintf("no %s succeeded in the whole run", kind)
+		if errs.String() != "" {
+			text += fmt.Sprintf("; the most frequent error was: %s", &errs)
+		}
+		texts = append(texts, text)
+	}
+
+	if len(working) < len(j.Declared) && len(texts) < len(j.Functions) {
+		texts[len(texts)-1] += toAccept("the store lacks this", "functions: "+strings.Join(working, ","))
 	}
 	return texts
 }

@@ -31,6 +31,7 @@ func contradicted(name harness.Task, change func(*Record)) Record {
 	r := withCommands(commandAboutN3(name, linearizability.OK, 20, 22)).Record
 	r.Nodes = five[:3]
 	r.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n1", Leads: true, Term: 2, Node: "n3", Votes: name != harness.AddTask}}
+	r.Autopilot = true
 	change(&r)
 	return r
 }
@@ -58,20 +59,17 @@ func builtRecords(t *testing.T) []Record {
 	}
 
 	transfers := withCommands(commandAboutN3(harness.TransferTask, linearizability.OK, 1, 2))
+	transfers.Autopilot = true
 	transfers.Commands.Commands[0].At = "n2"
 	for at := 10; at < 50; at++ {
 		alsoSent(harness.TransferTask, linearizability.Failed, at, at+1)(transfers)
 	}
 
-	damage := hitting(fault.BitFlip, "n1")
-	damage[0].Refusals = []fault.Refusal{{Node: "n1", LogTo: 99}}
 	declared := &exits.Record{Exits: []exits.Exit{{Node: "n1", Line: "panic: isolated", Reports: []string{"panic: isolated"}}}}
 	declared.Deliberate = harmless(t, "isolated")
 
 	return []Record{
 		withLog(t, Record{Harmless: harmless(t, "panic: off")}, "panic: off\n"),
-		withLog(t, Record{Summary: Summary{Faults: damage}}, "panic: bad checksum\n"),
-		withLog(t, Record{Summary: Summary{Faults: hitting(fault.DiskError, "n1")}}, rustPanic),
 		withLog(t, Record{Ends: declared}, "panic: isolated\n"),
 
 		forgottenVote(fault.Leave), forgottenVote(fault.OldCopy), forgottenVote(fault.Command), forgottenVote(fault.DiskHang),
@@ -79,12 +77,6 @@ func builtRecords(t *testing.T) []Record {
 		contradicted(harness.LearnerTask, func(*Record) {}),
 		contradicted(harness.RemoveTask, func(r *Record) { r.Commands.Views[0].Started = 25 * time.Second }),
 		contradicted(harness.AddTask, func(r *Record) { r.Commands.Commands[0].Effect = operator.Seen }),
-		contradicted(harness.RemoveTask, func(r *Record) {
-			missed := commandAboutN3(harness.AddTask, linearizability.OK, 1, 2)
-			missed.At = "n2"
-			r.Commands.Commands = append([]operator.Command{missed}, r.Commands.Commands...)
-			r.Observed.Elections = []harness.Election{{Term: 2, Node: "n2"}}
-		}),
 		transfers.Record,
 
 		healthy(t).refuseWrites().with(withoutWrites(11, 49)).Record,
@@ -181,7 +173,7 @@ func TestARunInWhichNothingWouldFailHasNoExcuse(t *testing.T) {
 }
 
 func TestEachWarningOfAnExcuseHasAKindForHunts(t *testing.T) {
-	for _, name := range []string{"tolerated-excused", "storm-excused", "autopilot-excused", "exit-disk-error-excused", "log-network-excused"} {
+	for _, name := range []string{"tolerated-excused", "storm-excused", "autopilot-excused", "exit-disk-error-excused"} {
 		r := Judge(t.Context(), savedRecord(t, name))
 		var warnings []string
 		for _, e := range r.Excuses {

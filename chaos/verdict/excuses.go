@@ -14,13 +14,8 @@ func init() {
 	excuses = []rule{
 		// Reports in logs.
 		{cause: "the project declares this line harmless", verdicts: only(Pass, logged), fits: (*judge).isHarmless},
-		{cause: "the node has refused files that the lab had damaged", verdicts: only(Pass, logged), fits: (*judge).isRefusal},
 		{cause: "it names an error that the lab has injected into the disk", verdicts: only(Pass, logged), fits: (*judge).namesDiskError},
 		{cause: "it belongs to an exit, which is judged by itself", verdicts: only(Pass, logged), fits: (*judge).belongsToExit},
-		{cause: "it may only pass on an error that a fault has caused", verdicts: only(Pass, logged), fits: (*judge).mayPassOnError,
-			warn: (*judge).warnOfPassedError},
-		{cause: "its process has met an error of its disk", verdicts: only(Pass, logged), fits: (*judge).mayEchoDiskError,
-			warn: (*judge).warnOfEcho},
 
 		// Statuses that break a rule of Raft.
 		{cause: "the node has left the cluster, and may have joined as a new member", verdicts: only(Pass, brokenRule), fits: (*judge).hasLeft},
@@ -29,11 +24,10 @@ func init() {
 		because("a fault of the disk may have delayed the write of the vote", brokenRule, (*judge).mayBeUnwritten),
 
 		// Commands.
-		unless("the store promotes a learner by itself", lostChange, (*judge).mayBePromoted),
-		unless("a node acknowledges a change that its own, stale configuration has already", lostChange, (*judge).mayHaveSeemedDone),
-		unless("a node joins by itself when it starts; to decide, restart only the other nodes", lostChange, (*judge).mayHaveJoined),
-		unless("the store changes its members by itself, after the change has taken effect", lostChange, (*judge).wasUndoneOnPurpose),
-		unless("the store prefers this node as its leader", refusedTransfer, (*judge).mayBePreferred),
+		autopilot("promote a learner", lostChange, (*judge).mayBePromoted),
+		autopilot("add a node when it starts", lostChange, (*judge).mayHaveJoined),
+		autopilot("undo a change after it has taken effect", lostChange, (*judge).wasUndoneOnPurpose),
+		autopilot("prefer this node as the leader", refusedTransfer, (*judge).mayBePreferred),
 
 		// Times that do not count.
 		{cause: "the clients did not ask", verdicts: only(Pass, checklist.Waits), meets: rests, clock: pauses},
@@ -140,11 +134,18 @@ func because(cause string, kind checklist.Failure, fits func(*judge, sighting) b
 	return rule{cause: cause, verdicts: only(Pass, kind), fits: fits, warn: warn}
 }
 
-// unless is like because, for a habit that a correct store may have.
-func unless(habit string, kind checklist.Failure, fits func(*judge, sighting) bool) rule {
-	warn := func(_ *judge, s sighting) warning { return warning{text: s.quote + "; this is a bug unless " + habit} }
-	return rule{cause: "it may be that " + habit, verdicts: only(Pass, kind), fits: fits, warn: warn}
+// autopilot is for what a store does by itself. It is a failure unless the project declares an autopilot.
+func autopilot(habit string, kind checklist.Failure, fits func(*judge, sighting) bool) rule {
+	isDeclared := func(j *judge, s sighting) bool { return j.Autopilot && fits(j, s) }
+	return because("the declared autopilot may "+habit, kind, isDeclared)
 }
+
+// toAccept ends the reason of a check with the line that accepts it.
+func toAccept(condition, line string) string {
+	return "; if " + condition + ", write this into x-raftlab: " + line
+}
+
+const autopilotLine = `autopilot: "true"`
 
 // adding is for a failure that is not proven. Its check is not Excused, so a hunt does not try to confirm it.
 func adding(text string) func(*judge, sighting, Check) Check {

@@ -125,6 +125,10 @@ func (j *judge) checkExits() Check {
 		c.Verdict = Fail
 		reasons = append(reasons, e.String())
 	}
+	for _, e := range j.forcedKills() {
+		c.Verdict = Worst(c.Verdict, Unknown)
+		reasons = append(reasons, e.String())
+	}
 	for _, e := range j.firstExits(exits.Signalled) {
 		c.Verdict = Worst(c.Verdict, Unknown)
 		reasons = append(reasons, e.String())
@@ -137,8 +141,33 @@ func (j *judge) checkExits() Check {
 	if c.Reason != "" {
 		reasons = append(reasons, c.Reason)
 	}
-	c.Reason = strings.Join(reasons, "; ")
+	c.Reason = strings.Join(reasons, "; ") + j.toDeclareExits()
 	return c
+}
+
+// forcedKills returns the first kill for each node and reason that the project does not accept.
+func (j *judge) forcedKills() (kills []exits.Judged) {
+	for _, e := range j.ends {
+		isSame := func(earlier exits.Judged) bool { return earlier.Node == e.Node && earlier.Cause.Why == e.Cause.Why }
+		if e.Verdict == exits.Killed && !e.IsAccepted && !slices.ContainsFunc(kills, isSame) {
+			kills = append(kills, e)
+		}
+	}
+	return kills
+}
+
+// toDeclareExits ends a reason with the line that accepts the kills, and the crashes at an occasion.
+func (j *judge) toDeclareExits() string {
+	var patterns []string
+	for _, e := range slices.Concat(j.crashes(), j.forcedKills()) {
+		if e.Cause.Kind != "" {
+			patterns = fault.Union(patterns, []string{e.Pattern()})
+		}
+	}
+	if len(patterns) == 0 {
+		return ""
+	}
+	return toAccept("the store is meant to do this", exits.Line("exits", j.Ends.Deliberate, patterns...))
 }
 
 // countExits returns a text such as "5 exits (1 declared, 4 injected)".
@@ -158,16 +187,16 @@ func (j *judge) countExits() string {
 	return fmt.Sprintf("%s (%s)", humanize.Count(len(j.ends), "exit"), strings.Join(parts, ", "))
 }
 
-// recordExits adds what the table of package exits has excused, and each exit that the lab has had to bring about. Exits of one kind
-// share a warning if their last lines differ only in numbers. A hunt groups them by their kind alone.
+// recordExits adds the exits that are excused or declared. Exits of one kind share a warning if their last lines differ only in numbers.
+// A hunt groups them by their kind alone.
 func (j *judge) recordExits() {
 	for _, e := range j.ends {
-		if !e.IsAllowed() && e.Verdict != exits.Killed {
+		if !e.IsAllowed() && !e.IsAccepted {
 			continue
 		}
 
 		var w warning
-		if e.Verdict != exits.Declared {
+		if e.Verdict == exits.Excused {
 			w = warning{text: e.String(), kind: warningKind(e), variant: digits.ReplaceAllString(e.Line, "")}
 		}
 		at := harness.Interval{From: e.At, To: e.At}
@@ -175,20 +204,14 @@ func (j *judge) recordExits() {
 	}
 }
 
-var (
-	digits    = regexp.MustCompile(`\d+`)
-	diskError = regexp.MustCompile(ioError + "|" + noSpace)
-)
+var digits = regexp.MustCompile(`\d+`)
 
-// warningKind is equal for exits with one cause and one reason. The last line is seldom the reason of a kill or a clean exit, and a disk
-// error is one reason, whichever file it has met.
+// warningKind is equal for exits with one cause and one reason. The last line is seldom the reason of a clean exit, and a disk error is
+// one reason, whichever file it has met.
 func warningKind(e exits.Judged) string {
-	// As process 1, a Go program without a handler cannot die of the signal, and exits with 2 (dieFromSignal in its runtime).
-	lacksHandler := e.Cause.Kind == exits.Stop && e.Code == 2
-
-	reason := e.Cause.Why
-	if e.Verdict == exits.Excused && e.Code != 0 && !lacksHandler {
-		reason = cmp.Or(diskError.FindString(e.Line), asDiagnosed(e).Kind())
+	var reason string
+	if e.Code != 0 {
+		reason = cmp.Or(exits.OfDisk.FindString(e.Line), asDiagnosed(e).Kind())
 	}
 	return fmt.Sprintf("%s, code %d: %s", e.Cause.Kind, e.Code, reason)
 }

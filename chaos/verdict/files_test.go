@@ -8,13 +8,11 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 )
 
-func TestOnlyAPanicWithWhichANodeRefusesDamagedFilesIsNoBug(t *testing.T) {
-	const refusal = "panic: bad checksum\n"
-	faults := []fault.Record{{Refusals: []fault.Refusal{{Node: "n1", LogTo: len(refusal)}}}}
-	for _, c := range []struct{ node, log, bug string }{{"n1", refusal, ""}, {"n1", refusal + "panic: later\n", "panic: later"}, {"n2", refusal, "panic: bad checksum"}} {
-		if got := bugIn(t, c.log, c.node, faults); got != c.bug {
-			t.Errorf("the log %q of %s reports the bug %q, want %q", c.log, c.node, got, c.bug)
-		}
+func TestAPanicIsABugAlsoWithDamagedFiles(t *testing.T) {
+	faults := hitting(fault.BitFlip, "n1")
+	faults[0].Refusals = []fault.Refusal{{Node: "n1"}}
+	if bugIn(t, "panic: index out of range\n", "n1", faults) == "" {
+		t.Error("the panic is excused")
 	}
 }
 

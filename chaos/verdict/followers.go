@@ -26,7 +26,7 @@ func (p *progress) followerWaits() (waits []wait) {
 	}
 
 	for _, lag := range p.lags() {
-		w := wait{Interval: lag.Interval, lack: liveness.StuckFollower, bound: max(p.Bounds.Converge, p.Bounds.Client), lag: lag}
+		w := wait{Interval: lag.Interval, lack: liveness.StuckFollower, bound: p.nodeBound(), lag: lag}
 		if c := p.Converged; c != nil && c.Error != "" && !p.Members.MayBeOutside(lag.Node, lag.To) {
 			w.isFinal = w.From < middle(c.Interval) && w.To > c.To-pending.UnseenMax
 		}

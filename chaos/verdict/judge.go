@@ -171,11 +171,12 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.add(checklist.Records, func() Check { return checkRecords(j.History, j.Written, j.Failed.Files, j.Changed) })
 	j.result.ServerErrors = serverErrorsOf(ops, j.answeredBy)
 	j.violation(ServerErrorsCheck, func() Check { return checkServerErrors(ops, j.answeredBy) })
-	j.violation(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, j.Failed.NodeLogs) })
+	j.violation(PanicsCheck, j.checkLogs)
 
 	j.checkAssertionsAndFaults()
 	j.add(checklist.Coverage, func() Check { return j.withInferred().checkCoverage() })
 	j.add(checklist.Availability, func() Check { return j.checkAvailability() })
+	j.addFunctions()
 	j.addCommands()
 	j.checkEnvironment()
 	j.completeMoments()

@@ -9,7 +9,6 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
-	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"
@@ -43,7 +42,6 @@ type logReport struct {
 	at      time.Duration
 	isTimed bool
 
-	isRefusal   bool             // the node wrote it while it refused damaged files
 	stops       []*regexp.Regexp // the patterns of stopFor that match it
 	lastWordsOf *exits.Judged    // nil unless an allowed exit has it among its last words
 }
@@ -54,10 +52,6 @@ func (r *logReport) isAfter(at time.Duration) bool { return !r.isTimed || r.at >
 func (j *judge) readNodeLogs(dir string) (logs []NodeLog) {
 	for _, node := range j.Logged {
 		text, size, err := records.ReadLog(dir, node)
-		for at := range min(j.LoggedBefore[node], len(text)) {
-			text[at] = '\n' // the offsets of refusals stay right
-		}
-
 		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err), text: string(text)}
 		if size > len(text) && err == nil {
 			log.Error = fmt.Sprintf("%s has logged more than %d MiB, and the lab reads no further; let it log less, or shorten the run",
@@ -84,12 +78,6 @@ func (j *judge) reportsIn(log NodeLog) (reports []logReport) {
 
 	var searched []*regexp.Regexp
 	for _, f := range j.injections() {
-		for _, refusal := range sets.Filter(f.Refusals, func(r fault.Refusal) bool { return r.Node == log.Node }) {
-			for _, r := range between(reports, refusal.LogFrom, refusal.LogTo) {
-				r.isRefusal = true
-			}
-		}
-
 		stop := stopFor(f)
 		if stop == nil || !slices.Contains(f.Nodes, log.Node) || slices.Contains(searched, stop) {
 			continue
@@ -120,7 +108,7 @@ func (j *judge) markLastWords(reports []logReport, node string) {
 	for _, e := range sets.Filter(j.ends, func(e exits.Judged) bool { return e.Node == node && e.IsAllowed() }) {
 		for _, first := range e.Reports {
 			i := slices.IndexFunc(reports, func(r logReport) bool {
-				isTaken := r.isRefusal || r.stops != nil || r.lastWordsOf != nil
+				isTaken := r.stops != nil || r.lastWordsOf != nil
 				return !isTaken && mask.Plain(r.First) == first
 			})
 			if i >= 0 {
@@ -167,6 +155,20 @@ func (r logReport) sighting(node string) sighting {
 	return s
 }
 
+// checkLogs is the check "no panic in any log".
+func (j *judge) checkLogs() Check {
+	c := checkPanics(j.NodeLogs, j.Failed.NodeLogs)
+	first := slices.IndexFunc(j.NodeLogs, func(log NodeLog) bool { return log.Bug != "" })
+	if first < 0 || len(j.crashes()) > 0 { // the line for a crash accepts its last words too
+		return c
+	}
+
+	if pattern := exits.PatternOf(j.NodeLogs[first].Bug); pattern != "" {
+		c.Reason += toAccept("this is no bug", exits.Line("harmless", j.Harmless, pattern))
+	}
+	return c
+}
+
 // isHarmless also accepts the stack below a declared line.
 func (j *judge) isHarmless(s sighting) bool {
 	if j.Harmless == nil {
@@ -175,25 +177,24 @@ func (j *judge) isHarmless(s sighting) bool {
 	return j.Harmless.MatchString(mask.Plain(s.report.Text)) || s.report.IsStack() && j.Harmless.MatchString(mask.Plain(s.report.Above))
 }
 
-// isRefusal is true for a panic too, which is a usual way to refuse.
-func (j *judge) isRefusal(s sighting) bool { return s.report.isRefusal }
-
+// namesDiskError accepts a report that quotes an error which the lab has injected into the disk of its node.
 func (j *judge) namesDiskError(s sighting) bool {
+	r := s.report
 	return slices.ContainsFunc(j.injections(), func(f fault.Record) bool {
-		return slices.Contains(f.Nodes, s.node) && slices.Contains(s.report.stops, stopFor(f)) && s.report.isAfter(f.From)
+		stop := stopFor(f)
+		wasSpared := f.IsPart() && f.Evidence.Outcome == fault.Unmet // its disk has refused no call
+		isNamed := slices.Contains(r.stops, stop) || stop != nil && !r.OfGo && !wasSpared && exits.OfDisk.MatchString(r.Text)
+		return isNamed && slices.Contains(f.Nodes, s.node) && r.isAfter(f.From)
 	})
 }
 
 // belongsToExit accepts the reports with which a node has ended on purpose. Those of a declared exit are no bugs. The warning of an excused
-// exit stands for the stack that its logger has added, and for an abort after a disk error. An expected error that has ended the process
-// is the reason of that exit, and no second failure.
+// exit stands for the stack that its logger has added. An expected error that has ended the process is the reason of that exit, and no
+// second failure.
 func (j *judge) belongsToExit(s sighting) bool {
 	r := s.report
-	if e := r.lastWordsOf; e != nil {
-		isOfDisk := e.Cause.Kind == exits.DiskError || e.Cause.Kind == exits.NoRoom
-		if e.Verdict == exits.Declared || r.IsStack() || r.OfPeer || isOfDisk && !r.OfGo {
-			return true
-		}
+	if e := r.lastWordsOf; e != nil && (e.Verdict == exits.Declared || r.IsStack() || r.OfPeer) {
+		return true
 	}
 	if !r.OfMain && !r.OfPeer {
 		return false
@@ -207,65 +208,14 @@ func (j *judge) belongsToExit(s sighting) bool {
 	return slices.ContainsFunc(j.ends, hasEndedIt) || j.Ends == nil && j.Healed != nil && slices.ContainsFunc(j.Healed.Nodes, isDead)
 }
 
-// mayPassOnError accepts a report after any fault, because a connection can notice its loss long after the heal. The lab records no exits
-// of the services beside the nodes, whose main threads may end for a lost node.
-func (j *judge) mayPassOnError(s sighting) bool {
-	mayHaveExited := s.report.OfMain && (j.Ends == nil || slices.Contains(j.Services, s.node))
-	if !s.report.OfPeer && !mayHaveExited {
-		return false
-	}
-	return slices.ContainsFunc(j.injections(), func(f fault.Record) bool { return !isIdle(f) && s.report.isAfter(f.From) })
-}
-
-func (j *judge) warnOfPassedError(s sighting) warning {
-	text := fmt.Sprintf("a thread of %s has died after a fault; this is a bug unless the thread served only one connection: %s",
-		s.node, diagnosis.ExitOf(s.node, s.report.Text).Line)
-	return warning{text: text, kind: kindOf(s.report.Message)}
-}
-
-// mayEchoDiskError accepts any report outside of Go, where an assertion cannot name the error, and one failed thread takes others with it.
-// The next process of the node gets a working disk.
-func (j *judge) mayEchoDiskError(s sighting) bool {
-	if s.report.OfGo {
-		return false
-	}
-
-	return slices.ContainsFunc(j.injections(), func(f fault.Record) bool {
-		wasSpared := f.IsPart() && f.Evidence.Outcome == fault.Unmet // its disk has refused no call
-		if !f.Fault.Kind.DiskHarm().FailsCalls() || !slices.Contains(f.Nodes, s.node) || wasSpared {
-			return false
-		}
-
-		next := slices.IndexFunc(j.ends, func(e exits.Judged) bool { return e.Node == s.node && e.At > f.From })
-		isOfLaterProcess := s.report.isTimed && next >= 0 && f.To > 0 && s.report.at > max(f.To, j.ends[next].At)
-		return s.report.isAfter(f.From) && !isOfLaterProcess
-	})
-}
-
-func (j *judge) warnOfEcho(s sighting) warning {
-	if len(j.crashes()) > 0 {
-		return warning{} // the run fails, and quotes the reason
-	}
-
-	text := fmt.Sprintf("%s failed an assertion or panicked; this is a bug unless it stops that way after a fault of its disk: %s",
-		s.node, diagnosis.ExitOf(s.node, s.report.Text).Line)
-	return warning{text: text, kind: kindOf(s.report.Message)}
-}
-
-// The texts of EIO and ENOSPC. Go begins them in lower case, glibc does not, and musl and SQLite say "I/O error".
-const (
-	ioError = `(?i:input/output error|I/O error|\bEIO\b)`
-	noSpace = `(?i:no space left on device|disk is full|\bENOSPC\b)`
-)
-
 // stopsFor matches, for each error that a disk can return, a panic of Go that names this error, up to the beginning of its stack.
 var stopsFor = map[fault.DiskHarm]*regexp.Regexp{
-	fault.IOErrors: panicWith(ioError),
-	fault.NoSpace:  panicWith(noSpace),
+	fault.IOErrors: panicWith(exits.IOError),
+	fault.NoSpace:  panicWith(exits.NoSpace),
 }
 
 // stopForOneCall has both errors that the action fail can return.
-var stopForOneCall = panicWith("(?:" + ioError + "|" + noSpace + ")")
+var stopForOneCall = panicWith("(?:" + exits.OfDisk.String() + ")")
 
 func stopFor(f fault.Record) *regexp.Regexp {
 	if f.Place.Word == chain.Fail {

@@ -31,7 +31,8 @@ type commit struct {
 	harness.Interval
 	leader      string
 	term, index uint64
-	voters      int // the fewest that the leader has reported around this time, or zero
+	voters      int      // the fewest that the leader has reported around this time, or zero
+	listed      []string // all that it has reported around this time
 }
 
 // commitsOf returns the commits in the samples of one node.
@@ -48,11 +49,12 @@ func commitsOf(samples []harness.Sample) (commits []commit) {
 		}
 
 		// The earlier status may be as old as the answer before it.
-		c := commit{leader: samples[i].Node, term: now.Term, index: index, voters: len(before.Voters)}
+		c := commit{leader: samples[i].Node, term: now.Term, index: index, voters: len(before.Voters), listed: before.Voters}
 		c.Interval = harness.Interval{From: samples[max(0, i-2)].At, To: samples[i].At}
 		for _, next := range samples[i:min(len(samples), i+laterAnswers)] {
 			if next.Status != nil {
 				c.voters = min(c.voters, len(next.Status.Voters))
+				c.listed = fault.Union(c.listed, next.Status.Voters)
 			}
 		}
 		commits = append(commits, c)
@@ -130,16 +132,22 @@ func (j *judge) firstDoubts() map[string]time.Duration {
 	return doubts
 }
 
-// isLearnerAt reports whether the store had made a node a learner before a commit, and nothing can have promoted it since.
-func (j *judge) isLearnerAt(node string, c commit) bool {
+// lacksVoteAt reports whether the store had removed a node or made it a learner before a commit, and nothing can have given it a vote since.
+func (j *judge) lacksVoteAt(node string, c commit) bool {
 	demotion := j.Members.Known(c.From).Last(node)
-	if j.Autopilot || demotion.Standing != roster.Learner || j.Members.Possible(c.To).Last(node) != demotion {
+	if j.Autopilot || demotion.Standing == roster.Voter || j.Members.Possible(c.To).Last(node) != demotion {
 		return false
 	}
 
+	startedSince := func(e exits.Exit) bool { return e.Node == node && demotion.From <= e.At && e.At <= c.To }
+	if demotion.Standing == roster.Outside && slices.ContainsFunc(j.Ends.Exits, startedSince) {
+		return false // it may have asked to join
+	}
+
 	for _, command := range j.Commands.Commands {
-		if command.Name == harness.AddTask && command.Other == node && command.From <= c.To {
-			return false // even one that has failed may take effect at any time
+		mayAddLater := !command.Acknowledged() || command.To >= demotion.From // even one that has failed may take effect at any time
+		if command.Name == harness.AddTask && command.Other == node && command.From <= c.To && mayAddLater {
+			return false
 		}
 	}
 	return true
@@ -164,9 +172,18 @@ func (j *judge) withoutMajority() (first *harness.Finding, judged int) {
 		judged++
 
 		exists := func(node string) bool { return len(j.samples[node]) == 0 || j.samples[node][0].At <= c.To+time.Second }
-		mayVote := sets.Filter(nodes, func(node string) bool { return exists(node) && !j.isLearnerAt(node, c) })
+		mayVote := sets.Filter(nodes, func(node string) bool { return exists(node) && !j.lacksVoteAt(node, c) })
 		lacking := sets.Filter(mayVote, func(node string) bool { return node != c.leader && j.lacks(node, c) })
 		holders := max(len(mayVote), voters) - len(lacking) // a voter that the lab does not know may have it
+
+		isListed := func(node string) bool {
+			return slices.Contains(c.listed, node) || slices.Contains(c.listed, j.Addresses[node])
+		}
+		if listed := sets.Filter(lacking, isListed); c.voters > 0 && len(c.listed)-len(listed) < holders {
+			lacking = listed
+			holders = len(c.listed) - len(listed)
+		}
+
 		if len(lacking) > 0 && 2*holders <= voters {
 			text := fmt.Sprintf("%s committed index %d in term %d, although at most %d of %d voters had it; the logs of %s ended before it",
 				c.leader, c.index, c.term, holders, voters, humanize.List(lacking))

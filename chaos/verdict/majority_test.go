@@ -39,13 +39,21 @@ func withLogs(ends ...uint64) *judge {
 
 func TestACommitFailsOnlyIfTheRecordShowsThatNoMajorityHadIt(t *testing.T) {
 	const commitAt = time.Second
-	reportsVoters := func(count int) func(*judge) {
+	reportsVoters := func(addresses ...string) func(*judge) {
 		return func(j *judge) {
+			j.Addresses = map[string]string{"n1": "a", "n2": "b", "n3": "c", "n4": "d", "n5": "e"}
 			for _, s := range j.samples["n1"] {
-				s.Status.Voters = make([]string, count)
+				s.Status.Voters = addresses
 			}
 		}
 	}
+	hasNoLog := func(change func(*judge)) func(*judge) { // so the statuses of n5 do not show that it lacks the index
+		return func(j *judge) {
+			delete(j.samples, "n5")
+			change(j)
+		}
+	}
+	wasRemoved := func(j *judge) { j.Members = roster.Record{{Node: "n5", Standing: roster.Outside}} }
 	removes := func(from time.Duration) func(*judge) {
 		return func(j *judge) {
 			for _, node := range []string{"n4", "n5"} {
@@ -77,13 +85,16 @@ func TestACommitFailsOnlyIfTheRecordShowsThatNoMajorityHadIt(t *testing.T) {
 		"a third has lost its files": {func(j *judge) {
 			j.Faults = append(j.Faults, fault.Record{Fault: fault.Fault{Kind: fault.Wipe}, Nodes: []string{"n3"}})
 		}, false},
-		"two may have been removed":       {removes(0), false},
-		"two are removed later":           {removes(2 * commitAt), true},
-		"the leader reports three voters": {reportsVoters(3), false},
-		"the leader reports five voters":  {reportsVoters(5), true},
-		"the leader has unknown voters":   {reportsVoters(7), false},
-		"the store has an autopilot":      {func(j *judge) { j.Autopilot = true }, false},
-		"the cluster is still forming":    {func(j *judge) { j.Faults[0].From = 2 * commitAt }, false},
+		"two may have been removed":          {removes(0), false},
+		"two are removed later":              {removes(2 * commitAt), true},
+		"the leader reports three voters":    {reportsVoters("a", "b", "c"), false},
+		"the leader reports five voters":     {reportsVoters("a", "b", "c", "d", "e"), true},
+		"the leader does not list the fifth": {hasNoLog(reportsVoters("a", "b", "c", "d")), true},
+		"the leader lists the fifth":         {hasNoLog(reportsVoters("a", "b", "c", "d", "e")), false},
+		"the fifth was removed":              {hasNoLog(wasRemoved), true},
+		"the leader has unknown voters":      {reportsVoters("a", "b", "c", "d", "e", "x", "y"), false},
+		"the store has an autopilot":         {func(j *judge) { j.Autopilot = true }, false},
+		"the cluster is still forming":       {func(j *judge) { j.Faults[0].From = 2 * commitAt }, false},
 		"the only other holder is a learner": {func(j *judge) {
 			j.Members = roster.Record{{Node: "n2", Standing: roster.Learner}, {Node: "n5", Standing: roster.Outside}}
 		}, true},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/roster"
@@ -158,10 +159,40 @@ func (p *progress) warningsOfMembers() (warnings []string) {
 	}
 
 	for _, node := range p.Unchecked {
-		warnings = append(warnings, fmt.Sprintf("%s was no voter at the end, so the lab did not check its data; this is a bug unless "+
-			"the store drops members by itself; if the node still gets the log, let its status report the role learner", node))
+		warnings = append(warnings, node+" was no voter at the end, so the lab did not check its data; "+
+			"if the node still gets the log, let its status report the role learner")
 	}
 	return warnings
+}
+
+// droppedByStore returns a text if the store has taken a vote that no fault and no command has taken, and declares no autopilot. The lab
+// demands less of such a node, and of a majority without it.
+func (j *judge) droppedByStore() []string {
+	if j.Autopilot || len(j.Faults) == 0 {
+		return nil
+	}
+
+	first := j.Faults[0]
+	for _, c := range j.Members {
+		lostVote := c.Standing != roster.Voter && c.At > first.From && slices.Contains(first.Voters(), c.Node)
+		isUnchecked := c == j.Members.Last(c.Node) && slices.Contains(j.Unchecked, c.Node)
+		if (lostVote || isUnchecked) && !j.labTouchedVote(c) {
+			return []string{c.String() + ", although the lab had not removed it" + toAccept("the store changes its members by itself", autopilotLine)}
+		}
+	}
+	return nil
+}
+
+// labTouchedVote reports whether a command or a fault may have caused a change. A node that has lost its files may join as a learner.
+func (j *judge) labTouchedVote(c roster.Change) bool {
+	byCommand := slices.ContainsFunc(j.Commands.Commands, func(sent operator.Command) bool {
+		return sent.Other == c.Node && sent.Name != harness.TransferTask && sent.From <= c.At
+	})
+	byFault := slices.ContainsFunc(j.injections(), func(f fault.Record) bool {
+		changesMembers := f.Fault.Kind.Type().Impact.Members != fault.Unchanged || f.Fault.Kind == fault.Command
+		return f.From <= c.At && (changesMembers || losesFiles(f) && slices.Contains(f.Nodes, c.Node))
+	})
+	return byCommand || byFault
 }
 
 // warnOfMembers warns of a stall that would count if the store had said nothing about its members.

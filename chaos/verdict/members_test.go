@@ -77,6 +77,7 @@ func TestAStoreMayUndoOnlyAChangeThatItCannotHaveLost(t *testing.T) {
 		want   Verdict
 	}{
 		"the store drops the node": {func(*judge) {}, Pass},
+		"it declares no autopilot": {func(j *judge) { j.Autopilot = false }, Fail},
 		"the add was never seen":   {func(j *judge) { j.Commands.Commands[0].Effect = "" }, Fail},
 		"its leader fell at once":  {func(j *judge) { j.Observed.Elections = []harness.Election{{At: 22 * time.Second, Node: "n1"}} }, Fail},
 		"only a follower says so":  {func(j *judge) { j.Commands.Views[0].Leads = false }, Fail},
@@ -84,6 +85,7 @@ func TestAStoreMayUndoOnlyAChangeThatItCannotHaveLost(t *testing.T) {
 	} {
 		j := withCommands(commandAboutN3(harness.AddTask, linearizability.OK, 20, 22))
 		j.Nodes = five[:3]
+		j.Autopilot = true
 		j.Commands.Commands[0].Effect = operator.Seen
 		j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n1", Leads: true, Term: 2, Node: "n3"}}
 		c.change(j)

@@ -91,13 +91,13 @@ func snapshotsUpTo(index uint64, answers []harness.Sample) (count int) {
 	return count
 }
 
-// ignoredSnapshots warns of a node that has acknowledged its last snapshots, and taken none of them.
+// ignoredSnapshots describes a node that has acknowledged its last snapshots, and taken none of them.
 func (j *judge) ignoredSnapshots() string {
 	for _, node := range j.Nodes {
 		tries := sets.Filter(j.Commands.Commands, func(c operator.Command) bool { return c.Name == operator.Snapshot && c.At == node && c.Routine })
 		isExplained := func(c operator.Command) bool { return c.Effect != operator.None }
 		if len(tries) >= idleMin && !slices.ContainsFunc(tries[len(tries)-idleMin:], isExplained) {
-			return node + " acknowledged the command snapshot, but took none any more; this is a bug unless it waits for more entries"
+			return node + " acknowledged the command snapshot, but took none any more"
 		}
 	}
 	return ""

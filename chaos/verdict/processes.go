@@ -20,9 +20,11 @@ func (j *judge) checkProcesses() {
 		j.result.Signalled = signalled[0].String()
 	}
 
-	if j.ClientEnds != "" {
-		text := "the client program ended by itself, so wrong replies may have counted as unknown: " + j.ClientEnds + "; see client.log"
-		j.result.Warnings = append(j.result.Warnings, text)
+	if j.ClientEnds != "" && j.Failed.Load == "" { // otherwise the check has its reason already
+		j.add(checklist.Load, func() Check {
+			reason := "the client program ended by itself, so wrong replies may have counted as unknown: " + j.ClientEnds + "; see client.log"
+			return Check{Verdict: Unknown, Looked: "the processes of the client", Reason: reason}
+		})
 	}
 }
 

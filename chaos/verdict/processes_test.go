@@ -22,13 +22,13 @@ func TestOnlyALoopThatHasEndedItsRunFailsIt(t *testing.T) {
 	}
 }
 
-func TestAClientProgramThatHasEndedIsAWarning(t *testing.T) {
+func TestAClientProgramThatHasEndedLeavesTheRunUnknown(t *testing.T) {
 	j := &judge{}
 	j.ClientEnds = "2 times; the last error: KeyError"
 	j.checkProcesses()
 
-	if len(j.result.Warnings) != 1 || !strings.Contains(j.result.Warnings[0], "KeyError") {
-		t.Errorf("got the warnings %q", j.result.Warnings)
+	if j.worst() != Unknown || !strings.Contains(j.result.Checks[0].Reason, "KeyError") {
+		t.Errorf("got %+v", j.result.Checks)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/chaos/internal/observe/panics"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -290,14 +289,6 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 				r.Observed.Terms = append(r.Observed.Terms, harness.Term{At: time.Minute + time.Duration(i)*100*time.Millisecond, Term: uint64(10 * i)})
 			}
 		},
-		"Assertion `a != b' failed": func(r *Record) {
-			r.Faults[0].Fault.Kind = fault.DiskError
-			r.NodeLogs = []NodeLog{{Node: "n3", found: &[]logReport{{Report: panics.Find("server: log.c:89: insert: Assertion `a != b' failed.")[0]}}}}
-		},
-		"Assertion failed: a != b": func(r *Record) { // src/exit/assert.c of musl
-			r.Faults[0].Fault.Kind = fault.DiskError
-			r.NodeLogs = []NodeLog{{Node: "n3", found: &[]logReport{{Report: panics.Find("Assertion failed: a != b (log.c: insert: 89)\n")[0]}}}}
-		},
 		"their median was 300ms, and 1ms before": func(r *Record) {
 			for i, op := range r.History.Operations {
 				if op.Call > troubled.To {
@@ -326,9 +317,9 @@ func TestAnOutageOfAStoreThatMayHaveNoFailoverFailsOnlyIfItHoldsElections(t *tes
 		"such a primary in a chain":   healthy(t).with(onlyRoles).chain(without("n1")).refuseWrites(),
 		"a hidden primary":            healthy(t).with(noStatus).inject("crash n1").refuseWrites(),
 	} {
-		r, c := run.judged()
-		if c.Verdict != Pass || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "--election") {
-			t.Errorf("%s: want PASS with a warning, got %+v and %q", name, c, r.Warnings)
+		_, c := run.judged()
+		if c.Verdict != Unknown || !strings.Contains(c.Reason, "no-failover") {
+			t.Errorf("%s: want UNKNOWN with the line, got %+v", name, c)
 		}
 
 		run.NodeLogs = []NodeLog{{Node: "n1", text: "candidate in term 1"}}

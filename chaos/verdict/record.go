@@ -41,6 +41,9 @@ type Record struct {
 	TryAll       []int                  `json:"try_all"`         // clients that try all nodes; the other clients stay with one node
 	Logged       []string               `json:"logged"`          // nodes and services whose logs the lab collected
 
+	// Declared has all functions of a client program, as its field `functions` lists them.
+	Declared []string `json:"declared_functions,omitempty"`
+
 	Planned []string `json:"planned"` // the faults in the schedule
 	Bounds  Bounds   `json:"bounds"`
 	// Recovery is the time that the system declares for the start of a node. HasFailover is true if the system declares how long an
@@ -91,10 +94,6 @@ type Record struct {
 	Closed    *Closed     `json:"closed,omitempty"`
 	// Beside has the services beside a cluster that passed a health check before the faults.
 	Beside *application.Record `json:"beside,omitempty"`
-
-	// LoggedBefore has, for each service that is no node, the length of its log when the load began, and for a node, when the lab
-	// started it again so that it could join. No check searches this part.
-	LoggedBefore map[string]int `json:"logged_before,omitempty"`
 
 	// ClientEnds says how often the client program has ended by itself, and how. It is empty in runs of 126c3f8e and earlier.
 	ClientEnds string `json:"client_ends,omitempty"`

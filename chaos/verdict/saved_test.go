@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -132,8 +133,7 @@ func excusedRuns(expected map[string]string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(expected)), func(name string) bool { return !strings.HasSuffix(name, "-excused") })
 }
 
-// A rule for exits applies only to causes of its kind, so a record without these switches it off. The kill of a stuck node is explained
-// in any case, so its rule decides only the warning.
+// A rule for exits applies only to causes of its kind, so a record without these switches it off.
 func TestWithoutAnyRuleForExitsASavedRunChanges(t *testing.T) {
 	expected := expectedChecks(t)
 	for _, kind := range exits.Kinds() {
@@ -143,15 +143,43 @@ func TestWithoutAnyRuleForExitsASavedRunChanges(t *testing.T) {
 		})
 
 		got := Judge(t.Context(), r)
-		warnings := Judge(t.Context(), savedRecord(t, name)).Warnings
-		if checksOf(got) == expected[name] && slices.Equal(got.Warnings, warnings) {
-			t.Errorf("%s has the same checks and warnings without the rule", name)
+		if checksOf(got) == expected[name] && got.Reason == Judge(t.Context(), savedRecord(t, name)).Reason {
+			t.Errorf("%s has the same checks and reason without the rule", name)
 		}
 	}
 
 	undeclared := savedRecord(t, "exit-declared-excused", func(r *Record) { r.Ends.Deliberate = nil })
 	if Judge(t.Context(), undeclared).Verdict != Fail {
 		t.Error("exit-declared-excused does not fail without its declaration")
+	}
+}
+
+func TestTheLineThatARunPrintsAcceptsItsEnd(t *testing.T) {
+	printed := regexp.MustCompile(`write this into x-raftlab: (exits|harmless): '([^']*)'`)
+	names := []string{"exit-stuck-excused"}
+	for name := range expectedChecks(t) {
+		if strings.Contains(name, "undeclared") {
+			names = append(names, name)
+		}
+	}
+
+	for _, name := range names {
+		line := printed.FindStringSubmatch(Judge(t.Context(), savedRecord(t, name)).Reason)
+		if line == nil {
+			t.Errorf("%s prints no line", name)
+			continue
+		}
+
+		got := Judge(t.Context(), savedRecord(t, name, func(r *Record) {
+			if line[1] == "exits" {
+				r.Ends.Deliberate = regexp.MustCompile(line[2])
+			} else {
+				r.Harmless = harmless(t, line[2])
+			}
+		}))
+		if verdictOf(got, HealedCheck).Verdict != Pass || verdictOf(got, PanicsCheck).Verdict != Pass {
+			t.Errorf("%s with %s: %s", name, line[0], got.Reason)
+		}
 	}
 }
 

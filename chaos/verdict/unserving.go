@@ -17,13 +17,13 @@ import (
 )
 
 // unservingNode warns of the first function that has stopped working at one node, in a time without a fault, also inside of a chain.
-// Clients that try other nodes hide this from the rule of progress.
+// Beyond the bound, addFunctions fails it.
 func (p *progress) unservingNode() []string {
 	faults := timesOf(fault.Injections(p.withExits()...), func(fault.Record) bool { return true })
 	disturbed := merged(slices.Concat(faults, p.interrupted(), p.afterEnd(), p.notHealed()))
 
 	for _, calm := range outside(always, disturbed) {
-		for _, tries := range p.triesInVain(calm) {
+		for _, tries := range p.triesInVain(calm, atItsNode) {
 			text := cmp.Or(p.hangingAtOneNode(tries), p.failingAtOneNode(tries))
 			if text != "" {
 				return []string{text}
@@ -33,20 +33,22 @@ func (p *progress) unservingNode() []string {
 	return nil
 }
 
-// triesInVain returns the rows of failures of one function at one node, which lasted beyond the bound or until the end of a time.
-func (p *progress) triesInVain(calm harness.Interval) (rows []load) {
+func atItsNode(op *operation) string { return op.Node }
+func atAnyNode(*operation) string    { return "" }
+
+// triesInVain returns the rows of failures of one function at one place, which lasted beyond the bound or until the end of a time.
+func (p *progress) triesInVain(calm harness.Interval, placeOf func(*operation) string) (rows []load) {
 	if calm.To < calm.From+liveness.AbnormalFor {
 		return nil
 	}
 
-	open := map[string]load{} // by node and function: the operations since the last success
+	open := map[string]load{} // by place and function: the operations since the last success
 	for _, op := range p.load {
-		isPlain := isService(op) || op.Kind == linearizability.CAS || op.Kind == linearizability.Delete
-		if !isPlain || op.Starting || op.Call < calm.From || endOf(op) > calm.To {
+		if op.Starting || op.Call < calm.From || endOf(op) > calm.To {
 			continue
 		}
 
-		key := op.Node + " " + string(op.Kind)
+		key := placeOf(op) + " " + string(op.Kind)
 		row := open[key]
 		if op.Outcome != linearizability.OK {
 			open[key] = append(row, op)
@@ -99,8 +101,8 @@ func describeTries(tries load) string {
 
 // standOut reports whether the tries of one function at one node are many, although the function was normal there before.
 //
-// In many stores only the leader serves. So the node must have served in its present role, or two peers must serve now. They must do so in
-// both halves of the time, because otherwise the two may be one leader and its successor.
+// In many stores only the leader serves. So some node must have served in the present role of this one, or two peers must serve now. They
+// must do so in both halves of the time, because otherwise the two may be one leader and its successor.
 func (p *progress) standOut(tries load, isNormal func(*operation) bool) bool {
 	if len(tries) < liveness.AbnormalTries || tries.end()-tries[0].Call < liveness.AbnormalFor {
 		return false
@@ -124,7 +126,7 @@ func (p *progress) standOut(tries load, isNormal func(*operation) bool) bool {
 		return op.Node == first.Node && member.From <= op.Call && op.Call < member.To
 	})
 	role := p.roleDuring(first.Node, harness.Interval{From: middle(during), To: tries[len(tries)-1].Call})
-	servedInRole := role != "" && slices.ContainsFunc(before, func(op *operation) bool {
+	servedInRole := role != "" && len(before) > 0 && slices.ContainsFunc(normal, func(op *operation) bool {
 		return p.roleDuring(op.Node, harness.Interval{From: op.Call, To: endOf(op)}) == role
 	})
 

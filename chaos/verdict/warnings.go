@@ -16,14 +16,6 @@ import (
 
 // warn adds the warnings that are no excuses.
 func (p *progress) warn() {
-	owed := p.withoutWrite()
-	isUnjudged := len(p.provenStalls()) == 0 && owed > p.Bounds.Client && !p.NoFailover && !p.holdsElections()
-	if isUnjudged {
-		p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(
-			"no write for %v although a majority was connected; the lab does not know whether this system fails over, "+
-				"so set --election to demand it, or --no-failover", humanize.Duration(owed)))
-	}
-
 	for _, text := range []string{p.raisedBound(), p.raisedCatchUp(), p.slowStart(), p.slowStatus(), p.electionStorm(), p.slowWrites()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)

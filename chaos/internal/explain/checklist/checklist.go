@@ -32,6 +32,9 @@ const (
 	Environment   = "environment"
 )
 
+// Function returns the name of the check that fails if a function of the workload stops working.
+func Function(name string) string { return "the function " + name + " keeps working" }
+
 // The values of verdict.Class.
 const (
 	Safety   = "safety"
@@ -126,8 +129,8 @@ var all = []Check{
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},
 	{Name: Healed, Class: Safety, Excuse: Remains, Symptom: diagnosis.Crashed,
-		FailsIf: "a node [exits](#exits) without a cause, also if a restart policy starts it again; " +
-			"the verdict is UNKNOWN if the lab could not heal a fault"},
+		FailsIf: "a node [exits](#exits) without an excuse, also if a restart policy starts it again; " +
+			"the verdict is UNKNOWN if the lab had to kill a node, or could not heal a fault"},
 	{Name: LeftBehind, Class: Safety, Excuse: Remains,
 		FailsIf: "containers or processes of the run remain after its end"},
 	{Name: Availability, Class: Waiting, Excuse: Waits, Symptom: diagnosis.Stalled,
@@ -144,19 +147,19 @@ var all = []Check{
 	{Name: Commands, Class: Recovery, Excuse: Converges,
 		Headline: "A command stopped working.",
 		FailsIf: "the command `transfer`, `snapshot`, `remove` or `learner` has worked earlier in the run, but now fails for " +
-			"`--converge-within` while no fault is in force"},
+			"`--converge-within` while no fault is in force; the verdict is UNKNOWN if the store acknowledges one and does not execute it"},
 	{Name: Proven, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if a fault is not verified at one of its targets, or if the final reads did not succeed"},
 	{Name: WholeSchedule, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if the run has reached the `limit` of its schedule, or has ended early because of a " +
 			"failure that no check confirms in the end"},
 	{Name: Coverage, Class: Testing,
-		FailsIf: "never; the verdict is UNKNOWN if clients got too few answers to find a violation, or if an expected election is " +
-			"missing"},
+		FailsIf: "never; the verdict is UNKNOWN if clients got too few answers to find a violation, a function never succeeded, an " +
+			"expected election is missing, or the store [dropped a voter](#who-votes) by itself"},
 	{Name: Records, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if the recorded history is not complete"},
 	{Name: Load, Class: Safety,
-		FailsIf: "never; the verdict is UNKNOWN if the clients stopped too early"},
+		FailsIf: "never; the verdict is UNKNOWN if the clients stopped too early, or the client program has ended by itself"},
 	{Name: Run, Class: Safety,
 		FailsIf: "never; the verdict is ENVIRONMENT if the run could not start or continue"},
 	{Name: Environment, Class: Safety,

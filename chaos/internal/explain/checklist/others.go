@@ -36,6 +36,8 @@ var Others = []Other{
 	{Names: []string{"strictly serializable"},
 		FailsIf: "`transactions`, `registers-txn`, `long-fork`, `write-skew`: no order of the transactions explains what they read. With " +
 			"`--level`, the check has the name of that level, and allows the anomalies that the level allows"},
+	{Names: []string{Function("NAME")},
+		FailsIf: "a function of the workload has worked, and then [fails each time](#functions-that-die) while no fault is in force, at one node or at all"},
 	{Names: []string{"data"},
 		FailsIf: "never; an [application](../guides/applications.md) without invariants lists it as not checked. Each invariant, service and " +
 			"load is a check of its own"},

@@ -6,23 +6,16 @@
 //
 // # The causes
 //
-// rules.go has the table. A kill or a graceful shutdown by the lab is no failure and no warning. An exit with any other cause is a
-// warning, and so is the lab's kill of a node that hangs after a disk fault or a stop signal. Some causes hit one process, and excuse
-// only its exit:
+// rules.go has the tables. The lab excuses only what it did itself. A kill or a graceful shutdown by the lab is no failure and no warning.
+// These exits are a warning, unless they come by SIGSEGV, SIGILL or SIGFPE:
 //
-//   - After EIO or ENOSPC, it may exit in any way until 5 s after the heal. Later it may still exit with a code of its own, because a
-//     store can notice the error of a background write late.
-//   - After an fsync that has hung, or could take a second, it may exit until 5 s after the heal.
-//   - After a stop signal, it may exit with any code, but not by SIGSEGV, SIGILL or SIGFPE.
-//
-// Other causes outlast a restart, so the node may exit at each start while they are in force:
-//
-//   - It has damaged files, is an old build that refuses newer data, or is killed at its memory limit.
-//   - Its disk is filled. Afterwards it may exit once more, as after a disk error.
-//   - It was removed. It may exit until it is a member again, and once more in the next 5 s, but not by a segmentation fault. If it has
-//     not exited by then, it may later exit once with code 0, because it may apply its removal late.
-//   - The load has not begun.
+//   - After EIO or ENOSPC, the process may exit until 5 s after the heal. Later it may still exit with that error as its last words,
+//     because a store can notice the error of a background write late.
+//   - The node may exit at each start while its disk is filled, its files are damaged, or the kernel kills it at its memory limit.
 //   - It has not joined the cluster yet, and its last line says that it could not join.
+//
+// Any other exit fails unless it is declared. It keeps its occasion, which a declaration can name: the first start, a removal, a stop
+// signal, an fsync that has hung, or an old build. A node that the lab has to kill makes the run UNKNOWN, unless that is declared too.
 //
 // # Signals from outside
 //

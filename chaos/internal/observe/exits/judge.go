@@ -27,9 +27,12 @@ func (r *Record) Judge() (all []Judged) {
 
 		j := node.explain(e)
 		switch {
-		case j.Verdict == Excused && (e.matches(r.Deliberate) || e.matches(r.Expected)):
+		case j.Verdict == Injected:
+		case j.Verdict == Killed:
+			j.IsAccepted = j.isKillIn(r.Deliberate)
+		case j.Cause.Kind != "" && (j.matches(r.Deliberate) || j.matches(r.Expected)):
 			j.Verdict = Declared
-		case !j.IsExplained() && e.matches(r.Deliberate): // a store may also end by sending itself a signal
+		case j.matches(r.Deliberate): // a store may also end by sending itself a signal
 			j.Verdict = Declared
 			j.Loops = node.countsAsLoop(e)
 			if j.Loops {
@@ -73,21 +76,17 @@ func (a *account) explain(e Exit) Judged {
 	}
 
 	for _, c := range a.causes {
-		obeys := c.Kind == Stop && (e.isClean() || e.Code == c.Code)
-		if obeys && a.charge(c, ruleOf(Stop), e) {
+		if c.Kind == Stop && e.obeys(c.Code) && a.charge(c, ruleOf(Stop), e) {
 			return Judged{Exit: e, Verdict: Injected, Cause: c.Cause}
 		}
 	}
 
-	for _, r := range rules {
-		for _, c := range a.causes {
-			if c.Kind == r.kind && a.charge(c, r, e) {
-				return Judged{Exit: e, Verdict: r.verdict, Cause: c.Cause}
-			}
-		}
-	}
-
+	r, cause := a.firstFit(rules, e)
 	switch {
+	case r.kind == Stuck && a.waitsForDisk(e):
+		return Judged{Exit: e, Verdict: Injected, Cause: cause}
+	case r.kind != "":
+		return Judged{Exit: e, Verdict: r.verdict, Cause: cause}
 	case e.Evicted && e.isKill():
 		return Judged{Exit: e, Verdict: Injected}
 	case e.Asked != "" && (e.isClean() || e.Code == 1 && len(e.Reports) == 0): // many programs return the error of their cancelled context
@@ -95,7 +94,26 @@ func (a *account) explain(e Exit) Judged {
 	case e.isFromOutside() && !e.Own:
 		return Judged{Exit: e, Verdict: Signalled}
 	}
-	return Judged{Exit: e, Verdict: Crashed}
+
+	_, cause = a.firstFit(occasions, e)
+	return Judged{Exit: e, Verdict: Crashed, Cause: cause}
+}
+
+// firstFit charges an exit to the first rule that has a cause for it. Both results are zero if there is none.
+func (a *account) firstFit(table []rule, e Exit) (rule, Cause) {
+	for _, r := range table {
+		for _, c := range a.causes {
+			if c.Kind == r.kind && a.charge(c, r, e) {
+				return r, c.Cause
+			}
+		}
+	}
+	return rule{}, Cause{}
+}
+
+// waitsForDisk reports whether the lab held an fsync of a process when it ended. Such a process cannot shut down.
+func (a *account) waitsForDisk(e Exit) bool {
+	return slices.ContainsFunc(a.causes, func(c *credit) bool { return c.Kind == HeldSync && c.From <= e.At && e.At <= c.To })
 }
 
 // charge reports whether a cause explains an exit, and uses it up if so.

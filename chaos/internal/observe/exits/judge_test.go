@@ -51,23 +51,21 @@ func TestEachCauseExplainsItsExitAndNoneJustBeyondIt(t *testing.T) {
 		{Stuck, "12s:137 13s:137", "killed signalled"},
 		{Stop, "12s:0 13s:0", "injected crashed"},
 		{Stop, "12s:143", "injected"},
-		{Stop, "12s:1", "excused"},
+		{Stop, "12s:2", "injected"},
+		{Stop, "12s:1", "crashed"},
 		{Stop, "12s:139", "crashed"},
 		{DiskError, "9s:1 12s:134 13s:1", "crashed excused crashed"},
-		{DiskError, "60s:1 61s:1", "excused crashed"},
+		{DiskError, "12s:139", "crashed"},
+		{DiskError, "60s:1", "crashed"},
 		{DiskError, "60s:139", "crashed"},
 		{NoRoom, "12s:1 13s:1 21s:1 22s:1", "excused excused excused crashed"},
-		{NoRoom, "60s:1 61s:1", "excused crashed"},
-		{Starting, "12s:139 13s:1 21s:1", "excused excused crashed"},
-		{HeldSync, "12s:1 13s:1", "excused crashed"},
-		{HeldSync, "26s:1", "crashed"},
+		{NoRoom, "60s:1", "crashed"},
+		{Starting, "12s:139 13s:1", "crashed crashed"},
+		{HeldSync, "12s:1", "crashed"},
 		{NoMemory, "12s:1 21s:1", "excused crashed"},
 		{Damage, "12s:2 13s:2 21s:2", "excused excused crashed"},
-		{OldBuild, "12s:1 13s:139 21s:1", "excused crashed crashed"},
-		{Removal, "12s:0 13s:1 21s:0 22s:0", "excused excused excused crashed"},
-		{Removal, "12s:0 26s:0", "excused crashed"},
-		{Removal, "26s:1 60s:0 70s:0", "crashed excused crashed"},
-		{Removal, "12s:139", "crashed"},
+		{OldBuild, "12s:1", "crashed"},
+		{Removal, "12s:0 13s:1", "crashed crashed"},
 		{Joining, "12s:1", "crashed"},
 	} {
 		got := verdicts(t, Record{Causes: []Cause{cause(c.kind)}}, "bye", c.exits)
@@ -77,8 +75,58 @@ func TestEachCauseExplainsItsExitAndNoneJustBeyondIt(t *testing.T) {
 	}
 }
 
+func TestADeclarationOfAnOccasionCoversNoExitBeyondIt(t *testing.T) {
+	for _, c := range []struct {
+		kind        Kind
+		exits, want string
+	}{
+		{HeldSync, "12s:1 13s:1", "declared crashed"},
+		{HeldSync, "26s:1", "crashed"},
+		{OldBuild, "12s:1 13s:139 21s:1", "declared crashed crashed"},
+		{Removal, "12s:0 13s:1 21s:0 22s:0", "declared declared declared crashed"},
+		{Removal, "26s:1 60s:0 70s:0", "crashed declared crashed"},
+		{Removal, "12s:139", "crashed"},
+		{Starting, "12s:1 13s:1 14s:1 15s:1 16s:1 21s:1", "declared declared declared declared declared crashed"},
+	} {
+		r := Record{Causes: []Cause{cause(c.kind)}}
+		r.Deliberate = regexp.MustCompile("^" + string(c.kind) + ",")
+		if got := verdicts(t, r, "bye", c.exits); got != c.want {
+			t.Errorf("%s, then %s: got %s, want %s", c.kind, c.exits, got, c.want)
+		}
+	}
+}
+
+func TestALateExitMustNameItsDiskError(t *testing.T) {
+	got := verdicts(t, Record{Causes: []Cause{cause(DiskError)}}, "sync: input/output error", "60s:1 61s:1")
+	if got != "excused crashed" {
+		t.Error(got)
+	}
+}
+
+func TestANodeThatWaitsForAHeldFsyncIsNotBlamedForItsKill(t *testing.T) {
+	got := verdicts(t, Record{Causes: []Cause{cause(Stuck), cause(HeldSync)}}, "bye", "12s:137")
+	if got != "injected" {
+		t.Error(got)
+	}
+}
+
+func TestThePatternOfAnExitFitsAnotherNodeAndTimeButNoOtherReason(t *testing.T) {
+	exit := func(line string) Judged { return Judged{Exit: Exit{Code: 1, Line: line}, Cause: cause(Removal)} }
+	pattern := regexp.MustCompile(exit("2027/01/05 09:00:01 n2 (id 0x7f) was removed [term 3]").Pattern())
+
+	if !exit("2027/02/11 10:30:59 n13 (id 0xa1) was removed [term 41]").matches(pattern) || exit("n2 has no log").matches(pattern) {
+		t.Error(pattern)
+	}
+}
+
+func TestTheLineKeepsThePresentDeclaration(t *testing.T) {
+	if got := Line("exits", regexp.MustCompile("gone$"), "can't"); got != "exits: 'gone$$|can''t'" {
+		t.Error(got)
+	}
+}
+
 func TestACauseExcusesNoOtherNode(t *testing.T) {
-	other := cause(Removal)
+	other := cause(DiskError)
 	other.Node = "n2"
 
 	got := verdicts(t, Record{Causes: []Cause{other}}, "bye", "12s:0")
@@ -94,10 +142,12 @@ func TestADiskErrorEndsWithTheProcessThatTheLabKills(t *testing.T) {
 	}
 }
 
-func TestOnlyARemovalExcusesAProcessThatBeganAfterItsEnd(t *testing.T) {
+func TestOnlyARemovalMeetsAProcessThatBeganAfterItsEnd(t *testing.T) {
 	kill := Cause{Kind: Kill, Node: "n1", From: 30 * time.Second, To: 31 * time.Second}
-	for kind, want := range map[Kind]string{NoRoom: "injected crashed", Removal: "injected excused"} {
-		got := verdicts(t, Record{Causes: []Cause{cause(kind), kill}}, "bye", "30s:137 60s:0")
+	for kind, want := range map[Kind]string{NoRoom: "injected crashed", Removal: "injected declared"} {
+		r := Record{Causes: []Cause{cause(kind), kill}}
+		r.Expected = regexp.MustCompile("no space")
+		got := verdicts(t, r, "no space left on device", "30s:137 60s:0")
 		if got != want {
 			t.Errorf("%s: got %s, want %s", kind, got, want)
 		}
@@ -177,6 +227,12 @@ func TestADeclarationDoesNotHideANodeThatLogsItsLineAndHangs(t *testing.T) {
 	got := verdicts(t, r, "no space", "12s:137")
 	if got != "killed" {
 		t.Error(got)
+	}
+
+	r.Exits = []Exit{{Node: "n1", At: 12 * time.Second, Code: 137, Line: "no space"}}
+	r.Causes[0].Why = "had no space"
+	if r.Judge()[0].IsAccepted {
+		t.Error("the kill is accepted")
 	}
 }
 

@@ -19,6 +19,8 @@ type Config struct {
 	Cluster harness.Cluster
 	Zero    time.Time // of the history
 	Began   time.Time // of the run; the cluster may be older
+	// Early has exits from before NewLog, which the backend may have missed.
+	Early []containers.Exit
 	Declarations
 	// LastWords finds Exit.Line and Exit.Reports in the log of one process.
 	LastWords func(log string) (line string, reports []string)
@@ -56,6 +58,14 @@ func NewLog(ctx context.Context, config Config) *Log {
 	l := &Log{config: config, source: source, turn: make(chan struct{}, 1)}
 	l.NoteSince(config.Began.Sub(config.Zero), Cause{Kind: Starting})
 	l.collect(ctx)
+
+	recorded := slices.Clone(l.exits)
+	for _, early := range config.Early {
+		if !slices.ContainsFunc(recorded, func(e Exit) bool { return e.Node == early.Node }) {
+			l.addExit(early)
+		}
+	}
+	slices.SortStableFunc(l.exits, func(a, b Exit) int { return cmp.Compare(a.At, b.At) })
 	return l
 }
 
@@ -239,22 +249,26 @@ func (l *Log) collect(ctx context.Context) {
 	l.incomplete = cmp.Or(l.incomplete, humanize.Error(err))
 
 	for _, seen := range taken {
-		isOfNode := slices.Contains(harness.NamesWithDropped(l.config.Cluster), seen.Node)
-		if !isOfNode || seen.At.Before(l.config.Began) {
-			continue
-		}
+		l.addExit(seen)
+	}
+}
 
-		e := Exit{Node: seen.Node, At: seen.At.Sub(l.config.Zero), Code: seen.Code, Evicted: seen.Evicted, Asked: seen.Asked, Own: seen.Own}
-		e.Line, e.Reports = l.config.LastWords(telling(e, seen.Log))
-		e.Function = panics.FunctionOf(e.Line, telling(e, seen.Log))
-		e.Calls = stacks.Go(seen.Stack)
-		l.exits = append(l.exits, e)
-		l.judged = nil
+func (l *Log) addExit(seen containers.Exit) {
+	isOfNode := slices.Contains(harness.NamesWithDropped(l.config.Cluster), seen.Node)
+	if !isOfNode || seen.At.Before(l.config.Began) {
+		return
+	}
 
-		for _, n := range l.causes {
-			if n.Node == e.Node && n.From < e.At {
-				n.decide()
-			}
+	e := Exit{Node: seen.Node, At: seen.At.Sub(l.config.Zero), Code: seen.Code, Evicted: seen.Evicted, Asked: seen.Asked, Own: seen.Own}
+	e.Line, e.Reports = l.config.LastWords(telling(e, seen.Log))
+	e.Function = panics.FunctionOf(e.Line, telling(e, seen.Log))
+	e.Calls = stacks.Go(seen.Stack)
+	l.exits = append(l.exits, e)
+	l.judged = nil
+
+	for _, n := range l.causes {
+		if n.Node == e.Node && n.From < e.At {
+			n.decide()
 		}
 	}
 }

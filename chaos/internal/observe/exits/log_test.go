@@ -20,7 +20,7 @@ func (c *recordingCluster) TakeExits(context.Context) ([]containers.Exit, error)
 	return c.queue.Take(), nil
 }
 
-func TestOnlyAnExitDuringTheStartOfThisRunIsExcused(t *testing.T) {
+func TestOnlyAnExitDuringTheStartOfThisRunHasThatOccasion(t *testing.T) {
 	zero := time.Now()
 	c := &recordingCluster{}
 	for _, at := range []time.Duration{-time.Hour, -time.Second, time.Hour} {
@@ -30,7 +30,26 @@ func TestOnlyAnExitDuringTheStartOfThisRunIsExcused(t *testing.T) {
 	silent := func(string) (string, []string) { return "", nil }
 	log := NewLog(t.Context(), Config{Cluster: c, Zero: zero, Began: zero.Add(-time.Minute), LastWords: silent})
 	got := log.Record(t.Context()).Judge()
-	if len(got) != 2 || got[0].Verdict != Excused || got[1].Verdict != Crashed {
+	if len(got) != 2 || got[0].Cause.Kind != Starting || got[1].Cause.Kind != "" {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestAnExitAtTheFirstStartIsRecordedOnceWhetherOrNotTheBackendHasIt(t *testing.T) {
+	zero := time.Now()
+	early := containers.Exit{Node: "n1", At: zero.Add(-time.Second), Code: 1}
+	silent := func(string) (string, []string) { return "", nil }
+
+	for _, isKnown := range []bool{false, true} {
+		c := &recordingCluster{}
+		if isKnown {
+			c.queue.Add(early)
+		}
+
+		config := Config{Cluster: c, Zero: zero, Began: zero.Add(-time.Minute), Early: []containers.Exit{early}, LastWords: silent}
+		got := NewLog(t.Context(), config).Record(t.Context()).Judge()
+		if len(got) != 1 || got[0].Verdict != Crashed {
+			t.Errorf("the backend has it: %t; got %v", isKnown, got)
+		}
 	}
 }

@@ -33,7 +33,7 @@ type Exit struct {
 	Calls []stacks.Frame `json:"calls,omitempty"`
 }
 
-// Cause is something that the lab has done, and for which a correct node may end.
+// Cause is something that the lab has done, and at which a correct node may end.
 type Cause struct {
 	Kind Kind          `json:"kind"`
 	Node string        `json:"node,omitempty"` // empty for all nodes
@@ -48,7 +48,7 @@ type Cause struct {
 // open is the end of a cause that still lasts.
 const open = time.Duration(math.MaxInt64 / 2)
 
-// Kind is the type of a Cause. The table `rules` says which exits each one explains.
+// Kind is the type of a Cause. The tables in rules.go say which exits belong to each.
 type Kind string
 
 const (
@@ -73,10 +73,10 @@ type Verdict string
 const (
 	Injected  Verdict = "injected"  // it is a fault of the lab
 	Declared  Verdict = "declared"  // the project says that it is deliberate
-	Excused   Verdict = "excused"   // it has a cause: a warning
-	Killed    Verdict = "killed"    // the lab had to kill the node: a warning
+	Excused   Verdict = "excused"   // the lab has given it a reason: a warning
+	Killed    Verdict = "killed"    // the lab had to kill the node: UNKNOWN
 	Signalled Verdict = "signalled" // another program seems to have ended it: UNKNOWN
-	Crashed   Verdict = "crashed"   // it has no cause: FAIL
+	Crashed   Verdict = "crashed"   // it has no excuse: FAIL
 )
 
 // Judged is an exit with its verdict.
@@ -85,12 +85,14 @@ type Judged struct {
 	Verdict Verdict
 	Cause   Cause // zero if it has none
 	Loops   bool  // it is declared, but repeats without a fault
+	// IsAccepted means that the lab had to kill the node, and the project declares this.
+	IsAccepted bool
 }
 
 // IsAllowed reports whether the node has ended by itself, as a correct one may. An operator would start it again.
 func (j Judged) IsAllowed() bool { return j.Verdict == Excused || j.Verdict == Declared }
 
-// IsExplained reports whether the run can pass despite the exit.
+// IsExplained reports whether the run goes on with the node.
 func (j Judged) IsExplained() bool {
 	return j.IsAllowed() || j.Verdict == Injected || j.Verdict == Killed
 }
@@ -100,6 +102,8 @@ func (j Judged) String() string {
 	switch {
 	case j.Cause.Kind == Stuck:
 		return fmt.Sprintf("the lab had to kill %s, which %s", j.Node, j.Cause.Why) + j.quote("; its last line: ")
+	case j.Cause.Kind != "" && j.Verdict == Crashed:
+		return fmt.Sprintf("%s ended by itself %s, with exit code %d", j.Node, ruleOf(j.Cause.Kind).words, j.Code) + j.quote(", after it logged: ")
 	case j.Cause.Kind != "":
 		return fmt.Sprintf("%s has exited %s, with code %d", j.Node, ruleOf(j.Cause.Kind).words, j.Code) + j.quote("; its last line: ")
 	case j.Verdict == Declared:

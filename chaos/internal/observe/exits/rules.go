@@ -1,6 +1,7 @@
 package exits
 
 import (
+	"regexp"
 	"slices"
 	"syscall"
 	"time"
@@ -11,8 +12,8 @@ import (
 // rule says which exits one kind of cause explains.
 type rule struct {
 	kind    Kind
-	verdict Verdict
-	words   string // complete "n1 has exited"
+	verdict Verdict // empty for an occasion
+	words   string  // complete "n1 has exited"
 
 	// lasts means that the cause meets each new process until it ends. Any other cause meets one process, and ends with it.
 	lasts bool
@@ -30,28 +31,37 @@ const (
 	reportMax   = time.Second     // what a backend may need to see a kill
 )
 
-// rules has the lab's own signals first, because a node that the lab kills has not ended for any other cause.
+// rules has what the lab has done itself. Its signals come first, because a node that the lab kills has not ended for any other cause.
 var rules = []rule{
 	{kind: Stuck, verdict: Killed, fits: Exit.isKill, grace: reportMax},
 	{kind: Kill, verdict: Injected, words: "by SIGKILL", lasts: true, fits: Exit.isKill, grace: reportMax},
 
 	// A store may keep the error of a background write until it needs the file.
-	{kind: DiskError, verdict: Excused, words: "after an error of its disk", fits: anyExit, grace: shutdownMax, fitsLate: Exit.hasOwnCode},
-	{kind: NoRoom, verdict: Excused, words: "with a full disk", lasts: true, fits: anyExit, grace: shutdownMax, fitsLate: Exit.hasOwnCode},
-	{kind: HeldSync, verdict: Excused, words: "after a long fsync", fits: anyExit, grace: shutdownMax},
-	{kind: NoMemory, verdict: Excused, words: "at its memory limit", lasts: true, fits: anyExit},
-	{kind: Damage, verdict: Excused, words: "with damaged files", lasts: true, fits: anyExit},
-	{kind: OldBuild, verdict: Excused, words: "with the old build", lasts: true, fits: Exit.hasOwnCode},
+	{kind: DiskError, verdict: Excused, words: "after an error of its disk", fits: Exit.mayBeChosen, grace: shutdownMax,
+		fitsLate: Exit.namesDiskError},
+	{kind: NoRoom, verdict: Excused, words: "with a full disk", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax,
+		fitsLate: Exit.namesDiskError},
+	{kind: Damage, verdict: Excused, words: "with damaged files", lasts: true, fits: Exit.mayBeChosen},
+	{kind: NoMemory, verdict: Excused, words: "at its memory limit", lasts: true, fits: Exit.mayBeChosen},
 
-	// A node that was away may apply its removal when it is a member again.
-	{kind: Removal, verdict: Excused, words: "after its removal", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax,
-		fitsLate: Exit.isClean, isLogged: true},
-	{kind: Starting, verdict: Excused, words: "while the cluster started", lasts: true, fits: anyExit},
+	// The lab starts the nodes at once, and a newcomer before it adds it.
+	{kind: Starting, verdict: Excused, words: "while the cluster started", lasts: true, fits: Exit.couldNotJoin},
 	{kind: Joining, verdict: Excused, words: "before it had joined", lasts: true, fits: Exit.couldNotJoin, grace: shutdownMax},
-	{kind: Stop, verdict: Excused, words: "after its stop signal", fits: Exit.mayBeChosen, grace: reportMax},
 }
 
-// Kinds returns the kinds of causes that can explain an exit.
+// occasions has the situations in which some stores choose to exit. Such an exit fails unless it is declared, and a declaration can name
+// its occasion.
+var occasions = []rule{
+	{kind: HeldSync, words: "after a long fsync", fits: anyExit, grace: shutdownMax},
+	{kind: OldBuild, words: "with the old build", lasts: true, fits: Exit.hasOwnCode},
+	// A node that was away may apply its removal when it is a member again.
+	{kind: Removal, words: "after its removal", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax, fitsLate: Exit.isClean,
+		isLogged: true},
+	{kind: Starting, words: "while the cluster started", lasts: true, fits: anyExit},
+	{kind: Stop, words: "after its stop signal", fits: Exit.mayBeChosen, grace: reportMax},
+}
+
+// Kinds returns the kinds of causes that explain an exit without a declaration.
 func Kinds() (kinds []Kind) {
 	for _, r := range rules {
 		kinds = append(kinds, r.kind)
@@ -61,17 +71,14 @@ func Kinds() (kinds []Kind) {
 
 // Excuse says why an exit that the lab has not injected fails no check. The text is the same in each run.
 func (j Judged) Excuse() string {
-	switch j.Verdict {
-	case Declared:
-		return "the exit is declared"
-	case Killed:
-		return "a node may hang after a fault of its disk, or after its stop signal"
+	if j.Verdict == Excused {
+		return "a node may exit " + ruleOf(j.Cause.Kind).words
 	}
-	return "a node may exit " + ruleOf(j.Cause.Kind).words
+	return "the exit is declared"
 }
 
 func ruleOf(kind Kind) rule {
-	for _, r := range rules {
+	for _, r := range slices.Concat(rules, occasions) {
 		if r.kind == kind {
 			return r
 		}
@@ -98,5 +105,23 @@ func (e Exit) mayBeChosen() bool {
 func (e Exit) isFromOutside() bool {
 	return slices.Contains([]syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP}, e.signal())
 }
+
+// obeys reports whether a process has ended by a stop signal that leaves this code. As process 1, a Go program without a handler cannot
+// die of the signal, and exits with 2 (dieFromSignal in its runtime).
+func (e Exit) obeys(code int) bool {
+	lacksHandler := e.Code == 2 && len(e.Reports) == 0 && !e.Own
+	return e.isClean() || e.Code == code || lacksHandler
+}
+
+// The texts of EIO and ENOSPC. Go begins them in lower case, glibc does not, and musl and SQLite say "I/O error".
+const (
+	IOError = `(?i:input/output error|I/O error|\bEIO\b)`
+	NoSpace = `(?i:no space left on device|disk is full|\bENOSPC\b)`
+)
+
+// OfDisk matches both.
+var OfDisk = regexp.MustCompile(IOError + "|" + NoSpace)
+
+func (e Exit) namesDiskError() bool { return e.hasOwnCode() && OfDisk.MatchString(e.Line) }
 
 func (e Exit) couldNotJoin() bool { return containers.SaysJoinFailed(e.Line) }

@@ -4,7 +4,7 @@
 #   RAFTLAB=path/to/raftlab ./write.sh [PATTERN]
 #
 # The pattern, such as 'exit-*', selects runs by their names. The release 126c3f8e wrote the runs that are here.
-# It excused three that must fail: last-voter-with-leader, log-network-without-fault and log-disk-before-fault.
+# It excused some that must fail: last-voter-with-leader, log-disk-before-fault, and those with `undeclared` in their names.
 # A line `real` is a run of the example store. A line `derived` copies a real run, and edits its record with the filter of jq that it states:
 # virtual time has no slow platform, no memory limit and no lab that fails.
 set -euo pipefail
@@ -118,36 +118,38 @@ derived broken-run-excused classic-local-read '.failed.run = "the client program
 # The rules of package exits.
 real exit-kill-excused NONE=1 'at 1s crash n2 for 1s\nend 5s'
 real exit-stop-injected NONE=1 'at 1s crash n2 signal=TERM for 1s\nend 5s'
-real exit-stop-excused ON_TERM=exit 'at 1s crash n2 signal=TERM for 1s\nend 5s'
+real exit-stop-undeclared-fails ON_TERM=exit 'at 1s crash n2 signal=TERM for 1s\nend 5s'
 real exit-stuck-excused ON_TERM=ignore 'at 1s crash n2 signal=TERM for 1s\nend 5s'
 real exit-disk-error-excused NONE=1 'at 1s disk-error n2 for 3s\nend 6s'
 real exit-disk-error-fails EXIT=5s,5.1s 'at 1s disk-error n3 for 3s\nend 6s'
-real exit-held-sync-excused EXIT=8s,8.1s 'at 1s disk-hang n2 for 8s\nend 11s'
+real exit-held-sync-undeclared-fails EXIT=8s,8.1s 'at 1s disk-hang n2 for 8s\nend 11s'
 real exit-held-sync-fails EXIT=13s,13.1s 'at 1s disk-hang n2 for 3s\nend 14s'
-real exit-removal-excused EXIT=5s,5.1s 'at 1s leave n2 for 4s\nend 8s'
+real exit-removal-undeclared-fails EXIT=5s,5.1s 'at 1s leave n2 for 4s\nend 8s'
 real exit-removal-fails EXIT=5s,5.1s 'at 1s leave n3 for 4s\nend 8s'
 real exit-declared-excused EXIT=5s,5.1s 'end 6s' --exits 'giving up'
 real exit-declared-fails EXIT=5s,5.1s 'end 6s' --exits 'other words'
 derived exit-kill-fails exit-kill-excused '.exits.all[0].code = 139'
-derived exit-stop-fails exit-stop-excused '.exits.all[0].code = 139'
+derived exit-stop-fails exit-stop-undeclared-fails '.exits.all[0].code = 139'
 derived exit-stuck-fails exit-stuck-excused '.exits.all[0].code = 139'
 
-# In exit-stop-excused, n2 has exited with the code 3, and the lab has started it again. These runs give that exit another cause.
+# In exit-stop-undeclared-fails, n2 has exited with the code 3, and the lab has started it again. These runs give that exit another cause.
 cause() { echo ".exits.causes = [{kind: \"$1\", node: \"n2\", from_ns: (1 | s), to_ns: (${2:-4} | s)}]"; }
-for kind in no-room no-memory damage old-build starting; do
-  derived "exit-$kind-excused" exit-stop-excused "$(cause $kind)"
+for kind in no-room no-memory damage; do
+  derived "exit-$kind-excused" exit-stop-undeclared-fails "$(cause $kind)"
 done
-for kind in no-memory damage old-build starting; do
-  derived "exit-$kind-fails" exit-stop-excused "$(cause $kind 2)"
+for kind in old-build starting; do
+  derived "exit-$kind-undeclared-fails" exit-stop-undeclared-fails "$(cause $kind)"
 done
-derived exit-no-room-fails exit-stop-excused "$(cause no-room 2) | .exits.all[0] += {code: 139, at_ns: (8 | s)}"
-derived exit-joining-excused exit-stop-excused "$(cause joining) | .exits.all[0].line = \"failed to join the cluster\""
-derived exit-joining-fails exit-stop-excused "$(cause joining)"
+for kind in no-memory damage; do
+  derived "exit-$kind-fails" exit-stop-undeclared-fails "$(cause $kind 2)"
+done
+derived exit-no-room-fails exit-stop-undeclared-fails "$(cause no-room 2) | .exits.all[0] += {code: 139, at_ns: (8 | s)}"
+derived exit-starting-excused exit-stop-undeclared-fails "$(cause starting) | .exits.all[0].line = \"failed to join the cluster\""
+derived exit-joining-excused exit-stop-undeclared-fails "$(cause joining) | .exits.all[0].line = \"failed to join the cluster\""
+derived exit-joining-fails exit-stop-undeclared-fails "$(cause joining)"
 
 # Reports in logs.
-real log-network-excused 'SAY=Exception_in_thread_"peer"_java.net.SocketException:_Connection_reset' 'at 1s partition n2 for 4s\nend 7s'
-real log-network-fails 'SAY=Exception_in_thread_"peer"_java.lang.IllegalStateException:_no_entry' 'at 1s partition n2 for 4s\nend 7s'
-real log-network-without-fault 'SAY=Exception_in_thread_"peer"_java.net.SocketException:_Connection_reset' 'end 7s'
+real log-network-undeclared-fails 'SAY=Exception_in_thread_"peer"_java.net.SocketException:_Connection_reset' 'at 1s partition n2 for 4s\nend 7s'
 real log-disk-excused 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-error n2 for 500ms\nend 7s'
 real log-disk-before-fault 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-slow n2 for 1s\nat 4s disk-error n2 for 3s\nend 8s'
 real log-disk-fails 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-error n3 for 4s\nend 7s'

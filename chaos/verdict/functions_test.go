@@ -1,0 +1,99 @@
+package verdict
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/observe/roster"
+	"raftlab/harness"
+	"raftlab/linearizability"
+)
+
+// withCAS adds a cas after each put. It fails if `fails` says so.
+func withCAS(fails func(operation) bool) func(*Record) {
+	return func(r *Record) {
+		for _, op := range r.History.Operations {
+			if op.Kind != linearizability.Put {
+				continue
+			}
+
+			op.Kind = linearizability.CAS
+			if fails(op) {
+				op.Outcome = linearizability.Failed
+				op.Error = "not now"
+			}
+			r.History.Operations = append(r.History.Operations, op)
+		}
+	}
+}
+
+func within(during harness.Interval, nodes ...string) func(operation) bool {
+	return func(op operation) bool {
+		return slices.Contains(nodes, op.Node) && during.From <= op.Call && op.Call < during.To
+	}
+}
+
+func TestAFunctionThatHasWorkedFailsIfItDiesWithoutAFault(t *testing.T) {
+	all := five[:3]
+	mostlyAborted := func(op operation) bool { return op.Call > 80*time.Second || op.Call/time.Second%10 != 0 }
+	servedAsLeader := func(op operation) bool { return op.Node == "n3" || op.Node == "n2" && op.Call > 10*time.Second }
+	ledAtFirst := func(r *Record) {
+		for _, s := range r.samples["n2"][:12] {
+			s.Status.Role = "leader"
+		}
+	}
+
+	for name, c := range map[string]struct {
+		run   *cluster
+		fails bool
+	}{
+		"at all nodes":                 {healthy(t).with(withCAS(within(fromSecond(80, 100), all...))), true},
+		"at one node":                  {healthy(t).with(withCAS(within(fromSecond(60, 100), "n2"))), true},
+		"at both followers":            {healthy(t).with(withCAS(within(fromSecond(60, 100), "n2", "n3"))), true},
+		"beyond the heal":              {healthy(t).inject("pause n2").with(withCAS(within(fromSecond(10, 100), "n2"))), true},
+		"only during the fault":        {healthy(t).inject("pause n2").with(withCAS(within(troubled, "n2"))), false},
+		"at all, within the bound":     {healthy(t).with(withCAS(within(fromSecond(90, 100), all...))), false},
+		"at one, within its bound":     {healthy(t).with(withCAS(within(fromSecond(80, 100), "n2"))), false},
+		"it has never worked":          {healthy(t).with(withCAS(within(always, all...))), false},
+		"followers never serve it":     {healthy(t).with(withCAS(within(always, "n2", "n3"))), false},
+		"it served only as the leader": {healthy(t).with(ledAtFirst).with(withCAS(servedAsLeader)), false},
+		"it has always failed often":   {healthy(t).with(withCAS(mostlyAborted)), false},
+	} {
+		result, _ := c.run.judged()
+		got := verdictOf(result, checklist.Function("cas"))
+		if (got.Verdict == Fail) != c.fails || c.fails && !strings.Contains(got.Reason, "not now") {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestAFunctionWithoutASuccessIsUnknownAndItsLineLeavesItOut(t *testing.T) {
+	run := healthy(t).with(withCAS(within(always, five...)))
+	run.Functions = []linearizability.Kind{linearizability.Get, linearizability.Put, linearizability.CAS}
+	run.Declared = []string{"get", "put", "cas", "status"}
+
+	result, _ := run.judged()
+	got := verdictOf(result, checklist.Coverage)
+	if got.Verdict != Unknown || !strings.HasSuffix(got.Reason, "functions: get,put,status") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAVoterThatTheStoreDropsNeedsAnAutopilot(t *testing.T) {
+	for _, c := range []struct {
+		fault                 string
+		autopilot, isDoubtful bool
+	}{{"pause n2", false, true}, {"pause n2", true, false}, {"leave n2", false, false}} {
+		run := healthy(t).inject(c.fault).says("n2", roster.Outside, 11, 14)
+		run.Autopilot = c.autopilot
+
+		result, _ := run.judged()
+		got := verdictOf(result, checklist.Coverage)
+		if strings.Contains(got.Reason, autopilotLine) != c.isDoubtful {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
