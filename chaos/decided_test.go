@@ -49,7 +49,7 @@ func (panickedAtStart) Log(_ context.Context, _ string, w io.Writer) error {
 	return err
 }
 
-func TestAPanicWhileTheClusterFormedDoesNotEndARunEarly(t *testing.T) {
+func TestAPanicWhileTheClusterFormedEndsARunEarly(t *testing.T) {
 	dir, err := harness.CreateRunDir(t.TempDir(), "test", 1, time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -63,13 +63,7 @@ func TestAPanicWhileTheClusterFormedDoesNotEndARunEarly(t *testing.T) {
 	defer p.recorder.Close()
 
 	if p.failedCheck(t.Context()) == "" {
-		t.Error("a panic during the run failed no check")
-	}
-
-	p.markLog("n1", len(panicAtStart))
-	check := p.failedCheck(t.Context())
-	if check != "" {
-		t.Errorf("a panic before the run failed the check %q", check)
+		t.Error("the panic failed no check")
 	}
 }
 

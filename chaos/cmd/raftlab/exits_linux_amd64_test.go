@@ -87,3 +87,15 @@ func TestCheckShowsTheWarningsOfARun(t *testing.T) {
 		wantSaid(t, line, chaos.ExitPass, "its last line: no offsets")
 	}
 }
+
+func TestAnExitAtTheFirstStartFails(t *testing.T) {
+	testenv.Long(t)
+	const dies = `if *self == "n2" && os.Mkdir(*dataDir+"/once", 0o700) == nil {
+		log.Fatal("no port")
+	}
+	n.servePeers()`
+	enterEditedExample(t, [3]string{"server/main.go", "n.servePeers()", dies})
+
+	wantSaid(t, "run deposed-leader --system .", chaos.ExitFail, "n2 ended by itself while the cluster started")
+	wantSaid(t, "run deposed-leader --system . --exits ^starting,.*no.port", chaos.ExitPass, "starts it again")
+}

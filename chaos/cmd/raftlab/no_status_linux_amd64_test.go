@@ -123,7 +123,7 @@ func TestANodeThatMissedWritesIsBehindWithoutAStatus(t *testing.T) {
 	}
 }
 
-func TestAClusterStartsAlthoughItsNodesPanicUntilTheyCanJoin(t *testing.T) {
+func TestNodesThatPanicUntilTheyCanJoinNeedADeclaration(t *testing.T) {
 	testenv.Long(t)
 	const joins = `join := func() {
 		if *self != "n1" && (os.Mkdir(*dataDir+"/first", 0o700) == nil || os.Mkdir(*dataDir+"/second", 0o700) == nil) {
@@ -137,6 +137,8 @@ func TestAClusterStartsAlthoughItsNodesPanicUntilTheyCanJoin(t *testing.T) {
 	n.servePeers()`
 	enterEditedExample(t, [3]string{"server/main.go", "n.servePeers()", joins})
 	for _, when := range []string{"before-it-listens", "later"} {
-		wantSaid(t, "run deposed-leader --system . --node-env JOINS="+when, chaos.ExitPass, "starts it again: panic: cannot join")
+		run := "run deposed-leader --system . --node-env JOINS=" + when
+		wantSaid(t, run, chaos.ExitFail, "no panic in any log")
+		wantSaid(t, run+" --exits cannot.join", chaos.ExitPass, "starts it again: panic: cannot join")
 	}
 }

@@ -58,13 +58,13 @@ func TestACautiousStoreGetsItsChangesOfTheMembers(t *testing.T) {
 		"chain all plan=remove:b,serve:all", "chain all plan=write+remove,write")
 }
 
-func TestARemovedNodeMayExitWhenItIsAMemberAgain(t *testing.T) {
-	requireEachFault(t, "allowed :=", "if !add && id == n.id { exitSoon() }; allowed :=", chaos.ExitPass, "has exited after its removal",
+func TestAnExitAfterARemovalFailsWithTheLineThatDeclaresIt(t *testing.T) {
+	requireEachFault(t, "allowed :=", "if !add && id == n.id { exitSoon() }; allowed :=", chaos.ExitFail, "|^removal, code 0:'",
 		"chain all plan=remove:a,serve:all", "leave leader")
 }
 
-func TestANodeThatStopsAfterADiskErrorIsRestarted(t *testing.T) {
-	requireEachFault(t, "log.Fatal(err)", "log.Print(err); select {}", chaos.ExitPass, "the lab had to kill",
+func TestANodeThatHangsAfterADiskErrorLeavesTheRunUnknown(t *testing.T) {
+	requireEachFault(t, "log.Fatal(err)", "log.Print(err); select {}", chaos.ExitUnknown, "^killed: did not show that it works",
 		"disk-error follower", "chain all plan=cut:b,write:leader,fail:b@catch-up-1")
 }
 

@@ -152,7 +152,9 @@ func isRightlyJudged(exit exits.Judged, result verdict.Result) bool {
 		return retires
 	case exits.Crashed:
 		return crashes
-	case exits.Excused, exits.Killed:
+	case exits.Killed:
+		return result.Verdict != verdict.Pass
+	case exits.Excused:
 		isShown := func(warning string) bool { return strings.Contains(withoutNumbers(warning), withoutNumbers(exit.Line)) }
 		return !retires && slices.ContainsFunc(result.Warnings, isShown)
 	}
