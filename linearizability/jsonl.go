@@ -14,6 +14,7 @@ import (
 
 	"raftlab/internal/memory"
 	"raftlab/internal/plaintext"
+	"raftlab/linearizability/internal/source"
 )
 
 // formatVersion increases when a field is added, removed or changes its meaning. The reader refuses unknown fields, because
@@ -70,7 +71,12 @@ func Read(r io.Reader) (History, error) {
 			break
 		}
 		p.line, p.bytes = p.line+1, p.bytes+int64(len(line))+1
-		if line = bytes.Trim(line, " \t\r,[]"); len(line) == 0 || line[0] == '#' || bytes.HasPrefix(line, []byte("//")) {
+		line = bytes.Trim(line, " \t\r,[]")
+		isComment := bytes.HasPrefix(line, []byte("#")) || bytes.HasPrefix(line, []byte("//"))
+		if isComment && bytes.ContainsAny(line, "{\r") {
+			return History{}, fmt.Errorf("%w: line %d: the comment may hide a record; delete it, or make it a record again", ErrHistory, p.line)
+		}
+		if len(line) == 0 || isComment {
 			continue // an editor or a script added it; each record is an object in braces
 		}
 		if string(line) == "{" {
@@ -223,6 +229,9 @@ func (p *reader) grow() error {
 }
 
 func (p *reader) take(line []byte) error {
+	if err := source.CheckEscapes(line); err != nil {
+		return err
+	}
 	switch op, kind := p.quick.read(line); {
 	case kind == "invoke" && p.begun:
 		return p.called(op)

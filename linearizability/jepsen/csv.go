@@ -28,7 +28,9 @@ type sheet struct {
 	header      []string
 	names       []string // the header as JSON
 	events      bool
+	padded      bool
 	keepsSpaces bool
+	isKey       []bool // by column
 }
 
 // findSheet looks for a header with at least three known columns.
@@ -41,17 +43,20 @@ func (d declarations) findSheet(text string) (s sheet, found bool) {
 		}
 		for _, s.separator = range ",;\t|" {
 			s.header, _ = s.reader("", line).Read() // a line that is no CSV has no columns
+			s.isKey = make([]bool, len(s.header))
 			known := map[role]bool{}
 			for i, name := range s.header {
 				s.header[i] = strings.Trim(name, " #\u00a0")
-				known[m.find(&m.root, nil, s.header[i]).role] = true
+				as := m.find(&m.root, nil, s.header[i]).role
+				known[as], s.isKey[i] = true, as == keyRole
 			}
 			delete(known, unknownRole)
 			delete(known, ignoredRole)
 			isEDNComment := line[0] == ';' && s.separator != ';'
 			if len(known) >= 3 && !isEDNComment {
 				s.events = !known[callRole]
-				s.keepsSpaces = !s.isPadded() && s.hasAppends()
+				s.padded = s.isPadded()
+				s.keepsSpaces = !s.padded && s.hasAppends()
 				return s, true
 			}
 		}
@@ -65,10 +70,13 @@ func (d declarations) findSheet(text string) (s sheet, found bool) {
 func (s sheet) isPadded() bool {
 	header, rest, _ := strings.Cut(s.text, "\n")
 	first, _, _ := strings.Cut(rest, "\n")
-	spaces := func(line string) int {
-		return strings.Count(line, " "+string(s.separator)) + strings.Count(line, string(s.separator)+" ")
-	}
-	return spaces(header) > 0 || 2*spaces(first) > len(s.header)
+	return s.spacesAtSeparators(header) > 0 || s.isPaddedRow(first)
+}
+
+func (s sheet) isPaddedRow(row string) bool { return 2*s.spacesAtSeparators(row) > len(s.header) }
+
+func (s sheet) spacesAtSeparators(line string) int {
+	return strings.Count(line, " "+string(s.separator)) + strings.Count(line, string(s.separator)+" ")
 }
 
 // hasAppends reports whether a space at the end of one cell can be in the middle of another.
@@ -118,9 +126,15 @@ func (d *declarations) fromCSV(text string) (string, error) {
 		return text, nil
 	}
 	d.isCSV = true
-	err := s.checkTitle(strings.TrimSuffix(text, s.text))
+	title := strings.TrimSuffix(text, s.text)
+	err := s.checkTitle(title)
 	if err != nil {
 		return "", err
+	}
+	for i, line := range strings.Split(title, "\n") {
+		if strings.TrimSpace(line) != "" {
+			d.unread.Add(i + 1)
+		}
 	}
 
 	addedBytes := len("{,}") // to each row
@@ -140,7 +154,7 @@ func (d *declarations) fromCSV(text string) (string, error) {
 	for written, asked := 1, int64(0); ; {
 		cells, err := rows.Read()
 		if errors.Is(err, io.EOF) {
-			return out.String(), nil
+			return out.String(), s.checkSpellings(*d)
 		}
 		if err != nil {
 			return "", advice.With(err, func(r *advice.Refusal) {
@@ -148,6 +162,10 @@ func (d *declarations) fromCSV(text string) (string, error) {
 					r.Line = syntax.StartLine
 				}
 			})
+		}
+		line, _ := rows.FieldPos(0)
+		if isComment(cells) {
+			d.unread.Add(line)
 		}
 		if s.hasNoData(cells) {
 			continue
@@ -161,7 +179,6 @@ func (d *declarations) fromCSV(text string) (string, error) {
 			return "", err
 		}
 
-		line, _ := rows.FieldPos(0)
 		out.WriteString(strings.Repeat("\n", line-written))
 		written = line
 		if err := s.writeRow(&out, cells); err != nil {
@@ -177,9 +194,10 @@ func areEmpty(cells []string) bool {
 // hasNoData reports whether a row is empty, a comment or the header, which joined files repeat.
 func (s sheet) hasNoData(cells []string) bool {
 	isHeader := slices.EqualFunc(cells, s.header, func(cell, name string) bool { return strings.Trim(cell, " #\u00a0\ufeff") == name })
-	isComment := strings.HasPrefix(cells[0], "#") && areEmpty(cells[1:])
-	return isHeader || isComment || areEmpty(cells)
+	return isHeader || isComment(cells) || areEmpty(cells)
 }
+
+func isComment(cells []string) bool { return strings.HasPrefix(cells[0], "#") && areEmpty(cells[1:]) }
 
 // rounded matches what a spreadsheet leaves of a long number.
 var rounded = regexp.MustCompile(`^\d([.,]\d{1,5})?E\+[1-9]\d$`)
@@ -191,31 +209,43 @@ func (s sheet) writeRow(out *strings.Builder, cells []string) error {
 
 	out.WriteByte('{')
 	for i, name := range s.header {
-		cell := cells[i]
-		if !s.keepsSpaces {
-			cell = strings.TrimSpace(cell)
-		}
+		cell := s.trim(cells[i])
 		if strings.Contains(cell, "E+") && rounded.MatchString(cell) {
 			return fmt.Errorf("the column %s has %s, which a spreadsheet has rounded; use the original file", name, cell)
 		}
 		out.WriteString(s.names[i])
-		s.writeCell(out, cell)
+		s.writeCell(out, cell, s.isKey[i])
 		out.WriteByte(',')
 	}
 	out.WriteByte('}')
 	return nil
 }
 
-// writeCell writes a cell as JSON.
-func (s sheet) writeCell(out *strings.Builder, cell string) {
+func (s sheet) trim(cell string) string {
+	if s.keepsSpaces {
+		return cell
+	}
+	return strings.TrimSpace(cell)
+}
+
+func isNullWord(cell string) bool {
 	is := func(word string) bool { return strings.EqualFold(cell, word) }
-	isEmpty := slices.ContainsFunc([]string{"", "null", "nil", "<nil>", "none", "nan", "na", "n/a"}, is)
+	return len(cell) <= len("<nil>") && slices.ContainsFunc([]string{"", "null", "nil", "<nil>", "none", "nan", "na", "n/a"}, is)
+}
+
+func isBooleanWord(cell string) bool {
+	return strings.EqualFold(cell, "true") || strings.EqualFold(cell, "false")
+}
+
+// writeCell writes a cell as JSON. A word in a key stays as it is.
+func (s sheet) writeCell(out *strings.Builder, cell string, isKey bool) {
+	isEmpty := cell == "" || !isKey && isNullWord(cell)
 	switch {
 	case isEmpty && s.events:
 		out.WriteString("null")
 	case isEmpty:
 		out.WriteString(`""`)
-	case is("true") || is("false"):
+	case !isKey && isBooleanWord(cell):
 		out.WriteString(lower(cell))
 	case strings.ContainsAny(cell[:1], `-0123456789"[{`) && cell == strings.TrimSpace(cell) && json.Valid([]byte(cell)):
 		out.WriteString(strings.ReplaceAll(cell, "\n", " "))

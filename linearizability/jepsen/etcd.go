@@ -12,6 +12,7 @@ import (
 
 	"raftlab/internal/advice"
 	"raftlab/internal/memory"
+	"raftlab/linearizability/internal/source"
 )
 
 // The robustness tests of etcd save a porcupine.Operation for each request in client-N/operations.json; see report/client.go in their
@@ -124,6 +125,9 @@ func fromEtcd(text string) (string, error) {
 		err := decoder.Decode(&op)
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			return out.String() + "{", nil // the reader of the records reports that the file is cut off
+		}
+		if err == nil {
+			err = source.CheckEscapes([]byte(rest[:decoder.InputOffset()]))
 		}
 		flat, unsupported := op.flatten()
 		if cmp.Or(err, unsupported) != nil {

@@ -33,12 +33,13 @@ type Event struct {
 	value string // as written in the file; it is valid
 	json  bool
 	exact bool // see History.Exactly
+	twins map[string]bool
 }
 
 // Value returns the value. Each call reads it again from the text of the file, because the values of a long history take several times the
 // memory of their text.
 func (e *Event) Value() any {
-	p := parser{text: e.value, json: e.json, exact: e.exact}
+	p := parser{text: e.value, json: e.json, exact: e.exact, twins: e.twins}
 	value, _ := p.next() // it ends at once if there is no value
 	return value
 }
@@ -53,6 +54,7 @@ func (v *Values) Of(e *Event) any {
 		p.boxes = new(boxes)
 	}
 	p.text, p.at, p.depth, p.json, p.exact, p.open, p.closed = e.value, 0, 0, e.json, e.exact, p.open[:0], p.closed[:0]
+	p.twins = e.twins
 	value, _ := p.next()
 	return value
 }

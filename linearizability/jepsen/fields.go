@@ -163,6 +163,7 @@ type field struct {
 	next       *field // in the last map; the next map most likely has the same order
 
 	isInRecords, isInEvents bool
+	lastEvent               int               // the number of the last event that has it
 	functions               map[string]string // by word
 	outcomes                map[wordOfFunction]outcome
 	unusedIn                []string        // functions

@@ -226,6 +226,7 @@ func (t *table) finish() error {
 
 	t.chooseOrder()
 	t.keepOnlyValues()
+	t.findTwins()
 	return nil
 }
 

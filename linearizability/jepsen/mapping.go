@@ -37,6 +37,7 @@ type declarations struct {
 
 	skips   []mapping.Rule // of the user
 	skipped int            // lines
+	unread  mapping.Lines  // the titles and comments of CSV
 }
 
 func (m Mapping) parse() (d declarations, err error) {

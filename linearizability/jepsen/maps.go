@@ -22,6 +22,7 @@ type mapReader struct {
 	line, counted int // the line of the byte with the position `counted`
 	lists         int // the lists of events so far
 
+	events    int               // including the present one
 	keys      []cell            // of the present event
 	unswapped bool              // the present event has the field swapped, and it is false
 	keyLike   map[string]string // the first value of each field that may name a key
@@ -83,6 +84,7 @@ func (r *mapReader) hasWordsOfJepsen() bool {
 func (d declarations) readParts(text string, parts []part, timeField string) (r *mapReader, torn string, err error) {
 	json := isJSON(text)
 	m := &mapper{declarations: d}
+	m.Unread = d.unread
 	t := newTable(text)
 	t.json = json
 	t.timeField = timeField
@@ -144,7 +146,9 @@ func (r *mapReader) arrange(parts []part) error {
 func (r *mapReader) series() (err error) {
 	p := &r.p
 	for open := 0; err == nil; {
+		end := p.at
 		p.space()
+		r.noteComments(end)
 		r.line += strings.Count(p.text[r.counted:p.at], "\n")
 		r.counted = p.at
 		if p.at == len(p.text) {
@@ -165,10 +169,28 @@ func (r *mapReader) series() (err error) {
 		case '{':
 			err = r.readMap()
 		default:
+			if strings.HasPrefix(p.text[p.at:], "#_") {
+				r.Unread.Add(r.line)
+			}
 			err = p.tag()
 		}
 	}
 	return err
+}
+
+// noteComments counts the comments with a map between a position and the parser, because they may be operations.
+func (r *mapReader) noteComments(from int) {
+	gap := r.p.text[from:r.p.at]
+	if len(gap) < 2 || !strings.Contains(gap, "{") {
+		return
+	}
+	number := r.line + strings.Count(r.p.text[r.counted:from], "\n")
+	for line := range strings.Lines(gap) {
+		if strings.Contains(line, "{") {
+			r.Unread.Add(number)
+		}
+		number++
+	}
 }
 
 func (r *mapReader) beginList() error {
@@ -322,6 +344,7 @@ type place struct {
 
 // readEvent reads the fields of a map into e, and skips its field "history". Their names may be keywords or strings, in any letter case.
 func (r *mapReader) readEvent(e *row) (history place, err error) {
+	r.events++
 	r.p.spellings = 0
 	r.unknown = r.unknown[:0]
 	r.keys = r.keys[:0]
@@ -355,7 +378,12 @@ func (r *mapReader) readEventFields(e *row, outer *field, history *place) error 
 		case f.hasRulesIn && p.atMap():
 			return r.readEventFields(e, f, history)
 		}
-		f.isInEvents = true
+
+		isRepeated := f.lastEvent == r.events && slices.Contains([]string{"process", "type", "f", "value"}, f.inEvents)
+		if isRepeated {
+			return fmt.Errorf("the field %s occurs twice, as if two events had become one", f.path)
+		}
+		f.isInEvents, f.lastEvent = true, r.events
 		return r.readEventField(e, f)
 	})
 }

@@ -7,13 +7,17 @@ import (
 	"strings"
 )
 
-// spellings is a set of ways to write a number.
+// spellings is a set of ways to write a number or a word.
 type spellings uint8
 
 const (
 	bare      spellings = 1 << iota // 5
 	inQuotes                        // "5"
 	withPoint                       // 5.0
+
+	symbol      // a
+	plainString // "a"
+	mimicking   // ":a"
 )
 
 func number(token string) bool {

@@ -102,7 +102,7 @@ func (o *operationReader) addOperation(r *record, line int) error {
 	call := row{
 		index: noIndex, line: int32(line), kind: kindOf(Invoke), time: from.whole, fraction: from.fraction, atZero: from == instant{},
 		process: o.name(r.cells[clientRole].word), f: o.name(f), node: o.name(r.cells[nodeRole].word),
-		key: o.name(r.key()),
+		key: o.name(o.keyOf(r)),
 	}
 	given, err := o.given(r, f)
 	if err != nil {
@@ -116,6 +116,20 @@ func (o *operationReader) addOperation(r *record, line int) error {
 	done.atZero = to == instant{}
 	o.complete(done, r, end, given)
 	return o.keepReply(reply)
+}
+
+// keyOf returns the key of a record. If several fields make up the key, one that is empty or missing keeps its place.
+func (o *operationReader) keyOf(r *record) string {
+	if !o.joinsKeys || len(r.keys) == 0 {
+		return r.key()
+	}
+	var parts []cell
+	for _, f := range o.fields {
+		if f.roleFor(r.f) == keyRole {
+			parts = append(parts, cell{field: f, text: o.orNil(r.cellOf(f))})
+		}
+	}
+	return joinKeys(parts)
 }
 
 // times returns the time of the call twice if the operation has not returned.
@@ -200,9 +214,13 @@ func (o *operationReader) addWithValue(e row, value string) {
 	o.values.WriteString(value)
 	e.to = uint32(o.values.Len())
 
-	p := parser{text: value, json: o.json}
-	_, _ = p.skip() // only for the spellings
-	o.add(e, p.spellings)
+	o.add(e, o.spellingsIn(value)|o.spellingsIn(o.names[e.key]))
+}
+
+func (t *table) spellingsIn(value string) spellings {
+	p := parser{text: value, json: t.json}
+	_, _ = p.skip() // the reader has checked it
+	return p.spellings
 }
 
 // interleave puts the events of whole operations into the order of their times. Porcupine uses the client only for its drawing, so the

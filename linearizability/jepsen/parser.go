@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"raftlab/linearizability/internal/source"
 )
 
 // depthMax limits the nesting of values. The transactions of Elle, the deepest values in public histories, have four levels.
@@ -19,7 +22,9 @@ type parser struct {
 	text  string
 	at    int
 	json  bool
-	exact bool // see History.Exactly
+	exact bool            // see History.Exactly
+	twins map[string]bool // the strings that keep their quotes if exact is set, besides numbers
+	raw   bool            // each number stays as it is written
 	depth int
 	dry   bool // check the text, and return no values
 	// The elements of lists that are not closed yet, and of those that are. Otherwise each list would need memory of its own.
@@ -45,12 +50,12 @@ func (p *parser) next() (any, error) {
 		text, err := p.quoted()
 		numeric := (p.dry || p.exact) && !p.naming && numeral(text)
 		switch {
-		case p.dry && numeric:
-			p.spellings |= inQuotes
-			fallthrough
-		case p.dry || err != nil:
+		case err != nil:
 			return nil, err
-		case numeric:
+		case p.dry:
+			p.noteString(text, numeric)
+			return nil, nil
+		case numeric, p.exact && p.twins[text]:
 			return `"` + text + `"`, nil
 		}
 		return text, nil
@@ -74,6 +79,17 @@ func (p *parser) next() (any, error) {
 	return p.atom()
 }
 
+func (p *parser) noteString(text string, numeric bool) {
+	switch {
+	case numeric:
+		p.spellings |= inQuotes
+	case mimics(text, p.json):
+		p.spellings |= mimicking
+	default:
+		p.spellings |= plainString
+	}
+}
+
 // skip checks the next value, and returns its text.
 func (p *parser) skip() (string, error) {
 	p.space()
@@ -94,6 +110,9 @@ func byteSet(members string) (all [256]bool) {
 	return all
 }
 
+// taggedMap matches an event of EDN such as #jepsen.history.Op{...}, which is no comment in JSON.
+var taggedMap = regexp.MustCompile(`^#[\w.]+\{`)
+
 // space skips spaces and comments.
 func (p *parser) space() {
 	for p.at < len(p.text) {
@@ -111,8 +130,8 @@ func (p *parser) space() {
 			return
 		case c == '\n', c == '\t', c == '\r', c == '\f', c == ':':
 			p.at++
-		case c == ';' && !p.json, p.json && (c == '#' || strings.HasPrefix(rest, "//")):
-			end := strings.IndexByte(rest, '\n')
+		case c == ';' && !p.json, p.json && (c == '#' && !taggedMap.MatchString(rest) || strings.HasPrefix(rest, "//")):
+			end := strings.IndexAny(rest, "\r\n")
 			if end < 0 {
 				end = len(rest)
 			}
@@ -226,10 +245,13 @@ func (p *parser) atom() (any, error) {
 		if small <= 0 && token[len(token)-1] != 'N' && plainNumber(token) != token {
 			p.spellings |= withPoint
 		}
+		if isSymbol(token) {
+			p.spellings |= symbol
+		}
 		return nil, nil
 	case small > 0 && small < len(smallNumbers):
 		return smallNumbers[small], nil
-	case small <= 0 && (!p.exact || token[len(token)-1] == 'N'):
+	case small <= 0 && (!p.exact && !p.raw || token[len(token)-1] == 'N'):
 		token = plainNumber(token)
 	}
 	return p.boxes.atom(token), nil
@@ -271,13 +293,21 @@ func (p *parser) word() (string, error) {
 	switch c := p.text[p.at]; {
 	case c == '"':
 		text, err := p.quoted()
-		return strings.TrimPrefix(text, ":"), err
+		return withoutColon(text), err
 	case c == '#' || ends[c]:
 		value, err := p.next()
 		return Text(value), err
 	}
 	token, _, err := p.token()
 	return strings.TrimPrefix(token, ":"), err
+}
+
+// withoutColon returns the name of a keyword that has become a string.
+func withoutColon(text string) string {
+	if text == ":" {
+		return text
+	}
+	return strings.TrimPrefix(text, ":")
 }
 
 // smallNumbers are shared, because the lists in a history repeat them millions of times.
@@ -309,6 +339,9 @@ func (p *parser) quoted() (string, error) {
 			r, size := unicodeEscape(rest[i:])
 			if size == 0 {
 				return "", fmt.Errorf("%q is not a valid escape", rest[i:min(len(rest), i+6)])
+			}
+			if utf16.IsSurrogate(r) { // WriteRune would make all of them equal
+				return "", source.HalfCharacter(rest[i : i+size])
 			}
 			b.WriteRune(r)
 			i += size - 1

@@ -35,16 +35,6 @@ func (h History) ByLines() History { return h.with((*table).byLines) }
 // ByTimes returns the history in which the times count. A call and a completion with the same time overlap, as in porcupine.
 func (h History) ByTimes() History { return h.with((*table).byTimes) }
 
-// Spellings reports whether the keys and values have numbers both with and without quotes, and whether they have a whole number with a
-// point, such as 5.0. Text makes no difference between 5, 5.0 and "5".
-func (h History) Spellings() (quotes, point bool) {
-	if h.table == nil {
-		return false, false
-	}
-	s := h.table.spellings
-	return s&bare != 0 && s&inQuotes != 0, s&withPoint != 0
-}
-
 // SpellingLines returns the first line with a number such as 5, with one such as "5", and with one such as 5.0. Each is 0 if there is none.
 func (h History) SpellingLines() (bare, quoted, point int) {
 	if h.table == nil {
@@ -53,7 +43,7 @@ func (h History) SpellingLines() (bare, quoted, point int) {
 	return int(h.table.spelledIn[0]), int(h.table.spelledIn[1]), int(h.table.spelledIn[2])
 }
 
-// Exactly returns the history in which 5, 5.0 and "5" are three values, as in Clojure.
+// Exactly returns the history in which 5, 5.0 and "5" are three values, as in Clojure, and in which twins differ.
 func (h History) Exactly() History { return h.with(func(t *table) { t.exact = true }) }
 
 // Without returns the history without the calls of a function.

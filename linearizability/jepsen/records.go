@@ -102,7 +102,7 @@ func wordOf(text string, json bool) string {
 		return text
 	}
 	if text[0] == '"' && !strings.Contains(text, `\`) {
-		return strings.TrimPrefix(text[1:len(text)-1], ":")
+		return withoutColon(text[1 : len(text)-1])
 	}
 	p := parser{text: text, json: json}
 	word, _ := p.word()
@@ -165,6 +165,18 @@ func (r *record) key() string {
 		return ""
 	}
 	return r.cells[keyRole].text
+}
+
+// hasKeyParts reports whether the record has several fields for its key, of which the user has declared one.
+func (r *record) hasKeyParts() bool {
+	parts, isDeclared := 0, false
+	for _, c := range r.all {
+		if c.roleFor(r.f) == keyRole {
+			parts++
+			isDeclared = isDeclared || c.isDeclared("")
+		}
+	}
+	return parts > 1 && isDeclared
 }
 
 // joinKeys returns the parts of a key as a list.

@@ -58,7 +58,7 @@ func (t *table) textOf(value string) string {
 	if value == "" {
 		return ""
 	}
-	e := Event{value: value, json: t.json, exact: t.exact}
+	e := Event{value: value, json: t.json, exact: t.exact, twins: t.twins}
 	return Text(e.Value())
 }
 

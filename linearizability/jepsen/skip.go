@@ -52,8 +52,7 @@ type lineForms struct {
 var partOfRecord = regexp.MustCompile(`^\s*("[^"]*"\s*:|:\S+\s)|^\s+("[^"]*"|[-\d.]+),?\s*$`)
 
 func (l *lineForms) mayBeOperation(line string) bool {
-	_, kind, _, _ := eventLine(line)
-	return kind != 0 || l.namesFunction(line) || l.isRow(line) || l.hasRecord(line) || partOfRecord.MatchString(line)
+	return eventIn(line).kind != 0 || brokenEvent.MatchString(line) || l.namesFunction(line) || l.isRow(line) || l.hasRecord(line) || partOfRecord.MatchString(line)
 }
 
 // isRow reports whether a line of CSV has the three cells that each operation and each event needs.

@@ -12,6 +12,7 @@ import (
 
 // habits are what all records of a history show, and a single one does not.
 type habits struct {
+	joinsKeys      bool            // a record has several fields for its key
 	called         map[string]int  // by function
 	confirmed      map[string]bool // the functions whose field "ok" is true somewhere
 	confirmsWrites bool            // put is one of them
@@ -127,6 +128,7 @@ func (h *habits) note(r *record, json bool) {
 	h.called[f]++
 	h.returns = h.returns || r.cells[returnRole].given()
 	h.keys = h.keys || r.cells[keyRole].given()
+	h.joinsKeys = h.joinsKeys || r.hasKeyParts()
 	h.appends = h.appends || f == "append"
 	h.confirmsSwaps = h.confirmsSwaps || f == "cas" && r.swapped().isTrue()
 	h.deniesWrites = h.deniesWrites || isWrite(f) && r.success().isFalse() && len(r.errors) == 0

@@ -28,9 +28,11 @@ type table struct {
 	notation     notation
 	sorted       bool // by the times, because the order of the lines says nothing
 
-	spellings   spellings // of the values of clients
-	spelledIn   [3]int32  // for each bit of spellings, the first line that has it
-	disorder    string    // see History.Disorder
+	spellings   spellings       // of the keys and values of clients
+	spelledIn   [3]int32        // for each spelling of a number, the first line that has it
+	twins       map[string]bool // the Text of each
+	twinPlace   string          // see History.Twins
+	disorder    string          // see History.Disorder
 	contradicts bool
 	strays      []int32 // the rows that complete no call
 }
@@ -127,10 +129,10 @@ func (t *table) keepOnlyValues() {
 func (t *table) event(r *row) Event {
 	e := Event{
 		Line: int(r.line), Index: r.index, Process: t.names[r.process], Type: types[r.kind], F: t.names[r.f], Time: r.time,
-		Error: t.names[r.err], Node: t.names[r.node], Absent: r.absent, Final: r.final, value: t.text[r.from:r.to], json: t.json, exact: t.exact,
+		Error: t.names[r.err], Node: t.names[r.node], Absent: r.absent, Final: r.final, value: t.text[r.from:r.to], json: t.json, exact: t.exact, twins: t.twins,
 	}
 	if r.key != 0 {
-		p := parser{text: t.names[r.key], json: t.json, exact: t.exact}
+		p := parser{text: t.names[r.key], json: t.json, exact: t.exact, twins: t.twins}
 		e.Key, _ = p.next() // the reader has checked it
 	}
 	return e

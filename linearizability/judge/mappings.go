@@ -27,6 +27,10 @@ func (r *Result) show(read mapping.Reading) {
 	if read.Skipped > 0 {
 		r.Include(Check{Name: "left out", Verdict: linearizability.Pass, Reason: count(read.Skipped, "line") + " that --map skips"})
 	}
+	if read.Unread.Count > 0 {
+		r.Include(Check{Name: "left out", Verdict: linearizability.Pass,
+			Reason: fmt.Sprintf("%s without an operation, the first in line %d", count(read.Unread.Count, "line"), read.Unread.First)})
+	}
 	if read.Form == "" {
 		return
 	}

@@ -75,7 +75,7 @@ type doubt struct {
 	place        string
 	usual, other string
 	weaker       bool // the other reading allows all that the usual one allows
-	settled      bool // the usual reading is a rule of raftlab, so the other one is only worth a sentence
+	settled      bool // the usual reading is a rule of raftlab, so the other one is only worth a sentence, unless it excuses a FAIL
 }
 
 // reading is a history as the checkers need it.
@@ -101,7 +101,9 @@ func (a assumptions) read(h jepsen.History, o Options) (r reading, err error) {
 	} else if place != "" {
 		note(doubt{place: place, usual: lineOrder, other: timeOrder, weaker: true})
 	}
-	if bare, quoted, point := h.SpellingLines(); bare > 0 && quoted > 0 {
+	if place := h.Twins(); place != "" {
+		note(doubt{place: place, usual: looseNumbers, other: exactNumbers})
+	} else if bare, quoted, point := h.SpellingLines(); bare > 0 && quoted > 0 {
 		place := fmt.Sprintf(`the file has numbers with and without quotes, such as "4" and 4, first in the lines %d and %d`, quoted, bare)
 		note(doubt{place: place, usual: looseNumbers, other: exactNumbers})
 	} else if point > 0 {
@@ -238,7 +240,7 @@ func (a assumptions) compare(ctx context.Context, r *Result, h jepsen.History, d
 		why := fmt.Sprintf("%s: the verdict is %s with --assume %s, and %s with --assume %s",
 			strings.Join(places, "; "), r.Verdict, strings.Join(usuals, ","), again.Verdict, strings.Join(others, ","))
 		switch {
-		case settled:
+		case settled && r.Verdict != linearizability.Fail:
 			mentioned = true
 			r.Include(Check{Name: oneReading, Verdict: linearizability.Pass, Reason: why})
 		case slices.Equal(others, []string{lineOrder}) && r.Verdict != linearizability.Undecided && again.Verdict != linearizability.Undecided:

@@ -93,7 +93,7 @@ func TestSkipKeepsTheOperationsOfEachForm(t *testing.T) {
 	numbered := inTurn("1 a", "1 b", "7 b", "7 "+late)
 	indented := strings.ReplaceAll(inTurn("put a", "put b", "get b", "get late"), ",", ",\n  ")
 	ask(t, map[string]question{
-		"a log":                   {log + "1 :invoke :read nil\n1 :ok :read 1 late\nlate\n", Options{Map: "late=skip"}, "FAIL", "1 line that"},
+		"a log":                   {log + "1 :invoke :read nil\n1 :ok :read 1\tlate\nlate\n", Options{Map: "late=skip"}, "FAIL", "1 line that"},
 		"numbers":                 {numbered + note, Options{Map: "late=skip,op:7=get"}, "FAIL", "1 line that"},
 		"numbers in CSV":          {sheet + "0,x,a,7,8,late\nlate\n", Options{Map: "late=skip,op:0=get"}, "FAIL", "1 line that"},
 		"an unknown function":     {inTurn("put a", "put b", "get b", "lookup "+late) + note, Options{Map: "late=skip"}, "REFUSED", "op:lookup=MEANING"},

@@ -17,9 +17,21 @@ type Reading struct {
 	// DeniesWrites means that the flag "swapped" is false in an acknowledged write that is no cas.
 	DeniesWrites bool
 	Skipped      int    // lines that the user has left out
+	Unread       Lines  // that are no operations, such as the messages of a log
 	Accepted     string // a line of this form
 
 	Files Files
+}
+
+// Lines counts some lines of a file.
+type Lines struct{ Count, First int }
+
+// Add counts the line with this number.
+func (l *Lines) Add(number int) {
+	if l.Count == 0 {
+		l.First = number
+	}
+	l.Count++
 }
 
 // Doubt is a part of a mapping that has another plausible reading.

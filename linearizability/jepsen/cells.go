@@ -1,0 +1,147 @@
+package jepsen
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"raftlab/internal/advice"
+)
+
+// CSV has no types, so writeCell gives several spellings one meaning: it drops spaces, and knows many words for null and for the
+// booleans. That is harmless only if the clients do not use two of them.
+
+// dataCell is a cell with a key or a value.
+type dataCell struct {
+	meaning
+	spelling string
+	line     int
+	isSent   bool // by a client; otherwise, the store has returned it, or the function has no use for it
+}
+
+// meaning is what the reader makes of a cell.
+type meaning struct {
+	keyColumn int // from 1; 0 for a value
+	json      string
+}
+
+// checkSpellings refuses a text in which two keys or two written values would become one, or a written value would become an empty cell. It
+// reads the rows twice, so that it need remember only the cells that the reader changes.
+func (s sheet) checkSpellings(d declarations) (err error) {
+	changed := map[meaning]dataCell{}
+	s.eachDataCell(d, mayChange, func(c dataCell) {
+		_, known := changed[c.meaning]
+		if c.isSent && !known {
+			changed[c.meaning] = c
+		}
+	})
+	if len(changed) == 0 {
+		return nil
+	}
+
+	s.eachDataCell(d, func(string) bool { return true }, func(c dataCell) {
+		first, found := changed[c.meaning]
+		hidesValue := c.keyColumn == 0 && isNullWord(strings.TrimSpace(first.spelling)) && strings.TrimSpace(first.spelling) != ""
+		if err == nil && found && first.spelling != c.spelling && (c.isSent || hidesValue) {
+			err = advice.At(c.line, "the cell %q would count as %q in line %d; if they are the same, spell them alike, and otherwise convert the file to JSON",
+				short(c.spelling), short(first.spelling), first.line)
+		}
+	})
+	return err
+}
+
+// mayChange reports whether the reader may take a cell for another one.
+func mayChange(cell string) bool {
+	if cell == "" {
+		return false
+	}
+	return cell != strings.TrimSpace(cell) || cell[0] == '"' || isNullWord(cell) || isBooleanWord(cell) && cell != lower(cell)
+}
+
+// eachDataCell yields the keys and values with a wanted spelling. The text has passed writeRow.
+func (s sheet) eachDataCell(d declarations, wanted func(spelling string) bool, yield func(dataCell)) {
+	m := mapper{declarations: d}
+	var columns []*field
+	for _, name := range s.header {
+		columns = append(columns, m.find(&m.root, nil, name))
+	}
+
+	rows := s.reader("", s.text)
+	rows.ReuseRecord = true
+	for {
+		from := rows.InputOffset()
+		cells, err := rows.Read()
+		if err != nil {
+			return
+		}
+		if s.hasNoData(cells) {
+			continue
+		}
+		line, _ := rows.FieldPos(0)
+
+		for i, spelling := range s.spellings(cells, s.text[from:rows.InputOffset()])[:len(columns)] {
+			if !wanted(spelling) {
+				continue
+			}
+			function := functionOfRow(&m, columns, cells)
+			as := columns[i].roleFor(function)
+			if !slices.Contains([]role{keyRole, valueRole, newRole, expectedRole, resultRole}, as) {
+				continue
+			}
+
+			var json strings.Builder
+			s.writeCell(&json, s.trim(cells[i]), as == keyRole)
+			writes := function != "" && !isRead(function) && function != "delete" && function != "release"
+			c := dataCell{meaning{0, json.String()}, spelling, s.above + line, writes && (as == valueRole || as == newRole)}
+			if as == keyRole {
+				c.keyColumn, c.isSent = i+1, true
+			}
+			yield(c)
+		}
+	}
+}
+
+func functionOfRow(m *mapper, columns []*field, cells []string) string {
+	for i, column := range columns {
+		if column.role != functionRole {
+			continue
+		}
+		if f := m.functionIn(cell{field: column, word: strings.TrimSpace(cells[i])}); f != "" {
+			return f
+		}
+	}
+	return ""
+}
+
+func (s sheet) hasLeadingSpace(row string) bool {
+	for cell := range strings.SplitSeq(strings.Trim(row, "\n"), string(s.separator)) {
+		if strings.TrimLeftFunc(cell, unicode.IsSpace) != cell {
+			return true
+		}
+	}
+	return false
+}
+
+// spellings returns the cells of a row with their spaces, unless the spaces align the columns.
+func (s sheet) spellings(cells []string, row string) []string {
+	switch {
+	case s.keepsSpaces:
+		return cells
+	case s.padded || s.isPaddedRow(row):
+		trimmed := make([]string, len(cells))
+		for i, cell := range cells {
+			trimmed[i] = strings.TrimSpace(cell)
+		}
+		return trimmed
+	case !s.hasLeadingSpace(row):
+		return cells
+	}
+
+	untrimmed := s.reader("", row)
+	untrimmed.TrimLeadingSpace = false
+	all, err := untrimmed.Read()
+	if err != nil { // a space stands before a quote, and so belongs to no cell
+		return cells
+	}
+	return all
+}

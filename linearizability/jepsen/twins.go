@@ -1,0 +1,136 @@
+package jepsen
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Text makes some different spellings equal, because a store may return 5.0 for 5. Twins are two spellings for which this is no
+// explanation: the clients themselves use both, such as the keys 1.1 and 1.10, or they are no numbers, such as :a and ":a".
+
+// mimics reports whether a string has the Text of a value that is no string. Text itself keeps "true" and "false" apart.
+func mimics(text string, json bool) bool {
+	if text == "" {
+		return false
+	}
+	isCollection := text[0] == '[' || text[0] == '{'
+	isOfEDN := text[0] == '#' || text[0] == ':' || text[0] == '\\'
+	hasExponent := beginsLikeNumber(text) && !numeral(text) && number(text)
+	return isCollection || isOfEDN && !json || hasExponent || text == "nil"
+}
+
+func beginsLikeNumber(text string) bool { return text[0]-'0' <= 9 || text[0] == '-' }
+
+// isSymbol reports whether an atom of EDN is a plain word, whose Text is that of a string.
+func isSymbol(token string) bool {
+	return token[0] != ':' && !beginsLikeNumber(token) && token != "true" && token != "false"
+}
+
+// Twins describes the first two keys or values that differ, but have the same Text. It is empty if there are none. Exactly keeps them apart.
+func (h History) Twins() string {
+	if h.table == nil {
+		return ""
+	}
+	return h.table.twinPlace
+}
+
+// use is a key, a value or a part of one.
+type use struct {
+	value  any // each number is as in the file
+	line   int32
+	isSent bool // by a client; otherwise, the store has returned it
+}
+
+// looseText is the Text of the value in the usual reading.
+func (u use) looseText() string {
+	if atom, isAtom := u.value.(Atom); isAtom {
+		return plainNumber(string(atom))
+	}
+	return Text(u.value)
+}
+
+// isUnusual reports whether the value can have a twin with the usual spelling.
+func (u use) isUnusual(json bool) bool {
+	switch v := u.value.(type) {
+	case string:
+		return mimics(v, json)
+	case Atom:
+		return isSymbol(string(v)) || u.isSent && plainNumber(string(v)) != string(v)
+	}
+	return false
+}
+
+// findTwins reads the values twice, so that it need remember only those with an unusual spelling.
+func (t *table) findTwins() {
+	hasSymbolsAndStrings := t.spellings&(symbol|plainString) == symbol|plainString
+	if t.spellings&(withPoint|mimicking) == 0 && !hasSymbolsAndStrings {
+		return
+	}
+
+	unusual := map[string]use{} // by looseText
+	hasBrackets := false
+	t.eachUse(func(u use) {
+		if u.isUnusual(t.json) && unusual[u.looseText()].line == 0 {
+			unusual[u.looseText()] = u
+			hasBrackets = hasBrackets || strings.ContainsAny(u.looseText()[:1], "[{#")
+		}
+	})
+	if len(unusual) == 0 {
+		return
+	}
+
+	t.eachUse(func(u use) {
+		_, isString := u.value.(string)
+		_, isAtom := u.value.(Atom)
+		if u.value != nil && !isString && !isAtom && !hasBrackets {
+			return
+		}
+		text := u.looseText()
+		first, found := unusual[text]
+		if !found || first.value == u.value || !u.isSent && numeral(text) {
+			return
+		}
+
+		if t.twins == nil {
+			t.twins = map[string]bool{}
+			t.twinPlace = fmt.Sprintf("%s in line %d and %s in line %d count as one", short(exporting.text(first.value)), first.line, short(exporting.text(u.value)), u.line)
+		}
+		t.twins[strings.Clone(text)] = true
+	})
+}
+
+func (t *table) eachUse(yield func(use)) {
+	var visit func(u use)
+	visit = func(u use) {
+		yield(u)
+		part := func(value any) { visit(use{value, u.line, u.isSent}) }
+		switch v := u.value.(type) {
+		case List:
+			for _, element := range v {
+				part(element)
+			}
+		case Set:
+			for _, element := range v {
+				part(element)
+			}
+		case Map:
+			for _, e := range v {
+				part(e.Key)
+				part(e.Value)
+			}
+		}
+	}
+
+	p := parser{json: t.json, raw: true, boxes: new(boxes)}
+	read := func(text string) any {
+		p.text, p.at, p.open, p.closed = text, 0, p.open[:0], p.closed[:0]
+		value, _ := p.next() // the reader has checked it
+		return value
+	}
+	for _, r := range t.rows {
+		if r.process != nemesis {
+			visit(use{read(t.names[r.key]), r.line, true})
+			visit(use{read(t.text[r.from:r.to]), r.line, r.is(Invoke)})
+		}
+	}
+}
