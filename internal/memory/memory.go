@@ -1,5 +1,6 @@
 // Package memory keeps the one budget that the readers and the searches of a check share: the smaller of the user's limit and what the
-// machine leaves. A Go program cannot recover from a failed allocation, so they ask for Room before they grow.
+// machine leaves. A Go program cannot recover from a failed allocation, so they ask for Room before they grow. They ask with estimates, so
+// a check can exceed the budget a little.
 package memory
 
 import (

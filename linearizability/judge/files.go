@@ -14,6 +14,15 @@ import (
 
 // Several files can be the clients of one test, or separate tests. If separate tests are joined, the writes of one can explain a stale
 // read of another, or make a correct read look stale.
+//
+// Files that have several clients in common, and read only their own values, are separate tests. If the files do not name different
+// clients, and would get the opposite verdict as separate tests, the verdict is UNKNOWN. For this, the violation of a single file counts if
+// the file reads only its own values, or if it writes and each other file is a correct test by itself.
+//
+// Files cannot prove that they are one test. A second test can still hide a violation if its clients have other names, if it is in the same
+// file, or if a file is a pipe. It can also if the wrong file reads a value that it has not written in one piece, and a file only reads or a
+// second one does not pass alone. In turn, the files of one test that do not name different clients can be UNKNOWN if they are short or
+// their values repeat.
 
 // ErrSeparateTests means that each of several files is a whole history, and needs a verdict of its own.
 var ErrSeparateTests = errors.New("the files are separate tests")
