@@ -49,8 +49,9 @@ type PowerCut struct {
 	// "all", a power cut has the same result as a process crash.
 	Keep string `json:"keep"`
 	// Journal makes names as durable as on ext4 and XFS, which promise more than POSIX: the fsync of a new file also saves its name, the new
-	// directories above it, and all earlier changes of names ("safe file flush" in Pillai et al., OSDI 2014). A change of a file's size is in
-	// the same journal, so the next fsync of that file saves all changes of names before it.
+	// directories above it, and all earlier changes of names ("safe file flush" in Pillai et al., OSDI 2014). Each change of an inode is in
+	// the same journal, so the next fsync of that file saves all changes of names before it. An fdatasync does so only after a change of the
+	// size or the blocks, as by the first write into a hole or into reserved space.
 	Journal bool   `json:"journal,omitempty"`
 	Seed    uint64 `json:"seed"`
 	// Flip is the number of bits that the power cut inverts. The disk inverts no bit of a zero byte, because a file may end

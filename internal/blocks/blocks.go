@@ -4,6 +4,8 @@
 package blocks
 
 import (
+	"bytes"
+	"io"
 	"math"
 	"slices"
 )
@@ -81,4 +83,25 @@ func (s Set) HasAll(wanted Run) bool {
 // HasAny reports whether at least one block of a run is in the set.
 func (s Set) HasAny(wanted Run) bool {
 	return slices.ContainsFunc(s, func(r Run) bool { return max(r.First, wanted.First) < min(r.After, wanted.After) })
+}
+
+// FillsHole reports whether a write to these blocks of a file is the first one to any of them. The set has the blocks that are known to
+// have been written. Any other block counts as a hole if it has only zeros.
+func (s Set) FillsHole(file io.ReaderAt, written Run) bool {
+	if s.HasAll(written) {
+		return false
+	}
+
+	content := make([]byte, Size)
+	for block := written.First; block < written.After; block++ {
+		if s.HasAll(Run{First: block, After: block + 1}) {
+			continue
+		}
+
+		length, _ := file.ReadAt(content, block*Size) // what lies after the end is a hole too
+		if len(bytes.TrimLeft(content[:length], "\x00")) == 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -53,6 +53,7 @@ type Disk struct {
 	limbo    int                       // number of files moved so far to the directory limbo, which keeps removed files until the removal is durable
 	used     map[uint64]map[int64]bool // while the disk is full, by inode: the blocks that contain data
 	reserved map[uint64]blocks.Set     // by inode: see Allocate
+	filled   map[uint64]blocks.Set     // by inode: the blocks that the program has written, so that their zeros are no holes
 }
 
 type hold struct{ since time.Time }
@@ -65,6 +66,7 @@ func New(back string) *Disk {
 		holds:    map[*hold]bool{},
 		inodes:   map[uint64]*inode{},
 		reserved: map[uint64]blocks.Set{},
+		filled:   map[uint64]blocks.Set{},
 	}
 }
 

@@ -154,6 +154,7 @@ func (n *node) Setattr(ctx context.Context, h fs.FileHandle, in *fuse.SetAttrIn,
 		}
 		in.Valid &^= fuse.FATTR_SIZE
 	}
+	n.disk.noteAttributes(inodeAt(n.where()))
 	if own, ok := h.(*handle); ok {
 		return own.Getattr(ctx, out) // changes of the times or the mode of an open file are ignored
 	}
@@ -210,8 +211,15 @@ func (h *handle) Write(_ context.Context, data []byte, off int64) (uint32, sysca
 	return uint32(n), fs.ToErrno(err)
 }
 
-func (h *handle) Fsync(context.Context, uint32) syscall.Errno {
-	return fs.ToErrno(h.disk.call("fsync", nameOf(h.file), func() error { return h.disk.Sync(h.file) }))
+// onlyData is FUSE_FSYNC_FDATASYNC in include/uapi/linux/fuse.h.
+const onlyData = 1
+
+func (h *handle) Fsync(_ context.Context, flags uint32) syscall.Errno {
+	kind := fullSync
+	if flags&onlyData != 0 {
+		kind = dataSync
+	}
+	return fs.ToErrno(h.disk.call("fsync", nameOf(h.file), func() error { return h.disk.sync(h.file, kind) }))
 }
 
 // Allocate refuses all modes that change data, such as holes. Programs must expect this answer (fallocate(2)).

@@ -23,9 +23,10 @@ type step struct {
 	newName   string
 	limbo     string // path of the removed or replaced file until the step is durable
 	created   bool
-	ino       uint64   // of the created file
-	journaled bool     // see diskfault.PowerCut.Journal
-	resized   []uint64 // the files whose sizes have changed between this step and the next
+	ino       uint64 // of the created file
+	journaled bool   // see diskfault.PowerCut.Journal
+	// changes has the files whose inodes have changed between this step and the next, with the weakest sync that saves the change.
+	changes map[uint64]syncKind
 }
 
 func (s *step) close() {
@@ -139,6 +140,7 @@ func (d *Disk) Rename(dir, name, newDir, newName string) error {
 		return err
 	}
 	d.names = append(d.names, s)
+	d.noteChange(inodeAt(target), fullSync) // a rename changes the time of the file
 	return nil
 }
 
@@ -168,7 +170,7 @@ func (d *Disk) SyncDir(dir string) error {
 		return syscall.EIO
 	}
 	d.counters.Syncs++
-	d.journal(f, st.Ino)
+	d.journal(f, st.Ino, fullSync)
 	var failed error
 	d.names = slices.DeleteFunc(d.names, func(s *step) bool {
 		if !slices.Contains(covered, s) || !s.changed(st.Ino) {
@@ -180,19 +182,48 @@ func (d *Disk) SyncDir(dir string) error {
 	return failed
 }
 
-// noteSize puts a change of a file's size into the journal, behind all earlier steps. The caller must hold d.mu.
-func (d *Disk) noteSize(ino uint64, old, size int64) {
-	if size == old || len(d.names) == 0 {
+// syncKind says which changes of an inode a sync saves.
+type syncKind int
+
+const (
+	dataSync syncKind = iota // fdatasync: its size and its blocks
+	fullSync                 // fsync: also its times and its mode
+)
+
+// noteChange puts a change of an inode into the journal, behind all earlier steps. The caller must hold d.mu.
+func (d *Disk) noteChange(ino uint64, savedBy syncKind) {
+	if len(d.names) == 0 {
 		return
 	}
+
 	last := d.names[len(d.names)-1]
-	if !slices.Contains(last.resized, ino) {
-		last.resized = append(last.resized, ino)
+	if last.changes == nil {
+		last.changes = map[uint64]syncKind{}
+	}
+	needed, hasChanged := last.changes[ino]
+	if !hasChanged || savedBy < needed {
+		last.changes[ino] = savedBy
 	}
 }
 
+// noteContent is noteChange for a write or a truncation, which always changes the time.
+func (d *Disk) noteContent(ino uint64, changesLayout bool) {
+	if changesLayout {
+		d.noteChange(ino, dataSync)
+	} else {
+		d.noteChange(ino, fullSync)
+	}
+}
+
+// noteAttributes is noteChange for a new mode, owner or time.
+func (d *Disk) noteAttributes(ino uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.noteChange(ino, fullSync)
+}
+
 // journal marks the steps that a journaling file system commits with the fsync of a file or directory. The caller must hold d.mu.
-func (d *Disk) journal(f *os.File, ino uint64) {
+func (d *Disk) journal(f *os.File, ino uint64, kind syncKind) {
 	if len(d.names) == 0 || d.names[len(d.names)-1].journaled {
 		return
 	}
@@ -205,7 +236,8 @@ func (d *Disk) journal(f *os.File, ino uint64) {
 		if s.journaled {
 			return
 		}
-		found = found || slices.Contains(own, s.ino) && s.created || s.changed(ino) || slices.Contains(s.resized, ino)
+		needed, hasChanged := s.changes[ino]
+		found = found || slices.Contains(own, s.ino) && s.created || s.changed(ino) || hasChanged && needed <= kind
 		s.journaled = found
 	}
 }

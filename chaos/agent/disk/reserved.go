@@ -47,8 +47,8 @@ func (d *Disk) Reserve(f *os.File, from, to int64, keepSize bool) error {
 		if err := n.file.Truncate(to); err != nil {
 			return d.counted(err)
 		}
-		d.noteSize(st.Ino, st.Size, to)
 	}
+	d.noteContent(st.Ino, !keepSize && to > st.Size || !d.reserved[st.Ino].HasAll(wanted))
 	return d.setReserved(st.Ino, d.reserved[st.Ino].With(wanted))
 }
 
@@ -100,6 +100,11 @@ func (d *Disk) occupyReserved() error {
 // unreserve frees the reserved blocks from an offset on. The caller must hold d.mu.
 func (d *Disk) unreserve(ino uint64, from int64) error {
 	freed := blocks.Within(from, blocks.End)
+	d.filled[ino] = d.filled[ino].Without(freed)
+	if len(d.filled[ino]) == 0 {
+		delete(d.filled, ino)
+	}
+
 	if !d.reserved[ino].HasAny(freed) {
 		return nil
 	}

@@ -106,9 +106,14 @@ func (d *Disk) Write(f *os.File, data []byte, off int64) (int, error) {
 	if err := n.saveDurable(min(off, st.Size), off+int64(len(data)), st.Size); err != nil {
 		return 0, err
 	}
+
+	touched := blocks.Touched(off, off+int64(len(data)))
+	fillsHole := len(d.names) > 0 && d.filled[st.Ino].FillsHole(n.file, touched)
+	d.filled[st.Ino] = d.filled[st.Ino].With(touched)
+
 	written, err := n.file.WriteAt(data, off)
 	d.counters.Written += uint64(written)
-	d.noteSize(st.Ino, st.Size, max(st.Size, off+int64(written)))
+	d.noteContent(st.Ino, fillsHole || off+int64(written) > st.Size)
 	d.overwritten(st.Ino, off, off+int64(written))
 	return written, d.counted(err)
 }
@@ -147,7 +152,7 @@ func (d *Disk) Truncate(f *os.File, size int64) error {
 		}
 	}
 	n.truncated = n.truncated || size < st.Size
-	d.noteSize(st.Ino, st.Size, size)
+	d.noteContent(st.Ino, size != st.Size)
 	delete(d.used, st.Ino)
 	d.overwritten(st.Ino, size, st.Size)
 	return d.counted(n.file.Truncate(size))
@@ -192,7 +197,9 @@ func (d *Disk) hasBlock(f *os.File, ino uint64, block int64) (bool, error) {
 func zero(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
 // Sync implements fsync(2) for a file.
-func (d *Disk) Sync(f *os.File) error {
+func (d *Disk) Sync(f *os.File) error { return d.sync(f, fullSync) }
+
+func (d *Disk) sync(f *os.File, kind syncKind) error {
 	d.mu.Lock()
 	n, st, err := d.inodeOf(f)
 	if err != nil {
@@ -236,7 +243,7 @@ func (d *Disk) Sync(f *os.File) error {
 	}
 	n.syncing = nil
 	d.counters.Syncs++
-	d.journal(f, st.Ino)
+	d.journal(f, st.Ino, kind)
 	if len(n.dirty) == 0 && n.wanting == 0 {
 		n.file.Close()
 		delete(d.inodes, st.Ino)

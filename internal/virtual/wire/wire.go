@@ -83,7 +83,7 @@ const (
 	Truncate // ID: file, A: size
 	Allocate // a question if Page.Careful; ID: file, A: its new size, data: the Span that gets blocks
 	Map      // a question; A: number of a shared mapping, ID: its file if it is new, B: 1 if the program can now change the file through it
-	Sync     // a question if Page.Careful; ID: number of this call, A: file, or the negative number of a mapping, data: none or a Span
+	Sync     // a question if Page.Careful; ID: number of this call, A: file, or the negative number of a mapping, B: FullSync or 0, data: none or a Span
 	SyncAll  // the same for all files
 	Mkdir    // data: path, B: permissions
 	Remove   // data: path
@@ -252,3 +252,6 @@ func putNumber(b []byte, n int64) {
 	b[0], b[1], b[2], b[3] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24)
 	b[4], b[5], b[6], b[7] = byte(n>>32), byte(n>>40), byte(n>>48), byte(n>>56)
 }
+
+// FullSync marks a Sync that saves the whole inode, as fsync and O_SYNC do. Its times are no part of fdatasync, O_DSYNC and msync.
+const FullSync = 1

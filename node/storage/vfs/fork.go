@@ -15,6 +15,7 @@ func (m *Mem) Fork() *Mem {
 		if copies[n] == nil {
 			n.shared = true
 			c := &inode{data: n.data, synced: n.synced, shared: true, dirty: maps.Clone(n.dirty), cut: n.cut, failed: n.failed}
+			c.touched = n.touched
 			c.named, c.extent, c.syncedExtent, c.attached = n.named, n.extent, n.syncedExtent, n.attached
 			for sector, versions := range c.dirty {
 				c.dirty[sector] = slices.Clone(versions)

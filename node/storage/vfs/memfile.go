@@ -19,7 +19,8 @@ type inode struct {
 	failed bool               // a Sync has failed, so data and synced may differ in sectors that are not dirty
 
 	extent, syncedExtent int64 // see Extend
-	named                int   // number of the last dirStep of the file, or of the last one before its size changed
+	named                int   // number of the last dirStep of the file, or of the last one before its size or its blocks changed
+	touched              int   // the same for any change of the inode, such as its time
 	attached             any   // see Attach
 }
 
@@ -143,8 +144,10 @@ func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
 	return len(b), nil
 }
 
-// noteSize puts a change of the size into the journal, behind all earlier changes of names. The next Sync commits these too.
+// noteSize puts a change of the content into the journal, behind all earlier changes of names. The next Sync commits these too if the
+// size has changed. Otherwise only the time has, which fdatasync does not save.
 func (f *memFile) noteSize(old, size int64) {
+	f.file.touched = f.m.steps
 	if size != old {
 		f.file.named = f.m.steps
 	}

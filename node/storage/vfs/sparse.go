@@ -51,6 +51,27 @@ func (f *memFile) Attached() any {
 	return f.file.attached
 }
 
+// NoteBlocks puts into the journal that the file has got or lost blocks, which a Mem does not know. The next Sync commits it.
+func (f *memFile) NoteBlocks() {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	f.file.named = f.m.steps
+}
+
+// NoteAttributes puts into the journal that the mode or the times of the file have changed. Only SyncAttributes commits it.
+func (f *memFile) NoteAttributes() {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	f.file.touched = f.m.steps
+}
+
+// SyncAttributes does what fsync does beyond Sync, which is fdatasync: it commits the journal up to any change of the inode.
+func (f *memFile) SyncAttributes() {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	f.m.journaled = max(f.m.journaled, f.file.touched)
+}
+
 // SyncRange is Sync for the sectors that begin between two offsets. A truncation and the size of Extend become durable too.
 func (f *memFile) SyncRange(from, to int64) error {
 	if err := f.lock("sync"); err != nil {

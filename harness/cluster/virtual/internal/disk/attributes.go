@@ -63,8 +63,23 @@ func (t *Tree) noteAttributes(m wire.Message, f *openFile, now int64) {
 		t.attributesAt(path.Dir(cmp.Or(other, name))).modified = now
 	case m.Op == wire.Chmod:
 		target().mode = target().mode.Type() | fs.FileMode(m.A)&fs.ModePerm
+		t.journalAttributes(name, f)
 	case m.Op == wire.Touch:
 		target().modified = m.A
+		t.journalAttributes(name, f)
+	}
+}
+
+// journalAttributes takes the name of a file, or else an open one.
+func (t *Tree) journalAttributes(name string, f *openFile) {
+	if name == "" && f != nil && f.file != nil {
+		f.file.File.(sparse).NoteAttributes()
+		return
+	}
+
+	named, missing := t.mem.Open(t.entry(name).stored())
+	if missing == nil {
+		named.(sparse).NoteAttributes()
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
-	"raftlab/internal/blocks"
 	"raftlab/internal/virtual/wire"
 	"raftlab/node/storage/vfs"
 )
@@ -201,10 +200,10 @@ func (t *Tree) readMapping(f *openFile) error {
 				continue
 			}
 
+			f.noteWrite(at+int64(from), at+int64(to))
 			if _, err := f.file.File.WriteAt(now[from:to], at+int64(from)); err != nil {
 				return err
 			}
-			f.attributes.space.punched = f.attributes.space.punched.Without(blocks.Touched(at+int64(from), at+int64(to)))
 			t.disk.overwritten(f.name, at+int64(from), at+int64(to))
 			t.disk.used = true
 			t.disk.counts.Written += uint64(to - from)

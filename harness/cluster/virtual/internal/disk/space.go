@@ -12,6 +12,7 @@ import (
 type space struct {
 	reserved blocks.Set // by fallocate
 	punched  blocks.Set // freed by fallocate, and not written since
+	filled   blocks.Set // written by this process, so that their zeros are no holes
 }
 
 // has reports whether a file with `written` bytes in the Mem needs no new block for the bytes from the offset `from` to the offset `to`.
@@ -38,10 +39,22 @@ func (t *Tree) write(f *openFile, b []byte, from int64) error {
 			defer d.liftLimit()()
 		}
 
-		s.punched = s.punched.Without(touched)
+		f.noteWrite(from, to)
 		return f.file.File.WriteAt(b, from)
 	})
 	return err
+}
+
+// noteWrite precedes each write. The first one into a hole or into reserved space changes the blocks of the inode.
+func (f *openFile) noteWrite(from, to int64) {
+	s := &f.attributes.space
+	touched := blocks.Touched(from, to)
+	if s.filled.FillsHole(f.file.File, touched) {
+		f.file.File.(sparse).NoteBlocks()
+	}
+
+	s.filled = s.filled.With(touched)
+	s.punched = s.punched.Without(touched)
 }
 
 // liftLimit lets the files on a full disk grow until the call of `restore`. The disk then has as much free space as before.
@@ -66,6 +79,9 @@ func (t *Tree) allocate(f *openFile, m wire.Message) error {
 			return syscall.ENOSPC
 		}
 
+		if !s.has(written, from, to) {
+			f.file.File.(sparse).NoteBlocks()
+		}
 		s.reserved = s.reserved.With(blocks.Touched(from, to))
 		s.punched = s.punched.Without(blocks.Touched(from, to))
 		f.file.File.(sparse).Extend(m.A)
@@ -79,12 +95,18 @@ func (t *Tree) zero(f *openFile, m wire.Message) error {
 	if end := min(m.B, written); err == nil && end > m.A {
 		_, err = f.file.WriteAt(make([]byte, end-m.A), m.A)
 	}
-	if err != nil || len(m.Data) == 0 {
+	if err != nil {
 		return err
 	}
 
 	return t.use(func(*Disk) error {
 		s := &f.attributes.space
+		s.filled = s.filled.Without(blocks.Within(m.A, m.B))
+		f.file.File.(sparse).NoteBlocks()
+		if len(m.Data) == 0 {
+			return nil
+		}
+
 		from, to := wire.SpanOf(m.Data)
 		s.reserved = s.reserved.Without(blocks.Within(from, to))
 		s.punched = s.punched.With(blocks.Within(from, min(to, written)))
@@ -102,6 +124,7 @@ func (t *Tree) truncate(f *openFile, size int64) error {
 		if size <= content.(sparse).Extent() {
 			s.reserved = s.reserved.Without(blocks.Within(size, blocks.End))
 			s.punched = s.punched.Without(blocks.Within(size, blocks.End))
+			s.filled = s.filled.Without(blocks.Within(size, blocks.End))
 		}
 
 		written, err := content.Size()

@@ -10,12 +10,13 @@ import (
 type Sync struct {
 	file     *openFile // nil for all files
 	from, to int64     // whole pages; to is zero for the whole file
+	isFull   bool      // see wire.FullSync
 }
 
 // BeginSync returns the fsync that the message asks for. If it is for data and the guest can write through memory, BeginSync calls before,
 // and then takes over what the guest has changed through memory.
 func (t *Tree) BeginSync(m wire.Message, before func()) Sync {
-	var s Sync
+	s := Sync{isFull: m.B == wire.FullSync}
 	switch {
 	case m.Op == wire.SyncAll:
 	case m.A < 0:
@@ -90,13 +91,23 @@ func (t *Tree) EndSync(s Sync) error {
 
 func (t *Tree) syncFile(s Sync) error {
 	f := s.file
-	switch {
-	case f.dir != "":
+	if f.dir != "" {
 		return t.syncDir(f)
-	case s.to != 0:
-		return f.file.syncWith(func() error { return f.file.File.(sparse).SyncRange(s.from, s.to) })
 	}
-	return f.file.Sync()
+
+	content := f.file.File.(sparse)
+	return f.file.syncWith(func() (err error) {
+		if s.to != 0 {
+			err = content.SyncRange(s.from, s.to)
+		} else {
+			err = f.file.File.Sync()
+		}
+
+		if err == nil && s.isFull {
+			content.SyncAttributes()
+		}
+		return err
+	})
 }
 
 // syncDir also syncs the file that stands for the name of the directory, because a journal then saves this name.

@@ -46,6 +46,9 @@ type sparse interface {
 	Link(name string) error
 	Attach(value any)
 	Attached() any
+	NoteBlocks()
+	NoteAttributes()
+	SyncAttributes()
 	SyncRange(from, to int64) error
 }
 
@@ -149,6 +152,7 @@ func (t *Tree) copyFile(from, to string) error {
 		return os.Link(first, to)
 	}
 	t.copies[a] = to
+	a.space.filled = nil // a power cut may have left holes
 	if a.mode.Type() != 0 {
 		return t.copySpecial(to, a)
 	}

@@ -142,8 +142,11 @@ func (f *file) place(c *request) (offset int64, flags uintptr, err errno) {
 		if unknown := c.Arg(5) &^ (dataSync | fullSync | atEnd); unknown != 0 {
 			_, err = refuseValue("preadv2 or pwritev2 with the flag", unknown, syscall.EOPNOTSUPP)
 		}
-		if c.Arg(5)&(dataSync|fullSync) != 0 {
+		if c.Arg(5)&dataSync != 0 {
 			flags |= syscall.O_DSYNC
+		}
+		if c.Arg(5)&fullSync != 0 {
+			flags |= syscall.O_SYNC
 		}
 		if c.Arg(5)&atEnd != 0 {
 			flags |= syscall.O_APPEND
@@ -241,7 +244,11 @@ func (f *file) write(c *request) (uintptr, errno) {
 		return uintptr(end - offset), 0
 	}
 	// Only the written pages become durable (generic_write_sync in include/linux/fs.h).
-	return uintptr(end - offset), sync(wire.Message{Op: wire.Sync, A: int64(f.fd), Data: wire.Span(offset, end)})
+	m := wire.Message{Op: wire.Sync, A: int64(f.fd), Data: wire.Span(offset, end)}
+	if flags&syscall.O_SYNC == syscall.O_SYNC {
+		m.B = wire.FullSync
+	}
+	return uintptr(end - offset), sync(m)
 }
 
 // writeAt returns the offset after the bytes that it has written, and why it has not written more.
@@ -376,6 +383,8 @@ func (f *file) sync(trap uintptr) errno {
 		return syscall.EBADF
 	case trap == sysSyncfs:
 		return sync(wire.Message{Op: wire.SyncAll})
+	case trap == syscall.SYS_FSYNC:
+		return sync(wire.Message{Op: wire.Sync, A: int64(f.fd), B: wire.FullSync})
 	}
 	return sync(wire.Message{Op: wire.Sync, A: int64(f.fd)})
 }

@@ -270,7 +270,7 @@ func (t *thread) execute(r *aioRequest, cb *iocb, f *file, m message) {
 		r.complete(faulted(func() outcome { return t.readAt(f, m) }))
 		return
 	case cb.syncs():
-		k.completeAfterSync(r, k.callOn(f, protocol.FileCall{Kind: protocol.Sync}), 0)
+		k.completeAfterSync(r, k.callOn(f, protocol.FileCall{Kind: protocol.Sync, IsFull: cb.opcode == aioFsync}), 0)
 		return
 	}
 
@@ -288,6 +288,7 @@ func (t *thread) execute(r *aioRequest, cb *iocb, f *file, m message) {
 		return
 	}
 	c.Kind = protocol.Sync
+	c.IsFull = flags&unix.O_SYNC == unix.O_SYNC || cb.rwFlags&unix.RWF_SYNC != 0
 	c.Size = int64(written)
 	k.completeAfterSync(r, c, written)
 }

@@ -216,6 +216,7 @@ func (t *thread) writeFile(f *file, offset int64, size int, gather func(size int
 	}
 
 	c := k.callOn(f, protocol.FileCall{Kind: protocol.Write, Offset: offset})
+	c.IsFull = flags&unix.O_SYNC == unix.O_SYNC
 	syncs := flags&unix.O_DSYNC != 0
 	if !k.isRecorded(c.Path) {
 		if !syncs {

@@ -105,7 +105,7 @@ func fsync(t *thread, a args) outcome {
 	case !f.is(unix.S_IFREG) && !f.is(unix.S_IFDIR):
 		return failure(unix.EINVAL)
 	}
-	return t.beginSync(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Sync}))
+	return t.beginSync(t.k.callOn(&f, protocol.FileCall{Kind: protocol.Sync, IsFull: t.number == unix.SYS_FSYNC}))
 }
 
 func syncAll(t *thread, _ args) outcome {

@@ -68,4 +68,5 @@ type FileCall struct {
 	Data         []byte // valid during the call
 	Mode         uint32 // for After of Create, Mkdir, Special and Chmod: st_mode as it is then
 	Time         int64  // of the last change, by the wall clock of the service
+	IsFull       bool   // for a Sync: see wire.FullSync
 }

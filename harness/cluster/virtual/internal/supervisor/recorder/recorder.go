@@ -220,6 +220,9 @@ func (r *recorder) Sync(id int, c *protocol.FileCall) (waits bool, err syscall.E
 		}
 		m.Op = wire.Sync
 		m.A = current
+		if c.IsFull {
+			m.B = wire.FullSync
+		}
 		if c.Size > 0 {
 			m.Data = wire.Span(c.Offset, c.Offset+c.Size)
 		}
