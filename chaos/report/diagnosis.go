@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -26,6 +27,11 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 	_, v.Function = panics.Unnamed(m.Kind)
 	v.Exit = r.exitOf(m)
 	v.Stall = r.stallOf(m)
+	for _, c := range r.Checks {
+		if c.Name == m.Check {
+			v.Reason = cmp.Or(m.Sentence, c.Reason)
+		}
+	}
 	if m.Check == linearizableCheck {
 		v.Symptom = diagnosis.Symptom(m.Kind)
 	}

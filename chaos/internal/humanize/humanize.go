@@ -4,6 +4,7 @@ package humanize
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -124,25 +125,8 @@ const LineMax = 100
 
 // Table returns rows as text with aligned columns. If a row is wider than LineMax, its longest cells continue on the next line.
 func Table(rows [][]string) string {
-	widths := make([]int, len(rows[0]))
-	for _, row := range rows {
-		for i, text := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(text))
-		}
-	}
-	for {
-		widest, sum := 0, 2*(len(widths)-1)
-		for i, width := range widths {
-			sum += width
-			if width > widths[widest] {
-				widest = i
-			}
-		}
-		if sum <= LineMax {
-			break
-		}
-		widths[widest]--
-	}
+	widths := columnWidths(rows)
+
 	var b strings.Builder
 	for _, row := range rows {
 		cells := make([][]string, len(row))
@@ -166,26 +150,66 @@ func Table(rows [][]string) string {
 	return b.String()
 }
 
-// Wrap divides a text into lines of at most width characters. Wrap splits a word only if it is longer than a line.
-func Wrap(text string, width int) []string {
-	lines := []string{""}
-	for _, word := range strings.Fields(text) {
-		last := len(lines) - 1
-		switch {
-		case lines[last] == "":
-			lines[last] = word
-		case utf8.RuneCountInString(lines[last])+1+utf8.RuneCountInString(word) <= width:
-			lines[last] += " " + word
-		default:
-			lines = append(lines, word)
-		}
-		for last = len(lines) - 1; utf8.RuneCountInString(lines[last]) > width; last++ {
-			runes := []rune(lines[last])
-			lines[last] = string(runes[:width])
-			lines = append(lines, string(runes[width:]))
+// columnWidths narrows the widest columns until a row fits. Only the last one may become narrower than a word, which then moves no other.
+func columnWidths(rows [][]string) []int {
+	const narrowest = 8
+
+	widths := make([]int, len(rows[0]))
+	least := slices.Repeat([]int{narrowest}, len(widths))
+	for _, row := range rows {
+		for i, text := range row {
+			widths[i] = max(widths[i], utf8.RuneCountInString(text))
+			for word := range strings.FieldsSeq(text) {
+				if i < len(widths)-1 {
+					least[i] = max(least[i], utf8.RuneCountInString(word))
+				}
+			}
 		}
 	}
-	return lines
+
+	for {
+		widest, sum := -1, 2*(len(widths)-1)
+		for i, width := range widths {
+			sum += width
+			if width > least[i] && (widest < 0 || width > widths[widest]) {
+				widest = i
+			}
+		}
+		if sum <= LineMax || widest < 0 {
+			return widths
+		}
+		widths[widest]--
+	}
+}
+
+// Wrap divides a text into lines of at most width characters. A longer word stays whole, because it may be a path that a user copies.
+func Wrap(text string, width int) (lines []string) {
+	rest := strings.Join(strings.Fields(text), " ")
+	for {
+		var line string
+		line, rest = CutLine(rest, width)
+		lines = append(lines, line)
+		if rest == "" {
+			return lines
+		}
+	}
+}
+
+// CutLine returns the first line of Wrap and the rest of the text, but keeps the spaces within each.
+func CutLine(text string, width int) (line, rest string) {
+	end, column := 0, 0 // end follows the last word that the line has so far
+	afterWord := false
+	for i, r := range text + " " {
+		if r == ' ' && afterWord {
+			if column > width && end > 0 {
+				break
+			}
+			end = i
+		}
+		afterWord = r != ' '
+		column++
+	}
+	return text[:end], strings.TrimLeft(text[end:], " ")
 }
 
 // OneLine returns the first paragraph of an error as one printable line.

@@ -141,7 +141,7 @@ var all = []Check{
 		Headline: "The healed nodes did not agree in time.",
 		FailsIf:  "the nodes do not reach one applied index in time after all faults are healed, even if clients are served"},
 	{Name: FinalReads, Class: Recovery, Excuse: Finals, Symptom: diagnosis.Stalled,
-		Headline: "A healed node did not answer in time.",
+		Headline: "A healed node served no read.",
 		FailsIf: "a node does not answer reads in time after all faults are healed; followers may refuse if [only the leader " +
 			"serves](client.md#the-outcome)"},
 	{Name: Commands, Class: Recovery, Excuse: Converges,

@@ -117,6 +117,7 @@ type Violation struct {
 	Stall *liveness.Stall // nil unless the rule of progress has found the violation
 
 	Function string // tells a crash apart from others with the same message; may be empty
+	Reason   string // of the failed check; it ends a story whose events do not show the violation
 }
 
 // Diagnosis explains a violation.

@@ -17,6 +17,7 @@ import (
 
 const (
 	storyLinesMax    = 16 // without the starts of the partitions of reigns, and the lines that have no time
+	unprovenLinesMax = 10 // the same if none of the events shows the violation, so that most of them are harmless
 	decisiveLinesMax = 28 // to which it grows for the victim, and for the steps of a failed round
 	faultsToldMax    = 8  // a shrunk run has no more, and each of them gets its line
 	repeatsToldMax   = 3  // of one series: its first line, and the last ones
@@ -65,6 +66,10 @@ func (c *incident) story() (lines []Line) {
 		return len(sets.Filter(all, func(l weighedLine) bool { return l.weight >= least }))
 	}
 	length := min(max(storyLinesMax, count(decisive)), count(healing), decisiveLinesMax)
+	endsWithReason := len(c.proofs) == 0 && c.Reason != ""
+	if endsWithReason {
+		length = min(length, max(unprovenLinesMax, count(decisive)))
+	}
 	told := append(partitionStarts(all[:length]), all[:length]...)
 	slices.SortStableFunc(told, func(a, b weighedLine) int {
 		return cmp.Or(cmp.Compare(a.At, b.At), falseFirst(a.weight == proving, b.weight == proving))
@@ -81,7 +86,12 @@ func (c *incident) story() (lines []Line) {
 	for _, text := range details {
 		lines = append(lines, Line{Text: humanize.Printable(text)})
 	}
-	return append(lines, omission(all[length:])...)
+	lines = append(lines, omission(all[length:])...)
+
+	if endsWithReason {
+		lines = append(lines, Line{Text: humanize.Printable("in the end: " + c.Reason)})
+	}
+	return lines
 }
 
 // folded keeps the first and the last lines of each long series. The lines of a series are in the order of their times.

@@ -111,3 +111,10 @@ func TestOnlyAnExitThatMayBeDeliberateGetsTheHintToDeclareIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoryWhoseEventsDoNotShowTheViolationEndsWithItsReason(t *testing.T) {
+	story := Explain(Run{}, Violation{Symptom: Stalled, Reason: "get k0 on n2: quokka"}).StoryLines()
+	if len(story) == 0 || !strings.HasSuffix(story[len(story)-1], "quokka") {
+		t.Errorf("got %q", story)
+	}
+}

@@ -2,10 +2,10 @@ package summary
 
 import (
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
@@ -14,9 +14,8 @@ import (
 
 // The room of a cluster's finding on the console, in lines. The pages have the rest.
 const (
-	findingLinesMax = 25 // without the rows that continue a line of the story or of a log
-	storyRowsMax    = 3  // for one such line
-	reasonLinesMax  = 6
+	findingLinesMax = 25 // without the violation, and the rows that continue a line of the story or of a log
+	storyRowsMax    = 5  // for one such line
 	logLinesMax     = 3
 	noteLinesMax    = 3
 	causesMax       = 2
@@ -25,7 +24,7 @@ const (
 	textWidth = humanize.LineMax - len(Indent)
 )
 
-// consoleLines returns the finding of a cluster. The reason of its check and its log lines get the room that the other parts leave.
+// consoleLines returns the finding of a cluster. Its log lines get the room that the other parts leave. The violation is always whole.
 func (f *Finding) consoleLines() []string {
 	heading := []string{humanize.Printable(f.Heading())}
 	story := storyLines(f.Diagnosis)
@@ -40,18 +39,16 @@ func (f *Finding) consoleLines() []string {
 	if len(f.Commands) > 0 {
 		reason += ". " + f.Commands[len(f.Commands)-1]
 	}
-	reasonLines := wrapped(reason, min(reasonLinesMax, room-len(log)))
-
-	return slices.Concat(heading, labelled("", reasonLines), story, labelled("logs", unshortened(log)), rest)
+	return slices.Concat(heading, violationLines(reason), story, labelled("logs", unshortened(log)), rest)
 }
+
+func violationLines(reason string) []string { return labelled("", wrapped(reason, math.MaxInt)) }
 
 // briefLines returns a further finding of a cluster: what it is, its likeliest cause, and its commands.
 func (f *Finding) briefLines() []string {
-	lines := []string{humanize.Printable(f.Heading())}
+	lines := append([]string{humanize.Printable(f.Heading())}, violationLines(f.Reason)...)
 	if causes := f.Diagnosis.Causes; len(causes) > 0 {
 		lines = append(lines, labelled("likely", []string{causes[0].String()})...)
-	} else {
-		lines = append(lines, labelled("", wrapped(f.Reason, noteLinesMax))...)
 	}
 	lines = append(lines, labelled("where", unshortened(f.Diagnosis.Places))...)
 	return slices.Concat(lines, labelled("note", wrapped(f.note(), noteLinesMax)), f.commandLines())
@@ -76,18 +73,12 @@ func unshortened(texts []string) (lines []string) {
 	const continued = "           "
 
 	for _, line := range texts {
-		line = humanize.Printable(line)
-		for rows := 1; rows < storyRowsMax && utf8.RuneCountInString(line) > textWidth; rows++ {
-			head := string([]rune(line)[:textWidth])
-			end := strings.LastIndex(head, " ")
-			if end <= len(continued) {
-				end = len(head)
-			}
-
-			lines = append(lines, line[:end])
-			line = continued + strings.TrimLeft(line[end:], " ")
+		row, rest := humanize.CutLine(humanize.Printable(line), textWidth)
+		for rows := 1; rows < storyRowsMax && rest != ""; rows++ {
+			lines = append(lines, row)
+			row, rest = humanize.CutLine(continued+rest, textWidth)
 		}
-		lines = append(lines, line)
+		lines = append(lines, strings.TrimRight(row+" "+rest, " "))
 	}
 	return lines
 }
@@ -151,7 +142,11 @@ func wrapped(text string, linesMax int) []string {
 
 func labelled(label string, texts []string) (lines []string) {
 	for _, text := range texts {
-		lines = append(lines, fmt.Sprintf("%-*s%s", len(Indent), label, humanize.Shorten(humanize.Printable(text), textWidth)))
+		line, rest := humanize.CutLine(humanize.Printable(text), textWidth)
+		if rest != "" {
+			line += "…"
+		}
+		lines = append(lines, fmt.Sprintf("%-*s%s", len(Indent), label, line))
 		label = ""
 	}
 	return lines

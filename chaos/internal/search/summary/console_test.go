@@ -12,7 +12,7 @@ import (
 func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {
 	long := strings.Repeat("word\n", 200)
 	lines := slices.Repeat([]diagnosis.Line{{Text: long}}, 11)
-	f := Finding{Safety: true, Reason: long, Dir: "runs/1", Send: "finding-1", Model: "eventual", Promise: "durability"}
+	f := Finding{Safety: true, Reason: "a stale read", Dir: "runs/1", Send: "finding-1", Model: "eventual", Promise: "durability"}
 	f.Diagnosis = diagnosis.Diagnosis{Story: lines, Log: lines, Causes: make([]diagnosis.Cause, 3)}
 
 	text := strings.Join(f.consoleLines(), "\n")
@@ -59,5 +59,26 @@ func TestAdviceToDropAPromiseNeedsEachVariant(t *testing.T) {
 		if strings.Contains(f.Evidence(), "not-promised") != c.advised {
 			t.Errorf("%s: %s", name, f.Evidence())
 		}
+	}
+}
+
+func TestEachFindingSaysWhatFailedHoweverLongItsStoryIs(t *testing.T) {
+	f := Finding{Reason: strings.Repeat("word ", 200) + "quokka"}
+	f.Diagnosis = diagnosis.Diagnosis{Story: make([]diagnosis.Line, 30), Causes: make([]diagnosis.Cause, 1)}
+
+	for _, lines := range [][]string{f.consoleLines(), f.briefLines()} {
+		if text := strings.Join(lines, "\n"); !strings.Contains(text, "quokka") {
+			t.Errorf("the violation is cut off:\n%s", text)
+		}
+	}
+}
+
+func TestAFindingSplitsNoPath(t *testing.T) {
+	path := strings.Repeat("/folder", 20)
+	f := Finding{Reason: "see " + path + " too"}
+	f.Diagnosis = diagnosis.Diagnosis{Story: []diagnosis.Line{{Text: "n1 lacks " + path}}, Hints: []string{"Read " + path}}
+
+	if text := strings.Join(f.consoleLines(), "\n"); strings.Count(text, path) != 3 {
+		t.Errorf("got:\n%s", text)
 	}
 }
