@@ -12,17 +12,23 @@ import (
 )
 
 // A harmless panic at each start must not hide another one, so the reports of bugs in a log have kinds. A kind is the first words of a
-// report, without the times, numbers and addresses that differ between two runs. If the language has written these words, the
-// kind has the function too.
+// report, without the times, numbers and addresses that differ between two runs. If the report has a stack, the kind has the
+// function too.
 const (
 	kindWordsMax = 8
 	kindsMax     = 8 // of one log, because a message can contain a word that changes
 )
 
-var plainWord = regexp.MustCompile(`\b[A-Za-z]+\b`)
+var (
+	plainWord = regexp.MustCompile(`\b[A-Za-z]+\b`)
+	// rustPlace matches what precedes the message of a panic in Rust. A long path must not use up the words of its kind.
+	rustPlace = regexp.MustCompile(`^panicked at \S+:\d+:`)
+)
 
 func kindOf(message string) string {
-	return strings.Join(plainWord.FindAllString(message, kindWordsMax), " ")
+	place := rustPlace.FindString(message)
+	words := append(plainWord.FindAllString(place, -1), plainWord.FindAllString(message[len(place):], kindWordsMax)...)
+	return strings.Join(words, " ")
 }
 
 func quoted(line string) string { return line[:min(len(line), fault.QuotedMax)] }

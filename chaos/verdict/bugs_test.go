@@ -61,3 +61,10 @@ func TestServerErrorsHaveOneKindForEachMessage(t *testing.T) {
 		t.Errorf("got the kinds %q, want %q", got, want)
 	}
 }
+
+func TestALongPathOfAPanicInRustLeavesRoomForItsMessage(t *testing.T) {
+	const place = "panicked at crates/kv/src/raft/log/store.rs:7:5: "
+	if kind := kindOf(place + "the log has a gap"); kind == kindOf(place+"the term has fallen") {
+		t.Errorf("both panics are %q", kind)
+	}
+}

@@ -7,20 +7,24 @@ import (
 	"raftlab/chaos/internal/observe/records"
 )
 
-// identify adds to the exits and the stalls of a failed run what tells their bugs from others.
+// identify adds to a failed run what tells its bugs from others.
 func (j *judge) identify() {
 	var lastLines []string
 	for _, e := range j.ends {
 		lastLines = append(lastLines, e.Line)
 	}
 	j.result.Exits = diagnosis.WithRoutine(j.result.Exits, lastLines, j.logTexts())
-	if len(j.result.Stalls) == 0 {
-		return
-	}
 
 	run := j.diagnosed()
 	run.Logs = map[string][]records.LogLine{}
+	var reports []string
 	for _, log := range j.NodeLogs {
+		if log.found != nil {
+			for _, r := range *log.found {
+				reports = append(reports, r.Text)
+			}
+		}
+
 		lines := records.WithTimes([]byte(log.text), []byte(log.times), j.History.Header.Started)
 		if len(lines) == 0 {
 			for line := range strings.Lines(log.text) {
@@ -30,6 +34,7 @@ func (j *judge) identify() {
 		run.Logs[log.Node] = lines
 	}
 
+	j.result.LoggedErrors = diagnosis.ErrorsOf(run.Logs, j.result.Exits, reports)
 	for i, s := range j.result.Stalls {
 		j.result.Stalls[i] = diagnosis.Identify(run, s, j.result.Exits)
 	}

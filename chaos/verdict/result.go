@@ -39,6 +39,8 @@ type Result struct {
 	Stalls     []liveness.Stall      // the first violation of the rule of progress with each symptom
 	Exits      []diagnosis.Exit      // the nodes that have ended by themselves
 	Exceptions []diagnosis.Exception // in the logs of a cluster, unless the run has passed
+
+	LoggedErrors []diagnosis.LoggedError // likewise
 }
 
 // Summary is the content of run.json.
@@ -165,6 +167,7 @@ type checks struct {
 	Exits      []diagnosis.Exit                   `json:"exits,omitempty"`
 	Exceptions []diagnosis.Exception              `json:"exceptions,omitempty"`
 	Stalls     []liveness.Stall                   `json:"stalls,omitempty"`
+	Logged     []diagnosis.LoggedError            `json:"logged_errors,omitempty"`
 }
 
 // Write writes run.json and check.json.
@@ -172,7 +175,7 @@ func (r Result) Write(dir *harness.RunDir) error {
 	return errors.Join(dir.WriteJSON(summaryFile, r.Summary),
 		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed,
 			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause, r.Violated, r.Bugs, r.ServerErrors, r.Moments,
-			r.Exits, r.Exceptions, r.Stalls}))
+			r.Exits, r.Exceptions, r.Stalls, r.LoggedErrors}))
 }
 
 // FileError is an error of ReadResult: the file cannot be read.
@@ -215,6 +218,7 @@ func ReadResult(dir string) (r Result, err error) {
 	r.Stalls = c.Stalls
 	r.Exits = c.Exits
 	r.Exceptions = c.Exceptions
+	r.LoggedErrors = c.Logged
 	return r, err
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/mask"
 	"raftlab/internal/stacks"
 )
@@ -52,8 +53,8 @@ func (c *incident) crashLines() []string {
 			continue
 		}
 
-		frames := stacks.Of(lines, i)
-		if len(frames) > 0 && (c.Function == "" || c.Function == frames[0].Function) {
+		frames := panics.FramesOf(lines, i, c.Function)
+		if len(frames) > 0 {
 			return frameLines(node+" failed", frames)
 		}
 	}

@@ -25,7 +25,7 @@ type Exit struct {
 	Code     int  `json:"code,omitempty"`
 	// Routine means that nodes have logged such a line without ending, so that it is not the reason.
 	Routine bool `json:"routine,omitempty"`
-	// Function is where it has failed, if the language has written Line.
+	// Function is where it has failed, if Line has a stack.
 	Function string `json:"function,omitempty"`
 	// Calls are the frames that have led to os.Exit, if the lab has seen them.
 	Calls []stacks.Frame `json:"calls,omitempty"`

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -37,5 +38,17 @@ func TestTwoAssertionsOfOneFunctionAreTwoKinds(t *testing.T) {
 
 	if kind("`first <= last'") == kind("`first == last'") || kind("`first'") == kind("`last'") {
 		t.Errorf("another assertion has the kind %q too", kind("`first <= last'"))
+	}
+}
+
+func TestTheReasonOfAPythonProgramThatAGroupOfExceptionsHasEndedIsItsBug(t *testing.T) {
+	printed, err := os.ReadFile("../../../../internal/stacks/testdata/python-main-group.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := ExitOf("n1", "started\nleads\n"+string(printed)).Line
+	if !strings.HasPrefix(got, "AttributeError: ") {
+		t.Errorf("got %q", got)
 	}
 }

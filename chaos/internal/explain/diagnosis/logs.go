@@ -94,6 +94,12 @@ func exceptionAt(lines []string) (name, text string) {
 	line := lines[0]
 	mayThrow := slices.ContainsFunc(thrownWords, func(word string) bool { return strings.Contains(line, word) })
 
+	member := panics.InGroup(lines)
+	if member != "" {
+		name, _, _ = strings.Cut(member, ":")
+		return name, member
+	}
+
 	// Python ends a traceback with the exception, whose class can have any name.
 	if strings.HasSuffix(line, "Traceback (most recent call last):") {
 		last := 1 + slices.IndexFunc(lines[1:], func(line string) bool { return !indented(line) })

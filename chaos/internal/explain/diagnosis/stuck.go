@@ -30,7 +30,15 @@ var (
 	ofFault = regexp.MustCompile(`(?i)\bEOF\b|no route|no such host|input/output error|I/O error|no space left|disk is full`)
 )
 
-func isError(line string) bool { return errorLevel.MatchString(line) || thrown.MatchString(line) }
+// errorWords has a part of each match of errorLevel and thrown in lower case, because package regexp is too slow for each line of a log.
+var errorWords = []string{"err", "fatal", "panic", "crit", "emer", "severe", "exception", "terminate", "assertion"}
+
+func isError(line string) bool {
+	lower := strings.ToLower(line)
+	hasWord := slices.ContainsFunc(errorWords, func(word string) bool { return strings.Contains(lower, word) })
+	mayBeOfGlog := strings.HasPrefix(line, "E") || strings.HasPrefix(line, "F")
+	return (hasWord || mayBeOfGlog) && (errorLevel.MatchString(line) || thrown.MatchString(line))
+}
 
 // Identify returns the stall with its fields State, Error and Errors. A node that has ended by itself is not stuck, so its log does not count.
 func Identify(run Run, s liveness.Stall, exits []Exit) liveness.Stall {
@@ -172,15 +180,20 @@ func (r Run) advancesAfter(node string, at time.Duration) bool {
 
 // errorIn returns the words of a line, unless it is no error or a fault explains it.
 func errorIn(node string, line records.LogLine) string {
-	if !isError(line.Text) {
-		return ""
-	}
-
-	message := messageOf(line.Text)
-	if panics.OfNetwork(message) || ofFault.MatchString(message) {
+	if !isOwnError(line.Text) {
 		return ""
 	}
 	return wordsOf(node, line.Text)
+}
+
+// isOwnError reports whether a line is an error that no fault explains.
+func isOwnError(line string) bool {
+	if !isError(line) {
+		return false
+	}
+
+	message := messageOf(line)
+	return !panics.OfNetwork(message) && !ofFault.MatchString(message)
 }
 
 // lastProgress returns when a stuck follower last raised its applied index, or else when the cluster last acknowledged a write.

@@ -2,7 +2,10 @@ package panics
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+
+	"raftlab/internal/stacks"
 )
 
 // This file says what an error is about. It knows whole words, and the names of types, whose parts begin with capitals. So "electionTimeout"
@@ -37,21 +40,27 @@ var (
 // OfNetwork reports whether a line names an error that a partition or a dead peer causes in a correct program.
 func OfNetwork(line string) bool { return ofNetwork.MatchString(line) }
 
-// classify sets OfPeer and OfMain. Java lists the causes of an exception below it.
-func (r *Report) classify(below []string) {
-	errors := sourceFile.ReplaceAllString(r.Message, "")
-	for _, line := range below {
-		if strings.HasPrefix(line, "Caused by: ") {
-			errors += " " + line
-		} else if !isIndented(line) {
-			break
+// isOfPeer reports whether an error looks like that of a lost peer, or of a graceful shutdown.
+func isOfPeer(text string) bool {
+	return !defect.MatchString(text) && (OfNetwork(text) || ofEnd.MatchString(text))
+}
+
+// classify sets OfPeer and OfMain. In Python, the exception that has ended the thread decides. Java has checked exceptions, which a thread
+// must wrap to pass them on, so there the deepest cause decides. A defect anywhere among the causes is a bug.
+func (r *Report) classify(e stacks.Exception) {
+	deciding := sourceFile.ReplaceAllString(r.Message, "")
+	hasDefect := defect.MatchString(deciding)
+	isOfJava := strings.Contains(r.First, `Exception in thread "`)
+
+	for cause := e.Cause; cause != nil; cause = cause.Cause {
+		hasDefect = hasDefect || slices.ContainsFunc(ended(*cause), func(e stacks.Exception) bool { return defect.MatchString(e.Text) })
+		if isOfJava {
+			deciding = cause.Text
 		}
 	}
 
-	if !defect.MatchString(errors) {
-		r.OfPeer = OfNetwork(errors) || ofEnd.MatchString(errors)
-		r.OfMain = strings.Contains(r.First, `Exception in thread "main" `)
-	}
+	r.OfPeer = !hasDefect && isOfPeer(deciding)
+	r.OfMain = !hasDefect && strings.Contains(r.First, `Exception in thread "main" `)
 }
 
 var (

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftlab/internal/sets"
+	"raftlab/internal/stacks"
 )
 
 // Report is one report of a bug in a log.
@@ -16,26 +17,23 @@ type Report struct {
 	Offset  int    // of the phrase in the log
 	Above   string // the line that a stack belongs to
 	OfGo    bool
-	// Function is the innermost one of the program. It is empty unless the language has written the message, and a stack.
+	// Function is the innermost one of the program itself. It is empty without a stack.
 	Function string
 
 	OfPeer bool // its error looks like that of a lost peer, or of a graceful shutdown
 	OfMain bool // it has ended the main thread, which is Java's usual way to exit with an error
 }
 
-// stackLinesMax is how far below its first line a report may have its message or its causes.
-const stackLinesMax = 200
-
 var threadName = regexp.MustCompile(`^Exception in thread ("[^"]*"|.*?:) `)
 
-// Find returns all reports of a log, in their order.
+// Find returns all reports of a log, in their order. A group of exceptions has one for each member.
 func Find(log string) (reports []Report) {
 	present := sets.Filter(list, func(p phrase) bool { return !p.is(ambiguous) && strings.Contains(log, p.word) })
 	if len(present) == 0 {
 		return nil
 	}
 
-	lines := strings.FieldsFunc(log, func(r rune) bool { return r == '\n' || r == '\r' })
+	lines := linesOf(log)
 	end := 0
 	for i, line := range lines {
 		start := end + strings.IndexByte(log[end:], line[0])
@@ -47,15 +45,20 @@ func Find(log string) (reports []Report) {
 		}
 
 		p := present[found]
-		report := p.report(line, lines[i+1:min(len(lines), i+stackLinesMax)])
-		report.Offset = start + p.pattern.FindStringIndex(line)[0]
-		report.Function = functionAt(lines, i, report.Message)
-		if report.IsStack() {
-			report.Above = messageAbove(lines[:i])
+		for _, e := range ended(stacks.Of(lines, i)) {
+			report := p.report(line, e)
+			report.Offset = start + p.pattern.FindStringIndex(line)[0]
+			if report.IsStack() {
+				report.Above = messageAbove(lines[:i])
+			}
+			reports = append(reports, report)
 		}
-		reports = append(reports, report)
 	}
 	return reports
+}
+
+func linesOf(log string) []string {
+	return strings.FieldsFunc(log, func(r rune) bool { return r == '\n' || r == '\r' })
 }
 
 // begins reports whether a line begins a report with the phrase.
@@ -73,43 +76,31 @@ func messageAbove(above []string) string {
 	return ""
 }
 
-func (p phrase) report(line string, below []string) Report {
+func (p phrase) report(line string, e stacks.Exception) Report {
 	r := Report{First: line, Text: line, OfGo: p.is(ofGo)}
-	if r.OfGo {
-		r.Message = line[OfGo.FindStringSubmatchIndex(line)[2]:]
-		return r
+	if p.is(carriesError) && e.Text != "" {
+		r.Text += " " + e.Text
 	}
 
-	if p.is(carriesError) {
-		r.Text = strings.TrimRight(line+" "+messageBelow(line, below), " ")
+	if r.OfGo {
+		r.Message = line[OfGo.FindStringSubmatchIndex(line)[2]:]
+	} else {
+		r.Message = threadName.ReplaceAllString(r.Text[p.pattern.FindStringIndex(line)[0]:], "")
 	}
-	start := p.pattern.FindStringIndex(line)[0]
-	r.Message = threadName.ReplaceAllString(r.Text[start:], "")
 	if p.is(carriesError) {
-		r.classify(below)
+		r.classify(e)
 	}
+
+	culprit := culpritOf(e)
+	if culprit.Text != e.Text {
+		r.Message = culprit.Text
+		r.Text += " Caused by: " + culprit.Text
+	}
+	r.Function = functionOf(r.Message, culprit.Frames)
 	return r
 }
 
 func isIndented(line string) bool { return line[0] == ' ' || line[0] == '\t' }
-
-// messageBelow returns the message that C++ and Rust print in the next line, and Python after its traceback.
-func messageBelow(first string, below []string) string {
-	if len(below) > 0 && strings.HasPrefix(below[0], "  what():") {
-		return strings.TrimSpace(below[0])
-	}
-	if !strings.HasSuffix(first, ":") {
-		return ""
-	}
-
-	for _, line := range below {
-		ofTraceback := isIndented(line) || strings.HasPrefix(line, "Traceback ") || strings.HasPrefix(line, "Exception in thread ")
-		if !ofTraceback {
-			return line
-		}
-	}
-	return ""
-}
 
 // IsStack reports whether the report is only the stack of a goroutine, which a logger may print for any reason.
 func (r Report) IsStack() bool { return r.OfGo && strings.HasPrefix(r.Message, "goroutine ") }

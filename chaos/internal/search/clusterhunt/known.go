@@ -184,5 +184,6 @@ func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
 		v.ExactNeeds = true
 		v.ProvesNeeds = true
 		v.Needs = v.Needs.With(name, known.Accepting(symptom, o.Result))
+		v.Errors = fault.Union(v.Errors, symptom.ErrorsIn(o.Result))
 	}
 }

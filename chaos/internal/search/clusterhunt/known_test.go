@@ -229,3 +229,32 @@ func TestAPassNamesTheLinesThatAcceptAWholeClass(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFileGrowsByTheErrorThatMakesAKnownSymptomNew(t *testing.T) {
+	logging := func(words string) change {
+		return func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
+			execute := h.Execute
+			h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
+				r, err := execute(ctx, file, out, within)
+				r.LoggedErrors = []diagnosis.LoggedError{{Words: words}}
+				return r, err
+			}
+		}
+	}
+
+	_, first, _ := hunted(t, staleReads, logging("old"))
+	s, second, _ := hunted(t, staleReads, logging("new"), knownOf(t, first))
+	var console strings.Builder
+	s.Print(&console, second)
+	if s.Verdict != verdict.Fail || !strings.Contains(console.String(), `does not list the error "new"`) {
+		t.Fatalf("seed 1:\n%s", &console)
+	}
+
+	file := read(t, second, known.FileName)
+	if strings.Count(file, "- check:") != 1 || !strings.Contains(file, "- old\n      - new\n") {
+		t.Errorf("seed 1:\n%s", file)
+	}
+	if s, _, _ := hunted(t, staleReads, logging("new"), knownOf(t, second)); s.Verdict != verdict.Pass {
+		t.Errorf("seed 1: this file does not accept the run:\n%s", file)
+	}
+}

@@ -15,9 +15,9 @@
 //	failure                    identity                       example
 //	a wrong answer             the class of the violation     linearizable: stale-read
 //	a broken invariant         its check                      one leader per term
-//	an exit or a panic         its message                    everything healed: the snapshot has an unknown version
+//	an exit                    its message                    everything healed: the snapshot has an unknown version
 //	an exit without a reason   its exit code                  everything healed: exit code 139
-//	a message of the language  the message and its function   no panic in any log: panic runtime error ... (in main.Node.apply)
+//	a report with a stack      its message and its function   no panic in any log: panic runtime error ... (in main.Node.apply)
 //	an endless loop            its function                   no endless loop: main.Node.apply
 //	a stall                    its kind and the node's state  availability: no-leader (candidate)
 //
@@ -29,8 +29,10 @@
 // line in JSON or logfmt, only the message and the error count. Words with digits are left out, so two assertions that differ only in a
 // value or in their line number are one finding.
 //
-// A message of the language, such as a nil pointer or an IndexError, is the same for many bugs. So its identity has the innermost
-// function of the store, or the source file if the log has no stack.
+// A message such as a nil pointer or an IndexError is the same for many bugs. So a report with a stack has the innermost function of
+// the store in its identity, and that of a dependency if it has failed there. Of several exceptions, the one that has ended the thread
+// counts, or the cause that it wraps.
 //
-// An error that a node has logged around a stall is no part of the identity, because it may be harmless.
+// An error that a node has logged is no part of an identity, because it may be harmless. But known.yml lists these errors for an identity
+// that fits many bugs: see Symptom.ErrorsIn.
 package failure

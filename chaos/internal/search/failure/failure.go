@@ -352,3 +352,21 @@ func (f Failure) Checks() (names []string) {
 	}
 	return slices.Compact(names)
 }
+
+// ErrorsIn returns the errors that the nodes of a run have logged until the symptom was over.
+func (s Symptom) ErrorsIn(r verdict.Result) (errors []string) {
+	until := s.Moment.At
+	if s.Stall != nil {
+		until = s.Stall.To
+	}
+
+	for _, e := range r.LoggedErrors {
+		if until == 0 || e.At <= until+logDelay {
+			errors = append(errors, e.Words)
+		}
+	}
+	return errors
+}
+
+// logDelay is how much later than its effect a line may reach the log.
+const logDelay = time.Second

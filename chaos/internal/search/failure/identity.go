@@ -2,6 +2,7 @@ package failure
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,7 +19,7 @@ import (
 //	linearizable: stale-read                          the class of a violation, without the role of the node
 //	everything healed: checksum mismatch in the log   the message of an exit
 //	everything healed: exit code 139                  an exit whose last message is not its reason
-//	no panic in any log: panic … nil (in main.apply)  a message that the language has written, and its function
+//	no panic in any log: panic … nil (in main.apply)  a panic or an exception, and its function
 //	no endless loop: main.apply                       the function of a loop
 //	availability: no-leader (candidate)               a stall, and the state of the stuck node
 func (s Symptom) Identity() string {
@@ -63,15 +64,6 @@ func IsClass(identity string) bool {
 	return !HasMessage(identity) || strings.HasPrefix(identity, ofLoops) || function == "" && panics.OfLanguage.MatchString(identity)
 }
 
-// WithoutState returns the name of a stall without the state of its node. Any other identity stays as it is.
-func WithoutState(identity string) string {
-	if !strings.HasPrefix(identity, ofStalls) || errorOfStall(identity) != "" {
-		return identity
-	}
-	name, _, _ := strings.Cut(identity, " (")
-	return name
-}
-
 func errorOfStall(identity string) string {
 	stall, isStall := strings.CutPrefix(identity, ofStalls)
 	if !isStall {
@@ -107,8 +99,11 @@ func Compare(identity string, s Symptom) Likeness {
 
 // formerNames returns the names under which earlier releases have known the symptom.
 func (s Symptom) formerNames() []string {
-	withoutFunction, _ := panics.Unnamed(s.Name()) // as in 126c3f8e and earlier
+	withoutFunction, function := panics.Unnamed(s.Name()) // as in 126c3f8e and earlier
 	names := []string{s.Name(), withoutFunction}
+	if short := s.shortRustName(); short != "" {
+		names = append(names, short, panics.Named(short, function))
+	}
 	if s.Check.Name == checklist.Availability {
 		names = append(names, s.Check.Name)
 	}
@@ -127,6 +122,39 @@ func (s Symptom) formerNames() []string {
 	}
 	return names
 }
+
+// shortRustName returns the name that 770ae26e and earlier have given to a panic of Rust, whose path counted among its eight words. It
+// is empty if these words tell too little.
+func (s Symptom) shortRustName() string {
+	const wordsMax = 8
+
+	kind, function := panics.Unnamed(s.Kind)
+	words := strings.Fields(kind)
+	if s.Check.Name != checklist.Panics || !strings.HasPrefix(kind, "panicked at ") || len(words) <= wordsMax {
+		return ""
+	}
+
+	hasMessage := slices.Contains(words[:wordsMax-1], "rs")
+	if !hasMessage && function == "" {
+		return ""
+	}
+	return ofPanics + strings.Join(words[:wordsMax], " ")
+}
+
+// LacksFunction reports whether an identity has only a message that many bugs share, although the symptom shows its function.
+func LacksFunction(identity string, s Symptom) bool {
+	_, known := panics.Unnamed(identity)
+	kind, function := panics.Unnamed(s.Kind)
+	if known != "" || function == "" || !HasMessage(identity) || s.Stall != nil {
+		return false
+	}
+
+	endsWithFunction := strings.HasSuffix(identity, " in "+strings.Join(wordOfName.FindAllString(function, -1), " ")) // as a sanitizer's does
+	isCutPath := strings.Contains(identity, "panicked at ") && !strings.Contains(identity, " rs ")
+	return panics.OfLanguage.MatchString(kind) && !endsWithFunction || isCutPath
+}
+
+var wordOfName = regexp.MustCompile(`[\pL\pN]+`)
 
 // loopsIn accepts each function on the stack, because it is chance whether the lab meets a loop in one of its calls.
 func (s Symptom) loopsIn(identity string) bool {

@@ -25,19 +25,22 @@
 // A known stall also hides a second stall that begins before the first has been over for 5 s, and any later stall of the same kind in
 // that run.
 //
+// # The errors of a finding in a cluster
+//
+// A stall, a class of wrong answers or an exit code fits many bugs: see failure.IsClass. Such a finding accepts a symptom only if it lists
+// each error that the nodes have logged until then. An error is the words of its line that are the same in each run: see
+// diagnosis.ErrorsOf.
+//
 // # Versions
 //
-// A file keeps the meaning that it had when it was written. A hunt that has read an old file writes its own in the old version too,
-// because a later one would change what the findings accept. It writes version 4 only if a finding names the state of a stalled node.
+// A hunt that has read an old file writes its own in the old version too, because a later one would change what the findings accept.
 //
-//   - Version 4: a stall with a state, such as "availability: no-leader (candidate)", also accepts a stall around which a node has logged
-//     an error.
-//   - Version 3: such a finding accepts no stall with an error.
-//   - Version 2: in addition, a finding without faults accepts its failure, whichever special faults that needs. For the exit of a node,
-//     a listed fault may also have been injected after the exit.
+//   - Versions 3 and 4 mean the same.
+//   - Version 2: a finding without faults accepts its failure, whichever special faults that needs. For the exit of a node, a listed fault
+//     may also have been injected after the exit.
 //   - No version: in addition, each plan counts as a partition, so "faults: [partition]" accepts the failure under any plan.
 //
 // The older values of the field check work in each version, such as "converged" or "linearizable: stale-read-at-follower". A message of
-// the language without a function accepts that message in any function. A stall with an error, such as "availability: no-commit: log not
-// found", accepts each stall with this error.
+// the store without a function accepts that message in any function. A message of the language accepts only a report without a stack then.
+// A stall with an error, such as "availability: no-commit: log not found", accepts each stall with this error.
 package known

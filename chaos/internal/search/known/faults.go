@@ -103,8 +103,8 @@ func (f Faults) telling() Faults {
 // Covers reports whether the finding of a cluster stands for a symptom of a run.
 func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 	isFormerlyApart := !f.Complete && s.Diagnosed() == diagnosis.DeposedWrite && f.Check != s.Name() // from other lost writes
-	wasKnownByError := !f.AnyLog && f.namesState() && s.HasOwnError()
-	if f.OnlyHit() || failure.Compare(f.Check, s) < failure.Vaguer || isFormerlyApart || wasKnownByError {
+	mayBeOtherBug := failure.LacksFunction(f.Check, s) || len(f.Unlisted(s.ErrorsIn(run))) > 0
+	if f.OnlyHit() || failure.Compare(f.Check, s) < failure.Vaguer || isFormerlyApart || mayBeOtherBug {
 		return false
 	}
 

@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/search/failure"
+	"raftlab/internal/sets"
 )
 
 // FileName is the name under which a hunt writes its findings.
@@ -28,14 +33,12 @@ type Finding struct {
 	Requests string   `yaml:"requests,omitempty" json:"requests,omitempty"`  // Hit, or empty for any failure of the check
 	Faults   Faults   `yaml:"faults,omitempty,flow" json:"faults,omitempty"` // that the run of a cluster must all have had
 	Entries  []string `yaml:"entries" json:"entries"`                        // patterns: see Lists
+	Errors   []string `yaml:"errors,omitempty" json:"errors,omitempty"`      // patterns: see Unlisted
 
 	// Exact means that Faults has only what was injected. The version of its file tells.
 	Exact bool `yaml:"-" json:"exact,omitempty"`
 	// Complete means that Faults has each special type that the bug needs, also if it is empty. The version of its file tells.
 	Complete bool `yaml:"-" json:"complete,omitempty"`
-	// AnyLog means that the state of a stuck node, as in "no-leader (candidate)", also fits a stall with an error in the log. The version
-	// of its file tells.
-	AnyLog bool `yaml:"-" json:"any_log,omitempty"`
 }
 
 // Hit limits a finding to the requests that a fault has hit.
@@ -50,9 +53,41 @@ func (f Finding) Expired(now time.Time) bool {
 }
 
 // Lists reports whether one of the patterns has an entry. A star stands for any text, and \* for a star. An arrow may be typed as ->.
-func (f Finding) Lists(entry string) bool {
-	name := plain(entry)
-	return slices.ContainsFunc(f.Entries, func(pattern string) bool { return matches(plain(pattern), name) })
+func (f Finding) Lists(entry string) bool { return anyMatches(f.Entries, entry) }
+
+func anyMatches(patterns []string, text string) bool {
+	name := plain(text)
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return matches(plain(pattern), name) })
+}
+
+// Unlisted returns those errors of a run that tell another bug from the finding. Only a finding that fits many bugs needs to list any.
+func (f Finding) Unlisted(errors []string) []string {
+	if !failure.IsClass(f.Check) {
+		return nil
+	}
+	return sets.Filter(errors, func(words string) bool { return !anyMatches(f.Errors, words) })
+}
+
+// IsLike reports whether two findings differ only in their errors.
+func (f Finding) IsLike(other Finding) bool {
+	f.Errors, other.Errors = nil, nil
+	return reflect.DeepEqual(f, other)
+}
+
+// Merged lets a finding that has grown by errors take the place of its shorter form.
+func Merged(findings []Finding) []Finding {
+	merged := []Finding{}
+	for _, f := range findings {
+		shorter := slices.IndexFunc(merged, func(earlier Finding) bool {
+			return len(f.Errors) > 0 && f.IsLike(earlier) && len(fault.Except(earlier.Errors, f.Errors)) == 0
+		})
+		if shorter < 0 {
+			merged = append(merged, f)
+		} else {
+			merged[shorter] = f
+		}
+	}
+	return merged
 }
 
 // Pattern returns the pattern that has only this entry. The names of steps have stars of their own.
@@ -102,6 +137,7 @@ const head = `# Findings that the team has accepted for now. Name this file with
 #   requests with the value hit, only the requests that a fault hits may be wrong; earlier and later ones must be right
 #   faults   in a cluster, the special faults of the runs that have failed; the same symptom without one of them is new, and so is one that needs more
 #   entries  a star stands for any text, as in "* at worker → db*"; in a cluster, they are scenarios, or random
+#   errors   in a cluster, the errors that the nodes may have logged, without their numbers; the same symptom with another error is new
 `
 
 // Text returns the content of a file. Its version is that of its oldest finding, which a later version would narrow.
@@ -111,9 +147,19 @@ func Text(findings []Finding) ([]byte, error) {
 		fmt.Fprintf(text, "version: %d\n", version)
 	}
 
-	encoder := yaml.NewEncoder(text)
-	encoder.SetIndent(2)
-
-	err := errors.Join(encoder.Encode(map[string][]Finding{"findings": findings}), encoder.Close())
+	err := encode(text, map[string][]Finding{"findings": Merged(findings)})
 	return text.Bytes(), err
+}
+
+// Lines returns the finding as an item of the list in a file.
+func (f Finding) Lines() []string {
+	var text bytes.Buffer
+	_ = encode(&text, []Finding{f}) // texts always have an encoding
+	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
+}
+
+func encode(to *bytes.Buffer, value any) error {
+	encoder := yaml.NewEncoder(to)
+	encoder.SetIndent(2)
+	return errors.Join(encoder.Encode(value), encoder.Close())
 }

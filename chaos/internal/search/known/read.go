@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 
@@ -150,8 +151,8 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 	version := 1
 	if !isNull(fields["version"]) {
 		version, _ = strconv.Atoi(fields["version"].Value)
-		if version < exactVersion || version > anyLogVersion {
-			return nil, refuse(fields["version"], "this raftlab reads files with version: %d to %d, or without a version", exactVersion, anyLogVersion)
+		if version < exactVersion || version > latestVersion {
+			return nil, refuse(fields["version"], "this raftlab reads files with version: %d to %d, or without a version", exactVersion, latestVersion)
 		}
 	}
 
@@ -163,8 +164,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 		}
 		f.Exact = version >= exactVersion && len(f.Faults) > 0
 		f.Complete = version >= completeVersion
-		f.AnyLog = version >= anyLogVersion
-		entries += len(f.Entries)
+		entries += len(f.Entries) + len(f.Errors)
 		if entries > entriesMax {
 			return nil, refuse(item, "the file has more than %d entries; a star can stand for many", entriesMax)
 		}
@@ -174,7 +174,7 @@ func findingsOf(root *yaml.Node) (findings []Finding, _ error) {
 }
 
 func findingOf(n *yaml.Node) (f Finding, _ error) {
-	keys := []string{"check", "reason", "until", "requests", "faults", "entries"}
+	keys := []string{"check", "reason", "until", "requests", "faults", "entries", "errors"}
 	fields, err := fieldsOf(n, keys...)
 	if err != nil {
 		return f, err
@@ -200,6 +200,17 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 		f.Entries = append(f.Entries, entry)
 	}
 
+	for _, item := range itemsOf(fields["errors"]) {
+		words, err := textOf(resolved(item), "an error")
+		if err != nil {
+			return f, err
+		}
+		if strings.ContainsFunc(words, isNoPartOfError) {
+			return f, refuse(item, "%q would match no error; write only its words, as the hunt prints them, and a star for any text", words)
+		}
+		f.Errors = append(f.Errors, words)
+	}
+
 	f.Faults, err = faultsOf(fields["faults"])
 	if err != nil {
 		return f, err
@@ -218,6 +229,8 @@ func findingOf(n *yaml.Node) (f Finding, _ error) {
 	}
 	return f, nil
 }
+
+func isNoPartOfError(r rune) bool { return !unicode.IsLetter(r) && r != ' ' && r != '*' }
 
 func faultsOf(n *yaml.Node) (kinds Faults, _ error) {
 	names := humanize.Strings(Faults(fault.Kinds()).without(fault.Chain))

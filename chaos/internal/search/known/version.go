@@ -7,7 +7,6 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
-	"raftlab/chaos/internal/search/failure"
 	"raftlab/internal/sets"
 )
 
@@ -15,29 +14,21 @@ import (
 const (
 	exactVersion    = 2 // see Finding.Exact; it begins with 4c2df3b7
 	completeVersion = 3 // see Finding.Complete; it begins with 53ff2cc6
-	anyLogVersion   = 4 // see Finding.AnyLog
+	latestVersion   = 4 // means the same as 3
 )
 
 // versionOf returns 1 for findings that need no version.
 func versionOf(findings []Finding) int {
 	withFaults := sets.Filter(findings, func(f Finding) bool { return len(f.Faults) > 0 })
 	complete := len(findings) > 0 && !slices.ContainsFunc(findings, func(f Finding) bool { return !f.Complete })
-	namesState := slices.ContainsFunc(findings, Finding.namesState)
 	switch {
-	case complete && namesState && !slices.ContainsFunc(findings, Finding.PrecedesAnyLog):
-		return anyLogVersion
 	case complete:
-		return completeVersion
+		return latestVersion
 	case len(withFaults) > 0 && !slices.ContainsFunc(withFaults, func(f Finding) bool { return !f.Exact }):
 		return exactVersion
 	}
 	return 1
 }
-
-func (f Finding) namesState() bool { return failure.WithoutState(f.Check) != f.Check }
-
-// PrecedesAnyLog reports whether the finding keeps its file below version 4, which would change what it accepts.
-func (f Finding) PrecedesAnyLog() bool { return !f.Complete || f.namesState() && !f.AnyLog }
 
 // asInVersion1 gives each chain the parts that a file without a version names for it: a partition, and all that its plan had asked for,
 // whether it happened or not.

@@ -8,7 +8,6 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/explain/diagnosis"
-	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
 )
@@ -66,28 +65,6 @@ func TestOnlyAnOlderFileCountsTheFaultsAfterAnExit(t *testing.T) {
 		read, err := parse([]byte(version + findings))
 		if err != nil || read[0].Covers(failure.Of(run)[0], run) != want {
 			t.Errorf("with %q, want %t: got %+v and %v", version, want, read, err)
-		}
-	}
-}
-
-func TestAnOlderFileKnowsAStallWithAnErrorOnlyByThatError(t *testing.T) {
-	var run verdict.Result
-	run.Verdict = verdict.Fail
-	run.Checks = []verdict.Check{{Name: "availability", Verdict: verdict.Fail}}
-	run.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoCommit, State: "leader", Error: "a", Errors: []string{"a"}}}
-
-	for _, c := range []struct {
-		version, check string
-		want           bool
-	}{{"3", "no-commit: a", true}, {"3", "no-commit: b", false}, {"3", "no-commit (leader)", false}, {"4", "no-commit (leader)", true}} {
-		read, err := parse([]byte("version: " + c.version + "\nfindings: [{check: 'availability: " + c.check + "', entries: ['*']}]"))
-		if err != nil || read[0].Covers(failure.Of(run)[0], run) != c.want {
-			t.Fatalf("%+v: got %+v and %v", c, read, err)
-		}
-
-		text, _ := Text(read)
-		if !strings.Contains(string(text), "version: "+c.version) {
-			t.Errorf("%+v is written again as:\n%s", c, text)
 		}
 	}
 }

@@ -231,15 +231,12 @@ func (f *Finding) acceptingInCluster(listed []known.Finding) (added []known.Find
 			k := known.Finding{Check: nameBeside(listed, symptom), Faults: faults, Entries: []string{known.All}}
 			k.Exact = exact && len(faults) > 0
 			k.Complete = f.ProvesNeeds
-			k.AnyLog = f.ProvesNeeds
 
 			hasIt := func(other known.Finding) bool {
 				hasFaults := other.Faults.Within(faults) && len(other.Unnamed(faults.Special())) == 0
 				return other.Check == k.Check && other.Lists(known.Random) && !other.OnlyHit() && hasFaults
 			}
-			if !slices.ContainsFunc(slices.Concat(listed, added), hasIt) {
-				added = append(added, k)
-			}
+			added = append(added, withErrors(k, sets.Filter(slices.Concat(listed, added), hasIt), f.loggedErrors())...)
 		}
 	}
 	return added
@@ -257,13 +254,8 @@ func (l *Scenarios) HasAccepted(f *Finding) bool {
 }
 
 // nameBeside returns the identity of a symptom. The role of its node stays if the team has accepted its class only in another role, or if
-// the file is too old to know that all lost writes are one class. In an old file, the state of a stuck node would exclude each stall with an
-// error in the log.
+// the file is too old to know that all lost writes are one class.
 func nameBeside(listed []known.Finding, symptom string) string {
-	if slices.ContainsFunc(listed, known.Finding.PrecedesAnyLog) {
-		symptom = failure.WithoutState(symptom)
-	}
-
 	class := failure.Widened(symptom)
 	narrows := func(other known.Finding) bool {
 		return other.Check != class && failure.Widened(other.Check) == class || !other.Complete && failure.Diagnosed(symptom).Loses()

@@ -15,3 +15,15 @@ func TestOnlyAKnownStallSaysThatItMayHideAnotherStall(t *testing.T) {
 		}
 	}
 }
+
+func TestALineWithAForeignFrameOrWithoutOneGetsItsReplacement(t *testing.T) {
+	const message = "no panic in any log: panic runtime error nil"
+	needed := known.Finding{Check: message + " (in main.query)"}
+
+	for old, isReplaced := range map[string]bool{message + " (in sql.DB.conn)": true, message: true, "converged": false} {
+		advice := adviceFor(needed, []known.Finding{{Check: old}})
+		if strings.Contains(advice, "replace") != isReplaced {
+			t.Errorf("%s: got %s", old, advice)
+		}
+	}
+}

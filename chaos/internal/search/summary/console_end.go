@@ -113,6 +113,7 @@ func (s *Summary) printUncovered(stdout io.Writer) {
 func (s *Summary) printNext(stdout io.Writer, dir string) {
 	fmt.Fprintf(stdout, "page    %s\nsummary %s\n", filepath.Join(dir, IndexFile), filepath.Join(dir, PageFile))
 	s.printAccept(stdout, dir)
+	s.printKnownChanges(stdout)
 	if next := s.next(); next != "" {
 		fmt.Fprintf(stdout, "next    %s\n", next)
 	}

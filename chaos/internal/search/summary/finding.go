@@ -59,6 +59,8 @@ type Finding struct {
 	FormerKill bool `json:"survives_kill,omitempty"`
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
+	// Errors has what the nodes of these runs have logged: see failure.Symptom.ErrorsIn.
+	Errors []string `json:"logged_errors,omitempty"`
 	// ProvenFaults has the special types of faults that a comparison of many runs has shown it to need: see shrinking.Needs. ProvesNeeds
 	// is false in the hunts of 4b77d795 and earlier, whose Needs have more than the special faults.
 	ProvenFaults known.Faults `json:"proven_faults,omitempty"`

@@ -11,6 +11,7 @@ import (
 // Absorb adds the runs and the symptoms of another variant.
 func (f *Finding) Absorb(other *Finding) {
 	f.count(other)
+	f.Errors = fault.Union(f.Errors, other.Errors)
 	f.ProvesNeeds = f.ProvesNeeds || other.ProvesNeeds && len(f.Needs) == 0
 	for symptom, sets := range other.Needs {
 		f.ExactNeeds = other.ExactNeeds && !f.hasInexactNeeds()
