@@ -86,7 +86,7 @@ func (s *Summary) doubtOf(u Undecided) doubt {
 }
 
 func acceptingName(check, entry string) []known.Finding {
-	return []known.Finding{{Check: check, Entries: []string{entry}, Complete: true, AnyLog: true}}
+	return []known.Finding{{Check: check, Entries: []string{entry}, Complete: true}}
 }
 
 // accepts reports whether a known finding stands for a named doubt.
