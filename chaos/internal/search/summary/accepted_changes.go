@@ -44,11 +44,7 @@ func (s *Summary) printKnownChanges(stdout io.Writer) {
 		return
 	}
 
-	var listed []known.Finding
-	for _, k := range s.Scenarios.Known {
-		listed = append(listed, k.Finding)
-	}
-
+	listed := s.knownFindings()
 	var needed []known.Finding
 	for _, f := range sets.Filter(s.Findings, (*Finding).isAcceptable) {
 		needed = append(needed, f.accepting(slices.Concat(listed, needed))...)
