@@ -14,41 +14,50 @@ import (
 	"time"
 )
 
-// The previous release has the format level 5. Once it has the level 6, this test needs the release level5 instead.
-func TestAPrefixIsDeletedOnlyAfterTheLastMemberIsUpgradedUnderLoad(t *testing.T) {
+// The previous release has the format level 6, at which the deletion of a prefix deletes locks, and a retry needs its session.
+func TestAnUpgradeUnderLoadBreaksNoLockAndRepeatsNoWrite(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, t.TempDir(), randomSubnet(), 3)
 	c.start(previous)
-	c.fill(5)
+	retries := c.fill(6)
+	const lock = "/v1/kv/folder/lock/holder"
+	c.succeed(0, http.MethodPut, lock+"?ttl=1h", "lock", `{"token":0}`)
 	acknowledged := c.writeMeanwhile()
 
+	var counts []string
+	count := func(node int, key string) { c.succeed(node, http.MethodPost, "/v1/txn", key, `{"then":[{"add":"counted"}]}`) }
 	for upgraded := range 2 {
 		c.restart(upgraded, today)
 		for _, leader := range []int{2, upgraded} { // an old leader and a new one
 			c.lead(leader)
 			status, body := c.deleteFolder(upgraded)
-			if status != http.StatusServiceUnavailable || !strings.Contains(body, "member_too_old") || !strings.Contains(body, "format level 6") {
+			if status != http.StatusServiceUnavailable || !strings.Contains(body, "member_too_old") || !strings.Contains(body, "format level 7") {
 				t.Fatalf("with %d new nodes and the leader n%d, the deletion got %d %s, want member_too_old", upgraded+1, leader+1, status, body)
 			}
+
+			counts = append(counts, fmt.Sprint("count-", len(counts)))
+			count(upgraded, counts[len(counts)-1])
+			c.succeed(upgraded, http.MethodDelete, "/v1/kv?prefix=ada-", "tree-"+counts[len(counts)-1], "")
 		}
 	}
-	c.restart(1, previous) // the refused deletions have left the way back open
+	c.restart(1, previous) // these requests have left the way back open
 	c.restart(1, today)
 	c.restart(2, today)
 
-	const keys = `"deleted":110`
-	for r := (reply{}); !strings.Contains(string(r.Body), keys); {
-		var err error
-		r, err = c.ask(2, http.MethodDelete, "/v1/kv?prefix=folder/", map[string]string{"Idempotency-Key": "folder"}, nil)
-		if err != nil || r.Status != http.StatusGatewayTimeout && !strings.Contains(string(r.Body), keys) {
-			t.Fatalf("after the upgrade, the deletion got %d %s and the error %v, want %s", r.Status, r.Body, err, keys)
-		}
+	deletion := c.succeed(2, http.MethodDelete, "/v1/kv?prefix=folder/", "folder", "")
+	if !strings.Contains(deletion, `"deleted":110,"kept":1`) {
+		t.Errorf("after the upgrade, the deletion got %s, want 110 deleted keys and the lock", deletion)
+	}
+	c.retry(retries)
+	for _, key := range counts {
+		count(2, key)
 	}
 
 	written := acknowledged()
 	for node := range c.addresses {
-		if left := c.get(node, "/v1/kv?prefix=folder/&count").Body; !strings.Contains(string(left), `"count":0,`) {
-			t.Errorf("n%d counts %s, want no key", node+1, left)
+		c.get(node, lock)
+		if sum := string(c.get(node, "/v1/kv/counted").Body); sum != fmt.Sprint(len(counts)) {
+			t.Errorf("n%d has counted %s of %d requests", node+1, sum, len(counts))
 		}
 	}
 	for _, key := range written {
@@ -59,8 +68,22 @@ func TestAPrefixIsDeletedOnlyAfterTheLastMemberIsUpgradedUnderLoad(t *testing.T)
 	c.stop(2)
 	c.launch(2, previous)
 	c.awaitEnd(2)
-	if log, _ := os.ReadFile(c.log(2, previous)); !strings.Contains(string(log), "format level 6") {
+	if log, _ := os.ReadFile(c.log(2, previous)); !strings.Contains(string(log), "format level 7") {
 		t.Errorf("the old release does not name the level that it lacks:\n%s", log)
+	}
+}
+
+// succeed repeats a write with an idempotency key until its outcome is known, and returns the body of the reply.
+func (c *cluster) succeed(node int, method, path, key, body string) string {
+	c.t.Helper()
+	for {
+		r, err := c.ask(node, method, path, map[string]string{"Idempotency-Key": key}, []byte(body))
+		switch {
+		case err == nil && r.Status == http.StatusOK:
+			return string(r.Body)
+		case err != nil || r.Status != http.StatusGatewayTimeout:
+			c.t.Fatalf("%s %s: status %d, %s, %v", method, path, r.Status, r.Body, err)
+		}
 	}
 }
 

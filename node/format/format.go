@@ -38,12 +38,15 @@ const (
 	// Prefixes is the level that added the step kv.DeletePrefix, and its number of keys to the results of transactions. Its first commit
 	// is 9dec033e.
 	Prefixes Level = 6
+	// Strict is the level that added kv.Command.Strict and the command kv.DropTraces, and to snapshots the traces of requests. It is the
+	// level of the first release after 770ae26e.
+	Strict Level = 7
 
 	// Latest is the level of this build.
-	Latest = Prefixes
-	// Previous is the level that the leader assumes for a member whose level it has never learned. It is not Renewals, because each lock
-	// tries a renewal by itself, which would shut out a member of the level Expiry that is down during an upgrade.
-	Previous = Expiry
+	Latest = Strict
+	// Previous is the level that the leader assumes for a member whose level it has never learned. It is that of the previous
+	// release. It must stay below Strict, which nodes try by themselves: they would shut out a member that is down during an upgrade.
+	Previous = Prefixes
 )
 
 // Header is the HTTP header in which nodes tell each other their level.

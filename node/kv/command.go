@@ -71,6 +71,13 @@ type Command struct {
 	// With KeepTTL, the time of a key that expires goes on, and TTL applies only to any other key. KeepTTL requires format level
 	// format.Renewals on every node.
 	KeepTTL bool
+
+	// Strict keeps a retry from taking effect again after other requests have pushed out its idempotency key, also without Since; see
+	// traces.go. It requires format level format.Strict on every node.
+	Strict bool
+	// ClientKey is the key that the client has sent, if IdempotencyKey is a form of it that belongs to one caller. The store then refuses
+	// the same request with this key from any other caller. ClientKey needs Strict.
+	ClientKey string
 }
 
 // ErrMalformed means that this build cannot decode the bytes as a command.
@@ -95,17 +102,23 @@ const (
 	kindTxn
 	kindTick
 	kindForget
+	kindStrict
+	kindDropTraces
 )
 
-// kindOf returns kindCommand also for bytes that are no command, which Decode then refuses.
+// kindOf returns kindCommand also for bytes that are no command, which Decode then refuses. For a strict command, it returns the kind
+// behind the head.
 func kindOf(command []byte) byte {
+	command, _, strict := cutStrictHead(command)
 	switch {
 	case len(command) > 0 && command[0] == byte(format.Transactions):
 		return kindTxn
-	case len(command) > 1 && command[0] >= byte(format.Expiry) && command[0] <= byte(format.Latest):
-		return command[1]
+	case len(command) < 2 || command[0] < byte(format.Expiry) || command[0] > byte(format.Latest):
+		return kindCommand
+	case strict && command[1] != kindTxn:
+		return kindCommand
 	}
-	return kindCommand
+	return command[1]
 }
 
 // Valid returns an error if a field is too long, or if fields contradict each other.
@@ -138,7 +151,7 @@ func (c Command) Valid() error {
 	case conditions > 1:
 		return fmt.Errorf("%w: more than one condition", ErrMalformed)
 	}
-	return nil
+	return c.checkClientKey()
 }
 
 // Size returns the length of the encoding in bytes.
@@ -156,11 +169,15 @@ func (c Command) Size() int {
 	if c.TTL != 0 || c.KeepTTL {
 		n += 2 + 8
 	}
+	if c.Strict {
+		n += strictHeadBytes + len(c.ClientKey)
+	}
 	return n
 }
 
 // AppendBinary appends the encoding of the command. Each command has exactly one encoding. Numbers are big-endian:
 //
+//	head                     with Strict; see strict.go
 //	format.Expiry, kind, TTL 1, 1 and 8 bytes, if TTL is not 0; with KeepTTL always, and with format.Renewals
 //	version, op, flags       1 byte each
 //	IfMatch                  8 bytes, if its flag is set
@@ -188,6 +205,9 @@ func (c Command) AppendBinary(b []byte) ([]byte, error) {
 	}
 	if c.Since != 0 {
 		flags |= flagSince
+	}
+	if c.Strict {
+		b = appendStrictHead(b, c.ClientKey)
 	}
 	switch {
 	case c.KeepTTL:
@@ -217,6 +237,7 @@ func (c Command) AppendBinary(b []byte) ([]byte, error) {
 // Decode decodes the encoding of AppendBinary. Decode copies the value, because a slice of `b` would keep the buffer of a whole
 // batch in memory.
 func Decode(b []byte) (Command, error) {
+	b, clientKey, strict := cutStrictHead(b)
 	var ttl time.Duration
 	keep := Level(b) == format.Renewals
 	if len(b) >= 2+8 && (keep || b[0] == byte(format.Expiry)) && b[1] == kindCommand {
@@ -236,6 +257,7 @@ func Decode(b []byte) (Command, error) {
 		return Command{}, fmt.Errorf("%w: unknown flags %08b", ErrMalformed, flags)
 	}
 	c := Command{Op: Op(b[1]), IfExists: flags&flagIfExists != 0, IfNoneMatch: flags&flagIfNoneMatch != 0, TTL: ttl, KeepTTL: keep}
+	c.Strict, c.ClientKey = strict, string(clientKey)
 	r := reader{rest: b[3:]}
 	if flags&flagIfMatch != 0 {
 		if c.IfMatch = raft.Index(r.number(8)); c.IfMatch == 0 {
@@ -346,6 +368,8 @@ func (s *Store) CheckCommand(command []byte) error {
 		_, err = decodeTick(command)
 	case kindForget:
 		_, err = decodeForget(command)
+	case kindDropTraces:
+		_, err = decodeDropTraces(command)
 	default:
 		_, err = Decode(command)
 	}

@@ -22,6 +22,8 @@ var commands = []Command{
 	{Op: Put, Key: "k", Value: []byte("v"), IfMatch: 7, IdempotencyKey: "i"},
 	{Op: Delete, Key: "k", IdempotencyKey: strings.Repeat("i", IdempotencyKeyBytesMax)},
 	{Op: Put, Key: "k", Value: []byte("v"), IfMatch: 7, IdempotencyKey: "i", Since: 1<<64 - 1},
+	{Op: Delete, Key: "k", IdempotencyKey: "i", Strict: true},
+	{Op: Put, Key: "k", Value: []byte("v"), TTL: TTLMin, IdempotencyKey: " i", Strict: true, ClientKey: "c"},
 }
 
 // failer is a testing.T or a rapid.T.

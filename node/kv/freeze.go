@@ -12,7 +12,7 @@ import (
 
 // The snapshot of a store, all numbers big-endian:
 //
-//	magic     8  "raftlkv" and the version, 1, or 3 to 6
+//	magic     8  "raftlkv" and the version, 1, or 3 to 7
 //	index     8  last applied entry
 //	term      8  of that entry
 //	chain     8  running hash over all applied entries
@@ -24,13 +24,15 @@ import (
 //	          and from version 5 on the index 8 of the entry that made the timer
 //	session:  index 8, term 8, flags 1, ModIndex of the written key 8, fingerprint 16, idempotency key length 1,
 //	          idempotency key, in the order of the indexes. From version 3 on, length 4 and the TxnResult follow; the length is 0
-//	          if the request was no transaction
+//	          if the request was no transaction. From version 7 on, the request 8 follows, which is 0 without a ClientKey
+//	traces:   from version 7 on: the number of full batches 1, these batches, and the open one. A batch has its last entry 8, which
+//	          is 0 for the open one, the number of its traces 4, and the traces, 8 each and in order
 //	hash      8  of the state; Restore computes the hash again and compares
 //	crc       4  CRC32C of everything before it
 //
 // The version is the format level that a node needs to read the snapshot. It is 3 only if the state has a session of a transaction,
 // 4 only if it has a key that expires, or a session with TxnResult.NotANumber, 5 only if a key was renewed or has kept its TTL,
-// and 6 only if it has a session with StepResult.Deleted.
+// 6 only if it has a session with StepResult.Deleted, and 7 only if it has a trace, or a session with a ClientKey or StepResult.Kept.
 // Each state has exactly one encoding, so all nodes write identical snapshots at the same index.
 const (
 	snapshotMagic = "raftlkv"
@@ -65,6 +67,8 @@ func (s *Store) freeze() *state {
 // level returns the lowest format level that can express the state.
 func (f *state) level() format.Level {
 	switch {
+	case f.sessions.named.Len() > 0, f.sessions.keeps > 0, f.sessions.traces.open.Len() > 0, len(f.sessions.traces.batches) > 0:
+		return format.Strict
 	case f.sessions.deletes > 0:
 		return format.Prefixes
 	case f.timers.apart > 0:
@@ -78,15 +82,16 @@ func (f *state) level() format.Level {
 }
 
 func (f *state) write(to io.Writer) error {
+	level := f.level()
 	w := snapshotWriter{out: bufio.NewWriterSize(to, 8<<10)}
 	b := append(make([]byte, 0, 1<<10), snapshotMagic...)
-	b = append(b, byte(f.level()))
+	b = append(b, byte(level))
 	b = binary.BigEndian.AppendUint64(b, uint64(f.at.Index))
 	b = binary.BigEndian.AppendUint64(b, uint64(f.at.Term))
 	b = binary.BigEndian.AppendUint64(b, f.chain.sum)
 	b = binary.BigEndian.AppendUint64(b, uint64(f.items.Len()))
 	b = binary.BigEndian.AppendUint32(b, uint32(f.sessions.byIndex.Len()))
-	if f.level() >= format.Expiry {
+	if level >= format.Expiry {
 		b = binary.BigEndian.AppendUint64(b, uint64(f.timers.now))
 	}
 	w.write(b)
@@ -99,11 +104,11 @@ func (f *state) write(to io.Writer) error {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(item.Value)))
 		w.write(b)
 		w.write(item.Value)
-		if f.level() >= format.Expiry {
+		if level >= format.Expiry {
 			if b = binary.BigEndian.AppendUint64(b[:0], uint64(item.TTL())); item.timer != nil {
 				b = binary.BigEndian.AppendUint64(b, uint64(item.timer.ends))
 			}
-			if item.timer != nil && f.level() >= format.Renewals {
+			if item.timer != nil && level >= format.Renewals {
 				b = binary.BigEndian.AppendUint64(b, uint64(item.timer.written))
 			}
 			w.write(b)
@@ -118,16 +123,22 @@ func (f *state) write(to io.Writer) error {
 		b = append(b, s.fingerprint[:]...)
 		b = append(b, byte(len(s.key)))
 		b = append(b, s.key...)
-		if f.level() >= format.Transactions {
+		if level >= format.Transactions {
 			var txn []byte
 			if s.first.Txn != nil {
 				txn = s.first.Txn.append(nil)
 			}
 			b = append(binary.BigEndian.AppendUint32(b, uint32(len(txn))), txn...)
 		}
+		if level >= format.Strict {
+			b = binary.BigEndian.AppendUint64(b, uint64(s.request))
+		}
 		w.write(b)
 		return w.err == nil
 	})
+	if level >= format.Strict {
+		f.sessions.traces.write(&w)
+	}
 	w.write(binary.BigEndian.AppendUint64(b[:0], f.hash()))
 	w.write(binary.BigEndian.AppendUint32(b[:0], w.crc))
 	if w.err == nil {

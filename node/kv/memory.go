@@ -51,7 +51,7 @@ func (r *TxnResult) memory() int64 {
 }
 
 // StateBytes estimates the memory of the keys, the values and the remembered results of transactions after the entry `applied`. All nodes
-// have the same estimate after the same entry. It leaves out the idempotency keys, because SessionsMax limits their memory.
+// have the same estimate after the same entry. It leaves out the idempotency keys and the traces, whose number is limited.
 func (s *Store) StateBytes() (bytes int64, applied raft.Index) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -16,7 +16,8 @@ type Change struct {
 	Old     *Item // the item before the change; nil if the key did not exist
 	Expired bool  // the key was deleted because its TTL was over
 	Renewed bool  // only the time of the key has changed; see Renew
-	Prefix  bool  // all keys that begin with Key were deleted; only for an Observer that asks for it
+	Prefix  bool  // a DeletePrefix has deleted keys that begin with Key; only for an Observer that asks for it
+	Before  *View // with Prefix: the keys before the deletion. It keeps a whole state in memory, so an Observer must not store it
 }
 
 // Observer follows the state of a Store. The Store holds its lock during each call, so the methods must be fast, and must not call the Store.

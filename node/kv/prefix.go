@@ -5,11 +5,12 @@ import (
 	"sort"
 	"strings"
 
+	"raftlab/node/internal/lockqueue"
 	"raftlab/raft"
 )
 
-// DeletePrefix is the operation of a Step that deletes all keys that begin with Step.Key. An empty Key deletes all keys. A Command cannot
-// have this operation.
+// DeletePrefix is the operation of a Step that deletes all keys that begin with Step.Key. An empty Key deletes all keys. With Txn.Strict,
+// the keys of locks stay; see InLock. A Command cannot have this operation.
 const DeletePrefix Op = 6
 
 func (t *Txn) deletesPrefix() bool {
@@ -34,28 +35,39 @@ func (s *Store) applyAside(e raft.Entry, w write) Result {
 	return result
 }
 
-// deletePrefix deletes the keys with a prefix, records the changes, and returns the number of keys.
-func (s *state) deletePrefix(prefix string) int {
+// InLock reports whether a key is a contender of a lock or an election; see package lockqueue.
+func InLock(key string, item *Item) bool {
+	return strings.Contains(key, "/") && lockqueue.Token(item.Value, uint64(item.ModIndex), item.TTL()) != 0
+}
+
+// keeps reports whether a DeletePrefix of the transaction leaves a key alone. The item may be nil.
+func (t *Txn) keeps(key string, item *Item) bool { return t.Strict && item != nil && InLock(key, item) }
+
+// deletePrefix executes a DeletePrefix of a transaction, records the changes, and returns the numbers of its StepResult.
+func (s *state) deletePrefix(prefix string, t *Txn) (deleted, kept int) {
 	count := s.count(prefix)
 	if count == 0 {
-		return 0
+		return 0, 0
 	}
 
 	listed := len(*s.changes)+count <= s.changesMax
-	if !listed {
-		*s.changes = append(*s.changes, Change{Key: prefix, Prefix: true})
-	}
-
 	before := View{items: s.items.Copy()} // a tree must not change during its walk
-	before.Ascend(prefix, "", func(key string, _ *Item) bool {
-		if listed {
+	before.Ascend(prefix, "", func(key string, item *Item) bool {
+		switch {
+		case t.keeps(key, item):
+			kept++
+		case listed:
 			s.replace(key, nil)
-		} else {
+		default:
 			s.set(key, nil)
 		}
 		return true
 	})
-	return count
+
+	if !listed && kept < count {
+		*s.changes = append(*s.changes, Change{Key: prefix, Prefix: true, Before: &before})
+	}
+	return count - kept, kept
 }
 
 // Count returns the number of keys that begin with `prefix`, and the last entry that was applied before the read. It is fast for any number

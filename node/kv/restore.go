@@ -145,6 +145,12 @@ func (r *snapshotReader) state() (state, error) {
 			return s, err
 		}
 	}
+	if level >= format.Strict {
+		err = r.traces(&s.sessions.traces, s.at.Index)
+		if err != nil {
+			return s, err
+		}
+	}
 	if s.timers.count == 0 && s.timers.now != 0 {
 		return s, r.damaged("the snapshot has a clock, but no key that expires")
 	}
@@ -274,6 +280,13 @@ func (r *snapshotReader) session(s *state, level format.Level) error {
 		if n.first.Txn, err = r.txnResult(); err != nil {
 			return err
 		}
+	}
+	if level >= format.Strict {
+		b, err = r.take(8)
+		if err != nil {
+			return err
+		}
+		n.request = requestID(binary.BigEndian.Uint64(b))
 	}
 	s.sessions.add(n)
 	return nil

@@ -11,7 +11,7 @@ import (
 
 // resultErrors are the possible errors of a Result. Messages between nodes contain the position of an error in this list, so
 // add new errors at the end.
-var resultErrors = []error{nil, ErrMalformed, ErrKeyReused, ErrKeyForgotten}
+var resultErrors = []error{nil, ErrMalformed, ErrKeyReused, ErrKeyForgotten, ErrTracesFull}
 
 const (
 	resultBytes = 2 + 3*8

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -14,12 +15,8 @@ import (
 // SessionsMax is the maximum number of idempotency keys that the cluster remembers.
 //
 // Requests with the same idempotency key take effect once and get the same result. The cluster forgets a key once it has
-// received SessionsMax newer keys. At 1,000 new keys per second, this happens after ten seconds. A retry with a forgotten key
-// takes effect a second time.
-//
-// If a command has Command.Since and the store may have forgotten its key, the store refuses the command with ErrKeyForgotten.
-// A client that does not set Command.Since must stop its retries before the cluster forgets the key, or use a condition (If-Match, or
-// If-None-Match: *).
+// received SessionsMax newer keys. A retry with a forgotten key is refused with ErrKeyForgotten if it has Command.Since, or if the store
+// has its trace (Command.Strict). Otherwise it takes effect a second time.
 //
 // All nodes must use the same SessionsMax, because it affects the results of commands. Therefore a change of SessionsMax
 // needs a new format level.
@@ -28,19 +25,20 @@ const SessionsMax = 10_000
 // ErrKeyReused is the result of a command that was refused because its idempotency key belongs to another request.
 var ErrKeyReused = errors.New("kv: idempotency key was used for another request")
 
-// ErrKeyForgotten is the result of a command that was refused because the store may have forgotten its idempotency key. An
-// earlier attempt of the refused command may have taken effect.
+// ErrKeyForgotten is the result of a command that was refused because the store may have forgotten its idempotency key, or
+// has it from another caller. An earlier attempt of the refused command may have taken effect.
 var ErrKeyForgotten = errors.New("kv: idempotency key may have been forgotten")
 
 // fingerprint identifies a request. A fingerprint is a part of a cryptographic hash, so that no client can make two requests
 // with the same fingerprint.
 type fingerprint [16]byte
 
-// fingerprintOf hashes the operation, key, conditions, content type and value. fingerprintOf leaves out the idempotency key
-// and Since.
+// fingerprintOf hashes the operation, key, conditions, content type and value. fingerprintOf leaves out the idempotency key,
+// Since, Strict and ClientKey.
 func fingerprintOf(c Command) fingerprint {
 	value := c.Value
 	c.Value, c.IdempotencyKey, c.Since = nil, "", 0
+	c.Strict, c.ClientKey = false, ""
 	head, err := c.AppendBinary(make([]byte, 0, c.Size()))
 	if err != nil {
 		panic("kv: decoded command is not valid: " + err.Error())
@@ -51,11 +49,17 @@ func fingerprintOf(c Command) fingerprint {
 	return fingerprint(digest.Sum(nil)[:len(fingerprint{})])
 }
 
+// identify sets the fields with which the store recognises a retry.
+func (w *write) identify(f fingerprint) {
+	w.fingerprint, w.request = f, requestIDOf(cmp.Or(w.command.ClientKey, w.command.IdempotencyKey), f)
+}
+
 // session records the first request with an idempotency key and its result. A session never changes.
 type session struct {
 	key         string
 	fingerprint fingerprint
 	first       Result
+	request     requestID // 0 unless the request had a ClientKey
 }
 
 func (s *session) sum() setHash {
@@ -73,7 +77,7 @@ func (s *session) sum() setHash {
 		encoded := s.first.Txn.append(nil)
 		digest.Write(binary.BigEndian.AppendUint32(encoded, uint32(len(encoded))))
 	}
-	return setHash(digest.Sum64())
+	return setHash(digest.Sum64()) + setHash(s.request)
 }
 
 // sessions contains at most `max` sessions. When a new one exceeds this limit, the oldest one is removed. A retry does not make
@@ -81,32 +85,43 @@ func (s *session) sum() setHash {
 type sessions struct {
 	byKey   *btree.Map[string, *session]
 	byIndex *btree.Map[raft.Index, *session]
+	named   *btree.Set[requestID] // the requests of the sessions with a ClientKey
+	traces  traces
 	sum     setHash
 	max     int
 	txns    int // number of sessions of transactions
 	badAdds int // number of sessions with TxnResult.NotANumber
 	deletes int // number of sessions with StepResult.Deleted
+	keeps   int // number of sessions with StepResult.Kept
 
 	resultsBytes int64 // see Store.StateBytes
 }
 
 func newSessions(max int) sessions {
-	return sessions{byKey: btree.NewMap[string, *session](0), byIndex: btree.NewMap[raft.Index, *session](0), max: max}
+	return sessions{
+		byKey: btree.NewMap[string, *session](0), byIndex: btree.NewMap[raft.Index, *session](0), max: max,
+		named: new(btree.Set[requestID]), traces: traces{open: new(btree.Set[requestID])},
+	}
 }
 
 func (s *sessions) copy() sessions {
 	c := *s
 	c.byKey, c.byIndex = s.byKey.Copy(), s.byIndex.Copy()
+	c.named, c.traces.open = s.named.Copy(), s.traces.open.Copy()
 	return c
 }
 
 func (s *sessions) add(n *session) {
 	s.byKey.Set(n.key, n)
 	s.byIndex.Set(n.first.Index, n)
+	if n.request != 0 {
+		s.named.Insert(n.request)
+	}
 	s.count(n, +1)
 	for s.byIndex.Len() > s.max {
 		_, old, _ := s.byIndex.PopMin()
 		s.byKey.Delete(old.key)
+		s.named.Delete(old.request)
 		s.count(old, -1)
 	}
 }
@@ -123,6 +138,9 @@ func (s *sessions) count(n *session, sign int) {
 		if txn.hasDeleted() {
 			s.deletes += sign
 		}
+		if txn.hasKept() {
+			s.keeps += sign
+		}
 	}
 }
 
@@ -133,6 +151,33 @@ func (s *sessions) mayHaveForgotten(since raft.Index) bool {
 	oldest, _, _ := s.byIndex.Min()
 	return since != 0 && s.byIndex.Len() >= s.max && since+1 < oldest
 }
+
+// hasSeen reports whether the store has executed a request, although it has no session with its IdempotencyKey: another caller has sent
+// it, as after a change of the token, or only its trace is left.
+func (s *sessions) hasSeen(w *write) bool {
+	if w.command.ClientKey != "" {
+		shared, ok := s.byKey.Get(w.command.ClientKey)
+		if ok && shared.fingerprint == w.fingerprint {
+			return true
+		}
+	}
+	return s.named.Contains(w.request) || w.command.Since == 0 && s.traces.has(w.request)
+}
+
+// remember records the first request with an idempotency key.
+func (s *sessions) remember(w *write, result Result) {
+	first := &session{key: w.command.IdempotencyKey, fingerprint: w.fingerprint, first: result.remembered()}
+	if w.command.ClientKey != "" {
+		first.request = w.request
+	}
+	s.add(first)
+
+	if w.leavesTrace() {
+		s.traces.add(w.request, result.Index, batchPerSession*s.max)
+	}
+}
+
+func (w *write) leavesTrace() bool { return w.command.Strict && w.command.Since == 0 }
 
 // applyOnce applies a command with an idempotency key, or returns the result of the first command with this key. If the
 // condition of the first command failed, every retry also fails, even if the condition is true by then.
@@ -149,9 +194,15 @@ func (s *state) applyOnce(result Result, w write) Result {
 	case s.sessions.mayHaveForgotten(w.command.Since):
 		result.Err = ErrKeyForgotten
 		return result
+	case s.sessions.hasSeen(&w):
+		result.Err = ErrKeyForgotten
+		return result
+	case w.leavesTrace() && s.sessions.traces.full():
+		result.Err = ErrTracesFull
+		return result
 	}
 	result = s.apply(result, w)
-	s.sessions.add(&session{key: w.command.IdempotencyKey, fingerprint: w.fingerprint, first: result.remembered()})
+	s.sessions.remember(&w, result)
 	return result
 }
 

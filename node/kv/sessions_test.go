@@ -210,7 +210,7 @@ func TestSessionsBehaveLikeAPlainList(t *testing.T) {
 				if want.Current = item.ModIndex; want.Done {
 					want.Current = index
 				}
-				model = append(model, session{key, fingerprintOf(c), want})
+				model = append(model, session{key: key, fingerprint: fingerprintOf(c), first: want})
 				model = model[max(0, len(model)-most):]
 			}
 			switch rapid.IntRange(0, 5).Draw(t, "copy") {

@@ -41,7 +41,7 @@ type Result struct {
 	Existed bool       // the key existed before the command
 	Current raft.Index // ModIndex of the key after the command; 0 if the key does not exist
 	Repeat  bool       // the result comes from an earlier request with the same idempotency key
-	Err     error      // nil, ErrKeyReused or ErrKeyForgotten; after an error the command changed nothing
+	Err     error      // nil, ErrKeyReused, ErrKeyForgotten or ErrTracesFull; after an error the command changed nothing
 	Txn     *TxnResult // only for a Txn; if its condition failed, Existed and Current belong to the key of this condition
 }
 
@@ -160,9 +160,11 @@ type write struct {
 	command     Command
 	item        *Item       // Put only
 	fingerprint fingerprint // set only for a command with an idempotency key
-	txn         *Txn        // if not nil, the command has only the idempotency key and Since of this transaction
+	request     requestID   // likewise
+	txn         *Txn        // if not nil, the command is Txn.identity
 	tick        *Tick       // if not nil, all other fields are empty
 	forget      *Forget     // likewise
+	drop        *DropTraces // likewise
 }
 
 func prepare(e raft.Entry) (write, error) {
@@ -175,6 +177,9 @@ func prepare(e raft.Entry) (write, error) {
 	case kindForget:
 		forget, err := decodeForget(e.Data)
 		return write{forget: forget}, err
+	case kindDropTraces:
+		drop, err := decodeDropTraces(e.Data)
+		return write{drop: drop}, err
 	}
 	c, err := Decode(e.Data)
 	if err != nil {
@@ -185,7 +190,7 @@ func prepare(e raft.Entry) (write, error) {
 		w.item = newItem(c.Key, c.Value, c.ContentType, c.TTL, e.Index)
 	}
 	if c.IdempotencyKey != "" {
-		w.fingerprint = fingerprintOf(c)
+		w.identify(fingerprintOf(c))
 	}
 	return w, nil
 }
@@ -199,6 +204,10 @@ func (s *state) apply(result Result, w write) Result {
 		return s.applyTick(result, w.tick)
 	case w.forget != nil:
 		s.sessions.forgetResults(int64(w.forget.Keep))
+		result.Done = true
+		return result
+	case w.drop != nil:
+		s.sessions.traces.drop(w.drop.UpTo)
 		result.Done = true
 		return result
 	}

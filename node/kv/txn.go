@@ -44,6 +44,8 @@ type Txn struct {
 
 	IdempotencyKey string     // as in Command
 	Since          raft.Index // as in Command
+	Strict         bool       // as in Command; it also makes each DeletePrefix keep the keys of locks
+	ClientKey      string     // as in Command
 }
 
 // Test is the kind of a Condition.
@@ -181,11 +183,19 @@ func (t *Txn) Valid() error {
 	if size > TxnBytesMax {
 		return fmt.Errorf("%w: the keys and values of the transaction have %d bytes, must have at most %d", ErrMalformed, size, TxnBytesMax)
 	}
-	return Command{Op: Delete, Key: "k", IdempotencyKey: t.IdempotencyKey, Since: t.Since}.Valid()
+	c := t.identity()
+	c.Op, c.Key = Delete, "k"
+	return c.Valid()
+}
+
+// identity returns a Command with only the fields that recognise a retry of the transaction.
+func (t *Txn) identity() Command {
+	return Command{IdempotencyKey: t.IdempotencyKey, Since: t.Since, Strict: t.Strict, ClientKey: t.ClientKey}
 }
 
 // AppendBinary appends the encoding of the transaction. Each transaction has exactly one encoding. Numbers are big-endian:
 //
+//	head                     with Strict; see strict.go
 //	format.Transactions      1 byte; or a later level and kindTxn, 1 byte each
 //	length, idempotency key  length in 1 byte
 //	Since                    8 bytes
@@ -198,6 +208,9 @@ func (t *Txn) Valid() error {
 func (t *Txn) AppendBinary(b []byte) ([]byte, error) {
 	if err := t.Valid(); err != nil {
 		return b, err
+	}
+	if t.Strict {
+		b = appendStrictHead(b, t.ClientKey)
 	}
 	b = append(append(b, t.head()...), byte(len(t.IdempotencyKey)))
 	b = append(b, t.IdempotencyKey...)
@@ -247,11 +260,13 @@ func DecodeTxn(b []byte) (*Txn, error) {
 	if kindOf(b) != kindTxn {
 		return nil, fmt.Errorf("%w: it is no transaction", ErrMalformed)
 	}
+	b, clientKey, strict := cutStrictHead(b)
 	r, long := reader{rest: b[1:]}, Level(b) >= format.Expiry
 	if long {
 		r.rest = b[2:]
 	}
 	t := &Txn{IdempotencyKey: string(r.bytes(r.number(1))), Since: raft.Index(r.number(8))}
+	t.Strict, t.ClientKey = strict, string(clientKey)
 	hasElse := r.number(1)
 	value := func() []byte { return append([]byte(nil), r.bytes(r.number(4))...) }
 	for range r.number(1) {
@@ -299,11 +314,11 @@ func prepareTxn(e raft.Entry) (write, error) {
 			}
 		}
 	}
-	w := write{txn: t, command: Command{IdempotencyKey: t.IdempotencyKey, Since: t.Since}}
+	w := write{txn: t, command: t.identity()}
 	if t.IdempotencyKey != "" {
 		// The head keeps this input different from that of fingerprintOf.
 		sum := sha256.Sum256(t.appendBody(t.head()))
-		w.fingerprint = fingerprint(sum[:len(fingerprint{})])
+		w.identify(fingerprint(sum[:len(fingerprint{})]))
 	}
 	return w, nil
 }

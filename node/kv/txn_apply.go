@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 	"strings"
 
@@ -21,7 +20,7 @@ func (s *state) applyTxn(result Result, t *Txn) Result {
 			s.renew(step.Key, step.item)
 		case step.Op == DeletePrefix:
 			r := &result.Txn.Steps[i]
-			r.Deleted = s.deletePrefix(step.Key)
+			r.Deleted, r.Kept = s.deletePrefix(step.Key, t)
 			r.Existed = r.Deleted > 0
 		case step.Op != Get:
 			s.replace(step.Key, step.item)
@@ -67,14 +66,22 @@ func (s *state) decide(result Result, t *Txn) (Result, []Step) {
 		step, r := &steps[i], &results[i]
 		if step.Op == DeletePrefix {
 			deleted = append(deleted, step.Key)
-			maps.DeleteFunc(written, func(key string, _ *Item) bool { return strings.HasPrefix(key, step.Key) })
+			for _, earlier := range steps[:i] {
+				item := written[earlier.Key]
+				if item != nil && strings.HasPrefix(earlier.Key, step.Key) && !t.keeps(earlier.Key, item) {
+					written[earlier.Key] = nil
+				}
+			}
 			continue
 		}
 
 		item, changed := written[step.Key]
-		gone := slices.ContainsFunc(deleted, func(prefix string) bool { return strings.HasPrefix(step.Key, prefix) })
-		if !changed && !gone {
+		if !changed {
 			item, _ = s.items.Get(step.Key)
+			inDeleted := slices.ContainsFunc(deleted, func(prefix string) bool { return strings.HasPrefix(step.Key, prefix) })
+			if inDeleted && !t.keeps(step.Key, item) {
+				item = nil
+			}
 		}
 		r.Existed = item != nil
 		switch {
@@ -203,9 +210,10 @@ type TxnResult struct {
 
 // StepResult is the result of a Step.
 type StepResult struct {
-	Existed     bool       // the key existed before the step; for a DeletePrefix, any key with the prefix
+	Existed     bool       // the key existed before the step; for a DeletePrefix, any key that it has deleted
 	ModIndex    raft.Index // of the key after the step; 0 if the key does not exist
 	Value       []byte     // Get and Add only
 	ContentType string     // Get and Add only
-	Deleted     int        // DeletePrefix only: the number of keys
+	Deleted     int        // DeletePrefix only: the number of deleted keys
+	Kept        int        // DeletePrefix only: the number of keys that stay, because they belong to locks
 }

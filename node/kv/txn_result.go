@@ -23,6 +23,7 @@ const (
 	stepMissing = iota
 	stepExisted
 	stepDeleted // from format.Prefixes on; StepResult.Deleted follows at the end, and is not 0
+	stepKept    // from format.Strict on; StepResult.Deleted and StepResult.Kept follow at the end, and the latter is not 0
 )
 
 var errTxnResult = errors.New("kv: malformed result of a transaction")
@@ -39,7 +40,10 @@ func (r *TxnResult) size() int {
 	n := 3
 	for i := range r.Steps {
 		n += 1 + 8 + 1 + len(r.Steps[i].ContentType) + 4 + len(r.Steps[i].Value)
-		if r.Steps[i].Deleted > 0 {
+		switch {
+		case r.Steps[i].Kept > 0:
+			n += 2 * 8
+		case r.Steps[i].Deleted > 0:
 			n += 8
 		}
 	}
@@ -49,6 +53,11 @@ func (r *TxnResult) size() int {
 // hasDeleted reports whether the encoding needs format.Prefixes.
 func (r *TxnResult) hasDeleted() bool {
 	return slices.ContainsFunc(r.Steps, func(s StepResult) bool { return s.Deleted > 0 })
+}
+
+// hasKept reports whether the encoding needs format.Strict.
+func (r *TxnResult) hasKept() bool {
+	return slices.ContainsFunc(r.Steps, func(s StepResult) bool { return s.Kept > 0 })
 }
 
 // append appends the encoding of the result, for the reply to another node and for the sessions in a snapshot: flags, Failed and the number
@@ -69,6 +78,8 @@ func (r *TxnResult) append(b []byte) []byte {
 		s := &r.Steps[i]
 		var kind byte
 		switch {
+		case s.Kept > 0:
+			kind = stepKept
 		case s.Deleted > 0:
 			kind = stepDeleted
 		case s.Existed:
@@ -77,8 +88,11 @@ func (r *TxnResult) append(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(append(b, kind), uint64(s.ModIndex))
 		b = append(append(b, byte(len(s.ContentType))), s.ContentType...)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(s.Value))), s.Value...)
-		if kind == stepDeleted {
+		if kind >= stepDeleted {
 			b = binary.BigEndian.AppendUint64(b, uint64(s.Deleted))
+		}
+		if kind == stepKept {
+			b = binary.BigEndian.AppendUint64(b, uint64(s.Kept))
 		}
 	}
 	if r.NotANumber > 0 {
@@ -98,9 +112,15 @@ func decodeTxnResult(b []byte) (*TxnResult, error) {
 		kind := r.number(1)
 		t.Steps[i] = StepResult{Existed: kind != stepMissing, ModIndex: raft.Index(r.number(8)), ContentType: intern(r.bytes(r.number(1))),
 			Value: append([]byte(nil), r.bytes(r.number(4))...)}
-		if kind >= stepDeleted {
-			t.Steps[i].Deleted = int(r.number(8))
-			r.short = r.short || kind > stepDeleted || t.Steps[i].Deleted <= 0
+		s := &t.Steps[i]
+		switch {
+		case kind == stepDeleted:
+			s.Deleted = int(r.number(8))
+			r.short = r.short || s.Deleted <= 0
+		case kind >= stepKept:
+			s.Deleted, s.Kept = int(r.number(8)), int(r.number(8))
+			s.Existed = s.Deleted > 0
+			r.short = r.short || kind > stepKept || s.Deleted < 0 || s.Kept <= 0
 		}
 	}
 	if flags&txnNotANumber != 0 {

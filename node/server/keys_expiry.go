@@ -38,8 +38,8 @@ func (k *keyHandler) renewKey(x *exchange, key string) *failure {
 	if c.IfMatch != 0 {
 		condition.Test, condition.Version = kv.HasVersion, c.IfMatch
 	}
-	t := kv.Txn{If: []kv.Condition{condition}, Then: []kv.Step{{Op: kv.Renew, Key: key}}, IdempotencyKey: c.IdempotencyKey, Since: c.Since}
-	command, err := t.AppendBinary(nil)
+	t := kv.Txn{If: []kv.Condition{condition}, Then: []kv.Step{{Op: kv.Renew, Key: key}}}
+	command, err := encodeTxn(&t, c, 0)
 	if err != nil {
 		panic(fmt.Sprintf("server: invalid renewal: %v", err)) // impossible, because the request was checked
 	}

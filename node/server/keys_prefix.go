@@ -12,7 +12,8 @@ import (
 
 type deletedReply struct {
 	Status  string `json:"status"`
-	Deleted *int   `json:"deleted"` // null in the reply to a retry if the cluster no longer has the result
+	Deleted *int   `json:"deleted"`        // null in the reply to a retry if the cluster no longer has the result
+	Kept    int    `json:"kept,omitempty"` // keys of locks
 }
 
 // deletePrefix serves DELETE /v1/kv, as a transaction with one step.
@@ -42,8 +43,8 @@ func (k *keyHandler) deletePrefix(x *exchange) *failure {
 		return k.sendToLeader(x, p)
 	}
 
-	t := kv.Txn{Then: []kv.Step{{Op: kv.DeletePrefix, Key: p.prefix}}, IdempotencyKey: c.IdempotencyKey, Since: c.Since}
-	command, err := t.AppendBinary(nil)
+	t := kv.Txn{Then: []kv.Step{{Op: kv.DeletePrefix, Key: p.prefix}}}
+	command, err := encodeTxn(&t, c, 0)
 	if err != nil {
 		panic(fmt.Sprintf("server: invalid deletion of a prefix: %v", err)) // impossible, because the request was checked
 	}
@@ -57,7 +58,7 @@ func (k *keyHandler) deletePrefix(x *exchange) *failure {
 
 	reply := deletedReply{Status: "ok"}
 	if !result.Txn.Forgotten {
-		reply.Deleted = &result.Txn.Steps[0].Deleted
+		reply.Deleted, reply.Kept = &result.Txn.Steps[0].Deleted, result.Txn.Steps[0].Kept
 	}
 	k.sendBody(x, http.StatusOK, typeJSON, jsonLine(reply))
 	return nil

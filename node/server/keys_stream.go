@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -135,7 +136,8 @@ func (s *stream) run() error {
 	for more := false; ; {
 		var err error
 		more, err = s.sendNext(more, quiet)
-		if errors.Is(err, changes.ErrSlow) {
+		stalled := errors.Is(err, os.ErrDeadlineExceeded) && !s.k.draining.Load()
+		if stalled || errors.Is(err, changes.ErrSlow) {
 			s.k.metrics.watchesCut.Inc()
 			s.k.log.Warn("ended a watch, because its keys change faster than its client reads them, or this node has loaded a snapshot")
 		}

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"raftlab/node"
+	"raftlab/node/internal/upkeep"
 	"raftlab/node/kv"
 )
 
@@ -79,7 +80,12 @@ func prepareWrite(x *exchange, c *kv.Command) (parameters, *failure) {
 	if f == nil {
 		c.Since, f = idempotencySince(x.r.Header, c.IdempotencyKey)
 	}
-	c.IdempotencyKey = x.rights.ownIdempotencyKey(c.IdempotencyKey)
+
+	own := x.rights.ownIdempotencyKey(c.IdempotencyKey)
+	if own != c.IdempotencyKey {
+		c.IdempotencyKey, c.ClientKey = own, c.IdempotencyKey
+	}
+	c.Strict = c.ClientKey != "" || c.IdempotencyKey != "" && c.Since == 0
 	return p, f
 }
 
@@ -114,6 +120,9 @@ func (k *keyHandler) propose(x *exchange, operation string, command []byte, p pa
 	ctx, cancel := k.writeDeadline(x, p)
 	defer cancel()
 	applied, err := k.node.Propose(ctx, command)
+	if errors.Is(err, node.ErrMemberTooOld) {
+		applied, err = k.proposeRelaxed(ctx, command, err)
+	}
 	if err != nil {
 		f := writeFailed(ctx, err)
 		k.blameResults(f, err)
@@ -134,6 +143,8 @@ func outcomeLabel(r kv.Result) string {
 		return "idempotency_key_reused"
 	case errors.Is(r.Err, kv.ErrKeyForgotten):
 		return "idempotency_key_forgotten"
+	case errors.Is(r.Err, kv.ErrTracesFull):
+		return "too_many_idempotency_keys"
 	case r.Repeat:
 		return "repeat"
 	case r.Txn != nil && r.Txn.TooLarge:
@@ -166,7 +177,12 @@ func (k *keyHandler) replyHead(x *exchange, applied node.Applied, result kv.Resu
 			"nothing was done, because an earlier request with this Idempotency-Key had another method, key, value, content type, ttl or condition; send a new Idempotency-Key with each new request")
 	case errors.Is(result.Err, kv.ErrKeyForgotten):
 		return refuse(http.StatusConflict, "idempotency_key_forgotten",
-			"this request had no effect, because the cluster may have forgotten its Idempotency-Key. You may have sent the same request before: read the stored value to see whether the earlier request took effect. If not, send the request again, with the Raft-Index of this reply as Idempotency-Since")
+			"this request had no effect, because the cluster may have forgotten its Idempotency-Key, or has got the same request with this key and another token. You may have sent it before: read the stored value to see whether the earlier request took effect. If not, send the request again, with a new Idempotency-Key, and with the Raft-Index of this reply as Idempotency-Since")
+	case errors.Is(result.Err, kv.ErrTracesFull):
+		f := tooMany("nothing was done, because the cluster must remember each Idempotency-Key for %v, and has no room for more; "+
+			"also send Idempotency-Since, which needs no room, or try again later", upkeep.RetryWindow)
+		f.code = "too_many_idempotency_keys"
+		return f
 	case result.Err != nil:
 		panic(fmt.Sprintf("server: the state machine refused the command at index %d: %v", applied.Index, result.Err))
 	}

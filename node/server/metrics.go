@@ -41,7 +41,7 @@ func newMetrics(s *Server, c Config) (*metrics, error) {
 		watchesRefused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftd_watches_refused_total", Help: "Watches that were refused, because this node had too many."}),
 		watchesCut: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "raftd_watches_cut_total", Help: "Watches that were ended inside a state or a change, because the node had to free it."}),
+			Name: "raftd_watches_cut_total", Help: "Watches that were ended inside a state or a change, because the node had to free it, or the client had stopped reading."}),
 	}
 	m.putsDone = sync.OnceValue(func() prometheus.Counter { return m.proposal.WithLabelValues("put", "done") })
 	inFlight := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftd_http_in_flight", Help: "Requests for keys that this node is serving."},
@@ -53,9 +53,12 @@ func newMetrics(s *Server, c Config) (*metrics, error) {
 	watchesMax := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "raftd_watches_limit", Help: "Value of raftd_watches at which this node refuses watches."},
 		func() float64 { return float64(s.keys.waitingMax) })
+	watchResets := prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "raftd_watch_resets_total", Help: "Times that a watch got the whole state again, instead of the changes."},
+		func() float64 { return float64(s.hub.Resets()) })
 	registry := prometheus.NewRegistry()
 	all := append([]prometheus.Collector{m.requests, m.duration, m.proposal, inFlight, eventStreams,
-		watches, watchesMax, m.watchesRefused, m.watchesCut, nodeCollector{c.Node, c.Store, c.SnapshotStat},
+		watches, watchesMax, watchResets, m.watchesRefused, m.watchesCut, nodeCollector{c.Node, c.Store, c.SnapshotStat},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})}, c.Collectors...)
 	for _, c := range all {
 		if err := registry.Register(c); err != nil {
@@ -190,6 +193,9 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 	sessions, oldest := c.store.Sessions()
 	gauge("raftd_idempotency_keys", "Idempotency keys that the store remembers.", float64(sessions))
 	gauge("raftd_idempotency_oldest_index", "Log index of the oldest idempotency key that the store remembers; 0 if there is none.", float64(oldest))
+	traces, tracesMax, _ := c.store.Traces()
+	gauge("raftd_idempotency_traces", "Requests without Idempotency-Since whose retry the store still recognises.", float64(traces))
+	gauge("raftd_idempotency_traces_limit", "Value of raftd_idempotency_traces at which the store refuses such requests.", float64(tracesMax))
 	for _, p := range s.Peers { // empty on a follower
 		peer := func(name, help string, value float64) {
 			send(prometheus.GaugeValue, name, help, value, prometheus.Labels{"peer": hexID(p.ID), "address": p.Address})

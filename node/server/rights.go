@@ -129,8 +129,8 @@ func (r *rights) permitSteps(list string, steps []kv.Step) *failure {
 }
 
 // ownIdempotencyKey returns the form in which the store keeps an Idempotency-Key of this caller. Each name of a Grant has its own keys, so an
-// application can neither replay nor block the writes of another. The form is in the log, so it must never change. It begins with a
-// space, which no key of a client has.
+// application cannot replay the writes of another, and can block only one that it has made itself; see kv.Command.ClientKey. The form is in
+// the log, so it must never change. It begins with a space, which no key of a client has.
 func (r *rights) ownIdempotencyKey(key string) string {
 	if !r.ofGrant || key == "" {
 		return key

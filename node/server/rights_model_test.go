@@ -451,6 +451,8 @@ func (m *rightsModel) checkReply(r *modelRequest, got reply) error {
 		wantsReplay = true
 	case first != nil:
 		status = 422
+	case slices.Contains(slices.Collect(maps.Values(m.first)), r): // a token of another name has sent it
+		status = 409
 	case r.execute != nil:
 		status, text = r.execute()
 		if r.idempotencyKey != "" {

@@ -68,11 +68,10 @@ func (k *keyHandler) transact(x *exchange) *failure {
 	if f := k.reserveReads(x, p, t); f != nil {
 		return f
 	}
-	t.IdempotencyKey, t.Since = c.IdempotencyKey, c.Since
 	if k.redirects(x, p) { // this node may have lost leadership while it read the body
 		return k.sendToLeader(x, p)
 	}
-	command, err := t.AppendBinary(make([]byte, 0, len(body)))
+	command, err := encodeTxn(t, c, len(body))
 	if err != nil {
 		return refuse(http.StatusBadRequest, "bad_transaction", "%v", err)
 	}
@@ -99,6 +98,7 @@ type txnStepReply struct {
 	ContentType string     `json:"content_type,omitempty"`
 	ExpiresIn   int64      `json:"expires_in_ms,omitempty"`
 	Deleted     *int       `json:"deleted,omitempty"` // only for a prefix
+	Kept        int        `json:"kept,omitempty"`    // keys of locks below this prefix
 	jsonValue              // only for a read or an add
 }
 
@@ -146,7 +146,7 @@ func (k *keyHandler) replyTxn(x *exchange, p parameters, t *kv.Txn, result kv.Re
 			reply.Results[i].jsonValue = inJSON(r.Value)
 		}
 		if steps[i].Op == kv.DeletePrefix {
-			reply.Results[i].Deleted = &r.Deleted
+			reply.Results[i].Deleted, reply.Results[i].Kept = &r.Deleted, r.Kept
 		}
 	}
 	k.sendBuilt(x, k.results, jsonLine(reply))

@@ -41,10 +41,11 @@ func (s *Server) keepUp(ctx context.Context) func(time.Time) {
 	keeper := upkeep.Keeper{
 		Store: s.store, Now: func() time.Duration { return time.Since(began) },
 		Leadership: func() upkeep.Leadership {
-			if status := s.node.Status(); status.Role == raft.Leader {
-				return upkeep.Leadership{Term: status.Term, StateBytesMax: status.StateBytesMax, DiskFull: status.DiskFull}
+			status := s.node.Status()
+			if status.Role == raft.Leader {
+				return upkeep.Leadership{Term: status.Term, Led: true, StateBytesMax: status.StateBytesMax, DiskFull: status.DiskFull}
 			}
-			return upkeep.Leadership{}
+			return upkeep.Leadership{Led: status.Leader != 0}
 		},
 	}
 	return func(time.Time) {

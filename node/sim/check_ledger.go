@@ -51,6 +51,7 @@ type ledger struct {
 	versions  map[string][]version    // by key
 	sessions  map[string]session      // by idempotency key
 	keys      []string                // idempotency keys, the oldest first
+	traces    map[identity]bool       // of the strict requests without Since
 	keysMax   int                     // number of idempotency keys that the store remembers; a further key replaces the oldest
 	present   int                     // number of keys that exist
 	changes   map[raft.Index][]change // by entry, in the order of its steps
@@ -64,8 +65,8 @@ type ledger struct {
 
 // session is the first request with an idempotency key, and its result.
 type session struct {
-	request string
-	result  kv.Result
+	identity
+	result kv.Result
 }
 
 type agreed struct {
@@ -91,7 +92,7 @@ func newLedger(keysMax int) ledger {
 	return ledger{
 		agreed: make([]agreed, 1), versions: map[string][]version{}, sessions: map[string]session{}, writes: map[string]*call{},
 		proposed: map[string]int{}, since: map[string]raft.Index{}, keysMax: keysMax,
-		changes: map[raft.Index][]change{}, ticks: map[string]toldTime{},
+		changes: map[raft.Index][]change{}, ticks: map[string]toldTime{}, traces: map[identity]bool{},
 	}
 }
 
@@ -180,6 +181,7 @@ func (w *world) checkApplied(m *simNode, e raft.Entry, got kv.Result, hash uint6
 		txn = t
 		w.endProposal(e.Data)
 		w.checkOnce(m, c, e, got)
+		w.markRefusal(c, got)
 		want = l.expected(c, t, e)
 		if by := l.writes[a.value]; c.Op == kv.Put && by != nil && by.outcome == linearizability.Failed && !want.Repeat && want.Err == nil {
 			w.fail("ledger", "call %d failed according to its answer, but entry %d contains its write", by.id, e.Index)
@@ -261,10 +263,10 @@ func (w *world) checkRestored(m *simNode, index raft.Index, hash uint64) {
 // expected applies a command to the model of the store, and returns the result that every node must get. The model is a second,
 // simpler implementation of conditions, idempotency keys and versions. If t is not nil, the command is this transaction.
 func (l *ledger) expected(c kv.Command, t *kv.Txn, e raft.Entry) kv.Result {
-	request := ""
+	var id identity
 	if c.IdempotencyKey != "" {
-		request = requestOf(c, t)
-		if first, ok := l.sessions[c.IdempotencyKey]; ok && first.request != request {
+		id = identityOf(c, t)
+		if first, ok := l.sessions[c.IdempotencyKey]; ok && first.request != id.request {
 			return kv.Result{Index: e.Index, Term: e.Term, Err: kv.ErrKeyReused}
 		} else if ok {
 			first.result.Repeat = true
@@ -273,10 +275,17 @@ func (l *ledger) expected(c kv.Command, t *kv.Txn, e raft.Entry) kv.Result {
 		if c.Since != 0 && len(l.keys) >= l.keysMax && l.sessions[l.keys[0]].result.Index > c.Since+1 { // all remembered keys are newer than Since, so the store may have forgotten the key of this command
 			return kv.Result{Index: e.Index, Term: e.Term, Err: kv.ErrKeyForgotten}
 		}
+		err := l.refusal(c, id)
+		if err != nil {
+			return kv.Result{Index: e.Index, Term: e.Term, Err: err}
+		}
 	}
 	r := l.execute(c, t, e)
 	if c.IdempotencyKey != "" {
-		l.sessions[c.IdempotencyKey] = session{request, remembered(r)}
+		l.sessions[c.IdempotencyKey] = session{id, remembered(r)}
+		if c.Strict && c.Since == 0 {
+			l.traces[id] = true
+		}
 		if l.keys = append(l.keys, c.IdempotencyKey); len(l.keys) > l.keysMax {
 			delete(l.sessions, l.keys[0])
 			l.keys = l.keys[1:]
@@ -318,14 +327,14 @@ func (l *ledger) write(key string, v version) {
 	l.versions[key] = append(l.versions[key], v)
 }
 
-// requestOf returns a command without its idempotency key and Idempotency-Since.
+// requestOf returns a command without the fields in which its attempts may differ.
 func requestOf(c kv.Command, t *kv.Txn) string {
 	if t != nil {
 		without := *t
-		without.IdempotencyKey, without.Since = "", 0
+		without.IdempotencyKey, without.Since, without.Strict, without.ClientKey = "", 0, false, ""
 		return string(encodedTxn(&without))
 	}
-	c.IdempotencyKey, c.Since = "", 0
+	c.IdempotencyKey, c.Since, c.Strict, c.ClientKey = "", 0, false, ""
 	return string(encoded(c))
 }
 

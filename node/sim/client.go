@@ -38,6 +38,7 @@ type call struct {
 	txn     *kv.Txn // if not nil, the command has only the idempotency key and Since of this transaction
 	data    []byte  // the encoded command or transaction
 	since   bool    // the command sets Idempotency-Since
+	name    string  // of the token, if the command has a ClientKey
 
 	began, ended time.Duration
 	floor        raft.Index // the commit index of the cluster when the call began
@@ -291,7 +292,7 @@ func (c *client) ok(x *call, k *keyUse, a answer) {
 	switch {
 	case a.refused(kv.ErrKeyReused):
 		w.mark("key-used-for-another-request")
-	case x.kind != linearizability.Get && !a.Done && !a.refused(kv.ErrKeyForgotten):
+	case x.kind != linearizability.Get && !a.Done && a.Err == nil:
 		w.mark("condition-failed")
 	}
 	w.checkAnswer(x, a)
@@ -299,7 +300,7 @@ func (c *client) ok(x *call, k *keyUse, a answer) {
 		w.learn(x)
 	}
 	switch {
-	case a.refused(kv.ErrKeyForgotten):
+	case a.refused(kv.ErrKeyForgotten), a.refused(kv.ErrTracesFull):
 		c.keyForgotten(x, k, a)
 		return
 	case x.judged && a.refused(kv.ErrKeyReused) && x.doubt && w.plan.Remembered > 0: // an earlier attempt may have taken effect before the store forgot the idempotency key and another call used it

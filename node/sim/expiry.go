@@ -60,7 +60,7 @@ func (c *client) chooseExpiring(x *call) {
 
 // beginUpkeep runs the Keeper of a node that has just started. Each process has a monotonic clock with its own origin.
 func (w *world) beginUpkeep(m *simNode) {
-	if w.plan.Expiring == 0 {
+	if w.plan.Expiring == 0 && w.plan.Trees == 0 { // trees have locks
 		return
 	}
 	origin := time.Duration(mix(w.plan.Seed, uint64(m.slot), uint64(m.life)) % uint64(time.Hour))

@@ -167,6 +167,7 @@ func (c *client) openSession(x *call) {
 func (c *client) outcomeUnknown(x *call, k *keyUse) {
 	w := c.w
 	c.leader = w.randomSlot()
+	x.changeToken()
 	switch {
 	case x.once == "", x.attempt >= attemptsMax && (w.healing || !x.since || x.attempt >= sinceAttemptsMax):
 		c.end(x, k, linearizability.Unknown)

@@ -86,16 +86,11 @@ func Draw(seed uint64) Plan {
 	return p
 }
 
-// trees adds deletions of prefixes to a plan, often with watchers, and with the last release that lacks them.
+// trees adds deletions of prefixes to a plan, often with watchers.
 func (d draw) trees(p *Plan) {
 	p.Trees = pick(d, 0.1, 0.6)
 	if d.IntN(2) == 0 {
 		p.Watchers, p.History = 1+d.IntN(4), pick(d, 4000, 10_000, 1<<20)
-	}
-	for i := range p.Faults {
-		if f := &p.Faults[i]; f.Kind == Release && f.N == uint64(format.Previous) {
-			f.N = uint64(format.Renewals)
-		}
 	}
 }
 
@@ -214,7 +209,7 @@ func (d draw) randomFaults(p *Plan, kinds []FaultKind, most int) []Fault {
 		case Drift:
 			f.N = pick(d, uint64(30), 70, 150, 300)
 		case Release:
-			f.N = uint64(pick(d, format.First, format.First, format.Previous, format.Latest))
+			f.N = uint64(pick(d, format.First, format.Expiry, format.Previous, format.Latest))
 		default:
 			if r := parameters[f.Kind]; r.most > 0 {
 				f.N = r.least + d.Uint64N(r.most-r.least+1)

@@ -45,6 +45,8 @@ func treeStep(d draw) kv.Step {
 		return kv.Step{Op: kv.DeletePrefix, Key: pick(d, treePrefixes...)}
 	case 1, 2, 3:
 		return kv.Step{Op: kv.Get, Key: treeKey(d)}
+	case 4:
+		return kv.Step{Op: kv.Put, Key: treeKey(d), Value: []byte(contenderValue), ContentType: "text/plain", TTL: ttlMax}
 	}
 	return kv.Step{Op: kv.Put, Key: treeKey(d), Value: []byte("leaf"), ContentType: "text/plain"}
 }
@@ -63,15 +65,17 @@ func (l *ledger) keysBelow(prefix string, at raft.Index) []string {
 }
 
 // deletePrefix applies a kv.DeletePrefix to the model.
-func (l *ledger) deletePrefix(prefix string, at raft.Index) kv.StepResult {
+func (l *ledger) deletePrefix(prefix string, at raft.Index, keepsLocks bool) kv.StepResult {
 	keys := l.keysBelow(prefix, at)
+	found := len(keys)
+	keys = slices.DeleteFunc(keys, func(key string) bool { return keepsLocks && l.inLock(key, at) })
 	for _, key := range keys {
 		l.write(key, version{index: at})
 	}
 	if len(keys) > 0 {
 		l.deletions = append(l.deletions, deletion{at, prefix})
 	}
-	return kv.StepResult{Existed: len(keys) > 0, Deleted: len(keys)}
+	return kv.StepResult{Existed: len(keys) > 0, Deleted: len(keys), Kept: found - len(keys)}
 }
 
 // checkTree compares all keys of a node with the model, if the transaction that both have just applied deletes a prefix.
@@ -83,8 +87,12 @@ func (w *world) checkTree(m *simNode, t *kv.Txn, at raft.Index, repeat bool) {
 
 		w.mark("prefix-checked")
 		want := len(w.ledger.keysBelow(s.Key, at))
-		if repeat && want > 0 && len(t.Then) == 1 {
+		switch {
+		case want == 0 || len(t.Then) > 1:
+		case repeat:
 			w.mark("prefix-retry-met-newer-keys")
+		case w.ledger.agreed[at].result.Done:
+			w.mark("prefix-kept-a-lock")
 		}
 		if got, _ := m.store.Count(s.Key); got != want {
 			w.fail("ledger", "%v counts %d keys with the prefix %s after entry %d; expected %d", m.id, got, s.Key, at, want)
@@ -96,13 +104,12 @@ func (w *world) checkTree(m *simNode, t *kv.Txn, at raft.Index, repeat bool) {
 // checkPrefixReset checks that a deletion has concerned the watcher since its last line. A reset for the keys of others would cost each
 // application its whole state.
 func (c *watcher) checkPrefixReset() {
-	concerns := func(d deletion) bool {
-		return d.index > c.at && (c.follows(d.prefix) || strings.HasPrefix(c.filter.Key, d.prefix))
-	}
-	if !slices.ContainsFunc(c.w.ledger.deletions, concerns) {
+	if !slices.ContainsFunc(c.w.ledger.deletions, c.awaits) {
 		c.w.fail("watch", "%v has reset a watcher of %q for a deleted prefix, but none concerns it after entry %d", c.node.id, c.filter.Key, c.at)
 	}
-	if c.state != nil {
-		c.w.mark("watch-state-met-a-deleted-prefix")
-	}
+}
+
+// awaits reports whether a deletion concerns the watcher, and comes after its last line.
+func (c *watcher) awaits(d deletion) bool {
+	return d.index > c.at && (c.follows(d.prefix) || strings.HasPrefix(c.filter.Key, d.prefix))
 }

@@ -102,11 +102,13 @@ func (w *world) newValue() string {
 
 // encode encodes the command, with the idempotency key that the call has now.
 func (x *call) encode() {
+	x.chooseStrict()
 	if x.txn == nil {
 		x.data = encoded(x.command)
 		return
 	}
 	x.txn.IdempotencyKey, x.txn.Since = x.command.IdempotencyKey, x.command.Since
+	x.txn.Strict, x.txn.ClientKey = x.command.Strict, x.command.ClientKey
 	x.data = encodedTxn(x.txn)
 }
 
@@ -173,7 +175,7 @@ func (l *ledger) transact(t *kv.Txn, at raft.Index, term raft.Term) kv.Result {
 		result := kv.StepResult{Existed: old.here}
 		switch {
 		case s.Op == kv.DeletePrefix:
-			result = l.deletePrefix(s.Key, at)
+			result = l.deletePrefix(s.Key, at, t.Strict)
 		case s.Op == kv.Add:
 			n, _ := strconv.ParseInt(old.value, 10, 64) // 0 for a missing key
 			result.ModIndex, result.Value, result.ContentType = at, fmt.Append(nil, n+s.By), "text/plain"
@@ -225,7 +227,7 @@ func decoded(data []byte) (kv.Command, *kv.Txn, error) {
 		return kv.Command{}, nil, err
 	}
 	first := t.Then[0]
-	return kv.Command{Op: kv.Put, Key: first.Key, Value: first.Value, IdempotencyKey: t.IdempotencyKey, Since: t.Since}, t, nil
+	return kv.Command{Op: kv.Put, Key: first.Key, Value: first.Value, IdempotencyKey: t.IdempotencyKey, Since: t.Since, Strict: t.Strict, ClientKey: t.ClientKey}, t, nil
 }
 
 // same reports whether two results are equal. The results of transactions are compared in their encoded form.

@@ -134,6 +134,9 @@ func (c *watcher) check(text []byte) {
 	switch line.Type {
 	case "reset":
 		w.mark("watch-reset-" + line.Reason)
+		if c.state != nil {
+			w.fail("watch", "%v has begun a state anew before it was complete", c.node.id)
+		}
 		if line.Reason == "other_cluster" {
 			w.fail("watch", "%v does not know the cursor of entry %d", c.node.id, c.cursor.Index)
 		}
@@ -193,6 +196,9 @@ func (c *watcher) checkChanges(index raft.Index, got []change) {
 
 func (c *watcher) checkState(index raft.Index) {
 	c.w.mark("watch-state-checked")
+	if slices.ContainsFunc(c.w.ledger.deletions, c.awaits) {
+		c.w.mark("watch-state-met-a-deleted-prefix")
+	}
 	for _, key := range slices.Sorted(maps.Keys(c.w.ledger.versions)) {
 		var want change
 		if v := c.w.ledger.valueAt(key, index); v.here && c.follows(key) {

@@ -32,6 +32,8 @@ func Encode(token uint64, candidate string) []byte {
 }
 
 // Token returns the token of a key, or 0 if no contender can have written it. Such a key might never go, or claim a place that it never had.
+//
+// The state machine asks Token which keys outlast the deletion of a prefix, so a change of its result needs a new format level.
 func Token(value []byte, version uint64, ttl time.Duration) uint64 {
 	if ttl == 0 {
 		return 0

@@ -1,5 +1,5 @@
-// Package upkeep decides on the commands that a leader proposes by itself: the ticks that let keys expire, and the command that frees the
-// remembered results of transactions. It has no goroutine and no clock, so the server and the simulator run the same code.
+// Package upkeep decides on the commands that a leader proposes by itself: the ticks that let keys expire, and the commands that free the
+// remembered results of transactions and the traces of requests. It has no goroutine and no clock, so the server and the simulator run the same code.
 package upkeep
 
 import (
@@ -26,6 +26,7 @@ const (
 // Leadership describes the node of a Keeper.
 type Leadership struct {
 	Term          raft.Term // the term that the node leads; 0 if it is not the leader
+	Led           bool      // the node knows a leader, which may be itself
 	StateBytesMax int64     // 0: no limit
 	DiskFull      bool
 }
@@ -42,10 +43,17 @@ type Keeper struct {
 	read   time.Duration // Now when clock was set
 	told   time.Duration // the latest time that the store has applied
 	forgot bool          // the last command was a kv.Forget
+
+	traces traceAges
 }
 
 // Next returns the command that the node must propose now, or nil. If `more` is true, call Next again as soon as the command is applied.
 func (k *Keeper) Next() (command []byte, more bool) {
+	command = k.dropTraces()
+	if command != nil {
+		return command, true
+	}
+
 	// Under load, a tick is always due, and results keep coming. So they take turns.
 	if !k.forgot {
 		command = k.forget()

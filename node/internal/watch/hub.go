@@ -90,6 +90,8 @@ type Hub struct {
 	states    []*state         // of all groups
 	kept      map[*kv.Item]int // replaced items, with the number of states that need each
 	keptBytes int64
+
+	resets atomic.Uint64
 }
 
 // NewHub returns a Hub that keeps changes in about historyBytes of memory, but always the last entry. The function spawn runs a
@@ -113,6 +115,9 @@ func (h *Hub) Watchers() int {
 	defer h.mu.Unlock()
 	return len(h.watchers)
 }
+
+// Resets returns how often a stream has had to begin with the state again.
+func (h *Hub) Resets() uint64 { return h.resets.Load() }
 
 // End ends the stream of every open watcher; see Watcher.End.
 func (h *Hub) End(reason string) {
@@ -150,7 +155,7 @@ func (h *Hub) Applied(index raft.Index, changes []kv.Change) {
 	e := &entry{index: index}
 	e.changes = append(e.single[:0], changes...)
 	for i, c := range changes {
-		e.changes[i].Old = nil // the history must not keep it in memory
+		e.changes[i].Old, e.changes[i].Before = nil, nil // the history must not keep them in memory
 		if e.bytes += changeBytes + int64(len(c.Key)); c.Item != nil {
 			e.bytes += int64(len(c.Item.Value))
 		}

@@ -57,17 +57,38 @@ func TestALargerPrefixResetsOnlyTheWatchersOfItsKeys(t *testing.T) {
 	}
 }
 
-func TestAStateBeginsAnewIfALargePrefixGoesMeanwhile(t *testing.T) {
+// inState returns a watcher that has begun its state.
+func (f fixture) inState() (*Watcher, string) {
+	w := f.watch(Request{Filter: everything})
+	b, more, err := w.Next(nil)
+	if !more || err != nil {
+		f.Fatalf("the state fits into one piece, or fails: %v", err)
+	}
+	return w, string(b)
+}
+
+func TestAStateIsCompletedAlthoughALargePrefixGoesMeanwhile(t *testing.T) {
 	f := newFixture(t, 1<<20)
 	f.fill("app/", changesMax+1)
-	w := f.watch(Request{Filter: everything})
-	if _, more, err := w.Next(nil); !more || err != nil {
-		t.Fatalf("the state fits into one piece, or fails: %v", err)
-	}
+	w, first := f.inState()
 	f.apply(kv.Step{Op: kv.DeletePrefix, Key: "app/"})
 
-	old, rest, _ := strings.Cut(f.read(w), `"reason":"prefix_deleted"`)
-	if strings.Contains(old, "synced") || !strings.Contains(rest, "synced") || strings.Contains(rest, "app/") {
-		t.Errorf("the stream goes on with %.200s … %.200s, want a reset before synced, and then no key", old, rest)
+	old, rest, _ := strings.Cut(first+f.read(w), `"reason":"prefix_deleted"`)
+	if keys := strings.Count(old, `"key":"app/`); keys != changesMax+1 || !strings.Contains(old, "synced") {
+		t.Errorf("%d keys come before the reset, want the complete first state", keys)
+	}
+	if !strings.Contains(rest, "synced") || strings.Contains(rest, "app/") || f.hub.Resets() != 1 {
+		t.Errorf("after %d resets, the stream goes on with %.200s, want one reset, and then no key", f.hub.Resets(), rest)
+	}
+}
+
+func TestAStateEndsIfADeletedPrefixDoesNotFitIntoItsMemory(t *testing.T) {
+	f := newFixture(t, 16<<10)
+	f.fill("app/", changesMax+1)
+	w, _ := f.inState()
+	f.apply(kv.Step{Op: kv.DeletePrefix, Key: "app/"})
+
+	if _, _, err := w.Next(nil); err != ErrSlow || f.hub.keptBytes != 0 {
+		t.Errorf("the stream has the error %v and keeps %d bytes, want ErrSlow and none", err, f.hub.keptBytes)
 	}
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // A watcher sends its state page by page from the current store. If a write replaces a watched key that is not sent yet, the hub keeps the
-// old item for the watcher. A slow reader therefore costs only these items, and writes to other keys cannot end its stream.
+// old item for the watcher. A slow reader therefore costs only these items, and writes to other keys cannot end its stream. A state never
+// begins anew: it is completed, or the stream ends with ErrSlow.
 
 const (
 	// pageKeysMax is the number of keys that a watcher reads from the store at a time.
@@ -28,31 +29,52 @@ type state struct {
 	sent     string                      // the keys up to this one are sent
 	replaced btree.Map[string, *kv.Item] // the later keys that have changed since, as they were
 	bytes    int64                       // of replaced
-	outdated bool                        // a prefix was deleted without a list of its keys, so the state must begin anew
 }
 
 func itemBytes(key string, item *kv.Item) int64 { return changeBytes + int64(len(key)+len(item.Value)) }
 
-// keepReplaced keeps the old item of a change for each state of the group that needs it.
+// keepReplaced keeps the old items of a change for each state of the group that needs them.
 func (h *Hub) keepReplaced(g *group, c *kv.Change) {
-	if c.Prefix {
-		for _, s := range g.states {
-			s.outdated = true
+	switch {
+	case len(g.states) == 0:
+	case c.Prefix:
+		h.keepDeleted(g, c)
+	case c.Old != nil && !c.Renewed: // a state does not show a renewal
+		h.keep(g, c.Key, c.Old)
+	}
+}
+
+// keepDeleted is keepReplaced for a prefix without a list of its keys. The state machine waits meanwhile, so the walk ends as soon as the
+// limit of memory has dropped the last state.
+func (h *Hub) keepDeleted(g *group, c *kv.Change) {
+	common := max(c.Key, g.filter.Key) // one begins with the other
+	c.Before.Ascend(common, "", func(key string, item *kv.Item) bool {
+		if !g.filter.selects(key) {
+			return false
 		}
-	}
-	if c.Old == nil || c.Renewed { // a state does not show a renewal
-		return
-	}
+
+		h.keep(g, key, item)
+		h.limitKept()
+		return len(g.states) > 0
+	})
+}
+
+func (h *Hub) keep(g *group, key string, old *kv.Item) {
 	for _, s := range g.states {
-		if c.Old.ModIndex > s.at || c.Key <= s.sent {
+		if old.ModIndex > s.at || key <= s.sent {
 			continue
 		}
-		s.replaced.Set(c.Key, c.Old)
-		s.bytes += itemBytes(c.Key, c.Old)
+		_, known := s.replaced.Get(key) // the key of a lock outlasts the deletion of its prefix, and can come again
+		if known {
+			continue
+		}
+
+		s.replaced.Set(key, old)
+		s.bytes += itemBytes(key, old)
 		h.keptBytes += placeBytes
-		h.kept[c.Old]++
-		if h.kept[c.Old] == 1 {
-			h.keptBytes += itemBytes(c.Key, c.Old)
+		h.kept[old]++
+		if h.kept[old] == 1 {
+			h.keptBytes += itemBytes(key, old)
 		}
 	}
 }
@@ -104,6 +126,9 @@ func (w *Watcher) beginState(b []byte) (_ []byte, more bool) {
 		w.endState()
 		return b, false
 	}
+	if w.reset != start {
+		h.resets.Add(1)
+	}
 	b = w.out.appendReset(b, at, w.reset)
 	w.at, w.reset = at, ""
 	return b, true
@@ -120,8 +145,6 @@ func (w *Watcher) endState() {
 func (w *Watcher) continueState(b []byte, h *held) []byte {
 	page, complete := w.nextPage(h)
 	switch {
-	case w.reset != "":
-		w.endState()
 	case len(page) > 0:
 		h.line = line{changes: page, filter: w.group.filter}
 		return w.out.appendStateHead(b, w.at)
@@ -134,7 +157,7 @@ func (w *Watcher) continueState(b []byte, h *held) []byte {
 }
 
 // nextPage returns keys of the state after h.last, and advances h.last. `complete` is true if no key was left. The page can also be empty
-// because the store had only newer keys there, or because the hub has dropped the state. If the state is outdated, nextPage asks for a reset.
+// because the store had only newer keys there, or because the hub has dropped the state.
 func (w *Watcher) nextPage(h *held) (page []kv.Change, complete bool) {
 	filter := w.group.filter
 	// The list comes first, so that each key that it lacks is in state.replaced by then.
@@ -143,10 +166,6 @@ func (w *Watcher) nextPage(h *held) (page []kv.Change, complete bool) {
 	defer w.hub.mu.Unlock()
 	s := w.state
 	if s == nil {
-		return nil, false
-	}
-	if s.outdated {
-		w.reset = prefixDeleted
 		return nil, false
 	}
 	s.sent = h.last
