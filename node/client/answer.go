@@ -94,7 +94,7 @@ func (a *answer) isFinal(err error) bool {
 		return a.fromNode()
 	case http.StatusConflict:
 		var e *Error
-		return errors.As(err, &e) && e.Code == forgotten || a.refusesTxn()
+		return errors.As(err, &e) && (e.Code == forgotten || e.Code == listChanged) || a.refusesTxn()
 	case http.StatusBadRequest, http.StatusNotFound:
 		return !a.fromOlderRelease(err)
 	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests, statusClientClosedRequest:

@@ -33,7 +33,10 @@ type call struct {
 	hurries      bool // the first attempts get only a part of Config.Attempt
 	tokenRefused bool // by a node, in an earlier attempt
 
-	patience time.Duration // of the present attempt
+	// within, if not zero, is a deadline for all attempts, except one that waits for a ready node; see awaitReady.
+	within time.Duration
+
+	sentAt time.Time // no later than the attempt that has taken effect
 }
 
 func (w *call) checkConditions() error {
@@ -60,8 +63,8 @@ const (
 	waitMax = 500 * time.Millisecond
 )
 
-// The cluster refuses a write with this error code if it may have forgotten the idempotency key of the write. The cluster
-// remembers only the last 10,000 idempotency keys.
+// The cluster refuses a write with this error code if it may have forgotten the idempotency key of the write, or has got the write
+// with another token.
 const forgotten = "idempotency_key_forgotten"
 
 // The cluster refuses a write with this error code if another write has used its idempotency key.
@@ -103,12 +106,19 @@ func (c *Client) attemptWrite(ctx context.Context, node int, w *call, patience t
 			return a, 0, nil
 		}
 	}
-	w.since = c.seen.Load()
+	w.since, w.sentAt = c.seen.Load(), time.Now()
 	return c.attempt(ctx, node, w, patience)
 }
 
 // retry sends a request, and repeats it until an answer is final or the context ends.
 func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
+	caller := ctx
+	if w.within > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, w.within)
+		defer cancel()
+	}
+
 	unknown, wait := false, waitMin
 	patience := c.patience(ctx, w)
 	addresses := round{addresses: len(c.nodes)}
@@ -125,7 +135,7 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 			began = time.Now()
 			at := addresses.pick(c.next.Load())
 			var mayTakeEffect bool
-			last, mayTakeEffect = c.tryAt(ctx, at, w, patience, unknown)
+			last, mayTakeEffect = c.tryAt(caller, at, w, w.limit(ctx, patience), unknown)
 			unknown = unknown || mayTakeEffect
 
 			if last.answer == nil && ctx.Err() != nil { // an earlier answer of this address tells more
@@ -153,6 +163,15 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 			return nil, gaveUp(ctx, last.answer, last.err, unknown)
 		}
 	}
+}
+
+// limit shortens the patience of an attempt to the rest of call.within, which is the deadline of the context.
+func (w *call) limit(ctx context.Context, patience time.Duration) time.Duration {
+	if w.within == 0 {
+		return patience
+	}
+	deadline, _ := ctx.Deadline()
+	return min(patience, time.Until(deadline))
 }
 
 // shortage decides how long a call repeats a write that the cluster refuses for a full disk or memory.
@@ -210,6 +229,9 @@ func (c *Client) tryAt(ctx context.Context, at uint32, w *call, patience time.Du
 	attempt := c.attempt
 	if w.key != "" && !unknown {
 		attempt = c.attemptWrite
+	}
+	if w.key == "" { // each attempt takes effect by itself
+		w.sentAt = time.Now()
 	}
 
 	a, sent, err := attempt(ctx, int(at), w, patience)
@@ -269,13 +291,13 @@ func gaveUp(ctx context.Context, a *answer, err error, unknown bool) error {
 // http.Transport repeats a request with an idempotency key if the node closes the connection without a reply. The node may have
 // received the request on every connection, but attempt returns only the answer from the last one.
 //
-// The attempt ends when the node has been silent for the time `patience`.
+// The attempt ends when the node has been silent for the time `patience`; but see awaitReady.
 func (c *Client) attempt(ctx context.Context, node int, w *call, patience time.Duration) (a *answer, sent int32, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(patience, func() { cancel(errSilent) })
 	defer silence.Stop()
-	w.patience = patience
+	answered := c.awaitReady(node, patience, silence)
 
 	var connected atomic.Int32 // the transport may call GotConn in another goroutine
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Add(1) }})
@@ -287,6 +309,7 @@ func (c *Client) attempt(ctx context.Context, node int, w *call, patience time.D
 	} else {
 		reply, refusals, err = c.send(ctx, c.nodes[node], w)
 	}
+	answered()
 	sent = connected.Load() - refusals
 	if err != nil {
 		return nil, sent, err
@@ -346,7 +369,7 @@ func (c *Client) noteAge(ctx context.Context, node int, w *call, a *answer, pati
 }
 
 func (c *Client) newRequest(ctx context.Context, node string, w *call, token string) (*http.Request, error) {
-	query := url.Values{"timeout": {max(c.config.Attempt, w.patience).String()}}
+	query := url.Values{"timeout": {c.slowAttempt.String()}}
 	if w.isLarge() {
 		query.Set("timeout", attemptMax.String()) // a node reads the whole body within this time
 	}

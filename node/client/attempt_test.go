@@ -30,11 +30,14 @@ func answerAs(w http.ResponseWriter, node string) {
 // onlyCalls answers the probes of a new client as a node of an earlier release does, and passes the other requests on.
 func onlyCalls(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/livez" {
+		if r.URL.Path != "/livez" && r.URL.Path != "/readyz" {
 			serve(w, r)
 			return
 		}
 		answerAs(w, r.Host)
+		if r.URL.Path == "/readyz" { // it promises nothing about its calls
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
 	}
 }
 

@@ -18,7 +18,6 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +29,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"raftlab/node/internal/timeout"
 )
 
 // Config describes the cluster.
@@ -47,7 +48,8 @@ type Config struct {
 	CurrentTLS func() *tls.Config
 	// Attempt is the silence of a node that ends an attempt, at most a minute. An attempt goes on while a large value moves.
 	// If the deadline of a call is too short for such a silence at each node, the client divides it.
-	// Zero means 2 s, and 5 s once a call has had more attempts without an answer than a minority of the nodes can explain.
+	// Zero means 2 s, and 5 s at a node that reports that it is ready, or once a call has had more attempts without an answer than a
+	// minority of the nodes can explain.
 	Attempt time.Duration
 	// Dial opens the connections to the nodes. If Dial is nil, the client uses DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -70,7 +72,7 @@ type Client struct {
 	needed atomic.Int64                // the time.Duration of the last attempt that has ended its call or has run out of time
 	token  atomic.Pointer[string]      // the last one that a node has accepted
 
-	slowAttempt time.Duration // see nextPatience
+	slowAttempt time.Duration // see nextPatience and awaitReady
 
 	cluster   atomic.Pointer[string] // see clusterName; nil until a node has answered
 	doubts    atomic.Bool            // a node of another cluster has answered since the last survey
@@ -80,15 +82,13 @@ type Client struct {
 	renewals       chan struct{}             // has an element for each renewal of a lease that is under way
 	renewRefusedAt atomic.Pointer[time.Time] // when the cluster was last too old for the Renew of a lease
 
+	bookmarks  bookmarks
 	random     random
 	background background // removes keys of locks
 }
 
 // attemptMax is the longest timeout that a node accepts for a request.
 const attemptMax = time.Minute
-
-// slowAttemptDefault is the default timeout of a node's requests. A node is ready while they need less.
-const slowAttemptDefault = 5 * time.Second
 
 // idleConnectionsMax is the number of connections to each node that the client keeps for later requests.
 const idleConnectionsMax = 64
@@ -117,7 +117,7 @@ func New(config Config) (*Client, error) {
 	slowAttempt := config.Attempt
 	if config.Attempt == 0 {
 		config.Attempt = 2 * time.Second
-		slowAttempt = slowAttemptDefault
+		slowAttempt = timeout.Default
 	}
 	if config.Attempt < 0 || config.Attempt > attemptMax {
 		return nil, fmt.Errorf("client: Attempt %v must be above 0 and at most %v", config.Attempt, attemptMax)
@@ -130,6 +130,7 @@ func New(config Config) (*Client, error) {
 	c.unfit = make([]atomic.Pointer[time.Time], len(config.Nodes))
 	c.background.ctx, c.background.cancel = context.WithCancel(context.Background())
 	c.random.source = config.Random
+	c.bookmarks.at = map[place]bookmark{}
 	c.seen.Store(1)
 	c.token.Store(&token)
 	c.surveying = make(chan struct{}, 1)
@@ -276,7 +277,8 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 // If the key is gone, or does not have the version of IfVersion, the error is ErrCondition. Renew needs a cluster in which every member has
 // this function; until then, repeat the Put.
 func (c *Client) Renew(ctx context.Context, key string, conditions ...Condition) error {
-	w := &call{method: http.MethodPost, path: "/v1/renew/" + url.PathEscape(key), conditions: conditions}
+	w := renewCall(key)
+	w.conditions = conditions
 	err := w.checkConditions()
 	if err != nil {
 		return err
@@ -287,101 +289,15 @@ func (c *Client) Renew(ctx context.Context, key string, conditions ...Condition)
 	return outcomeIs(err, errors.As(err, &e) && ctx.Err() != nil && e.cause == ctx.Err())
 }
 
+func renewCall(key string) *call {
+	return &call{method: http.MethodPost, path: "/v1/renew/" + url.PathEscape(key)}
+}
+
 // Delete removes a key, with at most one condition. A missing key is no error. After an error, OutcomeOf tells whether the
 // key was deleted.
 func (c *Client) Delete(ctx context.Context, key string, conditions ...Condition) error {
 	_, err := c.sendWrite(ctx, &call{method: http.MethodDelete, path: keyPath(key), conditions: conditions})
 	return err
-}
-
-// Listed describes a key that List has returned.
-type Listed struct {
-	Key         string  `json:"key"`
-	Version     Version `json:"-"`
-	Size        int     `json:"size"`
-	ContentType string  `json:"content_type"`
-	ETag        string  `json:"etag"`
-}
-
-// List returns a page of the keys that begin with prefix, in sorted order and without their values. A page has at most limit
-// keys, or 100 if limit is 0. If further keys exist, `more` is true. For the first page, `after` must be empty. For the next
-// page, `after` must be the last key of this page.
-func (c *Client) List(ctx context.Context, prefix, after string, limit int) (keys []Listed, more bool, err error) {
-	p, err := list[Listed](ctx, c, listCall(prefix, after, limit))
-	keys, more = p.Keys, p.Next != ""
-	for i := range keys {
-		keys[i].Version = versionOf(keys[i].ETag)
-		if keys[i].Version == 0 {
-			return nil, false, noVersion(keys[i].Key)
-		}
-	}
-	return keys, more, err
-}
-
-// Entry is a key with its value.
-type Entry struct {
-	Key   string
-	Value Value
-}
-
-// ListValues is List with values. A page shows the keys at one moment, and ends before its values exceed 1 MiB. For more keys at one moment,
-// take the first event of a Watch.
-func (c *Client) ListValues(ctx context.Context, prefix, after string, limit int) (entries []Entry, more bool, err error) {
-	p, err := c.listValues(ctx, listCall(prefix, after, limit))
-	return p.Keys, p.Next != "", err
-}
-
-// page is the reply to a list.
-type page[Key any] struct {
-	Keys     []Key
-	Prefixes []string // only with a delimiter
-	Next     string
-	Ahead    int // contenders before that of lockqueue.HeaderContender; 0 if the node does not tell
-}
-
-func listCall(prefix, after string, limit int) *call {
-	query := url.Values{}
-	for name, value := range map[string]string{"prefix": prefix, "after": after} {
-		if value != "" {
-			query.Set(name, value)
-		}
-	}
-	if limit > 0 {
-		query.Set("limit", strconv.Itoa(limit))
-	}
-	return &call{method: http.MethodGet, path: "/v1/kv", query: query}
-}
-
-func (c *Client) listValues(ctx context.Context, w *call) (page[Entry], error) {
-	w.query.Set("values", "true")
-	w.level = max(w.level, levelExpiry)
-	stored, err := list[struct {
-		storedValue
-		ETag string
-	}](ctx, c, w)
-
-	p := page[Entry]{Prefixes: stored.Prefixes, Next: stored.Next, Ahead: stored.Ahead}
-	for _, k := range stored.Keys {
-		k.Version = versionOf(k.ETag)
-		if k.Version == 0 {
-			return page[Entry]{}, noVersion(k.Key)
-		}
-		p.Keys = append(p.Keys, Entry{k.Key, k.value()})
-	}
-	return p, err
-}
-
-func list[Key any](ctx context.Context, c *Client, w *call) (p page[Key], err error) {
-	a, err := c.retry(ctx, w)
-	if err != nil {
-		return p, err
-	}
-
-	err = json.Unmarshal(a.body, &p)
-	if err != nil || p.Keys == nil {
-		return page[Key]{}, &Error{Status: a.status, Message: "the reply is not a valid list of keys", cause: err}
-	}
-	return p, nil
 }
 
 // keyPath returns a path that works for every key, also for a key with a slash or with the name of a route, such as metrics.

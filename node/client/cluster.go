@@ -31,6 +31,7 @@ type probe struct {
 	address  int
 	answered bool   // by any program
 	node     bool   // by raftd
+	ready    bool   // by raftd, with the status 200
 	cluster  string // empty if the node belongs to no cluster, or runs a release that does not tell
 	err      error
 }
@@ -91,7 +92,7 @@ func (c *Client) askAll(ctx context.Context, patience time.Duration) survey {
 	for i := range s {
 		probing, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the probes also end one after the other
 		cancels = append(cancels, cancel)
-		go func() { done <- c.ask(probing, i) }()
+		go func() { done <- c.ask(probing, i, "/livez") }()
 		time.Sleep(probeGap)
 	}
 
@@ -123,9 +124,9 @@ func (c *Client) askAll(ctx context.Context, patience time.Duration) survey {
 	return s
 }
 
-// ask uses a route that needs neither a token nor a leader.
-func (c *Client) ask(ctx context.Context, address int) probe {
-	request, err := http.NewRequestWithContext(ctx, http.MethodHead, c.scheme+"://"+c.nodes[address]+"/livez", nil)
+// ask probes a route that needs no token.
+func (c *Client) ask(ctx context.Context, address int, path string) probe {
+	request, err := http.NewRequestWithContext(ctx, http.MethodHead, c.scheme+"://"+c.nodes[address]+path, nil)
 	if err != nil {
 		return probe{address: address, err: err}
 	}
@@ -138,7 +139,7 @@ func (c *Client) ask(ctx context.Context, address int) probe {
 	_ = reply.Body.Close()
 
 	a := answer{header: reply.Header}
-	return probe{address: address, answered: true, node: a.fromNode(), cluster: a.cluster()}
+	return probe{address: address, answered: true, node: a.fromNode(), ready: a.fromNode() && reply.StatusCode == http.StatusOK, cluster: a.cluster()}
 }
 
 // waitAfter returns how long the other addresses may still take when this probe has ended.

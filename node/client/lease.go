@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/internal/sleep"
 	"raftlab/node/internal/lockqueue"
 )
 
@@ -93,7 +94,6 @@ func (l *Lease) Release(ctx context.Context) error {
 
 // join creates the key, and begins to renew it.
 func (l *Lease) join(ctx context.Context) error {
-	sent := time.Now()
 	create := l.put(IfAbsent())
 	a, err := l.client.sendWrite(ctx, create)
 	switch OutcomeOf(err) {
@@ -109,7 +109,7 @@ func (l *Lease) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.written.Store(&sent)
+	l.noteWritten(create.sentAt)
 	go l.renew()
 	return nil
 }
@@ -182,19 +182,33 @@ func (l *Lease) lost() error {
 }
 
 // renew renews the key after each third of the TTL, until the lease ends. If the lease is lost, the holder has the rest of the TTL to stop.
+//
+// A renewal that waits for a slow node goes on, because a new one would be no faster. But its request may be lost, so the next one begins
+// beside it.
 func (l *Lease) renew() {
 	expiry := time.AfterFunc(l.trusted(), func() { l.cancel(ErrLeaseLost) })
 	defer expiry.Stop()
+
+	var renewals sync.WaitGroup
 	for l.lost() == nil {
-		select {
-		case <-l.ctx.Done():
+		if !sleep.For(l.ctx, max(l.ttl/3-l.age(), waitMin)) {
+			break
+		}
+		if l.age() < l.ttl/3 { // an earlier renewal has succeeded meanwhile
 			continue
-		case <-time.After(max(l.ttl/3-l.age(), waitMin)):
 		}
-		if l.extendInTurn() == nil {
-			expiry.Reset(l.trusted())
-		}
+
+		overdue, ended := context.WithTimeout(l.ctx, l.ttl/3)
+		renewals.Go(func() {
+			defer ended()
+			if l.extendInTurn() == nil {
+				expiry.Reset(l.trusted())
+			}
+		})
+		<-overdue.Done()
 	}
+	renewals.Wait()
+
 	if context.Cause(l.ctx) == ErrLeaseLost && !l.gone.Load() {
 		l.removeLater(l.ttl - l.age())
 	}
@@ -222,50 +236,51 @@ func (l *Lease) extend() error {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(l.Context(), l.ttl/4) // leaves time for other nodes if this one is silent
-	defer cancel()
-	if !l.renewable.Load() {
-		return l.rewrite(ctx)
+	// Until then, a PUT does the same. It needs no idempotency key: a repetition does no harm, and If-Match keeps it from bringing back a
+	// deleted key.
+	w := l.put(Condition{"If-Match", "*"})
+	if l.renewable.Load() {
+		w = renewCall(l.key)
 	}
-
-	sent := time.Now()
-	return l.noteWrite(sent, l.client.Renew(ctx, l.key))
+	return l.send(w, l.ttl/4) // leaves time for other nodes if this one is silent
 }
 
 // tryRenew finds out whether Client.Renew works. Renew tries again after a refusal by an older release, so it gets only a short time.
 func (l *Lease) tryRenew() bool {
-	ctx, cancel := context.WithTimeout(l.Context(), min(l.ttl/8, l.client.config.Attempt))
-	defer cancel()
-
-	sent := time.Now()
-	err := l.noteWrite(sent, l.client.Renew(ctx, l.key))
+	err := l.send(renewCall(l.key), min(l.ttl/8, l.client.config.Attempt))
 	tooOld := hasCode(err, "member_too_old") || hasCode(err, "not_found")
 	if tooOld {
-		l.client.renewRefusedAt.Store(&sent)
+		l.client.renewRefusedAt.Store(new(time.Now()))
 	}
 
-	l.renewable.Store(err == nil)
+	if err == nil {
+		l.renewable.Store(true)
+	}
 	return err == nil
 }
 
-// rewrite starts the TTL anew with a PUT, which works with every release that has expiry. It needs no idempotency key: a repetition does no
-// harm, and If-Match keeps it from bringing back a deleted key.
-func (l *Lease) rewrite(ctx context.Context) error {
-	sent := time.Now()
-	_, err := l.client.retry(ctx, l.put(Condition{"If-Match", "*"}))
-	return l.noteWrite(sent, err)
-}
-
-// noteWrite records what the result of a renewal says about the key, and returns this result.
-func (l *Lease) noteWrite(sent time.Time, err error) error {
+// send sends a renewal, and records what its result says about the key.
+func (l *Lease) send(w *call, within time.Duration) error {
+	w.within = within
+	_, err := l.client.retry(l.Context(), w)
 	switch {
 	case errors.Is(err, ErrCondition):
 		l.gone.Store(true)
 		l.cancel(ErrLeaseLost)
 	case err == nil:
-		l.written.Store(&sent)
+		l.noteWritten(w.sentAt)
 	}
 	return err
+}
+
+// noteWritten never moves Lease.written back, although renewals can overtake each other.
+func (l *Lease) noteWritten(sent time.Time) {
+	for {
+		last := l.written.Load()
+		if last != nil && last.After(sent) || l.written.CompareAndSwap(last, &sent) {
+			return
+		}
+	}
 }
 
 // background owns the goroutines that outlive their calls.

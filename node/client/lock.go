@@ -140,7 +140,7 @@ func (c *Client) queue(ctx context.Context, name, own string) (queue []contender
 	for more := true; more; more = p.Next != "" {
 		w := listCall(name+"/", p.Next, 1000)
 		w.header = http.Header{lockqueue.HeaderContender: {own}}
-		p, err = c.listValues(ctx, w)
+		p, err = listValues(ctx, c, w)
 		if err != nil {
 			return nil, 0, err
 		}

@@ -7,10 +7,10 @@ import (
 )
 
 // OpDeletePrefix deletes all keys that begin with prefix. The prefix is plain text, so "app" also deletes "apple". The cluster refuses an
-// empty prefix; see OpDeleteAll.
+// empty prefix; see OpDeleteAll. The keys of locks and elections stay; Delete removes such a key.
 func OpDeletePrefix(prefix string) Op { return Op{txnFields{DeletePrefix: &prefix}} }
 
-// OpDeleteAll deletes all keys.
+// OpDeleteAll deletes all keys, except those of locks and elections.
 func OpDeleteAll() Op { return Op{txnFields{DeletePrefix: new(string), All: true}} }
 
 // DeletePrefix executes OpDeletePrefix, and returns the number of keys. No reader sees a part of the deletion. Like every write, it takes
@@ -68,6 +68,6 @@ func (c *Client) ListLevel(ctx context.Context, prefix, delimiter, after string,
 	w := listCall(prefix, after, limit)
 	w.query.Set("delimiter", delimiter)
 	w.level = levelPrefixes
-	p, err := c.listValues(ctx, w)
+	p, err := nextPage(ctx, c, w, listValues)
 	return Level{Entries: p.Keys, Prefixes: p.Prefixes, Next: p.Next}, err
 }

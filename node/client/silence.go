@@ -80,7 +80,7 @@ func (c *Client) sendLarge(ctx context.Context, node int, w call, patience time.
 	defer stop()
 	prober.Go(func() {
 		for sleep.For(probing, max(patience/4, waitMin)) {
-			if mayBeUnderWay() && c.ask(probing, node).node {
+			if mayBeUnderWay() && c.ask(probing, node, "/livez").node {
 				moved()
 			}
 		}
@@ -88,3 +88,35 @@ func (c *Client) sendLarge(ctx context.Context, node int, w call, patience time.
 
 	return c.send(ctx, c.nodes[node], &w)
 }
+
+// awaitReady keeps the silence of a node from ending an attempt while this node reports that it is ready. A ready node serves a request
+// within timeout.Default, so a shorter attempt would fail on slow disks, and its repetition would be no faster. A node that hangs or has lost
+// its cluster gets no more time. The caller must call `answered`, after which the timer `silence` is its own again.
+func (c *Client) awaitReady(node int, patience time.Duration, silence *time.Timer) (answered func()) {
+	if patience >= c.slowAttempt {
+		return func() {}
+	}
+
+	began, pause := time.Now(), max(patience/2, waitMin)
+	probing, stop := context.WithCancel(context.Background()) // the context of the attempt counts the connections that have carried it
+	ended := make(chan struct{})
+	prober := time.AfterFunc(pause, func() {
+		defer close(ended)
+		for time.Since(began) < c.slowAttempt && c.ask(probing, node, "/readyz").ready {
+			silence.Reset(max(patience, readyTrust))
+			if !sleep.For(probing, max(patience, readyTrust)/2) {
+				return
+			}
+		}
+	})
+
+	return func() {
+		stop()
+		if !prober.Stop() {
+			<-ended
+		}
+	}
+}
+
+// readyTrust is the shortest time for which one report of readiness counts. A node probes itself as often.
+const readyTrust = 500 * time.Millisecond

@@ -160,6 +160,8 @@ type OpResult struct {
 	Value Value
 	// Deleted is the number of keys that OpDeletePrefix or OpDeleteAll has deleted. Key is then the prefix.
 	Deleted int
+	// Kept is the number of keys with this prefix that stay, because they belong to locks or elections.
+	Kept int
 }
 
 const resultsForgotten = "results_forgotten"
@@ -227,8 +229,8 @@ func (a *answer) txnResult(asked Txn, writes bool) (TxnResult, error) {
 		Succeeded *bool
 		Results   []struct {
 			storedValue
-			Existed bool
-			Deleted int
+			Existed       bool
+			Deleted, Kept int
 		}
 	}
 	invalid := &Error{Status: a.status, Unknown: writes, Message: "the reply is not a valid result of a transaction"}
@@ -253,7 +255,7 @@ func (a *answer) txnResult(asked Txn, writes bool) (TxnResult, error) {
 		if r.Version == 0 && (op.Put != nil || op.Add != nil || r.Existed && op.Delete == nil && op.DeletePrefix == nil) {
 			return TxnResult{}, outcomeIs(noVersion(r.Key), writes)
 		}
-		t.Results[i] = OpResult{Key: r.Key, Existed: r.Existed, Value: r.value(), Deleted: r.Deleted}
+		t.Results[i] = OpResult{Key: r.Key, Existed: r.Existed, Value: r.value(), Deleted: r.Deleted, Kept: r.Kept}
 	}
 	return t, nil
 }

@@ -40,7 +40,8 @@ type Change struct {
 
 // Watch yields the keys that begin with prefix, and then each change of them, in order and once. The first event has every write that was
 // acknowledged before the loop began. If a node fails, Watch continues at another one, and waits for as long as the cluster is down; WatchWith
-// tells about this. The only error comes last: the context has ended, or the cluster has refused the request.
+// tells about this. The only error comes last: the context has ended, the cluster has refused the request, or ten states in a row were
+// cut short, because the keys change faster than they arrive. The code of this Error is "too_slow".
 func (c *Client) Watch(ctx context.Context, prefix string) iter.Seq2[Event, error] {
 	return onlyChanges(c.WatchWith(ctx, WatchOptions{Prefix: prefix}))
 }
@@ -113,6 +114,11 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional b
 			if err == errLeft {
 				return
 			}
+			if s.unfinished >= unfinishedMax && ctx.Err() == nil {
+				yield(Event{}, &Error{Code: "too_slow", watching: true,
+					Message: fmt.Sprintf("the watch has begun its state %d times without completing it; watch fewer keys: %v", s.unfinished, err)})
+				return
+			}
 
 			if s.up {
 				wait, order, from, s.down = waitMin, nil, node+1, nil
@@ -156,7 +162,12 @@ type stream struct {
 	reports  bool          // the caller wants each line "progress"
 	up       bool          // this connection has yielded an event
 	down     *Error        // why the last connection has failed
+
+	unfinished int // states that have begun since the last complete one
 }
+
+// unfinishedMax is the number of unfinished states that ends a watch. Failures of nodes cut far fewer in a row.
+const unfinishedMax = 10
 
 func newStream(o WatchOptions, attempt time.Duration, yield func(Event, error) bool) *stream {
 	s := &stream{yield: yield, progress: o.Progress, reports: o.Progress != 0}
@@ -198,7 +209,9 @@ func (c *Client) follow(caller context.Context, node int, s *stream, patience ti
 			err = errSilent
 		}
 	}()
+	answered := c.awaitReady(node, patience, silence)
 	reply, _, err := c.send(ctx, c.nodes[node], &s.call)
+	answered()
 	if err != nil {
 		if ctx.Err() == nil {
 			c.chooseNode(caller, uint32(node), nil)
@@ -259,8 +272,12 @@ func (s *stream) read(from *bufio.Reader) error {
 			return &Error{Code: line.Reason, Message: "the node has ended the watch: " + line.Reason}
 		case line.Type == "state":
 			continue
+		case line.Type == "reset" && s.unfinished >= unfinishedMax:
+			return errors.New("the node begins the state anew")
+		case line.Type == "reset":
+			s.unfinished++
 		case line.Type == "synced", line.Type == "change", line.Type == "progress" && (s.reports || !s.up):
-			s.up = true
+			s.up, s.unfinished = true, 0
 			if !s.yield(Event{Reset: line.Type == "synced", Index: line.Index, Changes: changes, Cursor: line.Cursor}, nil) {
 				return errLeft
 			}
