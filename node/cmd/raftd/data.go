@@ -1,16 +1,13 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"os/signal"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -21,7 +18,7 @@ import (
 	"raftlab/node/kv"
 )
 
-// This file has the commands get, put, delete, list and watch.
+// This file has the commands get, put and watch, and the output that all commands for keys share.
 
 // shown is a key in the output of --json. The fields have the names that they have in the HTTP API.
 type shown struct {
@@ -89,7 +86,10 @@ func putKey(s *session) error {
 		if s.isGiven("ttl") && (v.TTL < kv.TTLMin || v.TTL > kv.TTLMax) {
 			return misused("--ttl %v must be from %v to %gh; leave it out for a key that stays", v.TTL, kv.TTLMin, kv.TTLMax.Hours())
 		}
-		v.Data, err = valueOf(s.operands[1:], os.Stdin)
+		if s.dashes == 1 && len(s.operands) == 1 {
+			return misused("no VALUE follows --, so nothing was done; to store two dashes, use raftd put -- KEY --")
+		}
+		v.Data, err = valueOf(s.operands[1:], s.dashes == 0 || s.dashes == 1, os.Stdin)
 		if v.ContentType == "" && utf8.Valid(v.Data) {
 			v.ContentType = "text/plain"
 		}
@@ -104,12 +104,12 @@ func putKey(s *session) error {
 	})
 }
 
-// valueOf reads the standard input if the value is - or is missing. A missing value may be a variable of the shell that is not set, so an
-// empty input is then an error.
-func valueOf(operands []string, stdin *os.File) ([]byte, error) {
+// valueOf reads the standard input if the value is missing, or is - and not `literal`, as it is after --. A missing value may be a variable
+// of the shell that is not set, so an empty input is then an error.
+func valueOf(operands []string, literal bool, stdin *os.File) ([]byte, error) {
 	missing := misused("raftd put needs a VALUE, or one on the standard input")
 	switch {
-	case len(operands) > 0 && operands[0] != "-":
+	case len(operands) > 0 && (literal || operands[0] != "-"):
 		return []byte(operands[0]), nil
 	case len(operands) == 0 && isTerminal(stdin):
 		return nil, missing
@@ -126,126 +126,12 @@ func valueOf(operands []string, stdin *os.File) ([]byte, error) {
 	return value, nil
 }
 
-func deleteKey(s *session) error {
-	s.printsJSON()
-	prefix := s.flags.Bool("prefix", false, "delete all keys that begin with the operand, as in --prefix app/, and print their number")
-	all := s.flags.Bool("all", false, "delete all keys, and print their number")
-	const synopsis = "KEY, or --prefix PREFIX, or --all"
-	return s.request(synopsis, 0, 1, func(ctx context.Context) error {
-		switch {
-		case *all && (*prefix || len(s.operands) > 0):
-			return misused("--all deletes all keys, so it allows no key and no prefix; nothing was done")
-		case *all:
-			return s.printDeleted(s.client.DeleteAll(ctx))
-		case *prefix && s.prefix() == "":
-			return misused("the prefix is missing or empty, so nothing was done; to delete all keys, use --all")
-		case *prefix:
-			return s.printDeleted(s.client.DeletePrefix(ctx, s.prefix()))
-		case len(s.operands) == 0:
-			return misused("use raftd delete %s", synopsis)
-		}
-
-		err := s.client.Delete(ctx, s.operands[0])
-		if err != nil || !s.json {
-			return err
-		}
-		return printJSON(s.stdout, shown{Key: s.operands[0], Deleted: true})
-	})
-}
-
-// printDeleted prints the result of the deletion of a prefix. If only its number is lost, the command has still succeeded.
-func (s *session) printDeleted(keys int, err error) error {
-	switch {
-	case err == nil:
-		return s.printNumber("deleted", keys)
-	case client.OutcomeOf(err) == client.OK:
-		s.warn(err)
-		return nil
-	}
-	return err
-}
-
 func (s *session) printNumber(name string, keys int) error {
 	if s.json {
 		return printJSON(s.stdout, map[string]any{"prefix": s.prefix(), name: keys})
 	}
 	_, err := fmt.Fprintln(s.stdout, keys)
 	return err
-}
-
-// listKeys gives each page its own timeout, because the reader of the output may be slow.
-func listKeys(s *session) error {
-	s.printsJSON()
-	count := s.flags.Bool("count", false, "print only the number of keys")
-	delimiter := s.flags.String("delimiter", "", "print one level of a tree: keys that go on after this `text`, such as /, appear as one prefix")
-	return s.request("PREFIX", 0, 1, func(ctx context.Context) error {
-		if *count && *delimiter != "" {
-			return misused("--count tells the number of keys at all levels, so it allows no --delimiter")
-		}
-		if *count {
-			keys, err := s.client.Count(ctx, s.prefix())
-			if err != nil {
-				return err
-			}
-			return s.printNumber("count", keys)
-		}
-
-		for after := ""; ; {
-			page, err := s.page(*delimiter, after)
-			if err == nil {
-				err = s.printPage(page)
-			}
-			if err != nil || page.Next == "" {
-				return err
-			}
-			after = page.Next
-		}
-	})
-}
-
-func (s *session) page(delimiter, after string) (page client.Level, err error) {
-	const limit = 1000
-	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
-	defer cancel()
-
-	var more bool
-	switch {
-	case delimiter != "":
-		return s.client.ListLevel(ctx, s.prefix(), delimiter, after, limit)
-	case s.json:
-		page.Entries, more, err = s.client.ListValues(ctx, s.prefix(), after, limit)
-	default:
-		var keys []client.Listed
-		keys, more, err = s.client.List(ctx, s.prefix(), after, limit)
-		for _, k := range keys {
-			page.Entries = append(page.Entries, client.Entry{Key: k.Key})
-		}
-	}
-	if more && len(page.Entries) > 0 {
-		page.Next = page.Entries[len(page.Entries)-1].Key
-	}
-	return page, err
-}
-
-// printPage prints the keys and the prefixes of a page in one order.
-func (s *session) printPage(page client.Level) error {
-	objects := map[string]any{}
-	for _, e := range page.Entries {
-		objects[e.Key] = show(e.Key, e.Value)
-	}
-	for _, prefix := range page.Prefixes {
-		objects[prefix] = map[string]string{"prefix": prefix}
-	}
-
-	out := bufio.NewWriter(s.stdout)
-	for _, name := range slices.Sorted(maps.Keys(objects)) {
-		if s.json {
-			_ = printJSON(out, objects[name]) // Flush returns the error
-		} else {
-			fmt.Fprintln(out, word(name))
-		}
-	}
-	return out.Flush()
 }
 
 func (s *session) prefix() string { return strings.Join(s.operands, "") }
