@@ -94,7 +94,8 @@ func direct(s harness.System) *http.Client {
 	if ok {
 		transport.DialContext = dialer.DialContext
 	}
-	return &http.Client{Transport: transport}
+	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // a redirect may lead out of the cluster
+	return &http.Client{Transport: transport, CheckRedirect: stay}
 }
 
 // gofail sends a request to the HTTP server that gofail starts in a node if $GOFAIL_HTTP is set.

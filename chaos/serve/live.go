@@ -43,7 +43,8 @@ type LiveCluster struct {
 }
 
 func NewLiveCluster(cluster harness.Cluster, system harness.System) *LiveCluster {
-	client := &http.Client{Transport: &http.Transport{Proxy: nil, MaxIdleConnsPerHost: 8}}
+	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // a redirect may lead out of the cluster
+	client := &http.Client{Transport: &http.Transport{Proxy: nil, MaxIdleConnsPerHost: 8}, CheckRedirect: stay}
 	l := &LiveCluster{cluster: cluster, system: system, client: client}
 	l.watcher = live.Watch(source{l})
 	return l

@@ -9,7 +9,7 @@ field() { # prints a field of the operation
 }
 
 http() { # sends one request, and sets exit (the exit code of curl), reply, status and body
-	reply=$(curl -si --max-time "$(field timeout)" -H 'Content-Type: text/plain' -X "$@" "http://$(field endpoint)/$(field key)")
+	reply=$(curl -q -si --noproxy '*' --max-time "$(field timeout)" -H 'Content-Type: text/plain' -X "$@" "http://$(field endpoint)/$(field key)")
 	exit=$?
 	reply=$(echo "$reply" | tr -d '\r')
 	status=${reply#* }

@@ -80,26 +80,11 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 		if !redirected || result.Outcome != linearizability.Failed {
 			return result
 		}
-		if target, err = c.system.follow(ctx, resp); err != nil {
+		if target, err = c.system.follow(ctx, resp, target); err != nil {
 			return attempt.Failed("%s: %v", resp.Status, err)
 		}
 	}
 	return attempt.Failed("gave up after %d redirects", redirectsMax)
-}
-
-// follow returns the URL to which a redirect leads. The redirect may contain the address at which other nodes reach the
-// leader. follow replaces this address by the one at which clients reach the leader.
-func (s *System) follow(ctx context.Context, resp *http.Response) (string, error) {
-	location, err := resp.Location()
-	if err != nil {
-		return "", err
-	}
-	if node, ok := s.addresses.Load(location.Host); ok {
-		if endpoint, ok := s.endpoints.Load(node); ok {
-			location.Host, err = endpoint.(func(context.Context) (string, error))(ctx)
-		}
-	}
-	return location.String(), err
 }
 
 // If the node did not answer, send returns a nil response.

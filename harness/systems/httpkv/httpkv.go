@@ -96,7 +96,8 @@ type System struct {
 
 	asking    sync.Once
 	asker     *attempt.Sender // sends requests that are not in the history, such as those of Ready
-	addresses sync.Map        // address of a node -> its name
+	nodes     sync.Map        // name of a node -> harness.Node
+	probed    sync.Map        // has the endpoints that Ready has got as keys
 	endpoints sync.Map        // name of a node -> func(context.Context) (string, error)
 	etags     sync.Map        // keyValue -> ETag
 	applied   atomic.Bool     // whether a status has contained an applied index or a hash
@@ -135,7 +136,7 @@ func (s *System) Kinds() []linearizability.Kind {
 
 // Spec fills in the placeholders for one node.
 func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
-	s.addresses.Store(self.Address, self.Name)
+	s.nodes.Store(self.Name, self)
 	host, port, _ := net.SplitHostPort(self.Address) // both are empty when a backend calls Spec only to get the image
 	_, port2, _ := net.SplitHostPort(second(self, self.Address))
 
@@ -253,6 +254,7 @@ func (s *System) Validate() error {
 
 // Ready requests ReadyPath or the status, or reads a key that no client writes.
 func (s *System) Ready(ctx context.Context, endpoint string) error {
+	s.probed.Store(endpoint, true)
 	if s.ReadyPath != "" {
 		_, err := s.Call(ctx, http.MethodGet, endpoint, s.ReadyPath)
 		return hinted(err)

@@ -117,10 +117,11 @@ func (s *System) perform(ctx context.Context, c harness.Cluster, t harness.Task,
 			return status, nil
 		}
 		if status < 400 && redirects < redirectsMax {
-			target, err = s.follow(ctx, resp)
+			target, err = s.follow(ctx, resp, target)
 			if err == nil {
 				continue
 			}
+			return status, fmt.Errorf("%s: %s %s: %s: %w", s.Name(), method, path, resp.Status, err)
 		}
 
 		err = fmt.Errorf("%s: %s %s: %s: %.200s", s.Name(), method, path, resp.Status, bytes.TrimSpace(reply))
