@@ -20,10 +20,10 @@ func maskSecrets(p *types.Project) {
 			maskVariables(service.Build.Args.ToMapping())
 		}
 
-		mask.AddPasswordsIn(strings.Join(service.Entrypoint, " "))
-		mask.AddPasswordsIn(strings.Join(service.Command, " "))
+		mask.AddCommand(strings.Join(service.Entrypoint, " "))
+		mask.AddCommand(strings.Join(service.Command, " "))
 		if service.HealthCheck != nil {
-			mask.AddPasswordsIn(strings.Join(service.HealthCheck.Test, " "))
+			mask.AddCommand(strings.Join(service.HealthCheck.Test, " "))
 		}
 	}
 

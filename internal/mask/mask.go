@@ -37,6 +37,9 @@ func AddVariable(name, value string) { process.AddVariable(name, value) }
 // AddPasswordsIn is Set.AddPasswordsIn for the secrets of the process.
 func AddPasswordsIn(text string) { process.AddPasswordsIn(text) }
 
+// AddCommand is Set.AddCommand for the secrets of the process.
+func AddCommand(text string) { process.AddCommand(text) }
+
 func (s *Set) remember(secret string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -43,6 +43,25 @@ func TestTheValuesOfSecretVariablesBecomeStars(t *testing.T) {
 	}
 }
 
+func TestTheSecretsOfACommandBecomeStars(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{
+		"client -db-pass made-up1 -v":                  "client -db-pass ******** -v",
+		"env DB_PASS=made-up1 client":                  "env DB_PASS=******** client",
+		`sh -c 'client --api-key "made up1"'`:          `sh -c 'client --api-key "********"'`,
+		"curl -H 'Authorization: Bearer madeUp123456'": "curl -H 'Authorization: Bearer ************'",
+
+		"client --max-keys 100000 --token-file my-token": "client --max-keys 100000 --token-file my-token",
+		"curl http://n1/keys/a?level=strongest":          "curl http://n1/keys/a?level=strongest",
+	} {
+		var secrets Set
+		secrets.AddCommand(command)
+		if got := secrets.Text(command); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestNoPartOfTwoOverlappingSecretsStays(t *testing.T) {
 	t.Parallel()
 	Add("left-shared")

@@ -30,6 +30,7 @@ var (
 		regexp.MustCompile(`^[^\s:/]+:(\S+)@tcp\(`),
 		regexp.MustCompile(`(?i)(?:password|passwd|secret|token|[_-]key)["']?[=:] ?["']?([^\s"';&,]+)`),
 		regexp.MustCompile(`(?i)--[\w-]*(?:password|requirepass|masterauth|secret|token) ["']?([^\s"'-][^\s"']*)`),
+		regexp.MustCompile(`\b(?:Bearer|Authorization: Basic) ([\w+/=.~-]{12,})`),
 	}
 
 	// tokenInURL matches a user without a password, as in https://TOKEN@host. Sentry, NATS and GitHub take a token in this place.
@@ -55,6 +56,38 @@ func (s *Set) AddVariable(name, value string) {
 		s.addWebhook(value)
 	}
 	s.AddPasswordsIn(value)
+}
+
+var (
+	// wordOfCommand matches a word of a shell, with the spaces inside its quotes.
+	wordOfCommand = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)
+	nameOfSetting = regexp.MustCompile(`^[\w.-]+$`)
+	quotedWord    = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)')$`)
+)
+
+// AddCommand adds the secrets in the options and the variables of a command, as in `API_KEY=... client -db-pass ...`.
+func (s *Set) AddCommand(text string) {
+	s.AddPasswordsIn(text)
+
+	words := wordOfCommand.FindAllString(text, -1)
+	for i, word := range words {
+		if script := quotedWord.FindStringSubmatch(word); script != nil { // as after sh -c
+			s.AddCommand(script[1] + script[2])
+			continue
+		}
+
+		isOption := strings.HasPrefix(word, "-")
+		name, value, hasValue := strings.Cut(word, "=")
+		if !hasValue && isOption && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
+			value = words[i+1]
+		}
+
+		value = strings.Trim(value, `"'`)
+		isCount := isOption && strings.Trim(value, "0123456789") == "" // as in --max-keys 100000
+		if nameOfSetting.MatchString(name) && !isCount && !strings.HasPrefix(value, "$") {
+			s.AddVariable(name, value)
+		}
+	}
 }
 
 // addWebhook adds the tokens of a URL by themselves, because a client may log only the path. A URL without TLS is mostly that of another

@@ -45,6 +45,8 @@ func compare(ctx context.Context, stdout, report io.Writer, original *launch.Pla
 	if err != nil {
 		return err
 	}
+	printRedeclared(stdout, other, original)
+
 	name := ""
 	for _, flag := range slices.Sorted(maps.Keys(changes)) {
 		name += " --" + flag + " " + changes[flag]
@@ -52,6 +54,13 @@ func compare(ctx context.Context, stdout, report io.Writer, original *launch.Pla
 
 	do := func(p launch.Plan) (chaos.Result, error) { return execute(ctx, report, &p, withStepsOf(former)) }
 	return comparePlans(ctx, stdout, original, other, name[1:], count, untilFail, do)
+}
+
+// printRedeclared says which fields of x-raftlab differ from those of the run.
+func printRedeclared(stdout io.Writer, changed, original *launch.Plan) {
+	for _, sentence := range changed.Redeclared(original) {
+		fmt.Fprintln(stdout, "changed "+sentence)
+	}
 }
 
 // withStepsOf lets a run see whether a fix has changed the steps of an application, and watch a failure for as long as the former run.

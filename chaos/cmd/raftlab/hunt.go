@@ -35,6 +35,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
+	"raftlab/internal/mask"
 )
 
 // huntOptions are the flags of `raftlab hunt`.
@@ -332,7 +333,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	}
 
 	variables := func(within time.Duration) []string {
-		return []string{launch.BuiltVariable + "=" + built.Path(), child.FaultsVariable + "=" + within.String()}
+		return []string{launch.BuiltVariable + "=" + built.Path(), child.FaultsVariable + "=" + within.String(), handOver(p)}
 	}
 	pool := newPool(variables(0)...) // in virtual time, the schedule has the limit
 	defer pool.Close()
@@ -405,7 +406,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 			if err := p.OrdinaryCopy(ctx); err != nil {
 				return verdict.Result{}, err
 			}
-			return replayOrdinary(ctx, run, out)
+			return replayOrdinary(ctx, run, out, freshChild(handOver(p)))
 		}
 	}
 
@@ -440,7 +441,7 @@ func usualParallel(p *launch.Plan) int {
 }
 
 // replayOrdinary repeats a run from virtual time once, with ordinary builds.
-func replayOrdinary(ctx context.Context, run, out string) (verdict.Result, error) {
+func replayOrdinary(ctx context.Context, run, out string, runner childRunner) (verdict.Result, error) {
 	f, err := readFormer(run)
 	if err == nil {
 		err = f.vary(true, "", "")
@@ -448,7 +449,7 @@ func replayOrdinary(ctx context.Context, run, out string) (verdict.Result, error
 	if err != nil {
 		return verdict.Result{}, err
 	}
-	return inChild(ctx, f.request(filepath.Join(run, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out), freshChild())
+	return inChild(ctx, f.request(filepath.Join(run, chaos.ExecutedFile), f.settings.Nodes, f.settings.Clients, out), runner)
 }
 
 // givenWords returns the user's flags of `raftlab run`, except some.
@@ -484,7 +485,7 @@ func (h *huntOptions) command(file string) string {
 func labCommand(arguments []string) string {
 	words := slices.Concat(launch.CalledAs(os.Args[0]), arguments)
 	for i, word := range words {
-		words[i] = humanize.Quoted(word)
+		words[i] = humanize.Quoted(mask.Text(word))
 	}
 	return strings.Join(words, " ")
 }

@@ -29,6 +29,22 @@ const (
 	refusalFile = "refusal.json"
 )
 
+// textsVariable brings launch.Request.Texts to a child, because the file of a request must have no secret.
+const textsVariable = "RAFTLAB_TEXTS"
+
+// handOver returns textsVariable with its value.
+func handOver(p *launch.Plan) string {
+	text, _ := json.Marshal(p.Asked.Texts) // strings always have an encoding
+	return textsVariable + "=" + string(text)
+}
+
+// takeOver reads textsVariable, and keeps it from the programs that the child starts.
+func takeOver() (texts map[string]string) {
+	_ = json.Unmarshal([]byte(os.Getenv(textsVariable)), &texts) // without them, a request with stars is refused
+	os.Unsetenv(textsVariable)
+	return texts
+}
+
 // refusal is the error of a child.
 type refusal struct {
 	Error    string `json:"error"`
@@ -80,14 +96,15 @@ func childCommand(stdout io.Writer) *cobra.Command {
 		Args:   cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			child.ShowProcesses()
+			texts := takeOver()
 			ctx, stop := interruptible()
 			defer stop()
 
 			if len(args) == 1 {
-				return executeIn(ctx, stdout, args[0])
+				return executeIn(ctx, stdout, args[0], texts)
 			}
 			return child.Serve(func(dir string) error {
-				if e := exitFor(executeIn(ctx, stdout, dir)); e.err != nil {
+				if e := exitFor(executeIn(ctx, stdout, dir, texts)); e.err != nil {
 					return e
 				}
 				return ctx.Err()
@@ -97,8 +114,8 @@ func childCommand(stdout io.Writer) *cobra.Command {
 }
 
 // executeIn executes the request in a directory.
-func executeIn(ctx context.Context, stdout io.Writer, dir string) error {
-	var r launch.Request
+func executeIn(ctx context.Context, stdout io.Writer, dir string, texts map[string]string) error {
+	r := launch.Request{Texts: texts}
 	if err := readJSON(filepath.Join(dir, requestFile), &r); err != nil {
 		return usage("%w", err)
 	}

@@ -45,6 +45,7 @@ func packer(ctx context.Context, p *launch.Plan, out string) func(*summary.Findi
 		if err != nil || unread != nil {
 			return cmp.Or(unread, err)
 		}
+		run.texts = p.Asked.Texts
 		again, err := run.again(out)
 		if err != nil {
 			return err

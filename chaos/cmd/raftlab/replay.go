@@ -27,6 +27,7 @@ type former struct {
 	failure  failure.Failure
 	schedule schedule.Schedule
 	settings launch.Settings
+	texts    map[string]string // see launch.Request.Texts
 	judged   chaos.Result
 	varied   bool          // the nodes get further arguments or variables, or another time limit
 	stopAt   time.Duration // zero: never
@@ -76,7 +77,7 @@ func readFormer(dir string) (former, error) {
 // request asks for a run with the settings of `f`, but with the schedule in the file `schedule`.
 func (f former) request(schedule string, nodes, clients int, out string) launch.Request {
 	r := launch.Request{Settings: f.settings, ExactAtLeader: true, ExactNodes: true,
-		ScheduleFile: schedule, StopAt: f.stopAt, Out: out, Reused: true}
+		ScheduleFile: schedule, StopAt: f.stopAt, Out: out, Reused: true, Texts: f.texts}
 	r.Nodes = nodes
 	r.Clients = clients
 	r.AtLeader = min(r.AtLeader, clients)
@@ -89,7 +90,7 @@ func (f former) request(schedule string, nodes, clients int, out string) launch.
 func replayCommand(stdout io.Writer) *cobra.Command {
 	var count int
 	var untilFail, ordinary bool
-	var out, nodeArgs, nodeEnv string
+	var out string
 	var stopAt, converge time.Duration
 	c := &cobra.Command{
 		Use:   "replay RUN",
@@ -112,10 +113,16 @@ For other runs, it tries the other system and then the original, and exits with 
 					return f, err
 				}
 
+				nodeArgs, nodeEnv, err := f.takeAgain(c.Flags())
+				if err != nil {
+					return f, err
+				}
+
 				err = cmp.Or(within("count", count, 1, launch.CountMax), f.vary(ordinary, nodeArgs, nodeEnv), f.stop(stopAt, len(changes) > 0))
 				if c.Flags().Changed("converge-within") {
 					err = cmp.Or(err, within("converge-within", converge, time.Millisecond, 24*time.Hour))
 					f.settings.Bounds.Converge = converge
+					f.settings.NoteTyped("converge-within")
 					f.varied = true
 				}
 				return f, err
@@ -166,8 +173,8 @@ For other runs, it tries the other system and then the original, and exits with 
 	c.Flags().IntVar(&count, "count", 1,
 		fmt.Sprintf("number of tries; the test of a cluster's fix takes as many as it needs, up to %d", fixTriesMax))
 	c.Flags().BoolVar(&ordinary, "ordinary", false, "try a run from virtual time in real time, in containers or as local processes")
-	c.Flags().StringVar(&nodeArgs, "node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
-	c.Flags().StringVar(&nodeEnv, "node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")
+	c.Flags().String("node-args", "", "in virtual time, add these `arguments` to each node, such as '--log-level debug'")
+	c.Flags().String("node-env", "", "in virtual time, add these `variables` to each node, such as LOG=debug")
 	c.Flags().DurationVar(&stopAt, "stop-at", 0,
 		"in virtual time, end the run at this time after the start of the cluster, and write the stacks of the running nodes to their logs")
 	c.Flags().DurationVar(&converge, "converge-within", 0, "time limit for a recovery (default: that of the run)")
@@ -176,5 +183,6 @@ For other runs, it tries the other system and then the original, and exits with 
 	c.Flags().String("image", "", "compare with this image of a node")
 	c.Flags().BoolVar(&untilFail, "until-fail", false, "stop at the first try that fails")
 	c.Flags().StringVar(&out, "out", "runs", "directory in which the run directories are made")
+	registerAgain(c.Flags())
 	return c
 }

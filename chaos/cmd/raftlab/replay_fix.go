@@ -102,12 +102,7 @@ func (x *fixTest) judge(ctx context.Context, original *launch.Plan) error {
 		return err
 	}
 	x.inPlace = len(x.changes) == 0 || original.SameFolder(changed)
-	if changed.Exits != original.Exits {
-		fmt.Fprintf(x.stdout, "exits   now declared as %q; the run had %q\n", changed.Exits, original.Exits)
-	}
-	if changed.Harmless != original.Harmless {
-		fmt.Fprintf(x.stdout, "logs    now declared harmless: %q; the run had %q\n", changed.Harmless, original.Harmless)
-	}
+	printRedeclared(x.stdout, changed, original)
 
 	return x.withTests(func(tests []retest.Test) error {
 		isKept, err := launch.RestorePrograms(x.run.dir, filepath.Join(x.built, string(oldVersion)))

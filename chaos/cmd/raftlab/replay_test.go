@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -127,6 +128,22 @@ func TestAReplayHasTheTimeLimitsOfTheOriginalRun(t *testing.T) {
 	}
 	if again := replay.Command(); !strings.Contains(again, "--leader-within 1m0s") {
 		t.Errorf("the command that replays a run with --leader-within 1m is %q, want the same flag", again)
+	}
+}
+
+func TestAStoredRunSelectsNoRunningContainersByItself(t *testing.T) {
+	t.Parallel()
+	for given, want := range map[string]string{"": "give --project shop", "other": "give --project shop", "shop": ""} {
+		flags := replayCommand(io.Discard).Flags()
+		if err := flags.Set("project", given); err != nil {
+			t.Fatal(err)
+		}
+
+		f := former{settings: launch.Settings{Project: "shop"}}
+		_, _, err := f.takeAgain(flags)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("with --project %q, the error is %v, want %q", given, err, want)
+		}
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"raftlab/chaos"
@@ -27,10 +26,7 @@ func (f *former) vary(ordinary bool, args, env string) (err error) {
 	if f.varied && !s.Virtual() {
 		return usage("--node-args and --node-env are for a run with --backend virtual, but this one had --backend %s", s.Backend)
 	}
-	if f.varied {
-		s.NodeArgs = strings.TrimSpace(s.NodeArgs + " " + args)
-		s.NodeEnv = strings.TrimSpace(env + " " + s.NodeEnv) // the first of two variables counts
-	}
+	s.AddToNodes(args, env)
 	if ordinary {
 		*s, err = s.Ordinary()
 	}

@@ -41,7 +41,7 @@ func shrinkCommand(stdout io.Writer) *cobra.Command {
 --tries times. It is accepted if enough of these runs (--rate) show the gravest violation of RUN. The smallest accepted schedule is
 written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does not change. Random faults also get other seeds.`,
 		Args: oneRun,
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
 			dir := args[0]
 			if resolved, err := filepath.EvalSymlinks(dir); err == nil { // each try moves the links runs/latest and runs/latest-fail
 				dir = resolved
@@ -53,7 +53,11 @@ written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does no
 			if len(f.failure) == 0 {
 				return usage("cannot shrink %s: its verdict is %s, and none of its checks failed", f.dir, f.verdict)
 			}
-			err = cmp.Or(within("tries", o.tries, 1, launch.CountMax), within("runs", o.runs, 0, launch.CountMax),
+			nodeArgs, nodeEnv, err := f.takeAgain(c.Flags())
+			if err == nil && nodeArgs+nodeEnv != "" {
+				err = usage("--node-args and --node-env only give back a secret of the run")
+			}
+			err = cmp.Or(err, within("tries", o.tries, 1, launch.CountMax), within("runs", o.runs, 0, launch.CountMax),
 				within("rate", o.rate, 0.01, 1), within("cpu", o.cpu, 0, 30*24*time.Hour))
 			if err == nil && o.cpu > 0 && !f.settings.Virtual() {
 				err = usage("--cpu needs a run with --backend virtual, because the lab cannot count the CPU time of other nodes")
@@ -76,6 +80,7 @@ written to RUN/shrunk.txt. If no smaller schedule is accepted, this file does no
 	c.Flags().IntVar(&o.runs, "runs", 0, "stop after this many runs, and keep the smallest schedule found so far (0: no limit)")
 	c.Flags().DurationVar(&o.cpu, "cpu", 0, "in virtual time, stop when the runs have used this much CPU time (0: no limit)")
 	c.Flags().StringVar(&o.out, "out", "runs", "directory in which the run directories are made")
+	registerAgain(c.Flags())
 	return c
 }
 

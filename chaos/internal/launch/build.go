@@ -18,6 +18,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/mask"
 	"raftlab/internal/projectcopy"
 	"raftlab/internal/usercache"
 	"raftlab/internal/version"
@@ -178,11 +179,14 @@ func (p *Plan) connect(system harness.System, dir *harness.RunDir,
 
 func (p *Plan) about(tested map[string]string) chaos.About {
 	about := chaos.About{
-		Argv: os.Args, Again: p.Command(), Tested: tested,
+		Again: p.Command(), Tested: tested,
 		Versions: map[string]string{"raftlab": version.String(), "go": runtime.Version(), "os": runtime.GOOS + "/" + runtime.GOARCH},
 	}
+	for _, word := range os.Args {
+		about.Argv = append(about.Argv, mask.Text(word))
+	}
 
-	text, err := json.Marshal(p.withoutSecrets(p.Settings))
+	text, err := json.Marshal(p.withoutSecrets())
 	if err == nil {
 		err = json.Unmarshal(text, &about.Options)
 	}

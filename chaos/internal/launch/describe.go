@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/mask"
 )
 
 // Title returns the first line that a run prints.
@@ -84,7 +85,7 @@ func (p *Plan) Command() string {
 		words = append(words, "--out", p.Out)
 	}
 	for i, word := range words {
-		words[i] = humanize.Quoted(word)
+		words[i] = humanize.Quoted(mask.Text(word))
 	}
 	return strings.Join(words, " ")
 }
@@ -120,6 +121,15 @@ func FlagWords(f *pflag.Flag) []string {
 	return []string{"--" + f.Name + "=false"}
 }
 
+// flags returns the settings as flags. The backend adds its defaults to `standard`.
+func (p *Plan) flags(standard map[string]string) *Flags {
+	run := NewFlags()
+	run.Request = p.Request
+	run.Seed = fmt.Sprint(p.Schedule.Seed)
+	p.backend.restoreFlags(run, standard)
+	return run
+}
+
 // unusualFlags returns the flags that a command needs beside the schedule to repeat the run.
 func (p *Plan) unusualFlags() (flags []*pflag.Flag) {
 	load := p.standardLoad()
@@ -135,11 +145,7 @@ func (p *Plan) unusualFlags() (flags []*pflag.Flag) {
 		standard["nodes"] = fmt.Sprint(p.Schedule.Nodes)
 	}
 
-	run := NewFlags()
-	run.Request = p.Request
-	run.Seed = fmt.Sprint(p.Schedule.Seed)
-	p.backend.restoreFlags(run, standard)
-
+	run := p.flags(standard)
 	skip := []string{"schedule", "faults", "out", "count", "until-fail", "parallel", "dry-run"}
 	if p.Faults == "" {
 		skip = append(skip, "for")

@@ -39,6 +39,7 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 	}
 
 	f.forCommand(values)
+	declared, given := f.origins(values)
 	variables := strings.Fields(values["node-env"])
 	f.Set.VisitAll(func(flag *pflag.Flag) {
 		if flag.Changed && !(flag.Name == "compose" && f.filesAreSystem()) {
@@ -57,8 +58,8 @@ func (f Flags) over(values map[string]string) (Flags, error) {
 	}
 	all.Scenario = f.Scenario
 	all.Reused = f.Reused
-	all.ExitsTyped = f.given("exits")
-	all.HarmlessTyped = f.given("harmless")
+	all.Declared = declared
+	all.Typed = given
 	if f.Seed != "" { // a command can set it without the flag
 		all.Seed = f.Seed
 	}

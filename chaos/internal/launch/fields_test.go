@@ -31,6 +31,7 @@ func askedWith(t *testing.T, fields map[string]string, args ...string) (asked, e
 		t.Fatal(err)
 	}
 	all, err := f.over(fields)
+	all.Declared, all.Typed = "", "" // they only tell a replay where the settings came from
 	return asked{all.Request, all.nodes}, err
 }
 
@@ -47,10 +48,10 @@ func TestEachFieldTakesEffectOrIsRefusedAndTheCommandLineWins(t *testing.T) {
 		for _, command := range [][]string{nil, {"--backend=virtual"}, {"--faults=crash"}} {
 			without, _ := askedWith(t, map[string]string{}, command...)
 			with, refused := askedWith(t, map[string]string{name: values[0]}, command...)
-			effect = effect || with != without || refused != nil && strings.Contains(refused.Error(), "field "+name)
+			effect = effect || !reflect.DeepEqual(with, without) || refused != nil && strings.Contains(refused.Error(), "field "+name)
 			command = append(command, "--"+name+"="+values[1])
 			without, _ = askedWith(t, map[string]string{}, command...)
-			if with, refused = askedWith(t, map[string]string{name: values[0]}, command...); refused == nil && with != without {
+			if with, refused = askedWith(t, map[string]string{name: values[0]}, command...); refused == nil && !reflect.DeepEqual(with, without) {
 				t.Errorf("the field %s changes the run of %q", name, command)
 			}
 		}
@@ -120,7 +121,7 @@ func TestEachFieldOfARequestReachesTheRunOfAHunt(t *testing.T) {
 	if err == nil {
 		err = json.Unmarshal(text, &received)
 	}
-	if err != nil || received != sent {
+	if err != nil || !reflect.DeepEqual(received, sent) {
 		t.Errorf("%v: the run gets\n%+v, want\n%+v", err, received, sent)
 	}
 }

@@ -229,6 +229,7 @@ func wholeName(system string) string {
 }
 
 // With returns the plan of the same schedule file against another system, program or image. The keys of `changes` are names of flags.
+// The fields of x-raftlab count as they are today.
 func (p *Plan) With(changes map[string]string) (*Plan, error) {
 	a, _ := findAdapter(changes["system"]) // the new plan reports an error
 	built := []string{"mutant", "binary", "image", "baseline"}
@@ -236,23 +237,15 @@ func (p *Plan) With(changes map[string]string) (*Plan, error) {
 		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits", "harmless",
 			"autopilot")
 	}
-	if p.adapter.folder != nil && !p.ExitsTyped { // the change may be a declaration
-		built = append(built, "exits")
-	}
-	if p.adapter.folder != nil && !p.HarmlessTyped {
-		built = append(built, "harmless")
-	}
 	becomesFolder := a.folder != nil && p.adapter.folder == nil && !p.Virtual()
 	if becomesFolder || changes["binary"]+changes["image"] != "" {
 		built = append(built, "backend")
 	}
 
-	values := map[string]string{"schedule": p.ScheduleFile, "out": p.Out}
-	for _, flag := range p.unusualFlags() {
-		if !slices.Contains(built, flag.Name) {
-			values[flag.Name] = flag.Value.String()
-		}
-	}
+	values := p.ownFlags()
+	maps.DeleteFunc(values, func(name, _ string) bool { return slices.Contains(built, name) })
+	values["schedule"] = p.ScheduleFile
+	values["out"] = p.Out
 	maps.Copy(values, changes)
 
 	f := NewFlags()

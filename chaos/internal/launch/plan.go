@@ -100,7 +100,8 @@ func Resolve(r Request) (*Plan, error) {
 	if err := p.makeSchedule(seed); err != nil {
 		return nil, err
 	}
-	p.Asked.Settings = p.withoutSecrets(p.Asked.Settings)
+	p.Asked.Settings = p.Asked.withoutSecrets()
+	p.Asked.Texts = p.texts()
 	return p, nil
 }
 
@@ -158,15 +159,17 @@ func (p *Plan) findWorkload() (err error) {
 }
 
 func (p *Plan) findSystem() (err error) {
-	if p.System == "" {
-		return nil
+	if p.System != "" {
+		if p.adapter, err = findAdapter(p.System); err != nil {
+			return err
+		}
+		p.System = p.adapter.name
 	}
-	if p.adapter, err = findAdapter(p.System); err != nil {
+	if err := p.readSecrets(); err != nil {
 		return err
 	}
-	p.System = p.adapter.name
+
 	if f := p.adapter.folder; f != nil {
-		p.restoreSecrets()
 		p.unprepared = f.Prepare != "" && !prepared()
 		if _, missing := program.Command(p.Client); missing != nil && p.Client != "" && p.Client == f.Flags["client"] {
 			p.Client = f.Values()["client"] // the request is from before `prepare` has built the file

@@ -1,35 +1,112 @@
 package launch
 
-import "raftlab/internal/mask"
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
 
-// A field of x-raftlab such as `node-env: PASSWORD=$DB_PASSWORD` brings a secret into the settings, which a hunt and a run write to files.
-// These files get stars, and the process that reads them takes the field from the folder again.
+	"raftlab/internal/mask"
+)
 
-// freeTexts returns the settings that can contain a secret, by the names of their fields.
+// A flag or a field with free text can bring a secret into the settings, which a hunt and a run write to files. These files get stars.
+// The process that reads them takes a field from the folder again, and a flag from Request.Texts.
+
+// freeTexts returns the settings that can contain a secret, by the names of their flags.
 func (s *Settings) freeTexts() map[string]*string {
-	return map[string]*string{"client": &s.Client, "node-args": &s.NodeArgs, "node-env": &s.NodeEnv}
+	return map[string]*string{
+		"client": &s.Client, "node-args": &s.NodeArgs, nodeEnv: &s.NodeEnv,
+		"probe": &s.Probe, "power-off": &s.PowerOff, "power-on": &s.PowerOn,
+	}
 }
 
-// withoutSecrets leaves a value of the command line as it is, because no other process could restore it.
-func (p *Plan) withoutSecrets(s Settings) Settings {
-	if p.adapter.folder == nil {
-		return s
-	}
+// FreeTextFlags returns the names of the flags that can contain a secret.
+func FreeTextFlags() []string { return slices.Sorted(maps.Keys(new(Settings).freeTexts())) }
 
-	fields := p.adapter.folder.Values()
-	for name, text := range s.freeTexts() {
-		if *text == fields[name] {
-			*text = mask.Text(*text)
+// texts returns the value of Request.Texts with which a stored run of the plan gets its secrets back.
+func (p *Plan) texts() map[string]string {
+	texts := map[string]string{}
+	for name, text := range p.freeTexts() {
+		if *text != "" {
+			texts[name] = *text
 		}
+	}
+	return texts
+}
+
+func (s Settings) withoutSecrets() Settings {
+	for _, text := range s.freeTexts() {
+		*text = mask.Text(*text)
 	}
 	return s
 }
 
-func (p *Plan) restoreSecrets() {
-	fields := p.adapter.folder.Values()
-	for name, text := range p.freeTexts() {
-		if mask.Applied(*text) && fields[name] != "" {
-			*text = fields[name]
+// SplitSecret divides the value of a flag into the part that replaces the stars in stored settings, and the rest.
+func (s Settings) SplitSecret(flag, text string) (secret, rest string) {
+	if flag != nodeEnv {
+		if mask.Applied(*s.freeTexts()[flag]) && !s.isDeclared(flag) {
+			return text, ""
+		}
+		return "", text
+	}
+
+	var secrets, others []string
+	for variable := range strings.FieldsSeq(text) {
+		switch stored := findVariable(s.NodeEnv, variable); {
+		case mask.Applied(stored):
+			secrets = append(secrets, variable)
+		case stored != variable:
+			others = append(others, variable)
 		}
 	}
+	return strings.Join(secrets, " "), strings.Join(others, " ")
+}
+
+// readSecrets replaces the stars in the settings, and tells package mask the secrets.
+func (p *Plan) readSecrets() error {
+	var fields map[string]string
+	if p.adapter.folder != nil {
+		fields = p.adapter.folder.Values()
+	}
+
+	var missing []string
+	for _, flag := range FreeTextFlags() {
+		text := p.freeTexts()[flag]
+		if mask.Applied(*text) {
+			plain, isWhole := p.unmasked(flag, *text, fields[flag])
+			if !isWhole {
+				missing = append(missing, "--"+flag+" '"+*text+"'")
+			}
+			*text = plain
+		}
+		mask.AddCommand(*text)
+	}
+
+	if len(missing) > 0 {
+		return usage("the lab stores no secret, so give this again, with the secret in place of the stars: %s", strings.Join(missing, " "))
+	}
+	return nil
+}
+
+// unmasked returns the text of a setting that has stars. `field` is today's value in x-raftlab.
+func (p *Plan) unmasked(flag, text, field string) (plain string, isWhole bool) {
+	given := p.Texts[flag]
+	if flag != nodeEnv {
+		if given == "" && p.isDeclared(flag) {
+			given = field
+		}
+		return given, given != ""
+	}
+
+	variables := strings.Fields(text)
+	for i, variable := range variables {
+		if !mask.Applied(variable) {
+			continue
+		}
+		variables[i] = findVariable(given, variable)
+		if p.isDeclared(originOf(variable)) {
+			variables[i] = cmp.Or(variables[i], findVariable(field, variable))
+		}
+	}
+	return strings.Join(variables, " "), !slices.Contains(variables, "")
 }

@@ -50,6 +50,34 @@ func TestAStoredRequestHasNoSecretOfAFieldAndGetsItBack(t *testing.T) {
 	}
 }
 
+func TestAStoredRunHasNoSecretOfAFlagAndAsksForIt(t *testing.T) {
+	t.Parallel()
+	const secret = "in-a-flag-4711"
+	for flag, text := range map[string]string{
+		"node-env": "LOG=1 DB_PASSWORD=" + secret, "node-args": "-db-pass " + secret, "client": "sh -s -- --token=" + secret,
+	} {
+		first := &Plan{}
+		*first.freeTexts()[flag] = text
+		if err := first.readSecrets(); err != nil {
+			t.Fatal(err)
+		}
+
+		second := &Plan{Request: Request{Settings: first.withoutSecrets()}}
+		err := second.readSecrets()
+		if err == nil || !strings.Contains(err.Error(), "--"+flag) || strings.Contains(err.Error(), secret) {
+			t.Errorf("without --%s, the error is %v", flag, err)
+		}
+
+		third := &Plan{Request: Request{Settings: first.withoutSecrets()}}
+		given, rest := third.SplitSecret(flag, text)
+		third.Texts = map[string]string{flag: given}
+		err = third.readSecrets()
+		if got := *third.freeTexts()[flag]; err != nil || got != text || rest != "" {
+			t.Errorf("with --%s, the run gets %q, and also %q (%v)", flag, got, rest, err)
+		}
+	}
+}
+
 func TestACommandAtAnInactiveServiceNamesItsProfile(t *testing.T) {
 	t.Parallel()
 	dir := folderWith(t, map[string]string{

@@ -58,13 +58,11 @@ type Settings struct {
 	ClientCommands string `json:"client-commands,omitempty"` // separated by commas
 	LeaderLog      string `json:"leader-log,omitempty"`      // see inferred.Compile
 
-	NotPromised   string `json:"not-promised,omitempty"`   // separated by commas; see swarm.Exceptions
-	Promised      string `json:"promised,omitempty"`       // separated by commas; see chaos.Test
-	Exits         string `json:"exits,omitempty"`          // see chaos.Test
-	ExitsTyped    bool   `json:"exits-typed,omitempty"`    // the flag has replaced the field of a folder
-	Harmless      string `json:"harmless,omitempty"`       // see chaos.Test
-	HarmlessTyped bool   `json:"harmless-typed,omitempty"` // like ExitsTyped
-	Autopilot     bool   `json:"autopilot,omitempty"`      // see chaos.Test
+	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
+	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test
+	Exits       string `json:"exits,omitempty"`        // see chaos.Test
+	Harmless    string `json:"harmless,omitempty"`     // see chaos.Test
+	Autopilot   bool   `json:"autopilot,omitempty"`    // see chaos.Test
 
 	KeepGoing        bool          `json:"keep-going,omitempty"`
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
@@ -78,6 +76,10 @@ type Settings struct {
 
 	Pace   harness.Pace `json:"pace,omitzero"`
 	Bounds chaos.Bounds `json:"bounds,omitzero"`
+
+	// For a folder: the settings that came from x-raftlab and from the command line, separated by spaces. See declared.go.
+	Declared string `json:"declared"`
+	Typed    string `json:"typed,omitempty"`
 }
 
 // Read sets the settings from the options in run.json.
@@ -85,6 +87,9 @@ func (s *Settings) Read(options map[string]any) error {
 	text, err := json.Marshal(options)
 	if err == nil {
 		err = json.Unmarshal(text, s)
+	}
+	if _, hasOrigins := options["declared"]; !hasOrigins {
+		s.inferOrigins(options)
 	}
 	return err
 }
@@ -109,6 +114,9 @@ type Request struct {
 	Out string // directory in which the run directory is made
 	// Reused is true if the settings also serve other schedules. They may then name an old build that this schedule does not need.
 	Reused bool
+
+	// Texts has the values of the flags in which Settings have stars for a secret. No file gets them.
+	Texts map[string]string `json:"-"`
 
 	fuse string // path of the FUSE device in tests; empty: /dev/fuse
 }

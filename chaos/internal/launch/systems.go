@@ -26,6 +26,7 @@ import (
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/workload"
 	"raftlab/internal/composefile"
+	"raftlab/internal/mask"
 	"raftlab/internal/ownsource"
 	"raftlab/internal/plaintext"
 )
@@ -277,6 +278,7 @@ func (p *Plan) readToken() error {
 	}
 	var err error
 	p.token, err = TokenIn(p.TokenFile)
+	mask.Add(p.token)
 	return err
 }
 
