@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application/watch"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/dead"
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/systems/program"
@@ -204,6 +205,9 @@ func (p *run) awaitClients(ctx context.Context) (err error) {
 		served := p.servedIn(warmUp)
 		if served || time.Since(probed) > time.Second {
 			err = p.awaitJoined(serving)
+			if err == nil && p.load.Counts().Total.OK == 0 {
+				err = dead.CheckMajority(serving, p.Cluster)
+			}
 			probed = time.Now()
 		}
 		err = cmp.Or(err, p.checkAdapter(), p.unserved(ctx, time.Since(began)))

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/dead"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/virtual/machine"
@@ -34,8 +35,10 @@ func (p *run) finish(ctx context.Context, failed error) error {
 			r.Obstacle = verdict.ClientProgram
 		}
 	}
-	if c, ok := p.Cluster.(harness.Exact); ok && c.Broken() != nil {
-		failed = c.Broken()
+	exact, isExact := p.Cluster.(harness.Exact)
+	isBroken := isExact && exact.Broken() != nil
+	if isBroken {
+		failed = exact.Broken()
 		r.Interrupted = false
 		r.Obstacle = ""
 	}
@@ -49,6 +52,11 @@ func (p *run) finish(ctx context.Context, failed error) error {
 			r.Halt.At = halt.At.Sub(p.zero)
 			failed = nil
 		}
+	}
+
+	hasNodes := p.Cluster != nil && !isApplication(p.System)
+	if failed != nil && hasNodes && !isBroken && !r.Interrupted {
+		failed = dead.Before(ctx, p.Cluster, failed)
 	}
 
 	r.ClientEnds = p.clientEnds()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
+	"raftlab/chaos/internal/observe/dead"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
@@ -27,6 +29,7 @@ type trial struct {
 	say    func(string)
 }
 
+// Start returns the cluster beside the error of the test, so that the run looks at its nodes, keeps their logs, and closes it.
 func (t trial) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
 	c, err := t.Backend.Start(ctx, system, nodes, run)
 	if err != nil {
@@ -35,10 +38,13 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 	if adopted, ok := c.(harness.Adopter); ok && !adopted.Started() {
 		t.say("the field project of x-raftlab selects running containers, and faults will hit them; without it, the lab starts a copy")
 	}
-	if err := t.await(ctx, launch.ReadyTimeout, func() error { return t.test(ctx, c) }); err != nil {
-		return nil, errors.Join(err, run.CollectLogs(ctx, c), c.Close(ctx))
-	}
-	return c, nil
+	return c, t.await(ctx, launch.ReadyTimeout, func() error {
+		err := t.test(ctx, c)
+		if errors.As(err, new(program.NotReady)) {
+			return cmp.Or(dead.CheckMajority(ctx, c), err)
+		}
+		return err
+	})
 }
 
 const (
@@ -52,10 +58,16 @@ func (t trial) await(ctx context.Context, patience time.Duration, test func() er
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var said time.Time
+	last := errors.New("no node has answered the client program in time")
 	for began := time.Now(); ; {
 		err := test()
 		notReady := program.NotReady{}
-		if !errors.As(err, &notReady) {
+		switch {
+		case errors.As(err, &notReady):
+			last = err
+		case errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, harness.ErrStarting):
+			return last
+		default:
 			return err
 		}
 

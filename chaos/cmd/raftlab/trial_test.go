@@ -3,15 +3,16 @@ package main
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/internal/observe/dead"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/testenv"
@@ -23,22 +24,20 @@ type oneServer struct {
 	endpoint string
 }
 
-type startsServer struct{ oneServer }
+type startsServer struct{ cluster harness.Cluster }
 
 func (s startsServer) Start(context.Context, harness.System, int, *harness.RunDir) (harness.Cluster, error) {
-	return s.oneServer, nil
+	return s.cluster, nil
 }
 
 func (oneServer) Nodes() []harness.Node                              { return []harness.Node{{Name: "db"}} }
 func (s oneServer) Endpoint(context.Context, string) (string, error) { return s.endpoint, nil }
-func (oneServer) Close(context.Context) error                        { return nil }
 
-func (oneServer) Log(_ context.Context, _ string, w io.Writer) error {
-	_, err := io.WriteString(w, "still loading\n")
-	return err
+func (oneServer) Probe(context.Context, string) (harness.Probe, error) {
+	return harness.Probe{State: harness.Running}, nil
 }
 
-func TestInitWaitsForANodeThatGivesNoAnswerAndKeepsItsLog(t *testing.T) {
+func TestInitWaitsForANodeThatGivesNoAnswerAndLeavesItToTheRun(t *testing.T) {
 	testenv.Slow(t)
 	_, err := exec.LookPath("python3")
 	testenv.Require(t, err)
@@ -53,11 +52,12 @@ func TestInitWaitsForANodeThatGivesNoAnswerAndKeepsItsLog(t *testing.T) {
 	var said string
 	tried := trial{Backend: startsServer{oneServer{endpoint: server.Listener.Addr().String()}},
 		client: program.Options{Command: []string{"../../../harness/examples/clients/client.py"}}, say: func(line string) { said = line; cancel() }}
-	if _, err = tried.Start(ctx, nil, 1, run); !errors.As(err, new(program.NotReady)) || !strings.Contains(said, "db: the outcome was unknown") {
+	c, err := tried.Start(ctx, nil, 1, run)
+	if !errors.As(err, new(program.NotReady)) || !strings.Contains(said, "db: the outcome was unknown") {
 		t.Errorf("Start returned %v and said %q, want it to wait, and to name the answer of db", err, said)
 	}
-	if log, err := os.ReadFile(run.Path("nodes", "db", "log")); string(log) != "still loading\n" {
-		t.Errorf("the log of db is %q (error %v), want what the node wrote", log, err)
+	if c == nil {
+		t.Error("Start returned no cluster, so the run cannot keep its logs")
 	}
 }
 
@@ -90,4 +90,37 @@ func TestInitDoesNotWaitForAFunctionThatIsNotFilledIn(t *testing.T) {
 	if err == nil || errors.As(err, new(program.NotReady)) || !strings.Contains(err.Error(), "not complete: fill in the function put,") {
 		t.Errorf("got %v, want an error that names put, and ends the wait", err)
 	}
+}
+
+// endedServer is a cluster whose node has ended.
+type endedServer struct{ oneServer }
+
+func (endedServer) Endpoint(context.Context, string) (string, error) {
+	return "", errors.New("it does not run")
+}
+
+func (endedServer) Probe(context.Context, string) (harness.Probe, error) {
+	return harness.Probe{State: harness.Exited}, nil
+}
+
+func TestInitDoesNotWaitForDeadNodes(t *testing.T) {
+	t.Parallel()
+	_, err := trial{Backend: startsServer{endedServer{}}, say: func(string) {}}.Start(t.Context(), nil, 1, nil)
+	if !errors.Is(err, dead.ErrMajority) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestInitKeepsTheLastAnswersWhenItsTimeIsUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		results := []error{program.NotReady{Answer: "no leader", Cause: errors.New("db: no leader")}, context.DeadlineExceeded}
+		err := trial{say: func(string) {}}.await(t.Context(), time.Minute, func() (err error) {
+			err, results = results[0], results[1:]
+			return err
+		})
+		if err == nil || !strings.Contains(err.Error(), "no leader") {
+			t.Errorf("got %v", err)
+		}
+	})
 }

@@ -97,10 +97,10 @@ func TestAScheduleOnTheCommandLineWinsOverTheFieldsThatDescribeOne(t *testing.T)
 	}
 }
 
-// fill gives each exported field a value that is not zero.
+// fill gives each exported field of the file a value that is not zero.
 func fill(v reflect.Value) {
 	switch {
-	case !v.CanSet():
+	case !v.CanSet(), v.Kind() == reflect.Map: // Request.Texts takes another way
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
 			fill(v.Field(i))
