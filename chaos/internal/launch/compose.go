@@ -51,10 +51,11 @@ func (composeBackend) accepts() []flagRule {
 }
 
 func (composeBackend) checkFlags(f *Flags) error {
+	hasAdapter := f.given("system") || f.Client == "" && f.Project != "" && compose.RunsRaftd(context.Background(), f.Project)
 	switch n, notANumber := strconv.Atoi(f.nodes); {
 	case f.Compose != "" && f.Project != "":
 		return usage("give either --compose, to start a project, or --project, to test a running project")
-	case f.Client == "" && !f.given("system"):
+	case f.Client == "" && !hasAdapter:
 		return usage("a compose project needs a client for your system: --client PROGRAM (see raftlab help client)")
 	case !f.given("nodes"):
 	case notANumber == nil:
@@ -62,7 +63,7 @@ func (composeBackend) checkFlags(f *Flags) error {
 	default:
 		f.Services = strings.Join(composefile.Names(f.nodes), ",")
 	}
-	if !f.given("system") {
+	if !hasAdapter {
 		f.System = "" // the client program executes all operations
 	}
 	return nil

@@ -311,6 +311,12 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 // ourImage is the image of raftd, without its tag.
 const ourImage = "raftlab/node"
 
+// RunsRaftd reports whether the engine has a container of the project with the image of raftd.
+func RunsRaftd(ctx context.Context, project string) bool {
+	ours, _ := docker.Projects(ctx, ourImage) // the run reports an engine that does not answer
+	return slices.Contains(ours, project)
+}
+
 // Attach returns a Cluster for the named project, without waiting until its nodes are ready. The nodes are the containers that run
 // raftd or, if there are none, all containers. If the name is empty,
 // Attach uses the only project that runs the image raftlab/node. If several projects or no project run this image, Attach returns
