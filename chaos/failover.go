@@ -57,7 +57,7 @@ func (p *run) measureFailover(f fault.Record, elected time.Duration) {
 	gap := harness.Interval{From: f.From, To: elected}
 	isPlain := losesLeaderPlainly(f) && liveness.Campaigns(p.monitor.Observed(), gap) <= campaignsMax
 	if mayHandOver(f) {
-		gap.From = f.Began()
+		gap.From = max(f.From, leaderlessSince(p.monitor.Observed(), elected))
 		isPlain = isPlain && gap.To-gap.From > usualElection
 	}
 
@@ -71,6 +71,16 @@ func (p *run) measureFailover(f fault.Record, elected time.Duration) {
 	if isPlain {
 		p.keepFailover(gap.To - gap.From)
 	}
+}
+
+// leaderlessSince returns the start of the time without a leader that an election has ended.
+func leaderlessSince(seen harness.Observed, elected time.Duration) time.Duration {
+	for _, gap := range seen.Leaderless {
+		if gap.From < elected && elected <= gap.To {
+			return gap.From
+		}
+	}
+	return elected
 }
 
 // measureChain takes the plain failover that a chain has measured for its own waits, unless the nodes may have spent it in a livelock.

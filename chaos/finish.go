@@ -170,6 +170,7 @@ func (p *run) describeRules(r *verdict.Record) {
 	r.NoState = unsupported(harness.ReportsState(p.System))
 	r.HasFailover = p.pace.election.declared
 	r.Election = p.pace.longestElection()
+	r.Unmeasured = p.pace.now().Election == 0 && p.Bounds.Leader == 0 && p.Bounds.Client == 0
 	r.FirstRecovery = p.pace.now().Recovery - p.pace.declaredRecovery()
 	r.Tolerated = p.tolerated()
 	r.Members = p.commands.Roster().Record()

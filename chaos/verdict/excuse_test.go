@@ -100,6 +100,12 @@ func builtRecords(t *testing.T) []Record {
 		}).Record,
 		healthy(t).freeze("n2").says("n2", roster.Outside, 11, 14).Record,
 
+		healthy(t).inject("crash n1,n2").refuseWrites().with(func(r *Record) {
+			r.Faults[0].To = 30 * time.Second
+			r.Observed.Leaderless = []harness.Interval{troubled}
+			r.Observed.Elections = append(r.Observed.Elections, harness.Election{At: troubled.To, Node: "n1", Term: 2})
+			r.Unmeasured = true
+		}).Record,
 		healthy(t).silence("n2").Record,
 		healthy(t).refuse(linearizability.Get).with(withoutWrites(9, 51)).Record,
 		healthy(t).refuseWrites().spare("n3").with(flood).Record,

@@ -73,6 +73,8 @@ func init() {
 		{cause: "the lab sent only reads", verdicts: only(Unknown, checklist.Waits), fits: (*judge).isUnproven,
 			lacks: []symptom{liveness.UnservedClient},
 			says:  adding("; but the lab sent only reads in this time, and a new leader may refuse them until its first write")},
+		{cause: "a leader came by itself after the majority had returned, and no failover has measured an election",
+			verdicts: only(Unknown, checklist.Waits), fits: (*judge).awaitsSlowElection, says: (*judge).saySlowElection},
 		{cause: floodCause, verdicts: only(Unknown, checklist.Waits, lag), fits: (*judge).isUnprovenFlood,
 			says: adding("; but clients did not try enough to prove a stall")},
 		{cause: "the clients did not try enough to prove a stall", verdicts: only(Pass, checklist.Waits, lag), fits: (*judge).isUnproven},

@@ -1,8 +1,10 @@
 package verdict
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/observe/inferred"
@@ -82,4 +84,38 @@ func (p *progress) noTakeover() bool {
 
 	explained := slices.Concat(p.slowed(), p.bursts(), p.tolerated, p.provenStalls())
 	return p.withoutWrite(explained...) > p.Bounds.Client
+}
+
+// electionMax is the longest election that the lab waits for, unless the system declares more.
+const electionMax = 30 * time.Second
+
+// slowElection returns how long a wait was without a leader, if that time began when a majority returned, and one election ended it.
+// It is zero otherwise. After a failover of that length, the bound would have allowed the wait.
+func (j *judge) slowElection(w wait) time.Duration {
+	for _, gap := range j.Observed.Leaderless {
+		returned := slices.IndexFunc(j.measured.down, func(d harness.Interval) bool {
+			return gap.From <= d.To+noticedWithin && (w.From-d.To).Abs() <= noticedWithin
+		})
+		endsWait := w.From < gap.To && w.To <= gap.To+2*noticedWithin
+		if returned < 0 || !endsWait {
+			continue
+		}
+
+		gap.From = j.measured.down[returned].To
+		isElected := slices.ContainsFunc(j.Observed.Elections, func(e harness.Election) bool { return e.At == gap.To })
+		isHelped := slices.ContainsFunc(j.measured.spans, func(s span) bool { return gap.From < s.To && s.To < gap.To || gap.From < s.From && s.From < gap.To })
+		if isElected && !isHelped && gap.To-gap.From <= electionMax && liveness.Campaigns(j.Observed, gap) <= j.Bounds.Terms {
+			return gap.To - gap.From
+		}
+	}
+	return 0
+}
+
+func (j *judge) awaitsSlowElection(s sighting) bool {
+	return j.Unmeasured && j.slowElection(*s.wait) > 0
+}
+
+func (j *judge) saySlowElection(s sighting, c Check) Check {
+	line := fmt.Sprintf("election: %v", j.slowElection(*s.wait).Round(time.Second))
+	return c.with(c.Verdict, c.Reason+toAccept("its elections take this long", line))
 }

@@ -54,6 +54,8 @@ type Record struct {
 	Interval    time.Duration `json:"interval_ns,omitempty"` // between two calls of one client, as the rate demands
 	// Election is the time that the system declares for an election, or else the longer of the first election and the first plain failover.
 	Election time.Duration `json:"election_ns,omitempty"`
+	// Unmeasured means that no declaration and no failover has told the time of an election, so Bounds.Leader is a guess.
+	Unmeasured bool `json:"unmeasured,omitempty"`
 	// FirstRecovery is the time that the nodes needed after the first heal. It is zero if the system declares Recovery.
 	FirstRecovery time.Duration `json:"first_recovery_ns,omitempty"`
 	// FirstStart is the time that the nodes needed to become ready for the first time. It is zero in real time.

@@ -31,4 +31,9 @@ func TestASlowFailoverPassesWhateverTakesTheLeader(t *testing.T) {
 		writeFiles(t, ".", map[string]string{"faults.txt": "at 1s " + fault + " for 40s\nend 45s\n"})
 		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --clients 3 --rate 10", chaos.ExitPass, "")
 	}
+
+	writeFiles(t, ".", map[string]string{"faults.txt": "at 1s kill all for 1s\nend 45s\n"})
+	run := "run --system . --schedule faults.txt --seed 1 --clients 3 --rate 10"
+	wantSaid(t, run, chaos.ExitUnknown, "election:")
+	wantSaid(t, run+" --election 12s", chaos.ExitPass, "")
 }

@@ -33,6 +33,7 @@ type Log struct {
 
 	turn       chan struct{} // the lock; a wait for a mutex would stop virtual time
 	exits      []Exit
+	early      []containers.Exit // those of Config.Early that the backend may still report
 	causes     []*noted
 	incomplete string
 	judged     []Judged // nil after each change
@@ -63,6 +64,7 @@ func NewLog(ctx context.Context, config Config) *Log {
 	for _, early := range config.Early {
 		if !slices.ContainsFunc(recorded, func(e Exit) bool { return e.Node == early.Node }) {
 			l.addExit(early)
+			l.early = append(l.early, early)
 		}
 	}
 	slices.SortStableFunc(l.exits, func(a, b Exit) int { return cmp.Compare(a.At, b.At) })
@@ -249,6 +251,13 @@ func (l *Log) collect(ctx context.Context) {
 	l.incomplete = cmp.Or(l.incomplete, humanize.Error(err))
 
 	for _, seen := range taken {
+		isSame := func(e containers.Exit) bool {
+			return e.Node == seen.Node && e.Code == seen.Code && !e.At.Before(seen.At)
+		}
+		if i := slices.IndexFunc(l.early, isSame); i >= 0 {
+			l.early = slices.Delete(l.early, i, i+1)
+			continue
+		}
 		l.addExit(seen)
 	}
 }

@@ -35,21 +35,25 @@ func TestOnlyAnExitDuringTheStartOfThisRunHasThatOccasion(t *testing.T) {
 	}
 }
 
-func TestAnExitAtTheFirstStartIsRecordedOnceWhetherOrNotTheBackendHasIt(t *testing.T) {
+func TestAnExitAtTheFirstStartIsRecordedOnceWheneverTheBackendReportsIt(t *testing.T) {
 	zero := time.Now()
 	early := containers.Exit{Node: "n1", At: zero.Add(-time.Second), Code: 1}
 	silent := func(string) (string, []string) { return "", nil }
 
-	for _, isKnown := range []bool{false, true} {
+	for _, reported := range []string{"never", "at once", "later"} {
 		c := &recordingCluster{}
-		if isKnown {
+		if reported == "at once" {
+			c.queue.Add(early)
+		}
+		config := Config{Cluster: c, Zero: zero, Began: zero.Add(-time.Minute), Early: []containers.Exit{early}, LastWords: silent}
+		log := NewLog(t.Context(), config)
+		if reported == "later" {
 			c.queue.Add(early)
 		}
 
-		config := Config{Cluster: c, Zero: zero, Began: zero.Add(-time.Minute), Early: []containers.Exit{early}, LastWords: silent}
-		got := NewLog(t.Context(), config).Record(t.Context()).Judge()
+		got := log.Record(t.Context()).Judge()
 		if len(got) != 1 || got[0].Verdict != Crashed {
-			t.Errorf("the backend has it: %t; got %v", isKnown, got)
+			t.Errorf("%s: got %v", reported, got)
 		}
 	}
 }
