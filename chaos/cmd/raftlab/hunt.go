@@ -313,6 +313,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 		h.Folder = strings.Replace(p.System, "./.:", ".:", 1)
 	}
 	h.Earlier = h.earlierHunts()
+	h.Functions = strings.Fields(strings.ReplaceAll(p.Functions, ",", " "))
 
 	if p.Application() {
 		gauge := apphunt.StartGauge(os.DirFS("/"))

@@ -65,7 +65,7 @@ func (s *Space) withSmokeTest(tests []SmokeTest, command harness.Task, faults ..
 }
 
 func (s *Space) smokeRun(about string) Run {
-	run := schedule.Schedule{End: time.Second, Load: s.withFixedValues(schedule.Load{Clients: FewClients, Rate: 100})}
+	run := schedule.Schedule{End: time.Second, Load: s.withFixedValues(schedule.Load{Clients: FewClients, Rate: 40})}
 	if s.Resizes {
 		run.Nodes = len(s.Clusters[0])
 	}

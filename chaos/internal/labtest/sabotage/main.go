@@ -2,46 +2,38 @@
 
 // Command sabotage measures whether a hunt accounts for harm that nobody has planted for it. Run it in the top folder:
 //
-//	go run ./chaos/internal/labtest/sabotage -lab bin/raftlab $(seq 60)
+//	go run ./chaos/internal/labtest/sabotage -lab bin/raftlab $(seq 40)
 //
 // Each argument is the seed of a draw. A draw picks a statement of the example store, a number n, and a harm: an endless loop, a deadlock
 // with the node's lock, a nil pointer, the exit code 137, or a pause of a minute with that lock. The n-th execution of the statement then
 // does this harm, in one process of six. A short hunt in virtual time follows. If it fails, it is repeated with the known.yml of the last
 // draw that has failed in another function.
 //
+// Other draws aim at the excuses of the lab (draw.go). They do the harm in the n-th statement after a moment: the first start, a restart,
+// the removal of the node, or a full disk. Or they let one function of the clients, or one command, hang or fail for good on all nodes.
+//
 // The exit code is 1 if a property misses its aim.
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"log"
-	"math"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
 var (
-	lab    = flag.String("lab", "bin/raftlab", "the program that hunts")
-	keep   = flag.String("keep", "", "new directory that keeps the store and the hunts")
-	missed = flag.String("missed", "", "seeds, separated by commas, whose harm is known to pass unnamed")
-)
-
-const (
-	executionsMax = 1024
-	processes     = 6 // of which one is sabotaged, so that most runs pass
-	shards        = 8 // of the list of scenarios
+	lab  = flag.String("lab", "bin/raftlab", "the program that hunts")
+	keep = flag.String("keep", "", "new directory that keeps the store and the hunts")
 )
 
 func main() {
@@ -58,30 +50,16 @@ func main() {
 	}
 }
 
-type draw struct {
-	statement
-	seed              uint64
-	number, execution int
-	harm              string
-}
-
-// drawOf draws a small n far more often than a large one, because a process executes many statements only a few times.
-func drawOf(seed uint64, all []statement) draw {
-	random := rand.New(rand.NewPCG(seed, 0))
-	i := random.IntN(len(all))
-	execution := int(math.Pow(executionsMax, random.Float64()*random.Float64()))
-	return draw{statement: all[i], seed: seed, number: i + 1, execution: execution, harm: harms[seed%uint64(len(harms))]}
-}
-
 // outcome is what a hunt has made of a draw.
 type outcome struct {
 	draw
-	dir          string
-	verdict      string
-	fired, apart int
-	named        bool // the console has the function
-	warned       bool // a warning has a run in which the harm fired
-	cpu          time.Duration
+	place                statement // of the first firing, or else of the draw
+	dir                  string
+	verdict              string
+	exitCode             int
+	fired, apart, lasted int
+	named                bool // the console has the function of the place
+	cpu                  time.Duration
 }
 
 // property counts the draws to which it applies, and those for which it holds.
@@ -121,7 +99,7 @@ func measure(seeds []string) (met bool, err error) {
 		return false, err
 	}
 
-	accounted := property{text: "it fired, and the hunt does not pass, or names it", aim: 1}
+	accounted := property{text: "it fired and lasted, and the hunt does not exit with 0", aim: 1}
 	failed := property{text: "it fired well apart from any fault of its node, and the hunt fails", aim: 0.9}
 	stays := property{text: "with another sabotage in known.yml, the hunt still fails", aim: 0.9}
 	quiet := property{text: "nothing fired, and the hunt does not fail", aim: 1}
@@ -134,28 +112,26 @@ func measure(seeds []string) (met bool, err error) {
 		if err != nil {
 			return false, fmt.Errorf("the seed %q is no number", text)
 		}
-		o, err := hunt(drawOf(seed, statements), work, text)
+		o, err := hunt(drawOf(seed, len(statements)), statements, work, text)
 		if err != nil {
 			return false, err
 		}
 		cpu += o.cpu
 
 		fails := o.verdict == "FAIL"
-		isHidden := o.fired > 0 && o.verdict == "PASS" && !o.named && !o.warned
-		isKnownMiss := isHidden && slices.Contains(strings.Split(*missed, ","), text)
-		accounted.count(o.fired > 0 && !isKnownMiss, !isHidden)
-		failed.count(o.apart > 0, fails)
+		isHidden := o.lasted > 0 && o.exitCode == 0
+		isUnaimed := o.aim == anywhere
+		accounted.count(o.lasted > 0, !isHidden)
+		failed.count(o.apart > 0 && isUnaimed, fails)
 		quiet.count(o.fired == 0, !fails)
-		named.count(fails, o.named)
+		named.count(fails && isUnaimed, o.named)
 
 		note := ""
 		switch other := lastElsewhere(failures, o); {
-		case isKnownMiss:
-			note = "hidden, which is a known miss"
 		case isHidden:
 			note = "HIDDEN"
-		case fails && other != nil:
-			second, err := hunt(o.draw, work, text+"-known", "--known", filepath.Join(other.dir, "known.yml"))
+		case fails && isUnaimed && other != nil:
+			second, err := hunt(o.draw, statements, work, text+"-known", "--known", filepath.Join(other.dir, "known.yml"))
 			if err != nil {
 				return false, err
 			}
@@ -163,12 +139,12 @@ func measure(seeds []string) (met bool, err error) {
 			stays.count(true, second.verdict == "FAIL")
 			note = fmt.Sprintf("%s with the file of %d", second.verdict, other.seed)
 		}
-		if fails {
+		if fails && isUnaimed {
 			failures = append(failures, o)
 		}
 
-		place := fmt.Sprintf("%s at %s:%d", o.function, o.at.Filename, o.at.Line)
-		fmt.Printf("%3d %-8s %-38s n=%-4d fired %2d, apart %2d  %-11s %s\n", seed, o.harm, place, o.execution, o.fired, o.apart, o.verdict, note)
+		fmt.Printf("%3d %-8s %-11s %-38s n=%-4d fired %2d, apart %2d, lasted %2d  %3.0f s  %-11s %s\n", seed, o.harm, o.aim,
+			cmp.Or(o.function, o.place.String()), o.execution, o.fired, o.apart, o.lasted, o.cpu.Seconds(), o.verdict, note)
 	}
 
 	fmt.Printf("\n%d draws of %d statements, in %.0f CPU s\n", len(seeds), len(statements), cpu.Seconds())
@@ -187,7 +163,7 @@ func measure(seeds []string) (met bool, err error) {
 // lastElsewhere returns the last of the failures that has another function, or nil.
 func lastElsewhere(failures []outcome, o outcome) *outcome {
 	for _, other := range slices.Backward(failures) {
-		if other.function != o.function {
+		if other.place.function != o.place.function {
 			return &other
 		}
 	}
@@ -195,7 +171,7 @@ func lastElsewhere(failures []outcome, o outcome) *outcome {
 }
 
 // hunt is ended by its count of runs, so that it is the same on each machine. The CPU time only limits endless loops and shrinking.
-func hunt(d draw, work, name string, flags ...string) (o outcome, err error) {
+func hunt(d draw, statements []statement, work, name string, flags ...string) (o outcome, err error) {
 	out := filepath.Join(work, name)
 	err = os.Mkdir(out, 0o755)
 	if err != nil {
@@ -206,11 +182,9 @@ func hunt(d draw, work, name string, flags ...string) (o outcome, err error) {
 		return o, err
 	}
 
-	variables := fmt.Sprintf("SABOTAGE=%d,%d,%d,%s SABOTAGE_SECRET=%s", d.number, d.execution, processes, d.harm, out)
 	command := exec.Command(*lab, "hunt", filepath.Join(work, "store"), "--backend", "virtual", "--parallel", "1", "--out", out,
-		"--seed", fmt.Sprint(d.seed), "--shard", fmt.Sprintf("%d/%d", d.seed%shards+1, shards), "--node-env", variables,
-		"--count", "4", "--cpu", "10s")
-	command.Args = append(command.Args, flags...)
+		"--seed", fmt.Sprint(d.seed), "--node-env", d.variables(out), "--cpu", "10s")
+	command.Args = slices.Concat(command.Args, d.search(), flags)
 	console, failure := command.CombinedOutput()
 	firings, unheard := end()
 
@@ -219,22 +193,28 @@ func hunt(d draw, work, name string, flags ...string) (o outcome, err error) {
 	if err != nil {
 		return o, fmt.Errorf("the hunt of the seed %d has no result: %w\n%s", d.seed, cmp.Or(failure, err), console)
 	}
-	var result struct {
-		Verdict  string
-		Warnings json.RawMessage
-	}
+	var result struct{ Verdict string }
 	err = errors.Join(unheard, json.Unmarshal(text, &result), os.WriteFile(filepath.Join(out, "console.txt"), console, 0o644))
 
 	o.verdict = result.Verdict
 	o.cpu = command.ProcessState.UserTime() + command.ProcessState.SystemTime()
-	o.named = regexp.MustCompile(`(main|Node\)?|Disk\)?|proposal\)?)\.` + d.function + `\b`).Match(console)
+	o.exitCode = command.ProcessState.ExitCode()
+
+	number := d.number
 	for _, f := range firings {
-		isApart, unread := f.isApart()
-		if isApart {
+		number = cmp.Or(number, f.statement)
+		run, unread := f.readRun()
+		if run.isApart() {
 			o.apart++
 		}
-		o.warned = o.warned || bytes.Contains(result.Warnings, []byte(filepath.Join("runs", filepath.Base(f.run))))
+		if run.hasLasted(d.harm) {
+			o.lasted++
+		}
 		err = errors.Join(err, unread)
+	}
+	if number > 0 {
+		o.place = statements[number-1]
+		o.named = regexp.MustCompile(`(main|Node\)?|Disk\)?|proposal\)?)\.` + o.place.function + `\b`).Match(console)
 	}
 
 	if o.fired == 0 && o.verdict == "ENVIRONMENT" {

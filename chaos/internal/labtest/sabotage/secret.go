@@ -23,12 +23,16 @@ import (
 // margin is how far a harm must be from each fault of its node: three failovers of the store.
 const margin = time.Second
 
+// stallMax is longer than each bound of the lab for this store.
+const stallMax = 30 * time.Second
+
 // firing is one occurrence of the harm.
 type firing struct {
-	run     string // its directory
-	node    string
-	at      time.Time // by the clock of the node
-	journal *os.File
+	run       string // its directory
+	node      string
+	at        time.Time // by the clock of the node
+	statement int       // zero for a function
+	journal   *os.File
 }
 
 // listen collects the firings of the hunt in `out`. The result ends this, and returns them.
@@ -55,7 +59,8 @@ func listen(secret, out string) (end func() ([]firing, error), err error) {
 		for {
 			var node string
 			var at int64
-			_, err := fmt.Fscanln(fired, &node, &at)
+			var statement int
+			_, err := fmt.Fscanln(fired, &node, &at, &statement)
 			if err != nil || node == "end" {
 				done <- errors.Join(failures, err)
 				return
@@ -64,6 +69,7 @@ func listen(secret, out string) (end func() ([]firing, error), err error) {
 			f, unopened := latestRun(out)
 			f.node = node
 			f.at = time.Unix(0, at)
+			f.statement = statement
 			all = append(all, f)
 
 			_, err = noted.WriteString("\n")
@@ -72,7 +78,7 @@ func listen(secret, out string) (end func() ([]firing, error), err error) {
 	}()
 
 	return func() ([]firing, error) {
-		_, err := fired.WriteString("end 0\n")
+		_, err := fired.WriteString("end 0 0\n")
 		if err == nil {
 			err = <-done
 		}
@@ -95,14 +101,21 @@ func latestRun(out string) (f firing, err error) {
 	return f, err
 }
 
-// isApart reports whether no fault of the node was near. It closes the journal.
-func (f firing) isApart() (bool, error) {
+// harmedRun is the run of a firing.
+type harmedRun struct {
+	node   string
+	at     time.Duration // of the firing; it is zero if the run has no faults
+	faults []fault.Record
+}
+
+// readRun closes the journal.
+func (f firing) readRun() (harmedRun, error) {
+	run := harmedRun{node: f.node}
 	if f.journal == nil {
-		return true, nil
+		return run, nil
 	}
 	defer f.journal.Close()
 
-	var zero time.Time
 	latest := map[int]fault.Record{}
 	for lines := json.NewDecoder(f.journal); ; {
 		var e fault.JournalEntry
@@ -111,19 +124,47 @@ func (f firing) isApart() (bool, error) {
 			break
 		}
 		if err != nil {
-			return false, err
+			return run, err
 		}
 
-		zero = e.Wall.Add(-e.At)
+		run.at = f.at.Sub(e.Wall.Add(-e.At))
 		latest[e.Number] = e.Record
 	}
 
-	at := f.at.Sub(zero)
-	isNear := func(r fault.Record) bool {
-		end := max(r.To, r.HealedAt)
-		overlaps := r.From-margin <= at && (end == 0 || at <= end+margin)
-		hidesTime := r.Fault.Kind == fault.ClockSkew
-		return slices.Contains(r.Nodes, f.node) && (overlaps || hidesTime)
+	run.faults = fault.Injections(slices.Collect(maps.Values(latest))...)
+	return run, nil
+}
+
+// isApart reports whether no fault of the node was near.
+func (r harmedRun) isApart() bool {
+	return !slices.ContainsFunc(r.faults, func(f fault.Record) bool {
+		end := max(f.To, f.HealedAt)
+		overlaps := f.From-margin <= r.at && (end == 0 || r.at <= end+margin)
+		hidesTime := f.Fault.Kind == fault.ClockSkew
+		return slices.Contains(f.Nodes, r.node) && (overlaps || hidesTime)
+	})
+}
+
+// hasLasted reports whether the lab could see a harm. A panic and a loop show at once. Any other harm must precede the last looks at the
+// cluster, and a harm of one process must not be ended by a kill that the schedule has planned.
+func (r harmedRun) hasLasted(harm string) bool {
+	precedesEnd := r.at == 0 || slices.ContainsFunc(r.faults, func(f fault.Record) bool {
+		return r.at < max(f.To, f.HealedAt) || f.To == 0
+	})
+	isKilledWithin := func(limit time.Duration) bool {
+		return slices.ContainsFunc(r.faults, func(f fault.Record) bool {
+			kills := f.Fault.Kind.Type().Impact.StopsProcess() && !f.RemovesNodes() && slices.Contains(f.Nodes, r.node)
+			return kills && r.at <= max(f.From, f.InForce) && f.From < r.at+limit
+		})
 	}
-	return !slices.ContainsFunc(fault.Injections(slices.Collect(maps.Values(latest))...), isNear), nil
+
+	switch harm {
+	case "nil", "loop":
+		return true
+	case "exit":
+		return precedesEnd && !isKilledWithin(margin)
+	case "deadlock", "pause":
+		return precedesEnd && !isKilledWithin(stallMax)
+	}
+	return precedesEnd
 }

@@ -10,6 +10,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,18 +23,29 @@ import (
 //go:embed testdata/saboteur.go
 var saboteur []byte
 
-var harms = []string{"loop", "deadlock", "nil", "exit", "pause"}
-
 // trap has no line break and does its harm in place, so that a stack shows the function and the line of the statement.
 const trap = `switch harmAt(%d) { case "loop": for {}; case "deadlock": nodeLock.Lock(); nodeLock.Lock(); case "nil": *nowhere = 1; ` +
 	`case "exit": exit(137); case "pause": sleep(holdLock()) }; `
 
-// lockMade is the statement of the store after which its lock exists.
-const lockMade = "n.changed = sync.NewCond(&n.mu)"
+// hooks has the code that follows some statements of the store, on the same line.
+var hooks = map[string]string{
+	"n.changed = sync.NewCond(&n.mu)":                        `; nodeLock = &n.mu`,
+	"n.members, n.membersIndex = n.membersAt(n.lastIndex())": `; noteMoment("removal", !slices.Contains(n.members, n.id))`,
+	"func must(err error) {":                                 ` noteMoment("full-disk", isDiskFull(err));`,
+	"context.WithTimeout(r.Context(), requestTimeout)": `; handle := handle; if n.breaks(ctx, r) { ` +
+		`handle = func(context.Context, *http.Request) (string, error) { return "", refusal(ctx) } }`,
+}
 
 type statement struct {
 	function string
 	at       token.Position
+}
+
+func (s statement) String() string {
+	if s.function == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s at %s:%d", s.function, s.at.Filename, s.at.Line)
 }
 
 // copyStore returns the statements of the copy. Their numbers count from 1.
@@ -47,7 +59,7 @@ func copyStore(from, to string) (all []statement, err error) {
 		return nil, err
 	}
 
-	hasLock := false
+	missing := maps.Clone(hooks)
 	for _, file := range files {
 		source, err := os.ReadFile(file)
 		if err != nil {
@@ -63,16 +75,20 @@ func copyStore(from, to string) (all []statement, err error) {
 		}
 		all = append(all, found...)
 
-		hasLock = hasLock || bytes.Contains(source, []byte(lockMade))
-		source = bytes.Replace(source, []byte(lockMade), []byte(lockMade+"; nodeLock = &n.mu"), 1)
+		for text, hook := range missing {
+			if bytes.Contains(source, []byte(text)) {
+				source = bytes.Replace(source, []byte(text), []byte(text+hook), 1)
+				delete(missing, text)
+			}
+		}
 		err = os.WriteFile(file, source, 0o644)
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	if !hasLock {
-		return nil, fmt.Errorf("%s has no statement %q any more; adapt lockMade", from, lockMade)
+	if len(missing) > 0 {
+		return nil, fmt.Errorf("%s does not have the statements %q; adapt the hooks", from, slices.Sorted(maps.Keys(missing)))
 	}
 	return all, os.WriteFile(filepath.Join(to, "server", "saboteur.go"), saboteur, 0o644)
 }

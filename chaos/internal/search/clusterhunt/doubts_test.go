@@ -138,12 +138,30 @@ func TestADoubtKeepsAHuntFromPassingUntilItsLineIsPasted(t *testing.T) {
 func TestOneHuntPrintsTheLinesOfAllItsDoubts(t *testing.T) {
 	changes := []change{
 		demandingList, withCompact, neverReady,
-		answering(fault.Command, calls.Command("compact"), refused), answering(fault.Transfer, calls.Command("transfer"), refused),
+		answering(fault.Command, calls.Command("compact"), refused), answering(fault.Command, calls.Command("defragment"), refused),
 	}
 	red, _, _ := hunted(t, healthy, changes...)
 	green, _, _ := hunted(t, healthy, append(changes, pasting(t, red))...)
 	if !strings.Contains(red.Reason, "2 more doubts") || green.Verdict != verdict.Pass {
 		t.Errorf("first %s: %s\nthen %s: %s", red.Verdict, red.Reason, green.Verdict, green.Reason)
+	}
+}
+
+func TestADoubtAboutWhatTheProjectDeclaresPrintsTheFieldWithoutIt(t *testing.T) {
+	owed := calls.Count{Failed: 1, Owed: 1}
+	s, dir, _ := hunted(t, healthy, fiveRuns, func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
+		h.Functions = []string{"get", "put", "txn", "status"}
+		subject.NotPromised = swarm.Exceptions{"clocks"}
+	}, inSecondRun(func(r *verdict.Result) error {
+		r.Calls = calls.Counts{calls.Function("txn"): owed, calls.Command("remove"): owed, calls.Command("transfer"): owed}
+		return nil
+	}))
+
+	page := read(t, dir, summary.PageFile)
+	for _, line := range []string{"functions: get,put,status", "not-promised: clocks,leave,add,remove,replace,transfer"} {
+		if s.Verdict != verdict.Unknown || !strings.Contains(page, "    "+line+"\n") {
+			t.Errorf("no line %q in:\n%s", line, page)
+		}
 	}
 }
 

@@ -60,6 +60,7 @@ type Hunt struct {
 	Shard       summary.Shard
 	Known       []known.Finding
 	Earlier     []string // the folders of earlier hunts
+	Functions   []string // see summary.Summary.Functions
 	// Status shows the line of progress in a terminal. Without it, the hunt says this line after a silence.
 	Status func(line string)
 
@@ -115,6 +116,7 @@ type State struct {
 func (h Hunt) Conduct(ctx context.Context, search func(context.Context, *State) error) (summary.Summary, error) {
 	s := &State{Hunt: h, Began: time.Now(), reached: signals{}, real: make(chan struct{}, 1)}
 	s.Summary.Seed = h.Seed
+	s.Summary.Functions = h.Functions
 	s.setWorkers(h.Parallel)
 	s.progress = startProgress(h)
 	defer s.progress.stop()

@@ -8,24 +8,40 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/calls"
 	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
 	"raftlab/internal/sets"
 )
 
 // The lab excuses only what it did itself. This file lists what the system has done, or left undone, in a hunt that cannot prove a bug in
 // it. Each such doubt keeps the hunt from passing until the team accepts it with one line. A hunt prints the lines of all its doubts.
 
-// doubt is accepted either by known findings, or by a field of x-raftlab.
+// doubt is accepted by known findings, by a field of x-raftlab, or by further words in the field not-promised.
 type doubt struct {
-	text  string
-	known []known.Finding
-	field string
+	text        string
+	known       []known.Finding
+	field       string
+	notPromised []string
 }
 
 // doubts returns those that the team has not accepted.
 func (s *Summary) doubts() []doubt {
 	open := sets.Filter(s.namedDoubts(), func(d doubt) bool { return !s.accepts(d) })
+
+	// A project has this field only once, so the line of each doubt has the words of all.
+	notPromised := s.NotPromised
+	for _, d := range open {
+		notPromised = fault.Union(notPromised, d.notPromised)
+	}
+	for i, d := range open {
+		if len(d.notPromised) > 0 {
+			open[i].field = "not-promised: " + strings.Join(notPromised, ",")
+		}
+	}
 	return append(s.unrepeatedDoubts(), open...)
 }
 
@@ -37,21 +53,15 @@ func (s *Summary) unrepeatedDoubts() (doubts []doubt) {
 	return doubts
 }
 
-// namedDoubts returns those that have no finding, each with the name under which a team accepts it.
-func (s *Summary) namedDoubts() (doubts []doubt) {
+// namedDoubts returns those that have no finding.
+func (s *Summary) namedDoubts() []doubt {
+	doubts := s.callDoubts()
+	keepsMembers := s.neverSucceeds(calls.Command(harness.RemoveTask)) || s.neverSucceeds(calls.Command(harness.AddTask))
 	for _, u := range sets.Filter(s.Undecided, Undecided.isUnexcused) {
-		doubts = append(doubts, s.doubtOf(u))
-	}
-
-	for _, name := range slices.Sorted(maps.Keys(s.Calls)) {
-		count := s.Calls[name]
-		if count.OK > 0 || count.Owed == 0 {
-			continue
+		followsFromCommand := keepsMembers && u.Check == verdict.HealedCheck // the lab cannot undo a change that was never confirmed
+		if !followsFromCommand {
+			doubts = append(doubts, doubtOf(u))
 		}
-
-		text := fmt.Sprintf("%s has not succeeded in %s; the last error: %s", name, humanize.Count(count.Failed, "call"),
-			humanize.Shorten(cmp.Or(count.Error, "no answer"), LineMax))
-		doubts = append(doubts, doubt{text: text, known: acceptingName(name+" never succeeds", known.All)})
 	}
 
 	if s.Scenarios == nil {
@@ -64,12 +74,39 @@ func (s *Summary) namedDoubts() (doubts []doubt) {
 	return doubts
 }
 
-func (s *Summary) doubtOf(u Undecided) doubt {
+func (s *Summary) neverSucceeds(name string) bool {
+	return s.Calls[name].OK == 0 && s.Calls[name].Owed > 0
+}
+
+// callDoubts prefers a field that takes the calls out of the hunt, because each run with them would wait in vain.
+func (s *Summary) callDoubts() (doubts []doubt) {
+	for _, name := range sets.Filter(slices.Sorted(maps.Keys(s.Calls)), s.neverSucceeds) {
+		count := s.Calls[name]
+		d := doubt{text: fmt.Sprintf("%s has not succeeded in %s; the last error: %s", name, humanize.Count(count.Failed, "call"),
+			humanize.Shorten(cmp.Or(count.Error, "no answer"), LineMax))}
+
+		works := func(function string) bool { return !s.neverSucceeds(calls.Function(function)) }
+		switch {
+		case slices.ContainsFunc(s.Functions, func(function string) bool { return calls.Function(function) == name }):
+			d.field = "functions: " + strings.Join(sets.Filter(s.Functions, works), ",")
+		case name == calls.Command(harness.RemoveTask), name == calls.Command(harness.AddTask):
+			d.notPromised = humanize.Strings([]fault.Kind{fault.Leave, fault.Add, fault.Remove, fault.Replace})
+		case name == calls.Command(harness.TransferTask):
+			d.notPromised = []string{string(fault.Transfer)}
+		default:
+			d.known = acceptingName(name+" never succeeds", known.All)
+		}
+		doubts = append(doubts, d)
+	}
+	return doubts
+}
+
+func doubtOf(u Undecided) doubt {
 	d := doubt{text: "a run has no verdict, because " + u.Reason}
 	switch u.Check {
 	case PosixDisk:
 		d.text = u.Reason
-		d.field = "not-promised: " + strings.Join(append(slices.Clone(s.NotPromised), PosixDisk), ",")
+		d.notPromised = []string{PosixDisk}
 	case NoTakeover:
 		d.field = "no-failover: true"
 	case Livelock:
@@ -130,7 +167,7 @@ func (s *Summary) doubtsText() string {
 func (d doubt) lines() (advice string, lines []string) {
 	switch {
 	case d.field != "":
-		return "If that is no bug, set this in x-raftlab:", []string{d.field}
+		return "To test without that, set this in x-raftlab:", []string{d.field}
 	case len(d.known) == 0:
 		return "", nil
 	}

@@ -193,6 +193,7 @@ func (s *Summary) join(part Summary) {
 		s.System = part.System
 		s.Backend = part.Backend
 		s.NotPromised = part.NotPromised
+		s.Functions = part.Functions
 		s.Unreached = part.Unreached
 	}
 

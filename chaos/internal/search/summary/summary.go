@@ -52,6 +52,7 @@ type Summary struct {
 
 	Gaps        []swarm.Gap `json:"not_possible,omitempty"`
 	NotPromised []string    `json:"not_promised,omitempty"`
+	Functions   []string    `json:"functions,omitempty"` // of the client program, if the user has listed them
 	NotChecked  []string    `json:"not_checked,omitempty"`
 	Uncompared  bool        `json:"replicas_not_compared,omitempty"`
 	Limits      []string    `json:"limits,omitempty"`    // see harness.Lenient

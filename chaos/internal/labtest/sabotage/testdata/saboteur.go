@@ -3,8 +3,12 @@ package main
 // This file joins the copy of the example store. It compiles only for virtual time, which has syscall.LabReal.
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"sync"
 	"syscall"
@@ -21,8 +25,9 @@ var (
 )
 
 var plot struct {
-	statement, left int
-	harm, secret    string
+	statement, left   int
+	harm, aim, secret string
+	isDue             bool // the moment of the aim has come, so each statement counts
 }
 
 func init() {
@@ -33,14 +38,51 @@ func init() {
 	}
 
 	plot.secret = os.Getenv("SABOTAGE_SECRET")
+	plot.aim = os.Getenv("SABOTAGE_AIM")
 	if rand.N(processes) > 0 {
 		plot.statement = 0
+		plot.aim = ""
 	}
+
+	_, err = os.Stat("/data/log")
+	noteMoment("first-start", err != nil)
+	noteMoment("restart", err == nil)
 }
+
+func noteMoment(aim string, hasCome bool) { plot.isDue = plot.isDue || hasCome && aim == plot.aim }
+
+func isDiskFull(err error) bool { return errors.Is(err, syscall.ENOSPC) }
+
+// breaks reports whether a request is for the function that has died. It dies at an index of the log, so no restart brings it back.
+func (n *Node) breaks(ctx context.Context, r *http.Request) bool {
+	functions := map[string]string{
+		"GET /kv/{key}": "get", "DELETE /kv/{key}": "delete", "PUT /members/{id}": "add", "DELETE /members/{id}": "remove",
+	}
+	function := functions[r.Pattern]
+	if r.URL.Query().Has("expect") {
+		function = "cas"
+	}
+	if function == "" || function != plot.aim || n.lastIndex() < plot.left {
+		return false
+	}
+
+	if !plot.isDue {
+		plot.isDue = true
+		report(0)
+	}
+	if plot.harm == "hang" {
+		<-ctx.Done()
+	}
+	return true
+}
+
+// refusal is the answer of the function that has died.
+func refusal(ctx context.Context) error { return cmp.Or(ctx.Err(), errRefused) }
 
 // harmAt counts an execution of a statement, and returns the harm that is due now.
 func harmAt(statement int) string {
-	if statement != plot.statement {
+	isInFunction := plot.harm == "hang" || plot.harm == "refuse"
+	if isInFunction || statement != plot.statement && !plot.isDue {
 		return ""
 	}
 	plot.left--
@@ -48,10 +90,15 @@ func harmAt(statement int) string {
 		return ""
 	}
 
-	report := fmt.Appendf(nil, "%s %d\n", *self, time.Now().UnixNano())
-	usePipe("fired", syscall.O_WRONLY, syscall.SYS_WRITE, report)
-	usePipe("noted", syscall.O_RDONLY, syscall.SYS_READ, report)
+	report(statement)
 	return plot.harm
+}
+
+// report returns when the benchmark has noted the harm.
+func report(statement int) {
+	line := fmt.Appendf(nil, "%s %d %d\n", cmp.Or(*self, "unnamed"), time.Now().UnixNano(), statement)
+	usePipe("fired", syscall.O_WRONLY, syscall.SYS_WRITE, line)
+	usePipe("noted", syscall.O_RDONLY, syscall.SYS_READ, line)
 }
 
 // usePipe reads or writes a named pipe of the benchmark. The lab sees no such call.
