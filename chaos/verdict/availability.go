@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/internal/frequent"
@@ -49,6 +50,7 @@ func (p *progress) unlessUnjudged(c Check) Check {
 
 	reason := fmt.Sprintf("no write for %v although a majority was connected; the lab does not know whether this system fails over, "+
 		"so set --election to demand it", humanize.Duration(owed))
+	p.lack(declare.Missing{Why: reason, Field: "no-failover", Value: `"true"`})
 	return c.with(Unknown, reason+toAccept("it does not", `no-failover: "true"`))
 }
 

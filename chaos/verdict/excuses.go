@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/observe/liveness"
 )
 
@@ -145,6 +146,11 @@ func autopilot(habit string, kind checklist.Failure, fits func(*judge, sighting)
 // toAccept ends the reason of a check with the line that accepts it.
 func toAccept(condition, line string) string {
 	return "; if " + condition + ", write this into x-raftlab: " + line
+}
+
+// lack tells a hunt about such a line, for a check that is only UNKNOWN without it.
+func (j *judge) lack(field declare.Missing) {
+	j.result.Undeclared = declare.Join(j.result.Undeclared, field)
 }
 
 const autopilotLine = `autopilot: "true"`

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -128,6 +129,7 @@ func (j *judge) checkExits() Check {
 	for _, e := range j.forcedKills() {
 		c.Verdict = Worst(c.Verdict, Unknown)
 		reasons = append(reasons, e.String())
+		j.lack(declare.Missing{Why: e.String(), Field: "exits", Patterns: append(exits.Patterns(j.Ends.Deliberate), e.Pattern())})
 	}
 	for _, e := range j.firstExits(exits.Signalled) {
 		c.Verdict = Worst(c.Verdict, Unknown)

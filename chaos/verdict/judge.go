@@ -54,6 +54,7 @@ type judge struct {
 func Judge(ctx context.Context, r Record) Result {
 	r.Excuses = nil
 	r.Warnings = nil
+	r.Undeclared = nil
 	r.WarningKinds = nil
 	hidden := r.NoMonitor != "" && !r.Observed.Inferred
 	j := &judge{Record: r.withoutInferred(), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
@@ -174,7 +175,9 @@ func (j *judge) checkAll(ctx context.Context) {
 	j.violation(PanicsCheck, j.checkLogs)
 
 	j.checkAssertionsAndFaults()
-	j.add(checklist.Coverage, func() Check { return j.withInferred().checkCoverage() })
+	inferring := j.withInferred()
+	j.add(checklist.Coverage, inferring.checkCoverage)
+	j.result.Undeclared = inferring.result.Undeclared
 	j.add(checklist.Availability, func() Check { return j.checkAvailability() })
 	j.addFunctions()
 	j.addCommands()

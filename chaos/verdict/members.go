@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
@@ -177,7 +178,9 @@ func (j *judge) droppedByStore() []string {
 		lostVote := c.Standing != roster.Voter && c.At > first.From && slices.Contains(first.Voters(), c.Node)
 		isUnchecked := c == j.Members.Last(c.Node) && slices.Contains(j.Unchecked, c.Node)
 		if (lostVote || isUnchecked) && !j.labTouchedVote(c) {
-			return []string{c.String() + ", although the lab had not removed it" + toAccept("the store changes its members by itself", autopilotLine)}
+			why := c.String() + ", although the lab had not removed it"
+			j.lack(declare.Missing{Why: why, Field: "autopilot", Value: `"true"`})
+			return []string{why + toAccept("the store changes its members by itself", autopilotLine)}
 		}
 	}
 	return nil

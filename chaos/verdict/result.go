@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/calls"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/harness"
@@ -79,6 +80,8 @@ type Summary struct {
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.
 	Warnings []string `json:"warnings,omitempty"`
+	// Undeclared has the fields of x-raftlab without which the run cannot pass, although it has no violation.
+	Undeclared []declare.Missing `json:"undeclared,omitempty"`
 	// Excuses has each excuse that has changed a result. It is empty in runs of 126c3f8e and earlier.
 	Excuses []Excuse `json:"excuses,omitempty"`
 	// WarningKinds has, for each warning of an excuse, a text that is equal for the same cause and reason in any run.

@@ -36,7 +36,7 @@ type draw struct {
 	aim, harm string
 	function  string // of the clients, or a command; only for the aim oneFunction
 	number    int    // of the statement; zero unless the aim is anywhere
-	// execution counts those of the statement, or those of all statements since the moment. A function dies at this index of the log.
+	// execution counts those of the statement, or those of all statements since the moment. A function dies in this term.
 	execution int
 	processes int // of which one is sabotaged
 }
@@ -66,10 +66,15 @@ func drawOf(seed uint64, statements int) draw {
 		d.processes = 1
 		d.function = functions[nth]
 		d.harm = []string{"hang", "refuse"}[random.IntN(2)]
-		d.execution = 20 + random.IntN(30) // after the warm-up
+		d.execution = 2 + random.IntN(2) // after a failover, so that the run without faults passes
+		if d.isOfMembers() {
+			d.execution = 0
+		}
 	}
 	return d
 }
+
+func (d draw) isOfMembers() bool { return d.function == "remove" || d.function == "add" }
 
 // variables returns the value of --node-env for testdata/saboteur.go.
 func (d draw) variables(secret string) string {
@@ -83,7 +88,7 @@ func (d draw) variables(secret string) string {
 // search returns the flags of a hunt in which the moment comes.
 func (d draw) search() []string {
 	switch {
-	case d.aim == removal, d.function == "remove", d.function == "add":
+	case d.aim == removal, d.isOfMembers():
 		return []string{"--faults", "leave leader,leave follower", "--count", "2", "--rate", "40"}
 	case d.aim == fullDisk:
 		return []string{"--faults", "disk-full", "--count", "2", "--rate", "40"}

@@ -29,9 +29,9 @@ const trap = `switch harmAt(%d) { case "loop": for {}; case "deadlock": nodeLock
 
 // hooks has the code that follows some statements of the store, on the same line.
 var hooks = map[string]string{
-	"n.changed = sync.NewCond(&n.mu)":                        `; nodeLock = &n.mu`,
-	"n.members, n.membersIndex = n.membersAt(n.lastIndex())": `; noteMoment("removal", !slices.Contains(n.members, n.id))`,
-	"func must(err error) {":                                 ` noteMoment("full-disk", isDiskFull(err));`,
+	"n.changed = sync.NewCond(&n.mu)":                      `; nodeLock = &n.mu`,
+	"n.members, n.membersIndex = e.Members, n.lastIndex()": `; noteMoment("removal", !slices.Contains(n.members, n.id))`,
+	"func must(err error) {":                               ` noteMoment("full-disk", isDiskFull(err));`,
 	"context.WithTimeout(r.Context(), requestTimeout)": `; handle := handle; if n.breaks(ctx, r) { ` +
 		`handle = func(context.Context, *http.Request) (string, error) { return "", refusal(ctx) } }`,
 }

@@ -4,10 +4,13 @@ package calls
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"strings"
 
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -82,6 +85,11 @@ func (c Counts) Plus(later Counts) Counts {
 		}
 	}
 	return sum
+}
+
+// DeadFunctions returns the names of the functions without a success, sorted.
+func (c Counts) DeadFunctions() []string {
+	return sets.Filter(slices.Sorted(maps.Keys(c)), func(name string) bool { return strings.HasPrefix(name, Function("")) && c[name].OK == 0 })
 }
 
 // Successes leaves out the failures. It is for a run whose calls the lab has cut short.

@@ -82,8 +82,14 @@ func PatternOf(line string) string {
 
 // Line returns the line for x-raftlab that adds patterns to a field. The present value of the field may be nil.
 func Line(field string, present *regexp.Regexp, patterns ...string) string {
-	if present != nil {
-		patterns = slices.Insert(slices.Clone(patterns), 0, strings.ReplaceAll(present.String(), "$", "$$"))
-	}
+	patterns = append(Patterns(present), patterns...)
 	return fmt.Sprintf("%s: '%s'", field, strings.ReplaceAll(strings.Join(patterns, "|"), "'", "''"))
+}
+
+// Patterns returns the value of a field as a compose file has it. The value may be nil.
+func Patterns(value *regexp.Regexp) []string {
+	if value == nil {
+		return nil
+	}
+	return []string{strings.ReplaceAll(value.String(), "$", "$$")}
 }

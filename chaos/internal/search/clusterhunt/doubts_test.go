@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/observe/calls"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/summary"
@@ -84,6 +85,11 @@ func withCompact(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 	subject.Commands = []string{"compact"}
 }
 
+func losingCAS(r *verdict.Result) error {
+	r.Calls = calls.Counts{calls.Function("cas"): {Failed: 9, Owed: 9}}
+	return nil
+}
+
 var refused = calls.Count{Failed: 1, Error: "refused"}
 
 // pasting adds the lines that a hunt has printed to a file without findings.
@@ -111,13 +117,14 @@ func TestADoubtKeepsAHuntFromPassingUntilItsLineIsPasted(t *testing.T) {
 	broken := verdict.Check{Name: "no panic in any log", Verdict: verdict.Environment, Excused: true, Reason: "n1 panicked"}
 
 	for want, changes := range map[string][]change{
-		"did not appear again in 3 repetitions": {fiveRuns, ending(verdict.Check{Name: "converged", Verdict: verdict.Fail})},
-		"n3 gave no status":                     {fiveRuns, ending(verdict.Check{Name: "converged", Verdict: verdict.Unknown, Reason: "n3 gave no status"})},
-		"n1 panicked":                           {fiveRuns, ending(broken)},
-		"n1 is not ready":                       {fiveRuns, neverReady},
-		"the function txn has not succeeded":    {fiveRuns, answering(fault.Crash, calls.Function("txn"), calls.Count{Failed: 1, Owed: 1})},
-		"the command compact has not succeeded": {demandingList, withCompact, answering(fault.Command, calls.Command("compact"), refused)},
-		"no run of the scenario full-restart":   {withList, neverJudged, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.DemandsList = true }},
+		"did not appear again in 3 repetitions":    {fiveRuns, ending(verdict.Check{Name: "converged", Verdict: verdict.Fail})},
+		"n3 gave no status":                        {fiveRuns, ending(verdict.Check{Name: "converged", Verdict: verdict.Unknown, Reason: "n3 gave no status"})},
+		"n1 panicked":                              {fiveRuns, ending(broken)},
+		"n1 is not ready":                          {fiveRuns, neverReady},
+		"the function txn has not succeeded":       {fiveRuns, answering(fault.Crash, calls.Function("txn"), calls.Count{Failed: 1, Owed: 1})},
+		"the function cas has not succeeded in it": {fiveRuns, answering(fault.Crash, calls.Function("cas"), calls.Count{OK: 1}), inSecondRun(losingCAS)},
+		"the command compact has not succeeded":    {demandingList, withCompact, answering(fault.Command, calls.Command("compact"), refused)},
+		"no run of the scenario full-restart":      {withList, neverJudged, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.DemandsList = true }},
 	} {
 		t.Run(want, func(t *testing.T) {
 			red, dir, err := hunted(t, healthy, changes...)
@@ -162,6 +169,22 @@ func TestADoubtAboutWhatTheProjectDeclaresPrintsTheFieldWithoutIt(t *testing.T) 
 		if s.Verdict != verdict.Unknown || !strings.Contains(page, "    "+line+"\n") {
 			t.Errorf("no line %q in:\n%s", line, page)
 		}
+	}
+}
+
+func TestTheKillsOfAllRunsShareOneLineEvenIfTheseRunsCountAsJudged(t *testing.T) {
+	patterns := []string{"first", "second"}
+	s, dir, _ := hunted(t, healthy, fiveRuns, changingRuns(func(run schedule.Schedule, r *verdict.Result) error {
+		if len(run.Events) > 0 && len(patterns) > 0 {
+			r.Undeclared = []declare.Missing{{Why: "the lab had to kill n1", Field: "exits", Patterns: []string{"declared", patterns[0]}}}
+			patterns = patterns[1:]
+		}
+		return nil
+	}))
+
+	page := read(t, dir, summary.PageFile)
+	if s.Verdict != verdict.Unknown || !strings.Contains(page, "    exits: 'declared|first|second'\n") {
+		t.Error(page)
 	}
 }
 

@@ -52,6 +52,8 @@ func (s *State) AddRun(o *Outcome) (word string) {
 	word = o.word()
 	s.Summary.Runs[word]++
 	s.addPace(o)
+	s.addUndeclared(o)
+	s.addDeadFunctions(o)
 	s.Summary.Limits = fault.Union(s.Summary.Limits, o.Limits)
 	s.Summary.InferredLeader = s.Summary.InferredLeader || o.Observed.Inferred
 	s.Summary.AddExcuses(o.Label, o.Excuses)

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/verdict"
 )
@@ -16,9 +17,9 @@ import (
 // This file decides whether the system has kept a run from a verdict. It has, unless the lab knows a cause of its own.
 
 // unexcused names what the system has left open in a run without a verdict, and says why. The name is empty if the lab, the machine, a
-// finding or a known finding accounts for the run.
+// finding, a known finding or a missing declaration accounts for the run.
 func (s *State) unexcused(o *Outcome) (check, reason string) {
-	isAccounted := len(o.Symptoms)+len(o.Accepted) > 0
+	isAccounted := len(o.Symptoms)+len(o.Accepted)+len(o.Undeclared) > 0
 	if isAccounted || o.Interrupted || o.Overloaded || o.Obstacle == verdict.ClientProgram || o.lacksLargeValues() {
 		return "", ""
 	}
@@ -37,8 +38,6 @@ func (s *State) unexcused(o *Outcome) (check, reason string) {
 	case o.Application != nil: // the ledger has the checks without a result
 	case open >= 0:
 		return o.Checks[open].Name, o.Checks[open].Name + ": " + o.Checks[open].Reason
-	case o.NoTakeover && promisesAvailability:
-		return summary.NoTakeover, "no node took over from one that was stopped or cut off, although a majority was left"
 	}
 	return "", ""
 }
@@ -63,8 +62,39 @@ func (o *Outcome) hasNodeLogs() bool {
 // AddExamining counts a run that has repeated or shrunk another one, or the control of an application. The caller holds the lock.
 func (s *State) AddExamining(o *Outcome) {
 	s.Summary.Examining++
+	s.addUndeclared(o)
 	check, _ := s.unexcused(o)
 	if o.TroubleOfNode() != "" || check != "" && !o.Judged() && o.Replayed == "" {
 		s.AddUndecided(string(verdict.Unknown), o)
+	}
+}
+
+// addUndeclared takes in the fields of x-raftlab that a run lacks, whatever its verdict. The caller holds the lock.
+func (s *State) addUndeclared(o *Outcome) {
+	for _, missing := range o.Undeclared {
+		isOnlyOutage := missing.Field == "no-failover"
+		if isOnlyOutage && (o.Overloaded || slices.Contains(s.Summary.NotPromised, swarm.Availability)) {
+			continue
+		}
+
+		before := len(s.Summary.Undeclared)
+		missing.Why += "; see " + o.Dir
+		s.Summary.Undeclared = declare.Join(s.Summary.Undeclared, missing)
+		o.Kept = o.Kept || len(s.Summary.Undeclared) > before
+	}
+}
+
+// addDeadFunctions doubts a run in which a function has not succeeded once, not even in the warm-up without faults.
+// Other runs in which it works do not make up for that. The caller holds the lock.
+func (s *State) addDeadFunctions(o *Outcome) {
+	isAccounted := len(o.Symptoms)+len(o.Accepted) > 0
+	if !o.Judged() || isAccounted || o.Interrupted || o.Overloaded || o.Run.Load.ValueSize > 0 {
+		return
+	}
+
+	for _, name := range o.Calls.DeadFunctions() {
+		reason := name + " has not succeeded in it; the last error: " + o.Calls[name].Error
+		u := summary.Undecided{Outcome: summary.Partly, Runs: 1, Check: name, Reason: reason, Dir: o.Dir, Unexcused: true}
+		o.Kept = !s.Summary.JoinUndecided(u) || o.Kept
 	}
 }

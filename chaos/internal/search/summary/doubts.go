@@ -56,10 +56,14 @@ func (s *Summary) unrepeatedDoubts() (doubts []doubt) {
 // namedDoubts returns those that have no finding.
 func (s *Summary) namedDoubts() []doubt {
 	doubts := s.callDoubts()
+	for _, missing := range s.Undeclared {
+		doubts = append(doubts, doubt{text: missing.Why, field: missing.Line()})
+	}
+
 	keepsMembers := s.neverSucceeds(calls.Command(harness.RemoveTask)) || s.neverSucceeds(calls.Command(harness.AddTask))
 	for _, u := range sets.Filter(s.Undecided, Undecided.isUnexcused) {
 		followsFromCommand := keepsMembers && u.Check == verdict.HealedCheck // the lab cannot undo a change that was never confirmed
-		if !followsFromCommand {
+		if !followsFromCommand && !s.neverSucceeds(u.Check) {
 			doubts = append(doubts, doubtOf(u))
 		}
 	}
@@ -107,8 +111,6 @@ func doubtOf(u Undecided) doubt {
 	case PosixDisk:
 		d.text = u.Reason
 		d.notPromised = []string{PosixDisk}
-	case NoTakeover:
-		d.field = "no-failover: true"
 	case Livelock:
 		d.text = u.Reason
 		fallthrough
@@ -167,7 +169,7 @@ func (s *Summary) doubtsText() string {
 func (d doubt) lines() (advice string, lines []string) {
 	switch {
 	case d.field != "":
-		return "To test without that, set this in x-raftlab:", []string{d.field}
+		return "If that is no bug, set this in x-raftlab:", []string{d.field}
 	case len(d.known) == 0:
 		return "", nil
 	}

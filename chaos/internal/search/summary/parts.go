@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/search/findings"
 	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
@@ -209,6 +210,7 @@ func (s *Summary) join(part Summary) {
 	s.CPU = s.CPU.plus(part.CPU)
 	s.Pace.Join(part.Pace)
 	s.Calls = s.Calls.Plus(part.Calls)
+	s.Undeclared = declare.Join(s.Undeclared, part.Undeclared...)
 	s.States.join(part.States)
 	s.Storms = s.Storms.plus(part.Storms)
 	s.Extremes = s.Extremes.plus(part.Extremes)

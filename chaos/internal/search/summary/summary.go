@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/generate/rounds"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/observe/calls"
+	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/verdict"
 )
@@ -39,16 +40,17 @@ type Summary struct {
 	Operations int            `json:"operations"`
 	Signals    int            `json:"signals"` // the assertions and blocks of code that the runs have reached or declared
 	// Faults has an entry for each type that fits the system.
-	Faults    map[string]Injections `json:"faults"`
-	Workloads map[string]int        `json:"workloads"`       // number of judged runs, for each that fits
-	Calls     calls.Counts          `json:"calls,omitempty"` // in the runs of the search
-	States    States                `json:"states,omitempty"`
-	Storms    Storms                `json:"storms,omitzero"`
-	Extremes  Extremes              `json:"extremes,omitempty"`
-	Rounds    *rounds.Coverage      `json:"rounds,omitempty"` // nil if no generated round fits
-	Disk      *rounds.DiskCoverage  `json:"disk,omitempty"`   // nil if no fault can wait for a disk call
-	Pace      Pace                  `json:"pace,omitzero"`
-	Undecided []Undecided           `json:"undecided,omitempty"`
+	Faults     map[string]Injections `json:"faults"`
+	Workloads  map[string]int        `json:"workloads"`       // number of judged runs, for each that fits
+	Calls      calls.Counts          `json:"calls,omitempty"` // in the runs of the search
+	States     States                `json:"states,omitempty"`
+	Storms     Storms                `json:"storms,omitzero"`
+	Extremes   Extremes              `json:"extremes,omitempty"`
+	Rounds     *rounds.Coverage      `json:"rounds,omitempty"` // nil if no generated round fits
+	Disk       *rounds.DiskCoverage  `json:"disk,omitempty"`   // nil if no fault can wait for a disk call
+	Pace       Pace                  `json:"pace,omitzero"`
+	Undeclared []declare.Missing     `json:"undeclared,omitempty"` // by any run
+	Undecided  []Undecided           `json:"undecided,omitempty"`
 
 	Gaps        []swarm.Gap `json:"not_possible,omitempty"`
 	NotPromised []string    `json:"not_promised,omitempty"`
@@ -120,9 +122,6 @@ const NodeTrouble = "a node has hung, looped or died"
 
 // Livelock is the Undecided.Check of the runs with a verdict.Summary.UnprovenFlood.
 const Livelock = "livelock"
-
-// NoTakeover is the Undecided.Check of the runs with verdict.Summary.NoTakeover.
-const NoTakeover = "no takeover"
 
 // PosixDisk is the Undecided.Check of a run that has failed on the disk of POSIX, and not in its repetition on the usual one.
 const PosixDisk = promise.PosixDisks

@@ -53,7 +53,7 @@ func noteMoment(aim string, hasCome bool) { plot.isDue = plot.isDue || hasCome &
 
 func isDiskFull(err error) bool { return errors.Is(err, syscall.ENOSPC) }
 
-// breaks reports whether a request is for the function that has died. It dies at an index of the log, so no restart brings it back.
+// breaks reports whether a request is for the function that has died. It dies in a term, so no restart brings it back.
 func (n *Node) breaks(ctx context.Context, r *http.Request) bool {
 	functions := map[string]string{
 		"GET /kv/{key}": "get", "DELETE /kv/{key}": "delete", "PUT /members/{id}": "add", "DELETE /members/{id}": "remove",
@@ -62,7 +62,7 @@ func (n *Node) breaks(ctx context.Context, r *http.Request) bool {
 	if r.URL.Query().Has("expect") {
 		function = "cas"
 	}
-	if function == "" || function != plot.aim || n.lastIndex() < plot.left {
+	if function == "" || function != plot.aim || n.term < plot.left {
 		return false
 	}
 
