@@ -54,7 +54,8 @@ func namesFolder(arg string) bool {
 
 // useFolder turns an argument into the flag --system, so that the commands in the results name the folder too.
 func useFolder(flags *pflag.FlagSet, arg string) error {
-	if named := slices.IndexFunc(systemFlags, flags.Changed); named >= 0 {
+	rivals := func(flag string) bool { return flags.Changed(flag) && flag != "project" } // the folder describes the running project
+	if named := slices.IndexFunc(systemFlags, rivals); named >= 0 {
 		return usage("the folder %q and --%s both say what to test; give only one of them", arg, systemFlags[named])
 	}
 

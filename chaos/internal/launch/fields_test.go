@@ -125,3 +125,10 @@ func TestEachFieldOfARequestReachesTheRunOfAHunt(t *testing.T) {
 		t.Errorf("%v: the run gets\n%+v, want\n%+v", err, received, sent)
 	}
 }
+
+func TestARunningProjectTakesThePlaceOfTheFilesOfAFolder(t *testing.T) {
+	got, err := askedWith(t, map[string]string{"compose": "compose.yaml", "profile": "five", "client": "c"}, "--project=mine")
+	if err != nil || got.Project != "mine" || got.Compose != "" || got.Profile != "" || got.Client != "c" {
+		t.Errorf("got %+v and the error %v", got, err)
+	}
+}
