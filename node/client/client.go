@@ -130,7 +130,6 @@ func New(config Config) (*Client, error) {
 	c.unfit = make([]atomic.Pointer[time.Time], len(config.Nodes))
 	c.background.ctx, c.background.cancel = context.WithCancel(context.Background())
 	c.random.source = config.Random
-	c.bookmarks.at = map[place]bookmark{}
 	c.seen.Store(1)
 	c.token.Store(&token)
 	c.surveying = make(chan struct{}, 1)

@@ -76,17 +76,19 @@ func (l *Lease) Expires() time.Time { return time.Now().Add(l.ttl - l.age()) }
 func (l *Lease) Check() Check { return KeyExists(l.key) }
 
 // Release ends the context of the lease, and passes the lock to the next waiter. If ctx has already ended, as at a shutdown, Release still
-// tries for Config.Attempt. If the cluster does not answer in time, the client goes on trying until Close; after that, the key expires.
+// tries for Config.Attempt, or waits for a slow node that is ready. If the cluster does not answer in time, the client goes on trying
+// until Close; after that, the key expires.
 func (l *Lease) Release(ctx context.Context) error {
 	l.cancel(context.Canceled)
 	l.watching.Wait() // a simulation repeats only if the watch and the removal use Config.Random and the network in a fixed order
+
+	var within time.Duration
 	if ctx.Err() != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), l.client.config.Attempt)
-		defer cancel()
+		ctx, within = context.WithoutCancel(ctx), l.client.config.Attempt
 	}
-	err := l.remove(ctx)
-	if err != nil && ctx.Err() != nil {
+	err := l.remove(ctx, within)
+	ranOutOfTime := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	if ranOutOfTime {
 		l.removeLater(time.Duration(l.client.random.below(int64(waitMin))))
 	}
 	return outcomeIs(err, true) // without an idempotency key, retry does not keep track of lost replies
@@ -124,13 +126,13 @@ func (l *Lease) put(condition Condition) *call {
 
 // remove deletes the key for good. A plain DELETE could overtake an unsettled first write, whose key would then block the lock for its
 // TTL. So the DELETE takes the idempotency key of that write. The cluster executes whichever of the two comes first, and always refuses
-// the other. If it refuses the DELETE, the write is settled, and a plain DELETE follows.
-func (l *Lease) remove(ctx context.Context) error {
+// the other. If it refuses the DELETE, the write is settled, and a plain DELETE follows. For `within`, see call.within.
+func (l *Lease) remove(ctx context.Context, within time.Duration) error {
 	if l.gone.Load() {
 		return nil
 	}
 	// A hung node must leave time for the others.
-	removal := &call{method: http.MethodDelete, path: keyPath(l.key), key: l.unsettled, hurries: true}
+	removal := &call{method: http.MethodDelete, path: keyPath(l.key), key: l.unsettled, hurries: true, within: within}
 	_, err := l.client.retry(ctx, removal)
 	if hasCode(err, reused) || hasCode(err, forgotten) {
 		removal.key = ""
@@ -150,7 +152,7 @@ func (l *Lease) removeLater(after time.Duration) {
 		case <-ctx.Done():
 		case <-time.After(after):
 			if !l.removing.Swap(true) {
-				_ = l.remove(ctx) // after a refusal, the key expires
+				_ = l.remove(ctx, 0) // after a refusal, the key expires
 			}
 		}
 	})

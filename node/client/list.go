@@ -27,6 +27,7 @@ func (c *Client) List(ctx context.Context, prefix, after string, limit int) (key
 	p, err := nextPage(ctx, c, listCall(prefix, after, limit), list[Listed])
 	keys, more = p.Keys, p.Next != ""
 	for i := range keys {
+		keys[i].Key = p.returned(keys[i].Key)
 		keys[i].Version = versionOf(keys[i].ETag)
 		if keys[i].Version == 0 {
 			return nil, false, noVersion(keys[i].Key)
@@ -54,6 +55,16 @@ type page[Key any] struct {
 	Next     string
 	Index    Version
 	Ahead    int // contenders before that of lockqueue.HeaderContender; 0 if the node does not tell
+
+	treeSize string // see headerTreeSize
+}
+
+// returned returns a key for the caller. The last one is the string in Next, which bookmarks.find knows by its address.
+func (p *page[Key]) returned(key string) string {
+	if key == p.Next {
+		return p.Next
+	}
+	return key
 }
 
 func listCall(prefix, after string, limit int) *call {
@@ -77,13 +88,13 @@ func listValues(ctx context.Context, c *Client, w *call) (page[Entry], error) {
 		ETag string
 	}](ctx, c, w)
 
-	p := page[Entry]{Prefixes: stored.Prefixes, Next: stored.Next, Index: stored.Index, Ahead: stored.Ahead}
+	p := page[Entry]{Prefixes: stored.Prefixes, Next: stored.Next, Index: stored.Index, Ahead: stored.Ahead, treeSize: stored.treeSize}
 	for _, k := range stored.Keys {
 		k.Version = versionOf(k.ETag)
 		if k.Version == 0 {
 			return page[Entry]{}, noVersion(k.Key)
 		}
-		p.Keys = append(p.Keys, Entry{k.Key, k.value()})
+		p.Keys = append(p.Keys, Entry{p.returned(k.Key), k.value()})
 	}
 	return p, err
 }
@@ -98,5 +109,6 @@ func list[Key any](ctx context.Context, c *Client, w *call) (p page[Key], err er
 	if err != nil || p.Keys == nil {
 		return page[Key]{}, &Error{Status: a.status, Message: "the reply is not a valid list of keys", cause: err}
 	}
+	p.treeSize = a.header.Get(headerTreeSize)
 	return p, nil
 }

@@ -25,8 +25,8 @@ var ErrLocked = errors.New("client: the lock is taken")
 // of their calls; one that cannot reach the cluster for its TTL queues again. If a holder dies, the lock is free after about the TTL. A TTL
 // of less than a few seconds does not outlast an election in the cluster.
 //
-// Before Lock returns an error, it leaves the queue, which takes at most Config.Attempt. If that fails, the outcome is Unknown, and the
-// client goes on trying until Close.
+// Before Lock returns an error, it leaves the queue, which takes as long as a Release at a shutdown. If that fails, the outcome is Unknown,
+// and the client goes on trying until Close.
 //
 // The lock uses keys that begin with name and a slash, and have no further slash. It ignores other keys there, unless they look like its
 // own: they have a TTL, and their value is a JSON object with a version in the field "token".
@@ -95,9 +95,8 @@ func (c *Client) contend(ctx context.Context, b bid) (*Lease, error) {
 			return l, nil
 		}
 		lost := l.ctx.Err() != nil || errors.Is(err, ErrLeaseLost) || hasCode(err, forgotten)
-		leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.config.Attempt)
-		left = l.Release(leaving) == nil && left
-		cancel()
+		l.cancel(context.Canceled)
+		left = l.Release(l.ctx) == nil && left // an ended context limits the time
 		switch {
 		case !lost:
 			return nil, outcomeIs(err, !left)

@@ -1,103 +1,116 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
+	"unsafe"
 )
 
-// The pages of a list show one state, because each later page asks for the index of the first. A caller tells only where its last page has
-// ended, so the client remembers the index for each such place.
+// The pages of a list show one state, because each later page asks for the state of the first. A caller tells only where its last page has
+// ended, so the client keeps a bookmark for each such page.
 
 // listChanged is the code with which a node refuses a page that may differ from the state of the first one.
 const listChanged = "list_changed"
 
+// headerTreeSize comes with a first page, and goes with the later ones. It lets a node see that the keys are the same, however many others
+// have changed.
+const headerTreeSize = "Raft-Tree-Size"
+
 const (
-	// bookmarksMax limits the memory for lists that their callers have abandoned.
+	// bookmarksMax limits the memory for lists that their callers have abandoned. The oldest bookmark goes first.
 	bookmarksMax = 4096
-	// abandonedAfter is the age at which a bookmark gives way to a newer list that reaches the same place.
+	// abandonedAfter is how much newer another bookmark at the same place must be for a list to count as abandoned.
 	abandonedAfter = time.Minute
 )
 
 // place is the end of a page that further pages follow.
 type place struct{ prefix, delimiter, after string }
 
-// bookmark belongs to all lists that wait at a place. A page that is unchanged since the lowest of their indexes is right for each of them.
+// bookmark has the state of a list that waits at a place.
 type bookmark struct {
-	index Version
-	lists int
-	set   time.Time // when the last of them came
+	place
+	index    Version
+	treeSize string // empty if the node has not told
+	set      time.Time
 }
 
 type bookmarks struct {
-	mu sync.Mutex
-	at map[place]bookmark
+	mu  sync.Mutex
+	all []*bookmark // the oldest first
 }
 
-// index returns 0 if no list waits at the place.
-func (b *bookmarks) index(p place) Version {
+func (b *bookmarks) add(mark *bookmark) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.at[p].index
+	b.all = append(b.all[max(0, len(b.all)+1-bookmarksMax):], mark)
 }
 
-func (b *bookmarks) arrive(p place, index Version) {
+func (b *bookmarks) remove(mark *bookmark) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-
-	mark, known := b.at[p]
-	if !known && len(b.at) >= bookmarksMax {
-		delete(b.at, b.oldest())
-	}
-	if !known || time.Since(mark.set) > abandonedAfter {
-		mark = bookmark{index: index}
-	}
-	b.at[p] = bookmark{index: min(mark.index, index), lists: mark.lists + 1, set: time.Now()}
+	b.all = slices.DeleteFunc(b.all, func(other *bookmark) bool { return other == mark })
 }
 
-func (b *bookmarks) leave(p place) {
+// find returns the bookmark whose state the next page must have, and the one that this page uses up. Both are nil if no list waits.
+//
+// Several lists can wait at one place. Most callers pass back the very string that they got, whose address tells their list. Otherwise
+// the oldest state decides, because a page that is unchanged since then is right for each of the lists.
+func (b *bookmarks) find(p place) (decides, usedUp *bookmark) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	mark := b.at[p]
-	mark.lists--
-	b.at[p] = mark
-	if mark.lists <= 0 {
-		delete(b.at, p)
-	}
-}
-
-func (b *bookmarks) oldest() (found place) {
-	earliest := time.Now()
-	for p, mark := range b.at {
-		if !mark.set.After(earliest) {
-			found, earliest = p, mark.set
+	var waiting, own []*bookmark
+	for _, mark := range b.all {
+		if mark.place != p {
+			continue
+		}
+		waiting = append(waiting, mark)
+		if unsafe.StringData(mark.after) == unsafe.StringData(p.after) {
+			own = append(own, mark)
 		}
 	}
-	return found
+	if len(own) > 0 {
+		waiting = own
+	}
+	if len(waiting) == 0 {
+		return nil, nil
+	}
+
+	newest := waiting[len(waiting)-1]
+	waiting = slices.DeleteFunc(waiting, func(mark *bookmark) bool { return newest.set.Sub(mark.set) > abandonedAfter })
+	byIndex := func(a, b *bookmark) int { return cmp.Compare(a.index, b.index) }
+	return slices.MinFunc(waiting, byIndex), slices.MaxFunc(waiting, byIndex)
 }
 
 // nextPage reads a page of the same state as the page before it.
 func nextPage[Key any](ctx context.Context, c *Client, w *call, read func(context.Context, *Client, *call) (page[Key], error)) (page[Key], error) {
 	from := place{w.query.Get("prefix"), w.query.Get("delimiter"), w.query.Get("after")}
-	index := c.bookmarks.index(from)
-	if index != 0 {
-		w.query.Set("at", strconv.FormatUint(uint64(index), 10))
+	first, usedUp := c.bookmarks.find(from)
+	if first != nil {
+		w.query.Set("at", strconv.FormatUint(uint64(first.index), 10))
+		w.header = http.Header{headerTreeSize: {first.treeSize}}
 	}
 
 	p, err := read(ctx, c, w)
 	var e *Error
-	changed := errors.As(err, &e) && e.Code == listChanged
-	if changed {
+	if errors.As(err, &e) && e.Code == listChanged {
 		e.Message = "the keys may have changed since the first page of this list; list again from the first page, or take the first event of a Watch"
+	} else if err != nil {
+		return p, err // the caller may try this page again
 	}
-	if index != 0 && (err == nil || changed) {
-		c.bookmarks.leave(from)
+
+	if first != nil {
+		p.treeSize = first.treeSize
+		c.bookmarks.remove(usedUp)
 	}
-	if err == nil && p.Next != "" {
-		c.bookmarks.arrive(place{from.prefix, from.delimiter, p.Next}, p.Index)
+	if p.Next != "" {
+		c.bookmarks.add(&bookmark{place{from.prefix, from.delimiter, p.Next}, p.Index, p.treeSize, time.Now()})
 	}
 	return p, err
 }

@@ -62,6 +62,11 @@ func (n *slowCluster) holdFor(t *testing.T, nodes int, ttl time.Duration) {
 			t.Errorf("%d nodes, writes of %v, TTL %v: the lease was lost", nodes, n.takes, ttl)
 		case <-time.After(20 * ttl):
 		}
+
+		err = lease.Release(ctx) // with an ended context, as at a shutdown
+		if err != nil {
+			t.Errorf("%d nodes, writes of %v: %v", nodes, n.takes, err)
+		}
 	})
 }
 

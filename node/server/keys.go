@@ -309,7 +309,7 @@ func (k *keyHandler) list(x *exchange) *failure {
 	if more {
 		reply.Next = page[len(page)-1].Key
 	}
-	if f := k.checkUnchanged(p, reply.Next, at); f != nil {
+	if f := k.checkPage(x, p, &reply, at); f != nil {
 		return f
 	}
 	k.readPosition(x, p, at)
