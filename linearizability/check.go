@@ -139,6 +139,7 @@ type checker struct {
 	newRegister func(absent *content) register
 	own         func(part, context.Context) opinion // default part.opinion
 	spareSteps  int64                               // the share of each key in stepsPerHistory
+	keys        int
 	turn        *turn
 	withoutJIT  bool // porcupine alone searches keys whose values repeat
 }
@@ -170,6 +171,7 @@ func (c checker) check(ctx context.Context, ops []Operation, options Options) (r
 	}
 
 	options.Parallel = min(options.Parallel, max(1, len(keys))) // a single key gets the whole memory
+	c.keys = len(keys)
 	c.spareSteps = stepsPerHistory / int64(max(1, len(keys)))
 	report.Keys = make([]KeyReport, len(keys))
 	buffers := sync.Pool{New: func() any { return new([]Operation) }}
@@ -235,9 +237,9 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 
 	var found *Explanation
 	if verdict != Pass && uniqueValues(ops) == nil {
-		if found = contradiction(ctx, ops); found != nil && found.Pattern != LostWrite {
-			k.Lost = newValueIndex(ops).lost(ctx)
-		}
+		index := newValueIndex(ops)
+		found = index.contradiction(ctx)
+		k.Lost = found != nil && found.Pattern != LostWrite && index.lost(ctx)
 	}
 
 	d := decision{fails: anyTime}
@@ -246,7 +248,7 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 		if byVersions.verdict == Fail { // the search can only improve the explanation
 			limits = options.brief()
 		}
-		d = p.searchInTurns(ctx, limits)
+		d = c.search(ctx, p, limits)
 		verdict, steps = d.verdict, d.steps
 		if d.byPorcupine {
 			k.Porcupine = verdict
@@ -281,6 +283,27 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 	}
 	return k
 }
+
+// search decides a key for which no order can be constructed.
+//
+// Porcupine checks the key also if the search for repeated values has decided it. For thousands of short keys, both together would take half
+// as long again as porcupine alone. So there, porcupine begins, and an easy key needs nothing else.
+func (c checker) search(ctx context.Context, p part, options Options) decision {
+	operations := int64(len(p.ops))
+	isOneOfMany := c.keys >= manyKeys && operations <= shortKeyOperations
+	if p.repeats && isOneOfMany && options.Steps == 0 {
+		quick := options.brief()
+		quick.Steps = stepsPerOperation * operations
+		verdict, steps, _ := p.search(ctx, p.ops, quick)
+		if verdict == Pass {
+			return decision{opinion: opinion{verdict: Pass, steps: steps}, byPorcupine: true}
+		}
+	}
+	return p.searchInTurns(ctx, options)
+}
+
+// A history with manyKeys is large enough for the time of its short keys to matter.
+const manyKeys, shortKeyOperations = 200, 200
 
 // byVersions enters the finding about the values together with their versions. The verdict `values` is about the values alone.
 func (k *KeyReport) byVersions(f Finding, values Verdict) {

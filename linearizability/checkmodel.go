@@ -20,7 +20,7 @@ import (
 //
 // Each Key is a separate object, unless the model has a Partition. The search time grows exponentially with the number of
 // operations that are open at the same time. An operation of unknown outcome stays open until the end of the history. If the
-// search reaches a limit that is set in `options`, the verdict is Undecided.
+// search reaches a limit that is set in `options`, the verdict is Undecided. The objects take turns, and a FAIL of one ends the search.
 func CheckModel(ctx context.Context, ops []Operation, model porcupine.Model, options Options) Finding {
 	if err := cmp.Or(options.Validate(), wellFormed(ops)); err != nil {
 		return Finding{Verdict: Undecided, Reason: "not checked, because the history is invalid: " + err.Error()}
@@ -48,6 +48,7 @@ func CheckModel(ctx context.Context, ops []Operation, model porcupine.Model, opt
 	}
 	parts := partition(history)
 	model.Partition = nil
+	options.Parallel = min(options.Parallel, max(1, len(parts))) // a single object gets the whole memory
 	newPart := func(i int) part {
 		return part{model: tolerant(model, options.MemoryBytes), ops: parts[i], open: func(op porcupine.Operation) (porcupine.Operation, bool) {
 			op.Output = Result{Outcome: Unknown}
@@ -89,8 +90,19 @@ func (p part) finding(ctx context.Context, d decision, options Options) Finding 
 		e := p.explain(ctx, options, d.fails)
 		return Finding{Verdict: Fail, Reason: e.Sentence, Operations: e.Operations}
 	default:
-		return Finding{Verdict: Undecided, Reason: fmt.Sprintf("no result for an object with %s: %v", plural(len(p.ops), "operation"), d.why)}
+		return Finding{Verdict: Undecided, Reason: fmt.Sprintf("no result for %s with %s: %v", p.name(), plural(len(p.ops), "operation"), d.why)}
 	}
+}
+
+// name returns the key of the part's first operation, if it has one, for a message.
+func (p part) name() string {
+	if len(p.ops) > 0 {
+		op, ok := p.ops[0].Metadata.(*Operation)
+		if ok && op.Key != "" {
+			return "the object " + show(op.Key)
+		}
+	}
+	return "an object"
 }
 
 // The function worst returns the position of the first decision with the worst verdict, and the number of those that have a verdict.

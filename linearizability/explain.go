@@ -33,10 +33,8 @@ type Explanation struct {
 }
 
 // contradiction searches for two or three operations on one key that contradict each other, so that no order can contain
-// them. If contradiction returns nil, the history may still not be linearizable. The parameter ops must be sorted by the times
-// of the calls.
-func contradiction(ctx context.Context, ops []Operation) *Explanation {
-	r := newValueIndex(ops)
+// them. If contradiction returns nil, the history may still not be linearizable.
+func (r *valueIndex) contradiction(ctx context.Context) *Explanation {
 	for _, rule := range []func(context.Context) *Explanation{
 		r.unfounded, r.takenTwice, r.gone, r.refused, r.deletedAndBack, r.overwrittenAndBack,
 	} {
@@ -70,6 +68,7 @@ type valueUse struct {
 	last  *Operation   // the last operation in `seen`; if `seen` is empty, the write
 }
 
+// newValueIndex takes operations in the order of their calls.
 func newValueIndex(ops []Operation) *valueIndex {
 	r := &valueIndex{byValue: map[string]*valueUse{}}
 	for i := range ops {

@@ -144,7 +144,7 @@ func (c *Counts) Add(o Outcome) {
 // Value returns a pointer to s, for Result.Got.
 func Value(s string) *string { return &s }
 
-func (op Operation) validCall() error {
+func (op *Operation) validCall() error {
 	if op.Kind == "" {
 		return errors.New("the kind is empty: it must name the function that was called")
 	}
@@ -247,7 +247,7 @@ func uniqueValues(ops []Operation) error {
 	return nil
 }
 
-func (op Operation) onRegister() bool {
+func (op *Operation) onRegister() bool {
 	return op.Kind == Get || op.Kind == Put || op.Kind == Delete || op.Kind == CAS
 }
 
@@ -280,7 +280,10 @@ func oneAtATime(ops []Operation) error {
 	for i := range ops {
 		sorted[i] = &ops[i]
 	}
-	slices.SortStableFunc(sorted, func(a, b *Operation) int { return cmp.Compare(a.Call, b.Call) })
+	byCall := func(a, b *Operation) int { return cmp.Compare(a.Call, b.Call) }
+	if !slices.IsSortedFunc(sorted, byCall) {
+		slices.SortStableFunc(sorted, byCall)
+	}
 	last := map[int]*Operation{}
 	for _, b := range sorted {
 		a := last[b.Process]
@@ -318,8 +321,11 @@ func positionsByKey(ops []Operation) [][]int {
 		}
 		keys[n] = append(keys[n], i)
 	}
+	byCall := func(a, b int) int { return cmp.Compare(ops[a].Call, ops[b].Call) }
 	for _, list := range keys {
-		slices.SortStableFunc(list, func(a, b int) int { return cmp.Compare(ops[a].Call, ops[b].Call) })
+		if !slices.IsSortedFunc(list, byCall) {
+			slices.SortStableFunc(list, byCall)
+		}
 	}
 	slices.SortFunc(keys, func(a, b []int) int { return cmp.Compare(ops[a[0]].Key, ops[b[0]].Key) })
 	return keys

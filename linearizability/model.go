@@ -3,8 +3,6 @@ package linearizability
 import (
 	"context"
 	"fmt"
-	"hash/maphash"
-	"math/bits"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -15,8 +13,7 @@ type content struct {
 	text    string
 	present bool  // false if the key is absent
 	id      int32 // 0 if the key is absent; the values of a key count from 1
-	hash    uint64
-	written bool // a put or a cas may have written it
+	written bool  // a put or a cas may have written it
 }
 
 func (c *content) String() string {
@@ -69,13 +66,16 @@ func newRegister(absent *content) register {
 	}
 }
 
+// spread is an odd number that spreads small numbers over all bits of a hash.
+const spread = 0x9e3779b97f4a7c15
+
 // model returns the specification as a porcupine model. Each input of the model is a step, and the outputs are not
 // used.
 func (r register) model(absent *content) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return absent },
 		Step: func(state, input, _ any) (bool, any) { return r(state.(*content), input.(*step)) },
-		Hash: func(state any) uint64 { return bits.RotateLeft64(state.(*content).hash, 1) },
+		Hash: func(state any) uint64 { return uint64(state.(*content).id) * spread },
 	}
 }
 
@@ -94,12 +94,14 @@ type keyHistory struct {
 func newKeyHistory(key string, ops []Operation) *keyHistory {
 	h := &keyHistory{key: key, absent: &content{}, values: 1, all: ops, search: make([]porcupine.Operation, 0, len(ops))}
 	steps := make([]step, len(ops))
-	seed := maphash.MakeSeed()
-	contents := make(map[string]*content, len(ops)/2)
+	contents := map[string]*content{}
+	if len(ops) > 1000 { // a short key may need only a few
+		contents = make(map[string]*content, len(ops)/2)
+	}
 	intern := func(text string) *content {
 		c := contents[text]
 		if c == nil {
-			c = &content{text: text, present: true, id: int32(h.values), hash: maphash.String(seed, text)}
+			c = &content{text: text, present: true, id: int32(h.values)}
 			contents[text] = c
 			h.values++
 		}
@@ -160,8 +162,8 @@ func isUnknown(op Operation) bool { return op.Outcome == Unknown || op.Outcome =
 // With a much later time, a drawing would compress all other operations.
 func infinity(ops []Operation) time.Duration {
 	var last time.Duration
-	for _, op := range ops {
-		last = max(last, op.Call, op.Return)
+	for i := range ops {
+		last = max(last, ops[i].Call, ops[i].Return)
 	}
 	return last + 1
 }

@@ -48,7 +48,7 @@ func TestTheCheckersAgreeWithABruteForceSearch(t *testing.T) {
 			t.Fatalf("seed %d: porcupine returned %s, %v, but the correct verdict is %s:\n%s",
 				seed, got, err, want, transcript(ops))
 		}
-		found := contradiction(t.Context(), ops)
+		found := newValueIndex(ops).contradiction(t.Context())
 		if found != nil && want == Pass {
 			t.Fatalf("seed %d: the search for contradicting operations found a violation in a linearizable history: %s:\n%s",
 				seed, found.Sentence, transcript(ops))

@@ -40,15 +40,16 @@ type search struct {
 	steps      int64
 	stepsMax   int64 // zero means no limit
 	// If `extend` is not nil, the search calls it at stepsMax, and goes on if it has raised this limit.
-	extend func() bool
-	growth memory.Growth
-	spoilt error // why the result is invalid
+	extend  func() bool
+	growth  memory.Growth
+	askedAt int64 // the number of entries at the last look at the memory
+	spoilt  error // why the result is invalid
 	// latestCall is the latest call of an operation that the search has tried. All operations that returned before it have an order.
 	latestCall int64
 }
 
-// growthSteps is the number of steps after which a search looks at the memory of the process.
-const growthSteps = 256
+// growthEntries is the number of new cache entries after which a search looks at the memory of the process.
+const growthEntries = 256
 
 // entryBytes returns the memory that porcupine 1.3.1 needs for one configuration of n operations. Porcupine stores a bit
 // set, a bucket (a slice header and an interface, 48 bytes) and a slot of a map. A slot has 40 bytes, and at worst 7/16
@@ -132,13 +133,13 @@ func (s *search) limited() porcupine.Model {
 		}
 		s.steps++
 		s.latestCall = max(s.latestCall, callOf(input))
-		if s.steps%growthSteps == 0 {
-			s.spoilt = s.growth.Room()
-		}
 		if ok, next = step(state, input, output); ok {
 			if s.entries++; s.entries > s.entriesMax {
 				s.spoilt = errMemory
 				return false, state
+			}
+			if s.entries > s.askedAt+growthEntries {
+				s.askedAt, s.spoilt = s.entries, s.growth.Room()
 			}
 		}
 		return ok, next

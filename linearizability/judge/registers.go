@@ -32,7 +32,8 @@ func registers(ctx context.Context, ops []linearizability.Operation, o Options) 
 	f := report.Finding()
 	r.Verdict, r.Reason = f.Verdict, f.Reason
 	certain := ops
-	if f.Verdict == linearizability.Fail && o.Initial == nil && slices.ContainsFunc(ops, doubtfulNil) {
+	isDoubtful := f.Verdict == linearizability.Fail && o.Initial == nil && !failsLocally(ctx, ops, report.Failing(), limits)
+	if isDoubtful && slices.ContainsFunc(ops, doubtfulNil) {
 		certain = slices.DeleteFunc(slices.Clone(ops), doubtfulNil)
 		if again := linearizability.Check(ctx, certain, limits); again.Verdict == linearizability.Fail {
 			report, f = again, again.Finding()
@@ -57,7 +58,7 @@ func registers(ctx context.Context, ops []linearizability.Operation, o Options) 
 	}
 	r.Checks = []Check{{Name: "linearizable", Verdict: r.Verdict, Reason: about, CheckedBy: f.CheckedBy}}
 	r.doubtGuess(ops, "nil")
-	if r.Initial == nil {
+	if isDoubtful && r.Initial == nil {
 		r.doubtEmptyStart(ctx, certain, seen, limits)
 	}
 	return r

@@ -147,27 +147,31 @@ func (m keyModel) check(ctx context.Context, ops []operation, limits linearizabi
 		return !slices.ContainsFunc(byKey[key], func(op *operation) bool { return *m.of(op) != mapping.Reply{StoreRevision: m.of(op).StoreRevision} })
 	})
 
-	worst := linearizability.Finding{Verdict: linearizability.Pass}
 	searched := 0
-	var answered []operation
+	var answered []operation // of the keys that need the search
 	for _, key := range keys {
-		answered = m.appendAnswered(answered[:0], byKey[key])
-		if m.passesByVersions(answered) {
+		before := len(answered)
+		answered = m.appendAnswered(answered, byKey[key])
+		if m.passesByVersions(answered[before:]) {
+			answered = answered[:before]
 			continue
 		}
 
 		searched++
-		f, isObvious := m.sharedVersion(answered)
-		if !isObvious {
-			f = linearizability.CheckModel(ctx, answered, m.porcupine(), limits)
-		}
-		f.Reason = key + ": " + f.Reason
-		if f.Verdict == linearizability.Fail {
+		f, isObvious := m.sharedVersion(answered[before:])
+		if isObvious {
+			f.Reason = key + ": " + f.Reason
 			return f
 		}
-		if f.Verdict != linearizability.Pass && worst.Verdict == linearizability.Pass {
-			worst = f
-		}
+	}
+
+	worst := linearizability.Finding{Verdict: linearizability.Pass}
+	if len(answered) > 0 {
+		worst = linearizability.CheckModel(ctx, answered, m.porcupine(), limits)
+	}
+	if len(worst.Operations) > 0 {
+		culprit := slices.IndexFunc(answered, func(op operation) bool { return op.ID == worst.Operations[0] })
+		worst.Reason = answered[culprit].Key + ": " + worst.Reason
 	}
 
 	if worst.Verdict == linearizability.Pass {

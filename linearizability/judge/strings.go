@@ -24,7 +24,8 @@ func texts(ctx context.Context, ops []linearizability.Operation, o Options) Resu
 	var known []linearizability.Operation
 	for _, op := range ops {
 		shows := func(result string) bool { return strings.Contains(result, op.Value) }
-		if op.Outcome == linearizability.OK || op.Kind != linearizability.Get && slices.ContainsFunc(results[op.Key], shows) || op.Outcome == linearizability.Failed {
+		isCertain := op.Outcome == linearizability.OK || op.Outcome == linearizability.Failed && op.Kind != linearizability.Get
+		if isCertain || op.Kind != linearizability.Get && slices.ContainsFunc(results[op.Key], shows) {
 			known = append(known, op)
 		}
 	}

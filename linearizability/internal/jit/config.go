@@ -37,6 +37,7 @@ const (
 	putCost       = 1
 	spareSwapCost = 8
 	sparePutCost  = 10
+	scarceWorth   = 8
 )
 
 // has reports whether a pool has a write left that can take effect at the given time, after `spent` others.
@@ -110,5 +111,42 @@ func (s *sweep) promise(c *config) int {
 		rating += readWorth*bits.OnesCount64(done&s.reads.slots[w]) + swapWorth*bits.OnesCount64(done&s.swaps.slots[w]) -
 			putCost*bits.OnesCount64(done&s.puts.slots[w])
 	}
+	if s.scarce != noValue {
+		rating += scarceWorth * s.reserve(c)
+	}
 	return rating
+}
+
+// reserve counts, up to a constant, the writes of the scarce value that a configuration has left, less the operations that still need one.
+func (s *sweep) reserve(c *config) (writes int) {
+	if c.value == s.scarce {
+		writes++
+	}
+
+	needsOne := false
+	for _, read := range s.reads.list {
+		op := &s.ops[read]
+		needsOne = needsOne || op.Kind == Read && op.Expect == s.scarce && op != s.due && !c.done.has(op.slot)
+	}
+	if needsOne {
+		writes--
+	}
+
+	for _, list := range [][]int32{s.puts.list, s.swaps.list} {
+		for _, write := range list {
+			switch op := &s.ops[write]; {
+			case op == s.due || c.done.has(op.slot):
+			case op.Value == s.scarce:
+				writes++
+			case op.Kind == Swap && op.Expect == s.scarce:
+				writes--
+			}
+		}
+	}
+	for _, pools := range [][]int32{s.values[s.scarce].puts, s.values[s.scarce].swapsTo} {
+		for _, p := range pools {
+			writes -= int(c.spent.all[p])
+		}
+	}
+	return writes
 }

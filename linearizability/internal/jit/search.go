@@ -87,7 +87,7 @@ func Search(ops []Operation, limits Limits) Result {
 		case reached && goal == len(h.returns):
 			return Result{Verdict: Pass, Order: h.order(s.configs[0].last)}
 		case reached:
-			e = 0
+			e, s.scarce = 0, noValue
 			continue
 		case s.stopped:
 			return Result{}
@@ -99,6 +99,9 @@ func Search(ops []Operation, limits Limits) Result {
 		}
 		if e.width() >= widthMax && e.distance() > furthest && e > 0 {
 			return Result{}
+		}
+		if culprit.Kind != Refusal {
+			s.scarce = culprit.Expect
 		}
 		e++
 		s.rewind(furthest - e.distance())

@@ -10,14 +10,17 @@ import (
 type sweep struct {
 	*history
 	*meter
-	width   int  // the number of configurations that it keeps
-	thrifty bool // it spends a write of unknown outcome only if no configuration can do without
-	exact   bool // it ends when it loses a configuration
+	width   int   // the number of configurations that it keeps
+	thrifty bool  // it spends a write of unknown outcome only if no configuration can do without
+	exact   bool  // it ends when it loses a configuration
+	scarce  int32 // the value that an operation did not find at the last dead end, or noValue
 
 	position
 	checkpoints []position
 	expansion
 }
+
+const noValue = -1
 
 // position is the state of a sweep between two returns.
 type position struct {
@@ -34,7 +37,7 @@ type openOps struct {
 }
 
 func newSweep(h *history, m *meter) *sweep {
-	s := &sweep{history: h, meter: m}
+	s := &sweep{history: h, meter: m, scarce: noValue}
 	for _, open := range []*openOps{&s.reads, &s.puts, &s.swaps} {
 		open.slots = make(slots, h.words)
 	}
