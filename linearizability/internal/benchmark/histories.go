@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,10 +17,13 @@ type workload struct {
 	clients      int
 	unknown      int    // how many of 100 operations have an unknown outcome; half of them take effect
 	cas          bool   // a third of the operations are cas, which expect the value that the key had at their call
-	versions     bool   // replies have versions, and there are only five values; otherwise each value is written once
+	values       int    // how many different values there are; with 0, each value is written once
+	versions     bool   // replies have versions
+	appends      bool   // the keys hold texts, and 19 of 20 writes are appends
 	perKey       int    // operations after which the clients take a new key; 0 for a single key
 	transactions string // "w" for transactions on registers, "append" for transactions on lists
-	wrong        bool   // the history ends with a stale read
+	wrong        bool   // the history has one stale read
+	seed         uint64
 }
 
 // call is an operation on a register, or a transaction.
@@ -28,6 +32,9 @@ type call struct {
 	key, value, expect int
 	steps              []step
 	outcome, result    string // empty until the call has taken effect
+	number             int    // 1 for the first call
+	leaves             string // the result of a read directly after a write
+	stale              string // if not empty, the result of this read
 }
 
 // step is a part of a transaction. A read has the value 0.
@@ -47,24 +54,26 @@ type store struct {
 	calls   int
 	active  [10]step // the keys of transactions, each with its last value
 	retired int
+	planter
 }
 
-// writeFile writes a history in Jepsen's format, and returns its size. It keeps little in memory, because the peak memory of a process
+// writeFile writes a history in Jepsen's format. It keeps little in memory, because the peak memory of a process
 // also counts for the programs that it starts.
-func (w workload) writeFile(path string, size int) (int64, error) {
+func (w workload) writeFile(path string, size int) error {
 	file, err := os.Create(path)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	out := bufio.NewWriter(file)
 	w.write(out, size)
-	err = out.Flush()
-	bytes, seekErr := file.Seek(0, io.SeekCurrent)
-	return bytes, errors.Join(err, seekErr, file.Close())
+	return errors.Join(out.Flush(), file.Close())
 }
 
 func (w workload) write(out io.Writer, size int) {
-	s := store{workload: w, random: rand.New(rand.NewPCG(1, 1)), cells: map[int]*cell{}}
+	s := store{workload: w, random: rand.New(rand.NewPCG(w.seed, 1)), cells: map[int]*cell{}}
+	if w.wrong && w.transactions == "" {
+		s.planter.from = size/2 + w.perKey/10
+	}
 	for i := range s.active {
 		s.active[i].key = i
 	}
@@ -78,9 +87,10 @@ func (w workload) write(out io.Writer, size int) {
 		switch c := open[client]; {
 		case c == nil && s.calls < size:
 			open[client] = s.choose()
+			s.called(open[client])
 			event("invoke", open[client], s.given(open[client]))
 		case c == nil:
-		case c.outcome == "" && s.random.IntN(100) < w.unknown:
+		case c.outcome == "" && s.random.IntN(100) < w.unknown && c.stale == "" && !s.writesRare(c):
 			if s.random.IntN(2) == 0 {
 				s.execute(c)
 			}
@@ -88,39 +98,15 @@ func (w workload) write(out io.Writer, size int) {
 		case c.outcome == "":
 			s.execute(c)
 		default:
-			event(c.outcome, c, c.result)
+			s.returned(c)
+			event(c.outcome, c, cmp.Or(c.stale, c.result))
 			if open[client] = nil; c.outcome == "info" {
 				processes[client]++
 			}
 		}
 	}
-	if w.wrong {
-		s.staleRead(out, 2*size)
-	}
-}
-
-// staleRead writes two more writes, and then a read that returns the first of them.
-func (s *store) staleRead(out io.Writer, index int) {
-	key := 0
-	if s.perKey > 0 || s.transactions != "" {
-		key = s.calls + len(s.active) // a new one
-	}
-	var all [3]*call
-	for i, value := range []int{s.calls + 1, 0, s.calls + 2} {
-		c := &call{function: "write", key: key, value: value}
-		if s.transactions != "" {
-			c = &call{function: "txn", steps: []step{{key, value}}}
-		} else if value == 0 {
-			c.function = "read"
-		}
-		s.execute(c)
-		all[i] = c
-	}
-	for _, c := range []*call{all[0], all[2], all[1]} {
-		for _, event := range [][2]string{{"invoke", s.given(c)}, {"ok", c.result}} {
-			fmt.Fprintf(out, eventFormat, index, 1000*(index+1), event[0], 1<<30, c.function, event[1])
-			index++
-		}
+	if w.wrong && w.transactions != "" {
+		s.staleTransaction(out, 2*size)
 	}
 }
 
@@ -153,12 +139,18 @@ func (s *store) choose() *call {
 		}
 		return c
 	}
-	c := &call{function: []string{"read", "write"}[s.random.IntN(2)], value: s.calls}
+	c := &call{function: []string{"read", "write"}[s.random.IntN(2)], value: s.calls, number: s.calls}
 	if s.perKey > 0 {
 		c.key = (s.calls - 1) / s.perKey
 	}
-	if s.versions {
-		c.value = 1 + s.random.IntN(5)
+	if s.values > 0 {
+		c.value = 1 + s.random.IntN(s.values)
+	}
+	if s.appends {
+		c.function = map[string]string{"read": "get", "write": "append"}[c.function]
+	}
+	if c.function == "append" && s.random.IntN(20) == 0 {
+		c.function = "put"
 	}
 	if c.expect = s.cell(c.key).value; s.cas && c.expect != 0 && s.random.IntN(3) == 0 {
 		c.function = "cas"
@@ -189,6 +181,9 @@ func (s *store) steps(c *call, run func(step) string) string {
 
 // wrap returns the value of an event on a register, with its version and its key if the workload has them.
 func (s *store) wrap(c *call, got, version int) string {
+	if s.appends {
+		return s.text(c, "nil")
+	}
 	text := number(got)
 	switch c.function {
 	case "write":
@@ -205,6 +200,14 @@ func (s *store) wrap(c *call, got, version int) string {
 	return text
 }
 
+// text returns the value of an event on a text, and its key.
+func (s *store) text(c *call, got string) string {
+	if c.function != "get" {
+		got = fmt.Sprintf(`"%d "`, c.value)
+	}
+	return fmt.Sprintf(`%s, :key "%d"`, got, c.key)
+}
+
 func number(n int) string {
 	if n == 0 {
 		return "nil"
@@ -219,6 +222,10 @@ func (s *store) execute(c *call) {
 		return
 	}
 	held := s.cell(c.key)
+	if s.appends {
+		s.executeOnText(c, held)
+		return
+	}
 	switch {
 	case c.function == "cas" && held.value != c.expect:
 		c.outcome, c.result = "fail", s.given(c)
@@ -227,6 +234,18 @@ func (s *store) execute(c *call) {
 		held.value, held.version = c.value, held.version+1
 	}
 	c.result = s.wrap(c, held.value, held.version)
+	c.leaves = s.wrap(&call{function: "read", key: c.key}, held.value, held.version)
+}
+
+func (s *store) executeOnText(c *call, held *cell) {
+	if c.function == "put" {
+		held.list = nil
+	}
+	if c.function != "get" {
+		held.list = fmt.Appendf(held.list, "%d ", c.value)
+	}
+	got := strconv.Quote(string(held.list))
+	c.result, c.leaves = s.text(c, got), s.text(&call{function: "get", key: c.key}, got)
 }
 
 func (s *store) run(st step) string {

@@ -1,9 +1,9 @@
 // Benchmark prints the table of speeds in linearizability/README.md:
 //
-//	go run ./linearizability/internal/benchmark [-old RAFTLAB] [-shrink N] [-only WORD]
+//	go run ./linearizability/internal/benchmark [-seed N] [-only TEXT] [-limit 10s]
 //
-// It writes correct and wrong histories to files, and measures the CPU time and the peak memory of the whole command `raftlab check`, at a
-// tenth of each size and at the full size. For registers, it also measures a program that gives the same file to porcupine.
+// It writes correct and wrong histories to files, and measures the CPU time and the peak memory of three processes: the command
+// `raftlab check`, and two small programs with one short reader, which give the file to the Go API and to plain porcupine.
 package main
 
 import (
@@ -26,57 +26,81 @@ import (
 
 // row is a kind of history.
 type row struct {
-	name string
-	size int
+	name  string
+	sizes []int
 	workload
 }
 
 var rows = []row{
-	{"one key, 50 clients, 5 % unknown", 100_000, workload{clients: 50, unknown: 5}},
-	{"the same with `cas`", 100_000, workload{clients: 50, unknown: 5, cas: true}},
-	{"one key, 5 clients", 1_000_000, workload{clients: 5}},
-	{"one key, 5 values with versions, 50 clients, 5 % unknown, `cas`", 1_000_000, workload{clients: 50, unknown: 5, cas: true, versions: true}},
-	{"100 operations per key, 5 clients, `cas`", 1_000_000, workload{clients: 5, cas: true, perKey: 100}},
-	{"transactions on registers, 10 clients", 1_000_000, workload{clients: 10, transactions: "w"}},
-	{"transactions on lists, 10 clients", 1_000_000, workload{clients: 10, transactions: "append"}},
+	{"unique values, 50 clients, 10 % unknown, `cas`", []int{10_000, 100_000}, workload{clients: 50, unknown: 10, cas: true}},
+	{"unique values, 100 per key, 5 clients, 1 % unknown, `cas`", []int{100_000}, workload{clients: 5, unknown: 1, cas: true, perKey: 100}},
+	{"5 values, 100 per key, 5 clients, 1 % unknown, `cas`", []int{100_000}, workload{values: 5, clients: 5, unknown: 1, cas: true, perKey: 100}},
+	{"5 values, 200 per key, 10 clients, 5 % unknown, `cas`", []int{10_000}, workload{values: 5, clients: 10, unknown: 5, cas: true, perKey: 200}},
+	{"5 values, 5 clients, 10 % unknown, `cas`", []int{1000}, workload{values: 5, clients: 5, unknown: 10, cas: true}},
+	{"5 values, 20 clients, 1 % unknown", []int{1000}, workload{values: 5, clients: 20, unknown: 1}},
+	{"5 values, 5 clients", []int{30_000}, workload{values: 5, clients: 5}},
+	{"5 values, 50 clients, 10 % unknown, `cas`", []int{10_000, 100_000}, workload{values: 5, clients: 50, unknown: 10, cas: true}},
+	{"5 values with versions, 50 clients, 5 % unknown, `cas`", []int{100_000}, workload{values: 5, versions: true, clients: 50, unknown: 5, cas: true}},
+	{"appends, 200 per key, 10 clients, 1 % unknown", []int{2000, 20_000}, workload{appends: true, clients: 10, unknown: 1, perKey: 200}},
+	{"transactions on registers, 10 clients", []int{10_000, 100_000}, workload{clients: 10, transactions: "w"}},
+	{"transactions on lists, 10 clients", []int{10_000, 100_000}, workload{clients: 10, transactions: "append"}},
 }
+
+// porcupinesFiles names the row of two files of porcupine's own tests.
+const porcupinesFiles = "porcupine's `c50-ok.txt` and `c50-bad.txt`"
 
 // settings are the flags.
 type settings struct {
-	lab, old, only string
-	shrink         int
-	limit          time.Duration
+	lab, only string
+	seed      uint64
+	limit     time.Duration
+
+	self string // the path of this program
 }
 
 func main() {
 	var s settings
 	flag.StringVar(&s.lab, "raftlab", "", "the binary to measure; by default, it is built from this source")
-	flag.StringVar(&s.old, "old", "", "another binary of raftlab to measure beside it")
 	flag.StringVar(&s.only, "only", "", "measure only the rows whose name contains this text")
-	flag.IntVar(&s.shrink, "shrink", 1, "divide all sizes by this number")
-	flag.DurationVar(&s.limit, "limit", time.Minute, "CPU time after which a command is stopped")
-	file := flag.String("porcupine", "", "only check this file with porcupine")
+	flag.Uint64Var(&s.seed, "seed", 1, "the seed of the histories")
+	flag.DurationVar(&s.limit, "limit", 10*time.Second, "CPU time after which a process is stopped")
+	with := flag.String("with", "", "only check the file that follows the flags, with api or with porcupine")
+	versions := flag.Bool("versions", false, "this file has versions")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+
 	var err error
 	switch {
-	case flag.NArg() > 0 || s.shrink < 1 || s.shrink > 1000 || s.limit < time.Second:
-		err = errors.New("the command takes no arguments, -shrink must be from 1 to 1000, and -limit at least 1s")
-	case *file != "":
-		stop()
-		err = plainPorcupine(*file)
+	case flag.NArg() == 1 && (*with == "api" || *with == "porcupine"):
+		err = printVerdict(flag.Arg(0), *with, *versions)
+	case flag.NArg() > 0 || *with != "" || s.limit < time.Second:
+		err = errors.New("only -with api and -with porcupine take a file, and -limit must be at least 1s")
 	default:
+		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 		err = s.table(ctx, os.Stdout)
+		stop()
 	}
-	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "benchmark:", err)
 		os.Exit(1)
 	}
 }
 
-func (s settings) table(ctx context.Context, out io.Writer) error {
-	self, err := os.Executable()
+func printVerdict(path, with string, versions bool) error {
+	all, err := readAccesses(path, versions)
+	if err != nil {
+		return err
+	}
+	if with == "porcupine" {
+		fmt.Println(plainPorcupine(all, versions))
+		return nil
+	}
+	verdict, err := goAPI(all)
+	fmt.Println(verdict)
+	return err
+}
+
+func (s settings) table(ctx context.Context, out io.Writer) (err error) {
+	s.self, err = os.Executable()
 	if err != nil {
 		return err
 	}
@@ -87,51 +111,75 @@ func (s settings) table(ctx context.Context, out io.Writer) error {
 	defer os.RemoveAll(dir)
 	if s.lab == "" {
 		s.lab = filepath.Join(dir, "raftlab")
-		if text, err := exec.CommandContext(ctx, "go", "build", "-o", s.lab, "raftlab/chaos/cmd/raftlab").CombinedOutput(); err != nil {
+		text, err := exec.CommandContext(ctx, "go", "build", "-o", s.lab, "raftlab/chaos/cmd/raftlab").CombinedOutput()
+		if err != nil {
 			return fmt.Errorf("build raftlab: %w: %s", err, text)
 		}
 	}
-	head, rule := "| correct history | size | file | raftlab | with one stale read | plain porcupine |", "|---|--:|--:|---|---|---|"
-	if s.old != "" {
-		head, rule = head+" other raftlab |", rule+"---|"
-	}
-	fmt.Fprintf(out, "%s\n%s\n", head, rule)
-	path, wrong := filepath.Join(dir, "history.edn"), filepath.Join(dir, "wrong.edn")
-	check := []string{"check", path, "--timeout", "1h"}
+
+	fmt.Fprintln(out, "| history | size | `raftlab check` | Go API | porcupine | stale: `raftlab check` | Go API | porcupine |\n|---|--:|---|---|---|---|---|---|")
 	for _, r := range rows {
 		if !strings.Contains(r.name, s.only) {
 			continue
 		}
-		commands := [][]string{append([]string{s.lab}, check...), {s.lab, "check", wrong, "--timeout", "1h"}, {self, "-porcupine", path}}
-		if r.transactions != "" {
-			commands[2] = nil
-		}
-		if s.old != "" {
-			commands = append(commands, append([]string{s.old}, check...))
-		}
-		for _, size := range []int{r.size / s.shrink / 10, r.size / s.shrink} {
-			stale := r.workload
-			stale.wrong = true
-			_, unwritten := stale.writeFile(wrong, size)
-			bytes, err := r.writeFile(path, size)
-			if err := cmp.Or(err, unwritten); err != nil {
-				return err
-			}
-			line := fmt.Sprintf("| %s | %s | %.1f MB |", r.name, grouped(size), float64(bytes)/1e6)
-			for i, command := range commands {
-				cell, err := s.measure(ctx, command, i == 1)
-				if err != nil {
-					return fmt.Errorf("%s, size %d: %w", r.name, size, err)
-				}
-				if line += " " + cell + " |"; strings.HasPrefix(cell, "stopped") {
-					commands[i] = nil // the larger history would take longer
-				}
-			}
-			fmt.Fprintln(out, line)
-			r.name = ""
+		err := s.printRow(ctx, out, r, [2]string{filepath.Join(dir, "correct.edn"), filepath.Join(dir, "stale.edn")})
+		if err != nil {
+			return fmt.Errorf("%s: %w", r.name, err)
 		}
 	}
+	if !strings.Contains(porcupinesFiles, s.only) {
+		return nil
+	}
+
+	module, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
+	if err != nil {
+		return fmt.Errorf("find the source of porcupine: %w", err)
+	}
+	data := filepath.Join(strings.TrimSpace(string(module)), "test_data", "kv")
+	cells, err := s.cells(ctx, workload{}, [2]string{filepath.Join(data, "c50-ok.txt"), filepath.Join(data, "c50-bad.txt")})
+	fmt.Fprintf(out, "| %s | |%s\n", porcupinesFiles, cells)
+	return err
+}
+
+// printRow writes the correct and the stale history of each size to the two paths, and measures them.
+func (s settings) printRow(ctx context.Context, out io.Writer, r row, paths [2]string) error {
+	correct := r.workload
+	correct.seed = s.seed
+	stale := correct
+	stale.wrong = true
+
+	for _, size := range r.sizes {
+		err := errors.Join(correct.writeFile(paths[0], size), stale.writeFile(paths[1], size))
+		if err != nil {
+			return err
+		}
+		cells, err := s.cells(ctx, r.workload, paths)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "| %s | %s |%s\n", r.name, grouped(size), cells)
+		r.name = ""
+	}
 	return nil
+}
+
+// cells measures a correct and a wrong history in each way.
+func (s settings) cells(ctx context.Context, w workload, paths [2]string) (line string, err error) {
+	versions := fmt.Sprint("-versions=", w.versions)
+	for i, path := range paths {
+		commands := [][]string{{s.lab, "check", path, "--timeout", "1h"}, nil, nil}
+		if w.transactions == "" {
+			commands[1], commands[2] = []string{s.self, "-with", "api", versions, path}, []string{s.self, "-with", "porcupine", versions, path}
+		}
+		for _, command := range commands {
+			cell, err := s.measure(ctx, command, i == 1)
+			if err != nil {
+				return "", err
+			}
+			line += " " + cell + " |"
+		}
+	}
+	return line, nil
 }
 
 // measure runs a command that prints its verdict last, and returns a cell of the table. A false verdict is an error.
