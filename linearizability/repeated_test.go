@@ -3,6 +3,7 @@ package linearizability
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 )
@@ -68,9 +69,9 @@ func searchRepeated(t *testing.T, ops []Operation) (part, decision) {
 	return p, p.searchJIT(t.Context(), Options{}.withDefaults(), func(int64) bool { return true })
 }
 
-// With -rounds 50, this test compares a million histories.
+// With -rounds 200, this test compares a million histories.
 func TestTheSearchForRepeatedValuesAgreesWithPorcupine(t *testing.T) {
-	histories := 20_000 * *rounds
+	histories := 5000 * *rounds
 	verdicts := map[Verdict]uint64{}
 	for seed := range histories {
 		random := rand.New(rand.NewPCG(seed, 8))
@@ -107,4 +108,34 @@ func TestTheSearchForRepeatedValuesAgreesWithPorcupine(t *testing.T) {
 		t.Errorf("the verdicts are %v, want at least two fifths of each", verdicts)
 	}
 	t.Log(verdicts)
+}
+
+// Porcupine would try each subset of the writes that have timed out.
+func TestFiveValuesWithManyTimeoutsGetAVerdict(t *testing.T) {
+	for last, want := range map[string]Verdict{"v4": Pass, "v0": Fail} {
+		var ops []Operation
+		add := func(kind Kind, value string, outcome Outcome) {
+			at := time.Duration(10 * (len(ops) + 1))
+			ops = append(ops, ok(int64(len(ops)+1), kind, value, at, at+5))
+			ops[len(ops)-1].Outcome = outcome
+		}
+		for i := range 100 {
+			add(Put, fmt.Sprint("v", i%5), OK)
+			add(Get, fmt.Sprint("v", i%5), OK)
+		}
+		for i := range 40 {
+			add(Put, fmt.Sprint("v", 1+i%3), Unknown)
+		}
+		add(Get, last, OK)
+
+		k := Check(t.Context(), ops, patient).Keys[0]
+		switch {
+		case k.Verdict != want:
+			t.Errorf("got %s: %s, want %s", k.Verdict, k.Message, want)
+		case want == Pass && k.Porcupine != Pass:
+			t.Errorf("porcupine has not confirmed the order: %+v", k)
+		case want == Fail && !strings.HasPrefix(k.Message, "no order explains this result: get (#241) returned v0"):
+			t.Errorf("the explanation is %q, want one that blames the last read", k.Message)
+		}
+	}
 }
