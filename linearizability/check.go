@@ -252,7 +252,7 @@ func (c checker) checkKey(ctx context.Context, ops []Operation, options Options)
 		verdict, steps = d.verdict, d.steps
 		if d.byPorcupine {
 			k.Porcupine = verdict
-		} else if verdict != Undecided && !k.confirm(ctx, p, d.opinion, c.spareSteps, options) {
+		} else if verdict != Undecided && !k.confirm(ctx, p, d.opinion, c.spareSteps/10, options) { // here, more steps seldom spare the proposal
 			return k
 		}
 	}

@@ -18,9 +18,12 @@
 // Porcupine checks each key, within a budget of steps. The package's own checker gives a second opinion, and decides the keys past this
 // budget. If the two disagree, the verdict is UNKNOWN.
 //
-// The own checker needs no search. If each value is written once, one sweep through time orders the writes
+// If each value is written once, the own checker needs no search: one sweep through time orders the writes
 // (Gibbons and Korach, 1997), also with cas, deletes and unknown outcomes. If replies carry versions, these give the order.
-// A key passes only after the model has replayed this order. Porcupine decides all other keys alone.
+// If values repeat, it searches by just-in-time linearization (Lowe, 2017), in turns with porcupine.
+// A key passes only after the model has replayed the order. Porcupine decides all other keys alone.
+//
+// The searches of all keys run in rounds with growing budgets of steps, and a round with a FAIL is the last one.
 //
 // To explain a FAIL, a direct search looks for two or three operations that contradict each other. It requires unique values;
 // explain.go lists the violations. README.md has the formats, the speed and the limits.

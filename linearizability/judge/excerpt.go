@@ -37,7 +37,7 @@ func failsLocally(ctx context.Context, ops []operation, failing []linearizabilit
 }
 
 // excerpt returns a history that is linearizable if the operations on the key are. It ends with the first of the named operations, and
-// begins with a write shortly before all of them. It is empty if a named operation is a read of nil.
+// begins with a write shortly before all of them. It is empty if the meaning of nil matters.
 func excerpt(key []*operation, named []int64) (kept []operation) {
 	from, end := len(key), never
 	for i, op := range key {
@@ -64,8 +64,15 @@ func excerpt(key []*operation, named []int64) (kept []operation) {
 			continue
 		}
 
-		// An operation that overlaps the beginning or the end may have seen a write that is left out.
 		op := *original
+		if op.Origin != nil {
+			if op.Origin.FromNil || op.Origin.ToNil {
+				return nil
+			}
+			op.Origin = &linearizability.Origin{Function: op.Origin.Function} // versions count the writes that are left out
+		}
+
+		// An operation that overlaps the beginning or the end may have seen a write that is left out.
 		overlaps := op.Outcome == linearizability.OK && (!first.Before(original) || op.Return > end)
 		switch {
 		case overlaps && !wrote(original):

@@ -10,9 +10,9 @@ import (
 	"raftlab/linearizability"
 )
 
-// correctRegister returns a history with few values, whose register begins with 0.
+// correctRegister returns a history with few values and with versions, whose register begins with 0.
 func correctRegister(random *rand.Rand, operations int) (ops []operation) {
-	held := "0"
+	held, version := "0", uint64(0)
 	for i := range operations {
 		op := overlappingCall(random, i, 3)
 		op.Value = strconv.Itoa(random.IntN(20))
@@ -24,6 +24,10 @@ func correctRegister(random *rand.Rand, operations int) (ops []operation) {
 		default:
 			op.Kind, op.Value, op.Got = linearizability.Get, "", new(held)
 		}
+		if op.Got == nil {
+			version++
+		}
+		op.Origin = &linearizability.Origin{Function: string(op.Kind), Revision: version}
 		ops = append(ops, op)
 	}
 	slices.SortFunc(ops, func(a, b operation) int { return cmp.Compare(a.Call, b.Call) })

@@ -85,7 +85,7 @@ func TestTheSearchAgreesWithPorcupine(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		s := shape{operations: 6 + random.IntN(18), values: 2 + random.IntN(4), spread: random.IntN(5), unknowns: random.IntN(40), swaps: random.IntN(80)}
 		ops := s.correct(random)
-		for range 1 + random.IntN(8) {
+		for range 1 + random.IntN(5) {
 			op := &ops[random.IntN(len(ops))]
 			op.Expect, op.Value = s.value(random), s.value(random)
 		}
