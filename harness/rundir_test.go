@@ -99,7 +99,7 @@ func TestHarnessImportsNeitherDockerNorRaftd(t *testing.T) {
 				if c.packages[0] == "raftlab/chaos/agent" && slices.Contains(faultPackages, dependency) {
 					continue
 				}
-				isOfClient := dependency == "raftlab/node/client" || dependency == "raftlab/node/internal/lockqueue"
+				isOfClient := slices.Contains([]string{"raftlab/node/client", "raftlab/node/internal/lockqueue", "raftlab/node/internal/timeout"}, dependency)
 				if c.packages[0] == "raftlab/harness" && isOfClient { // raftkv tests the client, which imports nothing of the server
 					continue
 				}
