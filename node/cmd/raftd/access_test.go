@@ -49,8 +49,6 @@ func (m *member) awaitFailure(reason string) {
 }
 
 func TestDataThatHadATokenIsNotServedWithoutOne(t *testing.T) {
-	t.Parallel()
-	const reason = "was served with a token"
 	m := start(t, "", t.TempDir(), "--token", "secret")
 	m.ask(200, "PUT", "/k", "v", "Authorization", "Bearer secret")
 	backup, restored := filepath.Join(t.TempDir(), "backup"), t.TempDir()
@@ -60,16 +58,22 @@ func TestDataThatHadATokenIsNotServedWithoutOne(t *testing.T) {
 			t.Fatalf("%s has failed with %v: %s", args[0], err, out)
 		}
 	}
+
+	// A node that passes the check of its access ends too, because no profiles can be served at the port that it has taken itself.
+	refuses := func(data string) {
+		launch(t, m.address, data, "--pprof", m.address).awaitFailure("was served with a token")
+	}
+
 	mustRun("backup", "--from", m.address, "--out", backup, "--token", "secret")
 	m.stop()
 
-	launch(t, m.address, m.data).awaitFailure(reason)
+	refuses(m.data)
 
 	mustRun("recover", "--data", m.data, "--advertise", m.address)
-	launch(t, m.address, m.data).awaitFailure(reason)
+	refuses(m.data)
 
 	mustRun("restore", "--in", backup, "--data", restored, "--advertise", m.address)
-	launch(t, m.address, restored).awaitFailure(reason)
+	refuses(restored)
 
 	start(t, m.address, restored, "--open").expect("k", "v")
 }
