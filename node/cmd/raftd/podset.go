@@ -33,7 +33,6 @@ const apiTimeout = 3 * time.Second
 // podSet describes the pods that a StatefulSet should have. Kubernetes numbers them from spec.ordinals.start, by default 0.
 type podSet struct {
 	start, replicas int
-	startUnknown    bool // the service account may read only the number of replicas, as the manifests of the first release said
 }
 
 func (p podSet) contains(ordinal int) bool {
@@ -41,19 +40,11 @@ func (p podSet) contains(ordinal int) bool {
 }
 
 func (p podSet) String() string {
-	if p.startUnknown {
-		return fmt.Sprintf("%d, first number unknown", p.replicas)
-	}
 	return fmt.Sprintf("%d, from number %d", p.replicas, p.start)
 }
 
-// advice tells the operator how a member without a pod can leave the cluster.
-func (p podSet) advice() string {
-	if p.startUnknown {
-		return "this pod may not read the first number of the StatefulSet (spec.ordinals.start): apply access.yaml of node/deploy/kubernetes"
-	}
-	return "if the remaining pods cannot start, set replicas and ordinals.start of the StatefulSet back"
-}
+// leaveAdvice tells the operator how a member without a pod can leave the cluster.
+const leaveAdvice = "if the remaining pods cannot start, set replicas and ordinals.start of the StatefulSet back"
 
 // readPods asks the Kubernetes API server which pods the StatefulSet should have.
 func (s *statefulSet) readPods(ctx context.Context) (podSet, error) {
@@ -70,13 +61,6 @@ func (s *statefulSet) readPods(ctx context.Context) (podSet, error) {
 			return podSet{}, errors.New("the API server returned a StatefulSet without spec.replicas")
 		}
 		return podSet{start: set.Spec.Ordinals.Start, replicas: *set.Spec.Replicas}, nil
-	}
-	if err == nil && status == http.StatusForbidden {
-		var scale struct{ Spec struct{ Replicas int } }
-		path += "/scale"
-		if status, err = s.askAPI(ctx, path, &scale); err == nil && status == http.StatusOK {
-			return podSet{replicas: scale.Spec.Replicas, startUnknown: true}, nil
-		}
 	}
 	if err == nil {
 		err = fmt.Errorf("the API server answers with status %d to GET %s", status, path)

@@ -114,12 +114,6 @@ func (s *statefulSet) prepareStop(n *node.Node) {
 		return
 	}
 	leaves := !pods.contains(s.ordinal)
-	if leaves && pods.startUnknown {
-		time.Sleep(2 * s.election) // the leader reports a pod that has just stopped as active for one election timeout
-		if leaves = s.maySpare(ctx, n, pods); !leaves {
-			s.logger.Warn("this node remains a member, because the StatefulSet may still need its pod", "advice", pods.advice())
-		}
-	}
 	for s.removed = n.Status().Removed; !s.removed; {
 		if !leaves && s.othersHaveQuorum(ctx, n) {
 			return
@@ -128,7 +122,7 @@ func (s *statefulSet) prepareStop(n *node.Node) {
 			s.leaveCluster(ctx, n)
 		}
 		if !s.removed && !pause(ctx) {
-			s.logger.Warn("this node must stop now and remains a member, although the other nodes have no quorum or lack its data", "waited", leaveTimeout, "advice", pods.advice())
+			s.logger.Warn("this node must stop now and remains a member, although the other nodes have no quorum or lack its data", "waited", leaveTimeout, "advice", leaveAdvice)
 			return
 		}
 	}
@@ -181,10 +175,6 @@ func (s *statefulSet) canSpare(pods podSet, voters []string) bool {
 		if ordinal, ok := s.siblingOrdinal(address); ok && pods.contains(ordinal) {
 			kept++
 		}
-	}
-	if pods.startUnknown {
-		// If all these pods run, the StatefulSet has no others: Kubernetes keeps `replicas` pods.
-		return kept == pods.replicas
 	}
 	return kept > pods.replicas/2
 }
@@ -246,7 +236,7 @@ func (s *statefulSet) removeWithoutPod(ctx context.Context, n *node.Node, member
 		return // the pod will start again: Kubernetes restarts it, or an operator scales the StatefulSet up from 0
 	}
 	if !s.canSpare(pods, voters) {
-		s.logger.Warn("a member seems to have no pod any more, but stays in the cluster until the remaining pods have its data", "member", member.Address, "pods", pods.String(), "advice", pods.advice())
+		s.logger.Warn("a member seems to have no pod any more, but stays in the cluster until the remaining pods have its data", "member", member.Address, "pods", pods.String(), "advice", leaveAdvice)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, scaleInterval)

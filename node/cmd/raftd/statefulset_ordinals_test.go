@@ -6,8 +6,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"raftlab/harness/testenv"
 )
 
 // renumber changes the number of the first pod, as `ordinals: {start: 1}` in the StatefulSet does. Kubernetes then stops pod 0 and
@@ -48,26 +46,6 @@ func TestARestartedPodKeepsItsDataIfAStatefulSetStartsAtOne(t *testing.T) {
 	p.mustWrite(3)
 }
 
-// The manifests of the first release permit a pod to read the number of replicas, but not the number of the first pod.
-func TestAPodWithTheOldRoleDeletesDataOnlyIfAllOtherPodsRun(t *testing.T) {
-	testenv.Slow(t)
-	p := newPods(t)
-	p.oldRole = true
-	p.scale(5)
-	p.awaitVoters(0, 1, 2, 3, 4)
-	p.scale(4)
-	p.awaitVoters(0, 1, 2, 3)
-	if left := p.files(4); left != 0 {
-		t.Errorf("the StatefulSet was scaled down to 4 pods, but pod 4 left %d files", left)
-	}
-	p.renumber()
-	p.awaitVoters(1, 0, 2, 3, 4) // nothing proves that pod 0 will not start again
-	p.stop(4)
-	if p.files(4) == 0 {
-		t.Error("pod 4 deleted its data, although pod 0 does not run, so that pod 4 may belong to the StatefulSet")
-	}
-}
-
 func TestAMemberLeavesOnlyIfTheRemainingPodsHaveItsData(t *testing.T) {
 	o, err := parseOptions([]string{"--advertise", podName(0), "--data", "x", "--statefulset", "raftd"}, io.Discard)
 	if err != nil {
@@ -86,7 +64,6 @@ func TestAMemberLeavesOnlyIfTheRemainingPodsHaveItsData(t *testing.T) {
 		{"all pods got new numbers, and no new pod has joined", podSet{start: 3, replicas: 3}, []string{podName(1), podName(2)}, false},
 		{"two new pods have joined", podSet{start: 3, replicas: 3}, []string{podName(3), podName(4)}, true},
 		{"the voters run in another namespace", podSet{start: 3, replicas: 1}, []string{elsewhere}, false},
-		{"the first number is unknown, and one pod is missing", podSet{replicas: 3, startUnknown: true}, []string{podName(1), podName(2)}, false},
 	} {
 		if got := s.canSpare(c.pods, c.voters); got != c.want {
 			t.Errorf("%s: canSpare returned %v, want %v", c.says, got, c.want)

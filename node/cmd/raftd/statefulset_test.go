@@ -34,7 +34,6 @@ type pods struct {
 	mutex     sync.Mutex
 	first     int // number of the first pod, spec.ordinals.start
 	replicas  int
-	oldRole   bool // the pods may read only the number of replicas
 	apiDown   bool
 	requests  int               // number of requests to the API server since the last call of setAPI
 	addresses map[string]string // IP address and port of each pod, by its name
@@ -57,18 +56,14 @@ func newPods(t *testing.T) *pods {
 	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.mutex.Lock()
 		defer p.mutex.Unlock()
-		subresource, ok := strings.CutPrefix(r.URL.Path, "/apis/apps/v1/namespaces/test/statefulsets/raftd")
-		if !ok || r.Header.Get("Authorization") != "Bearer secret" || p.oldRole && subresource != "/scale" {
+		ok := r.URL.Path == "/apis/apps/v1/namespaces/test/statefulsets/raftd"
+		if !ok || r.Header.Get("Authorization") != "Bearer secret" {
 			http.Error(w, "forbidden", http.StatusForbidden)
 			return
 		}
 		p.requests++
 		if p.apiDown {
 			w.WriteHeader(http.StatusServiceUnavailable)
-			return
-		}
-		if subresource == "/scale" {
-			fmt.Fprintf(w, `{"kind":"Scale","spec":{"replicas":%d}}`, p.replicas)
 			return
 		}
 		fmt.Fprintf(w, `{"kind":"StatefulSet","spec":{"replicas":%d,"ordinals":{"start":%d}}}`, p.replicas, p.first)

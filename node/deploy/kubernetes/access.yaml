@@ -8,7 +8,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: raftd}
 rules:
-- {apiGroups: [apps], resources: [statefulsets, statefulsets/scale], resourceNames: [raftd], verbs: [get]}
+- {apiGroups: [apps], resources: [statefulsets], resourceNames: [raftd], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
