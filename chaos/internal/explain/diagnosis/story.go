@@ -17,7 +17,7 @@ import (
 
 const (
 	storyLinesMax    = 16 // without the starts of the partitions of reigns, and the lines that have no time
-	unprovenLinesMax = 10 // the same if none of the events shows the violation, so that most of them are harmless
+	unprovenLinesMax = 12 // the same if none of the events shows the violation, so that most of them are harmless
 	decisiveLinesMax = 28 // to which it grows for the victim, and for the steps of a failed round
 	faultsToldMax    = 8  // a shrunk run has no more, and each of them gets its line
 	repeatsToldMax   = 3  // of one series: its first line, and the last ones
@@ -68,7 +68,7 @@ func (c *incident) story() (lines []Line) {
 	length := min(max(storyLinesMax, count(decisive)), count(healing), decisiveLinesMax)
 	endsWithReason := len(c.proofs) == 0 && c.Reason != ""
 	if endsWithReason {
-		length = min(length, max(unprovenLinesMax, count(decisive)))
+		length = min(length, unprovenLinesMax)
 	}
 	told := append(partitionStarts(all[:length]), all[:length]...)
 	slices.SortStableFunc(told, func(a, b weighedLine) int {

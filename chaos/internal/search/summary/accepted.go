@@ -173,7 +173,7 @@ func (s *Summary) KnownLines() (lines []string) {
 		case strings.HasSuffix(f.Check, ": "+string(linearizability.LostWrite)):
 			text += "; warning: it accepts every lost write, also that of a new bug, so name what it needs, such as faults: [power-cut]"
 		default:
-			text += "; warning: it accepts this whole class of failures, also those of a new bug"
+			text += "; warning: it accepts this whole class of failures, also those of a new bug that logs no other error"
 		}
 		lines = append(lines, fmt.Sprintf("%q %s", f.Check, text))
 	}
