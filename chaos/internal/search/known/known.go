@@ -147,19 +147,9 @@ func Text(findings []Finding) ([]byte, error) {
 		fmt.Fprintf(text, "version: %d\n", version)
 	}
 
-	err := encode(text, map[string][]Finding{"findings": Merged(findings)})
-	return text.Bytes(), err
-}
-
-// Lines returns the finding as an item of the list in a file.
-func (f Finding) Lines() []string {
-	var text bytes.Buffer
-	_ = encode(&text, []Finding{f}) // texts always have an encoding
-	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
-}
-
-func encode(to *bytes.Buffer, value any) error {
-	encoder := yaml.NewEncoder(to)
+	encoder := yaml.NewEncoder(text)
 	encoder.SetIndent(2)
-	return errors.Join(encoder.Encode(value), encoder.Close())
+
+	err := errors.Join(encoder.Encode(map[string][]Finding{"findings": Merged(findings)}), encoder.Close())
+	return text.Bytes(), err
 }

@@ -52,7 +52,7 @@ func (s *Summary) printKnownChanges(stdout io.Writer) {
 
 	for _, line := range known.Merged(needed) {
 		paragraph(stdout, "accept", adviceFor(line, listed))
-		fmt.Fprintln(stdout, Indent+strings.Join(line.Lines(), "\n"+Indent))
+		fmt.Fprintf(stdout, "%s  %s\n", Indent, known.Line(line))
 	}
 }
 
@@ -63,7 +63,7 @@ func adviceFor(line known.Finding, listed []known.Finding) string {
 	for _, old := range listed {
 		if old.IsLike(line) && len(old.Unlisted(line.Errors)) > 0 {
 			return fmt.Sprintf("%q does not list the error %q. If that belongs to the bug that you have accepted, or is harmless, "+
-				"replace its lines with:", old.Check, old.Unlisted(line.Errors)[0])
+				"replace it with:", old.Check, old.Unlisted(line.Errors)[0])
 		}
 	}
 
@@ -72,9 +72,9 @@ func adviceFor(line known.Finding, listed []known.Finding) string {
 		isRenamed := function != "" && old.Check != line.Check && strings.HasPrefix(message, oldMessage)
 		if isRenamed {
 			return fmt.Sprintf("%q does not name the function in which the store has failed. If this is the bug that you have accepted, "+
-				"replace its lines with:", old.Check)
+				"replace it with:", old.Check)
 		}
 	}
 
-	return "or add these lines to your file:"
+	return "or add this to the findings in your file:"
 }
