@@ -87,11 +87,11 @@ func TestAClusterHuntOfAnEarlierReleaseOpensAndItsFindingStaysKnown(t *testing.T
 }
 
 const huntUnsavedVotes = "hunt --system . --backend virtual --node-env MISTAKE=vote-not-saved --faults partition,crash " +
-	"--until list --count 7 --for 20m --parallel 1 --seed 1"
+	"--until list --for 20m --parallel 1 --seed 1"
 
 var findingWithTwoFaults = sample{name: "finding-with-two-faults", first: rounds, last: rounds, write: func(p project) {
 	p.copyExample("raft")
-	p.want(fail, p.release, strings.Fields(huntUnsavedVotes+" --out old")...)
+	p.want(fail, p.release, strings.Fields(huntUnsavedVotes+" --count 7 --out old")...)
 }}
 
 // Version 1 of known.yml names all faults of a plan, and today's runs are known by those that they have injected.

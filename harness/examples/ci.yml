@@ -98,7 +98,7 @@ jobs:
           key: raftlab-${{ env.SHARD }}-of-${{ env.SHARDS }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: raftlab-${{ env.SHARD }}-of-${{ env.SHARDS }}-
       - name: Try this part of the list # the job `verdict` reports a FAIL; without a verdict, "Re-run failed jobs" repeats this shard
-        run: raftlab hunt "$PROJECT" --backend "$BACKEND" --until list --for 30m --shard "$SHARD/$SHARDS" || [ $? = 1 ]
+        run: raftlab hunt "$PROJECT" --backend "$BACKEND" --for 30m --shard "$SHARD/$SHARDS" || [ $? = 1 ]
       - name: Pack the results
         if: ${{ !cancelled() }}
         run: |
