@@ -25,7 +25,9 @@ func TestAnUpgradeUnderLoadBreaksNoLockAndRepeatsNoWrite(t *testing.T) {
 	acknowledged := c.writeMeanwhile()
 
 	var counts []string
-	count := func(node int, key string) { c.succeed(node, http.MethodPost, "/v1/txn", key, `{"then":[{"add":"counted"}]}`) }
+	count := func(node int, key string) {
+		c.succeed(node, http.MethodPost, "/v1/txn", key, `{"then":[{"add":"counted"}]}`)
+	}
 	for upgraded := range 2 {
 		c.restart(upgraded, today)
 		for _, leader := range []int{2, upgraded} { // an old leader and a new one
