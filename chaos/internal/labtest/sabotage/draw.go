@@ -82,7 +82,7 @@ func (d draw) variables(secret string) string {
 	if d.aim == oneFunction {
 		aim = d.function
 	}
-	return fmt.Sprintf("SABOTAGE=%d,%d,%d,%s SABOTAGE_AIM=%s SABOTAGE_SECRET=%s", d.number, d.execution, d.processes, d.harm, aim, secret)
+	return fmt.Sprintf("SABOTAGE=%d,%d,%d,%s SABOTAGE_AIM=%s SABOTAGE_PIPES=%s", d.number, d.execution, d.processes, d.harm, aim, secret)
 }
 
 // search returns the flags of a hunt in which the moment comes.

@@ -37,7 +37,7 @@ func init() {
 		panic(err)
 	}
 
-	plot.secret = os.Getenv("SABOTAGE_SECRET")
+	plot.secret = os.Getenv("SABOTAGE_PIPES")
 	plot.aim = os.Getenv("SABOTAGE_AIM")
 	if rand.N(processes) > 0 {
 		plot.statement = 0
