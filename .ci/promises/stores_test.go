@@ -87,11 +87,11 @@ func TestAClusterHuntOfAnEarlierReleaseOpensAndItsFindingStaysKnown(t *testing.T
 }
 
 const huntUnsavedVotes = "hunt --system . --backend virtual --node-env MISTAKE=vote-not-saved --faults partition,crash " +
-	"--until list --for 20m --parallel 1 --seed 1"
+	"--until list --count 7 --for 20m --parallel 1 --seed 1"
 
 var findingWithTwoFaults = sample{name: "finding-with-two-faults", first: rounds, last: rounds, write: func(p project) {
 	p.copyExample("raft")
-	p.want(fail, p.release, strings.Fields(huntUnsavedVotes+" --count 7 --out old")...)
+	p.want(fail, p.release, strings.Fields(huntUnsavedVotes+" --out old")...)
 }}
 
 // Version 1 of known.yml names all faults of a plan, and today's runs are known by those that they have injected.
@@ -103,6 +103,12 @@ func TestAKnownFindingOfAnEarlierReleaseWithSeveralFaultsStaysKnown(t *testing.T
 		if !strings.Contains(known, "faults: [crash, partition]") {
 			t.Fatalf("seed 1: the sample has no finding with two faults:\n%s", known)
 		}
-		store.wantOnlyKnownFindings(strings.Fields(huntUnsavedVotes)...)
+
+		// A later scenario shows a second symptom of this bug, so the hunt must end before its list, and cannot pass.
+		code, said := store.raftlab(today, append(strings.Fields(huntUnsavedVotes), "--known", oldKnown)...)
+		isKnown := strings.Contains(said, "still fails") && strings.Contains(said, "UNKNOWN the list is not finished")
+		if code != unknownVerdict || !isKnown {
+			t.Errorf("seed 1: with the old known.yml, today's hunt has the exit code %d, want only known findings:\n%s", code, said)
+		}
 	})
 }

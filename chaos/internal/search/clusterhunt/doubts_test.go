@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
+	"raftlab/harness"
 )
 
 // changingRuns changes the result of each run that has ended.
@@ -185,6 +186,20 @@ func TestTheKillsOfAllRunsShareOneLineEvenIfTheseRunsCountAsJudged(t *testing.T)
 	page := read(t, dir, summary.PageFile)
 	if s.Verdict != verdict.Unknown || !strings.Contains(page, "    exits: 'declared|first|second'\n") {
 		t.Error(page)
+	}
+}
+
+func TestLargeValuesExcuseAFailedWarmUpOnlyIfNoNodeIsSilent(t *testing.T) {
+	for status, want := range map[*harness.Status]verdict.Verdict{{}: verdict.Pass, nil: verdict.Unknown} {
+		padding := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Load.ValueSize = 1000 }
+		s, _, _ := hunted(t, healthy, fiveRuns, padding, neverReady, inSecondRun(func(r *verdict.Result) error {
+			r.Backend = "docker"
+			r.Observed.Last = map[string]harness.Sample{"n1": {Status: status}}
+			return nil
+		}))
+		if s.Verdict != want {
+			t.Errorf("with the status %v: %s: %s", status, s.Verdict, s.Reason)
+		}
 	}
 }
 

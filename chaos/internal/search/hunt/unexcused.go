@@ -48,8 +48,14 @@ func isLeftOpenBySystem(c verdict.Check) bool {
 	return undecided(c) && !c.Excused && !isOfChecker
 }
 
-// lacksLargeValues reports whether a run with values that the lab has padded did not get past its warm-up. No store must take any size.
+// lacksLargeValues reports whether a run with values that the lab has padded did not get past its warm-up. No store must take any size,
+// but each node must still report its status.
 func (o *Outcome) lacksLargeValues() bool {
+	for _, last := range o.Observed.Last {
+		if last.Status == nil {
+			return false
+		}
+	}
 	return o.Run.Load.ValueSize > 0 && o.Backend != "" && len(o.Faults) == 0
 }
 
