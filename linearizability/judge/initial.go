@@ -115,7 +115,7 @@ func (r *Result) doubtGuess(ops []linearizability.Operation, otherwise string) {
 
 // doubtEmptyStart withdraws a FAIL of registers that were taken to begin empty, if an initial value explains the history.
 //
-// An initial value that a client also writes needs the general search, even if the check itself needed none. So a value is tried only if
+// An initial value that a client also writes needs a search, even if the check itself needed none. So a value is tried only if
 // the violation vanishes without the results that can have shown it, and the search then gets little memory.
 func (r *Result) doubtEmptyStart(ctx context.Context, ops []operation, seen []sighting, limits linearizability.Options) {
 	if r.Verdict != linearizability.Fail || len(r.Keys) == 0 {

@@ -41,9 +41,8 @@ func (m keyModel) first() keyState {
 func (m keyModel) porcupine() porcupine.Model {
 	seed := maphash.MakeSeed()
 	return porcupine.Model{
-		Partition: func(ofKey []porcupine.Operation) [][]porcupine.Operation { return [][]porcupine.Operation{ofKey} },
-		Init:      func() any { return m.first() },
-		Hash:      func(state any) uint64 { return maphash.Comparable(seed, state.(keyState)) },
+		Init: func() any { return m.first() },
+		Hash: func(state any) uint64 { return maphash.Comparable(seed, state.(keyState)) },
 		Step: func(state, input, output any) (bool, any) {
 			op := input.(operation)
 			op.Result = output.(linearizability.Result)

@@ -202,7 +202,7 @@ func (s settings) measure(ctx context.Context, command []string, wrong bool) (st
 	cost := fmt.Sprintf("%.2f s, %.0f MB", cpu.Seconds(), peak/1e6)
 	output := strings.TrimSpace(string(text))
 	switch verdict := output[strings.LastIndexByte(output, '\n')+1:]; {
-	case !cmd.ProcessState.Exited() && cpu > s.limit*9/10:
+	case !cmd.ProcessState.Exited() && cpu > s.limit/2: // on a busy machine, the kernel counts more time for the limit than it reports
 		return "stopped: " + cost, nil
 	case !wrong && err == nil && verdict == "PASS", wrong && verdict == "FAIL":
 		return cost, nil
