@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/distribution/reference"
 )
 
 // This file keeps the services of a copy away from what is not a part of it.
@@ -82,15 +83,23 @@ func reachesOut(project *types.Project, config types.ServiceConfig) (how, advice
 	}
 
 	for _, m := range config.Volumes {
-		switch {
+		switch { // :ro does not protect a socket
 		case m.Type != types.VolumeTypeBind || !IsSocket(m.Source):
-		case !IsEngineSocket(m.Source): // :ro does not protect a socket
+		case !IsEngineSocket(m.Source):
 			return "mounts the socket " + m.Source, "make its server a service of the project, or " + profile
-		case !m.ReadOnly: // :ro is only the promise of the user
-			return "mounts the socket " + m.Source, "add :ro if it only reads, as Traefik does, or " + profile
+		case !onlyWatchesEngine(config):
+			return "mounts the socket " + m.Source, "let it work without this socket, or " + profile
+		case !m.ReadOnly:
+			return "mounts the socket " + m.Source, "add :ro, or " + profile
 		}
 	}
 	return "", ""
+}
+
+// onlyWatchesEngine reports whether a service is known to change no container. An application behind Traefik has no routes without it.
+func onlyWatchesEngine(config types.ServiceConfig) bool {
+	image, err := reference.ParseNormalizedNamed(config.Image)
+	return err == nil && config.Build == nil && reference.Path(image) == "library/traefik"
 }
 
 // statelessDevice matches the devices in which a container cannot change what others keep there.

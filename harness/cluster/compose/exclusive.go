@@ -53,8 +53,8 @@ func (p *privateCopy) rivalry() string {
 	return ""
 }
 
-// engineReader returns a service that stays in the copy although it has the socket of the engine, or an empty string. Such a service, as
-// Traefik or Ofelia, finds containers by their labels, and so cannot tell the copy from the project or from another copy.
+// engineReader returns a service that stays in the copy although it has the socket of the engine, or an empty string. Traefik
+// finds containers by their labels, and so cannot tell the copy from the project or from another copy.
 func engineReader(project *types.Project) string {
 	for _, name := range project.ServiceNames() {
 		for _, m := range project.Services[name].Volumes {

@@ -98,7 +98,7 @@ func (p *privateCopy) decide() (err error) {
 	}
 	idle := func(name string) bool { return new(p.project.Services[name]).GetScale() == 0 }
 	p.Services = slices.DeleteFunc(p.project.ServiceNames(), idle)
-	p.Limits = slices.Concat(projectcopy.Replaced(p.project, p.keptVolumes()...), ownNamespaces(p.project))
+	p.Limits = slices.Concat(projectcopy.Replaced(p.project, p.keptVolumes()...), ownNamespaces(p.project), droppedRights(p.project))
 
 	p.replaceMounts()
 	p.sizeMax = cmp.Or(p.sizeMax, projectcopy.UsualSizeMax)

@@ -112,7 +112,7 @@ func TestAServiceThatCouldChangeOtherContainersIsRefused(t *testing.T) {
 	t.Parallel()
 	for field, want := range map[string]string{
 		`volumes: ["./docker.sock:/var/run/docker.sock"]`:       "socket",
-		`volumes: ["./docker.sock:/var/run/docker.sock:ro"]`:    "",
+		`volumes: ["./docker.sock:/var/run/docker.sock:ro"]`:    "socket",
 		`volumes: ["./db.sock:/db.sock:ro"]`:                    "socket",
 		`devices: ["/dev/made-up-disk:/dev/disk"]`:              "device",
 		`devices: ["/dev/made-up-disk:/dev/disk:r", /dev/fuse]`: "",
@@ -221,6 +221,34 @@ networks:
 		if n != nil && n.Ipv4Address != "" {
 			t.Errorf("the copy keeps its address in %s", name)
 		}
+	}
+}
+
+func TestOnlyTraefikKeepsTheSocketOfTheEngine(t *testing.T) {
+	t.Parallel()
+	for image, stays := range map[string]bool{"traefik:v3.1": true, "containrrr/watchtower": false, "acme/traefik-updater": false} {
+		text := "services: {api: {image: api}, tool: {image: '" + image + "', volumes: ['./docker.sock:/var/run/docker.sock:ro']}}"
+		copied, err := privateOf(t, t.TempDir(), text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, has := copied.Services["tool"]; has != stays {
+			t.Errorf("the copy has %s: %v, want %v", image, has, stays)
+		}
+	}
+}
+
+func TestACopyHasNoRightsOverTheMachine(t *testing.T) {
+	t.Parallel()
+	copied, err := privateOf(t, t.TempDir(),
+		"services: {db: {image: db, privileged: true, device_cgroup_rules: ['b 8:* rmw'], cap_add: [NET_ADMIN, cap_sys_time]}}")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	db := copied.Services["db"]
+	if db.Privileged || len(db.DeviceCgroupRules) > 0 || !slices.Equal(db.CapAdd, []string{"NET_ADMIN"}) {
+		t.Errorf("the copy has privileged: %v, the rules %q and the capabilities %q", db.Privileged, db.DeviceCgroupRules, db.CapAdd)
 	}
 }
 

@@ -90,6 +90,7 @@ func (p *privateCopy) rewriteService(s object, config types.ServiceConfig) {
 	if dependencies, has := s["depends_on"].(object); has { // an absent service is one with `required: false`
 		maps.DeleteFunc(dependencies, p.lacks)
 	}
+	dropRights(s, config)
 	p.joinCopies(s, config)
 	p.rewriteNetworks(s, config)
 
