@@ -312,6 +312,7 @@ func (h *huntOptions) here(ctx context.Context, stdout io.Writer, p *launch.Plan
 	if p.Application() || p.Folder() != nil {
 		h.Folder = strings.Replace(p.System, "./.:", ".:", 1)
 	}
+	h.ReplayFlags = p.ReplayFlags()
 	h.Earlier = h.earlierHunts()
 	h.Functions = strings.Fields(strings.ReplaceAll(p.Functions, ",", " "))
 

@@ -120,7 +120,7 @@ For other runs, it tries the other system and then the original, and exits with 
 
 				err = cmp.Or(within("count", count, 1, launch.CountMax), f.vary(ordinary, nodeArgs, nodeEnv), f.stop(stopAt, len(changes) > 0))
 				if c.Flags().Changed("converge-within") {
-					err = cmp.Or(err, within("converge-within", converge, time.Millisecond, 24*time.Hour))
+					err = cmp.Or(err, within("converge-within", converge, time.Millisecond, launch.ConvergeMax))
 					f.settings.Bounds.Converge = converge
 					f.settings.NoteTyped("converge-within")
 					f.varied = true

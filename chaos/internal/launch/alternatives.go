@@ -23,8 +23,13 @@ func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
 
 	for _, name := range slices.Sorted(maps.Keys(f.Alternatives)) {
 		if len(f.Alternatives[name]) > 0 { // a variant removes a group with an empty list
-			groups = append(groups, f.Alternatives[name])
+			groups = append(groups, masked(f.Alternatives[name]))
 		}
+	}
+
+	plain, err := p.plainSettings(slices.Concat(groups...))
+	if err != nil {
+		return nil, nil, usage("the alternatives of x-raftlab: %w", err)
 	}
 	if len(groups) == 0 || p.Virtual() {
 		return groups, nil, nil
@@ -34,7 +39,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
 		return nil, []swarm.Gap{{What: "the alternatives of x-raftlab", Why: why}}, nil
 	}
 
-	_, _, err = p.overrideFor(slices.Concat(groups...))
+	_, _, err = p.overrideFor(plain)
 	if err != nil {
 		return nil, nil, usage("the alternatives of x-raftlab: %w", err)
 	}
@@ -93,7 +98,7 @@ func (p *Plan) addSettings(o *compose.Options, dir string) error {
 	if len(p.Schedule.Settings) == 0 {
 		return nil
 	}
-	source, override, err := p.overrideFor(p.Schedule.Settings)
+	source, override, err := p.overrideFor(p.nodeSettings())
 	if err != nil {
 		return usage("%s has a line `setting`: %w", p.origin, err)
 	}

@@ -18,7 +18,7 @@ func (p *Plan) ClientProgram() (client program.Options, err error) {
 	if p.adapter.folder != nil {
 		client.Env = p.adapter.folder.Env()
 	}
-	variables, _ := setting.Split(p.Schedule.Settings...) // a client may create the table or the bucket that a setting concerns
+	variables, _ := setting.Split(p.nodeSettings()...) // a client may create the table or the bucket that a setting concerns
 	client.Env = setting.Replace(client.Env, variables...)
 	if p.Virtual() {
 		client.Spawn = p.spawn

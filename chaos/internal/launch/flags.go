@@ -233,6 +233,9 @@ func (f Flags) defaultFaults() (string, error) {
 	return strings.Join(faults, ","), nil
 }
 
+// ConvergeMax limits --converge-within. In virtual time, a long wait tells a slow recovery from none.
+const ConvergeMax = 24 * time.Hour
+
 // checkValues refuses the values that Settings would take for "not set", and wrong values of the flags that are no settings.
 func (f *Flags) checkValues() error {
 	for _, limit := range []struct {
@@ -243,8 +246,13 @@ func (f *Flags) checkValues() error {
 		{"election", f.Pace.Election}, {"recovery", f.Pace.Recovery}, {"operation-timeout", f.OperationTimeout},
 		{"start-within", f.StartWithin},
 	} {
+		longest := time.Hour
+		if limit.flag == "converge-within" {
+			longest = ConvergeMax
+		}
+
 		if f.given(limit.flag) {
-			if err := Within(limit.flag, limit.Duration, time.Millisecond, time.Hour); err != nil {
+			if err := Within(limit.flag, limit.Duration, time.Millisecond, longest); err != nil {
 				return err
 			}
 		}

@@ -64,6 +64,8 @@ type Plan struct {
 
 	copied *projectcopy.Plan // nil unless the lab makes a private copy of a project, and could read it
 
+	unmaskedSettings map[string]string // by the lines of the schedule, which have stars for a secret
+
 	huntValues map[string]string // the fields that SetHuntFields has given to the flags of a hunt
 
 	folderClient bool // the client is the one that the folder of the system names
@@ -98,6 +100,9 @@ func Resolve(r Request) (*Plan, error) {
 	}
 
 	if err := p.makeSchedule(seed); err != nil {
+		return nil, err
+	}
+	if err := p.maskSettings(); err != nil {
 		return nil, err
 	}
 	p.Asked.Settings = p.Asked.withoutSecrets()

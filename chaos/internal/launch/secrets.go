@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/mask"
 )
 
@@ -62,6 +63,29 @@ func (s Settings) SplitSecret(flag, text string) (secret, rest string) {
 	return strings.Join(secrets, " "), strings.Join(others, " ")
 }
 
+// ReplayFlags returns the end of a command that repeats a run of the plan: the flags that select running containers, and those whose
+// stars the user must replace.
+func (p *Plan) ReplayFlags() (text string) {
+	s := p.Asked.Settings
+	add := func(flag, value string) {
+		if value != "" {
+			text += " --" + flag + " " + humanize.Quoted(value)
+		}
+	}
+	add("project", s.Project)
+	add("selector", s.Selector)
+
+	isKnown := func(variable string) bool { return !mask.Applied(variable) || s.isDeclared(originOf(variable)) }
+	s.NodeEnv = strings.Join(slices.DeleteFunc(strings.Fields(s.NodeEnv), isKnown), " ")
+	for _, flag := range FreeTextFlags() {
+		value := *s.freeTexts()[flag]
+		if mask.Applied(value) && !s.isDeclared(flag) {
+			add(flag, value)
+		}
+	}
+	return text
+}
+
 // readSecrets replaces the stars in the settings, and tells package mask the secrets.
 func (p *Plan) readSecrets() error {
 	var fields map[string]string
@@ -74,7 +98,7 @@ func (p *Plan) readSecrets() error {
 		text := p.freeTexts()[flag]
 		if mask.Applied(*text) {
 			plain, isWhole := p.unmasked(flag, *text, fields[flag])
-			if !isWhole {
+			if !isWhole || mask.Applied(plain) {
 				missing = append(missing, "--"+flag+" '"+*text+"'")
 			}
 			*text = plain

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"raftlab/harness/testenv"
+	"raftlab/internal/mask"
 )
 
 func folderWith(t *testing.T, files map[string]string) string {
@@ -75,6 +76,68 @@ func TestAStoredRunHasNoSecretOfAFlagAndAsksForIt(t *testing.T) {
 		if got := *third.freeTexts()[flag]; err != nil || got != text || rest != "" {
 			t.Errorf("with --%s, the run gets %q, and also %q (%v)", flag, got, rest, err)
 		}
+	}
+}
+
+func TestStarsDoNotGiveASecretBack(t *testing.T) {
+	t.Parallel()
+	for flag, text := range map[string]string{"node-env": "DB_PASSWORD=********", "node-args": "--password ********"} {
+		p := &Plan{Request: Request{Texts: map[string]string{flag: text}}}
+		*p.freeTexts()[flag] = text
+		if p.readSecrets() == nil {
+			t.Errorf("the nodes get --%s %s", flag, text)
+		}
+	}
+}
+
+func TestTheCommandForAFixHasTheFlagsThatReplayAsksFor(t *testing.T) {
+	t.Parallel()
+	p := &Plan{}
+	p.Asked.Settings = Settings{
+		Project: "shop", NodeEnv: "LOG=1 A_TOKEN=****** B_TOKEN=******", NodeArgs: "--fast", Client: "c --token ******",
+		Declared: "client node-env:B_TOKEN",
+	}
+	if got, want := p.ReplayFlags(), " --project shop --node-env 'A_TOKEN=******'"; got != want {
+		t.Errorf("the flags are %q, want %q", got, want)
+	}
+}
+
+func TestAScheduleHasNoSecretOfAnAlternativeButTheNodesGetIt(t *testing.T) {
+	t.Parallel()
+	const plain = "AUTH_TOKEN=in-an-alternative-4711 --fast"
+	adapter, err := findAdapter(folderWith(t, map[string]string{
+		"compose.yaml": "services: {db: {image: x}}\nx-raftlab: {client: sh, port: 80, alternatives: {auth: [" + plain + ", --slow]}}",
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	stored := []string{plain}
+	for range 2 { // the second plan reads the schedule of the first
+		p := &Plan{adapter: adapter}
+		p.Schedule.Settings = stored
+		if err := p.maskSettings(); err != nil {
+			t.Fatal(err)
+		}
+
+		stored = p.Schedule.Settings
+		if strings.Contains(p.Schedule.String(), "4711") || p.nodeSettings()[0] != plain {
+			t.Errorf("the schedule has %q, and the nodes get %q", stored, p.nodeSettings())
+		}
+	}
+}
+
+func TestAPasswordInACommandOfTheProjectIsMasked(t *testing.T) {
+	t.Parallel()
+	_, err := findAdapter(folderWith(t, map[string]string{
+		"compose.yaml": "services: {api: {image: x}}\nx-raftlab: {prepare: 'fetch --token in-prepare-4711', " +
+			"load: {api: 'curl -u admin:in-a-load-4711 http://api/'}}",
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := mask.Text("in-prepare-4711 in-a-load-4711"); strings.Contains(got, "4711") {
+		t.Errorf("a log gets %s", got)
 	}
 }
 

@@ -232,7 +232,7 @@ func (virtualBackend) build(ctx context.Context, p *Plan, s *setup) error {
 	own.IgnoreFsync = p.IgnoreFsync
 	p.lab = &own
 
-	variables, arguments := setting.Split(p.Schedule.Settings...)
+	variables, arguments := setting.Split(p.nodeSettings()...)
 	p.lab.Args = append(arguments, strings.Fields(p.NodeArgs)...)
 	p.lab.Env = append(strings.Fields(p.NodeEnv), variables...) // the first of two values counts
 

@@ -307,7 +307,7 @@ func (p *Plan) CommandLines() (lines []string) {
 	if p.lab == nil {
 		return nil
 	}
-	_, arguments := setting.Split(p.Schedule.Settings...)
+	_, arguments := setting.Split(p.nodeSettings()...)
 	for _, m := range p.lab.Machines {
 		if m.Container != nil { // as in a container
 			continue

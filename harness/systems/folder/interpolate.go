@@ -79,9 +79,11 @@ func (f *Folder) interpolate() error {
 			if err != nil && failed == nil {
 				failed = fmt.Errorf("the alternatives for %s in x-raftlab: %w", name, err)
 			}
+			mask.AddCommand(f.Alternatives[name][i])
 		}
 	}
 
+	mask.AddPasswordsIn(f.Prepare)
 	unfilled := f.interpolateApplication(variables.Resolve, substitute)
 	for _, named := range variableName.FindAllStringSubmatch(f.Prepare, -1) {
 		if value, set := variables[named[1]]; set && value != os.Getenv(named[1]) {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/template"
 	"mvdan.cc/sh/v3/syntax"
+
+	"raftlab/internal/mask"
 )
 
 // This file puts the values of variables into commands, so that no shell reads a value as code. With A=x$y, the script `login '$A'` becomes
@@ -66,6 +68,8 @@ func (c Command) filled(lookup template.Mapping, replace func(word string, looku
 			return nil, err
 		}
 	}
+
+	mask.AddPasswordsIn(strings.Join(filled, " "))
 	return filled, nil
 }
 

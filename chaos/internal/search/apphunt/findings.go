@@ -81,7 +81,7 @@ func (l *listing) describe(failed ledger.Failure, try *ledger.Try, o *hunt.Outco
 		Symptom: failed.Check, Checks: checks, Symptoms: checks, Also: o.Symptoms.Without(checks).Names(), Safety: failed.Proven,
 		After: time.Since(l.Began), CPU: l.Summary.CPU.Spent(), Excuse: o.Excuse,
 		Faults: hunt.FaultsOf(o.Run), Promise: hunt.PromiseOf(o.Run, len(o.Nodes)),
-		Schedule: o.Run.String(), Dir: o.Dir, Folder: l.Folder, Repeat: l.Command(o.ScheduleFile()),
+		Schedule: o.Run.String(), Dir: o.Dir, Folder: l.Folder, ReplayFlags: l.ReplayFlags, Repeat: l.Command(o.ScheduleFile()),
 		Struck: o.Application.Struck(checks, o.Faults), Faultless: len(failed.Blamed) == 0, Step: stepStory(o, failed.Check),
 		Consequences: o.Application.Consequences(failed.Check), Follows: o.Application.Follows(failed.Check),
 		Fix: o.Application.FixFor(failed.Check, o.Application.Blamed(o.Faults)[failed.Check]),

@@ -56,6 +56,7 @@ func (s *searcher) newVariant(o *hunt.Outcome, part findings.Part) *Variant {
 		Runs:         1,
 		Workload:     unusual(o.Run, s.Space.Workloads),
 		Folder:       s.Folder,
+		ReplayFlags:  s.ReplayFlags,
 		FirstDir:     o.Dir,
 		OnlyOrdinary: o.Replayed != "",
 	}
@@ -100,7 +101,7 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.Schedule = o.Run.String()
 	v.Repeat = s.Command(o.ScheduleFile()) + v.ModelFlag()
 	if v.OnlyOrdinary {
-		v.Repeat = "raftlab replay " + humanize.Quoted(o.Dir) + " --count 10 --until-fail"
+		v.Repeat = "raftlab replay " + humanize.Quoted(o.Dir) + " --count 10 --until-fail" + v.ReplayFlags
 	}
 }
 

@@ -78,7 +78,8 @@ type Application struct {
 	// Busy returns the share of the cores that has been busy of late. With Room, a further copy starts only while cores are idle.
 	Busy func(span time.Duration) float64
 
-	Folder string // the value of --system
+	Folder      string // the value of --system
+	ReplayFlags string // see summary.Finding
 }
 
 // State is a hunt in progress.

@@ -81,6 +81,9 @@ type Finding struct {
 	Below    []OtherRun `json:"below,omitempty"`     // a run of each further variant and of each consequence
 	Ordinary *Ordinary  `json:"ordinary,omitempty"`  // only in virtual time
 
+	// ReplayFlags ends each command `raftlab replay`. It begins with a space, unless it is empty.
+	ReplayFlags string `json:"replay_flags,omitempty"`
+
 	// The next fields tell the earliest violation of the run as its report does: see report.Story.
 	Title    string   `json:"title,omitempty"`
 	Facts    []string `json:"facts,omitempty"`
