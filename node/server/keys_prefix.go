@@ -113,7 +113,14 @@ func (k *keyHandler) checkPage(x *exchange, p parameters, reply *listReply, now 
 	}
 
 	size, err := strconv.Atoi(x.r.Header.Get(headerTreeSize))
-	if err != nil || !isSameTree(k.store.View(), p, size) {
+	if err != nil {
+		return changed
+	}
+
+	// The view is newer than the page, which may have a key that has come and gone.
+	view, sincePage := k.store.View(), p
+	sincePage.at = now.Index
+	if k.checkUnchanged(sincePage, reply.Next, view.At) != nil || !isSameTree(view, p, size) {
 		return changed
 	}
 	reply.Index = now.Index
