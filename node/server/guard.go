@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"raftlab/node/founding"
 	"raftlab/node/transport"
 )
 
@@ -19,6 +20,7 @@ import (
 //   - Without a token, every caller may use every route, but only at a loopback address, unless the node is open. checkHost then refuses
 //     web pages of other sites.
 type guard struct {
+	node        Node
 	tokens      *Tokens
 	open        bool            // see Config.Open
 	certificate bool            // streams between nodes require a certificate
@@ -48,7 +50,7 @@ func newGuard(c Config, hosts string) *guard {
 			}
 		}
 	}
-	return &guard{tokens: c.Tokens, open: c.Open, certificate: c.TLS != nil && c.TLS.Mutual(), names: names, log: c.Logger}
+	return &guard{node: c.Node, tokens: c.Tokens, open: c.Open, certificate: c.TLS != nil && c.TLS.Mutual(), names: names, log: c.Logger}
 }
 
 // openPaths need no token, because their replies tell only whether the node is running and ready.
@@ -104,6 +106,12 @@ func (g *guard) checkAddress(r *http.Request) *failure {
 func (g *guard) checkPeer(r *http.Request) *failure {
 	peerHasToken := isNodeStream(r.URL.Path) && tokenOf(r) != ""
 	if !peerHasToken || g.open || g.tokens.required() {
+		return nil
+	}
+
+	// A lone founder has no peers, so the transport refuses the stream. It must see it, to learn that another cluster claims the address.
+	status := g.node.Status()
+	if founding.IsLone(status.Configuration, status.ConfigurationIndex) {
 		return nil
 	}
 

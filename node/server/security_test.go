@@ -251,6 +251,7 @@ func TestANodeWithoutATokenRefusesThePeersThatHaveOneUnlessItIsOpen(t *testing.T
 	for open, want := range map[bool]int{false: 403, true: 200} {
 		configure := func(c *Config) {
 			c.Open, c.Stream = open, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+			c.Node.(*fakeNode).status = func(s node.Status) node.Status { s.ConfigurationIndex = 2; return s } // no lone founder
 		}
 		plain, _ := startFake(t, configure)
 		do(t, plain, "GET", transport.Path, "", bearer...).want(t, want)

@@ -28,3 +28,13 @@ func TestALoneFounderStopsWhenItsOldClusterReturns(t *testing.T) {
 	launch(t, nodes[1].address, nodes[1].data)
 	lone.awaitFailure(claimed)
 }
+
+// A new shell has another working directory, and lacks RAFTD_TOKEN too.
+func TestAFirstNodeWithoutItsDataAndItsTokenDoesNotServeBesideItsCluster(t *testing.T) {
+	t.Parallel()
+	first := start(t, "", t.TempDir(), "--token", "secret")
+	start(t, "", t.TempDir(), "--token", "secret", "--join", first.address)
+	first.kill()
+
+	launch(t, first.address, t.TempDir()).awaitFailure(claimed)
+}
