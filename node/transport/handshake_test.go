@@ -2,12 +2,17 @@ package transport
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"raftlab/raft"
 )
@@ -44,15 +49,15 @@ func fakeNode(t *testing.T, protocol, header string, serve func(net.Conn, *bufio
 }
 
 // shake sends a node the handshake of the peer `from`, and returns the connection of the accepted stream.
-func shake(t *testing.T, n *testNode, from raft.ID) net.Conn {
+func shake(t *testing.T, n *testNode, from raft.ID, headerLines ...string) net.Conn {
 	t.Helper()
 	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", n.address)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s: %x\r\n%s: %x\r\n%s: %x\r\n\r\n",
-		Path, Protocol, headerCluster, uint64(ours), headerFrom, uint64(from), headerTo, uint64(n.id))
+	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s: %x\r\n%s: %x\r\n%s: %x\r\n%s\r\n",
+		Path, Protocol, headerCluster, uint64(ours), headerFrom, uint64(from), headerTo, uint64(n.id), strings.Join(headerLines, ""))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,5 +76,33 @@ func TestListenNeedsATokenBeyondLoopback(t *testing.T) {
 			peers.Close()
 			t.Errorf("Listen has accepted the token %q", c.Token)
 		}
+	}
+}
+
+func TestListenEndsTheStreamsOfARemovedToken(t *testing.T) {
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &testNode{id: 1, address: free.Addr().String()}
+	n.cluster.Store(uint64(ours))
+	_ = free.Close()
+
+	var tokens atomic.Value
+	tokens.Store([]string{"old"})
+	n.Transport, err = Listen(Config{Self: n.id, Address: n.address, IdleTimeout: time.Hour, Tokens: func() []string { return tokens.Load().([]string) }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	n.Attach(stub{n, behavior{}})
+
+	conn := shake(t, n, 2, "Authorization: Bearer old\r\n")
+	tokens.Store([]string{"new"})
+
+	_ = conn.SetReadDeadline(time.Now().Add(20 * time.Second))
+	_, err = io.Copy(io.Discard, conn)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error("the stream has outlasted its token")
 	}
 }

@@ -73,8 +73,15 @@ func (t *Transport) requireToken(next http.Handler) http.Handler {
 	current()
 
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		known := slices.ContainsFunc(current(), func(token string) bool { return hasToken(r, token) })
-		if known || !required.Load() {
+		admitted := func() bool {
+			known := slices.ContainsFunc(current(), func(token string) bool { return hasToken(r, token) })
+			return known || !required.Load()
+		}
+		if admitted() {
+			ended := make(chan struct{})
+			defer close(ended)
+			go closeIfRefused(r.Context().Value(connectionKey{}).(net.Conn), admitted, ended)
+
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -85,6 +92,30 @@ func (t *Transport) requireToken(next http.Handler) http.Handler {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		t.cfg.Refuse(w, r, http.StatusUnauthorized, "transport: the token is missing or wrong; give all nodes the same Config.Token")
 	})
+}
+
+type connectionKey struct{}
+
+func withConnection(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, connectionKey{}, conn)
+}
+
+// closeIfRefused ends a stream whose token is removed. It waits until a peer with a valid token has moved its requests; see renewForTokens.
+func closeIfRefused(conn net.Conn, admitted func() bool, ended <-chan struct{}) {
+	ticker := time.NewTicker(TokenCheckInterval)
+	defer ticker.Stop()
+
+	for admittedAt := time.Now(); time.Since(admittedAt) < 4*TokenCheckInterval; {
+		select {
+		case <-ended:
+			return
+		case <-ticker.C:
+		}
+		if admitted() {
+			admittedAt = time.Now()
+		}
+	}
+	_ = conn.Close()
 }
 
 // hasToken compares hashes, so that its duration reveals nothing about the token. net/http trims a header, and so the line end of a token.

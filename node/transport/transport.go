@@ -185,7 +185,7 @@ func Listen(c Config) (*Transport, error) {
 	mux := http.NewServeMux()
 	mux.Handle(Path, t)
 	mux.HandleFunc(SnapshotPath, t.ServeSnapshot)
-	t.server = &http.Server{Handler: t.requireToken(mux)}
+	t.server = &http.Server{Handler: t.requireToken(mux), ConnContext: withConnection}
 	go t.server.Serve(listener) // returns after Close
 	return t, nil
 }
