@@ -93,12 +93,8 @@ func treeNamedBy(key string) string {
 
 // refuseIfTree returns an error for a deletion that has found nothing, if keys begin with the prefix that its user has probably meant.
 func (s *session) refuseIfTree(ctx context.Context, tree, reason string) error {
-	keys, err := s.client.Count(ctx, tree)
-	var e *client.Error
-	outOfReach := errors.As(err, &e) && (e.Code == "forbidden" || e.Code == "bad_parameter") // the token has no such tree, or no key is so long
+	keys, err := s.countMeant(ctx, tree)
 	switch {
-	case outOfReach:
-		return nil
 	case err != nil:
 		return err
 	case keys == 0:
@@ -107,4 +103,15 @@ func (s *session) refuseIfTree(ctx context.Context, tree, reason string) error {
 		return fmt.Errorf("nothing was deleted, because %s; to delete all keys, use --all", reason)
 	}
 	return fmt.Errorf("nothing was deleted, because %s; to delete the keys that begin with %s (%d), use --prefix %[2]s", reason, word(tree), keys)
+}
+
+// countMeant returns the number of keys with a prefix that the user has not named, and may have no right to.
+func (s *session) countMeant(ctx context.Context, tree string) (int, error) {
+	keys, err := s.client.Count(ctx, tree)
+	var e *client.Error
+	outOfReach := errors.As(err, &e) && (e.Code == "forbidden" || e.Code == "bad_parameter") // the token has no such tree, or no key is so long
+	if outOfReach {
+		return 0, nil
+	}
+	return keys, err
 }

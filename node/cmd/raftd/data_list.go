@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/node/client"
@@ -23,6 +24,11 @@ func listKeys(s *session) error {
 		if *count && *delimiter != "" {
 			return misused("--count tells the number of keys at all levels, so it allows no --delimiter")
 		}
+		err := s.refusePattern(ctx)
+		if err != nil {
+			return err
+		}
+
 		if *count {
 			keys, err := s.client.Count(ctx, s.prefix())
 			if err != nil {
@@ -41,6 +47,24 @@ func listKeys(s *session) error {
 		}
 		return s.printTree(tree)
 	})
+}
+
+// refusePattern returns an error for a prefix such as app/*, if it has no key and app/ has some. The tree would look empty.
+func (s *session) refusePattern(ctx context.Context) error {
+	tree, isPattern := strings.CutSuffix(s.prefix(), "*")
+	if !isPattern {
+		return nil
+	}
+
+	named, err := s.client.Count(ctx, s.prefix())
+	if err != nil || named > 0 {
+		return err
+	}
+	meant, err := s.countMeant(ctx, tree)
+	if err != nil || meant == 0 {
+		return err
+	}
+	return fmt.Errorf("a prefix is plain text, and no key begins with %s; to list the keys that begin with %s (%d), leave out the *", word(s.prefix()), word(tree), meant)
 }
 
 // readPages gives each page its own timeout, because a tree can have any size.

@@ -54,3 +54,13 @@ func TestAListPrintsOneStateOfATreeThatIsReplacedBetweenItsPages(t *testing.T) {
 		}
 	}
 }
+
+func TestAListOfAPatternIsNoEmptyTree(t *testing.T) {
+	t.Parallel()
+	n := start(t, "", t.TempDir())
+	expectCommand(t, exitOK, "put", "shop/a", "v", "--nodes", n.address)
+
+	expectCommand(t, exitFailure, "list", "shop/*", "--nodes", n.address)
+	expectCommand(t, exitFailure, "list", "shop/*", "--count", "--nodes", n.address)
+	expectCommand(t, exitOK, "list", "empty/*", "--nodes", n.address)
+}

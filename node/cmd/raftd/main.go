@@ -98,6 +98,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 		if len(args) > 0 && args[0] == "help" {
 			args = nil
 		}
+		// After -- or a flag, --help would be data, and the command would run.
+		end := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") })
+		if end >= 0 {
+			args = args[:end]
+		}
 		return run(append(slices.Clone(args), "--help"), stdout, stderr)
 	default:
 		err = misused("unknown command %q; the commands are serve, get, put, delete, list, watch, lock, "+

@@ -112,7 +112,7 @@ func TestEachLevelHasItsOwnHelp(t *testing.T) {
 	for _, command := range []string{"get", "put", "delete", "list", "watch", "lock", "status", "members", "members list", "members add", "members remove",
 		"health", "backup", "restore", "recover", "wal", "wal dump", "wal verify", "version"} {
 		words := strings.Fields(command)
-		for _, args := range [][]string{append(words, "--help"), append([]string{"help"}, words...)} {
+		for _, args := range [][]string{append(words, "--help"), append([]string{"help"}, words...), strings.Fields("help " + command + " --nodes")} {
 			printed := expectCommand(t, exitOK, args...)
 			if !strings.HasPrefix(printed, "  raftd "+words[0]+" ") || strings.Contains(printed, "raftd serve") {
 				t.Errorf("raftd %s printed:\n%s", strings.Join(args, " "), printed)
