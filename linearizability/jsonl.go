@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -363,5 +364,22 @@ func decode(line []byte, into any) error {
 	if err := d.Decode(into); err != nil {
 		return fmt.Errorf("not a record of this format: %w", err)
 	}
-	return nil // json.Unmarshal in take has already refused trailing data
+	return checkFields(line) // json.Unmarshal in take has already refused trailing data
+}
+
+// checkFields refuses a valid record that has a field twice. Package json would keep only the last one, in any letter case.
+func checkFields(record []byte) error {
+	d := json.NewDecoder(bytes.NewReader(record))
+	_, err := d.Token() // the brace
+	var seen []string
+	for err == nil && d.More() {
+		token, _ := d.Token()
+		name, _ := token.(string)
+		if slices.ContainsFunc(seen, func(earlier string) bool { return strings.EqualFold(earlier, name) }) {
+			return fmt.Errorf("the field %s occurs twice, as if two records had become one", name)
+		}
+		seen = append(seen, name)
+		err = d.Decode(new(json.RawMessage))
+	}
+	return err
 }

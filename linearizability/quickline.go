@@ -3,6 +3,7 @@ package linearizability
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"time"
 	"unicode/utf8"
 )
@@ -26,6 +27,7 @@ func (q *quickLine) read(line []byte) (op Operation, kind string) {
 	default:
 		return op, ""
 	}
+	seen := make([][]byte, 0, 16)
 	for !q.gaveUp && q.skip(`,"`) {
 		end := bytes.IndexByte(q.rest, '"')
 		if end < 0 {
@@ -35,6 +37,11 @@ func (q *quickLine) read(line []byte) (op Operation, kind string) {
 		if q.rest = q.rest[end:]; !q.skip(`":`) {
 			return op, ""
 		}
+		if slices.ContainsFunc(seen, func(earlier []byte) bool { return bytes.Equal(earlier, field) }) {
+			return op, ""
+		}
+		seen = append(seen, field)
+
 		switch {
 		case string(field) == "id":
 			op.ID = q.number()

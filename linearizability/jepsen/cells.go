@@ -19,19 +19,25 @@ type dataCell struct {
 	isSent   bool // by a client; otherwise, the store has returned it, or the function has no use for it
 }
 
+// hasSpaces reports whether the cell has a text with spaces around it. A store that adds or drops them has changed the value.
+func (c dataCell) hasSpaces() bool {
+	word := strings.TrimSpace(c.spelling)
+	return word != c.spelling && !isNullWord(word)
+}
+
 // meaning is what the reader makes of a cell.
 type meaning struct {
 	keyColumn int // from 1; 0 for a value
 	json      string
 }
 
-// checkSpellings refuses a text in which two keys or two written values would become one, or a written value would become an empty cell. It
+// checkSpellings refuses a text in which two keys or two values would become one, or a written value would become an empty cell. It
 // reads the rows twice, so that it need remember only the cells that the reader changes.
 func (s sheet) checkSpellings(d declarations) (err error) {
 	changed := map[meaning]dataCell{}
 	s.eachDataCell(d, mayChange, func(c dataCell) {
 		_, known := changed[c.meaning]
-		if c.isSent && !known {
+		if (c.isSent || c.hasSpaces()) && !known {
 			changed[c.meaning] = c
 		}
 	})
@@ -42,7 +48,7 @@ func (s sheet) checkSpellings(d declarations) (err error) {
 	s.eachDataCell(d, func(string) bool { return true }, func(c dataCell) {
 		first, found := changed[c.meaning]
 		hidesValue := c.keyColumn == 0 && isNullWord(strings.TrimSpace(first.spelling)) && strings.TrimSpace(first.spelling) != ""
-		if err == nil && found && first.spelling != c.spelling && (c.isSent || hidesValue) {
+		if err == nil && found && first.spelling != c.spelling && (c.isSent || hidesValue || first.hasSpaces()) {
 			err = advice.At(c.line, "the cell %q would count as %q in line %d; if they are the same, spell them alike, and otherwise convert the file to JSON",
 				short(c.spelling), short(first.spelling), first.line)
 		}
@@ -79,7 +85,11 @@ func (s sheet) eachDataCell(d declarations, wanted func(spelling string) bool, y
 		}
 		line, _ := rows.FieldPos(0)
 
-		for i, spelling := range s.spellings(cells, s.text[from:rows.InputOffset()])[:len(columns)] {
+		row := s.text[from:rows.InputOffset()]
+		trimmed := slices.Clone(cells)
+		s.trim(rows, trimmed, row)
+
+		for i, spelling := range s.spellings(cells, trimmed, row)[:len(columns)] {
 			if !wanted(spelling) {
 				continue
 			}
@@ -90,7 +100,7 @@ func (s sheet) eachDataCell(d declarations, wanted func(spelling string) bool, y
 			}
 
 			var json strings.Builder
-			s.writeCell(&json, s.trim(cells[i]), as == keyRole)
+			s.writeCell(&json, trimmed[i], as == keyRole)
 			writes := function != "" && !isRead(function) && function != "delete" && function != "release"
 			c := dataCell{meaning{0, json.String()}, spelling, s.above + line, writes && (as == valueRole || as == newRole)}
 			if as == keyRole {
@@ -123,15 +133,11 @@ func (s sheet) hasLeadingSpace(row string) bool {
 }
 
 // spellings returns the cells of a row with their spaces, unless the spaces align the columns.
-func (s sheet) spellings(cells []string, row string) []string {
+func (s sheet) spellings(cells, trimmed []string, row string) []string {
 	switch {
 	case s.keepsSpaces:
 		return cells
 	case s.padded || s.isPaddedRow(row):
-		trimmed := make([]string, len(cells))
-		for i, cell := range cells {
-			trimmed[i] = strings.TrimSpace(cell)
-		}
 		return trimmed
 	case !s.hasLeadingSpace(row):
 		return cells

@@ -152,6 +152,7 @@ func (d *declarations) fromCSV(text string) (string, error) {
 	rows := s.reader(strings.Repeat("\n", s.above), s.text)
 	rows.ReuseRecord = true
 	for written, asked := 1, int64(0); ; {
+		from := max(0, rows.InputOffset()-int64(s.above))
 		cells, err := rows.Read()
 		if errors.Is(err, io.EOF) {
 			return out.String(), s.checkSpellings(*d)
@@ -181,6 +182,7 @@ func (d *declarations) fromCSV(text string) (string, error) {
 
 		out.WriteString(strings.Repeat("\n", line-written))
 		written = line
+		s.trim(rows, cells, s.text[from:rows.InputOffset()-int64(s.above)])
 		if err := s.writeRow(&out, cells); err != nil {
 			return "", advice.At(line, "%w", err)
 		}
@@ -209,7 +211,7 @@ func (s sheet) writeRow(out *strings.Builder, cells []string) error {
 
 	out.WriteByte('{')
 	for i, name := range s.header {
-		cell := s.trim(cells[i])
+		cell := cells[i]
 		if strings.Contains(cell, "E+") && rounded.MatchString(cell) {
 			return fmt.Errorf("the column %s has %s, which a spreadsheet has rounded; use the original file", name, cell)
 		}
@@ -221,11 +223,28 @@ func (s sheet) writeRow(out *strings.Builder, cells []string) error {
 	return nil
 }
 
-func (s sheet) trim(cell string) string {
+// trim drops the spaces around the cells of the row that the reader has just read. If spaces align the columns, those in quotes stay.
+func (s sheet) trim(rows *csv.Reader, cells []string, row string) {
 	if s.keepsSpaces {
-		return cell
+		return
 	}
-	return strings.TrimSpace(cell)
+	for i, cell := range cells {
+		trimmed := strings.TrimSpace(cell)
+		staysWhole := trimmed == cell || isQuoted(rows, i, row) && (s.padded || s.isPaddedRow(row))
+		if !staysWhole {
+			cells[i] = trimmed
+		}
+	}
+}
+
+func isQuoted(rows *csv.Reader, cell int, row string) bool {
+	firstLine, _ := rows.FieldPos(0)
+	line, column := rows.FieldPos(cell)
+	row = strings.TrimLeft(row, "\r\n")
+	for range line - firstLine {
+		_, row, _ = strings.Cut(row, "\n")
+	}
+	return column <= len(row) && row[column-1] == '"'
 }
 
 func isNullWord(cell string) bool {

@@ -48,11 +48,13 @@
 // A line is read, refused or counted; log.go has the rules for logs. The titles and comments of CSV are counted, and so are comments with
 // a map in EDN and JSON. A file that is cut off has History.Torn, but CSV that is cut off within its last cell looks complete.
 //
-// A store may return 5.0 for 5, so a number has one meaning in each spelling. If the clients themselves use two spellings, or if a string
-// looks like another value of the file, package judge compares both readings (twins.go).
+// A store may return 5.0 for 5, so a number has one meaning in each spelling. If the clients themselves use two spellings, if a string
+// looks like another value of the file, if two values differ only in their tags, or if records have both a write of "" and a read of null,
+// package judge compares both readings (twins.go).
 //
 // In CSV, a value null, nil, <nil>, none, nan, na or n/a is an empty one. Spaces around a cell count only in a file that has the function
-// append and no padded columns. A file is refused if these rules would make two keys or two written values equal (cells.go).
+// append and no padded columns, and within the quotes of a padded column. A file is refused if these rules would make two keys or two values
+// equal (cells.go).
 //
 // # Other tools
 //

@@ -34,6 +34,7 @@ type declarations struct {
 	form           string // empty unless the text was translated from a known form
 	ofForm, ofUser []mapping.Rule
 	isCSV          bool
+	keyParts       []string // the paths of the fields that make up the key of an event, if some events lack one of them
 
 	skips   []mapping.Rule // of the user
 	skipped int            // lines

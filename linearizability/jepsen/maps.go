@@ -22,11 +22,12 @@ type mapReader struct {
 	line, counted int // the line of the byte with the position `counted`
 	lists         int // the lists of events so far
 
-	events    int               // including the present one
-	keys      []cell            // of the present event
-	unswapped bool              // the present event has the field swapped, and it is false
-	keyLike   map[string]string // the first value of each field that may name a key
-	otherKey  error             // describes the first such field that has a second value
+	events           int               // including the present one
+	keys             []cell            // of the present event
+	keysMin, keysMax int               // the numbers of these cells in the events that have one
+	unswapped        bool              // the present event has the field swapped, and it is false
+	keyLike          map[string]string // the first value of each field that may name a key
+	otherKey         error             // describes the first such field that has a second value
 
 	operations *operationReader
 
@@ -42,6 +43,10 @@ var errUnclosed = errors.New("the last bracket is not closed")
 // readMaps describes in `torn` a text that ends too early.
 func (d declarations) readMaps(text string, parts []part) (t *table, torn string, err error) {
 	r, torn, err := d.readParts(text, parts, "time")
+	if err == nil && r.omitsKeyParts() {
+		d.keyParts = r.keyFields()
+		r, torn, err = d.readParts(text, parts, "time")
+	}
 	if err == nil && r.untimed() {
 		var field string
 		field, err = r.otherTimeField()
@@ -350,9 +355,7 @@ func (r *mapReader) readEvent(e *row) (history place, err error) {
 	r.keys = r.keys[:0]
 	r.unswapped = false
 	err = r.readEventFields(e, &r.root, &history)
-	if len(r.keys) > 1 {
-		e.key = r.name(joinKeys(r.keys))
-	}
+	r.completeKey(e)
 
 	isRefused := r.unswapped && e.kind == kindOf(OK) && r.names[e.f] == "cas" // in other events, false is only Go's zero value
 	if isRefused {
@@ -379,7 +382,7 @@ func (r *mapReader) readEventFields(e *row, outer *field, history *place) error 
 			return r.readEventFields(e, f, history)
 		}
 
-		isRepeated := f.lastEvent == r.events && slices.Contains([]string{"process", "type", "f", "value"}, f.inEvents)
+		isRepeated := f.lastEvent == r.events && slices.Contains([]string{"process", "type", "f", "key", "value", "index", r.timeField}, f.inEvents)
 		if isRepeated {
 			return fmt.Errorf("the field %s occurs twice, as if two events had become one", f.path)
 		}

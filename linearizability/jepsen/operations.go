@@ -43,6 +43,7 @@ func (o *operationReader) convert() error {
 		return err
 	}
 
+	o.noteEmptyTwins()
 	o.rows = make([]row, 0, 2*len(o.records))
 	o.values.Grow(o.valueBytes)
 	p := &parser{text: o.text, json: o.json}
@@ -166,11 +167,19 @@ func (o *operationReader) given(r *record, f string) (string, error) {
 		return "", mapping.Lacks(expectedRole,
 			"the cas has no field expected; if it expects an absent key, name the field that it leaves out with --map cas/FIELD=expected")
 	case f == "cas" && !strings.HasPrefix(argument.text, "["), f == "cas" && expected.word != "":
-		return "[" + o.orNil(expected) + "," + o.orNil(argument) + "]", nil
+		return "[" + o.valueOf(expected) + "," + o.valueOf(argument) + "]", nil
 	case o.appends && argument.word == "":
 		return `""`, nil
 	}
-	return o.orNil(argument), nil
+	return o.valueOf(argument), nil
+}
+
+// valueOf is orNil, but keeps an empty text that one reading tells from an absent key.
+func (o *operationReader) valueOf(c cell) string {
+	if c.text == `""` && o.twins[""] {
+		return c.text
+	}
+	return o.orNil(c)
 }
 
 // omitsExpected reports whether a cas without its field expects an absent key, as after Go's omitempty.
@@ -203,7 +212,10 @@ func (o *operationReader) complete(done row, r *record, end outcome, value strin
 	case end >= failed:
 		done.kind = kindOf(Fail)
 	case end == succeeded && isRead(f):
-		value = o.orNil(r.result())
+		value = o.valueOf(r.result())
+		if r.cells[foundRole].isFalse() {
+			value = o.orNil(r.result())
+		}
 		done.absent = r.result().word == ""
 	}
 	o.addWithValue(done, value)

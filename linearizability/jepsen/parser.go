@@ -23,8 +23,8 @@ type parser struct {
 	at    int
 	json  bool
 	exact bool            // see History.Exactly
-	twins map[string]bool // the strings that keep their quotes if exact is set, besides numbers
-	raw   bool            // each number stays as it is written
+	twins map[string]bool // see table.twins
+	raw   bool            // each number stays as it is written, and each tag stays
 	depth int
 	dry   bool // check the text, and return no values
 	// The elements of lists that are not closed yet, and of those that are. Otherwise each list would need memory of its own.
@@ -57,6 +57,8 @@ func (p *parser) next() (any, error) {
 			return nil, nil
 		case numeric, p.exact && p.twins[text]:
 			return `"` + text + `"`, nil
+		case text == "" && p.twins[text]:
+			return nil, nil
 		}
 		return text, nil
 	case '[', '(':
@@ -169,14 +171,32 @@ func (p *parser) dispatch() (any, error) {
 		}
 	case strings.HasPrefix(rest, "##"): // ##Inf
 		p.at += 2
-		return p.atom()
-	default:
+		return p.tagged("##")
+	default: // a tag, as in #jepsen.history.Op{...}
 		p.at++
-		if _, err := p.atom(); err != nil { // the name of a tag, as in #jepsen.history.Op{...}
+		name, _, err := p.token()
+		if err != nil {
 			return nil, err
 		}
+		return p.tagged("#" + name)
 	}
 	return p.next()
+}
+
+// tagged reads the value after a tag. The tag is dropped, because a store may return a plain string for a #uuid.
+func (p *parser) tagged(tag string) (any, error) {
+	value, err := p.next()
+	switch {
+	case err != nil:
+		return nil, err
+	case p.dry:
+		p.spellings |= mimicking
+	case p.raw:
+		return withTag(tag, value), nil
+	case p.exact && p.twins[tag]:
+		return Atom(tag + " " + exporting.text(value)), nil
+	}
+	return value, nil
 }
 
 // list returns the elements up to a closing bracket, and their number.

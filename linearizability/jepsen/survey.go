@@ -2,6 +2,7 @@ package jepsen
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -29,7 +30,8 @@ type habits struct {
 	reads, resultFields     bool
 	results, lists, appends bool
 
-	firstRead, firstWrite position
+	firstRead, firstWrite  position
+	emptyWrite, absentRead position // the first write of "", and the first read that says in another way that it has found nothing
 }
 
 // sampledMax is the number of records of each function from which the reader learns what further fields mean.
@@ -66,6 +68,12 @@ func (o *operationReader) survey(r *record, at position) error {
 	} else {
 		o.firstWrite = cmp.Or(o.firstWrite, at)
 	}
+	switch {
+	case (isWrite(r.f) || r.f == "cas") && r.argument().text == `""`:
+		o.emptyWrite = cmp.Or(o.emptyWrite, at)
+	case isRead(r.f) && r.result().word == "" && r.saysAbsent():
+		o.absentRead = cmp.Or(o.absentRead, at)
+	}
 	o.records = append(o.records, at)
 	if o.called[r.f] <= sampledMax && slices.Contains(mapping.Functions, r.f) {
 		o.sample = append(o.sample, record{all: slices.Clone(r.all), keys: slices.Clone(r.keys), f: r.f, cells: r.cells})
@@ -74,6 +82,24 @@ func (o *operationReader) survey(r *record, at position) error {
 		return memory.Room(int64(len(o.records)+2*surveyStep) * recordBytes)
 	}
 	return nil
+}
+
+// saysAbsent reports whether a read without a value has more than an empty text to say that its key was absent.
+func (r *record) saysAbsent() bool {
+	result := r.result()
+	isNull := result.given() && result.isNull() && r.seemsSuccessful()
+	return isNull || r.cells[foundRole].isFalse() || outcomeOf(r.cells[statusRole].word) == notFound || outcomeOf(r.cells[errorRole].word) == notFound
+}
+
+// noteEmptyTwins makes twins of an empty value and an absent key, if the file has both. CSV cannot spell both, and a field found that has
+// both answers is checked as a reply.
+func (o *operationReader) noteEmptyTwins() {
+	hasBoth := o.emptyWrite.line > 0 && o.absentRead.line > 0
+	if !hasBoth || o.isCSV || o.appends || o.findsEmpty && o.findsNothing {
+		return
+	}
+	o.twins = map[string]bool{"": true}
+	o.twinPlace = fmt.Sprintf(`"" in line %d and the absent key in line %d count as one`, o.emptyWrite.line, o.absentRead.line)
 }
 
 // checkUnknown refuses an unknown field that seems to be an outcome, an argument or a result.

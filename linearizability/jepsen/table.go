@@ -30,7 +30,7 @@ type table struct {
 
 	spellings   spellings       // of the keys and values of clients
 	spelledIn   [3]int32        // for each spelling of a number, the first line that has it
-	twins       map[string]bool // the Text of each
+	twins       map[string]bool // the strings and tags that stay apart if exact is set; otherwise, "" among them is nil
 	twinPlace   string          // see History.Twins
 	disorder    string          // see History.Disorder
 	contradicts bool
@@ -132,7 +132,10 @@ func (t *table) event(r *row) Event {
 		Error: t.names[r.err], Node: t.names[r.node], Absent: r.absent, Final: r.final, value: t.text[r.from:r.to], json: t.json, exact: t.exact, twins: t.twins,
 	}
 	if r.key != 0 {
-		p := parser{text: t.names[r.key], json: t.json, exact: t.exact, twins: t.twins}
+		p := parser{text: t.names[r.key], json: t.json, exact: t.exact}
+		if t.exact { // an empty key is never nil
+			p.twins = t.twins
+		}
 		e.Key, _ = p.next() // the reader has checked it
 	}
 	return e

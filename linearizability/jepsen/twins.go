@@ -2,11 +2,30 @@ package jepsen
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // Text makes some different spellings equal, because a store may return 5.0 for 5. Twins are two spellings for which this is no
 // explanation: the clients themselves use both, such as the keys 1.1 and 1.10, or they are no numbers, such as :a and ":a".
+
+// tagged is a value of EDN with its tags, the outermost first. Only a raw parser returns it.
+type tagged struct {
+	tags  []string
+	value any
+}
+
+func withTag(tag string, value any) tagged {
+	tags, inner := untag(value)
+	return tagged{append([]string{tag}, tags...), inner}
+}
+
+func untag(value any) (tags []string, inner any) {
+	if t, isTagged := value.(tagged); isTagged {
+		return t.tags, t.value
+	}
+	return nil, value
+}
 
 // mimics reports whether a string has the Text of a value that is no string. Text itself keeps "true" and "false" apart.
 func mimics(text string, json bool) bool {
@@ -43,15 +62,39 @@ type use struct {
 
 // looseText is the Text of the value in the usual reading.
 func (u use) looseText() string {
-	if atom, isAtom := u.value.(Atom); isAtom {
+	_, value := untag(u.value)
+	if atom, isAtom := value.(Atom); isAtom {
 		return plainNumber(string(atom))
 	}
-	return Text(u.value)
+	return Text(value)
+}
+
+// isTwinOf reports whether a value differs from an unusual one with the same looseText.
+func (u use) isTwinOf(unusual use, text string) bool {
+	tags, value := untag(u.value)
+	otherTags, other := untag(unusual.value)
+	switch {
+	case !slices.Equal(tags, otherTags):
+		return true
+	case !u.isSent && numeral(text):
+		return false
+	}
+	return isScalar(value) != isScalar(other) || isScalar(value) && value != other
+}
+
+func isScalar(value any) bool {
+	switch value.(type) {
+	case nil, string, Atom:
+		return true
+	}
+	return false
 }
 
 // isUnusual reports whether the value can have a twin with the usual spelling.
 func (u use) isUnusual(json bool) bool {
 	switch v := u.value.(type) {
+	case tagged:
+		return true
 	case string:
 		return mimics(v, json)
 	case Atom:
@@ -72,7 +115,7 @@ func (t *table) findTwins() {
 	t.eachUse(func(u use) {
 		if u.isUnusual(t.json) && unusual[u.looseText()].line == 0 {
 			unusual[u.looseText()] = u
-			hasBrackets = hasBrackets || strings.ContainsAny(u.looseText()[:1], "[{#")
+			hasBrackets = hasBrackets || strings.IndexAny(u.looseText(), "[{#") == 0
 		}
 	})
 	if len(unusual) == 0 {
@@ -80,14 +123,13 @@ func (t *table) findTwins() {
 	}
 
 	t.eachUse(func(u use) {
-		_, isString := u.value.(string)
-		_, isAtom := u.value.(Atom)
-		if u.value != nil && !isString && !isAtom && !hasBrackets {
+		tags, value := untag(u.value)
+		if !isScalar(value) && !hasBrackets {
 			return
 		}
 		text := u.looseText()
 		first, found := unusual[text]
-		if !found || first.value == u.value || !u.isSent && numeral(text) {
+		if !found || !u.isTwinOf(first, text) {
 			return
 		}
 
@@ -95,7 +137,14 @@ func (t *table) findTwins() {
 			t.twins = map[string]bool{}
 			t.twinPlace = fmt.Sprintf("%s in line %d and %s in line %d count as one", short(exporting.text(first.value)), first.line, short(exporting.text(u.value)), u.line)
 		}
-		t.twins[strings.Clone(text)] = true
+		firstTags, _ := untag(first.value)
+		if slices.Equal(tags, firstTags) {
+			t.twins[strings.Clone(text)] = true
+			return
+		}
+		for _, tag := range slices.Concat(tags, firstTags) {
+			t.twins[tag] = true
+		}
 	})
 }
 
@@ -104,7 +153,8 @@ func (t *table) eachUse(yield func(use)) {
 	visit = func(u use) {
 		yield(u)
 		part := func(value any) { visit(use{value, u.line, u.isSent}) }
-		switch v := u.value.(type) {
+		_, whole := untag(u.value)
+		switch v := whole.(type) {
 		case List:
 			for _, element := range v {
 				part(element)

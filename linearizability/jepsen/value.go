@@ -70,6 +70,11 @@ func (p purpose) write(b *strings.Builder, value any) {
 		b.Write(quoted)
 	case Atom:
 		b.WriteString(string(v))
+	case tagged:
+		if p == exporting {
+			b.WriteString(strings.Join(v.tags, " ") + " ")
+		}
+		p.write(b, v.value)
 	case List:
 		join(b, "[", p.texts(v), "]")
 	case Set:

@@ -73,7 +73,8 @@ func TestTwoKeysOrValuesNeverBecomeOne(t *testing.T) {
 			{":a", "a"}, {":", "::"}},
 		"json": {{"1.1", "1.10"}, {"4", `"4"`}, {"1e3", `"1000"`}, {"1e-7", `"1e-7"`}, {"[1,2,3]", `"[1 2 3]"`}, {`"\ud800"`, `"\udc01"`}, {"true", `"true"`},
 			{"9007199254740992", "9007199254740993"}},
-		"edn": {{"1.1", "1.10"}, {"1", "1.0M"}, {":a", `":a"`}, {"a", `"a"`}, {":a", `"a"`}, {`\a`, `"\\a"`}, {"#{1}", `"#{1}"`}},
+		"edn": {{"1.1", "1.10"}, {"1", "1.0M"}, {":a", `":a"`}, {"a", `"a"`}, {":a", `"a"`}, {`\a`, `"\\a"`}, {"#{1}", `"#{1}"`},
+			{"#a 1", "#b 1"}, {`#uuid "a"`, `"a"`}, {"#a{:x 1}", "#b{:x 1}"}, {"#:a{:x 1}", "{:x 1}"}, {"#a #b 1", "#a #c 1"}, {"##Inf", "Inf"}},
 	}
 	twins["txn"] = append(twins["edn"], [2]string{"nil", `"nil"`})
 
@@ -119,5 +120,40 @@ func TestAVerdictThatRestsOnTwoSpellingsNamesThem(t *testing.T) {
 		"half of a character": {fmt.Sprintf(own, `\ud83d\ude00\\ud800\udc01`), Options{}, "REFUSED", `line 2: \udc01 is half of a character`},
 		"an empty part of the key": {"client,op,bucket,key,value,call,return\n0,put,a,,1,1,2\n0,put,,a,2,3,4\n0,get,a,,1,5,6\n",
 			Options{Map: "bucket=key"}, "PASS", ""},
+	})
+}
+
+// event returns a call and its completion in JSON.
+func event(f, key, given, got string) string {
+	const line = `{"process":0,"type":"%s","f":"%s",%s,"value":%s}` + "\n"
+	return fmt.Sprintf(line, "invoke", f, key, given) + fmt.Sprintf(line, "ok", f, key, got)
+}
+
+func TestSpellingsThatTheReaderDropsDecideNoVerdict(t *testing.T) {
+	padded := func(operations ...string) string {
+		return strings.ReplaceAll(sequential("csv", operations...), ",", ", ")
+	}
+	const begun = `{"type":"history","version":3}` + "\n" + `{"type":"invoke","id":1,"process":0,"client":0,"kind":"get","key":"k",%s"call_ns":1}` + "\n"
+	parts := event("write", `"bucket":"a"`, "1", "1") + event("write", `"key":"a"`, "2", "2") + event("write", `"bucket":"a","key":"a"`, "3", "3")
+	lostEmpty := sequential("json", `put|1|"a"`, `get|1|"a"`, `put|1|""`, "get|1|null")
+	ask(t, map[string]question{
+		"two tags":             {history("0|write|#a 1|ok|#a 1", "0|read|nil|ok|#b 1"), Options{}, "UNKNOWN", "#a 1 in line 1 and #b 1 in line 4"},
+		"two tags, exactly":    {history("0|write|#a 1|ok|#a 1", "0|read|nil|ok|#b 1"), Options{Assume: "exact-numbers"}, "FAIL", ""},
+		"one tag":              {history("0|write|#a 1|ok|#a 1", "0|read|nil|ok|#a 1"), Options{}, "PASS", ""},
+		"quoted spaces":        {padded(`put|"a "|1`, `put|a|2`, `get|"a "|1`), Options{}, "PASS", ""},
+		"a quoted result":      {padded(`put|x|a`, `get|x|"a "`), Options{}, "FAIL", ""},
+		"quoted appends":       {padded(`append|x|"a "`, `append|x|b`, `get|x|"a b"`), Options{}, "PASS", ""},
+		"a space in a result":  {sequential("csv", "put|x|a", "get|x|a "), Options{}, "REFUSED", `"a "`},
+		"a lost space":         {sequential("csv", "put|x|a ", "get|x|a"), Options{}, "REFUSED", `"a "`},
+		"parts of a key":       {parts + event("read", `"bucket":"a"`, "null", "1"), Options{Map: "bucket=key"}, "PASS", ""},
+		"another part":         {parts + event("read", `"bucket":"a"`, "null", "2"), Options{Map: "bucket=key"}, "FAIL", ""},
+		"an event's key twice": {event("write", `"key":"a","key":"b"`, "1", "1"), Options{}, "REFUSED", "key occurs twice"},
+		"a field twice":        {fmt.Sprintf(begun, `"key":"l",`), Options{}, "REFUSED", "line 2: the field key occurs twice"},
+		"in capitals":          {fmt.Sprintf(begun, `"KEY":"l",`), Options{}, "REFUSED", "line 2: the field KEY occurs twice"},
+		"a lost empty value":   {lostEmpty, Options{}, "UNKNOWN", `"" in line 3 and the absent key in line 4`},
+		"the same, exactly":    {lostEmpty, Options{Assume: "exact-numbers"}, "FAIL", ""},
+		"a kept empty value":   {sequential("json", "get|1|null", `put|1|"a"`, `put|1|""`, `get|1|""`), Options{}, "PASS", ""},
+		"empty for absent":     {sequential("json", `get|1|""`, `put|1|"a"`, `put|1|""`, `get|1|""`), Options{}, "PASS", ""},
+		"no key and the key x": {history("0|write|1, :key x|ok|1", "0|write|2|ok|2", "0|read|nil, :key x|ok|2"), Options{}, "REFUSED", ""},
 	})
 }
