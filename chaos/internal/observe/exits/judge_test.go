@@ -273,3 +273,12 @@ func TestANodeThatEndsItselfWithTheCodeOfASignalHasCrashed(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedJoinExcusesNoSegmentationFault(t *testing.T) {
+	for _, kind := range []Kind{Starting, Joining} {
+		got := verdicts(t, Record{Causes: []Cause{cause(kind)}}, "failed to join n2, trying again", "12s:1 13s:139")
+		if got != "excused crashed" {
+			t.Errorf("%s: %s", kind, got)
+		}
+	}
+}

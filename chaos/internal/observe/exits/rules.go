@@ -124,4 +124,4 @@ var OfDisk = regexp.MustCompile(IOError + "|" + NoSpace)
 
 func (e Exit) namesDiskError() bool { return e.hasOwnCode() && OfDisk.MatchString(e.Line) }
 
-func (e Exit) couldNotJoin() bool { return containers.SaysJoinFailed(e.Line) }
+func (e Exit) couldNotJoin() bool { return e.mayBeChosen() && containers.SaysJoinFailed(e.Line) }
