@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/observe/calls"
 	"raftlab/chaos/internal/observe/declare"
@@ -193,12 +194,36 @@ func TestLargeValuesExcuseAFailedWarmUpOnlyIfNoNodeIsSilent(t *testing.T) {
 	for status, want := range map[*harness.Status]verdict.Verdict{{}: verdict.Pass, nil: verdict.Unknown} {
 		padding := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Load.ValueSize = 1000 }
 		s, _, _ := hunted(t, healthy, fiveRuns, padding, neverReady, inSecondRun(func(r *verdict.Result) error {
-			r.Backend = "docker"
+			r.Digest = "of a history"
 			r.Observed.Last = map[string]harness.Sample{"n1": {Status: status}}
 			return nil
 		}))
 		if s.Verdict != want {
 			t.Errorf("with the status %v: %s: %s", status, s.Verdict, s.Reason)
+		}
+	}
+}
+
+func TestNoExcuseOfTheLabCoversANodeThatHangsOrDiesAtItsStart(t *testing.T) {
+	padding := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Load.ValueSize = 1000 }
+	fewClients := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Load.Clients = 2 }
+	exits := []diagnosis.Exit{{Node: "n1", Code: 139}}
+
+	for name, c := range map[string]struct {
+		load change
+		run  verdict.Result
+	}{
+		"no large value was sent": {padding, verdict.Result{Summary: verdict.Summary{Backend: "docker"}}},
+		"it dies of large values": {padding, verdict.Result{Summary: verdict.Summary{Backend: "docker", Digest: "of a history"}, Exits: exits}},
+		"its client waits for it": {fewClients, verdict.Result{Summary: verdict.Summary{Obstacle: verdict.ClientProgram}}},
+	} {
+		s, _, _ := hunted(t, healthy, fiveRuns, c.load, neverReady, inSecondRun(func(r *verdict.Result) error {
+			*r = c.run
+			r.Verdict = verdict.Environment
+			return nil
+		}))
+		if s.Verdict != verdict.Unknown {
+			t.Errorf("%s: %s: %s", name, s.Verdict, s.Reason)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package hunt
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"raftlab/chaos/fault"
@@ -165,6 +166,8 @@ func (o *Outcome) TroubleOfNode() string {
 		return o.loop()
 	case o.Obstacle == verdict.LostNode:
 		return cmp.Or(o.Reason, humanize.Error(o.Err))
+	case o.Verdict == verdict.Environment && len(o.Exits) > 0:
+		return fmt.Sprintf("%s ended with code %d: %s", o.Exits[0].Node, o.Exits[0].Code, cmp.Or(o.Exits[0].Line, o.Reason))
 	case o.Verdict == verdict.Environment && len(o.Faults) == 0 && o.Obstacle == "" && o.silentNode() != "":
 		return o.silentNode() + " did not answer before the first fault: " + cmp.Or(o.Reason, humanize.Error(o.Err))
 	}

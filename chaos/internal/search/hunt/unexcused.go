@@ -20,7 +20,7 @@ import (
 // finding, a known finding or a missing declaration accounts for the run.
 func (s *State) unexcused(o *Outcome) (check, reason string) {
 	isAccounted := len(o.Symptoms)+len(o.Accepted)+len(o.Undeclared) > 0
-	if isAccounted || o.Interrupted || o.Overloaded || o.Obstacle == verdict.ClientProgram || o.lacksLargeValues() {
+	if isAccounted || o.Interrupted || o.Overloaded || s.hasTooManyClients(o) || o.lacksLargeValues() {
 		return "", ""
 	}
 
@@ -48,6 +48,13 @@ func isLeftOpenBySystem(c verdict.Check) bool {
 	return undecided(c) && !c.Excused && !isOfChecker
 }
 
+// hasTooManyClients reports whether the client programs did not answer in time when the lab had chosen to start many. With few, they may
+// have waited for a node that hangs.
+func (s *State) hasTooManyClients(o *Outcome) bool {
+	isLabsChoice := s.Space != nil && s.Space.Load.Clients == 0
+	return o.Obstacle == verdict.ClientProgram && o.Run.Load.Clients > swarm.FewClients && isLabsChoice
+}
+
 // lacksLargeValues reports whether a run with values that the lab has padded did not get past its warm-up. No store must take any size,
 // but each node must still report its status.
 func (o *Outcome) lacksLargeValues() bool {
@@ -56,7 +63,9 @@ func (o *Outcome) lacksLargeValues() bool {
 			return false
 		}
 	}
-	return o.Run.Load.ValueSize > 0 && o.Backend != "" && len(o.Faults) == 0
+
+	hasHistory := o.Digest != "" // otherwise the nodes have not become ready, and have got no value
+	return o.Run.Load.ValueSize > 0 && hasHistory && len(o.Faults) == 0
 }
 
 // hasNodeLogs reports whether the backend came as far as to start a node or a service.
