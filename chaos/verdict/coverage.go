@@ -70,7 +70,7 @@ func (j *judge) checkCoverage() Check {
 		v.missing = append(v.missing, "no fault was injected")
 	}
 
-	reasons := slices.Concat(v.missing, j.droppedByStore(), j.neverSucceeded())
+	reasons := slices.Concat(v.missing, j.leftOutByStore(), j.droppedByStore(), j.neverSucceeded())
 	if len(reasons) > 0 {
 		c = c.with(Unknown, strings.Join(reasons, "; "))
 	}

@@ -88,15 +88,24 @@ func (p *progress) isDeadAtNode(tries load, calmTimes []harness.Interval) bool {
 const chanceMax = 1e-6
 
 // isBeyondChance reports whether a function had worked before some tries, and too seldom failed to explain them. A transaction may be
-// aborted often, and a follower may refuse each write, so only the nodes that had served it tell how often it fails.
+// aborted often, and a follower may refuse each write, so only the nodes that had served it tell how often it fails. Their failures
+// since their last success tell nothing, because the function may have died before an earlier fault.
 func (p *progress) isBeyondChance(tries load, calmTimes []harness.Interval) bool {
 	first := tries[0]
 	earlier := p.load.only(func(op *operation) bool { return op.Kind == first.Kind && !op.Starting && op.Call < first.Call })
-	servers := earlier.only(func(op *operation) bool { return op.Outcome == linearizability.OK }).nodes()
+	succeeded := earlier.only(func(op *operation) bool { return op.Outcome == linearizability.OK })
+	servers := succeeded.nodes()
+
+	failing := tries.nodes()
+	var lastSuccess time.Duration
+	for _, op := range succeeded.only(func(op *operation) bool { return slices.Contains(failing, op.Node) }) {
+		lastSuccess = max(lastSuccess, op.Call)
+	}
 
 	calm := earlier.only(func(op *operation) bool {
 		isInside := func(i harness.Interval) bool { return i.From <= op.Call && endOf(op) <= i.To }
-		return slices.Contains(servers, op.Node) && slices.ContainsFunc(calmTimes, isInside)
+		mayBeDead := op.Call > lastSuccess && slices.Contains(failing, op.Node)
+		return slices.Contains(servers, op.Node) && !mayBeDead && slices.ContainsFunc(calmTimes, isInside)
 	})
 	failed := calm.only(func(op *operation) bool { return op.Outcome != linearizability.OK })
 

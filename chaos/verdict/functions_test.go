@@ -40,6 +40,16 @@ func TestAFunctionThatHasWorkedFailsIfItDiesWithoutAFault(t *testing.T) {
 	all := five[:3]
 	mostlyAborted := func(op operation) bool { return op.Call > 80*time.Second || op.Call/time.Second%10 != 0 }
 	servedAsLeader := func(op operation) bool { return op.Node == "n3" || op.Node == "n2" && op.Call > 10*time.Second }
+	repeatedUntil82s := func(r *Record) { // only the time after the last fault is long enough for a bound
+		for i := range 9 {
+			f := r.Faults[0]
+			f.Number = i + 2
+			f.From = time.Duration(9*i+9) * time.Second
+			f.InForce, f.To, f.HealedAt = f.From, f.From+time.Second, f.From+time.Second
+			r.Faults = append(r.Faults, f)
+		}
+		r.Faults = r.Faults[1:]
+	}
 	ledAtFirst := func(r *Record) {
 		for _, s := range r.samples["n2"][:12] {
 			s.Status.Role = "leader"
@@ -54,6 +64,7 @@ func TestAFunctionThatHasWorkedFailsIfItDiesWithoutAFault(t *testing.T) {
 		"at one node":                  {healthy(t).with(withCAS(within(fromSecond(60, 100), "n2"))), true},
 		"at both followers":            {healthy(t).with(withCAS(within(fromSecond(60, 100), "n2", "n3"))), true},
 		"beyond the heal":              {healthy(t).inject("pause n2").with(withCAS(within(fromSecond(10, 100), "n2"))), true},
+		"since an earlier fault":       {healthy(t).inject("pause n2").with(repeatedUntil82s).with(withCAS(within(fromSecond(3, 100), all...))), true},
 		"only during the fault":        {healthy(t).inject("pause n2").with(withCAS(within(troubled, "n2"))), false},
 		"at all, within the bound":     {healthy(t).with(withCAS(within(fromSecond(90, 100), all...))), false},
 		"at one, within its bound":     {healthy(t).with(withCAS(within(fromSecond(80, 100), "n2"))), false},
@@ -94,6 +105,20 @@ func TestAVoterThatTheStoreDropsNeedsAnAutopilot(t *testing.T) {
 		got := verdictOf(result, checklist.Coverage)
 		if strings.Contains(got.Reason, autopilotLine) != c.isDoubtful {
 			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
+
+func TestANodeThatHasNotJoinedBeforeTheFaultsNeedsAnAutopilot(t *testing.T) {
+	for _, autopilot := range []bool{false, true} {
+		run := healthy(t).inject("crash n3")
+		run.Unjoined = []string{"n3"}
+		run.Autopilot = autopilot
+
+		result, _ := run.judged()
+		got := verdictOf(result, checklist.Coverage)
+		if strings.Contains(got.Reason, "n3 had not joined") == autopilot || (len(result.Undeclared) == 0) != autopilot {
+			t.Errorf("autopilot %v: got %+v and %+v", autopilot, got, result.Undeclared)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/declare"
+	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
@@ -164,6 +165,21 @@ func (p *progress) warningsOfMembers() (warnings []string) {
 			"if the node still gets the log, let its status report the role learner")
 	}
 	return warnings
+}
+
+// leftOutByStore returns a text if the faults have begun without a node, and the store declares no autopilot. Such a node may hang in its
+// first start, which a restart by the lab repairs. An exit ends the wait for the nodes early, and is judged by itself.
+func (j *judge) leftOutByStore() []string {
+	endedWait := func(e exits.Judged) bool { return 0 < e.At && e.At <= j.ScheduleFrom }
+	if j.Autopilot || len(j.Faults) == 0 || len(j.Unjoined) == 0 || slices.ContainsFunc(j.ends, endedWait) {
+		return nil
+	}
+
+	why := humanize.List(j.Unjoined) + " had not joined the leader within --converge-within, before any fault"
+	if j.Overload.IsZero() {
+		j.lack(declare.Missing{Why: why, Field: "autopilot", Value: `"true"`})
+	}
+	return []string{why + toAccept("the store changes its members by itself", autopilotLine)}
 }
 
 // droppedByStore returns a text if the store has taken a vote that no fault and no command has taken, and declares no autopilot. The lab

@@ -50,7 +50,7 @@ func TestAStoreThatChoosesItsOwnMembersPassesAndEachExcuseIsShown(t *testing.T) 
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("MEMBERS", c.founders)
-			code, said, _ := runWithHabits(t, store, c.habit, c.faults, "--seed", "1", "--rate", "20", "--converge-within", "10s")
+			code, said, _ := runWithHabits(t, store, c.habit, c.faults, "--seed", "1", "--rate", "20", "--converge-within", "10s", "--autopilot")
 
 			warnsRightly := strings.Contains(said, c.warning) && strings.Contains(said, " warning ") == (c.warning != "")
 			if code != chaos.ExitPass || !warnsRightly {
@@ -69,7 +69,7 @@ func TestAStoreThatForgetsItsMembersFailsUnlessTheRemovedNodeMayHaveJoinedAgain(
 		"kill:a+at=2s+for=200ms,kill:c+at=2s+for=200ms": chaos.ExitFail,
 		"kill:all+at=2s+for=200ms":                      chaos.ExitPass,
 	} {
-		code, said := runPlan(t, removed+restarts+",serve:all", "--system", store, "--node-args", "-snapshot-every 20")
+		code, said := runPlan(t, removed+restarts+",serve:all", "--system", store, "--node-args", "-snapshot-every 20", "--autopilot")
 		if code != want || !strings.Contains(said, "acknowledged the command remove") {
 			t.Errorf("seed 1, %s: got the exit code %d, want %d and the lost removal: %s", restarts, code, want, said)
 		}

@@ -155,7 +155,7 @@ var all = []Check{
 			"failure that no check confirms in the end"},
 	{Name: Coverage, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if clients got too few answers to find a violation, a function never succeeded, an " +
-			"expected election is missing, or the store [dropped a voter](#who-votes) by itself"},
+			"expected election is missing, or the store [dropped a voter](#who-votes) by itself or did not let a node join"},
 	{Name: Records, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if the recorded history is not complete"},
 	{Name: Load, Class: Safety,
