@@ -148,7 +148,7 @@ func toAccept(condition, line string) string {
 	return "; if " + condition + ", write this into x-raftlab: " + line
 }
 
-// lack tells a hunt about such a line, for a check that is only UNKNOWN without it.
+// lack tells a hunt about such a line, so that it can join those of all its runs.
 func (j *judge) lack(field declare.Missing) {
 	j.result.Undeclared = declare.Join(j.result.Undeclared, field)
 }

@@ -125,6 +125,9 @@ func (j *judge) checkExits() Check {
 	for _, e := range j.crashes() {
 		c.Verdict = Fail
 		reasons = append(reasons, e.String())
+		if e.Cause.Kind != "" {
+			j.lack(declare.Missing{Field: "exits", Patterns: exits.Patterns(j.Ends.Deliberate), Failing: []string{e.Pattern()}})
+		}
 	}
 	for _, e := range j.forcedKills() {
 		c.Verdict = Worst(c.Verdict, Unknown)

@@ -80,7 +80,7 @@ type Summary struct {
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.
 	Warnings []string `json:"warnings,omitempty"`
-	// Undeclared has the fields of x-raftlab without which the run cannot pass, although it has no violation.
+	// Undeclared has the fields of x-raftlab without which the run cannot pass.
 	Undeclared []declare.Missing `json:"undeclared,omitempty"`
 	// Excuses has each excuse that has changed a result. It is empty in runs of 126c3f8e and earlier.
 	Excuses []Excuse `json:"excuses,omitempty"`

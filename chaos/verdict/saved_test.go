@@ -164,10 +164,14 @@ func TestTheLineThatARunPrintsAcceptsItsEnd(t *testing.T) {
 	}
 
 	for _, name := range names {
-		line := printed.FindStringSubmatch(Judge(t.Context(), savedRecord(t, name)).Reason)
+		red := Judge(t.Context(), savedRecord(t, name))
+		line := printed.FindStringSubmatch(red.Reason)
 		if line == nil {
 			t.Errorf("%s prints no line", name)
 			continue
+		}
+		if line[1] == "exits" && (len(red.Undeclared) == 0 || !strings.HasSuffix(line[0], red.Undeclared[0].Line())) {
+			t.Errorf("%s prints %s, but tells a hunt %+v", name, line[0], red.Undeclared)
 		}
 
 		got := Judge(t.Context(), savedRecord(t, name, func(r *Record) {

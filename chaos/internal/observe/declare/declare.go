@@ -3,6 +3,7 @@
 package declare
 
 import (
+	"cmp"
 	"slices"
 
 	"raftlab/chaos/fault"
@@ -11,16 +12,18 @@ import (
 
 // Missing is a field of x-raftlab that would accept what the store has done.
 type Missing struct {
-	Why      string   `json:"why"` // what the store has done
+	Why      string   `json:"why"` // what the store has done; empty if only Failing needs the field
 	Field    string   `json:"field"`
 	Value    string   `json:"value,omitempty"`    // in YAML
 	Patterns []string `json:"patterns,omitempty"` // in place of Value; with the present one
+	Failing  []string `json:"failing,omitempty"`  // further patterns, for what has failed a check
 }
 
 // Line returns the field for x-raftlab.
 func (m Missing) Line() string {
-	if len(m.Patterns) > 0 {
-		return exits.Line(m.Field, nil, m.Patterns...)
+	patterns := fault.Union(m.Patterns, m.Failing)
+	if len(patterns) > 0 {
+		return exits.Line(m.Field, nil, patterns...)
 	}
 	return m.Field + ": " + m.Value
 }
@@ -33,6 +36,8 @@ func Join(all []Missing, more ...Missing) []Missing {
 		if i < 0 {
 			all = append(all, m)
 		} else {
+			all[i].Why = cmp.Or(all[i].Why, m.Why)
+			all[i].Failing = fault.Union(all[i].Failing, m.Failing)
 			all[i].Patterns = fault.Union(all[i].Patterns, m.Patterns)
 		}
 	}

@@ -3,6 +3,7 @@ package clusterhunt
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -187,6 +188,27 @@ func TestTheKillsOfAllRunsShareOneLineEvenIfTheseRunsCountAsJudged(t *testing.T)
 	page := read(t, dir, summary.PageFile)
 	if s.Verdict != verdict.Unknown || !strings.Contains(page, "    exits: 'declared|first|second'\n") {
 		t.Error(page)
+	}
+}
+
+func TestTheExitsOfAllFindingsShareOneLineUntilTheyAreKnown(t *testing.T) {
+	exiting := changingRuns(func(run schedule.Schedule, r *verdict.Result) error {
+		if len(run.Events) > 0 {
+			r.Verdict, r.Checks = verdict.Fail, []verdict.Check{{Name: verdict.HealedCheck, Verdict: verdict.Fail, Class: verdict.Safety}}
+			r.Undeclared = []declare.Missing{{Field: "exits", Patterns: []string{"declared"}, Failing: []string{fmt.Sprint("^code ", run.Seed%2)}}}
+		}
+		return nil
+	})
+
+	red, dir, _ := hunted(t, healthy, fiveRuns, exiting)
+	page := read(t, dir, summary.PageFile)
+	if red.Verdict != verdict.Fail || !regexp.MustCompile(`exits: 'declared(\|\^code \d){2}'`).MatchString(page) {
+		t.Error(page)
+	}
+
+	green, _, _ := hunted(t, healthy, fiveRuns, exiting, knowing(known.Finding{Check: verdict.HealedCheck, Entries: []string{known.All}}))
+	if len(green.Undeclared[0].Failing) > 0 || len(green.Findings) > 0 {
+		t.Errorf("%s: %s; %+v", green.Verdict, green.Reason, green.Undeclared)
 	}
 }
 

@@ -92,10 +92,15 @@ func (s *State) addUndeclared(o *Outcome) {
 			continue
 		}
 
-		before := len(s.Summary.Undeclared)
-		missing.Why += "; see " + o.Dir
+		if !o.IsWrong() { // a known finding has accepted the failure
+			missing.Failing = nil
+		}
+		if missing.Why != "" {
+			isNamed := func(m declare.Missing) bool { return m.Field == missing.Field && m.Why != "" }
+			o.Kept = o.Kept || !slices.ContainsFunc(s.Summary.Undeclared, isNamed)
+			missing.Why += "; see " + o.Dir
+		}
 		s.Summary.Undeclared = declare.Join(s.Summary.Undeclared, missing)
-		o.Kept = o.Kept || len(s.Summary.Undeclared) > before
 	}
 }
 

@@ -57,7 +57,12 @@ func (s *Summary) unrepeatedDoubts() (doubts []doubt) {
 func (s *Summary) namedDoubts() []doubt {
 	doubts := s.callDoubts()
 	for _, missing := range s.Undeclared {
-		doubts = append(doubts, doubt{text: missing.Why, field: missing.Line()})
+		switch {
+		case missing.Why != "":
+			doubts = append(doubts, doubt{text: missing.Why, field: missing.Line()})
+		case len(missing.Failing) > 1: // a single one has its line in its finding
+			doubts = append(doubts, doubt{text: "the findings have several exits, and one line declares them all", field: missing.Line()})
+		}
 	}
 
 	keepsMembers := s.neverSucceeds(calls.Command(harness.RemoveTask)) || s.neverSucceeds(calls.Command(harness.AddTask))
