@@ -38,6 +38,7 @@ type bookmark struct {
 	index    Version
 	treeSize string // empty if the node has not told
 	set      time.Time
+	refused  bool // its list has ended with listChanged. It stays for a caller that tries the page again, until a new list arrives
 }
 
 type bookmarks struct {
@@ -48,6 +49,7 @@ type bookmarks struct {
 func (b *bookmarks) add(mark *bookmark) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.all = slices.DeleteFunc(b.all, func(other *bookmark) bool { return other.refused && other.place == mark.place })
 	b.all = append(b.all[max(0, len(b.all)+1-bookmarksMax):], mark)
 }
 
@@ -55,6 +57,12 @@ func (b *bookmarks) remove(mark *bookmark) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.all = slices.DeleteFunc(b.all, func(other *bookmark) bool { return other == mark })
+}
+
+func (b *bookmarks) refuse(mark *bookmark) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	mark.refused = true
 }
 
 // find returns the bookmark whose state the next page must have, and the one that this page uses up. Both are nil if no list waits.
@@ -85,7 +93,10 @@ func (b *bookmarks) find(p place) (decides, usedUp *bookmark) {
 	newest := waiting[len(waiting)-1]
 	waiting = slices.DeleteFunc(waiting, func(mark *bookmark) bool { return newest.set.Sub(mark.set) > abandonedAfter })
 	byIndex := func(a, b *bookmark) int { return cmp.Compare(a.index, b.index) }
-	return slices.MinFunc(waiting, byIndex), slices.MaxFunc(waiting, byIndex)
+	decides = slices.MinFunc(waiting, byIndex)
+
+	waiting = slices.DeleteFunc(waiting, func(mark *bookmark) bool { return mark.refused && mark != decides })
+	return decides, slices.MaxFunc(waiting, byIndex)
 }
 
 // nextPage reads a page of the same state as the page before it.
@@ -101,7 +112,11 @@ func nextPage[Key any](ctx context.Context, c *Client, w *call, read func(contex
 	var e *Error
 	if errors.As(err, &e) && e.Code == listChanged {
 		e.Message = "the keys may have changed since the first page of this list; list again from the first page, or take the first event of a Watch"
-	} else if err != nil {
+		if usedUp != nil {
+			c.bookmarks.refuse(usedUp)
+		}
+	}
+	if err != nil {
 		return p, err // the caller may try this page again
 	}
 
@@ -110,7 +125,7 @@ func nextPage[Key any](ctx context.Context, c *Client, w *call, read func(contex
 		c.bookmarks.remove(usedUp)
 	}
 	if p.Next != "" {
-		c.bookmarks.add(&bookmark{place{from.prefix, from.delimiter, p.Next}, p.Index, p.treeSize, time.Now()})
+		c.bookmarks.add(&bookmark{place: place{from.prefix, from.delimiter, p.Next}, index: p.Index, treeSize: p.treeSize, set: time.Now()})
 	}
 	return p, err
 }

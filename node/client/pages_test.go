@@ -57,6 +57,7 @@ func TestALaterPageShowsTheStateOfTheFirstOrFails(t *testing.T) {
 		page("a", false)
 		page("b", true)
 		page("b", true)
+		page("b", true) // a caller tries the refused page again
 
 		page("", false)
 		page("a", false)
