@@ -48,6 +48,10 @@ func (s sheet) checkSpellings(d declarations) (err error) {
 	s.eachDataCell(d, func(string) bool { return true }, func(c dataCell) {
 		first, found := changed[c.meaning]
 		hidesValue := c.keyColumn == 0 && isNullWord(strings.TrimSpace(first.spelling)) && strings.TrimSpace(first.spelling) != ""
+		hidesPart := s.keepsSpaces && c.isSent && c.keyColumn == 0 && c.spelling != "" && isNullWord(c.spelling)
+		if err == nil && hidesPart {
+			err = advice.At(c.line, "the text %q would count as an empty cell, but can be a part of a longer text; convert the file to JSON", c.spelling)
+		}
 		if err == nil && found && first.spelling != c.spelling && (c.isSent || hidesValue || first.hasSpaces()) {
 			err = advice.At(c.line, "the cell %q would count as %q in line %d; if they are the same, spell them alike, and otherwise convert the file to JSON",
 				short(c.spelling), short(first.spelling), first.line)

@@ -145,6 +145,7 @@ func TestSpellingsThatTheReaderDropsDecideNoVerdict(t *testing.T) {
 		"quoted appends":       {padded(`append|x|"a "`, `append|x|b`, `get|x|"a b"`), Options{}, "PASS", ""},
 		"a space in a result":  {sequential("csv", "put|x|a", "get|x|a "), Options{}, "REFUSED", `"a "`},
 		"a lost space":         {sequential("csv", "put|x|a ", "get|x|a"), Options{}, "REFUSED", `"a "`},
+		"an appended null":     {sequential("csv", "append|x|a", "append|x|nan", "get|x|a"), Options{}, "REFUSED", `line 3: the text "nan"`},
 		"parts of a key":       {parts + event("read", `"bucket":"a"`, "null", "1"), Options{Map: "bucket=key"}, "PASS", ""},
 		"another part":         {parts + event("read", `"bucket":"a"`, "null", "2"), Options{Map: "bucket=key"}, "FAIL", ""},
 		"an event's key twice": {event("write", `"key":"a","key":"b"`, "1", "1"), Options{}, "REFUSED", "key occurs twice"},
