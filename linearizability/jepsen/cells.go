@@ -60,12 +60,58 @@ func (s sheet) checkSpellings(d declarations) (err error) {
 	return err
 }
 
+// checkJoinedWords refuses a result such as "na" that counts as another text, although appends such as "n" and "a" can have made it.
+func (s sheet) checkJoinedWords(d declarations) (err error) {
+	if !s.hasAppends() {
+		return nil
+	}
+
+	parts := map[string]bool{}
+	isShort := func(cell string) bool { return cell != "" && len(cell) < len("false") }
+	s.eachDataCell(d, isShort, func(c dataCell) {
+		if c.isSent && c.keyColumn == 0 {
+			parts[c.spelling] = true
+		}
+	})
+
+	isWord := func(cell string) bool { return isNullWord(cell) || isBooleanWord(cell) && cell != lower(cell) }
+	s.eachDataCell(d, func(cell string) bool { return cell != "" && isWord(cell) }, func(c dataCell) {
+		if err == nil && !c.isSent && isJoined(c.spelling, parts) {
+			err = advice.At(c.line, "the result %q can be a word for null or a boolean, or the text that the appends have made; convert the file to JSON", c.spelling)
+		}
+	})
+	return err
+}
+
+// isJoined reports whether two or more of the parts make up a word.
+func isJoined(word string, parts map[string]bool) bool {
+	for i := 1; i < len(word); i++ {
+		if parts[word[:i]] && (parts[word[i:]] || isJoined(word[i:], parts)) {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutLayout gives a list or a map of JSON one text, whatever its spaces and the order of its fields.
+func withoutLayout(json string) string {
+	if json[0] != '[' && json[0] != '{' {
+		return json
+	}
+	p := parser{text: json, json: true, raw: true, boxes: new(boxes)}
+	value, err := p.next()
+	if err != nil { // the reader of JSON reports it
+		return json
+	}
+	return exporting.text(value)
+}
+
 // mayChange reports whether the reader may take a cell for another one.
 func mayChange(cell string) bool {
 	if cell == "" {
 		return false
 	}
-	return cell != strings.TrimSpace(cell) || cell[0] == '"' || isNullWord(cell) || isBooleanWord(cell) && cell != lower(cell)
+	return cell != strings.TrimSpace(cell) || strings.IndexAny(cell, `"[{`) == 0 || isNullWord(cell) || isBooleanWord(cell) && cell != lower(cell)
 }
 
 // eachDataCell yields the keys and values with a wanted spelling. The text has passed writeRow.
@@ -106,7 +152,7 @@ func (s sheet) eachDataCell(d declarations, wanted func(spelling string) bool, y
 			var json strings.Builder
 			s.writeCell(&json, trimmed[i], as == keyRole)
 			writes := function != "" && !isRead(function) && function != "delete" && function != "release"
-			c := dataCell{meaning{0, json.String()}, spelling, s.above + line, writes && (as == valueRole || as == newRole)}
+			c := dataCell{meaning{0, withoutLayout(json.String())}, spelling, s.above + line, writes && (as == valueRole || as == newRole)}
 			if as == keyRole {
 				c.keyColumn, c.isSent = i+1, true
 			}

@@ -1,6 +1,7 @@
 package jepsen
 
 import (
+	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -155,7 +156,7 @@ func (d *declarations) fromCSV(text string) (string, error) {
 		from := max(0, rows.InputOffset()-int64(s.above))
 		cells, err := rows.Read()
 		if errors.Is(err, io.EOF) {
-			return out.String(), s.checkSpellings(*d)
+			return out.String(), cmp.Or(s.checkSpellings(*d), s.checkJoinedWords(*d))
 		}
 		if err != nil {
 			return "", advice.With(err, func(r *advice.Refusal) {

@@ -246,6 +246,7 @@ func (r *mapReader) readMap() error {
 	}
 
 	e := row{index: noIndex, line: int32(r.line)}
+	start := r.p
 	history, err := r.readEvent(&e)
 	if err == nil && e.typed() && r.rows == nil {
 		err = r.reserve("{")
@@ -266,6 +267,11 @@ func (r *mapReader) readMap() error {
 		return errors.New("the operation has no :type; it must be :invoke, :ok, :fail or :info")
 	case !history.found:
 		return r.askFields()
+	}
+
+	err = r.checkOtherLists(start, history)
+	if err != nil {
+		return err
 	}
 	outer := r.p
 	r.p = parser{text: outer.text[:history.to], at: history.from, json: outer.json}

@@ -31,7 +31,7 @@ type parser struct {
 	open, closed []any
 	boxes        *boxes    // nil if the parser reads only one value
 	spellings    spellings // of the numbers that skip has seen
-	naming       bool      // the next value is the name of a field of a map
+	naming       bool      // the next value is the name of a field in JSON, which has quotes also if it is a number
 }
 
 var (
@@ -207,7 +207,7 @@ func (p *parser) list(closing byte, named bool) (elements List, n int, err error
 		return nil, 0, errDeep
 	}
 	for ; ; n++ {
-		p.naming = named && n%2 == 0
+		p.naming = named && p.json && n%2 == 0
 		element, err := p.next()
 		switch {
 		case err == errClosing && p.text[p.at] == closing:

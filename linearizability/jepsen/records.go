@@ -3,6 +3,7 @@ package jepsen
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -31,6 +32,11 @@ func (c cell) isTrue() bool {
 
 func (c cell) isFalse() bool {
 	return c.word != "" && slices.Contains([]string{"false", "0", "no"}, lower(c.word))
+}
+
+// contradicts reports whether an earlier cell of the record has the same name and another value.
+func (c cell) contradicts(earlier cell) bool {
+	return earlier.given() && earlier.text != c.text && strings.EqualFold(earlier.path, c.path)
 }
 
 // wordRule returns the rule that gives the word of the cell a meaning.
@@ -64,7 +70,11 @@ func (m *mapper) read(p *parser, r *record) error {
 		}
 	}
 	for _, c := range r.all {
-		err := r.set(c, m.roleOfCell(c, r.f))
+		as := m.roleOfCell(c, r.f)
+		if r.unclear == nil && !m.isCSV && as.isUsed() && c.contradicts(r.cells[as]) { // two columns may share a name, and fill each other's gaps
+			r.unclear = fmt.Errorf("the field %s occurs twice, with %s and %s", c.path, short(r.cells[as].text), short(c.text))
+		}
+		err := r.set(c, as)
 		if r.unclear == nil {
 			r.unclear = err
 		}

@@ -53,11 +53,37 @@ func (h History) Twins() string {
 	return h.table.twinPlace
 }
 
+// Respelling describes the first number that the store has returned in a spelling of its own, such as 5.0 or "5" for 5. It is empty if
+// there is none.
+func (h History) Respelling() (place string) {
+	if h.table == nil {
+		return ""
+	}
+	eachNumber := func(isSent bool, yield func(u use, text string)) {
+		h.table.eachUse(func(u use) {
+			if u.isSent == isSent && !u.isKey && isScalar(u.value) && numeral(u.looseText()) {
+				yield(u, u.looseText())
+			}
+		})
+	}
+
+	spellings, numbers := map[any]bool{}, map[string]bool{}
+	eachNumber(true, func(u use, text string) { spellings[u.value], numbers[text] = true, true })
+	eachNumber(false, func(u use, text string) {
+		isRespelled := !spellings[u.value] && (numbers[text] || Text(u.value) != text)
+		if place == "" && isRespelled {
+			place = fmt.Sprintf("the result %s in line %d has a spelling that no client has written", short(exporting.text(u.value)), u.line)
+		}
+	})
+	return place
+}
+
 // use is a key, a value or a part of one.
 type use struct {
 	value  any // each number is as in the file
 	line   int32
 	isSent bool // by a client; otherwise, the store has returned it
+	isKey  bool // it belongs to the field key
 }
 
 // looseText is the Text of the value in the usual reading.
@@ -152,7 +178,7 @@ func (t *table) eachUse(yield func(use)) {
 	var visit func(u use)
 	visit = func(u use) {
 		yield(u)
-		part := func(value any) { visit(use{value, u.line, u.isSent}) }
+		part := func(value any) { visit(use{value, u.line, u.isSent, u.isKey}) }
 		_, whole := untag(u.value)
 		switch v := whole.(type) {
 		case List:
@@ -179,8 +205,8 @@ func (t *table) eachUse(yield func(use)) {
 	}
 	for _, r := range t.rows {
 		if r.process != nemesis {
-			visit(use{read(t.names[r.key]), r.line, true})
-			visit(use{read(t.text[r.from:r.to]), r.line, r.is(Invoke)})
+			visit(use{read(t.names[r.key]), r.line, true, true})
+			visit(use{read(t.text[r.from:r.to]), r.line, r.is(Invoke), false})
 		}
 	}
 }

@@ -158,3 +158,60 @@ func TestSpellingsThatTheReaderDropsDecideNoVerdict(t *testing.T) {
 		"no key and the key x": {history("0|write|1, :key x|ok|1", "0|write|2|ok|2", "0|read|nil, :key x|ok|2"), Options{}, "REFUSED", ""},
 	})
 }
+
+func TestASecondListOfOperationsInAWrapperIsRefused(t *testing.T) {
+	lines := strings.SplitAfter(sequential("json", "put|1|1", "get|1|1", "get|1|2"), "\n")
+	wrapper := func(field, value string) string {
+		return fmt.Sprintf(`{"history":[%s],"%s":%s}`, lines[0]+lines[1], field, value)
+	}
+	stale := "[" + lines[2] + "]"
+	events := "{:history [" + history("0|write|1|ok|1", "1|read|nil|ok|1") + "] :more [" + history("1|read|nil|ok|2") + "]}"
+	ask(t, map[string]question{
+		"a known name":  {wrapper("ops", stale), Options{}, "REFUSED", "line 3: the fields history and ops both have a list of operations"},
+		"another name":  {wrapper("final", stale), Options{}, "REFUSED", "--map final=ignore"},
+		"the same name": {wrapper("history", stale), Options{}, "REFUSED", "both have a list"},
+		"a wrapper":     {wrapper("more", `{"ops":`+stale+"}"), Options{}, "REFUSED", "both have a list"},
+		"events":        {events, Options{}, "REFUSED", "history and more"},
+		"ignored":       {wrapper("ops", stale), Options{Map: "ops=ignore"}, "PASS", "does not cover ops"},
+		"faults":        {wrapper("events", `[{"type":"partition","start":1,"end":2}]`), Options{}, "PASS", ""},
+	})
+}
+
+func TestTwoLayoutsOfAListInCSVAreRefused(t *testing.T) {
+	ask(t, map[string]question{
+		"keys":     {sequential("csv", `put|"[1,2]"|a`, `put|"[1, 2]"|b`, `get|"[1,2]"|b`), Options{}, "REFUSED", `line 3: the cell "[1, 2]" would count as "[1,2]"`},
+		"a result": {sequential("csv", `put|x|"[1,2]"`, `get|x|"[1, 2]"`), Options{}, "PASS", ""},
+	})
+}
+
+func TestQuotesAroundANumberCountInTheKeyOfAMapOfEDN(t *testing.T) {
+	text := history(`0|write|{"1" 2}|ok|{"1" 2}`, "0|read|nil|ok|{1 2}")
+	ask(t, map[string]question{
+		"by default": {text, Options{}, "UNKNOWN", "with and without quotes"},
+		"exactly":    {text, Options{Assume: "exact-numbers"}, "FAIL", ""},
+	})
+}
+
+func TestARecordWithTwoValuesOfAFieldIsRefused(t *testing.T) {
+	ask(t, map[string]question{
+		"null last":  {sequential("json", "put|1|1", `get|1|1,"value":null`), Options{}, "REFUSED", "line 2: the field value occurs twice, with 1 and null"},
+		"null first": {sequential("json", "put|1|1", `get|1|null,"Value":1`), Options{}, "REFUSED", "line 2: the field Value occurs twice"},
+	})
+}
+
+func TestAWordForNullThatAppendsCanHaveMadeIsRefused(t *testing.T) {
+	ask(t, map[string]question{
+		"made":     {sequential("csv", "append|x|n", "append|x|a", "get|x|na"), Options{}, "REFUSED", `line 4: the result "na"`},
+		"not made": {sequential("csv", "get|x|null", "append|x|n", "append|x|b", "get|x|nb"), Options{}, "PASS", ""},
+	})
+}
+
+func TestTwinsAndARespelledResultGiveNoFail(t *testing.T) {
+	file := func(result string) string { return sequential("json", "put|1.1|5", "put|1.10|6", "get|1.1|"+result) }
+	ask(t, map[string]question{
+		"a point":       {file("5.0"), Options{}, "UNKNOWN", "the result 5.0 in line 3"},
+		"quotes":        {file(`"5"`), Options{}, "UNKNOWN", `the result "5" in line 3`},
+		"exactly":       {file("5.0"), Options{Assume: "exact-numbers"}, "FAIL", ""},
+		"never written": {file("7"), Options{}, "FAIL", ""},
+	})
+}

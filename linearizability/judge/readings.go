@@ -211,7 +211,24 @@ func judgeReadings(ctx context.Context, h *jepsen.History, o Options) (Result, e
 	if left != "" {
 		r.Include(Check{Name: "left out", Verdict: linearizability.Pass, Reason: left})
 	}
-	return r, a.compare(ctx, &r, *h, doubts, o)
+	err = a.compare(ctx, &r, *h, doubts, o)
+	if err == nil {
+		a.doubtMixedSpellings(&r, *h)
+	}
+	return r, err
+}
+
+// doubtMixedSpellings withdraws a FAIL that each reading of the numbers may owe to a spelling: the loose one joins the keys 1.1 and 1.10,
+// and the exact one rejects 5.0 for 5.
+func (a assumptions) doubtMixedSpellings(r *Result, h jepsen.History) {
+	if r.Verdict != linearizability.Fail || a[looseNumbers] || a[exactNumbers] || h.Twins() == "" {
+		return
+	}
+	place := h.Respelling()
+	if place != "" {
+		r.withdraw(fmt.Sprintf("%s, and %s: the verdict is FAIL with --assume %s and with --assume %s, but neither may fit both; "+
+			"record the results as the clients spell them", h.Twins(), place, looseNumbers, exactNumbers))
+	}
 }
 
 // compare judges each combination of the other readings, and withdraws the verdict if one of them has another.

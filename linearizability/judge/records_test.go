@@ -311,8 +311,3 @@ func TestSecondsKeepTheirNanoseconds(t *testing.T) {
 	const text = "op,key,value,call,return\nput,x,a,#1,#2\nput,x,b,#3,#4\nget,x,a,#5,1797957301\n"
 	ask(t, map[string]question{"a stale read": {strings.ReplaceAll(text, "#", "1797957300.00000000"), Options{}, "FAIL", ""}})
 }
-
-func TestASecondListBesideTheHistoryIsNamed(t *testing.T) {
-	text := fmt.Sprintf(`{"ops":[%s],"history":[%s]}`, inTurn("get b"), inTurn("put a", "get a"))
-	ask(t, map[string]question{"before it": {text, Options{}, "PASS", "does not cover ops"}})
-}
