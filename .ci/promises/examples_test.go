@@ -79,7 +79,7 @@ func TestThePackageExamplesOfThePreviousReleasePassInAnotherModule(t *testing.T)
 
 func TestTheExampleModulesOfThePreviousReleasePassUnchanged(t *testing.T) {
 	t.Parallel()
-	for name, inRealTime := range map[string]string{"queue": "^$", "quorum": "OnProcesses", "testcontainers": "."} {
+	for name, inRealTime := range map[string]string{"queue": ".", "quorum": "OnProcesses", "testcontainers": "."} {
 		t.Run(name, func(t *testing.T) {
 			examples := t.TempDir()
 			must(t, os.CopyFS(examples, os.DirFS(path(previous, "source", "harness", "examples"))))

@@ -72,7 +72,7 @@ var clusterHunt = sample{name: "cluster-hunt", first: chains, write: func(p proj
 
 func TestAClusterHuntOfAnEarlierReleaseOpensAndItsFindingStaysKnown(t *testing.T) {
 	t.Parallel()
-	versions := map[string]string{storms: "version: 2\n", known3: "version: 3\n", level6: "version: 4\n"}
+	versions := map[string]string{storms: "version: 2\n", known3: "version: 3\n"}
 	clusterHunt.each(t, func(t *testing.T, release string) {
 		store := clusterHunt.open(t, release)
 		known := store.read(oldKnown)

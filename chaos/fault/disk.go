@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"raftlab/chaos/internal/execute/chain"
@@ -305,7 +306,7 @@ func (b *brokenDisk) awaitEnd(ctx context.Context, i *Injection) (failed error) 
 }
 
 // killIfStopped is for a store that stops its Raft after an error of the disk, and leaves the restart to an operator. If no status tells
-// that, EIO is reason enough.
+// that, the restart after EIO is a part of the fault, and says nothing against the store.
 func killIfStopped(ctx context.Context, i *Injection, node string) error {
 	runs := func() bool {
 		process, err := i.Cluster.Probe(ctx, node)
@@ -318,15 +319,15 @@ func killIfStopped(ctx context.Context, i *Injection, node string) error {
 		return nil
 	}
 
+	var err error
 	stopped, known := i.operator().HasStopped(ctx, node)
-	if !known {
-		stopped = i.Fault.Kind.DiskHarm() == IOErrors
+	switch {
+	case known && stopped:
+		err = killStuck(ctx, i, node, "did not show that it works after an error of its disk")
+	case !known && i.Fault.Kind.DiskHarm() == IOErrors:
+		defer i.exits().Begin(exits.Cause{Kind: exits.Kill, Node: node})()
+		_, err = end(ctx, i, node, syscall.SIGKILL)
 	}
-	if !stopped {
-		return nil
-	}
-
-	err := killStuck(ctx, i, node, "did not show that it works after an error of its disk")
 	if !runs() { // it may have exited just before
 		return nil
 	}

@@ -79,7 +79,7 @@ func TestOnlyAFaultThatHasMetACallOfTheDiskExcusesAnExit(t *testing.T) {
 		want  exits.Verdict
 	}{
 		{"disk-slow n1 delay=150ms", harness.DiskCounters{Held: 2}, exits.Crashed},
-		{"disk-slow n1 delay=2s", harness.DiskCounters{Held: 2}, exits.Excused},
+		{"disk-slow n1 delay=2s", harness.DiskCounters{Held: 2}, exits.Crashed},
 		{"disk-hang n1", before, exits.Crashed},
 		{"disk-error n1", before, exits.Crashed},
 		{"disk-error n1", harness.DiskCounters{Failed: 2}, exits.Excused},

@@ -294,8 +294,12 @@ func TestAMemberStartsAlthoughAnotherMemberBehindTheSameNameHasLeft(t *testing.T
 	j := newJoiner(o, dialer(""), slog.New(slog.DiscardHandler))
 	for address, starts := range map[string]bool{"n1:8000": true, "n4:8000": false} {
 		known := raft.Configuration{Members: []raft.Member{{ID: 1, Address: address}, {ID: 2, Address: "n2:8000"}}}
-		if err := j.checkCluster(t.Context(), wal.Identity{ID: 2, Cluster: 7}, known); (err == nil) != starts {
-			t.Errorf("a member of a cluster with the node %s starts with the error %v, want a start: %v", address, err, starts)
-		}
+		await(t, func() string { // on a busy machine, the answer can come too late
+			err := j.checkCluster(t.Context(), wal.Identity{ID: 2, Cluster: 7}, known)
+			if (err == nil) != starts {
+				return fmt.Sprintf("a member of a cluster with the node %s starts with the error %v, want a start: %v", address, err, starts)
+			}
+			return ""
+		})
 	}
 }

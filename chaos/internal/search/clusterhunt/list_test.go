@@ -124,7 +124,7 @@ func TestTheRowOfAScenarioFollowsWhatBecameOfItsRuns(t *testing.T) {
 	}{
 		"a wrong answer":       {inFigure8(1, verdict.Check{Name: "linearizable", Verdict: verdict.Fail}), ledger.Failed},
 		"a wait that recurs":   {inFigure8(always, wait), ledger.Failed},
-		"a wait that does not": {inFigure8(1, wait), ledger.Passed},
+		"a wait that does not": {inFigure8(1, wait), ledger.Suspected},
 		"no verdict":           {inFigure8(always, verdict.Check{Name: "linearizable", Verdict: verdict.Unknown}), ledger.NoResult},
 	} {
 		s, dir, _ := hunted(t, c.system, withList)
