@@ -75,6 +75,10 @@ type restarting struct {
 	node *harness.Probe
 }
 
+func (restarting) Abilities() harness.Abilities {
+	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Kill: {}, harness.Restart: {}}}
+}
+
 func (c restarting) Probe(context.Context, string) (harness.Probe, error) { return *c.node, nil }
 
 func (c restarting) Kill(context.Context, string, syscall.Signal) error {

@@ -117,6 +117,7 @@ func judged(t *testing.T, x chaos.Test) chaos.Result {
 // cluster is what the tests use of a cluster in virtual time. A type that embeds it can make single methods fail.
 type cluster interface {
 	harness.Cluster
+	harness.Declarer
 	harness.Killer
 	harness.Pauser
 	harness.Networker

@@ -10,9 +10,6 @@ import (
 type Abilities struct {
 	Backend string
 	Offers  map[Ability]Offer
-	// Cluster points to the started cluster that the table describes, or is nil. A type that embeds this cluster may add or refuse abilities, so
-	// the table does not answer for that type.
-	Cluster Cluster
 }
 
 // Offer says on what an Ability depends. The zero Offer depends on nothing. All errors wrap ErrUnsupported.

@@ -51,81 +51,23 @@ type Able interface {
 	Can(ctx context.Context, a Ability) error
 }
 
-// Restricted is a running Cluster that reports which actions it cannot perform, for example because the user lacks a permission.
-//
-// Deprecated: give the backend and its cluster a table of Abilities (see Declarer), which also answers before the start.
-type Restricted interface {
-	// Can(a) returns nil if the cluster can perform the action `a`, and otherwise an error that wraps ErrUnsupported. The
-	// call does not change the cluster, and is allowed before the cluster runs.
-	Can(a Ability) error
-}
-
-// offers says for each Ability which optional interface of a Cluster performs it. It serves only clusters without a table of Abilities.
-// Some of them have the interface, but also say that their options or their machine prevent the action.
-var offers = map[Ability]func(Cluster) (offered bool, err error){
-	Kill: with[Killer](nil), KillInSnapshot: with[Killer](nil), Pause: with[Pauser](nil), Resize: with[ResizableCluster](nil),
-	Restart: func(c Cluster) (bool, error) {
-		_, restarts := c.(Restarter)
-		_, kills := c.(Killer)
-		return restarts || kills, nil
-	},
-	ChangeBuild: with(Upgrader.Upgrades), ChangeClocks: with(ClockChanger.CanChangeClocks),
-	LimitCPU: with[Limiter](nil), LimitMemory: with[Limiter](nil), Drain: with[Machines](nil), PowerOff: with[Machines](nil),
-	CutLinks: with[Networker](nil), ShapeLinks: with(func(s Shaper) error { return s.CanShape(Shape{Loss: 0.1}) }),
-	MixPackets:  with(func(s Shaper) error { return s.CanShape(Shape{Reorder: 0.1, Duplicate: 0.1}) }),
-	BreakLinks:  with(func(s Shaper) error { return s.CanShape(Shape{Reset: 1, EndAfter: 1}) }),
-	SelectPorts: with(func(s Shaper) error { return s.CanShape(Shape{Delay: 1, Port: 1}) }),
-	ChangeNames: with(func(s Shaper) error { return s.CanShape(Shape{Names: "*"}) }),
-	DisturbClients: func(c Cluster) (bool, error) {
-		_, direct := c.(ClientCutter) // then the lab has no proxy between the clients and the nodes
-		return !direct, nil
-	},
-	DirectLinks: func(c Cluster) (bool, error) { return !Relayed(c), nil },
-	BreakDisks:  with(Disker.Disks), SimulateDisks: with(Disker.Disks), DelaySyncs: with(Disker.Disks), FillDisks: with(Filler.Disks),
-	StopAtCalls: with(CallStopper.Disks), DamageFiles: with(FileDamager.Disks),
-}
-
-func with[C any](possible func(C) error) func(Cluster) (bool, error) {
-	return func(c Cluster) (bool, error) {
-		able, ok := c.(C)
-		if !ok || possible == nil {
-			return ok, nil
-		}
-		return true, possible(able)
-	}
-}
-
 // Relayed reports whether the nodes are local processes that connect to each other through Node.PeerProxy.
 func Relayed(c Cluster) bool {
 	s, ok := c.(Separated)
 	return ok && !s.Separated()
 }
 
-// AbleOf says what a cluster can do that exists already. A Declarer answers from its table, and another cluster by its optional interfaces.
+// AbleOf returns the table of a cluster that exists already. A cluster without one can inject no fault.
 func AbleOf(c Cluster) Able {
 	if d, ok := c.(Declarer); ok {
-		if table := d.Abilities(); table.Cluster == c {
-			return table
-		}
+		return d.Abilities()
 	}
-	return running{c}
+	return unable{c}
 }
 
-type running struct{ Cluster }
+type unable struct{ Cluster }
 
-func (r running) Can(_ context.Context, a Ability) error {
-	offered, err := false, error(nil)
-	if offer := offers[a]; offer != nil {
-		offered, err = offer(r.Cluster)
-	}
-	if !offered {
-		return Cannot(r.Backend(), a)
-	}
-	if restricted, ok := r.Cluster.(Restricted); ok && err == nil && a != Restart { // a platform that restarts its nodes needs no permission
-		return restricted.Can(a)
-	}
-	return err
-}
+func (u unable) Can(_ context.Context, a Ability) error { return Cannot(u.Backend(), a) }
 
 // Cannot is the answer of a backend that never performs the action.
 func Cannot(backend string, a Ability) error {

@@ -32,8 +32,7 @@ const ErrEnvironment = EnvironmentError("the container engine did not answer in 
 // fault of the lab, not of the store.
 var ErrBrokenDisk = diskfault.ErrBroken
 
-// Cluster is a set of running nodes. The faults that a Cluster can inject depend on the optional interfaces that it
-// implements, such as Killer. The methods of Cluster are safe for concurrent use.
+// Cluster is a set of running nodes. The backends of the lab return one. Its methods are safe for concurrent use.
 type Cluster interface {
 	// Backend returns the name of the backend, such as "docker" or "process".
 	Backend() string
@@ -180,11 +179,6 @@ type Limiter interface {
 // ClockChanger is a Cluster that can change the wall clock of a node. Timeouts do not change, because programs measure them with
 // the monotonic clock.
 type ClockChanger interface {
-	// CanChangeClocks returns nil if the backend can change clocks, and otherwise an error that wraps ErrUnsupported.
-	// CanChangeClocks may be called before the cluster runs.
-	//
-	// Deprecated: ask AbleOf(cluster) for ChangeClocks. A backend with Abilities answers this method from its table.
-	CanChangeClocks() error
 	// SetClock sets the difference between the clock of a node and the correct time, in whole seconds. Zero corrects the clock.
 	SetClock(ctx context.Context, node string, by time.Duration) error
 	// ClockUse returns how often the processes of the node have read the changed clock, and whether one waits for a time of it.
@@ -242,10 +236,6 @@ const (
 // Upgrader is a Cluster whose nodes can change between two builds of the store. If there is an old build, all nodes run
 // it at the start of the cluster.
 type Upgrader interface {
-	// Upgrades returns nil if there is an old build, and otherwise an error that wraps ErrUnsupported.
-	//
-	// Deprecated: ask AbleOf(cluster) for ChangeBuild. A backend with Abilities answers this method from its table.
-	Upgrades() error
 	// SetBuild selects the build for all later starts of the node. The node must not be running.
 	SetBuild(ctx context.Context, node string, b Build) error
 	// RunningBuild returns the build that the node runs now, according to the kernel or the container engine. The
@@ -263,24 +253,12 @@ type (
 
 // Disker can inject disk faults. Disk faults need a simulated disk, which must exist before the node starts.
 type Disker interface {
-	// Disks returns nil if disk faults are possible, and otherwise an error that wraps ErrUnsupported. Disks may be called
-	// before the cluster runs.
-	//
-	// Deprecated: ask AbleOf(cluster) for BreakDisks. A backend with Abilities answers this method from its table.
-	Disks() error
 	SetDisk(ctx context.Context, node string, d Disk) error
 	// CutPower simulates a power cut: it kills the nodes, and then removes from their disks the data that was not fsynced.
 	// Start restarts a node with the remaining data.
 	CutPower(ctx context.Context, nodes []string, c PowerCut) error
 	// DiskCounters returns the counters of the node's disk, also after the node has ended.
 	DiskCounters(ctx context.Context, node string) (DiskCounters, error)
-}
-
-// Filler is a Disker whose disks can have a limited size, so that the lab can fill them (Disk.Filled).
-type Filler interface {
-	Disker
-	// DiskSize returns the size of each disk in bytes, or zero if the size is not limited.
-	DiskSize() int64
 }
 
 // Shape describes the faults of a link, such as loss and delay. The zero Shape changes nothing.
@@ -331,10 +309,6 @@ type Shaper interface {
 	// Cuts at the same time. If the method returns a Shaping together with an error, some of the links may have the faults. The
 	// caller must then heal the returned Shaping.
 	Shape(ctx context.Context, links []Link, s Shape) (Shaping, error)
-	// CanShape returns nil if the backend supports s, and otherwise an error that wraps ErrUnsupported.
-	//
-	// Deprecated: ask AbleOf(cluster) for ShapeLinks and the like. A backend with Abilities answers this method from its table.
-	CanShape(s Shape) error
 }
 
 // Shaping is the effect of one call of Shaper.Shape. The methods of Shaping are safe for concurrent use.

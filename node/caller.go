@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -83,7 +84,6 @@ type leaderClock struct {
 	leader raft.ID
 	reads  uint64
 	at     time.Time
-	none   bool // the leader runs an older release, which does not know deadlines
 }
 
 func (c *leaderClock) until(t time.Time) uint64 { return c.reads + uint64(t.Sub(c.at)) }
@@ -100,10 +100,10 @@ func (c *leaderClocks) get(ctx context.Context, to Requester, leader raft.ID) (*
 	if err != nil {
 		return nil, err
 	}
-	clock := &leaderClock{leader: leader, at: time.Now()}
-	if clock.none = len(reply) != replyHead+8 || reply[0] != 0; !clock.none {
-		clock.reads = binary.BigEndian.Uint64(reply[replyHead:])
+	if len(reply) != replyHead+8 || reply[0] != 0 {
+		return nil, errors.New("the leader has not told the time of its timer")
 	}
+	clock := &leaderClock{leader: leader, reads: binary.BigEndian.Uint64(reply[replyHead:]), at: time.Now()}
 	c.latest.Store(clock)
 	return clock, nil
 }

@@ -70,14 +70,6 @@ func TestTheLeaderRefusesARequestThatWasLongOnItsWay(t *testing.T) {
 	}
 }
 
-func TestAFollowerForwardsToALeaderOfTheReleaseBeforeDeadlines(t *testing.T) {
-	nodes, w := threeNodes(t)
-	w.old = true
-	if _, err := nodes[1].Propose(t.Context(), []byte("x")); err != nil {
-		t.Errorf("the old leader does not know requestClock, and Propose returned %v, want no error", err)
-	}
-}
-
 // A restarted leader has another timer, which begins at a random number.
 func TestATimeOfAnotherTimerIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

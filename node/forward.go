@@ -42,10 +42,8 @@ func (n *Node) forward(ctx context.Context, r request) (Applied, error) {
 		if left <= 0 {
 			return Applied{}, ErrAbandoned
 		}
-		if !clock.none {
-			r.until = clock.until(looked.Add(min(patience, left, patienceMax)))
-			r.timed = true
-		}
+		r.until = clock.until(looked.Add(min(patience, left, patienceMax)))
+		r.timed = true
 		applied, err := n.send(ctx, status, r)
 		if !errors.Is(err, ErrAbandoned) {
 			return applied, err
@@ -102,7 +100,7 @@ type request struct {
 	command []byte
 	change  raft.Change // for a transfer of leadership, Member.ID is the next leader
 
-	left  func() time.Duration // how much longer the caller waits; see WithCaller. It is nil if an older release has forwarded the request.
+	left  func() time.Duration // how much longer the caller waits; see WithCaller. It is nil if a forwarded request is not timed.
 	timed bool
 	until uint64 // the leader refuses the request when its timer shows this time
 }

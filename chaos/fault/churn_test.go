@@ -25,7 +25,7 @@ var founders = []string{"n1", "n2", "n3"}
 func (c *churned) Performs(t harness.Task) bool { return t != c.lacks }
 
 func (c *churned) Abilities() harness.Abilities {
-	return harness.Abilities{Cluster: c, Offers: map[harness.Ability]harness.Offer{harness.Kill: {}, harness.Resize: {}}}
+	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Kill: {}, harness.Resize: {}}}
 }
 
 func (c *churned) Nodes() (nodes []harness.Node) {

@@ -20,6 +20,10 @@ type slowToEnd struct {
 	endsAt time.Time
 }
 
+func (*slowToEnd) Abilities() harness.Abilities {
+	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Kill: {}, harness.Restart: {}}}
+}
+
 func (*slowToEnd) Backend() string       { return "process" }
 func (*slowToEnd) Nodes() []harness.Node { return []harness.Node{{Name: "n1"}} }
 
@@ -121,8 +125,11 @@ type restarter struct {
 	harness.Killer
 }
 
-func (restarter) Backend() string           { return "kubernetes" }
-func (restarter) Can(harness.Ability) error { return harness.ErrUnsupported }
+func (restarter) Abilities() harness.Abilities {
+	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Restart: {}}}
+}
+
+func (restarter) Backend() string { return "kubernetes" }
 
 func TestARollingRestartNeedsNoPersistentVolume(t *testing.T) {
 	for kind, possible := range map[Kind]bool{Crash: false, Rolling: true} {

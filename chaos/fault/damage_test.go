@@ -27,8 +27,14 @@ type oneDisk struct {
 	marked   bool // the next start repairs
 }
 
+func (*oneDisk) Abilities() harness.Abilities {
+	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{
+		harness.Kill: {}, harness.BreakDisks: {}, harness.SimulateDisks: {}, harness.DelaySyncs: {},
+		harness.StopAtCalls: {}, harness.DamageFiles: {},
+	}}
+}
+
 func (*oneDisk) Backend() string                                  { return "test" }
-func (*oneDisk) Disks() error                                     { return nil }
 func (*oneDisk) Nodes() []harness.Node                            { return []harness.Node{{Name: "n1"}} }
 func (*oneDisk) Endpoint(context.Context, string) (string, error) { return "n1", nil }
 

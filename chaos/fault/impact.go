@@ -104,11 +104,6 @@ func (i Impact) StaleLeader() bool {
 	return slices.Contains([]State{Paused, Isolated, Removed}, i.Nodes)
 }
 
-// SparesOthers reports whether the fault only cuts links or pauses processes.
-//
-// Deprecated: To find out whether a fault needs an election, use Record.SparesLeader.
-func (i Impact) SparesOthers() bool { return i.Cut != nil || i.Nodes == Paused }
-
 // HealsAlone reports whether the lab can heal the fault without the help of a node. A failed heal is then a failure of the lab,
 // not of the tested system.
 func (i Impact) HealsAlone() bool {

@@ -16,6 +16,10 @@ type slowAgents struct {
 	needs time.Duration
 }
 
+func (slowAgents) Abilities() harness.Abilities {
+	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.CutLinks: {}, harness.DirectLinks: {}}}
+}
+
 func (c slowAgents) Cut(ctx context.Context, _ []harness.Link) (harness.Cut, error) {
 	select {
 	case <-time.After(c.needs):

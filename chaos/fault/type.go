@@ -25,8 +25,7 @@ type Type struct {
 	// Draws lists the faults of this type that random schedules can contain, such as "crash leader". Each chosen fault stays in
 	// force for 2.5 s to 4 s.
 	Draws []string
-	Uses  Uses   // what the backend and the system must support; nil if any of them supports the fault
-	Needs []Need // Deprecated: set Uses.
+	Uses  Uses // what the backend and the system must support; nil if any of them supports the fault
 	// Services is true if targets can also be services that are not nodes: see Record.Services.
 	Services bool
 	// Check returns an error for mistakes that the limits in Params cannot exclude, such as a jitter longer than the delay.
@@ -104,11 +103,6 @@ func (k Kind) Type() Type {
 // only the backend matters.
 type Uses func(Fault, harness.System) ([]harness.Ability, error)
 
-// Need checks one requirement of a fault type at a cluster that exists.
-//
-// Deprecated: set Type.Uses. The lab can check it before the cluster starts.
-type Need func(Fault, harness.Cluster, harness.System) error
-
 // PossibleOn returns an error that wraps harness.ErrUnsupported if the backend or the system does not support the fault. If the system
 // is nil, only the backend is checked.
 func (f Fault) PossibleOn(ctx context.Context, b harness.Able, s harness.System) error {
@@ -127,11 +121,6 @@ func (f Fault) PossibleOn(ctx context.Context, b harness.Able, s harness.System)
 
 // Supports is PossibleOn for a cluster that exists.
 func (f Fault) Supports(c harness.Cluster, s harness.System) error {
-	for _, need := range f.Kind.Type().Needs {
-		if err := need(f, c, s); err != nil {
-			return err
-		}
-	}
 	return cmp.Or(f.PossibleOn(context.Background(), harness.AbleOf(c), s), f.lacksStatus(s))
 }
 

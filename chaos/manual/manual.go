@@ -69,13 +69,8 @@ func Parse(verb string, words []string) (f fault.Fault, from fault.Target, err e
 }
 
 // Open finds the compose project with the given name. If the name is empty, Open finds the only project that runs raftd. The
-// journal of each project is a file in the directory by-hand, below the directory `out`.
-func Open(ctx context.Context, stdout io.Writer, name, out string) (*Project, error) {
-	return OpenWith(ctx, stdout, name, out, raftkv.DefaultImage)
-}
-
-// OpenWith is Open with another image of the agent, which injects the faults.
-func OpenWith(ctx context.Context, stdout io.Writer, name, out, agentImage string) (*Project, error) {
+// journal of each project is a file in the directory by-hand, below the directory `out`. The agent in `agentImage` injects the faults.
+func Open(ctx context.Context, stdout io.Writer, name, out, agentImage string) (*Project, error) {
 	cluster, err := compose.Attach(ctx, name, agentImage)
 	if err != nil {
 		return nil, err
@@ -342,7 +337,7 @@ func HealAll(ctx context.Context, stdout io.Writer, out, run string) (found bool
 			continue
 		}
 
-		b, err := Open(ctx, stdout, name, out)
+		b, err := Open(ctx, stdout, name, out, raftkv.DefaultImage)
 		if errors.Is(err, docker.ErrNoContainers) {
 			fmt.Fprintf(stdout, "%s: the project no longer exists\n", name)
 			errs = append(errs, fault.CloseIntents(path, open))

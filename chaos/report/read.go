@@ -117,9 +117,6 @@ func (r *Run) judged(dir string, result verdict.Result) {
 	}
 }
 
-// HistoryDigest returns the SHA-256 of the history in a run directory.
-func HistoryDigest(dir string) (string, error) { return verdict.HistoryDigest(dir) }
-
 // HistoryChanged returns an empty string if the history is the same as during the checks, and otherwise a description of the
 // problem. If run.json contains no hash, the result is always empty.
 func (r Run) HistoryChanged(dir string) string { return verdict.HistoryChanged(dir, r.Digest) }

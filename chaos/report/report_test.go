@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -73,7 +74,7 @@ func TestAPassNeedsTheHistoryThatWasJudged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := passing(t)
 			dir := writeRun(t, r)
-			r.Digest, _ = HistoryDigest(dir)
+			r.Digest, _ = verdict.HistoryDigest(dir)
 			summary, err := json.Marshal(r.Summary)
 			if err != nil {
 				t.Fatal(err)

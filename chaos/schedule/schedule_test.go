@@ -81,17 +81,22 @@ var fiveNodes = []string{"n1", "n2", "n3", "n4", "n5"}
 // anything is a cluster whose backend supports all faults.
 type anything struct {
 	harness.Cluster
-	harness.Killer
-	harness.Pauser
-	harness.Networker
-	harness.Shaper
-	harness.ResizableCluster
-	harness.Disker
 }
 
-func (anything) Backend() string              { return "any" }
-func (anything) Disks() error                 { return nil }
-func (anything) CanShape(harness.Shape) error { return nil }
+func (anything) Backend() string { return "any" }
+
+func (anything) Abilities() harness.Abilities {
+	offers := map[harness.Ability]harness.Offer{}
+	for _, a := range []harness.Ability{
+		harness.Kill, harness.KillInSnapshot, harness.Restart, harness.Pause, harness.Resize,
+		harness.CutLinks, harness.DirectLinks, harness.DisturbClients,
+		harness.ShapeLinks, harness.MixPackets, harness.BreakLinks, harness.SelectPorts, harness.ChangeNames,
+		harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs,
+	} {
+		offers[a] = harness.Offer{}
+	}
+	return harness.Abilities{Backend: "any", Offers: offers}
+}
 
 func drawn(s Scenario, seed uint64) Schedule {
 	schedule, _ := s.Schedule(seed, anything{}, nil)

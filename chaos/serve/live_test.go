@@ -268,6 +268,10 @@ func (noProcesses) Endpoint(context.Context, string) (string, error) { return ""
 // stuck is a cluster that can neither kill nor start its nodes.
 type stuck struct{ noProcesses }
 
+func (stuck) Abilities() harness.Abilities {
+	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Kill: {}}}
+}
+
 var errStuck = errors.New("permission denied")
 
 func (stuck) Kill(context.Context, string, syscall.Signal) error { return errStuck }

@@ -187,13 +187,3 @@ func FindBuilds(oldBuild, newBuild string, id func(name string) (string, error))
 	}
 	return Builds{oldID: harness.OldBuild, newID: harness.NewBuild}, nil
 }
-
-// Upgrades returns nil if there is an old build.
-//
-// Deprecated: list harness.ChangeBuild in the Abilities of the backend.
-func (b Builds) Upgrades() error {
-	if len(b) == 0 {
-		return fmt.Errorf("the cluster was started without an old build: %w", harness.ErrUnsupported)
-	}
-	return nil
-}

@@ -34,13 +34,3 @@ var Banks = Workload{
 	},
 	Checkers: checkersOf("bank"),
 }
-
-// IsBank reports whether a history comes from the workload bank: its reads return the balances of five accounts as an array.
-func IsBank(history []linearizability.Operation) bool {
-	for i := range history {
-		if op := &history[i]; op.Kind == Read && op.Outcome == linearizability.OK && op.Got != nil {
-			return bank.Own(*op.Got)
-		}
-	}
-	return false
-}

@@ -30,17 +30,7 @@ func (p part) place(line int) string {
 }
 
 // ScanFiles is ScanFile for the files of several clients, which must have the times of one clock. Their lines are counted as in one
-// file, and History.File says where each begins.
-func ScanFiles(paths ...string) (History, error) {
-	h, err := Mapping("").ScanFiles(paths...)
-	apart := h.Reading().Files.Apart
-	if apart != nil {
-		return History{}, fmt.Errorf("%w; if they are one history on one clock, join them with cat", apart)
-	}
-	return h, err
-}
-
-// ScanFiles is the function ScanFiles with this mapping. It also joins files that seem to be different tests; History.Reading says so.
+// file, and History.File says where each begins. It also joins files that seem to be different tests; History.Reading says so.
 func (m Mapping) ScanFiles(paths ...string) (History, error) {
 	d, err := m.parse()
 	if err != nil {

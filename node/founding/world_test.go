@@ -531,7 +531,7 @@ func (s *survey) recover(w *site, i int) {
 		case refusal != "" && s.planted != recoversExcluded:
 			return true
 		case s.planted == recoverForgets:
-			must(lineage.NewPredecessor(old.configuration(), cluster, letters[i]).Write(disk, snapshots))
+			must(lineage.Succession{New: cluster, Members: old.configuration(), Address: letters[i]}.Write(disk, snapshots))
 		default:
 			must(succession(old, uint8(cluster), i).Write(disk, snapshots))
 		}

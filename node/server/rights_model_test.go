@@ -550,7 +550,7 @@ func (trial rightsTrial) run(t *testing.T) error {
 			if trial.plant != nil {
 				trial.plant(leader.server, grants)
 			}
-			err := cmp.Or(tokens.SetWithGrants([]string{"all"}, []string{"app"}, []string{"read"}, grants), checkRoutes(leader.server, routes))
+			err := cmp.Or(tokens.Set([]string{"all"}, []string{"app"}, []string{"read"}, grants), checkRoutes(leader.server, routes))
 			if err != nil {
 				return err
 			}

@@ -90,7 +90,7 @@ func TestALesserTokenNeedsTheTokenAndMustDiffer(t *testing.T) {
 
 func setGrants(t testing.TB, tokens *Tokens, grants ...Grant) {
 	t.Helper()
-	err := tokens.SetWithGrants([]string{"all"}, nil, nil, grants)
+	err := tokens.Set([]string{"all"}, nil, nil, grants)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -213,7 +213,7 @@ func (c *Config) complete() error {
 	}
 	if c.Tokens == nil {
 		c.Tokens = new(Tokens)
-		if err := c.Tokens.Set(listOf(c.Token), listOf(c.AppToken), listOf(c.ReadToken)); err != nil {
+		if err := c.Tokens.Set(listOf(c.Token), listOf(c.AppToken), listOf(c.ReadToken), nil); err != nil {
 			return err
 		}
 	}

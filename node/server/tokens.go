@@ -35,13 +35,10 @@ type tokenSum [sha256.Size]byte
 
 func sumOf(token string) tokenSum { return sha256.Sum256([]byte(token)) }
 
-// Set is SetWithGrants without a Grant.
-func (t *Tokens) Set(all, app, read []string) error { return t.SetWithGrants(all, app, read, nil) }
-
-// SetWithGrants replaces all tokens. The three lists give the rights of Config.Token, Config.AppToken and Config.ReadToken. It ends each
+// Set replaces all tokens. The three lists give the rights of Config.Token, Config.AppToken and Config.ReadToken. It ends each
 // stream whose token no longer has the right to it. After an error, the old tokens stay. Once there was a token, callers always need one,
 // so empty lists admit no caller.
-func (t *Tokens) SetWithGrants(all, app, read []string, grants []Grant) error {
+func (t *Tokens) Set(all, app, read []string, grants []Grant) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 

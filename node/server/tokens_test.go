@@ -15,7 +15,7 @@ import (
 
 func setTokens(t *testing.T, tokens *Tokens, all, read string) {
 	t.Helper()
-	if err := tokens.Set(strings.Fields(all), nil, strings.Fields(read)); err != nil {
+	if err := tokens.Set(strings.Fields(all), nil, strings.Fields(read), nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -68,7 +68,7 @@ func TestNoChangeOfTokensOpensANode(t *testing.T) {
 	setTokens(t, tokens, "all", "")
 
 	for _, all := range [][]string{{""}, {"new", ""}} {
-		if err := tokens.Set(all, nil, nil); err == nil || tokens.Own()[0] != "all" {
+		if err := tokens.Set(all, nil, nil, nil); err == nil || tokens.Own()[0] != "all" {
 			t.Errorf("after the tokens %q, the node has %q, and the error is %v", all, tokens.Own(), err)
 		}
 	}
@@ -135,7 +135,7 @@ func TestAPrefixMayNotEndWithinAWordOfAnotherName(t *testing.T) {
 		{"shop", "", "shop", true},
 		{"shop:", "", "shop:cart:", true},
 	} {
-		err := new(Tokens).SetWithGrants([]string{"all"}, nil, nil, []Grant{
+		err := new(Tokens).Set([]string{"all"}, nil, nil, []Grant{
 			{Name: "a", Token: "of-a", Write: strings.Fields(c.write), Read: strings.Fields(c.read)},
 			{Name: "b", Token: "of-b", Write: []string{c.other}},
 		})

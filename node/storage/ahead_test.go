@@ -49,7 +49,7 @@ func begin(t *testing.T, disk vfs.FS) (*Directory, error) {
 
 func TestNoCrashLetsARecoveredNodeStartWithOldIndexes(t *testing.T) {
 	recoverAhead := func(disk vfs.FS) error {
-		_, err := RecoverAhead(disk, dir, "n2:9000", 901, kv.New(), false)
+		_, err := Recover(disk, dir, "n2:9000", 901, kv.New(), false)
 		return err
 	}
 	seen := map[string]bool{}
@@ -124,7 +124,7 @@ func TestRecoverUsesTheReservedSpaceOfAFullDisk(t *testing.T) {
 	space, err := disk.Space("")
 	must(t, err)
 	disk.Resize(space.Total - space.Free)
-	if _, err := RecoverAhead(disk, dir, "n2:9000", 901, kv.New(), false); err != nil {
+	if _, err := Recover(disk, dir, "n2:9000", 901, kv.New(), false); err != nil {
 		t.Error(err)
 	}
 }
@@ -139,7 +139,7 @@ func TestARecoveredNodeRemembersTheLevelOfTheEntriesThatItsSnapshotReplaces(t *t
 	must(t, log.Append(nil, []raft.Entry{{Index: last.Index + 1, Term: last.Term, Type: raft.EntryCommand, Data: command}}))
 	must(t, errors.Join(log.Sync(), log.Close()))
 
-	_, err = RecoverAhead(disk, dir, "n2:9000", 901, kv.New(), false)
+	_, err = Recover(disk, dir, "n2:9000", 901, kv.New(), false)
 	must(t, err)
 	d, err := begin(t, disk)
 	must(t, err)

@@ -27,26 +27,15 @@ type Recovered struct {
 	Cluster   raft.ClusterID // the new cluster
 }
 
-// RecoverAhead makes the node of a data directory the only member of a new cluster, whose id it derives from a random number; see
+// Recover makes the node of a data directory the only member of a new cluster, whose id it derives from a random number; see
 // lineage.SuccessorID. It keeps all entries of the log, although some of them may not be committed. The log of the new cluster continues at
 // an index above those of all earlier clusters; see indexAhead.
 //
-// After a crash during RecoverAhead, the node belongs to the old cluster, belongs to the new one, or refuses to start until RecoverAhead is
+// After a crash during Recover, the node belongs to the old cluster, belongs to the new one, or refuses to start until Recover is
 // called again.
 //
-// If the cluster has excluded the directory as an older copy, RecoverAhead returns ErrExcluded, unless acceptOlderCopy is set.
-func RecoverAhead(fsys vfs.FS, dir, address string, random raft.ClusterID, machine Renumberer, acceptOlderCopy bool) (Recovered, error) {
-	return recoverDirectory(fsys, dir, address, random, machine, machine, acceptOlderCopy)
-}
-
-// Recover is like RecoverAhead, but the new cluster has exactly the given id, and uses indexes again that only the lost nodes had. Prefer
-// RecoverAhead if clients use versions.
-func Recover(fsys vfs.FS, dir, address string, cluster raft.ClusterID, machine StateMachine, acceptOlderCopy bool) (r Recovered, err error) {
-	return recoverDirectory(fsys, dir, address, cluster, machine, nil, acceptOlderCopy)
-}
-
-// recoverDirectory skips no index if `ahead` is nil. Otherwise `ahead` is the same as `machine`.
-func recoverDirectory(fsys vfs.FS, dir, address string, cluster raft.ClusterID, machine StateMachine, ahead Renumberer, acceptOlderCopy bool) (r Recovered, err error) {
+// If the cluster has excluded the directory as an older copy, Recover returns ErrExcluded, unless acceptOlderCopy is set.
+func Recover(fsys vfs.FS, dir, address string, random raft.ClusterID, machine Renumberer, acceptOlderCopy bool) (r Recovered, err error) {
 	log, found, err := wal.Open(fsys, dir, wal.Sizes{})
 	if err != nil {
 		return r, err
@@ -91,12 +80,11 @@ func recoverDirectory(fsys vfs.FS, dir, address string, cluster raft.ClusterID, 
 	if err := store.Reserve(0, 0); err != nil { // the disk may be full; the node reserves the space again when it starts
 		return r, err
 	}
-	succession := lineage.Succession{Old: r.OldCluster, New: cluster, Members: r.Old, Address: address}
-	if ahead != nil {
-		succession.New, succession.First = lineage.SuccessorID(r.OldCluster, cluster), firstIndex(next.Index)
-		if err := lineage.WriteLevel(fsys, filepath.Join(dir, wal.SnapshotDir), levelOf(found.Entries, machine)); err != nil {
-			return r, err
-		}
+	succession := lineage.Succession{
+		Old: r.OldCluster, New: lineage.SuccessorID(r.OldCluster, random), Members: r.Old, Address: address, First: firstIndex(next.Index),
+	}
+	if err := lineage.WriteLevel(fsys, filepath.Join(dir, wal.SnapshotDir), levelOf(found.Entries, machine)); err != nil {
+		return r, err
 	}
 	r.Cluster = succession.New
 	if err := succession.Write(fsys, filepath.Join(dir, wal.SnapshotDir)); err != nil {
@@ -105,19 +93,19 @@ func recoverDirectory(fsys vfs.FS, dir, address string, cluster raft.ClusterID, 
 	if err := log.MoveToCluster(r.Cluster, raft.HardState{Term: term, Vote: r.ID}, []raft.Entry{next}); err != nil {
 		return r, err
 	}
-	if err := log.Sync(); err != nil || ahead == nil {
+	if err := log.Sync(); err != nil {
 		return r, err
 	}
-	return r, continueAt(log, store, ahead, next, soleMember(r.ID, address), succession.First)
+	return r, continueAt(log, store, machine, next, soleMember(r.ID, address), succession.First)
 }
 
 // continueAt applies the entry with the new configuration, and lets the log continue at `index`.
-func continueAt(log *wal.Log, store *snapshot.Store, ahead Renumberer, next raft.Entry, members raft.Configuration, index raft.Index) error {
+func continueAt(log *wal.Log, store *snapshot.Store, machine Renumberer, next raft.Entry, members raft.Configuration, index raft.Index) error {
 	// The snapshot comes second, because it would let this node lead alone in the old cluster. Until it exists, Directory.Begin fails.
-	ahead.Apply(next)
-	ahead.SkipTo(index)
+	machine.Apply(next)
+	machine.SkipTo(index)
 	first := raft.Snapshot{Index: index, Term: next.Term, Configuration: members, ConfigurationIndex: index}
-	if err := store.Take(first, ahead.Freeze()); err != nil {
+	if err := store.Take(first, machine.Freeze()); err != nil {
 		return fmt.Errorf("%w; remove the cause, and run raftd recover again", err)
 	}
 	if err := log.Reset(first.Index, first.Term); err != nil {

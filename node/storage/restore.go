@@ -24,24 +24,8 @@ import (
 //
 // The log of the new cluster continues at an index above those of all earlier clusters; see indexAhead.
 func RestoreBackup(fsys vfs.FS, dir string, id wal.Identity, backup io.Reader, machine Renumberer) (raft.Snapshot, raft.ClusterID, error) {
-	s, err := restore(fsys, dir, &id, backup, machine, func(s *raft.Snapshot) func(io.Writer) error {
-		id.Cluster = lineage.SuccessorID(snapshot.OriginOf(*s).Cluster, id.Cluster)
-		return skipAhead(s, machine)
-	})
+	s, err := restore(fsys, dir, &id, backup, machine)
 	return s, id.Cluster, err
-}
-
-// RestoreAhead is like RestoreBackup, but the new cluster has exactly the id id.Cluster. A cluster that is restored later may therefore not
-// recognise its nodes.
-func RestoreAhead(fsys vfs.FS, dir string, id wal.Identity, backup io.ReadSeeker, machine Renumberer) (raft.Snapshot, error) {
-	return restore(fsys, dir, &id, backup, machine, func(s *raft.Snapshot) func(io.Writer) error { return skipAhead(s, machine) })
-}
-
-// skipAhead moves the snapshot and the machine to the first index of a new cluster, and returns a function that writes the state.
-func skipAhead(s *raft.Snapshot, machine Renumberer) func(io.Writer) error {
-	s.Index = firstIndex(s.Index)
-	machine.SkipTo(s.Index)
-	return machine.Freeze()
 }
 
 // firstIndex is indexAhead for the clock of this machine.
@@ -74,16 +58,8 @@ type Renumberer interface {
 	Freeze() func(io.Writer) error
 }
 
-// Restore is like RestoreAhead, but the new cluster uses indexes again that the old cluster has used after the backup.
-//
-// Deprecated: Use RestoreAhead.
-func Restore(fsys vfs.FS, dir string, id wal.Identity, backup io.ReadSeeker, machine StateMachine) (raft.Snapshot, error) {
-	return restore(fsys, dir, &id, backup, machine, func(s *raft.Snapshot) func(io.Writer) error { return copyState(backup, *s) })
-}
-
-// restore creates the data directory. The function `begin` may change the cluster id and the index of the first snapshot, and returns a
-// function that writes the state.
-func restore(fsys vfs.FS, dir string, id *wal.Identity, backup io.Reader, machine StateMachine, begin func(*raft.Snapshot) func(io.Writer) error) (s raft.Snapshot, err error) {
+// restore creates the data directory, and replaces id.Cluster with the id of the new cluster.
+func restore(fsys vfs.FS, dir string, id *wal.Identity, backup io.Reader, machine Renumberer) (s raft.Snapshot, err error) {
 	if err := checkEmpty(fsys, dir); err != nil {
 		return s, err
 	}
@@ -100,11 +76,14 @@ func restore(fsys vfs.FS, dir string, id *wal.Identity, backup io.Reader, machin
 		return s, err
 	}
 	first, origin := s, snapshot.OriginOf(s)
-	write := begin(&first)
+	id.Cluster = lineage.SuccessorID(origin.Cluster, id.Cluster)
+	first.Index = firstIndex(s.Index)
+	machine.SkipTo(first.Index)
+
 	old := lineage.Succession{Old: origin.Cluster, New: id.Cluster, Members: s.Configuration, Address: id.Address, First: first.Index}
 	s.Configuration, s.ConfigurationIndex = soleMember(id.ID, id.Address), s.Index
 	first.Configuration, first.ConfigurationIndex = s.Configuration, first.Index
-	return s, create(fsys, dir, *id, old, origin, first, write)
+	return s, create(fsys, dir, *id, old, origin, first, machine.Freeze())
 }
 
 // LoadBackup checks a whole backup, and replaces the state of the machine with it. It writes no file.
@@ -112,9 +91,9 @@ func LoadBackup(backup io.Reader, machine StateMachine) (raft.Snapshot, error) {
 	return snapshot.Decode(backup, func(s raft.Snapshot, state io.Reader) error { return load(machine, s, state) })
 }
 
-// reserve takes the lock that a running node holds, so that no node can start before the end of Restore. It also creates the file
+// reserve takes the lock that a running node holds, so that no node can start before the end of RestoreBackup. It also creates the file
 // wal.UnfinishedRestore. While this file exists, no node starts on the directory, even after a crash. `created` lists the new files and
-// directories in the order in which they can be removed. After an interrupted Restore, `created` is empty.
+// directories in the order in which they can be removed. After an interrupted RestoreBackup, `created` is empty.
 func reserve(fsys vfs.FS, dir string) (lock io.Closer, created []string, err error) {
 	snapshots := filepath.Join(dir, wal.SnapshotDir)
 	mark := filepath.Join(snapshots, wal.UnfinishedRestore)
@@ -155,7 +134,7 @@ func createEmpty(fsys vfs.FS, name string) error {
 	return f.Close()
 }
 
-// checkEmpty returns ErrNotEmpty if the directory has data, unless the data comes from an interrupted Restore.
+// checkEmpty returns ErrNotEmpty if the directory has data, unless the data comes from an interrupted RestoreBackup.
 func checkEmpty(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -219,7 +198,7 @@ func create(fsys vfs.FS, dir string, id wal.Identity, old lineage.Succession, or
 	return errors.Join(fsys.Remove(filepath.Join(snapshots, wal.UnfinishedRestore)), fsys.SyncDir(snapshots))
 }
 
-// removeOthers deletes the files of an interrupted Restore, except wal.UnfinishedRestore.
+// removeOthers deletes the files of an interrupted RestoreBackup, except wal.UnfinishedRestore.
 func removeOthers(fsys vfs.FS, snapshots string) error {
 	names, err := fsys.List(snapshots)
 	for _, name := range names {
@@ -245,21 +224,4 @@ func writeSnapshot(fsys vfs.FS, snapshots string, s raft.Snapshot, write func(io
 		return err
 	}
 	return w.Commit()
-}
-
-// copyState returns a function that writes the state in the backup. The parameter s describes the backup when it was checked.
-func copyState(backup io.ReadSeeker, s raft.Snapshot) func(io.Writer) error {
-	return func(w io.Writer) error {
-		if _, err := backup.Seek(0, io.SeekStart); err != nil {
-			return err
-		}
-		again, err := snapshot.Decode(backup, func(_ raft.Snapshot, state io.Reader) error {
-			_, err := io.Copy(w, state)
-			return err
-		})
-		if err == nil && (again.Index != s.Index || again.Term != s.Term) {
-			err = errors.New("the backup has changed while it was read; run raftd restore again")
-		}
-		return err
-	}
 }

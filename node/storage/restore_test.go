@@ -20,13 +20,13 @@ import (
 
 // slowMachine is a state machine that calls `meanwhile` before it loads a backup.
 type slowMachine struct {
-	StateMachine
+	Renumberer
 	meanwhile func()
 }
 
 func (m slowMachine) Restore(state io.Reader) error {
 	m.meanwhile()
-	return m.StateMachine.Restore(state)
+	return m.Renumberer.Restore(state)
 }
 
 func TestNoNodeStartsWhileRestoreReadsTheBackup(t *testing.T) {
@@ -39,14 +39,14 @@ func TestNoNodeStartsWhileRestoreReadsTheBackup(t *testing.T) {
 			if _, _, err := wal.Open(crashed, dir, wal.Sizes{}); !errors.Is(err, wal.ErrUnfinished) {
 				t.Errorf("after a crash while Restore read the backup, Open returns %v, want ErrUnfinished", err)
 			}
-			if _, err := Restore(crashed, dir, founder, bytes.NewReader(backup[:99]), kv.New()); !errors.Is(err, snapshot.ErrDamaged) {
+			if _, _, err := RestoreBackup(crashed, dir, founder, bytes.NewReader(backup[:99]), kv.New()); !errors.Is(err, snapshot.ErrDamaged) {
 				t.Errorf("Restore returns %v for a damaged backup, want ErrDamaged", err)
 			}
 			if _, err := wal.Create(crashed, dir, founder, wal.Sizes{}); !errors.Is(err, wal.ErrUnfinished) {
 				t.Errorf("after an interrupted and a failed Restore, Create returns %v, want ErrUnfinished", err)
 			}
 		}}
-		_, err := Restore(disk, dir, founder, bytes.NewReader(backup), machine)
+		_, _, err := RestoreBackup(disk, dir, founder, bytes.NewReader(backup), machine)
 		must(t, err)
 	}
 	if !started {
@@ -57,7 +57,7 @@ func TestNoNodeStartsWhileRestoreReadsTheBackup(t *testing.T) {
 func TestAFailedRestoreKeepsAnEmptyDirectory(t *testing.T) {
 	disk := vfs.NewMem()
 	must(t, disk.MkdirAll(dir))
-	if _, err := Restore(disk, dir, founder, strings.NewReader("no backup"), kv.New()); !errors.Is(err, snapshot.ErrDamaged) {
+	if _, _, err := RestoreBackup(disk, dir, founder, strings.NewReader("no backup"), kv.New()); !errors.Is(err, snapshot.ErrDamaged) {
 		t.Errorf("Restore returns %v for a damaged backup, want ErrDamaged", err)
 	}
 	if names, err := disk.List(dir); err != nil || len(names) > 0 {
@@ -84,7 +84,7 @@ func TestRestoreKeepsTheDataOfANodeThatStartedMeanwhile(t *testing.T) {
 		}
 		return nil
 	}
-	if _, err := Restore(vfs.Hook{FS: disk, Before: start}, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New()); !errors.Is(err, ErrNotEmpty) {
+	if _, _, err := RestoreBackup(vfs.Hook{FS: disk, Before: start}, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New()); !errors.Is(err, ErrNotEmpty) {
 		t.Errorf("Restore returns %v for a directory that a node has filled meanwhile, want ErrNotEmpty", err)
 	}
 	if after := files(); after != before {
@@ -122,7 +122,7 @@ func TestNoNodeStartsWhileRestoreWritesTheData(t *testing.T) {
 		}
 		return nil
 	}
-	_, err := Restore(vfs.Hook{FS: disk, Before: beforeSnapshot}, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New())
+	_, _, err := RestoreBackup(vfs.Hook{FS: disk, Before: beforeSnapshot}, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New())
 	must(t, err)
 	if got, err := openContent(t, disk); err != nil || got.cluster != founder.Cluster || got.keys != 9 {
 		t.Errorf("the directory has %+v, want cluster %v with 9 keys: %v", got, founder.Cluster, err)
@@ -143,7 +143,7 @@ func TestNoNodeCreatesALogAfterAnInterruptedRestore(t *testing.T) {
 			}
 			return nil
 		}}
-		if _, err := Restore(hook, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New()); !errors.Is(err, interrupt) {
+		if _, _, err := RestoreBackup(hook, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New()); !errors.Is(err, interrupt) {
 			t.Errorf("Restore returns %v, want the error of the disk", err)
 		}
 		return nil
@@ -157,10 +157,10 @@ func TestNoNodeCreatesALogAfterAnInterruptedRestore(t *testing.T) {
 // store has forgotten its idempotency key.
 func TestAWriteWithAnIndexOfTheOldClusterTakesEffectOnceAfterARestore(t *testing.T) {
 	disk, machine := vfs.NewMem(), kv.NewRemembering(3)
-	s, err := RestoreAhead(disk, dir, founder, bytes.NewReader(backupOf(t, 10)), machine)
+	s, _, err := RestoreBackup(disk, dir, founder, bytes.NewReader(backupOf(t, 10)), machine)
 	must(t, err)
 	if got, err := openContent(t, disk); s.Index != 10 || err != nil || got.keys != 9 {
-		t.Errorf("RestoreAhead returned the last entry %d, want 10, and the directory has %+v, want 9 keys: %v", s.Index, got, err)
+		t.Errorf("RestoreBackup returned the last entry %d, want 10, and the directory has %+v, want 9 keys: %v", s.Index, got, err)
 	}
 	apply := func(c kv.Command) kv.Result {
 		data, err := c.AppendBinary(nil)
@@ -185,7 +185,7 @@ func TestTwoRestoresOfOneBackupUseDifferentIndexes(t *testing.T) {
 	backup := backupOf(t, 10)
 	restore := func() *kv.Store {
 		machine := kv.New()
-		_, err := RestoreAhead(vfs.NewMem(), dir, founder, bytes.NewReader(backup), machine)
+		_, _, err := RestoreBackup(vfs.NewMem(), dir, founder, bytes.NewReader(backup), machine)
 		must(t, err)
 		return machine
 	}

@@ -2,7 +2,7 @@
 //
 // It opens the data directory of a node, which contains the log and the snapshots.
 //
-// Two functions prepare the directory of a stopped node. RestoreBackup fills an empty directory from a backup. RecoverAhead is for a
+// Two functions prepare the directory of a stopped node. RestoreBackup fills an empty directory from a backup. Recover is for a
 // cluster that has lost its majority: it keeps the data of one remaining node. In both cases, the node becomes the only member of a new cluster,
 // and ignores all messages of the old cluster.
 package storage

@@ -162,18 +162,22 @@ func crashAtEachStep(t *testing.T, fresh func() *vfs.Mem, do func(vfs.FS) error,
 func TestRestoreCreatesANewClusterWithOneNode(t *testing.T) {
 	disk := vfs.NewMem()
 	machine := kv.New()
-	_, err := Restore(disk, dir, founder, bytes.NewReader(backupOf(t, 10)), machine)
+	_, cluster, err := RestoreBackup(disk, dir, founder, bytes.NewReader(backupOf(t, 10)), machine)
 	must(t, err)
 	got, err := openContent(t, disk)
-	if err != nil || got.cluster != founder.Cluster || got.members != founder.ID.String() || got.keys != 9 {
-		t.Errorf("Restore must create cluster 901 with the only member 900 and 9 keys, but the directory has %+v: %v", got, err)
+	if err != nil || got.cluster != cluster || got.members != founder.ID.String() || got.keys != 9 {
+		t.Errorf("Restore must create a cluster with the only member 900 and 9 keys, but the directory has %+v: %v", got, err)
 	}
-	if r := machine.Apply(put(t, 2, 11)).(kv.Result); r.Repeat {
+
+	next := func(write raft.Index) raft.Entry {
+		e := put(t, 2, write)
+		e.Index = machine.Applied() + 1
+		return e
+	}
+	if r := machine.Apply(next(11)).(kv.Result); r.Repeat {
 		t.Errorf("a write with a new idempotency key was treated as a repeated write: %+v", r)
 	}
-	again := put(t, 2, 11)
-	again.Data, again.Index = put(t, 2, 5).Data, 12
-	if r := machine.Apply(again).(kv.Result); !r.Repeat {
+	if r := machine.Apply(next(5)).(kv.Result); !r.Repeat {
 		t.Errorf("Restore lost the idempotency key of entry 5, so a retry took effect again: %+v", r)
 	}
 }
@@ -181,7 +185,7 @@ func TestRestoreCreatesANewClusterWithOneNode(t *testing.T) {
 func TestNodeDoesNotStartOnAnUnfinishedRestore(t *testing.T) {
 	backup := backupOf(t, 10)
 	restore := func(fsys vfs.FS) error {
-		_, err := Restore(fsys, dir, founder, bytes.NewReader(backup), kv.New())
+		_, _, err := RestoreBackup(fsys, dir, founder, bytes.NewReader(backup), kv.New())
 		return err
 	}
 	outcomes := map[string]int{}
@@ -217,7 +221,7 @@ func TestDamagedBackupCreatesNoFiles(t *testing.T) {
 		damaged[at] ^= 1
 		for what, b := range map[string][]byte{"one bit flipped": damaged, "cut short": backup[:at]} {
 			disk := vfs.NewMem()
-			if _, err := Restore(disk, dir, founder, bytes.NewReader(b), kv.New()); !errors.Is(err, snapshot.ErrDamaged) {
+			if _, _, err := RestoreBackup(disk, dir, founder, bytes.NewReader(b), kv.New()); !errors.Is(err, snapshot.ErrDamaged) {
 				t.Fatalf("the backup has the damage %q at byte %d, but Restore returns %v, want ErrDamaged", what, at, err)
 			}
 			if names, err := disk.List(dir); !errors.Is(err, fs.ErrNotExist) {
@@ -229,7 +233,7 @@ func TestDamagedBackupCreatesNoFiles(t *testing.T) {
 
 func TestRestoreRefusesADirectoryWithData(t *testing.T) {
 	disk := survivor(t, 5)
-	if _, err := Restore(disk, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New()); !errors.Is(err, ErrNotEmpty) {
+	if _, _, err := RestoreBackup(disk, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New()); !errors.Is(err, ErrNotEmpty) {
 		t.Errorf("Restore returns %v for a directory with data, want ErrNotEmpty", err)
 	}
 	if got, err := openContent(t, disk); err != nil || got.cluster != 77 {
@@ -284,7 +288,7 @@ func TestBackupIsReplacedOnlyWithOverwrite(t *testing.T) {
 
 func TestRecoverIsAtomic(t *testing.T) {
 	was := content{cluster: 77, members: old.String(), keys: 19, term: 3}
-	is := content{cluster: 901, members: raft.ID(2).String(), keys: 19, term: 4}
+	is := content{cluster: lineage.SuccessorID(77, 901), members: raft.ID(2).String(), keys: 19, term: 4}
 	seen := map[content]int{}
 	crashAtEachStep(t, func() *vfs.Mem { return survivor(t, 20) }, func(fsys vfs.FS) error {
 		_, err := Recover(fsys, dir, "n2:9000", 901, kv.New(), false)

@@ -24,8 +24,8 @@ const (
 	headerFrom    = "Raftlab-From"
 	headerTo      = "Raftlab-To"
 	headerAddress = "Raftlab-Address"
-	headerEcho    = "Raftlab-Echo"   // in the answer: "1" if the peer answers echo requests
-	headerPieces  = "Raftlab-Pieces" // in the answer: "1" if the peer accepts a large message in several pieces
+	headerEcho    = "Raftlab-Echo"   // "1" in each answer; without it, the previous release sends no echo requests
+	headerPieces  = "Raftlab-Pieces" // likewise for large messages in pieces
 )
 
 // HeaderProgram marks the requests of nodes and other programs of this project. Browsers do not let a web page set a header that begins
@@ -68,21 +68,17 @@ func refusal(response *http.Response) *refusedError {
 
 func (e *refusedError) Error() string { return fmt.Sprintf("transport: %d %s", e.status, e.reason) }
 
-// connect opens a message stream, and records which features the peer supports.
+// connect opens a message stream, and records the format level of the peer.
 func (s *sender) connect() (*stream, error) {
 	opened, err := s.t.open(s.context, s.id, s.address(), Protocol)
 	if err != nil {
 		return nil, err
 	}
-	s.pieces = opened.header.Get(headerPieces) == "1"
-	s.window.open(opened.header.Get(headerEcho) == "1")
 	if s.level, err = s.t.notePeerLevel(s.id, opened.header); err != nil {
 		_ = opened.conn.Close()
 		return nil, err
 	}
-	s.mu.Lock()
-	s.knowsUnconfirmed = opened.header.Get(headerLineage) != ""
-	s.mu.Unlock()
+	s.window.open()
 	return opened, nil
 }
 

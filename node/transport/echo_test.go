@@ -1,15 +1,12 @@
 package transport
 
 import (
-	"bufio"
 	"context"
-	"io"
 	"net"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"raftlab/node/transport/wire"
 	"raftlab/raft"
 )
 
@@ -50,35 +47,5 @@ func TestRoundTripTimeIsMeasured(t *testing.T) {
 	one.SetMembers(nil)
 	if got := one.peer(2); got.RoundTrip != 0 {
 		t.Errorf("after n2 was removed, Stats still has its round-trip time: %+v", got)
-	}
-}
-
-func TestNodeOfAnOlderReleaseGetsNoEchoRequests(t *testing.T) {
-	strange := make(chan uint16, 100)
-	var kept atomic.Int64
-	older := fakeNode(t, Protocol, "", func(conn net.Conn, from *bufio.Reader) {
-		var frame [8]byte
-		for {
-			if _, err := io.ReadFull(from, frame[:]); err != nil {
-				return
-			}
-			if frame != [8]byte{} {
-				strange <- 1
-				return
-			}
-			kept.Add(1)
-			_, _ = conn.Write(wire.AppendKeepAlive(nil))
-		}
-	})
-	one := newNode(t, 1, nil)
-	one.SetMembers([]raft.Member{{ID: 2, Address: older}})
-	eventually(t, "the older node receives five keep-alives", func() bool { return kept.Load() >= 5 })
-	select {
-	case <-strange:
-		t.Error("the older node received a frame that is not a keep-alive")
-	default:
-	}
-	if got := one.peer(2); got.RoundTrip != 0 || got.Connects != 1 {
-		t.Errorf("the statistics of n1 about the older node are %+v, want no round-trip time and one connection", got)
 	}
 }

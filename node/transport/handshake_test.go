@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/node/format"
 	"raftlab/raft"
 )
 
@@ -56,6 +57,7 @@ func shake(t *testing.T, n *testNode, from raft.ID, headerLines ...string) net.C
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
+	headerLines = append(headerLines, format.Header+": "+format.Text()+"\r\n")
 	_, err = fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s: %x\r\n%s: %x\r\n%s: %x\r\n%s\r\n",
 		Path, Protocol, headerCluster, uint64(ours), headerFrom, uint64(from), headerTo, uint64(n.id), strings.Join(headerLines, ""))
 	if err != nil {

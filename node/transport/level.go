@@ -58,18 +58,23 @@ func (t *Transport) noteUsedLevel(h http.Header) {
 	}
 }
 
-// tooOldError means that the release of a peer does not understand all entries of the log.
+// tooOldError means that the release of a peer is older than the previous one, or does not understand all entries of the log.
 type tooOldError struct {
 	id         raft.ID
 	has, needs format.Level
 }
 
 func (e *tooOldError) Error() string {
+	if e.has < format.Previous {
+		return fmt.Sprintf("node %v has format level %d, but this raftd works only with the previous release (level %d) and later ones: "+
+			"upgrade one release at a time", e.id, e.has, format.Previous)
+	}
 	return fmt.Sprintf("node %v understands format level %d, but the log of this cluster needs level %d: install a newer raftd there", e.id, e.has, e.needs)
 }
 
 func (t *Transport) checkLevel(id raft.ID, has format.Level) error {
-	if needs := format.Level(t.levels.required.Load()); has < needs {
+	needs := max(format.Level(t.levels.required.Load()), format.Previous)
+	if has < needs {
 		return &tooOldError{id, has, needs}
 	}
 	return nil

@@ -1,7 +1,10 @@
 package transport
 
 import (
+	"bufio"
 	"errors"
+	"fmt"
+	"net"
 	"testing"
 
 	"raftlab/node/format"
@@ -45,5 +48,17 @@ func TestAPeerGetsASnapshotAfterAnUpgrade(t *testing.T) {
 	one.RequireLevel(format.Latest) // now the release of the peer is new enough, as after an upgrade
 	if err := one.sendSnapshotTo(t, 2, nil); err != nil {
 		t.Fatal("after the upgrade of the peer:", err)
+	}
+}
+
+func TestAPeerOlderThanThePreviousReleaseGetsNoMessages(t *testing.T) {
+	header := fmt.Sprintf("%s: %d\r\n", format.Header, format.Previous-1)
+	older := fakeNode(t, Protocol, header, func(net.Conn, *bufio.Reader) {})
+	one := newNode(t, 1, nil)
+	one.SetMembers([]raft.Member{{ID: 2, Address: older}})
+
+	eventually(t, "n1 logs the reason", func() bool { return one.log.count("upgrade one release at a time") > 0 })
+	if got := one.peer(2); got.Connects != 0 {
+		t.Errorf("n1 has opened a stream to the older node: %+v", got)
 	}
 }

@@ -28,7 +28,7 @@ func (t *Transport) admit(r *http.Request, in *inbound) (status int, reason stri
 	if text == "" && in.ended == nil {
 		return 0, "" // a request or a snapshot acknowledges no entries, so the peer may have restarted
 	}
-	if text == "" { // the peer runs an older release
+	if text == "" { // the Storage of the peer keeps no lineage
 		t.mu.Lock()
 		old := t.inbound[in.from]
 		t.mu.Unlock()

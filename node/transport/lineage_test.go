@@ -39,7 +39,7 @@ func TestNodeWithAnOlderCopyOfItsDataIsRefusedWithAReason(t *testing.T) {
 	}
 }
 
-func TestUnconfirmedVoteIsNotSentToAnOlderNode(t *testing.T) {
+func TestAnUnconfirmedVoteArrivesAsSuch(t *testing.T) {
 	a, b := newNode(t, 1, nil), newNode(t, 2, nil)
 	a.SetMembers([]raft.Member{b.member()})
 	a.connected(t, 2)
@@ -48,16 +48,6 @@ func TestUnconfirmedVoteIsNotSentToAnOlderNode(t *testing.T) {
 	a.Send([]raft.Message{vote})
 	if m := <-b.got; !m.Unconfirmed {
 		t.Error("the vote reply arrived with Unconfirmed = false, want true")
-	}
-	a.mu.Lock()
-	s := a.senders[2]
-	a.mu.Unlock()
-	s.mu.Lock() // make n1 believe that n2 has an older release, which does not know Unconfirmed
-	s.knowsUnconfirmed = false
-	s.mu.Unlock()
-	a.Send([]raft.Message{vote, a.message(2, 5)})
-	if m := <-b.got; m.Index != 5 {
-		t.Errorf("the older peer received %v, want only the message with index 5", m)
 	}
 }
 
@@ -263,7 +253,7 @@ type unannounced struct {
 func (n unannounced) StepIf(m raft.Message, wanted func() bool) { n.Step(m) }
 func (n unannounced) AdmitUnannounced(id raft.ID) error         { n.admitted <- id; return nil }
 
-// A node of an older release that starts on a full disk announces no start id. It may have restarted on an older copy.
+// A node whose Storage keeps no lineage announces no start id. It may have restarted on an older copy.
 func TestTheNodeLearnsThatAPeerWithoutAnAnnouncementMayHaveRestarted(t *testing.T) {
 	b := newNode(t, 2, nil)
 	asked := make(chan raft.ID, 9)

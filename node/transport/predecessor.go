@@ -35,11 +35,10 @@ func (t *Transport) greet(h http.Header, in *inbound, to raft.ID, own raft.Clust
 // headerLast is a header of the handshake, with the index of the last entry of the sender.
 const headerLast = "Raftlab-Last-Index"
 
-// lastIndexOf returns an index that the log of the sender has reached, or zero. Earlier releases tell only the end of the log at their start.
+// lastIndexOf returns an index that the log of the sender has reached, or zero.
 func lastIndexOf(h http.Header) raft.Index {
 	last, _ := strconv.ParseUint(h.Get(headerLast), 10, 64)
-	atStart, _ := lineage.ParseAnnouncement(h.Get(headerLineage))
-	return max(raft.Index(last), atStart.Last)
+	return raft.Index(last)
 }
 
 // AskCluster returns the cluster of the node at the address of a member, or zero if this node belongs to no cluster. If no node answers there,

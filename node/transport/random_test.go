@@ -15,7 +15,7 @@ import (
 func TestNodesReachEachOtherAfterAnyOrderOfStreams(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
-	// Without an announcement, the leader would count as an older release, whose streams are replaced in another way.
+	// Without an announcement, the leader would count as a node without lineage, whose streams are replaced in another way.
 	leader := newNode(t, 1, func(s *setup) { s.Announce = lineage.Announcement{Count: 1, Recent: []lineage.Start{7}}.String })
 	joiner := newNode(t, 2, nil)
 	there, back := newProxy(t, joiner.address), newProxy(t, leader.address)

@@ -137,7 +137,7 @@ func (t *Transport) identify(r *http.Request, in *inbound) (status int, reason s
 	if t.isFoundedApart(r.Header) {
 		return statusFoundedApart, "transport: " + errFoundedApart.Error()
 	}
-	if own != 0 && tooOld != nil {
+	if tooOld != nil && (own != 0 || in.level < format.Previous) {
 		return http.StatusConflict, "transport: " + tooOld.Error()
 	}
 	if status, reason = t.admit(r, in); status == 0 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/node/format"
 	"raftlab/raft"
 )
 
@@ -47,7 +48,7 @@ func TestAWebPageCannotSendASnapshot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Header = http.Header{headerCluster: {hexID(uint64(ours))}, headerFrom: {hexID(9)}, headerTo: {hexID(uint64(n.id))}}
+		r.Header = http.Header{headerCluster: {hexID(uint64(ours))}, headerFrom: {hexID(9)}, headerTo: {hexID(uint64(n.id))}, format.Header: {format.Text()}}
 		if origin != "" {
 			r.Header.Set("Origin", origin)
 		}

@@ -33,20 +33,16 @@ type sender struct {
 	wake     chan struct{} // signals that there may be data to write
 	window   *window
 
-	mu        sync.Mutex // guards the fields below, up to knowsUnconfirmed
+	mu        sync.Mutex // guards the fields below, up to reported
 	addresses addresses
 	queue     outgoing
 	connected bool
 	counts    PeerStats
 	reported  time.Time // when Config.RoundTrip was last called
-	// knowsUnconfirmed is true if the peer understands raft.Message.Unconfirmed, which marks the vote of a node that may have
-	// forgotten earlier votes.
-	knowsUnconfirmed bool
 
 	// Only the goroutine that executes the method `run` uses these fields.
-	pieces bool         // the peer accepts a message that is split into pieces
-	large  largeOut     // the message that is being sent in pieces
-	level  format.Level // format level of the peer, on this stream
+	large largeOut     // the message that is being sent in pieces
+	level format.Level // format level of the peer, on this stream
 }
 
 func newSender(t *Transport, id raft.ID, a addresses, unlisted bool) *sender {
@@ -80,8 +76,7 @@ func (s *sender) echoAnswered(number uint16) {
 func (s *sender) push(m raft.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m.Unconfirmed && !s.knowsUnconfirmed || // an older release would end the stream
-		s.queue.len() >= s.t.cfg.QueueMessages || s.queue.bytes+wire.Size(&m) > s.t.cfg.QueueBytes {
+	if s.queue.len() >= s.t.cfg.QueueMessages || s.queue.bytes+wire.Size(&m) > s.t.cfg.QueueBytes {
 		s.counts.Dropped++
 		return
 	}

@@ -1,16 +1,13 @@
 package transport
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"io"
-	"net"
 	"slices"
 	"testing"
 	"time"
 
-	"raftlab/node/transport/wire"
 	"raftlab/raft"
 )
 
@@ -128,42 +125,5 @@ func TestEntriesOfThePresentTermAreSentAfterAPreVoteForTheNextTerm(t *testing.T)
 	q.push(raft.Message{Type: raft.MsgAppend, Term: 5, Entries: []raft.Entry{{Term: 5, Index: 1}}, Ordered: true})
 	if n := q.dropStale(); n != 0 {
 		t.Error("the queue dropped the entries of term 5, although no message shows that the sender has entered term 6")
-	}
-}
-
-// The older release answers echo requests, but does not understand messages in pieces.
-func TestNodeOfAnOlderReleaseGetsALargeMessageInOneFrame(t *testing.T) {
-	arrived := make(chan error, 1)
-	older := fakeNode(t, Protocol, headerEcho+": 1\r\n", func(conn net.Conn, from *bufio.Reader) {
-		var head [8]byte
-		for {
-			if _, err := io.ReadFull(from, head[:]); err != nil {
-				return
-			}
-			size := int64(head[0])<<24 | int64(head[1])<<16 | int64(head[2])<<8 | int64(head[3])
-			if size == 0 {
-				_, _ = conn.Write(head[:]) // answer a keep-alive or an echo request with the same frame
-				continue
-			}
-			frame := io.MultiReader(bytes.NewReader(head[:]), io.LimitReader(from, size))
-			m, err := wire.NewReader(frame).Next()
-			if err == nil && (size > wire.MaxFrame || len(m.Entries[0].Data) != 1<<20) {
-				err = io.ErrShortBuffer
-			}
-			arrived <- err
-			return
-		}
-	})
-	a := newNode(t, 1, nil)
-	a.SetMembers([]raft.Member{{ID: 2, Address: older}})
-	a.connected(t, 2)
-	a.Send([]raft.Message{a.large(2, 1<<20)})
-	select {
-	case err := <-arrived:
-		if err != nil {
-			t.Errorf("the older node could not read the large message as one frame: %v", err)
-		}
-	case <-time.After(10 * time.Second):
-		t.Error("the large message did not arrive within 10 s")
 	}
 }

@@ -119,7 +119,7 @@ func (w *streamWriter) dropStale() {
 }
 
 // nextOrdered takes the next ordered message from the queue. It returns false if the queue is empty. If the message has at most
-// `room` bytes, or if the peer does not accept pieces, nextOrdered appends the whole message to the buffer. Otherwise it stores
+// `room` bytes, nextOrdered appends the whole message to the buffer. Otherwise it stores
 // the message in w.large, from which fillOrdered sends pieces.
 func (w *streamWriter) nextOrdered(room int, messages *uint64) bool {
 	w.mu.Lock()
@@ -128,7 +128,7 @@ func (w *streamWriter) nextOrdered(room int, messages *uint64) bool {
 	if !ok {
 		return false
 	}
-	if !w.pieces || wire.Size(&m) <= room {
+	if wire.Size(&m) <= room {
 		*messages += w.encode(&m)
 		return true
 	}
@@ -158,8 +158,7 @@ func (w *streamWriter) count(sent, dropped uint64) {
 	w.counts.Dropped += dropped
 }
 
-// write writes the buffer in parts, and each part has its own timeout. The whole buffer may have several megabytes if the peer runs an
-// older release, which does not understand pieces.
+// write writes the buffer in parts, and each part has its own timeout.
 func (w *streamWriter) write() error {
 	buf := w.buf
 	for len(buf) > 0 {

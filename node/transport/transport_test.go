@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/internal/ports"
+	"raftlab/node/format"
 	"raftlab/node/transport/wire"
 	"raftlab/raft"
 )
@@ -102,7 +103,7 @@ func TestRemovedNodeLearnsOfItsRemoval(t *testing.T) {
 
 func TestEachFieldOfAHandshakeIsChecked(t *testing.T) {
 	n := newNode(t, 2, func(c *setup) { c.Removed = func() []raft.ID { return []raft.ID{9} } })
-	good := map[string]string{"Connection": "Upgrade", "Upgrade": Protocol, headerCluster: "c0ffee", headerFrom: "1", headerTo: "2"}
+	good := map[string]string{"Connection": "Upgrade", "Upgrade": Protocol, headerCluster: "c0ffee", headerFrom: "1", headerTo: "2", format.Header: format.Text()}
 	for _, c := range []struct {
 		header, value string
 		status        int
@@ -116,6 +117,7 @@ func TestEachFieldOfAHandshakeIsChecked(t *testing.T) {
 		{headerTo, "3", 409, "this is node n2, not n3"}, {headerFrom, "2", 409, "two processes use the same data"},
 		{headerCluster, "bad", 409, "not in 0000000000000bad"},
 		{headerFrom, "9", 410, "node n9 was removed"},
+		{format.Header, "5", 409, "upgrade one release at a time"}, {format.Header, "", 409, "has format level 1"},
 		{"method", "POST", 405, "GET"},
 	} {
 		method := "GET"

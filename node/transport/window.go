@@ -17,18 +17,17 @@ import (
 type window struct {
 	wake chan<- struct{} // wakes the goroutine that writes messages to the stream
 
-	mu       sync.Mutex
-	stream   bool          // the message stream to the peer is open
-	measured bool          // the peer answers echo requests; otherwise the window has no limit
-	size     int           // limit for the number of bytes in flight
-	written  int64         // bytes of bulk data that were written
-	passed   int64         // bytes of bulk data that have arrived
-	held     bool          // since the last answer to an echo request, a writer had to wait because the window was full
-	fastest  time.Duration // shortest round-trip time, as on an idle link
-	number   uint16        // number of the last echo request
-	asked    time.Time     // time of the pending echo request, or zero
-	mark     int64         // value of the field written when the pending echo request was sent
-	changed  chan struct{} // closed when waiting writers may continue; nil if no writer waits
+	mu      sync.Mutex
+	stream  bool          // the message stream to the peer is open
+	size    int           // limit for the number of bytes in flight
+	written int64         // bytes of bulk data that were written
+	passed  int64         // bytes of bulk data that have arrived
+	held    bool          // since the last answer to an echo request, a writer had to wait because the window was full
+	fastest time.Duration // shortest round-trip time, as on an idle link
+	number  uint16        // number of the last echo request
+	asked   time.Time     // time of the pending echo request, or zero
+	mark    int64         // value of the field written when the pending echo request was sent
+	changed chan struct{} // closed when waiting writers may continue; nil if no writer waits
 }
 
 const (
@@ -45,10 +44,10 @@ const (
 func newWindow(wake chan<- struct{}) *window { return &window{wake: wake, size: windowStart} }
 
 // open records that the message stream has opened. The window keeps its size, because the link is probably the same as before.
-func (w *window) open(measured bool) {
+func (w *window) open() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stream, w.measured, w.asked, w.passed, w.fastest = true, measured, time.Time{}, w.written, 0
+	w.stream, w.asked, w.passed, w.fastest = true, time.Time{}, w.written, 0
 	w.notify()
 }
 
@@ -90,9 +89,6 @@ func (w *window) roomLocked() int {
 	if !w.stream {
 		return 0
 	}
-	if !w.measured {
-		return flushBytes
-	}
 	room := w.size - int(w.written-w.passed)
 	if room < w.piece() {
 		w.held = true
@@ -112,7 +108,7 @@ func (w *window) add(n int) {
 func (w *window) ask(due bool) (number uint16, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.stream || !w.measured || !w.asked.IsZero() || !due && int(w.written-w.passed) < w.size/4 {
+	if !w.stream || !w.asked.IsZero() || !due && int(w.written-w.passed) < w.size/4 {
 		return 0, false
 	}
 	w.number++

@@ -22,11 +22,6 @@ import (
 
 const reservedFile = "reserved.json"
 
-// Allocate reserves the first bytes of a file, and extends it if it is shorter.
-//
-// Deprecated: use Reserve.
-func (d *Disk) Allocate(f *os.File, size int64) error { return d.Reserve(f, 0, size, false) }
-
 // Reserve implements fallocate(2) for the bytes from the offset `from` to the offset `to`.
 func (d *Disk) Reserve(f *os.File, from, to int64, keepSize bool) error {
 	d.mu.Lock()

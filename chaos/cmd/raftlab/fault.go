@@ -46,7 +46,7 @@ The faults are listed in runs/by-hand. raftlab clean heals them too.`,
 			if _, err := launch.FindOwnImage(ctx, launch.NodeImage); err != nil && !errors.As(err, new(docker.ImageMissing)) {
 				return err
 			}
-			p, err := manual.OpenWith(ctx, stdout, project, out, launch.NodeImage)
+			p, err := manual.Open(ctx, stdout, project, out, launch.NodeImage)
 			if err != nil {
 				return err
 			}

@@ -39,16 +39,12 @@ func TestEachClusterHasTheInterfacesOfTheAbilitiesInItsTable(t *testing.T) {
 		reflect.TypeFor[harness.Machines]():         {harness.Drain, harness.PowerOff},
 		reflect.TypeFor[harness.Networker]():        {harness.CutLinks, harness.DirectLinks},
 		reflect.TypeFor[harness.Shaper]():           {harness.ShapeLinks, harness.MixPackets, harness.BreakLinks, harness.SelectPorts, harness.ChangeNames},
-		reflect.TypeFor[harness.Disker]():           {harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs},
+		reflect.TypeFor[harness.Disker]():           {harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.FillDisks},
 		reflect.TypeFor[harness.CallStopper]():      {harness.StopAtCalls},
 		reflect.TypeFor[harness.FileDamager]():      {harness.DamageFiles},
-		reflect.TypeFor[harness.Filler]():           {harness.FillDisks},
 	}
 	for _, c := range []harness.Declarer{new(process.Cluster), new(docker.Cluster), new(compose.Cluster), new(kubernetes.Cluster), new(virtual.Cluster)} {
 		table := c.Abilities()
-		if _, own := harness.AbleOf(c.(harness.Cluster)).(harness.Abilities); !own {
-			t.Errorf("a cluster of %s does not answer from its table", table.Backend)
-		}
 		if _, sweeps := c.(harness.Sweeper); !sweeps {
 			t.Errorf("a cluster of %s cannot list what it leaves behind", table.Backend)
 		}
@@ -59,21 +55,5 @@ func TestEachClusterHasTheInterfacesOfTheAbilitiesInItsTable(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// limited adds an ability to a cluster of the lab, as a user may do.
-type limited struct {
-	*process.Cluster
-	harness.Limiter
-}
-
-func TestATypeThatEmbedsAClusterCanAddAnAbility(t *testing.T) {
-	c := new(process.Cluster)
-	if err := harness.AbleOf(c).Can(t.Context(), harness.LimitCPU); !errors.Is(err, harness.ErrUnsupported) {
-		t.Errorf("local processes answer %v, want a refusal", err)
-	}
-	if err := harness.AbleOf(limited{Cluster: c}).Can(t.Context(), harness.LimitCPU); err != nil {
-		t.Errorf("the added ability is refused: %v", err)
 	}
 }

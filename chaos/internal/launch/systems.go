@@ -24,7 +24,6 @@ import (
 	"raftlab/harness/systems/program"
 	"raftlab/harness/systems/pyraft"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/workload"
 	"raftlab/internal/composefile"
 	"raftlab/internal/mask"
 	"raftlab/internal/ownsource"
@@ -255,11 +254,7 @@ func (p *Plan) openAdapter(image, binary string) harness.System {
 		return program.Server{Title: p.Subject()}
 	}
 	if p.adapter.name == raftd.name {
-		s := raftkv.New(raftkv.Options{Image: image, Binary: binary, NoLab: p.lacksLab != nil && p.lacksLab(), Token: p.token})
-		if p.OldBinary+p.OldImage != "" { // an older release has no watches, and its keys do not expire
-			s.Functions = append(slices.Clone(workload.Registers.Functions), workload.Txn)
-		}
-		return s
+		return raftkv.New(raftkv.Options{Image: image, Binary: binary, NoLab: p.lacksLab != nil && p.lacksLab(), Token: p.token})
 	}
 	return p.adapter.open(image, binary)
 }

@@ -17,9 +17,7 @@ func (b Backend) Abilities() harness.Abilities { return b.abilities(b.probeDisks
 
 // Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
 func (c *Cluster) Abilities() harness.Abilities {
-	table := Backend{c.options}.abilities(nil)
-	table.Cluster = c
-	return table
+	return Backend{c.options}.abilities(nil)
 }
 
 var errFixedAddresses = fmt.Errorf("compose: only the services of an application can get new addresses (Options.Application): %w",

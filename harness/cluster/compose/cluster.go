@@ -85,8 +85,6 @@ func (b Backend) Start(ctx context.Context, system harness.System, _ int, run *h
 
 type Cluster struct {
 	*docker.Containers
-	// Deprecated: Disker has always been nil. The Cluster itself is a harness.Disker.
-	Disker harness.Disker
 
 	options Options
 	project string

@@ -16,9 +16,6 @@ import (
 	"raftlab/harness/cluster/docker"
 )
 
-// Disks returns nil if the nodes run on simulated disks.
-func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(), harness.BreakDisks) }
-
 var errNoDisks = fmt.Errorf("compose: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
 
 func errRuns(project string) error {

@@ -48,7 +48,7 @@ func upByHand(t *testing.T) byHand {
 func (b byHand) do(step func(*manual.Project, context.Context) error) string {
 	b.t.Helper()
 	var said strings.Builder
-	p, err := manual.OpenWith(b.t.Context(), &said, b.name, b.out, compose.Image)
+	p, err := manual.Open(b.t.Context(), &said, b.name, b.out, compose.Image)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func upAsRaftd(t *testing.T) (name, nodeImage string) {
 func TestNodesOfRaftdSupplyTheAgentIfItsImageIsMissing(t *testing.T) {
 	name, _ := upAsRaftd(t)
 
-	p, err := manual.OpenWith(t.Context(), io.Discard, name, t.TempDir(), "raftlab/node:missing")
+	p, err := manual.Open(t.Context(), io.Discard, name, t.TempDir(), "raftlab/node:missing")
 	if err != nil {
 		t.Fatal(err)
 	}

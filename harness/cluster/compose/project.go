@@ -32,9 +32,6 @@ type command struct {
 	source composefile.Source
 }
 
-// DefaultFiles are the names under which compose finds a file without the option --file. It prefers the first.
-var DefaultFiles = slices.Clone(composefile.DefaultNames)
-
 // installed has the command that findCommand has found for each value of PATH. Each call of docker-compose 1 starts Python.
 var installed sync.Map
 

@@ -28,9 +28,7 @@ func (b Backend) Abilities() harness.Abilities {
 
 // Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
 func (c *Cluster) Abilities() harness.Abilities {
-	table := Backend{c.options}.abilities(nil)
-	table.Cluster = c
-	return table
+	return Backend{c.options}.abilities(nil)
 }
 
 func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abilities {
@@ -65,14 +63,4 @@ func ContainerAbilities(backend string) harness.Abilities {
 		harness.SelectPorts: {}, harness.DisturbClients: {}, harness.ChangeNames: {},
 		harness.ChangeClocks: {Probe: canChangeClocks},
 	}}
-}
-
-// CanContainers answers from ContainerAbilities.
-func CanContainers(ctx context.Context, backend string, a harness.Ability) error {
-	return ContainerAbilities(backend).Can(ctx, a)
-}
-
-// Upgrades answers from Abilities.
-func (c *Cluster) Upgrades() error {
-	return c.Abilities().Can(context.Background(), harness.ChangeBuild)
 }

@@ -15,10 +15,6 @@ import (
 
 var _ harness.ClockChanger = (*Containers)(nil)
 
-func (c *Containers) CanChangeClocks() error {
-	return CanContainers(context.Background(), "docker", harness.ChangeClocks)
-}
-
 func canChangeClocks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()

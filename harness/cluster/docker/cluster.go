@@ -106,7 +106,6 @@ var (
 	_ harness.Cluster          = (*Cluster)(nil)
 	_ harness.ResizableCluster = (*Cluster)(nil)
 	_ harness.Upgrader         = (*Cluster)(nil)
-	_ harness.Filler           = (*Cluster)(nil)
 )
 
 const defaultAgentPath = "/raftlab-agent"
@@ -290,8 +289,6 @@ func (c *Cluster) createContainer(ctx context.Context, m *node) error {
 
 func (c *Cluster) Backend() string { return "docker" }
 
-func (c *Cluster) DiskSize() int64 { return c.options.DiskSize }
-
 func (c *Cluster) Add(ctx context.Context) (harness.Node, error) {
 	place, err := c.newNode()
 	if err != nil {
@@ -349,7 +346,7 @@ func (c *Cluster) Wipe(ctx context.Context, node string) error {
 
 // SetBuild replaces the stopped container of a node by a container that runs the build `b`, with the same volume.
 func (c *Cluster) SetBuild(ctx context.Context, node string, b harness.Build) error {
-	if err := c.Upgrades(); err != nil {
+	if err := c.Abilities().Can(ctx, harness.ChangeBuild); err != nil {
 		return err
 	}
 	m, err := c.ended(ctx, node, "change the build of")

@@ -168,8 +168,6 @@ func (e *engine) give(ctx context.Context, id, directory string, files ...file) 
 	return nil
 }
 
-func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(), harness.BreakDisks) }
-
 var errNoDisks = fmt.Errorf("docker: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
 
 func (c *Containers) SetDisk(ctx context.Context, node string, d harness.Disk) error {

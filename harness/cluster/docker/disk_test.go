@@ -88,7 +88,7 @@ func TestANodeOnASimulatedDiskRunsAsTheUserOfItsImage(t *testing.T) {
 func TestDiskFaultsAreRefusedWithoutSimulatedDisks(t *testing.T) {
 	c, _ := startKVD(t, 1)
 	for _, err := range []error{
-		c.Disks(), c.SetDisk(t.Context(), "n1", harness.Disk{Full: true}), c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Keep: "none"}),
+		c.Abilities().Can(t.Context(), harness.BreakDisks), c.SetDisk(t.Context(), "n1", harness.Disk{Full: true}), c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Keep: "none"}),
 	} {
 		if !errors.Is(err, harness.ErrUnsupported) {
 			t.Errorf("without simulated disks, a disk fault returned %v, want ErrUnsupported", err)

@@ -17,13 +17,8 @@ func (b Backend) Abilities() harness.Abilities { return b.abilities(prober(b)) }
 // Abilities is the table of the backend, but runs each probe only once.
 func (c *Cluster) Abilities() harness.Abilities {
 	c.asking.Do(func() { c.able = harness.Remember(prober{c.options}) })
-	table := Backend{c.options}.abilities(c.able)
-	table.Cluster = c
-	return table
+	return Backend{c.options}.abilities(c.able)
 }
-
-// Can answers from Abilities.
-func (c *Cluster) Can(a harness.Ability) error { return c.Abilities().Can(context.Background(), a) }
 
 func (b Backend) abilities(probes harness.Able) harness.Abilities {
 	probed := func(a harness.Ability) harness.Offer {

@@ -19,12 +19,9 @@ type disk struct {
 	now     harness.DiskCounters // sum of `before` and the latest counters of this session
 }
 
-// Disks returns nil. The method Can returns which disk faults are possible.
-func (c *Cluster) Disks() error { return nil }
-
 // CutPower always returns an error, because the pods have no simulated disks.
-func (c *Cluster) CutPower(context.Context, []string, harness.PowerCut) error {
-	return c.Can(harness.SimulateDisks)
+func (c *Cluster) CutPower(ctx context.Context, _ []string, _ harness.PowerCut) error {
+	return c.Abilities().Can(ctx, harness.SimulateDisks)
 }
 
 // If system calls of the node must fail, SetDisk returns after the first of them has failed. The node may then end. The kubelet then

@@ -155,7 +155,7 @@ func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			calls := fakeKubectl(t, map[string]string{c.file: c.text})
-			err := New(Options{Selector: "app=db", DeleteVolumes: name != "no consent"}).Can(c.ability)
+			err := New(Options{Selector: "app=db", DeleteVolumes: name != "no consent"}).Abilities().Can(t.Context(), c.ability)
 			if !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("Can returned %v, want ErrUnsupported with %q", err, c.says)
 			}
@@ -171,7 +171,7 @@ func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
 	}
 	fakeKubectl(t, nil)
 	for _, a := range []harness.Ability{harness.Kill, harness.Pause, harness.CutLinks, harness.Drain, harness.BreakDisks, harness.ChangeClocks} {
-		if err := New(Options{Selector: "app=db"}).Can(a); err != nil {
+		if err := New(Options{Selector: "app=db"}).Abilities().Can(t.Context(), a); err != nil {
 			t.Errorf("the user has every permission, but Can(%q) returned %v", a, err)
 		}
 	}
@@ -180,7 +180,7 @@ func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
 func TestOnlyTheAnswerNoIsAMissingPermission(t *testing.T) {
 	for answer, missing := range map[string]bool{"no": true, "no - denied by a webhook": true, "": false} {
 		fakeKubectl(t, map[string]string{"answer": answer})
-		err := New(Options{Selector: "app=db"}).Can(harness.Kill)
+		err := New(Options{Selector: "app=db"}).Abilities().Can(t.Context(), harness.Kill)
 		if err == nil || errors.Is(err, harness.ErrUnsupported) != missing || !missing && !strings.Contains(err.Error(), "kubectl auth can-i delete pods") {
 			t.Errorf("kubectl answered %q, and Can returned %v; want an error, which is a missing permission: %v", answer, err, missing)
 		}

@@ -100,7 +100,7 @@ func (c *Cluster) Start(ctx context.Context, name string) error {
 // isDelayed reports whether the lab must replace the pod to start the node in time. If a container has ended several times, the kubelet
 // waits up to five minutes before it starts the container again. A new pod starts at once.
 func (n *node) isDelayed(p pod) bool {
-	return find(p.Status.Containers, n.container).isDelayed() && n.agent.cluster.Can(harness.Kill) == nil
+	return find(p.Status.Containers, n.container).isDelayed() && n.agent.cluster.Abilities().Can(context.Background(), harness.Kill) == nil
 }
 
 func (s containerStatus) isDelayed() bool {
@@ -250,8 +250,6 @@ func (n *node) containerID() string {
 	_, id, _ := strings.Cut(find(n.agent.cluster.watch.pod(n.name).Status.Containers, n.container).ID, "://")
 	return id
 }
-
-func (c *Cluster) CanChangeClocks() error { return c.Can(harness.ChangeClocks) }
 
 func (c *Cluster) SetClock(ctx context.Context, name string, by time.Duration) error {
 	n, err := c.node(name)

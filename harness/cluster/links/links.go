@@ -249,10 +249,6 @@ func (n *Network) HealAll(ctx context.Context) error {
 // RestoreAt removes all faults in the network namespace of an agent. The function `run` runs commands of this agent.
 func RestoreAt(ctx context.Context, run func(context.Context, ...string) ([]byte, error)) error {
 	_, err := run(ctx, "restore")
-	// An agent of an older release has only the rules of `agent cut`.
-	if err != nil && strings.Contains(err.Error(), `unknown command "restore"`) {
-		_, err = run(ctx, "heal")
-	}
 	return err
 }
 
@@ -266,9 +262,6 @@ func (n *Network) Kept(ctx context.Context) (map[harness.Link]harness.Passed, er
 	for node, a := range n.agents {
 		var read map[string][]peerPassed
 		out, err := a.Run(ctx, "kept")
-		if err != nil && strings.Contains(err.Error(), `unknown command "kept"`) { // an agent of an older release, which keeps no counters
-			continue
-		}
 		if err == nil {
 			err = json.Unmarshal(out, &read)
 		}

@@ -66,9 +66,6 @@ func outside(l harness.Link) bool {
 	return l.From == harness.ClientSide || l.To == harness.ClientSide || l.From == harness.NameServers
 }
 
-// CanShape checks nothing and returns nil. If the kernel does not support NFQUEUE, Shape returns an error.
-func (n *Network) CanShape(harness.Shape) error { return nil }
-
 // begin starts the shaper at a running node. mu guards n.agents and s.shapers.
 func (s *shaping) begin(ctx context.Context, node string, mu *sync.Mutex) error {
 	n := s.network

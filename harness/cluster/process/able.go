@@ -6,7 +6,6 @@ import (
 	"maps"
 
 	"raftlab/harness"
-	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/proxy"
 )
 
@@ -22,9 +21,7 @@ func (b Backend) Abilities() harness.Abilities {
 
 // Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
 func (c *Cluster) Abilities() harness.Abilities {
-	table := Backend{c.options}.abilities(nil)
-	table.Cluster = c
-	return table
+	return Backend{c.options}.abilities(nil)
 }
 
 func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abilities {
@@ -57,26 +54,4 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 	}
 	maps.Copy(offers, links)
 	return harness.Abilities{Backend: "process", Offers: offers}
-}
-
-// Unstarted returns a cluster with the names of the nodes, but without processes.
-//
-// Deprecated: use Can, which needs no cluster.
-func (b Backend) Unstarted(nodes int) *Cluster {
-	c := &Cluster{options: b.Options}
-	if b.Separate {
-		c.own = &namespaces{}
-	}
-	if b.OldBinary != "" {
-		c.Builds = cluster.Builds{b.OldBinary: harness.OldBuild}
-	}
-	for n := range nodes {
-		c.Put(harness.Node{Name: fmt.Sprintf("n%d", n+1)})
-	}
-	return c
-}
-
-// Upgrades answers from Abilities.
-func (c *Cluster) Upgrades() error {
-	return c.Abilities().Can(context.Background(), harness.ChangeBuild)
 }

@@ -70,8 +70,8 @@ func (c *Cluster) Wipe(_ context.Context, node string) error {
 }
 
 // SetBuild selects the build that the next Start runs.
-func (c *Cluster) SetBuild(_ context.Context, node string, b harness.Build) error {
-	if err := c.Upgrades(); err != nil {
+func (c *Cluster) SetBuild(ctx context.Context, node string, b harness.Build) error {
+	if err := c.Abilities().Can(ctx, harness.ChangeBuild); err != nil {
 		return err
 	}
 	c.mu.Lock()

@@ -12,10 +12,6 @@ import (
 
 var _ harness.ClockChanger = (*Cluster)(nil)
 
-func (c *Cluster) CanChangeClocks() error {
-	return c.Abilities().Can(context.Background(), harness.ChangeClocks)
-}
-
 func probeClocks(context.Context) error {
 	if err := wallclock.Check(); err != nil {
 		return fmt.Errorf("%w: %w", harness.ErrUnsupported, err)

@@ -52,8 +52,6 @@ func killOnDisk(ctx context.Context, agent *process) bool {
 // because Linux limits the path of a socket to 107 bytes.
 func (c *Cluster) socket(node string) string { return filepath.Join(c.sockets.Path(), node) }
 
-func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(), harness.BreakDisks) }
-
 var errNoDisks = fmt.Errorf("process: the nodes have no simulated disks, because Options.DiskAgent is not set: %w", harness.ErrUnsupported)
 
 const checkTimeout = 10 * time.Second
@@ -163,7 +161,7 @@ func (c *Cluster) savedCounters(node string) (harness.DiskCounters, error) {
 }
 
 func (c *Cluster) askDisk(ctx context.Context, node string, q diskfault.Request) (harness.DiskCounters, error) {
-	if err := c.Disks(); err != nil {
+	if err := c.Abilities().Can(ctx, harness.BreakDisks); err != nil {
 		return harness.DiskCounters{}, err
 	}
 	counters, err := diskfault.Ask(ctx, c.socket(node), q)

@@ -73,9 +73,6 @@ func (r *relay) serve(from string, client *net.TCPConn) {
 	}
 }
 
-// CanShape also works on a Cluster that was not started.
-func (c *Cluster) CanShape(s harness.Shape) error { return c.Abilities().CanShape(s) }
-
 var errSlowLinks = fmt.Errorf("%w: the lab can only cut the links of processes with network namespaces of their own, "+
 	"not slow them down or break connections (process.Options.Separate)", harness.ErrUnsupported)
 

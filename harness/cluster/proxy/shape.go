@@ -20,7 +20,7 @@ type shaping struct {
 
 // Shape applies the loss, the delay and the rate limit of s to these links.
 func (n *Network) Shape(_ context.Context, links []harness.Link, s harness.Shape) (harness.Shaping, error) {
-	if err := n.CanShape(s); err != nil {
+	if err := Abilities().CanShape(s); err != nil {
 		return nil, err
 	}
 	n.mu.Lock()
@@ -50,9 +50,6 @@ func Abilities() harness.Abilities {
 		harness.SelectPorts: never("the lab forwards the connections to only one port of each node, so faults cannot select a port"),
 	}}
 }
-
-// CanShape answers from Abilities.
-func (n *Network) CanShape(s harness.Shape) error { return Abilities().CanShape(s) }
 
 func (s *shaping) Passed(context.Context) (map[harness.Link]harness.Passed, error) {
 	s.network.mu.Lock()

@@ -40,17 +40,5 @@ func (b Backend) Abilities() harness.Abilities {
 
 // Abilities is the table of the backend.
 func (c *Cluster) Abilities() harness.Abilities {
-	table := c.backend.Abilities()
-	table.Cluster = c
-	return table
-}
-
-func canShape(table harness.Abilities, s harness.Shape) error {
-	if err := table.CanShape(s); err != nil {
-		return err
-	}
-	if s.Loss >= 1 {
-		return fmt.Errorf("a link that loses everything is a partition: %w", harness.ErrUnsupported)
-	}
-	return nil
+	return c.backend.Abilities()
 }

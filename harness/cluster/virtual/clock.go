@@ -26,11 +26,6 @@ func (c *clock) now() time.Time {
 	return time.Now().Add(c.by).Round(0) // without the monotonic part, which would hide the difference
 }
 
-// CanChangeClocks answers from Abilities. Only the clocks of nodes that use Node.Now change.
-func (c *Cluster) CanChangeClocks() error {
-	return c.Abilities().Can(context.Background(), harness.ChangeClocks)
-}
-
 func (c *Cluster) SetClock(_ context.Context, node string, by time.Duration) error {
 	m, err := c.member(node)
 	if err != nil {

@@ -80,16 +80,9 @@ type linkFaults interface {
 	Cut(ctx context.Context, links []harness.Link) (harness.Cut, error)
 	CutClients(ctx context.Context, nodes []string) (harness.Cut, error)
 	Restore(ctx context.Context) error
-	CanShape(s harness.Shape) error
 	Shape(ctx context.Context, links []harness.Link, shape harness.Shape) (harness.Shaping, error)
 	Retransmitted() time.Time
 }
-
-// links adds to the network what only the backend knows.
-type links struct{ *network.Network }
-
-// CanShape does not depend on the options of the backend.
-func (links) CanShape(s harness.Shape) error { return canShape(Backend{}.Abilities(), s) }
 
 var (
 	_ harness.Killer           = (*Cluster)(nil)
@@ -160,7 +153,7 @@ func (b Backend) cluster() *Cluster {
 	limits := &limit.Set{}
 	n := network.New(b.Seed, cmp.Or(b.Latency, usualDelay), cmp.Or(b.Buffer, network.Window), limits)
 	return &Cluster{
-		linkFaults: links{n}, network: n, limits: limits, backend: b, killing: make(chan struct{}, 1), members: map[string]member{},
+		linkFaults: n, network: n, limits: limits, backend: b, killing: make(chan struct{}, 1), members: map[string]member{},
 	}
 }
 

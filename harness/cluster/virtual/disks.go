@@ -11,9 +11,6 @@ import (
 	"raftlab/harness/diskfault"
 )
 
-// Disks returns nil if the nodes store their data on simulated disks.
-func (c *Cluster) Disks() error { return c.Abilities().Can(context.Background(), harness.BreakDisks) }
-
 var errNoDisks = fmt.Errorf("%w: disk faults in virtual time affect only Node.FS; store the data there, and set virtual.Backend.Disks",
 	harness.ErrUnsupported)
 

@@ -213,12 +213,8 @@ func (b Programs) check() error {
 
 // Abilities is the table of the backend.
 func (c *programs) Abilities() harness.Abilities {
-	table := c.options.Abilities()
-	table.Cluster = c
-	return table
+	return c.options.Abilities()
 }
-
-func (c *programs) CanShape(s harness.Shape) error { return canShape(c.Abilities(), s) }
 
 // FromCompose reports whether the nodes are the services of a compose file. Faults then have the same defaults as in containers.
 func (c *programs) FromCompose() bool { return len(c.options.Lab.Machines) > 0 }
@@ -301,8 +297,6 @@ func (c *programs) Probe(ctx context.Context, node string) (harness.Probe, error
 	}
 	return probe, err
 }
-
-func (c *programs) Upgrades() error { return c.options.Can(context.Background(), harness.ChangeBuild) }
 
 func (c *programs) SetBuild(_ context.Context, node string, b harness.Build) error {
 	if _, err := c.idle(node); err != nil {

@@ -84,6 +84,7 @@ const (
 // Cluster is a cluster that supports every fault of processes and links.
 type Cluster interface {
 	harness.Cluster
+	harness.Declarer
 	harness.Killer
 	harness.Pauser
 	harness.Networker

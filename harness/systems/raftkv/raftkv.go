@@ -47,7 +47,6 @@ type System struct {
 	noLab   bool
 	seen    atomic.Uint64          // the highest Raft-Index of all replies
 	cluster atomic.Pointer[string] // the id in the cursors of watches
-	older   atomic.Bool            // a node has neither expiry nor watches
 	// located is true if Spec knows the addresses of the nodes. In other clusters, a redirect can name an address that only the nodes can
 	// reach.
 	located atomic.Bool
@@ -228,25 +227,10 @@ func (s *System) Transfer(ctx context.Context, endpoint string) error {
 	return err
 }
 
-// Version returns the reply of /version, and notes for Kinds whether the node is of an older release.
+// Version returns the reply of /version.
 func (s *System) Version(ctx context.Context, endpoint string) (string, error) {
 	body, err := s.Call(ctx, http.MethodGet, endpoint, "/version")
-	var reply struct {
-		Level int `json:"latest_format_level"` // missing before level 4, which added expiry and watches
-	}
-	if err == nil && json.Unmarshal(body, &reply) == nil && reply.Level == 0 {
-		s.older.Store(true)
-	}
 	return strings.TrimSpace(string(body)), err
-}
-
-// Kinds returns Functions. Once Version has met a release without expiry and watches, it leaves out the functions that need them, so that
-// the workload lock runs on registers. A run asks for the versions before it prepares its clients.
-func (s *System) Kinds() []linearizability.Kind {
-	return slices.DeleteFunc(slices.Clone(s.System.Kinds()), func(k linearizability.Kind) bool {
-		needsLevel4 := k == workload.Watch || composed[k] != nil || locking[k] != nil
-		return s.older.Load() && needsLevel4
-	})
 }
 
 func (s *System) get(ctx context.Context, endpoint, path string, reply any) error {

@@ -178,7 +178,7 @@ func recoverCluster(args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 	store := newCommandStore(stderr)
-	r, err := storage.RecoverAhead(vfs.OS{}, of.data, of.advertise, raft.ClusterID(randomID()), store, *older)
+	r, err := storage.Recover(vfs.OS{}, of.data, of.advertise, raft.ClusterID(randomID()), store, *older)
 	switch {
 	case errors.Is(err, wal.ErrCorrupt):
 		return fmt.Errorf("recover: %s is damaged; recover from the directory of another node, or restore a backup with raftd restore: %w", of.data, err)

@@ -179,7 +179,7 @@ func (n nodeTokens) apply(to *server.Tokens) error {
 		}
 	}
 
-	err := to.SetWithGrants(n.lists[0].tokens, n.lists[1].tokens, n.lists[2].tokens, n.rights.grants)
+	err := to.Set(n.lists[0].tokens, n.lists[1].tokens, n.lists[2].tokens, n.rights.grants)
 	if err != nil { // the lists have passed their checks
 		return fmt.Errorf("--rights-file: %s", strings.TrimPrefix(err.Error(), "server: "))
 	}

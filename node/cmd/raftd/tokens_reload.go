@@ -106,7 +106,7 @@ func (n nodeTokens) with(source int, files nodeTokens) nodeTokens {
 // check returns an error if the sources do not fit together.
 func (n nodeTokens) check() error {
 	trial := new(server.Tokens)
-	_ = trial.Set([]string{"a node that has had a token"}, nil, nil) // may lose all of them
+	_ = trial.Set([]string{"a node that has had a token"}, nil, nil, nil) // may lose all of them
 	return n.apply(trial)
 }
 

@@ -85,17 +85,6 @@ func (s Succession) Write(fsys vfs.FS, dir string) error {
 	return p.Write(fsys, dir)
 }
 
-// NewPredecessor returns a Predecessor that knows only the ids of the old members, or nil if the new cluster uses a new address.
-// Succession also records the old cluster.
-func NewPredecessor(old raft.Configuration, successor raft.ClusterID, address string) *Predecessor {
-	return (&Predecessor{Successor: successor, Members: old.Members}).ifAt(address)
-}
-
-// Recover is Succession.Write for a new cluster that skips no index.
-func Recover(fsys vfs.FS, dir string, old raft.ClusterID, members raft.Configuration, successor raft.ClusterID, address string) error {
-	return Succession{Old: old, New: successor, Members: members, Address: address}.Write(fsys, dir)
-}
-
 // ifAt returns p if an old member had this address, otherwise nil.
 func (p *Predecessor) ifAt(address string) *Predecessor {
 	if len(p.Others(address)) == len(p.Members) {

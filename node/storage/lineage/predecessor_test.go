@@ -19,12 +19,12 @@ func TestRecoverKeepsTheMembersOfAnEarlierCluster(t *testing.T) {
 			}
 			return s
 		}
-		err := lineage.NewPredecessor(raft.Configuration{Members: []raft.Member{{ID: 1, Address: "a"}, {ID: 2, Address: "b"}}}, 7, "a").Write(disk, "/")
+		err := lineage.Succession{Old: 6, New: 7, Members: raft.Configuration{Members: []raft.Member{{ID: 1, Address: "a"}, {ID: 2, Address: "b"}}}, Address: "a"}.Write(disk, "/")
 		if err == nil && led {
 			err = open(7).EndPredecessor()
 		}
 		if err == nil {
-			err = lineage.Recover(disk, "/", 7, raft.Configuration{Members: []raft.Member{{ID: 3, Address: "a"}}}, 8, "a")
+			err = lineage.Succession{Old: 7, New: 8, Members: raft.Configuration{Members: []raft.Member{{ID: 3, Address: "a"}}}, Address: "a"}.Write(disk, "/")
 		}
 		if err != nil {
 			t.Fatal(err)

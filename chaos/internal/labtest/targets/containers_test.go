@@ -95,12 +95,6 @@ type open struct{ *compose.Cluster }
 func (*open) Close(context.Context) error                 { return nil }
 func (*open) Leftovers(context.Context) ([]string, error) { return nil, nil }
 
-func (o *open) Abilities() harness.Abilities {
-	table := o.Cluster.Abilities()
-	table.Cluster = o
-	return table
-}
-
 // engine runs the command docker, so that the test does not look through the eyes of the lab.
 func engine(t *testing.T, args ...string) string {
 	t.Helper()

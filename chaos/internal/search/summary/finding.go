@@ -55,8 +55,6 @@ type Finding struct {
 	NeedsValues bool `json:"needs_values,omitempty"`
 	// PosixDisk means that its power cuts hit a disk that keeps no name without an fsync of its directory.
 	PosixDisk bool `json:"posix_disk,omitempty"`
-	// FormerKill is true only in hunts of 126c3f8e and earlier, if one run has passed with a kill in place of each power cut. That proves nothing.
-	FormerKill bool `json:"survives_kill,omitempty"`
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
 	// Errors has what the nodes of these runs have logged: see failure.Symptom.ErrorsIn.
