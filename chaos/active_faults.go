@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // activeFaults contains the faults in force. It is safe for concurrent use.
@@ -23,7 +24,7 @@ type activeFaults struct {
 	unshared   []int          // numbers of the faults for which awaitUnshared has returned
 	unwritten  error          // errors of writes to faults.jsonl
 	unhealed   []string       // a sentence for each fault that could not be healed
-	tooSlow    string         // a sentence about the first harness.EnvironmentError, or empty
+	tooSlow    string         // a sentence about the first control.EnvironmentError, or empty
 	brokenDisk string         // a sentence about the first error of the lab during a simulated power cut, or empty
 	// started contains the start time of each node process that the lab started.
 	started map[string]time.Time
@@ -178,18 +179,18 @@ func (a *activeFaults) recordStarts(found map[string]harness.Probe) {
 	}
 }
 
-// blameLab stores err if the system under test did not cause it: a harness.EnvironmentError, or an error of the lab during a simulated
+// blameLab stores err if the system under test did not cause it: a control.EnvironmentError, or an error of the lab during a simulated
 // power cut. `format` and `args` describe what the lab was doing.
 func (a *activeFaults) blameLab(err error, format string, args ...any) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
 	doing := fmt.Sprintf(format, args...)
-	var reason harness.EnvironmentError
+	var reason control.EnvironmentError
 	if errors.As(err, &reason) && a.tooSlow == "" {
 		a.tooSlow = fmt.Sprintf("While the lab was %s, %s.", doing, reason)
 	}
-	if errors.Is(err, harness.ErrBrokenDisk) && a.brokenDisk == "" {
+	if errors.Is(err, control.ErrBrokenDisk) && a.brokenDisk == "" {
 		a.brokenDisk = "The lab failed while " + doing + ", and may have destroyed durable data: " + humanize.Error(err) + "."
 	}
 }

@@ -19,6 +19,8 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
 )
 
 // services is the subject of a run whose nodes are the containers of an application. A watch.Watch takes the place of the clients, the
@@ -118,13 +120,13 @@ func (p *services) learn(ctx context.Context) error {
 func (p *services) dropJobs() {
 	remover, ok := p.Cluster.(interface{ Remove(string) })
 	for _, name := range p.watch.Jobs() {
-		if ok && slices.Contains(harness.Names(p.Cluster), name) {
+		if ok && slices.Contains(control.Names(p.Cluster), name) {
 			remover.Remove(name)
 		}
 	}
 }
 
-func (p *services) warmUp(ctx context.Context, config harness.LoadConfig) (err error) {
+func (p *services) warmUp(ctx context.Context, config loadgen.LoadConfig) (err error) {
 	config.Calm = p.Schedule.Load.Calm
 	if p.load, err = p.watch.StartLoad(ctx, p.Cluster, config); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -24,7 +24,7 @@ func (p *run) audit(ctx context.Context, restartFollows bool) {
 	sender := operator.Operator{
 		Cluster: p.Cluster, System: p.System, Log: p.commands, TryMax: p.electionMax(), Patience: p.stallMax,
 	}
-	sender.Audit(ctx, harness.Names(p.Cluster)...)
+	sender.Audit(ctx, control.Names(p.Cluster)...)
 	sender.AuditAgreement(ctx)
 
 	past := p.active.past()

@@ -20,6 +20,7 @@ import (
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 )
 
 func TestAClusterThatDoesNotStartIsReportedAsEnvironment(t *testing.T) {
@@ -35,13 +36,13 @@ func TestAClusterThatDoesNotStartIsReportedAsEnvironment(t *testing.T) {
 type misled struct{}
 
 func (misled) Start(context.Context, harness.System, int, *harness.RunDir) (harness.Cluster, error) {
-	return nil, fmt.Errorf("%w: service db9 is not in the compose project", harness.ErrOption)
+	return nil, fmt.Errorf("%w: service db9 is not in the compose project", control.ErrOption)
 }
 
 func TestAWrongOptionOfABackendIsAUsageError(t *testing.T) {
 	out := t.TempDir()
 	result, err := chaos.Test{System: &httpkv.System{Binary: "/nowhere/store", Args: []string{"--listen={listen}"}}, Backend: misled{}, Out: out}.Run(t.Context())
-	if !errors.Is(err, harness.ErrOption) || result.ExitCode != chaos.ExitUsage {
+	if !errors.Is(err, control.ErrOption) || result.ExitCode != chaos.ExitUsage {
 		t.Errorf("Run returned %v and the exit code %d; want the error of the backend and the exit code %d", err, result.ExitCode, chaos.ExitUsage)
 	}
 	if left, err := os.ReadDir(out); len(left) > 0 || result.Dir != "" || err != nil {
@@ -87,7 +88,7 @@ func (b unable) Start(context.Context, harness.System, int, *harness.RunDir) (ha
 	return nil, errors.New("started")
 }
 
-func (unable) Can(_ context.Context, a harness.Ability) error { return harness.Cannot("unable", a) }
+func (unable) Can(_ context.Context, a control.Ability) error { return control.Cannot("unable", a) }
 
 func TestABackendIsAskedForEachFaultBeforeItStarts(t *testing.T) {
 	started := false
@@ -120,7 +121,7 @@ func TestAWrongOptionIsReportedBeforeTheClusterStarts(t *testing.T) {
 		}
 		x.Out = t.TempDir()
 		result, err := x.Run(t.Context())
-		if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), want) || result.ExitCode != chaos.ExitUsage || result.Dir != "" {
+		if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), want) || result.ExitCode != chaos.ExitUsage || result.Dir != "" {
 			t.Errorf("the error is %v, the exit code is %d and the run directory is %q; want ErrOption with the text %q, exit code %d and no directory",
 				err, result.ExitCode, result.Dir, want, chaos.ExitUsage)
 		}
@@ -131,7 +132,7 @@ func TestAWrongOptionIsReportedBeforeTheClusterStarts(t *testing.T) {
 type unreachable struct {
 	cluster
 	killed      atomic.Bool
-	interrupted func(began time.Time) []harness.Interval
+	interrupted func(began time.Time) []control.Interval
 }
 
 func (c *unreachable) Kill(ctx context.Context, node string, signal syscall.Signal) error {
@@ -146,16 +147,16 @@ func (c *unreachable) Endpoint(ctx context.Context, node string) (string, error)
 	return c.cluster.Endpoint(ctx, node)
 }
 
-func (c *unreachable) Interruptions(began time.Time) []harness.Interval { return c.interrupted(began) }
+func (c *unreachable) Interruptions(began time.Time) []control.Interval { return c.interrupted(began) }
 
 func TestAnUnreachableNodeFailsTheRunUnlessTheLabStoppedForwardingConnections(t *testing.T) {
 	var run time.Time // before the start of the load
-	for want, interrupted := range map[chaos.Verdict]func(time.Time) []harness.Interval{
-		chaos.Environment: func(began time.Time) []harness.Interval {
-			return []harness.Interval{{From: run.Sub(began), To: time.Since(began)}}
+	for want, interrupted := range map[chaos.Verdict]func(time.Time) []control.Interval{
+		chaos.Environment: func(began time.Time) []control.Interval {
+			return []control.Interval{{From: run.Sub(began), To: time.Since(began)}}
 		},
-		chaos.Fail: func(began time.Time) []harness.Interval {
-			return []harness.Interval{{From: run.Sub(began), To: run.Add(time.Second).Sub(began)}}
+		chaos.Fail: func(began time.Time) []control.Interval {
+			return []control.Interval{{From: run.Sub(began), To: run.Add(time.Second).Sub(began)}}
 		},
 	} {
 		t.Run(string(want), func(t *testing.T) {

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // backOff returns how much longer connections between nodes stand still because of cuts of links or of power that are healed.
 func (p *run) backOff() time.Duration {
-	if c, ok := p.Cluster.(harness.Retransmitter); ok {
+	if c, ok := p.Cluster.(control.Retransmitter); ok {
 		return max(0, time.Until(c.Retransmitted()))
 	}
 	return 0

@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
+	"raftlab/internal/harness/monitoring"
 )
 
 // The lab must find each canary mutant in every run. It may miss other mutants in some runs: see `raftlab bugs --results`.
 func TestTheExpectedCheckFindsEachCanaryMutant(t *testing.T) {
 	// If a lost write is overwritten before a client reads it, only the log positions or the state hashes show the loss.
-	lost := []string{"linearizable", "log order", string(harness.EqualStateHash)}
+	lost := []string{"linearizable", "log order", string(monitoring.EqualStateHash)}
 	for id, c := range map[string]struct {
 		schedule string
 		all      []string // each of these checks must be FAIL

@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func chainTest(t *testing.T, plan string) chaos.Test {
@@ -41,9 +41,9 @@ type pretending struct{ cluster }
 
 func (pretending) Pause(context.Context, string) error { return nil }
 
-func (pretending) CutPower(context.Context, []string, harness.PowerCut) error { return nil }
+func (pretending) CutPower(context.Context, []string, control.PowerCut) error { return nil }
 
-func (p pretending) Cut(ctx context.Context, _ []harness.Link) (harness.Cut, error) {
+func (p pretending) Cut(ctx context.Context, _ []control.Link) (control.Cut, error) {
 	return p.cluster.Cut(ctx, nil)
 }
 

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/harness"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/bubble/enter"
 )
 
@@ -22,7 +23,7 @@ func TestReplacingOrWipingANodeLeavesEvidence(t *testing.T) {
 	if result.Verdict != chaos.Pass {
 		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}
-	if left, now := resized.Former(), harness.Names(resized); len(left) != 1 || left[0] != "n1" || len(now) != 5 {
+	if left, now := resized.Former(), control.Names(resized); len(left) != 1 || left[0] != "n1" || len(now) != 5 {
 		t.Errorf("after the replacement of n1, the former nodes are %v and the current nodes %v; want only n1 as former node, and five current nodes", left, now)
 	}
 }
@@ -121,7 +122,7 @@ func TestAnAdapterThatCannotTellTheMembersIsRefusedBeforeTheFirstFault(t *testin
 			var recorded *chaos.Recorded
 			var err error
 			enter.Bubble(t.Context(), func(ctx context.Context) { recorded, err = x.Record(ctx) })
-			if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), want) {
+			if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), want) {
 				t.Fatalf("the run has ended with the error %v, want a refusal", err)
 			}
 

@@ -17,6 +17,9 @@ import (
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/sleep"
 )
 
@@ -35,22 +38,22 @@ func (p equalNodes) start(ctx context.Context, system *startingSystem) (err erro
 	if err := p.awaitJoined(ready); err != nil {
 		return err
 	}
-	if err := harness.AwaitReady(ready, p.Cluster, system); err != nil {
+	if err := polling.AwaitReady(ready, p.Cluster, system); err != nil {
 		return err
 	}
 
-	found, err := fault.Probe(ready, p.Cluster, harness.Names(p.Cluster))
+	found, err := fault.Probe(ready, p.Cluster, control.Names(p.Cluster))
 	if err != nil {
 		return err
 	}
 	p.active.recordStarts(found)
 	p.record.Claims = versions(ready, p.Cluster, p.System)
 
-	p.clients, err = harness.Prepare(p.clientSystem(), p.freshKeys(), p.Keys)
+	p.clients, err = loadgen.Prepare(p.clientSystem(), p.freshKeys(), p.Keys)
 	return err
 }
 
-func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err error) {
+func (p equalNodes) warmUp(ctx context.Context, config loadgen.LoadConfig) (err error) {
 	defer p.recordExits(ctx)()
 
 	config.Recorder = trackingRecorder{config.Recorder, p.run}
@@ -62,14 +65,14 @@ func (p equalNodes) warmUp(ctx context.Context, config harness.LoadConfig) (err 
 	config.Readers = p.Schedule.Load.Readers
 
 	reached := p.Cluster // clients connect to this cluster, which is a proxy if a fault cuts clients off from nodes
-	_, cutsClients := p.Cluster.(harness.ClientCutter)
+	_, cutsClients := p.Cluster.(control.ClientCutter)
 	if !cutsClients && slices.ContainsFunc(p.Schedule.Planned(), fault.Fault.HitsClients) {
 		p.front = proxy.NewClients(p.Cluster, p.System)
 		reached = p.front
 	}
 
 	p.awaitFirstLeader(ctx)
-	p.load, err = harness.StartLoad(context.WithoutCancel(ctx), reached, p.clients.System, config)
+	p.load, err = loadgen.StartLoad(context.WithoutCancel(ctx), reached, p.clients.System, config)
 	if err != nil {
 		return err
 	}
@@ -137,7 +140,7 @@ func (p equalNodes) outlast(ctx context.Context, t *scheduledFault) {
 	limited, release := p.withinLimit(ctx)
 	defer release()
 	p.awaitTakeover(limited, t)
-	p.awaitProgress(limited, harness.Names(p.Cluster)...)
+	p.awaitProgress(limited, control.Names(p.Cluster)...)
 }
 
 func (p equalNodes) recover(ctx context.Context, t *scheduledFault, healed error) {
@@ -224,7 +227,7 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 	}
 
 	reported := make(map[string]string)
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		ctx, cancel := context.WithTimeout(ctx, operationMax)
 		endpoint, err := c.Endpoint(ctx, node)
 		if err == nil {
@@ -242,7 +245,7 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 // files, the store may contain keys. The names of all keys then begin with a new prefix.
 func (p *run) freshKeys() workload.Workload {
 	w := p.Workload
-	adopter, adopts := p.Cluster.(harness.Adopter)
+	adopter, adopts := p.Cluster.(control.Adopter)
 	copied, isCopy := p.Cluster.(interface{ Seeded() bool })
 	if adopts && !adopter.Started() || isCopy && copied.Seeded() {
 		w.New = func(c workload.Config) (workload.Generator, error) {
@@ -256,7 +259,7 @@ func (p *run) freshKeys() workload.Workload {
 // noteHealthy remembers the services beside a cluster that pass a health check before the faults.
 func (p *run) noteHealthy(ctx context.Context) (err error) {
 	if host, ok := p.Cluster.(containers.Host); ok && len(p.Schedule.Events) > 0 {
-		p.healthy, err = watch.Healthy(ctx, host.Inside(), harness.Services(p.Cluster))
+		p.healthy, err = watch.Healthy(ctx, host.Inside(), control.Services(p.Cluster))
 	}
 	return err
 }

@@ -13,6 +13,10 @@ import (
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/models"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
@@ -21,12 +25,12 @@ import (
 // This file has the looks at a healed cluster.
 
 func (p *run) converge(ctx context.Context) *verdict.Converged {
-	var seen harness.Observed
+	var seen monitoring.Observed
 	if p.monitor != nil {
 		seen = p.monitor.Observed()
 	}
 	p.record.NoMonitor = unsupported(p.noMonitor)
-	p.record.NoState = unsupported(harness.ReportsState(p.System))
+	p.record.NoState = unsupported(polling.ReportsState(p.System))
 
 	c := &verdict.Converged{Nodes: len(p.members()), Hashes: seen.Hashes > 0, Bound: p.bounds().Converge}
 	c.Unreported = p.record.Unreported("converged", seen)
@@ -48,7 +52,7 @@ func (p *run) converge(ctx context.Context) *verdict.Converged {
 	askUntil(ctx, c.Bound, func() bool {
 		p.askForVoters(ctx)
 		demand.Nodes = p.members()
-		statuses, failed, _ := harness.InspectAll(ctx, p.Cluster, p.System) // the system has a monitor
+		statuses, failed, _ := polling.InspectAll(ctx, p.Cluster, p.System) // the system has a monitor
 		status = pending.Furthest(statuses)
 		tracker := pending.Tracker{Goal: &status}
 		tracker.SampleAll(p.recorder.Now(), statuses, failed)
@@ -134,7 +138,7 @@ func (p *run) unrecovered(ctx context.Context, bound time.Duration) (lacks strin
 			return lacks == ""
 		}
 
-		statuses, failed, _ := harness.InspectAll(ctx, p.Cluster, p.System) // the system has a monitor
+		statuses, failed, _ := polling.InspectAll(ctx, p.Cluster, p.System) // the system has a monitor
 		if tracker.Goal == nil {
 			tracker.Goal = new(pending.Furthest(statuses))
 		}
@@ -150,7 +154,7 @@ func (p *run) notRunning(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
 
-	nodes := harness.Names(p.Cluster)
+	nodes := control.Names(p.Cluster)
 	processes, _ := fault.Probe(ctx, p.Cluster, nodes) // a node without an answer is missing
 	for _, node := range nodes {
 		if processes[node].State != harness.Running {
@@ -162,7 +166,7 @@ func (p *run) notRunning(ctx context.Context) string {
 
 // diverged reports whether two nodes have had different states at one applied index.
 func (p *run) diverged() bool {
-	return slices.ContainsFunc(p.monitor.Observed().Findings, func(f harness.Finding) bool { return f.Rule == harness.EqualStateHash })
+	return slices.ContainsFunc(p.monitor.Observed().Findings, func(f monitoring.Finding) bool { return f.Rule == monitoring.EqualStateHash })
 }
 
 // The final operations together may take finalReadsFactor times as long as the longest wait for one of them. A correct store can
@@ -186,14 +190,14 @@ func (p *run) readAll(ctx context.Context) *verdict.FinalReads {
 	final.refusals = map[string][]string{}
 	recorder := refusalRecorder{Recorder: trackingRecorder{p.recorder, p}, final: final, timeout: p.OperationTimeout}
 	defer p.waiting("the final reads on every node", nil)()
-	counts, err := harness.ReadAll(first, p.Cluster, p.clients.System, recorder, final, p.Clients, p.OperationTimeout, f.Bound)
+	counts, err := loadgen.ReadAll(first, p.Cluster, p.clients.System, recorder, final, p.Clients, p.OperationTimeout, f.Bound)
 
 	f.To = p.recorder.Now()
 	f.OK = counts.Total.OK
 	f.Complete = final.complete
 	f.Error = humanize.Error(err)
-	f.Late = ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
-	f.Enough = errors.Is(err, errOneNodeSuffices) || errors.Is(err, harness.ErrNotInTime) && final.suffices()
+	f.Late = ctx.Err() == nil && errors.Is(err, polling.ErrNotInTime)
+	f.Enough = errors.Is(err, errOneNodeSuffices) || errors.Is(err, polling.ErrNotInTime) && final.suffices()
 	f.OneAtATime = final.oneAtATime()
 
 	switch {
@@ -216,7 +220,7 @@ func (p *run) readLogs(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.bounds().Converge)
 	defer cancel()
 
-	logs, failed, err := harness.ReadLogs(ctx, p.Cluster, p.System)
+	logs, failed, err := polling.ReadLogs(ctx, p.Cluster, p.System)
 	p.unpadLogs(logs)
 	p.record.RaftLogs = logs
 	if errors.Is(err, harness.ErrUnsupported) {
@@ -225,7 +229,7 @@ func (p *run) readLogs(ctx context.Context) {
 	}
 
 	var missing []string
-	for _, node := range harness.Names(p.Cluster) {
+	for _, node := range control.Names(p.Cluster) {
 		if err := failed[node]; err != nil {
 			missing = append(missing, fmt.Sprintf("the log of %s could not be read: %s", node, humanize.Error(err)))
 		}

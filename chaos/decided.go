@@ -14,7 +14,8 @@ import (
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -161,7 +162,7 @@ func (p *run) failedCheck(ctx context.Context) string {
 	result := verdict.Judge(ctx, record)
 
 	// Only the heal of a fault tells whether it has allowed a node to end, to panic or to forget.
-	despiteFaults := []string{string(harness.OneLeaderPerTerm), string(harness.EqualStateHash), checklist.ServerErrors}
+	despiteFaults := []string{string(monitoring.OneLeaderPerTerm), string(monitoring.EqualStateHash), checklist.ServerErrors}
 	for _, checker := range record.Workload.Checkers {
 		despiteFaults = append(despiteFaults, checker.Name)
 	}
@@ -184,8 +185,8 @@ func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) 
 	r.Work = p.traffic.Work(p.zero)
 	if !p.isUnderFault() {
 		r.Healed = &verdict.Healed{}
-		if p.Dir.CollectLogs(ctx, p.Cluster) == nil {
-			r.Logged = harness.NamesWithDropped(p.Cluster)
+		if control.CollectLogs(ctx, p.Dir, p.Cluster) == nil {
+			r.Logged = control.NamesWithDropped(p.Cluster)
 		}
 	}
 

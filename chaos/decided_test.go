@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -69,7 +70,7 @@ func TestAPanicWhileTheClusterFormedEndsARunEarly(t *testing.T) {
 
 func TestOnlyTheNodeThatWasCutOffGetsNewTimeAtTheHeal(t *testing.T) {
 	var p run
-	cut := fault.Effect{Cut: []harness.Link{{From: "n1", To: "n2"}}}
+	cut := fault.Effect{Cut: []control.Link{{From: "n1", To: "n2"}}}
 	p.active.over = []fault.Record{{Number: 1, Nodes: []string{"n1"}, Effect: cut, From: time.Second, To: time.Minute, HealedAt: time.Minute}}
 
 	for node, want := range map[string]time.Duration{"n1": time.Minute, "n2": 0} {

@@ -11,13 +11,14 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // delaying is a platform that delays the restart of each node, as the kubelet does after several restarts.
 type delaying struct{ cluster }
 
 func (delaying) Start(_ context.Context, node string) error {
-	return fmt.Errorf("kubernetes: %s is not yet running: %w", node, harness.EnvironmentError("the kubelet delayed the restart"))
+	return fmt.Errorf("kubernetes: %s is not yet running: %w", node, control.EnvironmentError("the kubelet delayed the restart"))
 }
 
 func (delaying) Grace(string) time.Duration { return time.Second }

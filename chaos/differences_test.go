@@ -9,6 +9,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -46,7 +47,7 @@ func TestTheFinalReadsFindANodeThatSkippedAWriteOfUnknownOutcome(t *testing.T) {
 			}
 			put, _ := g.Next(rand.New(rand.NewPCG(1, 0)), 0)
 			put.ID, put.Process, put.Call, put.Return, put.Outcome = 100, 100, 1, 2, linearizability.Unknown
-			p.clients = harness.Clients{Generator: g, System: replicas{seen: seen, began: began.Add(-time.Second), value: func(node string) *string {
+			p.clients = loadgen.Clients{Generator: g, System: replicas{seen: seen, began: began.Add(-time.Second), value: func(node string) *string {
 				if node == "n3" && (skips || time.Since(began) < 2*time.Millisecond) {
 					return nil
 				}

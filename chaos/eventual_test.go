@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -61,7 +62,7 @@ func lagged(t *testing.T, model string, within time.Duration, lags map[string]ti
 	p := faulted(t, threeNodes{})
 	p.Bounds.Converge = within
 	w, err1 := workload.Registers.JudgedBy(judge.Options{Model: model})
-	clients, err2 := harness.Prepare(lagging{lags: lags, log: &writeLog{}}, w, 3)
+	clients, err2 := loadgen.Prepare(lagging{lags: lags, log: &writeLog{}}, w, 3)
 	dir, err3 := harness.CreateRunDir(t.TempDir(), "test", 1, time.Now())
 	if err := errors.Join(err1, err2, err3, p.recorder.Close()); err != nil {
 		t.Fatal(err)
@@ -70,7 +71,7 @@ func lagged(t *testing.T, model string, within time.Duration, lags map[string]ti
 	header := linearizability.Header{Meta: map[string]string{}}
 	p.noteModel(header)
 	p.recorder, err1 = linearizability.Create(dir.Path(harness.HistoryFile), header)
-	p.load, err2 = harness.StartLoad(t.Context(), p.Cluster, clients.System, harness.LoadConfig{Generator: clients.Generator,
+	p.load, err2 = loadgen.StartLoad(t.Context(), p.Cluster, clients.System, loadgen.LoadConfig{Generator: clients.Generator,
 		Recorder: p.recorder, Rate: 100})
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)

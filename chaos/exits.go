@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -21,12 +22,12 @@ import (
 // declaredExits reads Test.Exits, and what the adapter expects.
 func (t Test) declaredExits() (d exits.Declarations, err error) {
 	if t.Exits != "" && isApplication(t.System) {
-		return d, fmt.Errorf("%w: exits has no effect on an application, only on the nodes of a cluster", harness.ErrOption)
+		return d, fmt.Errorf("%w: exits has no effect on an application, only on the nodes of a cluster", control.ErrOption)
 	}
 
 	d.Deliberate, err = exits.Compile(t.Exits)
 	if err != nil {
-		return d, fmt.Errorf("%w: Exits: %w", harness.ErrOption, err)
+		return d, fmt.Errorf("%w: Exits: %w", control.ErrOption, err)
 	}
 
 	system, expects := harness.Capability[interface{ ExpectedExits() *regexp.Regexp }](t.System)
@@ -72,7 +73,7 @@ func (p *run) reviveExcused(ctx context.Context) {
 		exit := p.exits.Last(ctx, node)
 		return exit.IsAllowed() && !p.belongsToFault(exit)
 	}
-	excusable := sets.Filter(harness.Names(p.Cluster), mayBeDue)
+	excusable := sets.Filter(control.Names(p.Cluster), mayBeDue)
 	if len(excusable) == 0 {
 		return
 	}

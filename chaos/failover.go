@@ -7,7 +7,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // This file measures how long a store needs for an election, unless it declares this. The bounds follow that time, so no wait that they
@@ -54,7 +55,7 @@ func mayHandOver(f fault.Record) bool {
 
 // measureFailover follows a fault at the leader, after which a node was elected at a time.
 func (p *run) measureFailover(f fault.Record, elected time.Duration) {
-	gap := harness.Interval{From: f.From, To: elected}
+	gap := control.Interval{From: f.From, To: elected}
 	isPlain := losesLeaderPlainly(f) && liveness.Campaigns(p.monitor.Observed(), gap) <= campaignsMax
 	if mayHandOver(f) {
 		gap.From = max(f.From, leaderlessSince(p.monitor.Observed(), elected))
@@ -74,7 +75,7 @@ func (p *run) measureFailover(f fault.Record, elected time.Duration) {
 }
 
 // leaderlessSince returns the start of the time without a leader that an election has ended.
-func leaderlessSince(seen harness.Observed, elected time.Duration) time.Duration {
+func leaderlessSince(seen monitoring.Observed, elected time.Duration) time.Duration {
 	for _, gap := range seen.Leaderless {
 		if gap.From < elected && elected <= gap.To {
 			return gap.From
@@ -97,9 +98,9 @@ func (p *run) measureChain(f fault.Record) {
 }
 
 // hasLivelock reports whether any time of this length, from a moment on, has too many terms for one election.
-func hasLivelock(seen harness.Observed, from, length time.Duration) bool {
+func hasLivelock(seen monitoring.Observed, from, length time.Duration) bool {
 	for _, term := range seen.Terms {
-		if term.At >= from && liveness.Campaigns(seen, harness.Interval{From: term.At, To: term.At + length}) >= campaignsMax {
+		if term.At >= from && liveness.Campaigns(seen, control.Interval{From: term.At, To: term.At + length}) >= campaignsMax {
 			return true
 		}
 	}

@@ -4,16 +4,16 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 func TestALongElectionWithManyTermsIsALivelock(t *testing.T) {
 	const election = 25 * time.Second
 
 	for terms, want := range map[int]bool{3: false, 100: true} {
-		var seen harness.Observed
+		var seen monitoring.Observed
 		for i := range terms {
-			seen.Terms = append(seen.Terms, harness.Term{At: time.Second + election*time.Duration(i)/time.Duration(terms)})
+			seen.Terms = append(seen.Terms, monitoring.Term{At: time.Second + election*time.Duration(i)/time.Duration(terms)})
 		}
 
 		if hasLivelock(seen, 0, election) != want {

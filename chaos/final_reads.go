@@ -10,8 +10,9 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/models"
 	"raftlab/internal/refusal"
 	"raftlab/internal/sleep"
@@ -28,7 +29,7 @@ var errOneNodeSuffices = errors.New("another node has executed all final operati
 // The warm-up of a hunt is too short to show such refusals. So the rest of the run and the errors count too: see onlyLeaderServes.
 type finalOperations struct {
 	workload.Generator
-	load  *harness.Load
+	load  *loadgen.Load
 	nodes []string
 	bound time.Duration // longest wait for the success of one operation
 	end   context.CancelCauseFunc
@@ -43,7 +44,7 @@ type finalOperations struct {
 	refusals map[string][]string             // by node: the errors of the latest attempts that it has refused in a row
 	late     bool                            // firstSuccessMax has passed since the first node was complete
 
-	servedTogether, refusedInLoad bool // see harness.Load.Serving; set when the first node is complete
+	servedTogether, refusedInLoad bool // see loadgen.Load.Serving; set when the first node is complete
 }
 
 const firstSuccessMax = 5 * time.Second
@@ -119,7 +120,7 @@ func (f *finalOperations) onlyLeaderServes() bool {
 
 // refusalRecorder tells finalOperations of each attempt. A generator observes only the last attempt of an operation.
 type refusalRecorder struct {
-	harness.Recorder
+	loadgen.Recorder
 	final   *finalOperations
 	timeout time.Duration // of an attempt
 }
@@ -230,13 +231,13 @@ func (p *run) readAgain(ctx context.Context, reads []linearizability.Operation, 
 		r.next[node] = 0
 	}
 
-	counts, err := harness.ReadAll(ctx, p.Cluster, p.clients.System, p.recorder, r, p.Clients, p.OperationTimeout, f.Bound)
+	counts, err := loadgen.ReadAll(ctx, p.Cluster, p.clients.System, p.recorder, r, p.Clients, p.OperationTimeout, f.Bound)
 	f.To = p.recorder.Now()
 	f.OK += counts.Total.OK
 	if err != nil {
 		f.Error = humanize.Error(err)
 		f.Enough = false
-		f.Late = ctx.Err() == nil && errors.Is(err, harness.ErrNotInTime)
+		f.Late = ctx.Err() == nil && errors.Is(err, polling.ErrNotInTime)
 		return nil
 	}
 	return r.done

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -42,7 +43,7 @@ func TestFinalReadsFailOnlyIfOneOfThemDoesNotSucceedInTime(t *testing.T) {
 				p := faulted(t, oneNode{})
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				p.clients = harness.Clients{Generator: manyReads{read: &atomic.Int32{}}, System: store{answer: func() linearizability.Outcome {
+				p.clients = loadgen.Clients{Generator: manyReads{read: &atomic.Int32{}}, System: store{answer: func() linearizability.Outcome {
 					<-time.After(row.takes)
 					return row.outcome
 				}}}
@@ -92,7 +93,7 @@ func readAllAfter(t *testing.T, rate float64, serves func(node string, since tim
 	if p.clients.Generator, err = workload.Registers.New(workload.Config{}); err != nil {
 		t.Fatal(err)
 	}
-	if p.load, err = harness.StartLoad(t.Context(), p.Cluster, p.clients.System, harness.LoadConfig{Generator: p.clients.Generator, Recorder: p.recorder, Rate: rate}); err != nil {
+	if p.load, err = loadgen.StartLoad(t.Context(), p.Cluster, p.clients.System, loadgen.LoadConfig{Generator: p.clients.Generator, Recorder: p.recorder, Rate: rate}); err != nil {
 		t.Fatal(err)
 	}
 	p.load.Phase(warmUp)

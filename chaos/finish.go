@@ -12,6 +12,9 @@ import (
 	"raftlab/chaos/internal/observe/dead"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -35,7 +38,7 @@ func (p *run) finish(ctx context.Context, failed error) error {
 			r.Obstacle = verdict.ClientProgram
 		}
 	}
-	exact, isExact := p.Cluster.(harness.Exact)
+	exact, isExact := p.Cluster.(control.Exact)
 	isBroken := isExact && exact.Broken() != nil
 	if isBroken {
 		failed = exact.Broken()
@@ -79,9 +82,9 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	}
 
 	if p.Cluster != nil {
-		uncollected := inTime(ctx, func(ctx context.Context) error { return p.Dir.CollectLogs(ctx, p.Cluster) })
+		uncollected := inTime(ctx, func(ctx context.Context) error { return control.CollectLogs(ctx, p.Dir, p.Cluster) })
 		r.Failed.NodeLogs = humanize.Error(errors.Join(uncollected, p.writeLogTimes()))
-		r.Logged = harness.Logged(p.Cluster)
+		r.Logged = control.Logged(p.Cluster)
 		r.Closed = p.close(ctx)
 		r.Unit = fault.DropUnit(p.Cluster)
 	}
@@ -161,13 +164,13 @@ func (p *run) describeRules(r *verdict.Record) {
 	r.Interval = p.interval()
 	r.OperationTimeout = p.OperationTimeout
 	for i := p.AtLeader; i < p.Clients; i++ {
-		if harness.FailsOver(i, p.Clients) {
+		if loadgen.FailsOver(i, p.Clients) {
 			r.TryAll = append(r.TryAll, i)
 		}
 	}
 
 	r.NoMonitor = unsupported(p.noMonitor)
-	r.NoState = unsupported(harness.ReportsState(p.System))
+	r.NoState = unsupported(polling.ReportsState(p.System))
 	r.HasFailover = p.pace.election.declared
 	r.Election = p.pace.longestElection()
 	r.Unmeasured = p.pace.now().Election == 0 && p.Bounds.Leader == 0 && p.Bounds.Client == 0
@@ -178,8 +181,8 @@ func (p *run) describeRules(r *verdict.Record) {
 	r.Harmless, _ = p.harmlessLines() // checkOptions has reported the error
 	r.NoFailover = p.pace.noFailover
 	if p.Cluster != nil {
-		r.Nodes = harness.Names(p.Cluster)
-		r.Services = harness.Services(p.Cluster)
+		r.Nodes = control.Names(p.Cluster)
+		r.Services = control.Services(p.Cluster)
 		r.Bounds = p.bounds()
 		r.Recovery = p.pace.declaredRecovery()
 	}
@@ -192,16 +195,16 @@ func (p *run) describeCluster() {
 		r.Addresses[node.Name] = node.Address
 	}
 
-	if c, ok := p.Cluster.(harness.Lenient); ok {
+	if c, ok := p.Cluster.(control.Lenient); ok {
 		r.Limits = fault.Union(r.Limits, c.Limits())
 	}
-	if c, ok := p.Cluster.(harness.Exact); ok {
+	if c, ok := p.Cluster.(control.Exact); ok {
 		r.Fingerprint = c.Fingerprint()
 	}
-	if c, ok := p.Cluster.(harness.Timed); ok {
+	if c, ok := p.Cluster.(control.Timed); ok {
 		r.Speed = new(c.Speed())
 	}
-	if c, ok := p.Cluster.(harness.Forwarder); ok && p.recorder != nil {
+	if c, ok := p.Cluster.(control.Forwarder); ok && p.recorder != nil {
 		r.Interruptions = c.Interruptions(time.Now().Add(-p.recorder.Now()))
 	}
 }
@@ -278,7 +281,7 @@ func (p *run) close(ctx context.Context) *verdict.Closed {
 		return c
 	}
 
-	cluster, ok := p.Cluster.(harness.Sweeper)
+	cluster, ok := p.Cluster.(control.Sweeper)
 	if !ok {
 		c.Unlisted = true
 		return c

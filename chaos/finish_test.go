@@ -13,6 +13,8 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -75,8 +77,8 @@ type restarting struct {
 	node *harness.Probe
 }
 
-func (restarting) Abilities() harness.Abilities {
-	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Kill: {}, harness.Restart: {}}}
+func (restarting) Abilities() control.Abilities {
+	return control.Abilities{Offers: map[control.Ability]control.Offer{control.Kill: {}, control.Restart: {}}}
 }
 
 func (c restarting) Probe(context.Context, string) (harness.Probe, error) { return *c.node, nil }
@@ -134,7 +136,7 @@ func faulted(t *testing.T, c harness.Cluster) *run {
 	generator, err1 := workload.Registers.New(workload.Config{})
 	p.recorder, err = linearizability.Create(dir.Path("history.jsonl"), linearizability.Header{})
 	journal, err2 := fault.CreateJournal(dir.Path(fault.JournalName))
-	load, err3 := harness.StartLoad(t.Context(), c, unanswered{}, harness.LoadConfig{Clients: 1, Generator: generator, Recorder: fullDisk{asked: make(chan struct{})}})
+	load, err3 := loadgen.StartLoad(t.Context(), c, unanswered{}, loadgen.LoadConfig{Clients: 1, Generator: generator, Recorder: fullDisk{asked: make(chan struct{})}})
 	if err := errors.Join(err, err1, err2, err3); err != nil {
 		t.Fatal(err)
 	}

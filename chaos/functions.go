@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -25,7 +26,7 @@ type nodeFunction struct {
 
 // failures are the calls of a nodeFunction since its last success.
 type failures struct {
-	harness.Interval // from the first call to the last
+	control.Interval // from the first call to the last
 	hangs            bool
 }
 
@@ -99,7 +100,7 @@ func (p *run) awaitFunctions(ctx context.Context) {
 		return
 	}
 
-	healed := p.sinceLastChange(harness.Interval{To: p.recorder.Now()}).From
+	healed := p.sinceLastChange(control.Interval{To: p.recorder.Now()}).From
 	bounds := p.patience()
 	bound := max(bounds.Client, bounds.Converge) + beyondBound
 	followersServe := func(kind linearizability.Kind) bool {

@@ -10,12 +10,13 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // survivors reads the state of each node after the last heal.
 func (p *run) survivors(ctx context.Context) *verdict.Healed {
 	p.reviveExcused(ctx)
-	nodes := harness.Names(p.Cluster)
+	nodes := control.Names(p.Cluster)
 	h := &verdict.Healed{Problems: p.active.unhealed}
 
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
@@ -42,7 +43,7 @@ func (p *run) started(node string) time.Time {
 		return time.Time{}
 	}
 
-	if c, ok := p.Cluster.(harness.Replacer); ok && !c.Replaced(node).IsZero() {
+	if c, ok := p.Cluster.(control.Replacer); ok && !c.Replaced(node).IsZero() {
 		return c.Replaced(node)
 	}
 	p.active.mu.Lock()

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // withoutInspect is a system that does not report the state of its nodes, because it has no method Inspect.
@@ -55,7 +56,7 @@ func TestASystemThatReportsOnlyRolesAndTermsCanPass(t *testing.T) {
 	if result.Verdict != chaos.Pass {
 		t.Errorf("the verdict is %s (%s), want PASS", result.Verdict, result.Reason)
 	}
-	for check, missing := range map[string]string{"converged": "an applied index", string(harness.CommitMonotonic): "a commit index", string(harness.EqualStateHash): "a state hash"} {
+	for check, missing := range map[string]string{"converged": "an applied index", string(monitoring.CommitMonotonic): "a commit index", string(monitoring.EqualStateHash): "a state hash"} {
 		if c := verdictOf(t, result, check); c.Verdict != chaos.Nothing || c.Looked != "not checked: no node reported "+missing {
 			t.Errorf("the check %q needs %s, which no node reported: want the verdict NOTHING (does not apply), got %s: %q", check, missing, c.Verdict, c.Looked)
 		}

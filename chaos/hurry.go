@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sleep"
 )
 
@@ -64,9 +64,9 @@ func letsWritesPileUp(t *scheduledFault) bool {
 }
 
 // watchRoles returns the function for the samples of the monitor. It stores each, and hurries when a node gains or loses the lead.
-func (p *run) watchRoles() func(harness.Sample) {
+func (p *run) watchRoles() func(monitoring.Sample) {
 	leads := map[string]uint64{} // by node: 1 plus the term in which it leads
-	return func(s harness.Sample) {
+	return func(s monitoring.Sample) {
 		p.samples.Write(s)
 		p.tracker.Sample(s)
 		if s.Status == nil {

@@ -10,6 +10,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/joining"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // joiningSystem is the system of a run while its cluster forms.
@@ -43,7 +44,7 @@ func (p *run) awaitJoined(ctx context.Context) error {
 		return err
 	}
 
-	found, err := fault.Probe(ctx, p.Cluster, harness.Names(p.Cluster))
+	found, err := fault.Probe(ctx, p.Cluster, control.Names(p.Cluster))
 	p.active.recordStarts(found)
 	return err
 }

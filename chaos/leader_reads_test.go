@@ -9,6 +9,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -86,7 +87,7 @@ func loadWithoutWarmUp(t *testing.T, p *run, lasts time.Duration) {
 		t.Fatal(err)
 	}
 	p.clients.Generator = generator
-	p.load, err = harness.StartLoad(t.Context(), p.Cluster, p.clients.System, harness.LoadConfig{Generator: generator, Recorder: p.recorder, Rate: 100})
+	p.load, err = loadgen.StartLoad(t.Context(), p.Cluster, p.clients.System, loadgen.LoadConfig{Generator: generator, Recorder: p.recorder, Rate: 100})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -30,7 +31,7 @@ func (unanswered) Do(context.Context, linearizability.Operation) linearizability
 
 // fullDisk is a recorder that cannot write, because its disk is full.
 type fullDisk struct {
-	harness.Recorder
+	loadgen.Recorder
 	asked chan struct{}
 }
 
@@ -72,7 +73,7 @@ func TestAViolationIsAFailureEvenIfTheLoadEndedWithAnError(t *testing.T) {
 				}
 			}
 			disk := fullDisk{asked: make(chan struct{})}
-			p.load, err = harness.StartLoad(t.Context(), oneNode{}, unanswered{}, harness.LoadConfig{Clients: 1, Generator: p.clients.Generator, Recorder: disk})
+			p.load, err = loadgen.StartLoad(t.Context(), oneNode{}, unanswered{}, loadgen.LoadConfig{Clients: 1, Generator: p.clients.Generator, Recorder: disk})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -8,18 +8,18 @@ import (
 
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/observe/records"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // harmlessLines reads Test.Harmless.
 func (t Test) harmlessLines() (*regexp.Regexp, error) {
 	if t.Harmless != "" && isApplication(t.System) {
-		return nil, fmt.Errorf("%w: harmless has no effect on an application, only on the logs of a cluster", harness.ErrOption)
+		return nil, fmt.Errorf("%w: harmless has no effect on an application, only on the logs of a cluster", control.ErrOption)
 	}
 
 	pattern, err := panics.Harmless(t.Harmless)
 	if err != nil {
-		return nil, fmt.Errorf("%w: Harmless: %w", harness.ErrOption, err)
+		return nil, fmt.Errorf("%w: Harmless: %w", control.ErrOption, err)
 	}
 	return pattern, nil
 }
@@ -33,7 +33,7 @@ func (p *run) writeLogTimes() (err error) {
 		return nil
 	}
 
-	for _, node := range harness.Logged(p.Cluster) {
+	for _, node := range control.Logged(p.Cluster) {
 		offsets, times := c.LogTimes(node)
 		err = errors.Join(err, records.WriteLogTimes(p.Dir, node, offsets, times, p.zero))
 	}

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -24,7 +25,7 @@ const doubtEvery = 100*time.Millisecond + 877
 
 // nodesWith returns the nodes that have one of these standings now.
 func (p *run) nodesWith(standings ...roster.Standing) []string {
-	return p.commands.Roster().Record().With(harness.Names(p.Cluster), standings...)
+	return p.commands.Roster().Record().With(control.Names(p.Cluster), standings...)
 }
 
 // members returns the nodes to which a leader must send its log.
@@ -57,10 +58,10 @@ func (p *run) checkMembers(ctx context.Context) error {
 	if err == nil || ctx.Err() != nil {
 		return nil
 	}
-	if errors.Is(err, harness.ErrEnvironment) {
+	if errors.Is(err, control.ErrEnvironment) {
 		return err
 	}
-	return fmt.Errorf("%w: the lab cannot change the members of %s: %w", harness.ErrOption, p.System.Name(), err)
+	return fmt.Errorf("%w: the lab cannot change the members of %s: %w", control.ErrOption, p.System.Name(), err)
 }
 
 // watchMembers starts a goroutine that puts the nodes of long waits in doubt, and asks about them while a leader serves.
@@ -91,7 +92,7 @@ func (p *run) raiseDoubts() {
 	members := p.commands.Roster()
 	members.Doubt(p.recorder.Now(), p.nodesWith(roster.Outside)...) // no status shows their return
 
-	nodes := harness.Names(p.Cluster)
+	nodes := control.Names(p.Cluster)
 	bounds := p.bounds()
 	long := min(troubleAfter, bounds.Leader/2, bounds.Client/2, bounds.Converge/2)
 	for _, w := range p.pending(pending.Demand{Services: []pending.Lack{pending.Write, pending.Answer}, Nodes: nodes}) {
@@ -108,7 +109,7 @@ func (p *run) raiseDoubts() {
 // askForLastVoters precedes the looks at the healed cluster. If the status has no index, no wait has shown that a node gets no log.
 func (p *run) askForLastVoters(ctx context.Context) {
 	if p.monitor != nil && p.monitor.Observed().Applied == 0 {
-		p.commands.Roster().Doubt(p.recorder.Now(), harness.Names(p.Cluster)...)
+		p.commands.Roster().Doubt(p.recorder.Now(), control.Names(p.Cluster)...)
 	}
 
 	ctx, end := p.lastLook(ctx)
@@ -153,7 +154,7 @@ func (p *run) unjoined(ctx context.Context, statuses map[string]harness.Status) 
 	}
 
 	hasIndexes := pending.Index(leader, leader) > 0
-	return sets.Filter(harness.Names(p.Cluster), func(node string) bool {
+	return sets.Filter(control.Names(p.Cluster), func(node string) bool {
 		status, answers := statuses[node]
 		if hasIndexes && !pending.IsBehind(status, leader) {
 			return false

@@ -13,12 +13,14 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // watch starts the monitor and prints elections, if the system reports its state.
 func (p *run) watch(ctx context.Context) error {
-	config := harness.MonitorConfig{Now: p.recorder.Now, Sample: p.watchRoles()}
-	m, err := harness.Watch(context.WithoutCancel(ctx), p.Cluster, p.System, config)
+	config := monitoring.MonitorConfig{Now: p.recorder.Now, Sample: p.watchRoles()}
+	m, err := monitoring.Watch(context.WithoutCancel(ctx), p.Cluster, p.System, config)
 	if errors.Is(err, harness.ErrUnsupported) {
 		p.noMonitor = err
 		return nil
@@ -43,7 +45,7 @@ func (p *run) findLeader(ctx context.Context, finder harness.LeaderFinder) error
 	if ctx.Err() != nil { // an interrupt says nothing about the client program
 		return nil
 	}
-	if errors.Is(err, harness.ErrOption) {
+	if errors.Is(err, control.ErrOption) {
 		return err
 	}
 	if err != nil {
@@ -64,7 +66,7 @@ func (p *run) findLeader(ctx context.Context, finder harness.LeaderFinder) error
 const announceEvery = 100 * time.Millisecond
 
 // announce starts a goroutine that prints elections and calls Progress. The returned function ends the goroutine.
-func (p *run) announce(m *harness.Monitor) (end func()) {
+func (p *run) announce(m *monitoring.Monitor) (end func()) {
 	stop := make(chan struct{})
 	var done sync.WaitGroup
 	done.Go(func() {
@@ -110,7 +112,7 @@ type Progress struct {
 	Fault     string        // the active fault that began last; empty if no fault is active
 }
 
-func (p *run) progress(m *harness.Monitor) Progress {
+func (p *run) progress(m *monitoring.Monitor) Progress {
 	counts := p.recorder.Counts()
 	now := Progress{At: p.recorder.Now(), OK: counts.OK, Total: counts.Operations, Leader: m.Led()}
 	for _, f := range p.active.now() {

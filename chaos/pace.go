@@ -12,6 +12,9 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -102,7 +105,7 @@ func (p *run) patience() Bounds {
 }
 
 func (p *run) boundsOr(set Bounds) Bounds {
-	members := len(harness.Names(p.Cluster))
+	members := len(control.Names(p.Cluster))
 	b := p.pace.bounds(set, members)
 	if set.Client == 0 && p.Rate > 0 {
 		b.Client += time.Duration(members) * max(0, p.interval()-operationMax)
@@ -229,7 +232,7 @@ func (p *run) awaitRecovery(ctx context.Context, number int) {
 		p.awaitCondition(limited, func() bool { return !alone() })
 		cancel()
 	}()
-	err := harness.AwaitReady(limited, p.Cluster, system, p.members()...)
+	err := polling.AwaitReady(limited, p.Cluster, system, p.members()...)
 
 	took := time.Since(began)
 	if alone() && p.pace.measured(&p.pace.recovery, took, err == nil) {
@@ -263,7 +266,7 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 		}
 
 		var unready []string
-		statuses, _, _ := harness.InspectAll(ctx, p.Cluster, p.System) // without an answer, the fault waits for a leader if it needs one
+		statuses, _, _ := polling.InspectAll(ctx, p.Cluster, p.System) // without an answer, the fault waits for a leader if it needs one
 		for node, status := range statuses {
 			if status.Unready && slices.Contains(p.members(), node) {
 				unready = append(unready, node)
@@ -285,7 +288,7 @@ func (p *run) awaitReadyForFault(ctx context.Context, t *scheduledFault) error {
 	return nil
 }
 
-func anyUnready(seen harness.Observed) bool {
+func anyUnready(seen monitoring.Observed) bool {
 	for _, sample := range seen.Last {
 		if sample.Status != nil && sample.Status.Unready {
 			return true

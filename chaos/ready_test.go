@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // settling is a store that reports for some time that it cannot tolerate another fault, for example because its primary looks for a new
@@ -29,7 +30,7 @@ func TestAFaultWaitsUntilTheSystemIsReadyForIt(t *testing.T) {
 	}{{0, true}, {7 * time.Second, true}, {time.Hour, false}} {
 		synctest.Test(t, func(t *testing.T) {
 			p := faulted(t, newSlowCluster(0, 0))
-			p.monitor, p.System = new(harness.Monitor), settling{until: time.Now().Add(c.needs)}
+			p.monitor, p.System = new(monitoring.Monitor), settling{until: time.Now().Add(c.needs)}
 			began := time.Now()
 			err := p.awaitReadyForFault(t.Context(), &scheduledFault{})
 			if took := time.Since(began); c.ready && (err != nil || took < c.needs || took > c.needs+time.Second) {
@@ -58,7 +59,7 @@ func (s electing) Inspect(context.Context, string) (harness.Status, error) {
 func TestAShortBoundDoesNotShortenTheSearchForTheTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := faulted(t, newSlowCluster(0, 0))
-		p.monitor, p.System, p.pace = new(harness.Monitor), electing{until: time.Now().Add(5 * time.Second)}, newPace(harness.Pace{Election: 2 * time.Second}, unanswered{})
+		p.monitor, p.System, p.pace = new(monitoring.Monitor), electing{until: time.Now().Add(5 * time.Second)}, newPace(harness.Pace{Election: 2 * time.Second}, unanswered{})
 		p.Bounds = Bounds{Leader: time.Millisecond, Client: time.Millisecond, Converge: time.Millisecond}
 		crash := &scheduledFault{}
 		crash.Fault.Kind = fault.Crash

@@ -20,6 +20,9 @@ import (
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -50,13 +53,13 @@ type run struct {
 	exits       *exits.Log        // nil for an application
 	earlyExits  []containers.Exit // of the nodes that the lab has started again while the cluster formed
 	reviving    chan struct{}     // the lock of reviveExcused; a wait for a mutex would stop virtual time
-	load        *harness.Load
-	calmLoad    atomic.Pointer[harness.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor
-	clients     harness.Clients
-	monitor     *harness.Monitor                // nil if the system does not report its state
-	noMonitor   error                           // why the system cannot be monitored; nil if it can
-	led         atomic.Pointer[harness.Monitor] // the value of `monitor`, for the goroutines of the clients
-	samples     *harness.Samples
+	load        *loadgen.Load
+	calmLoad    atomic.Pointer[loadgen.Load] // the value of `load` if it has a calm rate, for the goroutines of the monitor
+	clients     loadgen.Clients
+	monitor     *monitoring.Monitor                // nil if the system does not report its state
+	noMonitor   error                              // why the system cannot be monitored; nil if it can
+	led         atomic.Pointer[monitoring.Monitor] // the value of `monitor`, for the goroutines of the clients
+	samples     *monitoring.Samples
 	endAnnounce func()         // ends the goroutine that prints elections; nil without a monitor
 	saying      sync.Mutex     // locked during each call of Say
 	front       *proxy.Clients // proxy that can cut clients off from a node; nil if the schedule has no such fault
@@ -87,7 +90,7 @@ func (p *run) startSystem(ctx context.Context) (err error) {
 
 	p.active.started = map[string]time.Time{}
 	err = p.subject.start(ctx, system)
-	if _, isExact := p.Cluster.(harness.Exact); isExact { // in real time, the machine may be to blame
+	if _, isExact := p.Cluster.(control.Exact); isExact { // in real time, the machine may be to blame
 		p.record.FirstStart = time.Since(began)
 	}
 	return err
@@ -128,15 +131,15 @@ func (p *run) startBackend(ctx context.Context, system *startingSystem) (err err
 
 // fitSchedule leaves out the faults that need other nodes. It returns an error if the schedule names a target that is not there.
 func (p *run) fitSchedule() error {
-	nodes := harness.Names(p.Cluster)
-	services := harness.Services(p.Cluster)
+	nodes := control.Names(p.Cluster)
+	services := control.Services(p.Cluster)
 
 	var cannot []string
 	p.Schedule, cannot = p.Schedule.FittedTo(nodes, services...)
 	for _, text := range cannot {
 		p.say("left out: %s", text)
 	}
-	return cmp.Or(p.Schedule.Avoids(harness.Bystanders(p.Cluster), slices.Concat(nodes, services)), p.Schedule.Fits(nodes, services...))
+	return cmp.Or(p.Schedule.Avoids(control.Bystanders(p.Cluster), slices.Concat(nodes, services)), p.Schedule.Fits(nodes, services...))
 }
 
 // startLoad creates the files of the run, starts the monitor and the clients, and waits for the end of the warm-up.
@@ -152,13 +155,13 @@ func (p *run) startLoad(ctx context.Context) (err error) {
 	}
 
 	// After an interrupt, clients and monitor continue until the faults are healed, so that pending operations can complete.
-	p.samples = p.Dir.Samples()
+	p.samples = monitoring.NewSamples(p.Dir)
 	if err = p.watch(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
 
 	seed := schedule.Random(p.Schedule.Seed, schedule.WorkloadStream).Uint64()
-	return p.subject.warmUp(ctx, harness.LoadConfig{Seed: seed, Clients: p.Clients, Rate: p.Rate, Recorder: p.recorder})
+	return p.subject.warmUp(ctx, loadgen.LoadConfig{Seed: seed, Clients: p.Clients, Rate: p.Rate, Recorder: p.recorder})
 }
 
 // header returns the first line of the history.

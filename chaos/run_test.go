@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/report"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -122,14 +123,14 @@ end 12s`)
 
 type failingCuts struct{ cluster }
 
-func (failingCuts) Cut(context.Context, []harness.Link) (harness.Cut, error) {
+func (failingCuts) Cut(context.Context, []control.Link) (control.Cut, error) {
 	return nil, errors.New("nft: no such table")
 }
 
 // noCuts is a cluster that cannot cut links.
 type noCuts struct {
 	harness.Cluster
-	harness.Exact
+	control.Exact
 }
 
 func TestAFaultThatCouldNotBeInjectedMakesTheRunUnknown(t *testing.T) {
@@ -189,7 +190,7 @@ func TestANodeThatTheBackendCannotRestartMakesTheRunUnknown(t *testing.T) {
 type timingOut struct{ cluster }
 
 func (timingOut) Start(_ context.Context, node string) error {
-	return fmt.Errorf("docker: start %s: %w", node, harness.ErrEnvironment)
+	return fmt.Errorf("docker: start %s: %w", node, control.ErrEnvironment)
 }
 
 func TestATimeoutOfTheContainerEngineIsReportedAsEnvironment(t *testing.T) {
@@ -219,19 +220,19 @@ func TestAViolationOutweighsATimeoutOfTheContainerEngine(t *testing.T) {
 // failingDisks is a cluster whose simulated disks fail during a power cut, so that fsynced data is lost.
 type failingDisks struct{ cluster }
 
-func (s failingDisks) CutPower(ctx context.Context, nodes []string, c harness.PowerCut) error {
+func (s failingDisks) CutPower(ctx context.Context, nodes []string, c control.PowerCut) error {
 	err := s.cluster.CutPower(ctx, nodes, c)
 	for _, node := range nodes {
 		err = errors.Join(err, s.Wipe(ctx, node))
 	}
-	return errors.Join(err, fmt.Errorf("rename: %w", harness.ErrBrokenDisk))
+	return errors.Join(err, fmt.Errorf("rename: %w", control.ErrBrokenDisk))
 }
 
 type failingHeals struct{ cluster }
 
-type stuckCut struct{ harness.Cut }
+type stuckCut struct{ control.Cut }
 
-func (s failingHeals) Cut(ctx context.Context, links []harness.Link) (harness.Cut, error) {
+func (s failingHeals) Cut(ctx context.Context, links []control.Link) (control.Cut, error) {
 	c, err := s.cluster.Cut(ctx, links)
 	return stuckCut{c}, err
 }

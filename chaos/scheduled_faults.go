@@ -19,6 +19,9 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"
@@ -70,7 +73,7 @@ func (p *run) runSchedule(ctx context.Context) {
 	p.start = time.Now()
 	p.opsBefore = p.completedOperations()
 	began := p.recorder.Now()
-	initial := harness.Names(p.Cluster)
+	initial := control.Names(p.Cluster)
 	p.record.ScheduleFrom = began
 
 	limited, release := p.withinLimit(ctx)
@@ -192,7 +195,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		return err
 	}
 	if t.event.When.On == schedule.AtTime && !t.prompt() && !p.active.disturbed(t.Number) {
-		p.awaitProgress(ctx, harness.Names(p.Cluster)...)
+		p.awaitProgress(ctx, control.Names(p.Cluster)...)
 	}
 	if awaitsRecovery(t.Fault) {
 		if err := p.awaitRecovered(ctx, t); err != nil {
@@ -234,12 +237,12 @@ const besideTimeout = time.Second
 
 // view returns the members and the leader. After a wait of besideTimeout, the leader may be empty.
 func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
-	t.Services = harness.Services(p.Cluster)
-	v := fault.View{Members: harness.Names(p.Cluster), Services: t.Services, LeaderHidden: p.monitor == nil}
+	t.Services = control.Services(p.Cluster)
+	v := fault.View{Members: control.Names(p.Cluster), Services: t.Services, LeaderHidden: p.monitor == nil}
 	if len(t.Fault.Target.Names()) == 0 && t.Fault.Kind.Type().Impact.StopsProcess() {
 		v.Members = fault.Except(v.Members, p.subject.spared())
 	}
-	if c, ok := p.Cluster.(harness.Machines); ok && t.Fault.Kind == fault.PowerOff {
+	if c, ok := p.Cluster.(control.Machines); ok && t.Fault.Kind == fault.PowerOff {
 		v.Machines = map[string]string{}
 		for _, m := range v.Members {
 			v.Machines[m], _ = c.Machine(ctx, m) // empty if the pod of the node does not run on a machine yet
@@ -271,7 +274,7 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	defer p.waiting(fmt.Sprintf("a leader before fault #%d, at most %v", t.Number, timeout), p.lastStatuses)()
 
 	t.obstructed.Store(needsLeader && !effect(p.active.now()).Quorum(p.nodesWith(roster.Voter)))
-	node, status, err := harness.AwaitLeader(ctx, p.commands.Roster().VotersOf(p.Cluster), presentNodes{p.System, p})
+	node, status, err := polling.AwaitLeader(ctx, p.commands.Roster().VotersOf(p.Cluster), presentNodes{p.System, p})
 	t.obstructed.Store(false)
 	v.Leader = node
 	t.Leader = node
@@ -468,10 +471,10 @@ func (p *run) awaitElection(ctx context.Context, f fault.Record) bool {
 
 	began := time.Now()
 	next := -1
-	var seen []harness.Election
+	var seen []monitoring.Election
 	p.awaitCondition(ctx, func() bool {
 		seen = p.monitor.Observed().Elections
-		next = slices.IndexFunc(seen, func(e harness.Election) bool { return e.Term > f.Term })
+		next = slices.IndexFunc(seen, func(e monitoring.Election) bool { return e.Term > f.Term })
 		carriesOn := f.Fault.BreaksDisk() && time.Since(began) > carryOnMax && p.servedIn(p.active.phase(f.Number))
 		return next >= 0 || !p.active.electionDue(f) || carriesOn
 	})

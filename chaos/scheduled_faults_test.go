@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 var five = []string{"n1", "n2", "n3", "n4", "n5"}
@@ -182,7 +183,7 @@ func (stuckNode) Endpoint(context.Context, string) (string, error) {
 
 func TestAWaitForAnElectionThatEndsEarlyIsNotAMissedElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &run{Test: Test{Cluster: oneNode{}}, monitor: &harness.Monitor{}, pace: newPace(harness.Pace{}, unanswered{})}
+		p := &run{Test: Test{Cluster: oneNode{}}, monitor: &monitoring.Monitor{}, pace: newPace(harness.Pace{}, unanswered{})}
 		if _, err := placed(t, &p.active, "ring all", "n1", five...); err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,8 @@ import (
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -65,13 +67,13 @@ func (p *run) firstStall(ctx context.Context) string {
 		return ""
 	}
 
-	stall := liveness.Stall{Connected: harness.Names(p.Cluster)}
+	stall := liveness.Stall{Connected: control.Names(p.Cluster)}
 	stall.From = p.recorder.Now()
 	sleep.For(ctx, firstStallSeen)
 	stall.To = p.recorder.Now()
 
 	history, _ := harness.ReadHistory(p.Dir.Dir()) // without a file, the diagnosis says less
-	samples, _ := harness.ReadSamples(p.Dir.Dir())
+	samples, _ := monitoring.ReadSamples(p.Dir.Dir())
 	seen := p.monitor.Observed()
 	hangs := func(op linearizability.Operation) bool {
 		return op.Call > stall.From && liveness.Hangs(&op, p.OperationTimeout)
@@ -106,7 +108,7 @@ func (p *run) complaint(ctx context.Context) string {
 	if answer := strings.TrimSpace(p.load.LastError()); answer != "" {
 		return "the last answer was: " + answer
 	}
-	for _, node := range harness.Names(p.Cluster) {
+	for _, node := range control.Names(p.Cluster) {
 		var log bytes.Buffer
 		if err := p.Cluster.Log(ctx, node, &log); err == nil && len(bytes.TrimSpace(log.Bytes())) > 0 {
 			return fmt.Sprintf("the log of %s ends with: %s", node, cluster.LastLines(log.String()))

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // A disk that is a little slow stays so while other faults hit its node: see fault.Fault.Bars.
@@ -24,11 +24,11 @@ func (p *run) slowAgain(ctx context.Context, healed fault.Record) error {
 		if slow.Fault.Kind.DiskHarm() != fault.SlowSyncs || slow.Number == healed.Number {
 			continue
 		}
-		disk := harness.Disk{SyncDelay: slow.Fault.Duration("delay"), Spread: slow.Fault.Word("spread") == "random"}
+		disk := control.Disk{SyncDelay: slow.Fault.Duration("delay"), Spread: slow.Fault.Word("spread") == "random"}
 		nodes := fault.Except(healed.Nodes, fault.Except(healed.Nodes, slow.Nodes))
-		failed = errors.Join(failed, harness.Parallel(nodes, func(node string) (err error) {
+		failed = errors.Join(failed, control.Parallel(nodes, func(node string) (err error) {
 			p.awaitCondition(ctx, func() bool { // the disk of a new process may not answer yet
-				err = p.Cluster.(harness.Disker).SetDisk(ctx, node, disk)
+				err = p.Cluster.(control.Disker).SetDisk(ctx, node, disk)
 				return err == nil
 			})
 			return err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -139,7 +140,7 @@ func TestTheRunEndsDuringTheWarmUpIfTheAdapterDoesNotFitTheStore(t *testing.T) {
 		x := Test{System: withoutETag{answers: &atomic.Int32{}}, Cluster: newSlowCluster(0, 0), Schedule: crashOfN1(t), Out: t.TempDir()}
 		began := time.Now()
 		result, err := x.Run(t.Context())
-		if !errors.Is(err, harness.ErrOption) || !strings.Contains(result.Reason, "no reply contains an ETag") || time.Since(began) > 5*time.Second {
+		if !errors.Is(err, control.ErrOption) || !strings.Contains(result.Reason, "no reply contains an ETag") || time.Since(began) > 5*time.Second {
 			t.Errorf("after %v, Run returned the error %v and the reason %q; want the error of the adapter within 5s", time.Since(began), err, result.Reason)
 		}
 	})

@@ -11,6 +11,8 @@ import (
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/refusal"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -30,11 +32,11 @@ const (
 
 // trackingRecorder shows each operation to the trackers of a run.
 type trackingRecorder struct {
-	harness.Recorder
+	loadgen.Recorder
 	run *run
 }
 
-// Return implements harness.Recorder.
+// Return implements loadgen.Recorder.
 func (r trackingRecorder) Return(id int64, result linearizability.Result) (linearizability.Operation, error) {
 	op, err := r.Recorder.Return(id, result)
 	mayBeByDesign := op.Phase == harness.FinalReads && refusal.ByFollower(op.Error)
@@ -113,12 +115,12 @@ func (p *run) isOverdue(w pending.Wait, bound time.Duration) bool {
 }
 
 func (p *run) floods(w pending.Wait, bound time.Duration) bool {
-	_, exceeds := p.traffic.Work(p.zero).Flood(harness.Interval{From: w.From + beyondFlood, To: w.To}, bound, w.Node, p.active.since(0, 0)...)
+	_, exceeds := p.traffic.Work(p.zero).Flood(control.Interval{From: w.From + beyondFlood, To: w.To}, bound, w.Node, p.active.since(0, 0)...)
 	return exceeds
 }
 
 // sinceLastChange returns the part of a wait after the last injection or heal. Its length is negative if there is none.
-func (p *run) sinceLastChange(wait harness.Interval) harness.Interval {
+func (p *run) sinceLastChange(wait control.Interval) control.Interval {
 	for _, f := range p.active.since(0, 0) {
 		wait.From = max(wait.From, f.InForce, f.HealedAt)
 		if f.ResentAt < wait.To {

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -70,8 +71,8 @@ func TestAFaultLastsWhileAConnectedFollowerIsStuck(t *testing.T) {
 
 			for range 3 {
 				<-time.After(time.Second)
-				p.tracker.Sample(harness.Sample{At: p.recorder.Now() - time.Second, Node: "n1", Status: &harness.Status{Role: "leader", Applied: 9}})
-				p.tracker.Sample(harness.Sample{At: p.recorder.Now() - time.Second, Node: "n2", Status: &harness.Status{Applied: 5}})
+				p.tracker.Sample(monitoring.Sample{At: p.recorder.Now() - time.Second, Node: "n1", Status: &harness.Status{Role: "leader", Applied: 9}})
+				p.tracker.Sample(monitoring.Sample{At: p.recorder.Now() - time.Second, Node: "n2", Status: &harness.Status{Applied: 5}})
 			}
 			p.subject.outlast(t.Context(), &scheduledFault{Injection: fault.Injection{Record: record}})
 			if got := p.recorder.Now().Round(time.Second); got != want {

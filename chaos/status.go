@@ -10,6 +10,8 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 )
 
 // awaitStatus returns an error if the lab cannot use the status that the adapter reads from nodes that already serve clients. Without
@@ -55,8 +57,8 @@ func (p *run) awaitStatus(ctx context.Context) error {
 
 // hasSilentNode reports whether a node in virtual time has reported its status, and has then stopped. No busy machine can cause that.
 func (p *run) hasSilentNode(statuses map[string]harness.Status) bool {
-	_, isExact := p.Cluster.(harness.Exact)
-	return isExact && slices.ContainsFunc(harness.Names(p.Cluster), func(node string) bool {
+	_, isExact := p.Cluster.(control.Exact)
+	return isExact && slices.ContainsFunc(control.Names(p.Cluster), func(node string) bool {
 		_, reports := p.tracker.Last(node)
 		_, answers := statuses[node]
 		return reports && !answers
@@ -67,7 +69,7 @@ func (p *run) hasDeadNode(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, fault.ProbeTimeout)
 	defer cancel()
 
-	nodes := harness.Names(p.Cluster)
+	nodes := control.Names(p.Cluster)
 	found, _ := fault.Probe(ctx, p.Cluster, nodes) // a node without a result does not count
 	return slices.ContainsFunc(nodes, func(node string) bool {
 		return found[node].State == harness.Exited || p.exits.Last(ctx, node).Verdict == exits.Crashed
@@ -77,7 +79,7 @@ func (p *run) hasDeadNode(ctx context.Context) bool {
 // unusable says what is wrong with the statuses. It returns an empty string if the lab can work with them.
 func (p *run) unusable(statuses map[string]harness.Status) string {
 	nodes := p.Cluster.Nodes()
-	compares := harness.ReportsState(p.System) == nil
+	compares := polling.ReportsState(p.System) == nil
 	_, noAddress := harness.Capability[harness.LeaderReporter](p.System)
 	if len(statuses) == 0 || compares && len(statuses) < len(nodes) {
 		return "the adapter cannot read the status of every node, although no fault has begun"

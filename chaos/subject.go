@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/loadgen"
 )
 
 // subject is what a run tests: a cluster of equal nodes with clients, or an application. The run injects and heals the faults of its
@@ -13,7 +13,7 @@ type subject interface {
 	// start waits until the system works. The backend has started it.
 	start(ctx context.Context, system *startingSystem) error
 	// warmUp starts the load, and waits until faults may begin.
-	warmUp(ctx context.Context, config harness.LoadConfig) error
+	warmUp(ctx context.Context, config loadgen.LoadConfig) error
 	// untilBroken returns a context that ends when further faults would only blur a failure.
 	untilBroken(ctx context.Context) (context.Context, context.CancelFunc)
 

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -83,7 +84,7 @@ func TestAFaultIsExtendedUntilClientsAreServedAfterItsInjection(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.clients.Functions = []linearizability.Kind{linearizability.Get}
-		if p.load, err = harness.StartLoad(t.Context(), c, p.System, harness.LoadConfig{Generator: generator, Recorder: p.recorder}); err != nil {
+		if p.load, err = loadgen.StartLoad(t.Context(), c, p.System, loadgen.LoadConfig{Generator: generator, Recorder: p.recorder}); err != nil {
 			t.Fatal(err)
 		}
 		record, err := placed(t, &p.active, "crash n1", "", five...)
@@ -124,7 +125,7 @@ func crashLasts(t *testing.T, failover time.Duration, every int32) (lasted time.
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.load, err = harness.StartLoad(t.Context(), c, p.System, harness.LoadConfig{Generator: generator, Recorder: p.recorder})
+		p.load, err = loadgen.StartLoad(t.Context(), c, p.System, loadgen.LoadConfig{Generator: generator, Recorder: p.recorder})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -258,7 +259,7 @@ func TestFailedReadsPreventWritesOnlyAfterARestartOfTheMajority(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if p.load, err = harness.StartLoad(t.Context(), c, system, harness.LoadConfig{Generator: generator, Recorder: p.recorder}); err != nil {
+			if p.load, err = loadgen.StartLoad(t.Context(), c, system, loadgen.LoadConfig{Generator: generator, Recorder: p.recorder}); err != nil {
 				t.Fatal(err)
 			}
 			record, err := placed(t, &p.active, "crash leader", "n1", row.members...)

@@ -29,6 +29,8 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/scratch"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability/judge"
 )
 
@@ -134,7 +136,7 @@ func (t Test) Record(ctx context.Context) (*Recorded, error) {
 	}
 
 	p, err := t.executeControlled(ctx)
-	if p.recorder == nil && (refused(err) || errors.Is(err, harness.ErrInUse)) { // a report would be linked as the latest run
+	if p.recorder == nil && (refused(err) || errors.Is(err, control.ErrInUse)) { // a report would be linked as the latest run
 		lock.Release()
 		return nil, errors.Join(err, os.RemoveAll(p.Dir.Dir()))
 	}
@@ -185,7 +187,7 @@ func (p *run) noteOverload(sign overload.Sign) {
 
 // refused reports whether the schedule or an option is wrong.
 func refused(err error) bool {
-	return errors.Is(err, schedule.ErrSchedule) || errors.Is(err, harness.ErrOption)
+	return errors.Is(err, schedule.ErrSchedule) || errors.Is(err, control.ErrOption)
 }
 
 // prepare replaces zero fields by their defaults, and creates and locks the run directory. It returns an error if the test cannot work.
@@ -279,9 +281,9 @@ func (t *Test) defaultScenario(ctx context.Context) string {
 	if _, inspects := harness.Capability[harness.Inspector](t.System); inspects {
 		return "default"
 	}
-	able, ok := t.Backend.(harness.Able)
+	able, ok := t.Backend.(control.Able)
 	if t.Cluster != nil {
-		able, ok = harness.AbleOf(t.Cluster), true
+		able, ok = control.AbleOf(t.Cluster), true
 	}
 	if ok && (fault.Fault{Kind: fault.Partition, Target: fault.Leader}).PossibleOn(ctx, able, t.System) == nil {
 		return "each-node"
@@ -292,7 +294,7 @@ func (t *Test) defaultScenario(ctx context.Context) string {
 // checkOptions returns an error if a field or the adapter has a wrong value, or if the system cannot run the workload.
 func (t *Test) checkOptions() error {
 	if t.Autopilot && isApplication(t.System) {
-		return fmt.Errorf("%w: autopilot has no effect on an application, only on the nodes of a cluster", harness.ErrOption)
+		return fmt.Errorf("%w: autopilot has no effect on an application, only on the nodes of a cluster", control.ErrOption)
 	}
 
 	pace := newPace(t.Pace, t.System).now()
@@ -305,7 +307,7 @@ func (t *Test) checkOptions() error {
 		return err
 	}
 	if _, err := liveness.Parse(t.Promised...); err != nil {
-		return fmt.Errorf("%w: Promised: %w", harness.ErrOption, err)
+		return fmt.Errorf("%w: Promised: %w", control.ErrOption, err)
 	}
 	if _, err := t.declaredExits(); err != nil {
 		return err
@@ -314,10 +316,10 @@ func (t *Test) checkOptions() error {
 		return err
 	}
 	if t.ValueSize < 0 || t.ValueSize > valueSizeMax {
-		return fmt.Errorf("%w: ValueSize is %d; it must be from 0 to %d", harness.ErrOption, t.ValueSize, valueSizeMax)
+		return fmt.Errorf("%w: ValueSize is %d; it must be from 0 to %d", control.ErrOption, t.ValueSize, valueSizeMax)
 	}
 	if t.AtLeader > t.Clients {
-		return fmt.Errorf("%w: AtLeader is %d, but there are only %d clients", harness.ErrOption, t.AtLeader, t.Clients)
+		return fmt.Errorf("%w: AtLeader is %d, but there are only %d clients", control.ErrOption, t.AtLeader, t.Clients)
 	}
 	if err := t.checkAdapter(); err != nil {
 		return err
@@ -325,24 +327,24 @@ func (t *Test) checkOptions() error {
 	if isApplication(t.System) {
 		return nil
 	}
-	if _, err := harness.Prepare(t.System, t.Workload, t.Keys); err != nil {
-		return fmt.Errorf("%w: %w", harness.ErrOption, err)
+	if _, err := loadgen.Prepare(t.System, t.Workload, t.Keys); err != nil {
+		return fmt.Errorf("%w: %w", control.ErrOption, err)
 	}
 	return nil
 }
 
 func notNegative[N int | float64 | time.Duration](name string, value N) error {
 	if value < 0 {
-		return fmt.Errorf("%w: %s is %v; it must not be negative", harness.ErrOption, name, value)
+		return fmt.Errorf("%w: %s is %v; it must not be negative", control.ErrOption, name, value)
 	}
 	return nil
 }
 
-// checkAdapter returns the error of the system's method Validate, if there is one. The returned error also wraps harness.ErrOption.
+// checkAdapter returns the error of the system's method Validate, if there is one. The returned error also wraps control.ErrOption.
 func (t *Test) checkAdapter() error {
 	if s, ok := harness.Capability[harness.Validator](t.System); ok {
 		if err := s.Validate(); err != nil {
-			return fmt.Errorf("%w: %w", harness.ErrOption, err)
+			return fmt.Errorf("%w: %w", control.ErrOption, err)
 		}
 	}
 	return nil
@@ -363,8 +365,8 @@ func (t *Test) fits(ctx context.Context) error {
 			return err
 		}
 	}
-	if backend, ok := t.Backend.(harness.Able); ok {
-		backend = harness.Remember(backend)
+	if backend, ok := t.Backend.(control.Able); ok {
+		backend = control.Remember(backend)
 		return t.supported(func(f fault.Fault) error { return f.PossibleOn(ctx, backend, t.System) })
 	}
 	return nil

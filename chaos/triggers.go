@@ -10,7 +10,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/schedule"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 const (
@@ -226,7 +226,7 @@ func (p *run) condition(t schedule.Trigger, before uint64) func() bool {
 		seen := p.monitor.Observed()
 		switch t.On {
 		case schedule.WhenLeader:
-			return slices.ContainsFunc(seen.Elections, func(e harness.Election) bool {
+			return slices.ContainsFunc(seen.Elections, func(e monitoring.Election) bool {
 				return e.Term > before && (t.Node == "" || e.Node == t.Node)
 			})
 		case schedule.WhenSnapshot:
@@ -242,7 +242,7 @@ func (p *run) condition(t schedule.Trigger, before uint64) func() bool {
 }
 
 // newSnapshot reports whether a node has a later snapshot than in `first`, and adds the nodes that are missing there.
-func newSnapshot(first map[string]uint64, seen harness.Observed) (found bool) {
+func newSnapshot(first map[string]uint64, seen monitoring.Observed) (found bool) {
 	for node, sample := range seen.Last {
 		if sample.Status == nil {
 			continue
@@ -256,7 +256,7 @@ func newSnapshot(first map[string]uint64, seen harness.Observed) (found bool) {
 }
 
 // lastLeader returns the leader according to the last samples of the monitor, if a majority has reported its term.
-func lastLeader(seen harness.Observed, members []string) (leader string, term uint64) {
+func lastLeader(seen monitoring.Observed, members []string) (leader string, term uint64) {
 	term, _ = highest(seen)
 	agree := 0
 	for _, node := range members {
@@ -274,7 +274,7 @@ func lastLeader(seen harness.Observed, members []string) (leader string, term ui
 	return leader, term
 }
 
-func highest(seen harness.Observed) (term, commit uint64) {
+func highest(seen monitoring.Observed) (term, commit uint64) {
 	for _, sample := range seen.Last {
 		if sample.Status != nil {
 			term = max(term, sample.Status.Term)

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // This file counts the files of each node, before the first fault and at an audit. Package verdict warns of a leak.
@@ -22,7 +22,7 @@ func (p *run) usage() map[string]containers.Usage {
 	}
 
 	now := map[string]containers.Usage{}
-	for _, node := range harness.Names(p.Cluster) {
+	for _, node := range control.Names(p.Cluster) {
 		now[node] = cluster.Usage(node)
 	}
 	return now

@@ -12,6 +12,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/internal/virtual/overlay"
 )
@@ -117,13 +118,13 @@ func judged(t *testing.T, x chaos.Test) chaos.Result {
 // cluster is what the tests use of a cluster in virtual time. A type that embeds it can make single methods fail.
 type cluster interface {
 	harness.Cluster
-	harness.Declarer
-	harness.Killer
-	harness.Pauser
-	harness.Networker
-	harness.ResizableCluster
-	harness.Disker
-	harness.Exact
+	control.Declarer
+	control.Killer
+	control.Pauser
+	control.Networker
+	control.ResizableCluster
+	control.Disker
+	control.Exact
 }
 
 // judgedWith starts the cluster of a test in virtual time, lets `change` replace parts of the test, and runs it.

@@ -9,10 +9,10 @@ import (
 
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"
 	"raftlab/internal/errands"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
@@ -61,7 +61,7 @@ func (v *visit) end() {
 
 	v.active.mu.Lock()
 	defer v.active.mu.Unlock()
-	v.record.Audits = append(v.record.Audits, harness.Interval{From: v.from, To: v.recorder.Now()})
+	v.record.Audits = append(v.record.Audits, control.Interval{From: v.from, To: v.recorder.Now()})
 }
 
 func (v *visit) examine(ctx context.Context) {

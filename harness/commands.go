@@ -1,6 +1,11 @@
 package harness
 
-import "context"
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Commander is a System that offers commands of an administrator, such as compact or defragment. The fault `command` repeats them while
 // clients work and other faults strike. A command must therefore not change what clients read, the members or the leader.
@@ -52,9 +57,60 @@ func Performs(s System, t Task) bool {
 	return ok && a.Performs(t)
 }
 
-// Executor is a Cluster that can run a program beside a node, such as in its container.
-type Executor interface {
-	// Execute returns nil if the program ends with the exit code 0. Otherwise, the error contains the end of its output. If the program
-	// cannot be started, the error wraps ErrUnsupported. Each element of env is KEY=value.
-	Execute(ctx context.Context, node string, args, env []string) error
+// Membership is a System that lists its members with their IDs, as raftd does. To add, remove and replace nodes, implement the simpler
+// [Administrator]. A Membership can do so too, and only it allows the fault wipe, after which a node must have a new ID.
+type Membership interface {
+	// Admit adds a running node as a voter, and returns once the new configuration is committed. The member at `endpoint`
+	// need not be the leader. The caller may repeat Admit for the same node.
+	Admit(ctx context.Context, endpoint string, added Node) error
+	// Expel removes the member at `address`, and returns once the new configuration is committed. If no member has this
+	// address, Expel succeeds.
+	Expel(ctx context.Context, endpoint, address string) error
+	// Configuration returns the configuration that the node at endpoint uses.
+	Configuration(ctx context.Context, endpoint string) (Configuration, error)
+}
+
+// Configuration is the list of members that one node reports.
+type Configuration struct {
+	Index     uint64       `json:"index"`     // index of the log entry that contains the configuration; zero if the store does not tell it
+	Committed bool         `json:"committed"` // whether the reporting node knows that this entry is committed; ignored without an Index
+	Members   []Configured `json:"members"`
+}
+
+// Configured is a member of a Configuration. The data directory of a node contains its ID, so a node that has lost its data
+// gets a new ID.
+type Configured struct {
+	ID      string `json:"id"`
+	Address string `json:"address"` // Node.Address
+	Voter   bool   `json:"voter"`
+}
+
+func (c Configuration) At(address string) (Configured, bool) {
+	i := slices.IndexFunc(c.Members, func(m Configured) bool { return m.Address == address })
+	if i < 0 {
+		return Configured{}, false
+	}
+	return c.Members[i], true
+}
+
+func (c Configuration) Voters() int {
+	n := 0
+	for _, m := range c.Members {
+		if m.Voter {
+			n++
+		}
+	}
+	return n
+}
+
+func (c Configuration) String() string {
+	var parts []string
+	for _, m := range c.Members {
+		part := m.ID + " at " + m.Address
+		if !m.Voter {
+			part += " (learner)"
+		}
+		parts = append(parts, part)
+	}
+	return fmt.Sprintf("%d: %s", c.Index, strings.Join(parts, ", "))
 }

@@ -1,10 +1,8 @@
-// Package harness runs a replicated system and records what its clients saw. Package harness is a library: it returns
-// errors, prints nothing, and also works outside of tests.
+// Package harness has what the adapter of a replicated system implements, so that the lab can run the system and record what its
+// clients saw.
 //
 //	System    says how to start a node, when it is ready, and how clients reach it
 //	Backend   starts the nodes as a Cluster, which injects faults (packages process, docker, compose, kubernetes, virtual)
-//	Load      lets many clients execute the operations of a workload, and records each operation before it is sent
-//	Monitor   requests the status of the nodes and checks rules such as one leader per term
 //	RunDir    keeps the files of a run
 //
 // Begin with [System] and [Client], which are all that an adapter must implement. The other interfaces are optional. With an

@@ -1,9 +1,6 @@
 package harness
 
 import (
-	"bufio"
-	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -13,9 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -97,7 +92,7 @@ func (r *RunDir) Path(names ...string) string {
 
 // Node returns the directory for the files of one node, and creates it if necessary.
 func (r *RunDir) Node(node string) (string, error) {
-	dir := r.Path(nodesDir, node)
+	dir := r.Path(NodesDir, node)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", fmt.Errorf("harness: run directory: %w", err)
 	}
@@ -119,47 +114,6 @@ func (r *RunDir) WriteFile(name string, data []byte) error {
 		return fmt.Errorf("harness: write %s: %w", name, err)
 	}
 	return nil
-}
-
-// CollectLogs copies the log of each node and service (see Logged) to nodes/<name>/log. CollectLogs takes at most 30 s, and does
-// not stop when ctx is cancelled. If the log of one node cannot be copied, CollectLogs still copies the others.
-func (r *RunDir) CollectLogs(ctx context.Context, c Cluster) error {
-	if r == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
-	defer cancel()
-	var errs []error
-	for _, node := range Logged(c) {
-		if err := r.collectLog(ctx, c, node); err != nil {
-			errs = append(errs, fmt.Errorf("harness: copy the log of %s: %w", node, err))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// AssertionsFile is the name of the file with the assertions that the Antithesis SDK of a node has recorded.
-const AssertionsFile = "assertions.jsonl"
-
-func (r *RunDir) collectLog(ctx context.Context, c Cluster, node string) error {
-	dir, err := r.Node(node)
-	if err != nil {
-		return err
-	}
-	if a, ok := c.(Asserter); ok {
-		lines, err := a.Assertions(ctx, node)
-		if err == nil && len(lines) > 0 {
-			err = os.WriteFile(filepath.Join(dir, AssertionsFile), lines, 0o644)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	f, err := os.Create(filepath.Join(dir, "log"))
-	if err != nil {
-		return err
-	}
-	return errors.Join(c.Log(ctx, node, f), f.Close())
 }
 
 // Link lets the symbolic link <root>/latest point to this run. If the run failed, Link does the same with <root>/latest-fail.
@@ -286,107 +240,4 @@ func notFile(path, what string) error {
 	return &fs.PathError{Op: "open", Path: path, Err: fmt.Errorf("%w, but %s; remove it, or copy the original file from the machine that executed the run", ErrNotFile, what)}
 }
 
-// samplesFile is the name of the file with the samples of one node: one line of JSON per sample, oldest first.
-const samplesFile = "status.jsonl"
-
-const nodesDir = "nodes"
-
-// Samples writes the samples of a Monitor to nodes/<name>/status.jsonl, without a buffer, so that they survive a kill of
-// the lab. Samples is safe for concurrent use.
-type Samples struct {
-	run *RunDir
-
-	mu    sync.Mutex
-	files map[string]*os.File
-	err   error
-}
-
-// Samples returns a writer, which creates the file of a node when it receives the first sample of this node.
-func (r *RunDir) Samples() *Samples { return &Samples{run: r, files: map[string]*os.File{}} }
-
-// Write adds a sample. A full disk must not end the run, so Close, not Write, returns the first error.
-func (s *Samples) Write(sample Sample) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.err != nil {
-		return
-	}
-	s.err = s.write(sample)
-}
-
-func (s *Samples) write(sample Sample) error {
-	file := s.files[sample.Node]
-	if file == nil {
-		dir, err := s.run.Node(sample.Node)
-		if err != nil {
-			return err
-		}
-		if file, err = os.OpenFile(filepath.Join(dir, samplesFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644); err != nil {
-			return fmt.Errorf("harness: write the samples: %w", err)
-		}
-		s.files[sample.Node] = file
-	}
-	line, err := json.Marshal(sample)
-	if err == nil {
-		_, err = file.Write(append(line, '\n'))
-	}
-	if err != nil {
-		return fmt.Errorf("harness: write the samples of %s: %w", sample.Node, err)
-	}
-	return nil
-}
-
-// Close closes the files. The returned error contains the first error of Write and the errors of closing the files.
-func (s *Samples) Close() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	err := s.err
-	for _, file := range s.files {
-		err = errors.Join(err, file.Close())
-	}
-	s.files = map[string]*os.File{}
-	return err
-}
-
-// ReadSamples returns the samples of each node in a run directory. ReadSamples ignores an incomplete last line, which a
-// crash of the lab can leave.
-func ReadSamples(dir string) (map[string][]Sample, error) {
-	samples := map[string][]Sample{}
-	nodes, err := os.ReadDir(filepath.Join(dir, nodesDir))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("harness: read the samples: %w", err)
-	}
-	var failed []error
-	for _, entry := range nodes {
-		node := entry.Name()
-		of, err := readSamples(dir, filepath.Join(nodesDir, node, samplesFile))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
-			failed = append(failed, err)
-		}
-		samples[node] = slices.DeleteFunc(of, func(s Sample) bool { return s.Node != node })
-	}
-	return samples, errors.Join(failed...)
-}
-
-func readSamples(dir, name string) ([]Sample, error) {
-	data, err := ReadFile(dir, name)
-	if err != nil {
-		return nil, fmt.Errorf("harness: read the samples: %w", err)
-	}
-	var samples []Sample
-	lines := bufio.NewScanner(bytes.NewReader(data))
-	lines.Buffer(nil, 1<<20)
-	for n := 1; lines.Scan(); n++ {
-		var sample Sample
-		if err := json.Unmarshal(lines.Bytes(), &sample); err != nil {
-			if bytes.HasSuffix(data, lines.Bytes()) { // the last line is incomplete, because the lab crashed while writing it
-				return samples, nil
-			}
-			return samples, fmt.Errorf("harness: read the samples: %s: line %d: %w", filepath.Join(dir, name), n, err)
-		}
-		samples = append(samples, sample)
-	}
-	return samples, lines.Err()
-}
+const NodesDir = "nodes"

@@ -60,22 +60,6 @@ func TestRunDirectoriesHaveUniqueNamesAndLinksToTheLatest(t *testing.T) {
 	}
 }
 
-func TestCollectLogsCopiesTheLogOfEveryNode(t *testing.T) {
-	c, _ := startKVD(t, 2)
-	run, err := harness.CreateRunDir(t.TempDir(), "logs", 1, time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := run.CollectLogs(t.Context(), c); err != nil {
-		t.Fatal(err)
-	}
-	for _, node := range harness.Names(c) {
-		if b, err := os.ReadFile(run.Path("nodes", node, "log")); err != nil || !strings.Contains(string(b), "listening on") {
-			t.Errorf("the saved log of %s contains %q (error %v), want the line \"listening on\"", node, b, err)
-		}
-	}
-}
-
 // Package harness must not import a Docker client, so that programs that use package harness do not depend on Docker.
 // Package harness must not import raftd either, because it tests any store. The agent, which injects faults in containers,
 // may import only the packages of harness that describe faults.

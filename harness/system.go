@@ -3,9 +3,9 @@ package harness
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
+	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )
 
@@ -101,26 +101,6 @@ type LeaderFinder interface {
 	// FindLeader returns a System that implements LeaderReporter. If the nodes do not report their leader, the error wraps
 	// ErrUnsupported. The nodes must already serve clients.
 	FindLeader(context.Context, Cluster) (System, error)
-}
-
-// ReportsState returns nil if the nodes report their state, and otherwise an error that wraps ErrUnsupported.
-func ReportsState(s System) error {
-	_, err := inspectorOf(s)
-	if r, ok := Capability[AppliedReporter](s); ok && r.ReportsApplied() {
-		return err
-	}
-	if _, ok := Capability[LeaderReporter](s); ok {
-		err = fmt.Errorf("%w: the nodes report only which of them leads", ErrUnsupported)
-	}
-	return err
-}
-
-func inspectorOf(s System) (Inspector, error) {
-	inspector, ok := Capability[Inspector](s)
-	if !ok {
-		return nil, fmt.Errorf("%w: the nodes do not report their state (%s has no Inspect method)", ErrUnsupported, s.Name())
-	}
-	return inspector, nil
 }
 
 // ClientAddresser is a System with nodes that can have a separate address for clients. ClientAddress converts an address from
@@ -256,3 +236,33 @@ type ClockReading struct {
 
 // Off returns how far the node's clock is ahead of the lab's clock. The result is negative if the node's clock is behind.
 func (r ClockReading) Off() time.Duration { return r.Reads.Sub(r.At) }
+
+// LogReader is a System whose nodes return the writes in their logs. The log order check compares the logs of all nodes
+// with each other and with the answers that clients received. The logs also show which writes of unknown outcome took
+// effect.
+type LogReader interface {
+	// ReadLog returns every write that the node at endpoint still has in its own copy of the log. ReadLog may leave the
+	// field Node of the Log empty, because ReadLogs sets it.
+	ReadLog(ctx context.Context, endpoint string) (linearizability.Log, error)
+}
+
+// Limited is a System that lists the functions of its clients. If a System is not Limited, its clients support get, put, delete
+// and cas.
+type Limited interface {
+	// Kinds returns the functions that clients can execute, such as "enqueue" and "dequeue".
+	Kinds() []linearizability.Kind
+}
+
+func Kinds(s System) []linearizability.Kind {
+	if limited, ok := s.(Limited); ok {
+		return limited.Kinds()
+	}
+	return workload.Registers.Functions
+}
+
+// FinalReads is the value of Operation.Phase for the operations that ReadAll executes.
+const FinalReads = "final reads"
+
+// Peek is an optional function of clients: see Limited. It is like get, but returns what the node's own copy has, without asking another
+// node. After the final reads, the lab compares the replicas with it. It is not part of the history.
+const Peek linearizability.Kind = "peek"

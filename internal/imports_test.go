@@ -8,9 +8,10 @@ import (
 )
 
 // forbid fails the test if the packages import, directly or not, a package in one of the directories.
-func forbid(t *testing.T, packages string, directories ...string) {
+func forbid(t *testing.T, packages []string, directories ...string) {
 	t.Helper()
-	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-tags", "lab", "-f", "{{with .Module}}{{if .Main}}{{.Path}} {{$.ImportPath}}{{end}}{{end}}", packages)
+	args := []string{"list", "-deps", "-tags", "lab", "-f", "{{with .Module}}{{if .Main}}{{.Path}} {{$.ImportPath}}{{end}}{{end}}"}
+	list := exec.CommandContext(t.Context(), "go", append(args, packages...)...)
 	out, err := list.Output()
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 	if err != nil || len(lines) < 2 {
@@ -19,19 +20,29 @@ func forbid(t *testing.T, packages string, directories ...string) {
 	for _, line := range lines {
 		module, path, _ := strings.Cut(line, " ")
 		if top, _, _ := strings.Cut(strings.TrimPrefix(path, module+"/"), "/"); slices.Contains(directories, top) {
-			t.Errorf("%s depends on %s; move what both need to the directory internal", packages, path)
+			t.Errorf("one of %v depends on %s; move what both need to the directory internal", packages, path)
 		}
 	}
 }
 
 func TestTheSharedPackagesImportNothingAboveThem(t *testing.T) {
-	forbid(t, "./...", "harness", "chaos", "node", "raft", "linearizability")
+	var shared []string
+	for _, pkg := range goList(t, "./...") {
+		if !strings.Contains(pkg, "/internal/harness/") {
+			shared = append(shared, pkg)
+		}
+	}
+	forbid(t, shared, "harness", "chaos", "node", "raft", "linearizability")
+}
+
+func TestTheLabsSideOfTheHarnessImportsNeitherTheFaultsNorRaftd(t *testing.T) {
+	forbid(t, []string{"./harness/..."}, "chaos", "node", "raft")
 }
 
 func TestTheCheckersImportNothingAboveThem(t *testing.T) {
-	forbid(t, "../linearizability/...", "harness", "chaos", "node", "raft")
+	forbid(t, []string{"../linearizability/..."}, "harness", "chaos", "node", "raft")
 }
 
 func TestRaftdImportsNothingFromTheLab(t *testing.T) {
-	forbid(t, "../node/cmd/raftd", "harness", "chaos", "linearizability")
+	forbid(t, []string{"../node/cmd/raftd"}, "harness", "chaos", "linearizability")
 }

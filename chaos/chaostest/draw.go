@@ -16,12 +16,13 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 )
 
 // draws reports whether the seed chooses the faults and the load of the test. MustFail keeps the fixed scenario of chaos.Test, because
 // it must fail with every seed. A backend that cannot say what it supports keeps it too.
 func draws(test chaos.Test, want chaos.Verdict) bool {
-	_, able := test.Backend.(harness.Able)
+	_, able := test.Backend.(control.Able)
 	unscheduled := len(test.Schedule.Events) == 0 && test.Schedule.End == 0
 	startsNodes := test.System != nil && test.Cluster == nil
 	knownBackend := able || test.Backend == nil
@@ -43,7 +44,7 @@ func draw(ctx context.Context, test chaos.Test) (swarm.Run, error) {
 // spaceOf returns the runs that are possible with the system and the backend of the test.
 func spaceOf(ctx context.Context, test chaos.Test) (_ *swarm.Space, err error) {
 	test = withDefaults(test)
-	able := harness.Remember(test.Backend.(harness.Able))
+	able := control.Remember(test.Backend.(control.Able))
 	_, virtual := test.Backend.(bubbled)
 	_, local := test.Backend.(process.Backend)
 	builtIn, unknown := workload.Find(cmp.Or(test.Workload.Name, test.Schedule.Workload))
@@ -70,7 +71,7 @@ func spaceOf(ctx context.Context, test chaos.Test) (_ *swarm.Space, err error) {
 		s.Workloads = []string{builtIn.Name}
 	}
 	if s.NotPromised, err = swarm.ParseExceptions(strings.Join(test.NotPromised, ",")); err != nil {
-		return nil, fmt.Errorf("%w: NotPromised: %w", harness.ErrOption, err)
+		return nil, fmt.Errorf("%w: NotPromised: %w", control.ErrOption, err)
 	} else if slices.Contains(s.NotPromised, swarm.Availability) {
 		return nil, errors.New("NotPromised: a test cannot leave out the availability; raise its limits in the field Bounds")
 	}

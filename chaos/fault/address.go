@@ -9,6 +9,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // NewAddress restarts a container with another IP address, as each deployment does. A client that has looked up the name only once then
@@ -18,7 +19,7 @@ const NewAddress Kind = "new-address"
 func init() {
 	Register(Type{
 		Kind: NewAddress, Does: "ends the process of a container, and starts it again with another IP address",
-		Impact: Impact{Nodes: Ended}, Timeout: restartMax, Services: true, Uses: uses(harness.Kill, harness.ChangeAddresses),
+		Impact: Impact{Nodes: Ended}, Timeout: restartMax, Services: true, Uses: uses(control.Kill, control.ChangeAddresses),
 		New: func() Action { return &newAddress{} },
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/harness/control"
 )
 
 const (
@@ -77,11 +77,11 @@ func checkCall(f Fault) error {
 // callStop ends nodes at a file system call, for Crash and PowerCut.
 type callStop struct{ before, after disks }
 
-func (s *callStop) apply(ctx context.Context, i *Injection, cut harness.PowerCut) (err error) {
+func (s *callStop) apply(ctx context.Context, i *Injection, cut control.PowerCut) (err error) {
 	if s.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
-	if err := i.Cluster.(harness.CallStopper).StopAtCall(ctx, i.Nodes, i.Fault.call(), cut); err != nil {
+	if err := i.Cluster.(control.CallStopper).StopAtCall(ctx, i.Nodes, i.Fault.call(), cut); err != nil {
 		return err
 	}
 	s.after, err = readDisks(ctx, i)

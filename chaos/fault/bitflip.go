@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // bitFlip cuts the power of a node, flips a bit in the log of the node, and starts the node again. If the node refuses to start,
@@ -19,7 +20,7 @@ type bitFlip struct {
 }
 
 func (b *bitFlip) Apply(ctx context.Context, i *Injection) (err error) {
-	disker := i.Cluster.(harness.Disker)
+	disker := i.Cluster.(control.Disker)
 	if b.before, err = reachDisks(ctx, i); err != nil {
 		return err
 	}
@@ -31,7 +32,7 @@ func (b *bitFlip) Apply(ctx context.Context, i *Injection) (err error) {
 	}
 
 	return each(i.Nodes, "flip a bit in the log of", func(node string) error {
-		cut := harness.PowerCut{Keep: "all", Seed: i.Random.Uint64(), Flip: 1, In: damaged}
+		cut := control.PowerCut{Keep: "all", Seed: i.Random.Uint64(), Flip: 1, In: damaged}
 		if err := disker.CutPower(ctx, []string{node}, cut); err != nil {
 			return err
 		}
@@ -57,7 +58,7 @@ func (b *bitFlip) await(ctx context.Context, i *Injection, node string) error {
 		return err
 	}
 	b.refused[node] = p.Exit
-	return i.Cluster.(harness.ResizableCluster).Wipe(ctx, node)
+	return i.Cluster.(control.ResizableCluster).Wipe(ctx, node)
 }
 
 func (b *bitFlip) Heal(ctx context.Context, i *Injection) error {

@@ -7,22 +7,23 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // recorded notes which files a power cut may damage, and then fails.
 type recorded struct {
 	harness.Cluster
-	harness.Disker
+	control.Disker
 	damaged string
 }
 
-func (r *recorded) CutPower(_ context.Context, _ []string, cut harness.PowerCut) error {
+func (r *recorded) CutPower(_ context.Context, _ []string, cut control.PowerCut) error {
 	r.damaged = cut.In
 	return errors.New("noted")
 }
 
-func (*recorded) DiskCounters(context.Context, string) (harness.DiskCounters, error) {
-	return harness.DiskCounters{}, nil
+func (*recorded) DiskCounters(context.Context, string) (control.DiskCounters, error) {
+	return control.DiskCounters{}, nil
 }
 
 type withLog struct{ harness.System }

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/application/burst"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Burst overloads an application for a moment, and then keeps a load on it until it has caught up.
@@ -41,12 +42,12 @@ type burster interface {
 	Burst(ctx context.Context, number int, limits burst.Limits) (burst.Result, error)
 }
 
-func usesLoad(_ Fault, s harness.System) ([]harness.Ability, error) {
+func usesLoad(_ Fault, s harness.System) ([]control.Ability, error) {
 	if app, is := harness.Capability[hasLoad](s); s != nil && !(is && app.HasLoad()) {
 		return nil, fmt.Errorf("a burst needs an application with a load: %w", harness.ErrUnsupported)
 	}
 	// A backend can change addresses exactly where it runs the copy of an application.
-	return []harness.Ability{harness.ChangeAddresses}, nil
+	return []control.Ability{control.ChangeAddresses}, nil
 }
 
 type overload struct{ result burst.Result }

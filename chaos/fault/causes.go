@@ -5,7 +5,7 @@ import (
 	"syscall"
 
 	"raftlab/chaos/internal/observe/exits"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // This file tells the record of exits what a fault does to its nodes. Package exits decides what that excuses.
@@ -61,7 +61,7 @@ func (i *Injection) noteImpact() {
 
 // neverDropped returns the nodes whose processes a change of the members leaves alone. It may drop each node that it adds.
 func (i *Injection) neverDropped() []string {
-	present := harness.Names(i.Cluster)
+	present := control.Names(i.Cluster)
 	keepsTargets := i.Fault.Kind == Add || i.Fault.Kind == Leave
 	if keepsTargets {
 		return present

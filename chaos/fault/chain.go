@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Chain executes a plan: a row of short-lived leaders, of actions, or a storm. The scenarios for Raft consist of this fault.
@@ -51,7 +52,7 @@ func (f Fault) replacesRemoved(s harness.System) bool {
 }
 
 // usesOfPlan adds up what the faults of a plan need.
-func usesOfPlan(f Fault, s harness.System) (all []harness.Ability, lacking error) {
+func usesOfPlan(f Fault, s harness.System) (all []control.Ability, lacking error) {
 	if f.replacesRemoved(s) {
 		f = f.with("removed", byNewNode)
 	}
@@ -70,7 +71,7 @@ func usesOfPlan(f Fault, s harness.System) (all []harness.Ability, lacking error
 		all = Union(all, abilities)
 		lacking = cmp.Or(err, lacking)
 		if step.AtDisk() {
-			all = Union(all, []harness.Ability{harness.StopAtCalls})
+			all = Union(all, []control.Ability{control.StopAtCalls})
 		}
 	}
 

@@ -7,11 +7,12 @@ import (
 
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // usesMembers is for the faults that need new nodes. The system changes its members through an adapter, or with the user's commands.
-func usesMembers(f Fault, s harness.System) ([]harness.Ability, error) {
-	abilities := []harness.Ability{harness.Kill, harness.Resize}
+func usesMembers(f Fault, s harness.System) ([]control.Ability, error) {
+	abilities := []control.Ability{control.Kill, control.Resize}
 	if s == nil || hasMembership(s) {
 		return abilities, nil
 	}
@@ -99,7 +100,7 @@ func (c *churn) advance(ctx context.Context, left int) error {
 // join returns the steps that start an empty node and add it. The first one sets its name.
 func (c *churn) join(i *Injection, name *string) []churnStep {
 	start := func(ctx context.Context) error {
-		node, err := i.Cluster.(harness.ResizableCluster).Add(ctx)
+		node, err := i.Cluster.(control.ResizableCluster).Add(ctx)
 		*name = node.Name
 		i.exits().NoteNewcomer(node.Name)
 		return err
@@ -114,7 +115,7 @@ func (c *churn) change(i *Injection, t harness.Task, node *string) churnStep {
 
 	return func(ctx context.Context) error {
 		change.Node = *node
-		witnesses := Except(harness.Names(i.Cluster), []string{*node})
+		witnesses := Except(control.Names(i.Cluster), []string{*node})
 		if i.Fault.Kind == Remove {
 			witnesses = Except(witnesses, i.Nodes)
 		}
@@ -126,7 +127,7 @@ func (c *churn) change(i *Injection, t harness.Task, node *string) churnStep {
 }
 
 func drop(i *Injection, node *string) churnStep {
-	return func(ctx context.Context) error { return i.Cluster.(harness.ResizableCluster).Drop(ctx, *node) }
+	return func(ctx context.Context) error { return i.Cluster.(control.ResizableCluster).Drop(ctx, *node) }
 }
 
 func (c *churn) Verify(i *Injection, f *Findings) {

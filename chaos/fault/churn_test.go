@@ -9,12 +9,13 @@ import (
 	"testing/synctest"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // churned is a cluster with the spare node s1. Only its leader n2 accepts changes.
 type churned struct {
 	administered
-	harness.ResizableCluster
+	control.ResizableCluster
 	nodes, members []string
 	stale          string       // this node never learns of a change
 	lacks          harness.Task // the system has no such command
@@ -24,8 +25,8 @@ var founders = []string{"n1", "n2", "n3"}
 
 func (c *churned) Performs(t harness.Task) bool { return t != c.lacks }
 
-func (c *churned) Abilities() harness.Abilities {
-	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Kill: {}, harness.Resize: {}}}
+func (c *churned) Abilities() control.Abilities {
+	return control.Abilities{Offers: map[control.Ability]control.Offer{control.Kill: {}, control.Resize: {}}}
 }
 
 func (c *churned) Nodes() (nodes []harness.Node) {

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // ClientCut cuts clients off from nodes. ClientCut works on every backend, because clients connect through a proxy of the lab.
@@ -24,13 +25,13 @@ type clientCut struct{ partition }
 
 func (c *clientCut) Prepare(_ context.Context, i *Injection) error {
 	for _, node := range i.Nodes {
-		c.links = append(c.links, harness.Link{From: harness.ClientSide, To: node}, harness.Link{From: node, To: harness.ClientSide})
+		c.links = append(c.links, control.Link{From: control.ClientSide, To: node}, control.Link{From: node, To: control.ClientSide})
 	}
 	return nil
 }
 
 func (c *clientCut) Apply(ctx context.Context, i *Injection) (err error) {
-	if cluster, ok := i.Cluster.(harness.ClientCutter); ok {
+	if cluster, ok := i.Cluster.(control.ClientCutter); ok {
 		c.cut, err = cluster.CutClients(ctx, i.Nodes)
 		return err
 	}
@@ -44,10 +45,10 @@ func (c *clientCut) Apply(ctx context.Context, i *Injection) (err error) {
 func (c *clientCut) Verify(i *Injection, f *Findings) {
 	var total uint64
 	for _, node := range i.Nodes {
-		asked, held := c.dropped[harness.Link{From: harness.ClientSide, To: node}]
+		asked, held := c.dropped[control.Link{From: control.ClientSide, To: node}]
 		f.Require(held, "clients were not cut off from %s", node)
 		f.MetAt(node, asked > 0, "no client sent a request to %s during the fault", node)
-		total += asked + c.dropped[harness.Link{From: node, To: harness.ClientSide}]
+		total += asked + c.dropped[control.Link{From: node, To: control.ClientSide}]
 	}
 	f.Require(len(c.left) == 0, "clients are still cut off from a node after the heal")
 	f.Dropped(total)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -31,7 +32,7 @@ func init() {
 		t := Type{
 			Kind: k, Does: does, Params: []Param{param}, Check: check,
 			Excludes: excludes,
-			Uses: func(_ Fault, s harness.System) ([]harness.Ability, error) {
+			Uses: func(_ Fault, s harness.System) ([]control.Ability, error) {
 				if _, ok := clockOf(s); ok || s == nil {
 					return nil, nil
 				}

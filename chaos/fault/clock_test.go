@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // clockReadings returns a clock fault at n1 with five readings of its clock, taken at 0, 150, 3150, 3200 and 3500 ms. The readings
@@ -98,7 +99,7 @@ func TestAClockFaultNeedsClockReadingsAndNodeTicksAsEvidence(t *testing.T) {
 func TestTheEvidenceOfAClockSkewSaysWhetherANodeWaitsUntilWallClockTimes(t *testing.T) {
 	alive := Observations{Before: probes(running), During: probes(running), After: probes(running)}
 	for _, waits := range []bool{false, true} {
-		clock := &wallClock{by: map[string]time.Duration{"n1": time.Second}, used: map[string]harness.ClockUse{"n1": {Reads: 7, Waits: waits}}}
+		clock := &wallClock{by: map[string]time.Duration{"n1": time.Second}, used: map[string]control.ClockUse{"n1": {Reads: 7, Waits: waits}}}
 		e := evidenceOf(Fault{Kind: ClockSkew}, clock, alive)
 		if e.Outcome != Verified || e.Waits != waits || !strings.Contains(e.Says, "n1 read it 7 times") || strings.Contains(e.Says, "n1 also waits") != waits {
 			t.Errorf("with ClockUse.Waits = %v, the evidence is %+v", waits, e)

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/bubble"
@@ -48,7 +49,7 @@ func init() {
 	})
 }
 
-func usesCommand(f Fault, s harness.System) ([]harness.Ability, error) {
+func usesCommand(f Fault, s harness.System) ([]control.Ability, error) {
 	if s == nil {
 		return nil, nil
 	}

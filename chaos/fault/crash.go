@@ -11,6 +11,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/attempt"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/virtual/bubble"
 )
 
@@ -38,14 +40,14 @@ func init() {
 			}
 			return checkCall(f)
 		},
-		Uses: func(f Fault, s harness.System) ([]harness.Ability, error) {
+		Uses: func(f Fault, s harness.System) ([]control.Ability, error) {
 			if f.Word("during") == "snapshot" {
-				return usesSystem[harness.Snapshotter]("way to request a snapshot", harness.Kill, harness.KillInSnapshot)(f, s)
+				return usesSystem[harness.Snapshotter]("way to request a snapshot", control.Kill, control.KillInSnapshot)(f, s)
 			}
 			if f.atCall() {
-				return []harness.Ability{harness.Kill, harness.StopAtCalls}, nil
+				return []control.Ability{control.Kill, control.StopAtCalls}, nil
 			}
-			return []harness.Ability{harness.Kill}, nil
+			return []control.Ability{control.Kill}, nil
 		},
 		Draws: []string{"crash leader", "crash follower", "crash all", "crash leader signal=TERM",
 			"crash follower during=snapshot", "crash one after=write"},
@@ -54,7 +56,7 @@ func init() {
 
 	Register(Type{
 		Kind: Rolling, Does: "restarts nodes one at a time, and waits until each node is ready",
-		Impact: Impact{Nodes: Restarting}, Uses: uses(harness.Restart), Timeout: restartMax, Target: All, Params: []Param{signalParam, ifParam},
+		Impact: Impact{Nodes: Restarting}, Uses: uses(control.Restart), Timeout: restartMax, Target: All, Params: []Param{signalParam, ifParam},
 		New: func() Action { return &rolling{} },
 	})
 }
@@ -71,7 +73,7 @@ func (c *crash) Apply(ctx context.Context, i *Injection) error {
 		return i.armTrap()
 	}
 	if i.Fault.atCall() {
-		return c.stop.apply(ctx, i, harness.PowerCut{Keep: "all"})
+		return c.stop.apply(ctx, i, control.PowerCut{Keep: "all"})
 	}
 	if i.Fault.Word("during") == "snapshot" {
 		return c.inSnapshot(ctx, i)
@@ -206,7 +208,7 @@ func (r *rolling) Act(ctx context.Context, i *Injection) error {
 		}
 
 		limit := restartMax + i.stops.grace()
-		if c, ok := i.Cluster.(harness.Restarter); ok && i.Fault.signal() == syscall.SIGTERM {
+		if c, ok := i.Cluster.(control.Restarter); ok && i.Fault.signal() == syscall.SIGTERM {
 			limit += c.Grace(node)
 		}
 
@@ -231,7 +233,7 @@ func (r *rolling) Act(ctx context.Context, i *Injection) error {
 // restart ends the process of a node, starts the node again, and waits until it is ready. restart returns the final state of the
 // old process.
 func restart(ctx context.Context, i *Injection, node string) (ended harness.Probe, err error) {
-	if c, ok := i.Cluster.(harness.Restarter); ok {
+	if c, ok := i.Cluster.(control.Restarter); ok {
 		restarted := i.exits().Begin(signalCause(node, i.Fault.signal()))
 		ended, err = c.Restart(ctx, node, i.Fault.signal())
 		restarted()
@@ -239,7 +241,7 @@ func restart(ctx context.Context, i *Injection, node string) (ended harness.Prob
 		err = i.Cluster.Start(ctx, node)
 	}
 	if err == nil {
-		err = harness.AwaitReady(ctx, i.Cluster, i.System, node)
+		err = polling.AwaitReady(ctx, i.Cluster, i.System, node)
 	}
 	if err != nil {
 		err = fmt.Errorf("restart %s: %w", node, err)

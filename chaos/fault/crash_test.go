@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -20,8 +21,8 @@ type slowToEnd struct {
 	endsAt time.Time
 }
 
-func (*slowToEnd) Abilities() harness.Abilities {
-	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Kill: {}, harness.Restart: {}}}
+func (*slowToEnd) Abilities() control.Abilities {
+	return control.Abilities{Offers: map[control.Ability]control.Offer{control.Kill: {}, control.Restart: {}}}
 }
 
 func (*slowToEnd) Backend() string       { return "process" }
@@ -73,12 +74,12 @@ func TestANodeThatIgnoredSIGTERMForTooLongRunsAfterTheHeal(t *testing.T) {
 // ruled is a node that has a stop rule, and needs the time `needs` to end after its stop signal.
 type ruled struct {
 	slowToEnd
-	rule  harness.StopRule
+	rule  control.StopRule
 	needs time.Duration
 	exit  int
 }
 
-func (n *ruled) StopRule(context.Context, string) (harness.StopRule, error) { return n.rule, nil }
+func (n *ruled) StopRule(context.Context, string) (control.StopRule, error) { return n.rule, nil }
 
 func (n *ruled) Kill(_ context.Context, _ string, signal syscall.Signal) error {
 	switch signal {
@@ -107,7 +108,7 @@ func TestACleanStopFollowsTheStopRuleOfTheNode(t *testing.T) {
 		{2 * time.Second, time.Hour, 2 * time.Second, "n1 still ran 2s after SIGINT, so it was killed"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			n := &ruled{slowToEnd: slowToEnd{now: running}, rule: harness.StopRule{Signal: syscall.SIGINT, Grace: c.grace}, needs: c.needs}
+			n := &ruled{slowToEnd: slowToEnd{now: running}, rule: control.StopRule{Signal: syscall.SIGINT, Grace: c.grace}, needs: c.needs}
 			i, began := &Injection{Record: Record{Fault: parse(t, "crash n1 signal=TERM"), Nodes: []string{"n1"}}, Cluster: n}, time.Now()
 			err := errors.Join(i.Prepare(t.Context()), i.Inject(t.Context()), i.Observe(t.Context()), i.Heal(t.Context()))
 			e, took := i.Verify(), time.Since(began).Round(time.Second)
@@ -121,12 +122,12 @@ func TestACleanStopFollowsTheStopRuleOfTheNode(t *testing.T) {
 // restarter is a Kubernetes cluster with pods that have no persistent volumes.
 type restarter struct {
 	harness.Cluster
-	harness.Restarter
-	harness.Killer
+	control.Restarter
+	control.Killer
 }
 
-func (restarter) Abilities() harness.Abilities {
-	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Restart: {}}}
+func (restarter) Abilities() control.Abilities {
+	return control.Abilities{Offers: map[control.Ability]control.Offer{control.Restart: {}}}
 }
 
 func (restarter) Backend() string { return "kubernetes" }

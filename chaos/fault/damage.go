@@ -10,6 +10,8 @@ import (
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/sleep"
 )
 
@@ -35,18 +37,18 @@ func registerDamage() {
 		Does: "flips one bit in a file of a stopped node; " +
 			"a node that refuses to start gets its data back, or joins again as a new node",
 		Impact: Impact{Nodes: Ended, Members: Rejoins}, Params: []Param{fileParam}, Draws: []string{"bit-flip follower"},
-		Uses: func(f Fault, s harness.System) ([]harness.Ability, error) {
+		Uses: func(f Fault, s harness.System) ([]control.Ability, error) {
 			if f.files() == "" && (s == nil || hasMembership(s)) {
-				return []harness.Ability{harness.SimulateDisks}, nil
+				return []control.Ability{control.SimulateDisks}, nil
 			}
-			return []harness.Ability{harness.DamageFiles}, nil
+			return []control.Ability{control.DamageFiles}, nil
 		},
 		New: func() Action { return &anyBitFlip{} },
 	})
 
 	register(Type{
 		Kind: CutTail, Does: "removes the end of a file of a stopped node; a node that refuses to start gets its data back",
-		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(harness.DamageFiles),
+		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(control.DamageFiles),
 		Draws: []string{"cut-tail follower", "cut-tail leader"},
 		Params: []Param{fileParam, {Name: "up-to", Unit: Bytes, Default: "4KiB", Min: "1B", Max: "1GiB",
 			Means: "the largest number of bytes to remove"}},
@@ -55,7 +57,7 @@ func registerDamage() {
 
 	register(Type{
 		Kind: OldCopy, Does: "replaces the files of a stopped node by an older copy; a node that refuses to start gets its data back",
-		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(harness.DamageFiles),
+		Impact: Impact{Nodes: Ended, Forgets: true}, Uses: uses(control.DamageFiles),
 		Draws: []string{"old-copy follower", "old-copy leader", "old-copy follower file=*"},
 		Params: []Param{{Name: "file", Unit: Text, Default: "all",
 			Means: "replace only one of the changed files that match this pattern, such as * or *.wal"},
@@ -81,7 +83,7 @@ func (b *anyBitFlip) Observe(ctx context.Context, i *Injection) error {
 }
 
 func (b *anyBitFlip) Prepare(ctx context.Context, i *Injection) error {
-	_, resizes := i.Cluster.(harness.ResizableCluster)
+	_, resizes := i.Cluster.(control.ResizableCluster)
 	wipes := resizes && i.Cluster.Backend() != "compose"
 	if wipes && i.Fault.files() == "" && hasMembership(i.System) {
 		rejoining := &bitFlip{}
@@ -110,9 +112,9 @@ type damage struct {
 }
 
 func (d *damage) Apply(ctx context.Context, i *Injection) (err error) {
-	damager, ok := i.Cluster.(harness.FileDamager)
+	damager, ok := i.Cluster.(control.FileDamager)
 	if !ok {
-		return harness.Cannot(i.Cluster.Backend(), harness.DamageFiles)
+		return control.Cannot(i.Cluster.Backend(), control.DamageFiles)
 	}
 	if d.before, err = reachDisks(ctx, i); err != nil {
 		return err
@@ -178,7 +180,7 @@ func (d *damage) Heal(ctx context.Context, i *Injection) error {
 // repair leaves no damage that could end the node later. If a node still refuses after its bit is repaired, it has spread the damage, and
 // the second repair restores all files.
 func (d *damage) repair(ctx context.Context, i *Injection, node string) error {
-	damager := i.Cluster.(harness.FileDamager)
+	damager := i.Cluster.(control.FileDamager)
 	for first := true; ; first = false {
 		p, ready, err := awaitStart(ctx, i, node)
 		d.worked[node] = d.worked[node] || ready
@@ -269,7 +271,7 @@ func awaitCatchUp(ctx context.Context, i *Injection, node string) bool {
 			return err == nil
 		}
 
-		statuses, _, _ := harness.InspectAll(ctx, i.Cluster, i.System)
+		statuses, _, _ := polling.InspectAll(ctx, i.Cluster, i.System)
 		own, answers := statuses[node]
 		delete(statuses, node)
 		if pending.Index(goal, goal) == 0 {

@@ -13,24 +13,25 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/harness/control"
 )
 
 // oneDisk is a cluster with the node n1. The node panics at each start until its files were repaired `needs` times.
 type oneDisk struct {
 	harness.Cluster
-	harness.Disker
+	control.Disker
 	process  harness.Probe
-	counters harness.DiskCounters
+	counters control.DiskCounters
 	log      string
 	needs    int
 	repairs  int
 	marked   bool // the next start repairs
 }
 
-func (*oneDisk) Abilities() harness.Abilities {
-	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{
-		harness.Kill: {}, harness.BreakDisks: {}, harness.SimulateDisks: {}, harness.DelaySyncs: {},
-		harness.StopAtCalls: {}, harness.DamageFiles: {},
+func (*oneDisk) Abilities() control.Abilities {
+	return control.Abilities{Offers: map[control.Ability]control.Offer{
+		control.Kill: {}, control.BreakDisks: {}, control.SimulateDisks: {}, control.DelaySyncs: {},
+		control.StopAtCalls: {}, control.DamageFiles: {},
 	}}
 }
 
@@ -62,15 +63,15 @@ func (c *oneDisk) Start(context.Context, string) error {
 	return nil
 }
 
-func (*oneDisk) SetDisk(context.Context, string, harness.Disk) error { return nil }
+func (*oneDisk) SetDisk(context.Context, string, control.Disk) error { return nil }
 
-func (c *oneDisk) DiskCounters(context.Context, string) (harness.DiskCounters, error) {
+func (c *oneDisk) DiskCounters(context.Context, string) (control.DiskCounters, error) {
 	read := c.counters
 	read.Damages = slices.Clone(read.Damages)
 	return read, nil
 }
 
-func (c *oneDisk) StopAtCall(ctx context.Context, _ []string, call diskfault.Call, _ harness.PowerCut) error {
+func (c *oneDisk) StopAtCall(ctx context.Context, _ []string, call diskfault.Call, _ control.PowerCut) error {
 	c.counters.Stops = append(c.counters.Stops, map[string]diskfault.Stop{"fsync": {Calls: call.Nth, File: "1.wal"}}[call.Name])
 	return c.Kill(ctx, "", 0)
 }

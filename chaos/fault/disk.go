@@ -15,10 +15,11 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
-// The disk faults need nodes that run on simulated disks (harness.Disker). The counters of these disks show whether a fault took
+// The disk faults need nodes that run on simulated disks (control.Disker). The counters of these disks show whether a fault took
 // effect.
 const (
 	PowerCut   Kind = "power-cut"
@@ -47,60 +48,60 @@ func registerDiskFault(t Type) {
 
 func init() {
 	// broken registers the disk fault `t`. The function `disk` returns the settings of the simulated disk during the fault.
-	broken := func(t Type, disk func(Fault) harness.Disk) {
+	broken := func(t Type, disk func(Fault) control.Disk) {
 		t.Timeout = diskTimeout
 		if t.Uses == nil {
-			t.Uses = uses(harness.BreakDisks)
+			t.Uses = uses(control.BreakDisks)
 		}
 		t.New = func() Action { return &brokenDisk{disk: disk} }
 		registerDiskFault(t)
 	}
 
 	broken(Type{
-		Kind: DiskFull, Does: "makes writes that need a new block return ENOSPC", Uses: uses(harness.SimulateDisks),
+		Kind: DiskFull, Does: "makes writes that need a new block return ENOSPC", Uses: uses(control.SimulateDisks),
 		Impact: Impact{Nodes: Blocked, Disk: NoSpace}, Draws: []string{"disk-full follower", "disk-full leader"},
-	}, func(Fault) harness.Disk { return harness.Disk{Full: true} })
+	}, func(Fault) control.Disk { return control.Disk{Full: true} })
 
 	// DiskFilled blocks no node, because one that has reserved disk blocks for its log can continue to write. Random schedules do not
 	// choose DiskFilled, because every node would then run on a small disk in memory for the whole run. The fault needs containers,
 	// because local processes share their disk with other programs.
 	broken(Type{
 		Kind: DiskFilled, Does: "fills the disk, a file system of 64 MiB, to the last byte; only with --backend docker",
-		Uses: uses(harness.FillDisks), Impact: Impact{Disk: NoSpace, DiskSize: FilledSize},
-	}, func(Fault) harness.Disk { return harness.Disk{Filled: true} })
+		Uses: uses(control.FillDisks), Impact: Impact{Disk: NoSpace, DiskSize: FilledSize},
+	}, func(Fault) control.Disk { return control.Disk{Filled: true} })
 
 	broken(Type{
-		Kind: DiskHang, Does: "blocks every fsync", Uses: uses(harness.DelaySyncs),
+		Kind: DiskHang, Does: "blocks every fsync", Uses: uses(control.DelaySyncs),
 		Impact: Impact{Nodes: Blocked, Disk: HeldSyncs}, Draws: []string{"disk-hang follower", "disk-hang leader"},
-	}, func(Fault) harness.Disk { return harness.Disk{SyncHang: true} })
+	}, func(Fault) control.Disk { return control.Disk{SyncHang: true} })
 
 	broken(Type{
-		Kind: DiskSlow, Does: "delays each fsync", Uses: withSpread(uses(harness.DelaySyncs)),
+		Kind: DiskSlow, Does: "delays each fsync", Uses: withSpread(uses(control.DelaySyncs)),
 		Draws:  []string{"disk-slow minority", "disk-slow leader"},
 		Impact: Impact{Disk: SlowSyncs, SlowNodes: func(f Fault) bool { return longestDelay(f.Duration("delay"), f.spreads()) >= slow }},
 		Params: []Param{{Name: "delay", Unit: Duration, Default: "100ms", Min: "1ms", Max: "1m", Means: "delay of each fsync"}, delaySpread},
-	}, func(f Fault) harness.Disk { return harness.Disk{SyncDelay: f.Duration("delay"), Spread: f.spreads()} })
+	}, func(f Fault) control.Disk { return control.Disk{SyncDelay: f.Duration("delay"), Spread: f.spreads()} })
 
 	broken(Type{
 		Kind: DiskError, Does: "makes fsync or write return EIO; if the node exits or stops working, it is restarted after the fault",
 		Impact: Impact{Nodes: Ended, Disk: IOErrors},
 		Draws:  []string{"disk-error follower", "disk-error leader", "disk-error follower call=write"},
 		Params: []Param{{Name: "call", Unit: Word, Default: "sync", Words: []string{"sync", "write"}, Means: "the call that fails"}},
-	}, func(f Fault) harness.Disk {
+	}, func(f Fault) control.Disk {
 		if f.Word("call") == "write" {
-			return harness.Disk{WriteError: "EIO"}
+			return control.Disk{WriteError: "EIO"}
 		}
-		return harness.Disk{SyncError: "EIO"}
+		return control.Disk{SyncError: "EIO"}
 	})
 
 	registerDiskFault(Type{
 		Kind: PowerCut, Does: "kills the process, and removes unsynced writes from its disk",
 		Impact: Impact{Nodes: Ended, Disk: LostWrites}, Timeout: diskTimeout, Params: slices.Concat(powerCutParams, []Param{ifParam}, callParams), Check: checkCall,
-		Uses: func(f Fault, _ harness.System) ([]harness.Ability, error) {
+		Uses: func(f Fault, _ harness.System) ([]control.Ability, error) {
 			if f.atCall() {
-				return []harness.Ability{harness.StopAtCalls}, nil
+				return []control.Ability{control.StopAtCalls}, nil
 			}
-			return []harness.Ability{harness.SimulateDisks}, nil
+			return []control.Ability{control.SimulateDisks}, nil
 		},
 		Excludes: []Kind{Loss}, // with packet loss, a node may have written nothing that the power cut can lose
 		Draws: []string{"power-cut follower names=journal", "power-cut leader names=journal",
@@ -126,13 +127,13 @@ func (f Fault) BreaksDisk() bool {
 // background reports whether the fault only sets the time of an fsync. It may last a whole run, and its heal starts no node.
 func (f Fault) background() bool { return f.Kind.DiskHarm() == SlowSyncs && f.Duration("delay") < slow }
 
-type disks map[string]harness.DiskCounters
+type disks map[string]control.DiskCounters
 
 func readDisks(ctx context.Context, i *Injection) (disks, error) {
 	var mu sync.Mutex
 	read := disks{}
 	err := atOnce(i.Nodes, "counters of", func(node string) error {
-		c, err := i.Cluster.(harness.Disker).DiskCounters(ctx, node)
+		c, err := i.Cluster.(control.Disker).DiskCounters(ctx, node)
 		mu.Lock()
 		defer mu.Unlock()
 		if err == nil {
@@ -159,7 +160,7 @@ func settled(ctx context.Context, i *Injection) (read disks, err error) {
 	defer cancel()
 	_ = poll(limited, "", func() (bool, error) { // a timeout is no error here: Verify reports an fsync that is still delayed
 		read, err = readDisks(ctx, i)
-		held := slices.ContainsFunc(slices.Collect(maps.Values(read)), func(c harness.DiskCounters) bool { return c.HeldNow > 0 })
+		held := slices.ContainsFunc(slices.Collect(maps.Values(read)), func(c control.DiskCounters) bool { return c.HeldNow > 0 })
 		return err == nil && !held, nil
 	})
 	return read, err
@@ -168,7 +169,7 @@ func settled(ctx context.Context, i *Injection) (read disks, err error) {
 const settleTime = 15 * time.Second
 
 type brokenDisk struct {
-	disk                         func(Fault) harness.Disk
+	disk                         func(Fault) control.Disk
 	before, begun, during, after disks // disk counters by node; begun, only for DiskFilled: directly after the disk was filled
 }
 
@@ -183,7 +184,7 @@ func (b *brokenDisk) Apply(ctx context.Context, i *Injection) (err error) {
 	if i.order.AtDisk() {
 		return i.armTrap()
 	}
-	err = atOnce(i.Nodes, "disk of", func(node string) error { return i.Cluster.(harness.Disker).SetDisk(ctx, node, b.disk(i.Fault)) })
+	err = atOnce(i.Nodes, "disk of", func(node string) error { return i.Cluster.(control.Disker).SetDisk(ctx, node, b.disk(i.Fault)) })
 	if err == nil && i.Fault.Kind == DiskFilled {
 		b.begun, err = readDisks(ctx, i)
 	}
@@ -220,7 +221,7 @@ const watchdogMin = time.Second
 // noteCause gives a node a reason to end, if the counters of its disk show that the fault has met a call.
 func (b *brokenDisk) noteCause(i *Injection, node string) {
 	cause := exits.Cause{Kind: exits.DiskError, Node: node}
-	calls := func(c harness.DiskCounters) uint64 { return uint64(c.Failed + c.Refused) }
+	calls := func(c control.DiskCounters) uint64 { return uint64(c.Failed + c.Refused) }
 
 	switch harm := i.Fault.Kind.DiskHarm(); {
 	case i.Fault.Kind == DiskFilled: // a write to a mapped file is no call
@@ -228,14 +229,14 @@ func (b *brokenDisk) noteCause(i *Injection, node string) {
 		return
 	case harm == HeldSyncs, i.Fault.canAlarmWatchdog():
 		cause.Kind = exits.HeldSync
-		calls = func(c harness.DiskCounters) uint64 { return uint64(c.Held) }
+		calls = func(c control.DiskCounters) uint64 { return uint64(c.Held) }
 	case harm == SlowSyncs:
 		return
 	}
 
 	before := calls(b.before[node])
 	i.causes = append(i.causes, i.exits().BeginIf(cause, func(ctx context.Context) bool {
-		now, err := i.Cluster.(harness.Disker).DiskCounters(ctx, node)
+		now, err := i.Cluster.(control.Disker).DiskCounters(ctx, node)
 		return err != nil || calls(now) != before
 	}))
 }
@@ -254,7 +255,7 @@ func repairDisk(ctx context.Context, c harness.Cluster, node string) error {
 		if p, err := c.Probe(ctx, node); err == nil && p.State == harness.Exited {
 			return true, nil
 		}
-		last = c.(harness.Disker).SetDisk(ctx, node, harness.Disk{})
+		last = c.(control.Disker).SetDisk(ctx, node, control.Disk{})
 		return last == nil, nil
 	})
 	if missed != nil {
@@ -312,7 +313,7 @@ func killIfStopped(ctx context.Context, i *Injection, node string) error {
 		process, err := i.Cluster.Probe(ctx, node)
 		return err == nil && process.State == harness.Running
 	}
-	_, kills := i.Cluster.(harness.Killer)
+	_, kills := i.Cluster.(control.Killer)
 	_, isApplication := harness.Capability[hasLoad](i.System)
 	isNode := !isApplication && !slices.Contains(i.Services, node)
 	if !kills || !isNode || !runs() {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // A disk fault that affected no call must not count as a fault that the store survived.
@@ -14,20 +15,20 @@ func TestADiskFaultNeedsCountedDiskCallsAsEvidence(t *testing.T) {
 	gaveUp := Observations{Before: probes(running), During: probes(harness.Probe{State: harness.Exited, Exit: 1}), After: probes(reborn)}
 	refusedAll := alive
 	refusedAll.ApplyError, refusedAll.Unsupported = "the nodes have no simulated disks", true
-	at := func(c harness.DiskCounters) disks { return disks{"n1": c} }
+	at := func(c control.DiskCounters) disks { return disks{"n1": c} }
 	cut := func(lost, kept uint64) Action {
-		return &powerCut{before: at(harness.DiskCounters{Lost: 7}), after: at(harness.DiskCounters{Lost: 7 + lost, LostSec: 1, KeptSec: kept, Cuts: 1})}
+		return &powerCut{before: at(control.DiskCounters{Lost: 7}), after: at(control.DiskCounters{Lost: 7 + lost, LostSec: 1, KeptSec: kept, Cuts: 1})}
 	}
-	broken := func(during, after harness.DiskCounters) Action {
-		return &brokenDisk{before: at(harness.DiskCounters{Held: 3, Refused: 3, Failed: 3}), during: at(during), after: at(after)}
+	broken := func(during, after control.DiskCounters) Action {
+		return &brokenDisk{before: at(control.DiskCounters{Held: 3, Refused: 3, Failed: 3}), during: at(during), after: at(after)}
 	}
-	filled := func(begun disks, during, after harness.DiskCounters) Action {
-		return &brokenDisk{before: at(harness.DiskCounters{Room: 900}), begun: begun, during: at(during), after: at(after)}
+	filled := func(begun disks, during, after control.DiskCounters) Action {
+		return &brokenDisk{before: at(control.DiskCounters{Room: 900}), begun: begun, during: at(during), after: at(after)}
 	}
-	none := at(harness.DiskCounters{})
+	none := at(control.DiskCounters{})
 	flipped := func(n uint64, refused map[string]int) Action {
-		return &bitFlip{before: at(harness.DiskCounters{}), refused: refused,
-			after: at(harness.DiskCounters{Flipped: n, Flips: make([]harness.Flip, n)})}
+		return &bitFlip{before: at(control.DiskCounters{}), refused: refused,
+			after: at(control.DiskCounters{Flipped: n, Flips: make([]control.Flip, n)})}
 	}
 	for _, c := range []struct {
 		name   string
@@ -38,33 +39,33 @@ func TestADiskFaultNeedsCountedDiskCallsAsEvidence(t *testing.T) {
 		says   string
 	}{
 		{"power cut that lost bytes", "power-cut n1", cut(512, 0), died, Verified, "n1 lost 512 bytes in 1 sector"},
-		{"power cut after a failed fsync", "power-cut n1", &powerCut{before: none, after: at(harness.DiskCounters{Lost: 1024, LostSec: 2, LostFailed: 1, Cuts: 1})}, died, Verified,
+		{"power cut after a failed fsync", "power-cut n1", &powerCut{before: none, after: at(control.DiskCounters{Lost: 1024, LostSec: 2, LostFailed: 1, Cuts: 1})}, died, Verified,
 			"in 2 sectors, of which a failed fsync had left 1 unwritten"},
 		{"power cut that lost nothing", "power-cut n1", cut(0, 0), died, Indeterminate, "no disk lost a written byte"},
-		{"power cut that lost only a file name", "power-cut n1", &powerCut{before: at(harness.DiskCounters{}), after: at(harness.DiskCounters{LostNames: 1, Cuts: 1})}, died, Indeterminate,
+		{"power cut that lost only a file name", "power-cut n1", &powerCut{before: at(control.DiskCounters{}), after: at(control.DiskCounters{LostNames: 1, Cuts: 1})}, died, Indeterminate,
 			"observed: n1 lost 0 bytes in 0 sectors, and 1 change in a directory that was not fsynced"},
 		{"power cut that did not kill the node", "power-cut n1", cut(512, 0), alive, Indeterminate, "not ended by SIGKILL"},
 		{"power cut without disk counters", "power-cut n1", &powerCut{}, died, Indeterminate, "could not be read"},
 		{"power cut that kept a part of a write", "power-cut n1 keep=some", cut(512, 1), died, Verified, "and kept 1"},
 		{"power cut that kept no part of the torn write", "power-cut n1 keep=some", cut(512, 0), died, Indeterminate, "no write was torn"},
-		{"full disk that refused", "disk-full n1", broken(harness.DiskCounters{Refused: 5}, harness.DiskCounters{}), alive, Verified, "the disk of n1 refused 2 calls"},
-		{"full disk that refused nothing", "disk-full n1", broken(harness.DiskCounters{Refused: 3}, harness.DiskCounters{}), alive, Indeterminate, "refused no call"},
-		{"filled disk that refused", "disk-filled n1", filled(none, harness.DiskCounters{Refused: 2}, harness.DiskCounters{Room: 9}), alive, Verified, "n1 had 0 bytes free; its disk refused 2 calls"},
-		{"filled disk that refused nothing", "disk-filled n1", filled(none, harness.DiskCounters{}, harness.DiskCounters{Room: 9}), alive, Indeterminate, "refused no call"},
-		{"filled disk without counters after the filling", "disk-filled n1", filled(nil, harness.DiskCounters{Refused: 2}, harness.DiskCounters{Room: 9}), alive, Indeterminate, "was not full"},
-		{"filled disk with a freed page", "disk-filled n1", filled(at(harness.DiskCounters{Room: 8}), harness.DiskCounters{Refused: 2}, harness.DiskCounters{Room: 9}), alive, Verified, "n1 had 8 bytes free"},
-		{"filled disk that still has free space", "disk-filled n1", filled(at(harness.DiskCounters{Room: 9}), harness.DiskCounters{Refused: 2}, harness.DiskCounters{Room: 9}), alive, Indeterminate, "9 bytes were free"},
-		{"filled disk that is full after the heal", "disk-filled n1", filled(none, harness.DiskCounters{Refused: 2}, none["n1"]), alive, Indeterminate, "full after the heal"},
-		{"hung disk", "disk-hang n1", broken(harness.DiskCounters{Held: 4, HeldNow: 1}, harness.DiskCounters{}), alive, Verified, "n1 waited"},
-		{"hung disk that held nothing", "disk-hang n1", broken(harness.DiskCounters{Held: 4}, harness.DiskCounters{}), alive, Indeterminate, "was waiting at the end"},
-		{"hung disk that hangs after the heal", "disk-hang n1", broken(harness.DiskCounters{HeldNow: 1}, harness.DiskCounters{HeldNow: 1}), alive, Indeterminate, "still waits after the heal"},
-		{"hung disk of a node that also writes with io_uring", "disk-hang n1", broken(harness.DiskCounters{HeldNow: 1, Unseen: true}, harness.DiskCounters{}), alive, Indeterminate, "n1 writes files with io_uring"},
-		{"hung disk of a node with an unreadable io_uring", "disk-hang n1", broken(harness.DiskCounters{HeldNow: 1, Unreadable: true}, harness.DiskCounters{}), alive, Indeterminate, "n1 may write files with io_uring"},
-		{"slow disk", "disk-slow n1", broken(harness.DiskCounters{Held: 9}, harness.DiskCounters{}), alive, Verified, "6 fsyncs of n1 delayed"},
-		{"slow disk that delayed nothing", "disk-slow n1", broken(harness.DiskCounters{Held: 3}, harness.DiskCounters{}), alive, Indeterminate, "no fsync of n1 was delayed"},
-		{"disk error that ended the node", "disk-error n1", broken(harness.DiskCounters{Failed: 4}, harness.DiskCounters{}), gaveUp, Verified, "ended with exit code 1"},
-		{"disk error that no call received", "disk-error n1", broken(harness.DiskCounters{Failed: 3}, harness.DiskCounters{}), alive, Indeterminate, "no disk call of n1 failed"},
-		{"the nodes have no simulated disks", "disk-error n1", broken(harness.DiskCounters{}, harness.DiskCounters{}), refusedAll, Skipped, "the nodes have no simulated disks"},
+		{"full disk that refused", "disk-full n1", broken(control.DiskCounters{Refused: 5}, control.DiskCounters{}), alive, Verified, "the disk of n1 refused 2 calls"},
+		{"full disk that refused nothing", "disk-full n1", broken(control.DiskCounters{Refused: 3}, control.DiskCounters{}), alive, Indeterminate, "refused no call"},
+		{"filled disk that refused", "disk-filled n1", filled(none, control.DiskCounters{Refused: 2}, control.DiskCounters{Room: 9}), alive, Verified, "n1 had 0 bytes free; its disk refused 2 calls"},
+		{"filled disk that refused nothing", "disk-filled n1", filled(none, control.DiskCounters{}, control.DiskCounters{Room: 9}), alive, Indeterminate, "refused no call"},
+		{"filled disk without counters after the filling", "disk-filled n1", filled(nil, control.DiskCounters{Refused: 2}, control.DiskCounters{Room: 9}), alive, Indeterminate, "was not full"},
+		{"filled disk with a freed page", "disk-filled n1", filled(at(control.DiskCounters{Room: 8}), control.DiskCounters{Refused: 2}, control.DiskCounters{Room: 9}), alive, Verified, "n1 had 8 bytes free"},
+		{"filled disk that still has free space", "disk-filled n1", filled(at(control.DiskCounters{Room: 9}), control.DiskCounters{Refused: 2}, control.DiskCounters{Room: 9}), alive, Indeterminate, "9 bytes were free"},
+		{"filled disk that is full after the heal", "disk-filled n1", filled(none, control.DiskCounters{Refused: 2}, none["n1"]), alive, Indeterminate, "full after the heal"},
+		{"hung disk", "disk-hang n1", broken(control.DiskCounters{Held: 4, HeldNow: 1}, control.DiskCounters{}), alive, Verified, "n1 waited"},
+		{"hung disk that held nothing", "disk-hang n1", broken(control.DiskCounters{Held: 4}, control.DiskCounters{}), alive, Indeterminate, "was waiting at the end"},
+		{"hung disk that hangs after the heal", "disk-hang n1", broken(control.DiskCounters{HeldNow: 1}, control.DiskCounters{HeldNow: 1}), alive, Indeterminate, "still waits after the heal"},
+		{"hung disk of a node that also writes with io_uring", "disk-hang n1", broken(control.DiskCounters{HeldNow: 1, Unseen: true}, control.DiskCounters{}), alive, Indeterminate, "n1 writes files with io_uring"},
+		{"hung disk of a node with an unreadable io_uring", "disk-hang n1", broken(control.DiskCounters{HeldNow: 1, Unreadable: true}, control.DiskCounters{}), alive, Indeterminate, "n1 may write files with io_uring"},
+		{"slow disk", "disk-slow n1", broken(control.DiskCounters{Held: 9}, control.DiskCounters{}), alive, Verified, "6 fsyncs of n1 delayed"},
+		{"slow disk that delayed nothing", "disk-slow n1", broken(control.DiskCounters{Held: 3}, control.DiskCounters{}), alive, Indeterminate, "no fsync of n1 was delayed"},
+		{"disk error that ended the node", "disk-error n1", broken(control.DiskCounters{Failed: 4}, control.DiskCounters{}), gaveUp, Verified, "ended with exit code 1"},
+		{"disk error that no call received", "disk-error n1", broken(control.DiskCounters{Failed: 3}, control.DiskCounters{}), alive, Indeterminate, "no disk call of n1 failed"},
+		{"the nodes have no simulated disks", "disk-error n1", broken(control.DiskCounters{}, control.DiskCounters{}), refusedAll, Skipped, "the nodes have no simulated disks"},
 		{"bit flip that the node refused", "bit-flip n1", flipped(1, map[string]int{"n1": 1}), died, Verified, "refused to start with exit code 1"},
 		{"bit flip that the node did not notice", "bit-flip n1", flipped(1, nil), died, Verified, "started with the changed log"},
 		{"bit flip that changed no bit", "bit-flip n1", flipped(0, map[string]int{"n1": 1}), died, Indeterminate, "no bit of n1 was flipped"},

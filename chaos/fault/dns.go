@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // DNS disturbs how the targets find other computers by name. Connections that exist already continue.
@@ -26,7 +26,7 @@ func init() {
 			{Name: "address", Unit: Text, Default: "other",
 				Means: "address in wrong answers; other: the address of another node or service"},
 		},
-		Impact: Impact{BadLinks: true, SlowClients: always}, Uses: uses(harness.ChangeNames), Check: checkDNS,
+		Impact: Impact{BadLinks: true, SlowClients: always}, Uses: uses(control.ChangeNames), Check: checkDNS,
 		New: func() Action { return &dns{link{shape: dnsShape}} },
 	})
 }
@@ -48,8 +48,8 @@ func checkDNS(f Fault) error {
 	return nil
 }
 
-func dnsShape(f Fault) harness.Shape {
-	s := harness.Shape{Names: f.Word("name")}
+func dnsShape(f Fault) control.Shape {
+	s := control.Shape{Names: f.Word("name")}
 	switch answer := f.Word("answer"); answer {
 	case "none":
 		s.Loss = 1
@@ -67,14 +67,14 @@ type dns struct{ link }
 
 func (d *dns) Prepare(_ context.Context, i *Injection) error {
 	for _, node := range i.Nodes {
-		d.links = append(d.links, harness.Link{From: harness.NameServers, To: node})
+		d.links = append(d.links, control.Link{From: control.NameServers, To: node})
 	}
 	return nil
 }
 
 // Verify requires that each target has looked up a name. A program that keeps its connections, or that stores addresses, looks up none.
 func (d *dns) Verify(i *Injection, f *Findings) {
-	var sum harness.Passed
+	var sum control.Passed
 	for _, link := range d.links {
 		passed, found := d.passed[link]
 		f.Require(found, "no rule for the answers to %s was found", link.To)

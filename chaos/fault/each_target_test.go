@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // verifying is a fault type that has only a method Verify.
@@ -57,23 +58,23 @@ func TestAFaultWithoutATargetIsAnErrorAndIsNeverProven(t *testing.T) {
 }
 
 func TestTheTrafficOfOneTargetProvesNothingAtAnother(t *testing.T) {
-	first, second := harness.Link{From: "n1", To: "n3"}, harness.Link{From: "n2", To: "n3"}
-	shaped := func(f Fault, atFirst, atSecond harness.Passed) *link {
+	first, second := control.Link{From: "n1", To: "n3"}, control.Link{From: "n2", To: "n3"}
+	shaped := func(f Fault, atFirst, atSecond control.Passed) *link {
 		l := f.Kind.Type().New().(*link)
-		l.links, l.passed = []harness.Link{first, second}, map[harness.Link]harness.Passed{first: atFirst, second: atSecond}
+		l.links, l.passed = []control.Link{first, second}, map[control.Link]control.Passed{first: atFirst, second: atSecond}
 		return l
 	}
 	loss, reset, names := parse(t, "loss n1,n2"), parse(t, "reset n1,n2"), parse(t, "dns n1,n2")
-	answers := []harness.Link{{From: harness.NameServers, To: "n1"}, {From: harness.NameServers, To: "n2"}}
+	answers := []control.Link{{From: control.NameServers, To: "n1"}, {From: control.NameServers, To: "n2"}}
 	for _, c := range []struct {
 		fault  Fault
 		action Action
 		lacks  string
 	}{
-		{loss, shaped(loss, harness.Passed{Packets: 1000, Lost: 200}, harness.Passed{}), "no packets were sent on the links of n2"},
-		{loss, shaped(loss, harness.Passed{Packets: 1000, Lost: 400}, harness.Passed{Packets: 1000}), "none of the 1,000 packets of n2"},
-		{reset, shaped(reset, harness.Passed{Packets: 9, Reset: 1}, harness.Passed{Packets: 9}), "none of the 9 packets of n2"},
-		{names, &dns{link{links: answers, passed: map[harness.Link]harness.Passed{answers[0]: {Packets: 3, Lost: 3}, answers[1]: {}}}}, "n2 looked up no name"},
+		{loss, shaped(loss, control.Passed{Packets: 1000, Lost: 200}, control.Passed{}), "no packets were sent on the links of n2"},
+		{loss, shaped(loss, control.Passed{Packets: 1000, Lost: 400}, control.Passed{Packets: 1000}), "none of the 1,000 packets of n2"},
+		{reset, shaped(reset, control.Passed{Packets: 9, Reset: 1}, control.Passed{Packets: 9}), "none of the 9 packets of n2"},
+		{names, &dns{link{links: answers, passed: map[control.Link]control.Passed{answers[0]: {Packets: 3, Lost: 3}, answers[1]: {}}}}, "n2 looked up no name"},
 		{parse(t, "command n1,n2"), &command{names: []string{"a"}, results: map[string]*executions{"a": {ok: 1, at: []string{"n1"}}}}, "no command succeeded at n2"},
 	} {
 		e := atTwo(c.fault, c.action)

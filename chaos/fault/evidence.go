@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Outcome says whether a fault took effect.
@@ -72,7 +73,7 @@ type Observations struct {
 }
 
 // DropUnit names what the cluster counts when a cut link drops traffic, for example "packets".
-func DropUnit(c harness.Cluster) string { return dropUnit(harness.Relayed(c)) }
+func DropUnit(c harness.Cluster) string { return dropUnit(control.Relayed(c)) }
 
 func dropUnit(relayed bool) string {
 	if relayed { // the proxy of the lab knows no packets

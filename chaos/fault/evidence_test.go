@@ -14,6 +14,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/attempt"
 	"raftlab/harness/systems/httpkv"
+	"raftlab/internal/harness/control"
 )
 
 var (
@@ -27,8 +28,8 @@ var (
 
 func probes(p harness.Probe) map[string]harness.Probe { return map[string]harness.Probe{"n1": p} }
 
-func rules(packets uint64) map[harness.Link]uint64 {
-	return map[harness.Link]uint64{{From: "n1", To: "n2"}: packets, {From: "n2", To: "n1"}: 0}
+func rules(packets uint64) map[control.Link]uint64 {
+	return map[control.Link]uint64{{From: "n1", To: "n2"}: packets, {From: "n2", To: "n1"}: 0}
 }
 
 // evidenceOf returns the evidence of a fault at n1 in a cluster of two nodes.
@@ -62,22 +63,22 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 	died := Observations{Before: probes(running), During: probes(killed), After: probes(reborn)}
 	slept := Observations{Before: probes(running), During: probes(stopped), After: probes(running)}
 	with := func(o Observations, change func(*Observations)) Observations { change(&o); return o }
-	cut := func(dropped, left map[harness.Link]uint64) Action {
+	cut := func(dropped, left map[control.Link]uint64) Action {
 		return &partition{links: isolate(Fault{}, []string{"n1"}, []string{"n1", "n2"}), dropped: dropped, left: left}
 	}
 	bit := cut(rules(214), nil)
-	shaped := func(k Kind, p harness.Passed, left map[harness.Link]harness.Passed) (Fault, Action) {
+	shaped := func(k Kind, p control.Passed, left map[control.Link]control.Passed) (Fault, Action) {
 		f, err := ParseFault(string(k))
 		if err != nil {
 			t.Fatal(err)
 		}
 		a := k.Type().New().(*link)
 		a.links, a.left = touching([]string{"n1", "n2"}, []string{"n1"}), left
-		a.passed = map[harness.Link]harness.Passed{a.links[0]: p, a.links[1]: {}}
+		a.passed = map[control.Link]control.Passed{a.links[0]: p, a.links[1]: {}}
 		return f, a
 	}
 	panicked := func(o *Observations) { o.After = probes(harness.Probe{State: harness.Exited, Exit: 2}) }
-	some := harness.Passed{Packets: 1000, Bytes: 64 << 10, Released: 1000}
+	some := control.Passed{Packets: 1000, Bytes: 64 << 10, Released: 1000}
 	for _, c := range []struct {
 		name   string
 		action Action
@@ -146,64 +147,64 @@ func TestEachFaultNeedsObservationsOfItsEffect(t *testing.T) {
 	wantEvidence(t, Fault{Kind: PowerOff}, moved(PowerOff, here), died, Verified, "n1 lost its machine node2")
 	wantEvidence(t, Fault{Kind: PowerOff}, moved(PowerOff, here), alive, Indeterminate, "n1 was not restarted")
 
-	asked := func(change func(*harness.Passed)) harness.Passed { p := some; change(&p); return p }
+	asked := func(change func(*control.Passed)) control.Passed { p := some; change(&p); return p }
 	for _, c := range []struct {
 		kind Kind
-		seen harness.Passed
+		seen control.Passed
 		want Outcome
 		says string
 	}{
-		{Loss, asked(func(p *harness.Passed) { p.Lost = 190 }), Verified, "1,000 packets on 2 links: 190 lost"},
+		{Loss, asked(func(p *control.Passed) { p.Lost = 190 }), Verified, "1,000 packets on 2 links: 190 lost"},
 		{Loss, some, Indeterminate, "no packets were lost"},
-		{Loss, asked(func(p *harness.Passed) { p.Lost = 20 }), Indeterminate, "only 20 of 1,000 packets were lost, not 20%"},
-		{Loss, harness.Passed{}, Indeterminate, "no packets were sent"},
-		{Delay, asked(func(p *harness.Passed) { p.Held = 51 * time.Second }), Verified, "delayed by 51ms on average"},
-		{Delay, asked(func(p *harness.Passed) { p.Held, p.Overflowed = 51*time.Second, 7 }), Verified, "51ms on average, 7 more lost because the queue of the lab was full"},
-		{Delay, asked(func(p *harness.Passed) { p.Held = 20 * time.Second }), Indeterminate, "delayed by 20ms, not by 50ms"},
-		{Bandwidth, asked(func(p *harness.Passed) { p.Held = 2 * time.Second }), Verified, "delayed by 2ms"},
+		{Loss, asked(func(p *control.Passed) { p.Lost = 20 }), Indeterminate, "only 20 of 1,000 packets were lost, not 20%"},
+		{Loss, control.Passed{}, Indeterminate, "no packets were sent"},
+		{Delay, asked(func(p *control.Passed) { p.Held = 51 * time.Second }), Verified, "delayed by 51ms on average"},
+		{Delay, asked(func(p *control.Passed) { p.Held, p.Overflowed = 51*time.Second, 7 }), Verified, "51ms on average, 7 more lost because the queue of the lab was full"},
+		{Delay, asked(func(p *control.Passed) { p.Held = 20 * time.Second }), Indeterminate, "delayed by 20ms, not by 50ms"},
+		{Bandwidth, asked(func(p *control.Passed) { p.Held = 2 * time.Second }), Verified, "delayed by 2ms"},
 		{Bandwidth, some, Indeterminate, "delayed by 0s, not by 1ms"},
-		{Reorder, asked(func(p *harness.Passed) { p.Reordered = 3 }), Verified, "3 reordered"},
+		{Reorder, asked(func(p *control.Passed) { p.Reordered = 3 }), Verified, "3 reordered"},
 		{Reorder, some, Indeterminate, "no packets were reordered"},
-		{Duplicate, asked(func(p *harness.Passed) { p.Duplicated = 240 }), Verified, "240 duplicated"},
-		{Duplicate, asked(func(p *harness.Passed) { p.Duplicated = 10 }), Indeterminate, "only 10 of 1,000"},
-		{Reset, asked(func(p *harness.Passed) { p.Reset = 4 }), Verified, "1,000 packets on 2 links: 4 connections reset"},
+		{Duplicate, asked(func(p *control.Passed) { p.Duplicated = 240 }), Verified, "240 duplicated"},
+		{Duplicate, asked(func(p *control.Passed) { p.Duplicated = 10 }), Indeterminate, "only 10 of 1,000"},
+		{Reset, asked(func(p *control.Passed) { p.Reset = 4 }), Verified, "1,000 packets on 2 links: 4 connections reset"},
 		{Reset, some, Indeterminate, "no connection was reset"},
-		{Truncate, asked(func(p *harness.Passed) { p.Ended = 1 }), Verified, "1 connection ended after 4KiB"},
+		{Truncate, asked(func(p *control.Passed) { p.Ended = 1 }), Verified, "1 connection ended after 4KiB"},
 		{Truncate, some, Indeterminate, "no connection carried 4KiB in one direction, so none ended"},
 	} {
 		f, a := shaped(c.kind, c.seen, nil)
 		wantEvidence(t, f, a, alive, c.want, c.says)
 	}
-	f, a := shaped(Loss, asked(func(p *harness.Passed) { p.Lost = 190 }), map[harness.Link]harness.Passed{{From: "n1", To: "n2"}: some})
+	f, a := shaped(Loss, asked(func(p *control.Passed) { p.Lost = 190 }), map[control.Link]control.Passed{{From: "n1", To: "n2"}: some})
 	wantEvidence(t, f, a, alive, Indeterminate, "1 link still disturbed after the heal")
-	delete(a.(*link).passed, harness.Link{From: "n2", To: "n1"})
+	delete(a.(*link).passed, control.Link{From: "n2", To: "n1"})
 	wantEvidence(t, f, a, alive, Indeterminate, "no rule that disturbs packets was found for n2 → n1")
 
-	named := func(text string, p harness.Passed) (Fault, Action) {
+	named := func(text string, p control.Passed) (Fault, Action) {
 		f := parse(t, text)
-		to := harness.Link{From: harness.NameServers, To: "n1"}
-		return f, &dns{link{links: []harness.Link{to}, passed: map[harness.Link]harness.Passed{to: p}}}
+		to := control.Link{From: control.NameServers, To: "n1"}
+		return f, &dns{link{links: []control.Link{to}, passed: map[control.Link]control.Passed{to: p}}}
 	}
 	for _, c := range []struct {
 		fault string
-		seen  harness.Passed
+		seen  control.Passed
 		want  Outcome
 		says  string
 	}{
-		{"dns n1", harness.Passed{Packets: 3, Lost: 3}, Verified, "3 answers of name servers lost"},
-		{"dns n1 name=db*", harness.Passed{}, Indeterminate, "they looked up no name that matches db*"},
-		{"dns n1 answer=late", harness.Passed{Packets: 1, Released: 1, Held: 2 * time.Second}, Verified, "1 answer of name servers delayed by 2s"},
-		{"dns n1 answer=late", harness.Passed{Packets: 2}, Verified, "2 answers of name servers held until the heal"},
-		{"dns n1 answer=late", harness.Passed{Packets: 1, Released: 1, Held: time.Second}, Indeterminate, "delayed by 1s, not by 2s"},
-		{"dns n1 answer=wrong", harness.Passed{Packets: 2, Changed: 1}, Verified, "1 of 2 answers of name servers changed"},
-		{"dns n1 answer=nxdomain", harness.Passed{Packets: 2}, Indeterminate, "no answer was changed"},
+		{"dns n1", control.Passed{Packets: 3, Lost: 3}, Verified, "3 answers of name servers lost"},
+		{"dns n1 name=db*", control.Passed{}, Indeterminate, "they looked up no name that matches db*"},
+		{"dns n1 answer=late", control.Passed{Packets: 1, Released: 1, Held: 2 * time.Second}, Verified, "1 answer of name servers delayed by 2s"},
+		{"dns n1 answer=late", control.Passed{Packets: 2}, Verified, "2 answers of name servers held until the heal"},
+		{"dns n1 answer=late", control.Passed{Packets: 1, Released: 1, Held: time.Second}, Indeterminate, "delayed by 1s, not by 2s"},
+		{"dns n1 answer=wrong", control.Passed{Packets: 2, Changed: 1}, Verified, "1 of 2 answers of name servers changed"},
+		{"dns n1 answer=nxdomain", control.Passed{Packets: 2}, Indeterminate, "no answer was changed"},
 	} {
 		f, a := named(c.fault, c.seen)
 		wantEvidence(t, f, a, alive, c.want, c.says)
 	}
 
 	clients := func(asked uint64) *clientCut {
-		return &clientCut{partition{dropped: map[harness.Link]uint64{{From: harness.ClientSide, To: "n1"}: asked, {From: "n1", To: harness.ClientSide}: 0}}}
+		return &clientCut{partition{dropped: map[control.Link]uint64{{From: control.ClientSide, To: "n1"}: asked, {From: "n1", To: control.ClientSide}: 0}}}
 	}
 	wantEvidence(t, Fault{Kind: ClientCut}, clients(7), alive, Verified, "7 chunks of data to or from clients")
 	wantEvidence(t, Fault{Kind: ClientCut}, clients(0), alive, Indeterminate, "no client sent a request to n1")
@@ -233,12 +234,12 @@ func wantEvidence(t *testing.T, fault Fault, a Action, seen Observations, want O
 // seconds later.
 type limited struct {
 	harness.Cluster
-	harness.Limiter
+	control.Limiter
 	began time.Time
 }
 
-func (l limited) Memory(context.Context, string) (harness.Memory, error) {
-	return harness.Memory{Killed: l.began.Add(4 * time.Second)}, nil
+func (l limited) Memory(context.Context, string) (control.Memory, error) {
+	return control.Memory{Killed: l.began.Add(4 * time.Second)}, nil
 }
 func (limited) LimitMemory(context.Context, string, uint64) error { return nil }
 func (l limited) Probe(context.Context, string) (harness.Probe, error) {
@@ -252,7 +253,7 @@ func TestANodeCountsAsKilledOnlyUntilItRunsAgain(t *testing.T) {
 		if err := errors.Join(m.Apply(t.Context(), i), m.Heal(t.Context(), i)); err != nil {
 			t.Fatal(err)
 		}
-		if want := (harness.Interval{From: 64 * time.Second, To: 66 * time.Second}); i.Killed["n1"] != want {
+		if want := (control.Interval{From: 64 * time.Second, To: 66 * time.Second}); i.Killed["n1"] != want {
 			t.Errorf("the record says that n1 was killed during %v, want %v", i.Killed["n1"], want)
 		}
 	})

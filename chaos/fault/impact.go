@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Impact describes how a fault affects the cluster while it is in force. The schedule, the availability check and the coverage
@@ -15,7 +15,7 @@ import (
 type Impact struct {
 	Nodes State
 	// Cut returns the links that the fault f cuts if its targets are `nodes`. Cut is nil if the fault type cuts no links.
-	Cut      func(f Fault, nodes, members []string) []harness.Link
+	Cut      func(f Fault, nodes, members []string) []control.Link
 	BadLinks bool // links still carry packets, but delay or lose some
 	Clients  bool // clients cannot reach the target nodes
 	Limits   bool // the kernel gives the target nodes less CPU time or memory
@@ -125,7 +125,7 @@ func (f Fault) MayRestart() bool {
 // are only slow.
 type Effect struct {
 	Down []string       `json:"down,omitempty"` // nodes that cannot vote or replicate
-	Cut  []harness.Link `json:"cut,omitempty"`  // links that carry no packets, by direction
+	Cut  []control.Link `json:"cut,omitempty"`  // links that carry no packets, by direction
 	// Services lists the services of the cluster that are not nodes, if a fault in force concerns at least one of them.
 	Services []string `json:"services,omitempty"`
 }

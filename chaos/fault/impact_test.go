@@ -3,7 +3,7 @@ package fault
 import (
 	"testing"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestElectableNeedsANodeThatCanHaveAllEntries(t *testing.T) {
@@ -26,7 +26,7 @@ func TestElectableNeedsANodeThatCanHaveAllEntries(t *testing.T) {
 		"one node reaches a majority, but the leader is down":       {star.And(Effect{Down: []string{"n1"}}), false},
 		"a ring with a leader that cannot send":                     {ring.And(cut("one-way n1", "n1")), false},
 		"no node reaches a majority":                                {Effect{Down: []string{"n1", "n2", "n3"}}, false},
-		"a follower is cut off, and another link of the leader too": {cut("partition n5", "n5").And(Effect{Cut: []harness.Link{{From: "n1", To: "n4"}}}), true},
+		"a follower is cut off, and another link of the leader too": {cut("partition n5", "n5").And(Effect{Cut: []control.Link{{From: "n1", To: "n4"}}}), true},
 	} {
 		if got := c.effect.Electable("n1", members); got != c.want {
 			t.Errorf("%s: Electable is %v, want %v: %+v", name, got, c.want, c.effect.Cut)

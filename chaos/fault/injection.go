@@ -17,6 +17,9 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sleep"
 )
 
@@ -40,11 +43,11 @@ type Record struct {
 	InForce  time.Duration `json:"in_force_ns"`
 	To       time.Duration `json:"to_ns"`     // when the heal began
 	HealedAt time.Duration `json:"undone_ns"` // when the heal was complete or had failed
-	// ResentAt is the time by which TCP had sent again what the fault had dropped, if the backend knows it (harness.Retransmitter).
+	// ResentAt is the time by which TCP had sent again what the fault had dropped, if the backend knows it (control.Retransmitter).
 	ResentAt time.Duration `json:"resent_ns,omitempty"`
 	// Killed contains the nodes that the kernel has killed during the fault `memory`. Each interval begins with the first kill, and
 	// ends with the last start of the node. The end is zero if the node did not start again.
-	Killed map[string]harness.Interval `json:"killed,omitempty"`
+	Killed map[string]control.Interval `json:"killed,omitempty"`
 	// Refusals are the parts of logs that nodes wrote while they refused to run with damaged files.
 	Refusals []Refusal `json:"refusals,omitempty"`
 	// Executions lists what the fault `command` has executed, in the order of the answers.
@@ -76,7 +79,7 @@ type Record struct {
 
 // RefusedCommand is a command, such as "add n3", that the lab has repeated for some time without success.
 type RefusedCommand struct {
-	harness.Interval
+	control.Interval
 	Command string `json:"command"`
 	Error   string `json:"error,omitempty"` // of the last try
 }
@@ -125,10 +128,10 @@ type Injection struct {
 	Record
 	Cluster harness.Cluster
 	System  harness.System
-	Front   *proxy.Clients   // the proxy between clients and nodes; nil if no fault in the schedule needs it
-	Load    *harness.Load    // the clients; nil if the fault is injected by hand
-	Monitor *harness.Monitor // on the clock of the history; may be nil
-	Random  *rand.Rand       // seeded with the seed of the run and the number of the fault
+	Front   *proxy.Clients      // the proxy between clients and nodes; nil if no fault in the schedule needs it
+	Load    *loadgen.Load       // the clients; nil if the fault is injected by hand
+	Monitor *monitoring.Monitor // on the clock of the history; may be nil
+	Random  *rand.Rand          // seeded with the seed of the run and the number of the fault
 	Seen    Observations
 	// Patience returns how long a stall must last until the rule of progress can decide. A chain keeps a stalled situation for so long.
 	// It is nil if the fault is injected by hand.
@@ -169,7 +172,7 @@ func (i *Injection) Prepare(ctx context.Context) error {
 	if i.order.Does == chain.Fast {
 		i.action = &simulatedClock{}
 	}
-	i.Seen.Relayed = harness.Relayed(i.Cluster)
+	i.Seen.Relayed = control.Relayed(i.Cluster)
 	var err, unread error
 	i.Seen.Before, err = Probe(ctx, i.Cluster, i.Nodes)
 	i.stops, unread = readStops(ctx, i)
@@ -237,7 +240,7 @@ func (i *Injection) Heal(ctx context.Context) error {
 	}
 	i.endCauses()
 	i.Seen.HealError = humanize.Error(err)
-	i.Seen.Gone = Except(i.Nodes, harness.Names(i.Cluster))
+	i.Seen.Gone = Except(i.Nodes, control.Names(i.Cluster))
 	var probed error
 	i.Seen.After, probed = Probe(ctx, i.Cluster, i.Nodes)
 	return errors.Join(err, probed)
@@ -305,7 +308,7 @@ func eachEndpoint(ctx context.Context, i *Injection, what string, do func(node, 
 
 // atOnce is like the function each, but calls `do` for all nodes at the same time.
 func atOnce(nodes []string, what string, do func(node string) error) error {
-	return harness.Parallel(nodes, func(node string) error { return each([]string{node}, what, do) })
+	return control.Parallel(nodes, func(node string) error { return each([]string{node}, what, do) })
 }
 
 // poll calls the function done repeatedly, until done returns true or an error. If ctx ends first, poll returns an error that

@@ -7,20 +7,21 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // slowAgents is a cluster whose engine needs some time to start the agent that cuts a link.
 type slowAgents struct {
 	harness.Cluster
-	harness.Networker
+	control.Networker
 	needs time.Duration
 }
 
-func (slowAgents) Abilities() harness.Abilities {
-	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.CutLinks: {}, harness.DirectLinks: {}}}
+func (slowAgents) Abilities() control.Abilities {
+	return control.Abilities{Offers: map[control.Ability]control.Offer{control.CutLinks: {}, control.DirectLinks: {}}}
 }
 
-func (c slowAgents) Cut(ctx context.Context, _ []harness.Link) (harness.Cut, error) {
+func (c slowAgents) Cut(ctx context.Context, _ []control.Link) (control.Cut, error) {
 	select {
 	case <-time.After(c.needs):
 		return nil, nil

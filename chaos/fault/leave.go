@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -19,7 +20,7 @@ func init() {
 	Register(Type{
 		Kind: Leave, Does: "removes a node from the cluster with a command of the system, and adds it again",
 		Impact: Impact{Nodes: Removed, Members: Rejoins}, Timeout: changeTimeout + ProbeTimeout, Target: Follower,
-		Uses: func(_ Fault, s harness.System) ([]harness.Ability, error) {
+		Uses: func(_ Fault, s harness.System) ([]control.Ability, error) {
 			if s != nil && !(harness.Performs(s, harness.RemoveTask) && harness.Performs(s, harness.AddTask) &&
 				harness.Performs(s, harness.MemberTask)) {
 				return nil, fmt.Errorf("%s has no commands remove, add and member (%s): %w",
@@ -68,7 +69,7 @@ func (l *leave) Heal(ctx context.Context, i *Injection) error {
 		err := completeChange(ctx, i, l.additions[node], Except(i.Members, i.Nodes))
 		commandsWork := l.removals[node].Witness != "" && l.additions[node].Tries > 0 && !errors.Is(err, harness.ErrUnsupported)
 		if err != nil && commandsWork {
-			tried := harness.Interval{From: began, To: time.Since(zero)}
+			tried := control.Interval{From: began, To: time.Since(zero)}
 			i.Refused = RefusedCommand{Interval: tried, Command: "add " + node, Error: err.Error()}
 		}
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // A link fault does not cut links, but makes them slow or unreliable. Without parameters, it affects every link of the target nodes, in
@@ -32,36 +33,36 @@ func init() {
 		return Param{Name: name, Unit: Duration, Default: usual, Min: least, Max: "1m", Means: means}
 	}
 
-	registerLink(Type{Kind: Loss, Does: "loses some packets", Params: []Param{share("loss", "20%", "99%")}}, harness.ShapeLinks,
-		func(f Fault) harness.Shape { return harness.Shape{Loss: f.Value("loss")} })
+	registerLink(Type{Kind: Loss, Does: "loses some packets", Params: []Param{share("loss", "20%", "99%")}}, control.ShapeLinks,
+		func(f Fault) control.Shape { return control.Shape{Loss: f.Value("loss")} })
 
 	registerLink(Type{Kind: Delay, Does: "delays packets and keeps their order", Params: []Param{
 		wait("delay", "50ms", "0.1ms", "delay of each packet"), wait("jitter", "0s", "0s", "largest random change of each delay"),
-		wait("grow", "0s", "0s", "time in which the delay rises evenly from zero to its full length"), delaySpread}}, harness.ShapeLinks,
-		func(f Fault) harness.Shape {
-			return harness.Shape{Delay: f.Duration("delay"), Jitter: f.Duration("jitter"), Grow: f.Duration("grow"), Spread: f.spreads()}
+		wait("grow", "0s", "0s", "time in which the delay rises evenly from zero to its full length"), delaySpread}}, control.ShapeLinks,
+		func(f Fault) control.Shape {
+			return control.Shape{Delay: f.Duration("delay"), Jitter: f.Duration("jitter"), Grow: f.Duration("grow"), Spread: f.spreads()}
 		})
 
 	// For the nodes, held links are as good as cut, so the checks expect the same as during a partition.
-	held := func(f Fault, nodes, members []string) []harness.Link { return f.disturbs(nodes, members, nil) }
+	held := func(f Fault, nodes, members []string) []control.Link { return f.disturbs(nodes, members, nil) }
 	registerLink(Type{Kind: Hold, Does: "holds packets back, and delivers all of them in order at the heal", Draws: []string{},
 		Impact: Impact{Nodes: Isolated, Cut: held}},
-		harness.ShapeLinks, func(Fault) harness.Shape { return harness.Shape{Hold: true} })
+		control.ShapeLinks, func(Fault) control.Shape { return control.Shape{Hold: true} })
 
 	registerLink(Type{Kind: Reorder, Does: "lets some packets overtake others", Params: []Param{
-		share("reorder", "25%", "100%"), wait("delay", "20ms", "0.1ms", "delay of the packets that are overtaken")}}, harness.MixPackets,
-		func(f Fault) harness.Shape {
-			return harness.Shape{Reorder: f.Value("reorder"), Delay: f.Duration("delay")}
+		share("reorder", "25%", "100%"), wait("delay", "20ms", "0.1ms", "delay of the packets that are overtaken")}}, control.MixPackets,
+		func(f Fault) control.Shape {
+			return control.Shape{Reorder: f.Value("reorder"), Delay: f.Duration("delay")}
 		})
 
 	registerLink(Type{Kind: Duplicate, Does: "sends some packets twice", Params: []Param{share("duplicate", "25%", "100%")}},
-		harness.MixPackets,
-		func(f Fault) harness.Shape { return harness.Shape{Duplicate: f.Value("duplicate")} })
+		control.MixPackets,
+		func(f Fault) control.Shape { return control.Shape{Duplicate: f.Value("duplicate")} })
 
 	registerLink(Type{Kind: Bandwidth, Does: "limits the bandwidth of links", Params: []Param{
 		{Name: "rate", Unit: Bytes, Default: "64KiB", Min: "100B", Max: "10GiB",
-			Means: "bytes a second for each direction of a link"}}}, harness.ShapeLinks,
-		func(f Fault) harness.Shape { return harness.Shape{Rate: uint64(f.Value("rate"))} })
+			Means: "bytes a second for each direction of a link"}}}, control.ShapeLinks,
+		func(f Fault) control.Shape { return control.Shape{Rate: uint64(f.Value("rate"))} })
 }
 
 // linkParams select some of the links of the targets, and some of their packets.
@@ -79,7 +80,7 @@ var linkParams = []Param{
 const ofClients = "clients"
 
 // registerLink adds a link fault. The function `shape` returns what the fault does to its links, and the backend needs the ability for it.
-func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Shape) {
+func registerLink(t Type, ability control.Ability, shape func(Fault) control.Shape) {
 	kind := string(t.Kind)
 	if t.Draws == nil {
 		t.Draws = []string{kind + " all", kind + " leader"}
@@ -88,7 +89,7 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 	t.Services = true
 	t.Params = append(t.Params, linkParams...)
 
-	selected := func(f Fault) harness.Shape {
+	selected := func(f Fault) control.Shape {
 		s := shape(f)
 		s.Port = uint16(f.Value("port"))
 		return s
@@ -96,12 +97,12 @@ func registerLink(t Type, ability harness.Ability, shape func(Fault) harness.Sha
 	t.Impact.BadLinks = true
 	t.Impact.SlowClients = func(f Fault) bool { return tooBad(shape(f)) || shape(f).Hold && f.HitsClients() }
 
-	t.Uses = withSpread(func(f Fault, s harness.System) ([]harness.Ability, error) {
+	t.Uses = withSpread(func(f Fault, s harness.System) ([]control.Ability, error) {
 		switch {
 		case f.HitsClients():
-			return []harness.Ability{harness.DisturbClients}, nil
+			return []control.Ability{control.DisturbClients}, nil
 		case selected(f).Port != 0:
-			return usesLinks(ability, harness.SelectPorts)(f, s)
+			return usesLinks(ability, control.SelectPorts)(f, s)
 		}
 		return usesLinks(ability)(f, s)
 	})
@@ -139,7 +140,7 @@ func (f Fault) HitsClients() bool {
 }
 
 // tooBad reports whether links with this delay, loss and rate are so bad that operations of clients exceed their timeout.
-func tooBad(s harness.Shape) bool {
+func tooBad(s control.Shape) bool {
 	late := longestDelay(s.Delay, s.Spread)+s.Jitter >= slow
 	lossy := s.Loss >= 0.4                        // TCP then often waits for several seconds before a retransmission
 	narrow := s.Rate > 0 && s.Rate < 16<<10       // 100 operations per second need more
@@ -148,13 +149,13 @@ func tooBad(s harness.Shape) bool {
 }
 
 type link struct {
-	shape   func(Fault) harness.Shape
-	links   []harness.Link
-	shaping harness.Shaping // nil until Apply has disturbed the links
+	shape   func(Fault) control.Shape
+	links   []control.Link
+	shaping control.Shaping // nil until Apply has disturbed the links
 
 	// The map `passed` contains the traffic on each disturbed link during the fault. After a complete heal, the map `left` is
 	// empty.
-	passed, left map[harness.Link]harness.Passed
+	passed, left map[control.Link]control.Passed
 }
 
 func (l *link) Prepare(_ context.Context, i *Injection) error {
@@ -163,11 +164,11 @@ func (l *link) Prepare(_ context.Context, i *Injection) error {
 }
 
 // disturbs returns the links that a link fault affects if its targets are `nodes`.
-func (f Fault) disturbs(nodes, members, services []string) (all []harness.Link) {
+func (f Fault) disturbs(nodes, members, services []string) (all []control.Link) {
 	switch from := f.Word(fromParam.Name); {
 	case from == ofClients:
 		for _, node := range nodes {
-			all = append(all, harness.Link{From: harness.ClientSide, To: node}, harness.Link{From: node, To: harness.ClientSide})
+			all = append(all, control.Link{From: control.ClientSide, To: node}, control.Link{From: node, To: control.ClientSide})
 		}
 	case from == "all" || from == "nodes":
 		all = touching(f.surroundings(nodes, members, services), nodes)
@@ -175,7 +176,7 @@ func (f Fault) disturbs(nodes, members, services []string) (all []harness.Link) 
 		all = isolate(f, nodes, f.surroundings(nodes, members, services))
 	}
 
-	return slices.DeleteFunc(all, func(l harness.Link) bool {
+	return slices.DeleteFunc(all, func(l control.Link) bool {
 		switch f.Word("direction") {
 		case "out":
 			return !slices.Contains(nodes, l.From)
@@ -187,7 +188,7 @@ func (f Fault) disturbs(nodes, members, services []string) (all []harness.Link) 
 }
 
 // touching returns both directions of every link that begins or ends at one of the nodes.
-func touching(members, nodes []string) []harness.Link {
+func touching(members, nodes []string) []control.Link {
 	return links(members, func(i, j int) bool { return slices.Contains(nodes, members[i]) || slices.Contains(nodes, members[j]) })
 }
 
@@ -199,7 +200,7 @@ func (l *link) Apply(ctx context.Context, i *Injection) (err error) {
 		l.shaping, err = i.Front.ShapeClients(ctx, l.links, l.shape(i.Fault))
 		return err
 	}
-	l.shaping, err = i.Cluster.(harness.Shaper).Shape(ctx, l.links, l.shape(i.Fault))
+	l.shaping, err = i.Cluster.(control.Shaper).Shape(ctx, l.links, l.shape(i.Fault))
 	return err
 }
 
@@ -228,8 +229,8 @@ const expectedMin = 20
 const certainMin = 300
 
 func (l *link) Verify(i *Injection, f *Findings) {
-	var without []harness.Link
-	var sum harness.Passed
+	var without []control.Link
+	var sum control.Passed
 	for _, link := range l.links {
 		passed, found := l.passed[link]
 		if !found && i.keepsRule(link) {
@@ -284,7 +285,7 @@ func (l *link) Verify(i *Injection, f *Findings) {
 }
 
 // passedAt sums up the links of one target.
-func (l *link) passedAt(node string) (sum harness.Passed) {
+func (l *link) passedAt(node string) (sum control.Passed) {
 	for _, link := range l.links {
 		if link.From == node || link.To == node {
 			sum = sum.Add(l.passed[link])
@@ -295,7 +296,7 @@ func (l *link) passedAt(node string) (sum harness.Passed) {
 
 // verifyAt requires that packets of a target went through the fault. It also requires an effect on them, unless chance can explain that
 // there was none. Verify checks the amount of the effect for all targets together, whose traffic is `all`.
-func (l *link) verifyAt(i *Injection, f *Findings, node string, all harness.Passed) {
+func (l *link) verifyAt(i *Injection, f *Findings, node string, all control.Passed) {
 	asked := l.shape(i.Fault)
 	own := l.passedAt(node)
 	f.MetAt(node, own.Packets > 0, "no packets were sent on the links of %s", node)
@@ -321,7 +322,7 @@ func (l *link) verifyAt(i *Injection, f *Findings, node string, all harness.Pass
 }
 
 // verifyDelay checks how long the packets have waited in a fault that has lasted so long, and describes it.
-func verifyDelay(f *Findings, asked harness.Shape, sum harness.Passed, lasted time.Duration) []string {
+func verifyDelay(f *Findings, asked control.Shape, sum control.Passed, lasted time.Duration) []string {
 	mean := time.Duration(0)
 	if sum.Released > 0 {
 		mean = sum.Held / time.Duration(sum.Released)
@@ -359,7 +360,7 @@ func verifyDelay(f *Findings, asked harness.Shape, sum harness.Passed, lasted ti
 }
 
 // Effects lists what a link fault has done to the packets on a link, such as "120 packets, 31 lost".
-func Effects(p harness.Passed) string {
+func Effects(p control.Passed) string {
 	did := []string{humanize.Count(int(p.Packets), "packet")}
 	for _, effect := range []struct {
 		count uint64

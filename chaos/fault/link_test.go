@@ -9,6 +9,7 @@ import (
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
+	"raftlab/internal/harness/control"
 )
 
 func TestALinkFaultAffectsOnlyTheLinksThatItsParametersSelect(t *testing.T) {
@@ -38,7 +39,7 @@ func TestALinkFaultAffectsOnlyTheLinksThatItsParametersSelect(t *testing.T) {
 func TestALinkFaultThatIsImpossibleIsRefusedBeforeTheStart(t *testing.T) {
 	for _, c := range []struct {
 		fault   string
-		backend harness.Able
+		backend control.Able
 		want    string
 	}{
 		{"delay db1 port=2379", process.Backend{}, "faults cannot select a port; use containers"},

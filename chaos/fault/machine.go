@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 const (
@@ -22,17 +22,17 @@ const machineTimeout = 3 * time.Minute
 func init() {
 	Register(Type{
 		Kind: DrainMachine, Does: "moves the node to another machine; its old machine accepts no new nodes until the heal",
-		Impact: Impact{Nodes: Ended}, Uses: uses(harness.Drain), Timeout: machineTimeout,
+		Impact: Impact{Nodes: Ended}, Uses: uses(control.Drain), Timeout: machineTimeout,
 		Draws: []string{"drain leader", "drain follower"},
-		New:   func() Action { return &machineFault{begin: harness.Machines.Drain, end: harness.Machines.Undrain} },
+		New:   func() Action { return &machineFault{begin: control.Machines.Drain, end: control.Machines.Undrain} },
 	})
 	Register(Type{
 		Kind: PowerOff, Does: "turns off the machine of the node, and turns it on again",
-		Impact: Impact{Nodes: Ended}, Uses: uses(harness.PowerOff), Timeout: machineTimeout,
+		Impact: Impact{Nodes: Ended}, Uses: uses(control.PowerOff), Timeout: machineTimeout,
 		Draws: []string{"power-off leader", "power-off follower"},
 		New: func() Action {
-			return &machineFault{alone: true, end: harness.Machines.PowerOn,
-				begin: func(c harness.Machines, ctx context.Context, machine string, _ []string) error {
+			return &machineFault{alone: true, end: control.Machines.PowerOn,
+				begin: func(c control.Machines, ctx context.Context, machine string, _ []string) error {
 					return c.PowerOff(ctx, machine)
 				}}
 		},
@@ -40,8 +40,8 @@ func init() {
 }
 
 type machineFault struct {
-	begin func(c harness.Machines, ctx context.Context, machine string, nodes []string) error
-	end   func(c harness.Machines, ctx context.Context, machine string) error
+	begin func(c control.Machines, ctx context.Context, machine string, nodes []string) error
+	end   func(c control.Machines, ctx context.Context, machine string) error
 	alone bool // the fault ends every node of the machine, so each of these nodes must be a target
 
 	machines map[string][]string // targets by machine
@@ -50,7 +50,7 @@ type machineFault struct {
 // Prepare finds the machines of the targets. If the fault ends every node of a machine, Prepare also finds the other nodes there,
 // so that Apply can refuse the fault.
 func (m *machineFault) Prepare(ctx context.Context, i *Injection) error {
-	c, ok := i.Cluster.(harness.Machines)
+	c, ok := i.Cluster.(control.Machines)
 	if !ok {
 		return nil // Inject reports that the backend does not support this fault
 	}
@@ -77,13 +77,13 @@ func (m *machineFault) Apply(ctx context.Context, i *Injection) error {
 		}
 	}
 	return atOnce(slices.Sorted(maps.Keys(m.machines)), string(i.Fault.Kind), func(machine string) error {
-		return m.begin(i.Cluster.(harness.Machines), ctx, machine, m.machines[machine])
+		return m.begin(i.Cluster.(control.Machines), ctx, machine, m.machines[machine])
 	})
 }
 
 func (m *machineFault) Heal(ctx context.Context, i *Injection) error {
 	err := atOnce(slices.Sorted(maps.Keys(m.machines)), "end "+string(i.Fault.Kind), func(machine string) error {
-		return m.end(i.Cluster.(harness.Machines), ctx, machine)
+		return m.end(i.Cluster.(control.Machines), ctx, machine)
 	})
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/polling"
 )
 
 // operator sends the commands of the fault.
@@ -64,6 +65,6 @@ func awaitAdded(ctx context.Context, i *Injection, node string) error {
 
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		return harness.AwaitReady(ctx, i.Cluster, i.System, node)
+		return polling.AwaitReady(ctx, i.Cluster, i.System, node)
 	})
 }

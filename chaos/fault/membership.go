@@ -10,6 +10,8 @@ import (
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/membership"
 )
 
 // The membership faults change the Raft configuration, as an operator would. After the heal, the cluster has as many members as
@@ -66,7 +68,7 @@ func init() {
 }
 
 // usesWipe names no ability if the system is the obstacle, since a compose project would ask for spare nodes that do not help.
-func usesWipe(f Fault, s harness.System) ([]harness.Ability, error) {
+func usesWipe(f Fault, s harness.System) ([]control.Ability, error) {
 	if s != nil && !hasMembership(s) {
 		return nil, fmt.Errorf("%s has no %s under the same name (harness.Membership): %w", s.Name(), changesMembers, harness.ErrUnsupported)
 	}
@@ -91,7 +93,7 @@ func (a *adding) Apply(ctx context.Context, i *Injection) (err error) {
 }
 
 func (a *adding) Heal(ctx context.Context, i *Injection) (err error) {
-	i.operator().Audit(ctx, Except(harness.Names(i.Cluster), i.Members)...)
+	i.operator().Audit(ctx, Except(control.Names(i.Cluster), i.Members)...)
 	if err = a.withdraw(ctx, i, 0); err != nil {
 		return err
 	}
@@ -118,7 +120,7 @@ type removing struct{ membershipFault }
 // Apply does not stop the processes of the removed nodes. The run thus tests that a removed node neither answers clients nor
 // disturbs the cluster (Ongaro's thesis, §4.2.3).
 func (r *removing) Apply(ctx context.Context, i *Injection) (err error) {
-	if err = each(i.Nodes, "remove", func(node string) error { return harness.Expel(ctx, i.Cluster, i.operator().Recorded(), node) }); err == nil {
+	if err = each(i.Nodes, "remove", func(node string) error { return membership.Expel(ctx, i.Cluster, i.operator().Recorded(), node) }); err == nil {
 		r.during, err = agreed(ctx, i, change{oldIDs: r.ids(i.Nodes)})
 	}
 	return err
@@ -131,11 +133,11 @@ func (r *removing) Heal(ctx context.Context, i *Injection) error {
 		if slices.ContainsFunc(r.newcomers, func(n harness.Node) bool { return n.Name == node }) {
 			return nil
 		}
-		return harness.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node])
+		return membership.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node])
 	})
 	for _, node := range r.newcomers {
 		if err == nil {
-			err = harness.Admit(ctx, i.Cluster, i.operator().Recorded(), node.Name) // the earlier call may have failed before the node was a voter
+			err = membership.Admit(ctx, i.Cluster, i.operator().Recorded(), node.Name) // the earlier call may have failed before the node was a voter
 		}
 	}
 	for err == nil && len(r.newcomers) < len(i.Nodes) {
@@ -152,7 +154,7 @@ func (r *removing) Verify(i *Injection, f *Findings) {
 		return
 	}
 	r.requireGone(f, i.Nodes, "during", r.during)
-	_, restarts := i.Cluster.(harness.Restarter) // a removed node of a StatefulSet restarts, and joins again as a new node
+	_, restarts := i.Cluster.(control.Restarter) // a removed node of a StatefulSet restarts, and joins again as a new node
 	for _, node := range i.Nodes {
 		f.Require(restarts || i.Seen.During[node].State == harness.Running, "%s ended when it was removed", node)
 		f.Say("%s with id %s left the cluster", node, r.id(node))
@@ -173,7 +175,7 @@ func (r *replacing) Apply(ctx context.Context, i *Injection) (err error) {
 			return err
 		}
 		r.replaced = append(r.replaced, node)
-		if err = harness.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node]); err != nil {
+		if err = membership.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node]); err != nil {
 			r.unfinished = []string{node}
 			return err
 		}
@@ -184,7 +186,9 @@ func (r *replacing) Apply(ctx context.Context, i *Injection) (err error) {
 
 // Heal completes a removal that has failed. If a new node has not joined, its target stays a member, and Heal removes the new node.
 func (r *replacing) Heal(ctx context.Context, i *Injection) error {
-	err := each(r.unfinished, "remove", func(node string) error { return harness.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node]) })
+	err := each(r.unfinished, "remove", func(node string) error {
+		return membership.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.nodes[node])
+	})
 	if err == nil {
 		r.unfinished = nil
 		err = r.withdraw(ctx, i, len(r.replaced))
@@ -220,7 +224,7 @@ func (w *wiping) Apply(ctx context.Context, i *Injection) error {
 		if w.killed[node], err = end(ctx, i, node, syscall.SIGKILL); err != nil {
 			return err
 		}
-		return i.Cluster.(harness.ResizableCluster).Wipe(ctx, node)
+		return i.Cluster.(control.ResizableCluster).Wipe(ctx, node)
 	})
 }
 
@@ -237,7 +241,7 @@ func (w *wiping) Heal(ctx context.Context, i *Injection) error {
 		p, err := i.Cluster.Probe(ctx, node)
 		if err == nil && p.State == harness.Exited {
 			if has(now, w.id(node)) {
-				err = harness.Expel(ctx, i.Cluster, i.operator().Recorded(), node)
+				err = membership.Expel(ctx, i.Cluster, i.operator().Recorded(), node)
 			}
 			if err == nil {
 				i.exits().NoteMember(node) // the new process has another id
@@ -247,7 +251,7 @@ func (w *wiping) Heal(ctx context.Context, i *Injection) error {
 		if err != nil {
 			return err
 		}
-		return harness.Admit(ctx, i.Cluster, i.operator().Recorded(), node)
+		return membership.Admit(ctx, i.Cluster, i.operator().Recorded(), node)
 	})
 
 	if err == nil {
@@ -336,7 +340,7 @@ func has(c harness.Configuration, id string) bool {
 func agreed(ctx context.Context, i *Injection, c change) (newest harness.Configuration, err error) {
 	why := ""
 	err = poll(ctx, "no majority has reported the expected configuration", func() (bool, error) {
-		all, failed, err := harness.Configurations(ctx, i.Cluster, i.System)
+		all, failed, err := membership.Configurations(ctx, i.Cluster, i.System)
 		if err != nil {
 			return false, err
 		}
@@ -364,7 +368,7 @@ func agreed(ctx context.Context, i *Injection, c change) (newest harness.Configu
 // grow starts a node and adds it to the cluster. grow records the node even if the cluster refuses it, so that Heal can remove
 // the node.
 func (r *membershipFault) grow(ctx context.Context, i *Injection) error {
-	node, err := harness.Grow(ctx, i.Cluster, i.operator().Recorded())
+	node, err := membership.Grow(ctx, i.Cluster, i.operator().Recorded())
 	if node.Name != "" {
 		r.newcomers = append(r.newcomers, node)
 	}
@@ -375,7 +379,7 @@ func (r *membershipFault) grow(ctx context.Context, i *Injection) error {
 func (r *membershipFault) withdraw(ctx context.Context, i *Injection, leave int) error {
 	for len(r.newcomers) > leave {
 		last := len(r.newcomers) - 1
-		if err := harness.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.newcomers[last]); err != nil {
+		if err := membership.Shrink(ctx, i.Cluster, i.operator().Recorded(), r.newcomers[last]); err != nil {
 			return err
 		}
 		r.newcomers = r.newcomers[:last]

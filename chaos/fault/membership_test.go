@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // configuration returns a configuration of voters. Each word describes one voter in the format id@node.
@@ -254,7 +255,7 @@ func TestAMembershipFaultKeepsTheSizeOfTheClusterEvenIfItsHealIsRepeated(t *test
 					}
 					if err != nil || len(c.nodes) != 3 || !(change{came: c.nodes}).made(m.now) || m.now.Voters() != 3 {
 						t.Errorf("%s, nodes restart: %v, %d changes succeeded before the first error: the last heal returned %v, and left the nodes %v and the members %s; want three nodes, which are the members",
-							kind, restarts, first, err, harness.Names(c), m.now)
+							kind, restarts, first, err, control.Names(c), m.now)
 					}
 				}
 			}

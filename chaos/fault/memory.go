@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -20,25 +21,25 @@ func init() {
 	Register(Type{
 		Kind: Memory, Does: "limits the memory of the node to its current use plus spare; " +
 			"if the kernel kills the node, it is started again after the fault; Docker only",
-		Uses: uses(harness.LimitMemory),
+		Uses: uses(control.LimitMemory),
 		Params: []Param{{Name: "spare", Unit: Bytes, Default: "64KiB", Min: "4KiB", Max: "1GiB",
 			Means: "memory that the node may use in addition to its present use"}},
 		Excludes: []Kind{Crash, Rolling, Pause, Upgrade, Wipe, Remove, Replace},
 		Impact:   Impact{Limits: true, Later: true},
 		Timeout:  restartMax,
 		New: func() Action {
-			return &memory{before: map[string]harness.Memory{}, during: map[string]harness.Memory{}}
+			return &memory{before: map[string]control.Memory{}, during: map[string]control.Memory{}}
 		},
 	})
 }
 
 type memory struct {
 	began  time.Time // the time i.From as a wall-clock time
-	before map[string]harness.Memory
+	before map[string]control.Memory
 	stop   func() // ends watch
 
 	mu     sync.Mutex
-	during map[string]harness.Memory
+	during map[string]control.Memory
 }
 
 // watchEvery is the time between two observations during the fault. An engine forgets kills: Docker keeps only the last 256 events of all
@@ -54,7 +55,7 @@ func (m *memory) watch(ctx context.Context, i *Injection) {
 		for sleep.For(ctx, watchEvery); ctx.Err() == nil; sleep.For(ctx, watchEvery) {
 			for _, node := range i.Nodes {
 				limited, cancel := context.WithTimeout(ctx, ProbeTimeout/2) // Observe may wait behind this call
-				now, err := i.Cluster.(harness.Limiter).Memory(limited, node)
+				now, err := i.Cluster.(control.Limiter).Memory(limited, node)
 				cancel()
 				if err == nil { // Observe reports errors
 					m.add(node, now)
@@ -69,7 +70,7 @@ func (m *memory) watch(ctx context.Context, i *Injection) {
 }
 
 // add returns the observations of a node so far, together with a new one.
-func (m *memory) add(node string, now harness.Memory) harness.Memory {
+func (m *memory) add(node string, now control.Memory) control.Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if first := m.during[node].Killed; !first.IsZero() {
@@ -88,7 +89,7 @@ func (m *memory) since(i *Injection, t time.Time) time.Duration {
 
 func (m *memory) Apply(ctx context.Context, i *Injection) error {
 	m.began = time.Now()
-	limiter := i.Cluster.(harness.Limiter)
+	limiter := i.Cluster.(control.Limiter)
 	defer m.watch(ctx, i)
 	return each(i.Nodes, "limit", func(node string) error {
 		// The timeout of the fault is for all nodes. The first one also waits for the version of the engine, which is slow on a busy machine.
@@ -112,7 +113,7 @@ func (m *memory) Apply(ctx context.Context, i *Injection) error {
 // If the kernel has killed a node, Observe records the node as down. The coverage check then does not expect it to work.
 func (m *memory) Observe(ctx context.Context, i *Injection) error {
 	return each(i.Nodes, "read the memory of", func(node string) error {
-		now, err := i.Cluster.(harness.Limiter).Memory(ctx, node)
+		now, err := i.Cluster.(control.Limiter).Memory(ctx, node)
 		if err != nil {
 			return err
 		}
@@ -130,7 +131,7 @@ func (m *memory) Heal(ctx context.Context, i *Injection) error {
 		m.stop()
 	}
 	err := each(i.Nodes, "remove the memory limit of", func(node string) error {
-		return i.Cluster.(harness.Limiter).LimitMemory(ctx, node, 0)
+		return i.Cluster.(control.Limiter).LimitMemory(ctx, node, 0)
 	})
 	err = errors.Join(err, m.Observe(ctx, i)) // the kernel may have killed another node since the last call
 	killed := *i
@@ -139,9 +140,9 @@ func (m *memory) Heal(ctx context.Context, i *Injection) error {
 		i.exits().NoteSince(i.From, exits.Cause{Kind: exits.NoMemory, Node: node})
 	}
 
-	i.Killed = map[string]harness.Interval{}
+	i.Killed = map[string]control.Interval{}
 	return errors.Join(err, startEnded(ctx, &killed), each(killed.Nodes, "restart", func(node string) error {
-		down := harness.Interval{From: m.since(i, m.during[node].Killed)}
+		down := control.Interval{From: m.since(i, m.during[node].Killed)}
 		defer func() { i.Killed[node] = down }()
 		return poll(ctx, "the container engine has not restarted the node", func() (bool, error) {
 			p, err := i.Cluster.Probe(ctx, node)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -23,7 +24,7 @@ func (*forgetful) LimitCPU(context.Context, string, float64) error      { return
 func (*forgetful) Throttled(context.Context, string) (uint64, error)    { return 0, nil }
 func (*forgetful) LimitMemory(context.Context, string, uint64) error    { return nil }
 
-func (c *forgetful) Memory(context.Context, string) (m harness.Memory, err error) {
+func (c *forgetful) Memory(context.Context, string) (m control.Memory, err error) {
 	if age := time.Since(c.killed); age >= 0 && age < 10*time.Second {
 		m.Killed = c.killed
 	}
@@ -59,14 +60,14 @@ type mute struct {
 	once sync.Once
 }
 
-func (c *mute) Memory(ctx context.Context, node string) (harness.Memory, error) {
+func (c *mute) Memory(ctx context.Context, node string) (control.Memory, error) {
 	c.turn <- struct{}{}
 	defer func() { <-c.turn }()
 	if time.Now().After(c.killed) {
 		c.once.Do(func() { <-ctx.Done() })
 	}
 	if ctx.Err() != nil {
-		return harness.Memory{}, ctx.Err()
+		return control.Memory{}, ctx.Err()
 	}
 	return c.forgetful.Memory(ctx, node)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Partitions cut links between nodes. An isolated node cannot reach the services that are not nodes either, such as a separate etcd.
@@ -32,7 +32,7 @@ const (
 )
 
 func init() {
-	cuts := usesLinks(harness.CutLinks)
+	cuts := usesLinks(control.CutLinks)
 	action := func() Action { return &partition{} }
 
 	Register(Type{
@@ -67,11 +67,11 @@ func init() {
 
 // partition cuts the links that the Impact of its fault type selects.
 type partition struct {
-	links []harness.Link
-	cut   harness.Cut // nil until Apply has cut the links
+	links []control.Link
+	cut   control.Cut // nil until Apply has cut the links
 
-	dropped map[harness.Link]uint64 // by link: packets that were dropped before the heal
-	left    map[harness.Link]uint64 // like dropped, but only for rules that the heal did not remove
+	dropped map[control.Link]uint64 // by link: packets that were dropped before the heal
+	left    map[control.Link]uint64 // like dropped, but only for rules that the heal did not remove
 }
 
 func (p *partition) Prepare(_ context.Context, i *Injection) error {
@@ -95,7 +95,7 @@ func (p *partition) Apply(ctx context.Context, i *Injection) (err error) {
 
 	cut := i.order.Gate
 	if cut == nil {
-		cut = i.Cluster.(harness.Networker).Cut
+		cut = i.Cluster.(control.Networker).Cut
 	}
 	p.cut, err = cut(ctx, p.links)
 	return err
@@ -124,7 +124,7 @@ func (p *partition) Heal(ctx context.Context, _ *Injection) error {
 func (p *partition) Verify(i *Injection, f *Findings) {
 	f.Require(len(p.links) > 0, "the links to cut are not known")
 	var total uint64
-	var without []harness.Link
+	var without []control.Link
 	for _, packets := range p.dropped {
 		total += packets
 	}
@@ -159,7 +159,7 @@ func (p *partition) verifyAt(i *Injection, f *Findings, node string) {
 	case dropping+len(silent) == 0:
 		f.At(node, false, "no link of %s was cut", node)
 	case i.Fault.Kind == Ring, node != i.Leader && slices.Contains(i.Nodes, i.Leader) && !slices.Contains(i.Services, node):
-		installed := !slices.ContainsFunc(silent, func(l harness.Link) bool {
+		installed := !slices.ContainsFunc(silent, func(l control.Link) bool {
 			_, found := p.dropped[l]
 			return !found
 		})
@@ -173,10 +173,10 @@ func (p *partition) verifyAt(i *Injection, f *Findings, node string) {
 
 // droppedPairs counts the pairs of nodes between which packets were dropped, and returns one link for each pair without dropped
 // packets. If a node is given, droppedPairs looks only at pairs that contain this node.
-func (p *partition) droppedPairs(node string) (dropping int, silent []harness.Link) {
-	var seen []harness.Link
+func (p *partition) droppedPairs(node string) (dropping int, silent []control.Link) {
+	var seen []control.Link
 	for _, link := range p.links {
-		back := harness.Link{From: link.To, To: link.From}
+		back := control.Link{From: link.To, To: link.From}
 		elsewhere := node != "" && link.From != node && link.To != node
 		if elsewhere || slices.Contains(seen, back) {
 			continue
@@ -192,7 +192,7 @@ func (p *partition) droppedPairs(node string) (dropping int, silent []harness.Li
 	return dropping, silent
 }
 
-func others(node string, links []harness.Link) string {
+func others(node string, links []control.Link) string {
 	var names []string
 	for _, link := range links {
 		if link.From == node {
@@ -204,7 +204,7 @@ func others(node string, links []harness.Link) string {
 	return strings.Join(names, " ")
 }
 
-func arrows(links []harness.Link) string {
+func arrows(links []control.Link) string {
 	var all []string
 	for _, link := range links {
 		all = append(all, link.From+" → "+link.To)
@@ -213,26 +213,26 @@ func arrows(links []harness.Link) string {
 }
 
 // isolate returns every link between a target and another node, in both directions.
-func isolate(_ Fault, nodes, members []string) []harness.Link {
+func isolate(_ Fault, nodes, members []string) []control.Link {
 	return links(members, func(i, j int) bool { return slices.Contains(nodes, members[i]) != slices.Contains(nodes, members[j]) })
 }
 
 // oneWay returns the links between targets and other nodes in the direction that the fault names.
-func oneWay(f Fault, nodes, members []string) []harness.Link {
-	return slices.DeleteFunc(isolate(f, nodes, members), func(l harness.Link) bool {
+func oneWay(f Fault, nodes, members []string) []control.Link {
+	return slices.DeleteFunc(isolate(f, nodes, members), func(l control.Link) bool {
 		return slices.Contains(nodes, l.From) != (f.Word("direction") == "out")
 	})
 }
 
 // bridge divides the nodes that are not targets into groups of about the same size, and returns the links between these groups.
-func bridge(f Fault, nodes, members []string) []harness.Link {
+func bridge(f Fault, nodes, members []string) []control.Link {
 	rest := Except(members, nodes)
 	parts := min(int(f.Value("parts")), len(rest))
 	return links(rest, func(i, j int) bool { return i*parts/len(rest) != j*parts/len(rest) })
 }
 
 // ring leaves each node only the links to its nearest neighbours. With them, the node just reaches a majority.
-func ring(_ Fault, _, members []string) []harness.Link {
+func ring(_ Fault, _, members []string) []control.Link {
 	n := len(members)
 	side := (n/2 + 1) / 2
 	return links(members, func(i, j int) bool { return min((j-i+n)%n, (i-j+n)%n) > side })
@@ -240,12 +240,12 @@ func ring(_ Fault, _, members []string) []harness.Link {
 
 // links returns every link for which cut(i, j) is true. Here i is the index of the sender in `nodes`, and j the index of the
 // receiver.
-func links(nodes []string, cut func(i, j int) bool) []harness.Link {
-	var all []harness.Link
+func links(nodes []string, cut func(i, j int) bool) []control.Link {
+	var all []control.Link
 	for i, from := range nodes {
 		for j, to := range nodes {
 			if i != j && cut(i, j) {
-				all = append(all, harness.Link{From: from, To: to})
+				all = append(all, control.Link{From: from, To: to})
 			}
 		}
 	}

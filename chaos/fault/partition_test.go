@@ -6,24 +6,24 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // isolated returns a partition that cuts n1 off from four other nodes. Its rules have dropped packets to n1 only from the nodes
 // in `senders`.
 func isolated(senders ...string) *partition {
-	p := &partition{links: isolate(Fault{}, []string{"n1"}, all5), dropped: map[harness.Link]uint64{}}
+	p := &partition{links: isolate(Fault{}, []string{"n1"}, all5), dropped: map[control.Link]uint64{}}
 	for _, link := range p.links {
 		p.dropped[link] = 0
 	}
 	for _, other := range senders {
-		p.dropped[harness.Link{From: other, To: "n1"}] = 7
+		p.dropped[control.Link{From: other, To: "n1"}] = 7
 	}
 	return p
 }
 
 func TestAPartitionNeedsARuleForEachLinkAndDroppedPackets(t *testing.T) {
-	without := func(p *partition, links ...harness.Link) *partition {
+	without := func(p *partition, links ...control.Link) *partition {
 		for _, link := range links {
 			delete(p.dropped, link)
 		}
@@ -38,7 +38,7 @@ func TestAPartitionNeedsARuleForEachLinkAndDroppedPackets(t *testing.T) {
 		"dropped packets from three of four nodes": {isolated("n2", "n3", "n5"), Verified, "21 packets dropped by 8 rules"},
 		"dropped packets from one of four nodes":   {isolated("n2"), Verified, "7 packets dropped by 8 rules"},
 		"no dropped packets":                       {isolated(), Indeterminate, "the rules between n1 and n2 n3 n4 n5 dropped nothing"},
-		"a link without a rule": {without(isolated("n2", "n3", "n4", "n5"), harness.Link{From: "n1", To: "n4"}), Indeterminate,
+		"a link without a rule": {without(isolated("n2", "n3", "n4", "n5"), control.Link{From: "n1", To: "n4"}), Indeterminate,
 			"no rule that drops packets was found for n1 → n4"},
 		"a partition without links": {&partition{}, Indeterminate, "the links to cut are not known"},
 	} {
@@ -61,7 +61,7 @@ func TestAPartitionOfAStoreWhoseReplicasTalkOnlyToThePrimaryIsProven(t *testing.
 		{"n2", true, Indeterminate}, {"n1 n2", true, Indeterminate},
 	} {
 		nodes := strings.Fields(c.nodes)
-		seen := &partition{links: isolate(Fault{}, nodes, all5), dropped: map[harness.Link]uint64{}}
+		seen := &partition{links: isolate(Fault{}, nodes, all5), dropped: map[control.Link]uint64{}}
 		for _, link := range seen.links {
 			seen.dropped[link] = 0
 			if !c.silent && (link.From == primary || link.To == primary) {
@@ -76,13 +76,13 @@ func TestAPartitionOfAStoreWhoseReplicasTalkOnlyToThePrimaryIsProven(t *testing.
 	}
 }
 
-func bridgeWith(parts, node string, members []string) []harness.Link {
+func bridgeWith(parts, node string, members []string) []control.Link {
 	return bridge(Fault{Kind: Bridge, Params: map[string]string{"parts": parts}}, []string{node}, members)
 }
 
 func TestRingAndBridgePartitionsNeedDroppedPacketsOnMostLinks(t *testing.T) {
-	for name, links := range map[string][]harness.Link{"ring": ring(Fault{}, nil, all5), "bridge": bridgeWith("2", "n3", all5), "parts": bridgeWith("4", "n3", all5)} {
-		dropped := make(map[harness.Link]uint64)
+	for name, links := range map[string][]control.Link{"ring": ring(Fault{}, nil, all5), "bridge": bridgeWith("2", "n3", all5), "parts": bridgeWith("4", "n3", all5)} {
+		dropped := make(map[control.Link]uint64)
 		for _, link := range links {
 			dropped[link] = 0
 		}
@@ -94,7 +94,7 @@ func TestRingAndBridgePartitionsNeedDroppedPacketsOnMostLinks(t *testing.T) {
 				t.Errorf("%s: with dropped packets between %d of %d pairs of nodes, the outcome is %s with the evidence %q; want installed only from %d pairs", name, pairs, len(links)/2, e.Outcome, e.Says, want)
 			}
 			for _, link := range links {
-				if dropped[link] == 0 && dropped[harness.Link{From: link.To, To: link.From}] == 0 {
+				if dropped[link] == 0 && dropped[control.Link{From: link.To, To: link.From}] == 0 {
 					dropped[link] = 3
 					break
 				}

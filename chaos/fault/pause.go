@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Pause stops the process of a node and continues it later.
@@ -15,7 +16,7 @@ func init() {
 		Kind:   Pause,
 		Does:   "stops the process, and continues it later",
 		Impact: Impact{Nodes: Paused}, Services: true,
-		Uses:  uses(harness.Pause),
+		Uses:  uses(control.Pause),
 		Draws: []string{"pause leader", "pause follower"},
 		New:   func() Action { return &pause{} },
 	})
@@ -23,16 +24,16 @@ func init() {
 
 type pause struct {
 	stopped     map[string]harness.Probe // by node: state of the process when all of its threads had stopped
-	onlyNetwork bool                     // the code of the nodes continues: see harness.NetworkPauser
+	onlyNetwork bool                     // the code of the nodes continues: see control.NetworkPauser
 }
 
 func (p *pause) Apply(ctx context.Context, i *Injection) error {
 	p.stopped = make(map[string]harness.Probe)
-	if c, ok := i.Cluster.(harness.NetworkPauser); ok {
+	if c, ok := i.Cluster.(control.NetworkPauser); ok {
 		p.onlyNetwork = c.PausesOnlyNetwork()
 	}
 	return each(i.Nodes, "pause", func(node string) error {
-		err := i.Cluster.(harness.Pauser).Pause(ctx, node)
+		err := i.Cluster.(control.Pauser).Pause(ctx, node)
 		if err == nil {
 			p.stopped[node], err = awaitStopped(ctx, i.Cluster, node)
 		}
@@ -45,7 +46,7 @@ func (*pause) Heal(ctx context.Context, i *Injection) error {
 		if p, err := i.Cluster.Probe(ctx, node); err == nil && p.State != harness.Paused {
 			return nil
 		}
-		return i.Cluster.(harness.Pauser).Resume(ctx, node)
+		return i.Cluster.(control.Pauser).Resume(ctx, node)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 var powerCutParams = []Param{
@@ -35,7 +36,7 @@ func (f Fault) WithNames(names string) Fault {
 	return f
 }
 
-// journalsNames returns harness.PowerCut.Journal.
+// journalsNames returns control.PowerCut.Journal.
 func (i *Injection) journalsNames() bool {
 	names := i.Fault.Params[namesParam.Name]
 	return names == "journal" || names != PosixNames && fromCompose(i.Cluster)
@@ -56,7 +57,7 @@ const heldFor = 400 * time.Millisecond
 const gatherFor = 300 * time.Millisecond
 
 func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
-	cut := harness.PowerCut{Keep: i.Fault.Word("keep"), WriteBack: i.Fault.Word("older") == "kept", Seed: i.Random.Uint64()}
+	cut := control.PowerCut{Keep: i.Fault.Word("keep"), WriteBack: i.Fault.Word("older") == "kept", Seed: i.Random.Uint64()}
 	cut.Journal = i.journalsNames()
 
 	if i.Fault.atCall() {
@@ -79,7 +80,7 @@ func (p *powerCut) Apply(ctx context.Context, i *Injection) (err error) {
 	if cut.Keep == "some" {
 		cut.Gather = gatherFor
 	}
-	return i.Cluster.(harness.Disker).CutPower(ctx, i.Nodes, cut)
+	return i.Cluster.(control.Disker).CutPower(ctx, i.Nodes, cut)
 }
 
 func fromCompose(cluster harness.Cluster) bool {

@@ -1,6 +1,6 @@
 package fault
 
-import "raftlab/harness"
+import "raftlab/internal/harness/control"
 
 // Reset resets TCP connections, as the reset_peer toxic of toxiproxy does: a connection is accepted as usual, and fails as soon as
 // it carries data. Unlike a partition, both ends notice at once.
@@ -12,5 +12,5 @@ func init() {
 		Params: []Param{{Name: "reset", Unit: Percent, Default: "100%", Min: "0.1%", Max: "100%",
 			Means: "share of the packets with data that reset their connection"}},
 		Draws: []string{"reset all reset=10%", "reset leader reset=10%"},
-	}, harness.BreakLinks, func(f Fault) harness.Shape { return harness.Shape{Reset: f.Value("reset")} })
+	}, control.BreakLinks, func(f Fault) control.Shape { return control.Shape{Reset: f.Value("reset")} })
 }

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // SecondCopy runs a service of an application twice, as production does, and stops one of the two, as each deployment does.
@@ -32,7 +33,7 @@ type doubler interface {
 // secondCopy takes one target after the other. It has Apply and steps.Processes from atStep.
 type secondCopy struct {
 	atStep
-	rule  harness.StopRule            // of the current target, and of the container that is added to it
+	rule  control.StopRule            // of the current target, and of the container that is added to it
 	shown map[string]steps.SecondCopy // by target
 }
 
@@ -41,7 +42,7 @@ func (s *secondCopy) Act(ctx context.Context, i *Injection) (err error) {
 	s.shown = map[string]steps.SecondCopy{}
 
 	for _, target := range i.Nodes {
-		s.rule, err = i.Cluster.(harness.Stopper).StopRule(ctx, target)
+		s.rule, err = i.Cluster.(control.Stopper).StopRule(ctx, target)
 		if err != nil {
 			return err
 		}
@@ -102,7 +103,7 @@ func (s *secondCopy) Signal(ctx context.Context, container string) (time.Duratio
 	ctx, cancel := context.WithTimeout(ctx, restartMax)
 	defer cancel()
 
-	return s.rule.Grace, s.injection.Cluster.(harness.Killer).Kill(ctx, container, s.rule.Signal)
+	return s.rule.Grace, s.injection.Cluster.(control.Killer).Kill(ctx, container, s.rule.Signal)
 }
 
 // HasEnded implements steps.Replicas.

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
-// A service is a part of the cluster that is not a node, such as the etcd in which Patroni elects its leader (harness.Accompanied).
+// A service is a part of the cluster that is not a node, such as the etcd in which Patroni elects its leader (control.Accompanied).
 // A node that is isolated must not reach the services either. Otherwise, an isolated leader would continue through them.
 
 // fromParam selects what a partition separates from its targets. Link faults have a parameter with the same name: see linkParams.
@@ -130,7 +130,7 @@ var replicaSuffix = regexp.MustCompile(`-(\d+|\*)$`)
 
 // Avoids returns an error if the fault names a bystander, as a target or as the other end of its links. A pattern that also matches
 // something else does not count. The parameter `reachable` lists the nodes and services that faults can hit.
-func (f Fault) Avoids(bystanders map[string]harness.Bystander, reachable []string) error {
+func (f Fault) Avoids(bystanders map[string]control.Bystander, reachable []string) error {
 	names := f.Target.Names()
 	if f.Kind.Type().has(fromParam.Name) && f.Word(fromParam.Name) != "nodes" && !f.HitsClients() {
 		names = append(names, Target(f.Word(fromParam.Name)).Names()...)
@@ -166,7 +166,7 @@ func (f Fault) checkSurroundings(members, services []string) error {
 // touches reports whether a fault with this effect stops a service, or cuts a link of a service.
 func (e Effect) touches(services []string) bool {
 	return slices.ContainsFunc(e.Down, func(node string) bool { return slices.Contains(services, node) }) ||
-		slices.ContainsFunc(e.Cut, func(l harness.Link) bool {
+		slices.ContainsFunc(e.Cut, func(l control.Link) bool {
 			return slices.Contains(services, l.From) || slices.Contains(services, l.To)
 		})
 }
@@ -194,5 +194,5 @@ func (e Effect) served(member string) bool {
 // connects reports whether both run, and can exchange messages.
 func (e Effect) connects(a, b string) bool {
 	return !slices.Contains(e.Down, a) && !slices.Contains(e.Down, b) &&
-		!slices.Contains(e.Cut, harness.Link{From: a, To: b}) && !slices.Contains(e.Cut, harness.Link{From: b, To: a})
+		!slices.Contains(e.Cut, control.Link{From: a, To: b}) && !slices.Contains(e.Cut, control.Link{From: b, To: a})
 }

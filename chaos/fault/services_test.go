@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 var (
@@ -108,7 +108,7 @@ func TestAServiceStaysATargetWhenNeighborsAreAdded(t *testing.T) {
 }
 
 func TestAFaultThatNamesABystanderIsRefusedWithTheCause(t *testing.T) {
-	bystanders := map[string]harness.Bystander{"db-setup": {Why: "it has ended"}}
+	bystanders := map[string]control.Bystander{"db-setup": {Why: "it has ended"}}
 	for text, refused := range map[string]bool{
 		"crash db-setup": true, "crash db-setup-2": true, "crash db1,*setup": true, "partition db1 from=db2,db-s*": true, "delay all from=db-setup": true,
 		"crash db*": false, "crash all": false, "partition db1 from=db*": false, "partition db1": false,
@@ -141,7 +141,7 @@ func TestAFaultThatNeedsANodeIsRefusedAtAService(t *testing.T) {
 func TestALinkFaultAffectsTheLinksToServices(t *testing.T) {
 	i := &Injection{Record: record(t, "delay leader")}
 	l := &link{}
-	if err := l.Prepare(t.Context(), i); err != nil || !slices.Contains(l.links, harness.Link{From: "db1", To: "etcd1"}) {
+	if err := l.Prepare(t.Context(), i); err != nil || !slices.Contains(l.links, control.Link{From: "db1", To: "etcd1"}) {
 		t.Errorf("delay leader affects the links %v (error %v), want also db1 → etcd1", l.links, err)
 	}
 }

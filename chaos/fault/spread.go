@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/spread"
 )
 
@@ -19,10 +20,10 @@ func (f Fault) spreads() bool { return f.Params["spread"] == "random" }
 
 // withSpread adds what the parameter needs to the other needs of a type.
 func withSpread(others Uses) Uses {
-	return func(f Fault, s harness.System) ([]harness.Ability, error) {
+	return func(f Fault, s harness.System) ([]control.Ability, error) {
 		abilities, err := others(f, s)
 		if f.spreads() {
-			abilities = append([]harness.Ability{harness.SpreadFaults}, abilities...)
+			abilities = append([]control.Ability{control.SpreadFaults}, abilities...)
 		}
 		return abilities, err
 	}

@@ -7,13 +7,15 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
 // announce implements chain.Config.Announce.
 func (s *stage) announce(round int, e chain.Event) (number int) {
 	f, _ := s.whole.Fault.faultOf(chain.Step{Does: e.What})
-	nodes := []string{subjectOf(e, harness.Names(s.whole.Cluster))}
+	nodes := []string{subjectOf(e, control.Names(s.whole.Cluster))}
 	f.Target = Named(nodes)
 
 	now := s.now()
@@ -59,7 +61,7 @@ func (i *Injection) wasExecuted(c operator.Command) bool {
 		return !c.InVain()
 	}
 
-	follows := func(e harness.Election) bool { return e.Node != c.At && c.From <= e.At && e.At <= c.To+handOverMax }
+	follows := func(e monitoring.Election) bool { return e.Node != c.At && c.From <= e.At && e.At <= c.To+handOverMax }
 	return slices.ContainsFunc(i.Monitor.Observed().Elections, follows)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // This file says which faults can overlap in a storm.
@@ -76,7 +77,7 @@ func (s *stage) downDuring(ctx context.Context, p *part) (down []string) {
 }
 
 // keepsRule reports whether the backend must show a rule for a link. A container loses its rules and their counters when it ends.
-func (i *Injection) keepsRule(l harness.Link) bool {
+func (i *Injection) keepsRule(l control.Link) bool {
 	return !slices.Contains(i.down, l.From) && !slices.Contains(i.down, l.To)
 }
 

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // inStorm returns a fault of a storm at n1, whose process has run throughout.
@@ -44,8 +45,8 @@ func TestChanceExplainsAShortDelayOnlyOfFewPackets(t *testing.T) {
 		{"spread=random", 3, Verified}, {"spread=random", certainMin, Indeterminate},
 	} {
 		delay := Delay.Type().New().(*link)
-		delay.links = []harness.Link{{From: "n1", To: "n2"}}
-		delay.passed = map[harness.Link]harness.Passed{
+		delay.links = []control.Link{{From: "n1", To: "n2"}}
+		delay.passed = map[control.Link]control.Passed{
 			delay.links[0]: {Packets: c.packets, Released: c.packets, Held: time.Duration(c.packets) * time.Millisecond},
 		}
 
@@ -57,7 +58,7 @@ func TestChanceExplainsAShortDelayOnlyOfFewPackets(t *testing.T) {
 
 func TestOnlyTheLinkOfANodeThatWasDownMayLackItsRule(t *testing.T) {
 	for down, want := range map[string]Outcome{"n2": Unmet, "n3": Indeterminate} {
-		p := inStorm(t, "partition n1", &partition{links: []harness.Link{{From: "n1", To: "n2"}}})
+		p := inStorm(t, "partition n1", &partition{links: []control.Link{{From: "n1", To: "n2"}}})
 		p.down = []string{down}
 
 		if e := p.Verify(); e.Outcome != want {
@@ -72,17 +73,17 @@ type watchedDisk struct{ *oneDisk }
 func (watchedDisk) Nodes() []harness.Node { return []harness.Node{{Name: "n1"}} }
 
 func TestOnlyAFaultThatHasMetACallOfTheDiskExcusesAnExit(t *testing.T) {
-	before := harness.DiskCounters{Held: 1, Failed: 1}
+	before := control.DiskCounters{Held: 1, Failed: 1}
 	for _, c := range []struct {
 		fault string
-		after harness.DiskCounters
+		after control.DiskCounters
 		want  exits.Verdict
 	}{
-		{"disk-slow n1 delay=150ms", harness.DiskCounters{Held: 2}, exits.Crashed},
-		{"disk-slow n1 delay=2s", harness.DiskCounters{Held: 2}, exits.Crashed},
+		{"disk-slow n1 delay=150ms", control.DiskCounters{Held: 2}, exits.Crashed},
+		{"disk-slow n1 delay=2s", control.DiskCounters{Held: 2}, exits.Crashed},
 		{"disk-hang n1", before, exits.Crashed},
 		{"disk-error n1", before, exits.Crashed},
-		{"disk-error n1", harness.DiskCounters{Failed: 2}, exits.Excused},
+		{"disk-error n1", control.DiskCounters{Failed: 2}, exits.Excused},
 	} {
 		broken := &brokenDisk{before: disks{"n1": before}}
 		node := &oneDisk{process: running, counters: c.after}
@@ -103,10 +104,10 @@ func TestOnlyAFaultThatHasMetACallOfTheDiskExcusesAnExit(t *testing.T) {
 }
 
 func TestAHungDiskDoesNotReportTheWaitOfAnEarlierFault(t *testing.T) {
-	before := harness.DiskCounters{Held: 1, HeldMost: int64(3 * time.Second)}
+	before := control.DiskCounters{Held: 1, HeldMost: int64(3 * time.Second)}
 
 	for longest, want := range map[time.Duration]string{3 * time.Second: "n1 waited for an fsync", 4 * time.Second: "n1 waited 4s for an fsync"} {
-		during := harness.DiskCounters{Held: 2, HeldNow: 1, HeldMost: int64(longest)}
+		during := control.DiskCounters{Held: 2, HeldNow: 1, HeldMost: int64(longest)}
 		hang := &brokenDisk{before: disks{"n1": before}, during: disks{"n1": during}, after: disks{"n1": {}}}
 
 		if e := inStorm(t, "disk-hang n1", hang).Verify(); !strings.Contains(e.Says, want) {

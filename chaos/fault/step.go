@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // AtStep executes a single request of an application, and strikes at one of its messages.
@@ -58,12 +59,12 @@ type stepStriker interface {
 	TryStep(ctx context.Context, number int, strike steps.Strike, p steps.Processes) (trials []steps.Trial, remark string, err error)
 }
 
-func usesSteps(_ Fault, s harness.System) ([]harness.Ability, error) {
+func usesSteps(_ Fault, s harness.System) ([]control.Ability, error) {
 	if _, has := harness.Capability[hasSteps](s); !has && s != nil {
 		return nil, fmt.Errorf("only an application has steps: %w", harness.ErrUnsupported)
 	}
 	// A backend has a tap exactly where it can change addresses: in the copy of an application.
-	return []harness.Ability{harness.Kill, harness.Pause, harness.ChangeAddresses}, nil
+	return []control.Ability{control.Kill, control.Pause, control.ChangeAddresses}, nil
 }
 
 type atStep struct {
@@ -158,11 +159,11 @@ func (a *atStep) Pause(ctx context.Context, container string) error {
 	defer cancel()
 
 	a.stopped = append(a.stopped, container)
-	return a.injection.Cluster.(harness.Pauser).Pause(ctx, container)
+	return a.injection.Cluster.(control.Pauser).Pause(ctx, container)
 }
 
 func (a *atStep) Resume(ctx context.Context, container string) error {
-	return a.undo(ctx, container, a.injection.Cluster.(harness.Pauser).Resume)
+	return a.undo(ctx, container, a.injection.Cluster.(control.Pauser).Resume)
 }
 
 func (a *atStep) undo(ctx context.Context, container string, call func(context.Context, string) error) error {

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 var signalParam = Param{Name: "signal", Unit: Word, Default: "KILL", Words: []string{"KILL", "TERM"},
@@ -33,13 +34,13 @@ func (f Fault) signal() syscall.Signal {
 
 // stops contains how the targets of a fault with signal=TERM are stopped. Its zero value is for all other faults.
 type stops struct {
-	rules   map[string]harness.StopRule // empty if the cluster is no harness.Stopper
+	rules   map[string]control.StopRule // empty if the cluster is no control.Stopper
 	overdue *sync.Map                   // has a key for each target that the lab had to kill
 }
 
 func readStops(ctx context.Context, i *Injection) (stops, error) {
-	s := stops{map[string]harness.StopRule{}, &sync.Map{}}
-	stopper, declares := i.Cluster.(harness.Stopper)
+	s := stops{map[string]control.StopRule{}, &sync.Map{}}
+	stopper, declares := i.Cluster.(control.Stopper)
 	if !declares || i.Fault.signal() != syscall.SIGTERM {
 		return s, nil
 	}
@@ -69,10 +70,10 @@ func (s stops) killed(node string) bool {
 }
 
 // rule returns how a target is ended. Without a rule of the cluster, only the timeout of the fault limits the wait.
-func (i *Injection) rule(node string, signal syscall.Signal) harness.StopRule {
+func (i *Injection) rule(node string, signal syscall.Signal) control.StopRule {
 	rule, declared := i.stops.rules[node]
 	if !declared || signal != syscall.SIGTERM {
-		return harness.StopRule{Signal: signal, Grace: -1}
+		return control.StopRule{Signal: signal, Grace: -1}
 	}
 	return rule
 }
@@ -80,7 +81,7 @@ func (i *Injection) rule(node string, signal syscall.Signal) harness.StopRule {
 // The function end ends a process, and returns its final state. SIGTERM stands for the stop rule of the node. If the process does not end
 // before ctx, end kills it and returns an error. Otherwise, the process could end after the heal, and stay down.
 func end(ctx context.Context, i *Injection, node string, signal syscall.Signal) (harness.Probe, error) {
-	killer := i.Cluster.(harness.Killer)
+	killer := i.Cluster.(control.Killer)
 	rule := i.rule(node, signal)
 	defer i.exits().Begin(signalCause(node, rule.Signal))()
 	err := killer.Kill(ctx, node, rule.Signal)

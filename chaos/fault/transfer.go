@@ -11,6 +11,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/sleep"
 )
 
@@ -24,7 +26,7 @@ func init() {
 		Impact: Impact{SlowClients: triesLost},
 		Params: []Param{{Name: "first", Unit: Word, Default: "working", Words: []string{"working", lost},
 			Means: "with lost, a node that another fault has cut off or stopped gets the first three offers; needs a command transfer"}},
-		Uses: func(f Fault, s harness.System) ([]harness.Ability, error) {
+		Uses: func(f Fault, s harness.System) ([]control.Ability, error) {
 			if s != nil && harness.Performs(s, harness.TransferTask) {
 				return nil, nil
 			} else if s != nil && triesLost(f) {
@@ -91,7 +93,7 @@ func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 	ctx, cancel := context.WithTimeout(ctx, max(transferMax-time.Since(began), offerMax))
 	defer cancel()
 	_ = poll(ctx, "", func() (bool, error) { // no error, because Verify reports what is missing
-		if to, now, err := harness.AwaitLeader(ctx, i.Commands.Roster().VotersOf(i.Cluster), i.System); err == nil {
+		if to, now, err := polling.AwaitLeader(ctx, i.Commands.Roster().VotersOf(i.Cluster), i.System); err == nil {
 			t.to, t.now = to, now
 		}
 		return t.now.Term > i.Term, nil
@@ -127,7 +129,7 @@ func (t *transfer) offer(ctx context.Context, i *Injection, successors []string)
 
 // anotherLeads returns an error if another node leads by now, so that no further offer can succeed.
 func anotherLeads(ctx context.Context, i *Injection) error {
-	statuses, _, _ := harness.InspectAll(ctx, i.Cluster, i.System) // a node that does not answer is no reason to give up
+	statuses, _, _ := polling.InspectAll(ctx, i.Cluster, i.System) // a node that does not answer is no reason to give up
 	for _, node := range Except(i.Members, i.Nodes) {
 		if s, found := statuses[node]; found && s.Role == "leader" && s.Term > i.Term {
 			return fmt.Errorf("each offer failed, and %s leads in term %d", node, s.Term)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Type describes a fault type. A simple fault type, such as Pause, sets only Kind, Does, Uses, Impact, Draws and New.
@@ -101,11 +102,11 @@ func (k Kind) Type() Type {
 
 // Uses returns the abilities that the backend needs for a fault, and an error if the system lacks something. If the system is nil,
 // only the backend matters.
-type Uses func(Fault, harness.System) ([]harness.Ability, error)
+type Uses func(Fault, harness.System) ([]control.Ability, error)
 
 // PossibleOn returns an error that wraps harness.ErrUnsupported if the backend or the system does not support the fault. If the system
 // is nil, only the backend is checked.
-func (f Fault) PossibleOn(ctx context.Context, b harness.Able, s harness.System) error {
+func (f Fault) PossibleOn(ctx context.Context, b control.Able, s harness.System) error {
 	uses := f.Kind.Type().Uses
 	if uses == nil {
 		return nil
@@ -121,18 +122,18 @@ func (f Fault) PossibleOn(ctx context.Context, b harness.Able, s harness.System)
 
 // Supports is PossibleOn for a cluster that exists.
 func (f Fault) Supports(c harness.Cluster, s harness.System) error {
-	return cmp.Or(f.PossibleOn(context.Background(), harness.AbleOf(c), s), f.lacksStatus(s))
+	return cmp.Or(f.PossibleOn(context.Background(), control.AbleOf(c), s), f.lacksStatus(s))
 }
 
 // uses is for faults that any system supports.
-func uses(abilities ...harness.Ability) Uses {
-	return func(Fault, harness.System) ([]harness.Ability, error) { return abilities, nil }
+func uses(abilities ...control.Ability) Uses {
+	return func(Fault, harness.System) ([]control.Ability, error) { return abilities, nil }
 }
 
 // usesSystem is for faults that need the optional interface C of the system, such as harness.Failpointer. The parameter `offers`
 // describes this interface in error messages, for example as "gofail failpoints".
-func usesSystem[C any](offers string, abilities ...harness.Ability) Uses {
-	return func(_ Fault, s harness.System) ([]harness.Ability, error) {
+func usesSystem[C any](offers string, abilities ...control.Ability) Uses {
+	return func(_ Fault, s harness.System) ([]control.Ability, error) {
 		if s == nil {
 			return abilities, nil
 		}
@@ -144,13 +145,13 @@ func usesSystem[C any](offers string, abilities ...harness.Ability) Uses {
 }
 
 // usesLinks is for faults of links. Local processes may connect to each other without the proxy of the lab.
-func usesLinks(abilities ...harness.Ability) Uses {
-	return func(_ Fault, s harness.System) ([]harness.Ability, error) {
+func usesLinks(abilities ...control.Ability) Uses {
+	return func(_ Fault, s harness.System) ([]control.Ability, error) {
 		if s == nil {
 			return abilities, nil
 		}
 		if p, ok := harness.Capability[harness.Proxier](s); ok && !p.UsesPeerProxy() {
-			return append([]harness.Ability{harness.DirectLinks}, abilities...), nil
+			return append([]control.Ability{control.DirectLinks}, abilities...), nil
 		}
 		return abilities, nil
 	}

@@ -13,6 +13,8 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/sleep"
 )
 
@@ -22,9 +24,9 @@ const Upgrade Kind = "upgrade"
 func init() {
 	Register(Type{
 		Kind: Upgrade, Does: "restarts nodes with another build, one after the other, each when the previous one is ready",
-		Impact: Impact{Nodes: Restarting}, Uses: uses(harness.ChangeBuild), Target: All,
+		Impact: Impact{Nodes: Restarting}, Uses: uses(control.ChangeBuild), Target: All,
 		Params: []Param{
-			{Name: "to", Unit: Word, Default: string(harness.NewBuild), Words: []string{string(harness.NewBuild), string(harness.OldBuild)},
+			{Name: "to", Unit: Word, Default: string(control.NewBuild), Words: []string{string(control.NewBuild), string(control.OldBuild)},
 				Means: "the build that the restarted nodes run; a node may refuse the old build if its log says why"},
 			{Name: "signal", Unit: Word, Default: "TERM", Words: signalParam.Words, Means: signalParam.Means},
 			{Name: "mixed", Unit: Duration, Default: "1s", Min: "0s", Max: "10m",
@@ -42,7 +44,7 @@ type upgrade struct {
 }
 
 type program struct {
-	build harness.Build
+	build control.Build
 	id    string // hash of the executable, or id of the image
 }
 
@@ -70,7 +72,7 @@ func (u *upgrade) Prepare(ctx context.Context, i *Injection) error {
 }
 
 func runningBuild(ctx context.Context, i *Injection, node string) (p program, err error) {
-	p.build, p.id, err = i.Cluster.(harness.Upgrader).RunningBuild(ctx, node)
+	p.build, p.id, err = i.Cluster.(control.Upgrader).RunningBuild(ctx, node)
 	return p, err
 }
 
@@ -89,13 +91,13 @@ func (u *upgrade) Act(ctx context.Context, i *Injection) error {
 
 		// An interrupt does not cancel a restart that has begun, so no node stays down.
 		uncancelled, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*(restartMax+i.stops.grace()))
-		if n > 0 && n == len(harness.Names(i.Cluster))-1 {
+		if n > 0 && n == len(control.Names(i.Cluster))-1 {
 			if err := depose(uncancelled, i, node); err != nil {
 				cancel()
 				return err
 			}
 		}
-		done, err := replace(uncancelled, i, node, harness.Build(i.Fault.Word("to")))
+		done, err := replace(uncancelled, i, node, control.Build(i.Fault.Word("to")))
 		cancel()
 		if err != nil {
 			if errors.Is(err, errEndedByItself) {
@@ -116,7 +118,7 @@ func (u *upgrade) Act(ctx context.Context, i *Injection) error {
 // before the last upgrade, so that a node with the requested build leads while one node still has the previous build.
 func depose(ctx context.Context, i *Injection, node string) error {
 	asked, cancel := context.WithTimeout(ctx, time.Second)
-	leader, _, err := harness.AwaitLeader(asked, i.Commands.Roster().VotersOf(i.Cluster), i.System)
+	leader, _, err := polling.AwaitLeader(asked, i.Commands.Roster().VotersOf(i.Cluster), i.System)
 	cancel()
 	if err != nil || leader != node {
 		return nil // another node leads, or the leader is not known: continue with the upgrade
@@ -129,7 +131,7 @@ func depose(ctx context.Context, i *Injection, node string) error {
 }
 
 // replace restarts a node with another build. If the node refuses the old build, replace starts it with the new build again.
-func replace(ctx context.Context, i *Injection, node string, to harness.Build) (done replaced, err error) {
+func replace(ctx context.Context, i *Injection, node string, to control.Build) (done replaced, err error) {
 	done.node = node
 	p, err := i.Cluster.Probe(ctx, node)
 	if err == nil && p.State == harness.Exited {
@@ -150,7 +152,7 @@ func replace(ctx context.Context, i *Injection, node string, to harness.Build) (
 
 	done.refusal, err = awaitStarted(ctx, i, node, logged)
 	if err == nil && done.refusal != "" {
-		if to == harness.OldBuild {
+		if to == control.OldBuild {
 			i.exits().NoteSince(began, exits.Cause{Kind: exits.OldBuild, Node: node})
 		}
 		err = goBack(ctx, i, node, to, done.refusal)
@@ -164,8 +166,8 @@ func replace(ctx context.Context, i *Injection, node string, to harness.Build) (
 }
 
 // goBack starts a node with the new build after the node has refused the old build.
-func goBack(ctx context.Context, i *Injection, node string, refused harness.Build, reason string) error {
-	if refused != harness.OldBuild {
+func goBack(ctx context.Context, i *Injection, node string, refused control.Build, reason string) error {
+	if refused != control.OldBuild {
 		return errors.New("the node refuses the new build: " + reason)
 	}
 	p, err := i.Cluster.Probe(ctx, node)
@@ -173,16 +175,16 @@ func goBack(ctx context.Context, i *Injection, node string, refused harness.Buil
 		_, err = end(ctx, i, node, i.Fault.signal())
 	}
 	if err == nil {
-		err = startWith(ctx, i, node, harness.NewBuild)
+		err = startWith(ctx, i, node, control.NewBuild)
 	}
 	if err == nil {
-		err = harness.AwaitReady(ctx, i.Cluster, i.System, node)
+		err = polling.AwaitReady(ctx, i.Cluster, i.System, node)
 	}
 	return err
 }
 
-func startWith(ctx context.Context, i *Injection, node string, b harness.Build) error {
-	if err := i.Cluster.(harness.Upgrader).SetBuild(ctx, node, b); err != nil {
+func startWith(ctx context.Context, i *Injection, node string, b control.Build) error {
+	if err := i.Cluster.(control.Upgrader).SetBuild(ctx, node, b); err != nil {
 		return err
 	}
 	return i.Cluster.Start(ctx, node)
@@ -205,7 +207,7 @@ func awaitStarted(ctx context.Context, i *Injection, node string, logged map[str
 	began := time.Now()
 	for {
 		attempt, stop := context.WithTimeout(ctx, time.Second)
-		notReady := harness.AwaitReady(attempt, i.Cluster, i.System, node)
+		notReady := polling.AwaitReady(attempt, i.Cluster, i.System, node)
 		stop()
 		if notReady == nil {
 			return "", nil
@@ -223,7 +225,7 @@ func awaitStarted(ctx context.Context, i *Injection, node string, logged map[str
 		}
 
 		if time.Since(began) > refusalAfter {
-			if reason := refusal(i.Cluster, logged, harness.Names(i.Cluster)...); reason != "" {
+			if reason := refusal(i.Cluster, logged, control.Names(i.Cluster)...); reason != "" {
 				return reason, nil
 			}
 		}
@@ -256,7 +258,7 @@ func refusal(c harness.Cluster, since map[string]int, nodes ...string) string {
 
 func logSizes(ctx context.Context, c harness.Cluster) map[string]int {
 	sizes := map[string]int{}
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		var log bytes.Buffer
 		if c.Log(ctx, node, &log) == nil {
 			sizes[node] = log.Len()
@@ -274,7 +276,7 @@ func (u *upgrade) Heal(ctx context.Context, i *Injection) error {
 }
 
 func (u *upgrade) Verify(i *Injection, f *Findings) {
-	to := harness.Build(i.Fault.Word("to"))
+	to := control.Build(i.Fault.Word("to"))
 	changed, refused := 0, false
 	var now program
 	for _, d := range u.done {
@@ -284,7 +286,7 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 
 		want := to
 		if d.refusal != "" {
-			want, refused = harness.NewBuild, true
+			want, refused = control.NewBuild, true
 			f.Say("%s refused the old build and runs %s again (%s)", d.node, d.now, d.refusal)
 		}
 		f.Require(d.now.build == want, "%s runs %s, not the %s build", d.node, d.now, want)
@@ -303,7 +305,7 @@ func (u *upgrade) Verify(i *Injection, f *Findings) {
 		}
 	}
 
-	if to == harness.OldBuild && changed == 0 && !refused && len(u.done) > 0 {
+	if to == control.OldBuild && changed == 0 && !refused && len(u.done) > 0 {
 		f.Skip("every node ran the old build already")
 	}
 	if now.id != "" {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // clockAgentTimeout is long, because a busy container engine takes seconds to start the agents that change the clocks.
@@ -21,7 +22,7 @@ func (s *skewedClock) Prepare(_ context.Context, i *Injection) error {
 	if _, ok := clockOf(i.System); ok && !outlastsProcess(i.Cluster, i.order.Step) {
 		s.Action = &changedClock{}
 	} else {
-		s.Action = &wallClock{by: map[string]time.Duration{}, used: map[string]harness.ClockUse{}}
+		s.Action = &wallClock{by: map[string]time.Duration{}, used: map[string]control.ClockUse{}}
 	}
 	return nil
 }
@@ -43,7 +44,7 @@ func (s *skewedClock) Observe(ctx context.Context, i *Injection) error {
 	return s.Action.(Observer).Observe(ctx, i)
 }
 
-func skewsClock(f Fault, s harness.System) ([]harness.Ability, error) {
+func skewsClock(f Fault, s harness.System) ([]control.Ability, error) {
 	if s == nil {
 		return nil, nil
 	}
@@ -54,12 +55,12 @@ func skewsClock(f Fault, s harness.System) ([]harness.Ability, error) {
 		return nil, fmt.Errorf("%w: the clock of %s can be changed only by whole seconds; set up-to=1s or more",
 			harness.ErrUnsupported, s.Name())
 	}
-	return []harness.Ability{harness.ChangeClocks}, nil
+	return []control.Ability{control.ChangeClocks}, nil
 }
 
 type wallClock struct {
 	by   map[string]time.Duration
-	used map[string]harness.ClockUse
+	used map[string]control.ClockUse
 }
 
 func (w *wallClock) Apply(ctx context.Context, i *Injection) error {
@@ -71,13 +72,13 @@ func (w *wallClock) Apply(ctx context.Context, i *Injection) error {
 		w.by[node] = cmp.Or(i.Fault.Duration("by"), w.by[node])
 	}
 	return atOnce(i.Nodes, "change the clock of", func(node string) error {
-		return i.Cluster.(harness.ClockChanger).SetClock(ctx, node, w.by[node])
+		return i.Cluster.(control.ClockChanger).SetClock(ctx, node, w.by[node])
 	})
 }
 
 func (w *wallClock) Observe(ctx context.Context, i *Injection) error {
 	return each(i.Nodes, "observe the clock of", func(node string) (err error) {
-		w.used[node], err = i.Cluster.(harness.ClockChanger).ClockUse(ctx, node)
+		w.used[node], err = i.Cluster.(control.ClockChanger).ClockUse(ctx, node)
 		return err
 	})
 }
@@ -85,7 +86,7 @@ func (w *wallClock) Observe(ctx context.Context, i *Injection) error {
 // If the process of a node has ended during the fault, Heal ignores the error, because no process with a wrong clock remains.
 func (*wallClock) Heal(ctx context.Context, i *Injection) error {
 	return atOnce(i.Nodes, "correct the clock of", func(node string) error {
-		err := i.Cluster.(harness.ClockChanger).SetClock(ctx, node, 0)
+		err := i.Cluster.(control.ClockChanger).SetClock(ctx, node, 0)
 		if now, probed := i.Cluster.Probe(ctx, node); probed == nil && !now.Same(i.Seen.Before[node]) {
 			return nil
 		}

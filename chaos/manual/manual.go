@@ -24,6 +24,8 @@ import (
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/outdir"
 )
 
@@ -108,7 +110,7 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 		return err
 	}
 
-	v := fault.View{Members: harness.Names(b.cluster), Services: harness.Services(b.cluster)}
+	v := fault.View{Members: control.Names(b.cluster), Services: control.Services(b.cluster)}
 	processes, err := fault.Probe(ctx, b.cluster, b.names())
 	if err != nil {
 		return err
@@ -170,7 +172,7 @@ func (b *Project) aim(ctx context.Context, f fault.Fault, from fault.Target, v f
 	if f.Target.NeedsLeader() || from.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader() {
 		limited, cancel := context.WithTimeout(ctx, leaderTimeout)
 		defer cancel()
-		if v.Leader, _, err = harness.AwaitLeader(limited, b.cluster, b.system); err != nil {
+		if v.Leader, _, err = polling.AwaitLeader(limited, b.cluster, b.system); err != nil {
 			return f, nil, fmt.Errorf("the leader is not known; only nodes of raftd report it, so name a node instead: %w", err)
 		}
 	}
@@ -251,7 +253,7 @@ func (b *Project) Heal(ctx context.Context) error {
 
 // names returns the names of all nodes and services.
 func (b *Project) names() []string {
-	return fault.Union(harness.Names(b.cluster), harness.Services(b.cluster))
+	return fault.Union(control.Names(b.cluster), control.Services(b.cluster))
 }
 
 // statusTries is more than one, because the first request may spend its time on asking a busy engine for the port of the node.
@@ -261,7 +263,7 @@ const statusTries = 3
 func (b *Project) Status(ctx context.Context) error {
 	statuses := map[string]harness.Status{}
 	for try := 0; try < statusTries && len(statuses) < len(b.cluster.Nodes()); try++ {
-		answers, _, err := harness.InspectAll(ctx, b.cluster, b.system)
+		answers, _, err := polling.InspectAll(ctx, b.cluster, b.system)
 		if err != nil {
 			return err
 		}

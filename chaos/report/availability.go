@@ -8,7 +8,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -56,7 +57,7 @@ const electionLag = 500 * time.Millisecond
 // fault, and After ends at the start of the next fault.
 func (r Run) Availability() []Availability {
 	var rows []Availability
-	ops := harness.LoadByReturn(r.History.Operations)
+	ops := loadgen.LoadByReturn(r.History.Operations)
 	end := endOf(ops)
 	faults := r.injected()
 	outages := r.outages()
@@ -88,7 +89,7 @@ func (r Run) Availability() []Availability {
 
 		recovered := max(healed, a.During.GapFrom+a.During.Gap)
 		seen := max(recovered, min(recovered+electionLag, after))
-		elected := func(e harness.Election) bool { return e.At >= f.From && e.At <= seen && e.Term > f.Term }
+		elected := func(e monitoring.Election) bool { return e.At >= f.From && e.At <= seen && e.Term > f.Term }
 		isBystander := f.IsPart() && !f.HitLeader && f.Fault.Kind != fault.Transfer // another fault of its plan causes the election
 		i := slices.IndexFunc(r.Observed.Elections, elected)
 		if i >= 0 && !isBystander {
@@ -96,7 +97,7 @@ func (r Run) Availability() []Availability {
 			a.NewLeader, a.Leader, a.Term = e.At-f.From, e.Node, e.Term
 		}
 
-		since := harness.EndedSince(ops, f.To)
+		since := loadgen.EndedSince(ops, f.To)
 		if i := slices.IndexFunc(since, func(op linearizability.Operation) bool { return op.Outcome == linearizability.OK }); i >= 0 {
 			a.Again = since[i].Return - f.To
 		}
@@ -107,7 +108,7 @@ func (r Run) Availability() []Availability {
 
 // WholeRun summarizes the load from the first successful operation to the end. If no operation succeeded, the whole load is an outage.
 func WholeRun(ops []linearizability.Operation) Served {
-	ops = harness.LoadByReturn(ops)
+	ops = loadgen.LoadByReturn(ops)
 	if len(ops) == 0 {
 		return Served{}
 	}
@@ -128,7 +129,7 @@ func endOf(ops []linearizability.Operation) (end time.Duration) {
 }
 
 // service summarizes the operations that ended between two times. An operation that never returned counts at the time of its
-// call. The operations must be in the order of harness.LoadByReturn.
+// call. The operations must be in the order of loadgen.LoadByReturn.
 func service(ops []linearizability.Operation, from, to time.Duration) Service {
 	s := Service{From: from, To: to}
 	if to <= from {
@@ -136,7 +137,7 @@ func service(ops []linearizability.Operation, from, to time.Duration) Service {
 	}
 
 	var took []time.Duration
-	for _, op := range harness.EndedSince(ops, from) {
+	for _, op := range loadgen.EndedSince(ops, from) {
 		if op.Return > to {
 			break
 		}

@@ -12,13 +12,14 @@ import (
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
 // diagnose explains the violation of a cluster.
 func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
-	rivals, hasRivals := r.moment(string(harness.OneLeaderPerTerm), "")
+	rivals, hasRivals := r.moment(string(monitoring.OneLeaderPerTerm), "")
 	if m.Check == checklist.LogOrder && hasRivals { // each of them hands out the same positions
 		m = rivals
 	}
@@ -89,7 +90,7 @@ func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
 	}
 
 	var lastCall, lastWrite time.Duration
-	for _, op := range harness.LoadByReturn(r.History.Operations) {
+	for _, op := range loadgen.LoadByReturn(r.History.Operations) {
 		lastCall = max(lastCall, op.Call)
 		if op.Outcome == linearizability.OK && op.Kind != linearizability.Get {
 			lastWrite = max(lastWrite, op.Call)

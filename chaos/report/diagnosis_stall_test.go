@@ -7,7 +7,7 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -17,7 +17,7 @@ func TestAStallExplainsTheFinalReadsUnlessALaterWriteHasSucceeded(t *testing.T) 
 		put.Outcome = outcome
 		var r Run
 		r.History.Operations = []linearizability.Operation{put}
-		r.stalls = []liveness.Stall{{Interval: harness.Interval{From: time.Second, To: time.Minute}}}
+		r.stalls = []liveness.Stall{{Interval: control.Interval{From: time.Second, To: time.Minute}}}
 
 		explains := r.stallOf(verdict.Moment{Check: checklist.FinalReads}) != nil
 		if explains != want {

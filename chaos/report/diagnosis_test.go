@@ -7,17 +7,18 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 func TestAWrongLogOrderBesideTwoLeadersHasTheirTitleAndStory(t *testing.T) {
 	leads := &harness.Status{Role: "leader", Term: 4}
 	var r Run
-	r.Samples = map[string][]harness.Sample{
+	r.Samples = map[string][]monitoring.Sample{
 		"n1": {{At: time.Second, Node: "n1", Status: leads}},
 		"n2": {{At: 2 * time.Second, Node: "n2", Status: leads}},
 	}
 	r.moments = []verdict.Moment{
-		{Check: string(harness.OneLeaderPerTerm), At: 2 * time.Second},
+		{Check: string(monitoring.OneLeaderPerTerm), At: 2 * time.Second},
 		{Check: checklist.LogOrder, At: 3 * time.Second},
 	}
 

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -67,7 +68,7 @@ func TestThePageShowsTheFaultsOfAChainAndNotItsPlan(t *testing.T) {
 
 func TestANodeThatIsDownHasOneBarHoweverSeldomItIsAsked(t *testing.T) {
 	follows := &harness.Status{Role: "follower"}
-	r := Run{Samples: map[string][]harness.Sample{"n1": {{Status: follows}, {At: 2 * second}, {At: 4 * second}, {At: 6 * second, Status: follows}}}}
+	r := Run{Samples: map[string][]monitoring.Sample{"n1": {{Status: follows}, {At: 2 * second}, {At: 4 * second}, {At: 6 * second, Status: follows}}}}
 
 	lane := r.lane("n1")
 	if len(lane) != 3 || lane[1] != (Stretch{To: 6 * second}) {

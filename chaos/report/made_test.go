@@ -9,6 +9,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -85,15 +87,15 @@ func (m *maker) run(t testing.TB) Run {
 		Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Nodes: []string{"n1", "n2", "n3", "n4", "n5"},
 		Addresses: map[string]string{"n1": "127.0.0.1:8001", "n3": "127.0.0.1:8003"},
 		About:     About{Again: "raftlab run made --seed 7", Options: map[string]any{"keys": 10, "at_leader": 0}, Versions: map[string]string{"raftlab": "abc"}}, Schedule: []string{"seed 7", "at 2s partition leader for 4s", "end 10s"},
-		Gaps: []harness.Interval{{From: 4 * second, To: 5 * second}}, Leaderless: second, Elections: 2,
+		Gaps: []control.Interval{{From: 4 * second, To: 5 * second}}, Leaderless: second, Elections: 2,
 		Faults: []fault.Record{{Text: "partition leader", HitLeader: true, Number: 1, Nodes: []string{"n1"}, Leader: "n1", Term: 2, From: 4 * second, InForce: 4100 * time.Millisecond, To: 8 * second,
 			Quorum: true, Evidence: fault.Evidence{Outcome: fault.Verified, Says: "214 packets dropped by 8 rules", Dropped: 214}}},
 	}}
-	r.Observed.Elections = []harness.Election{{At: 0, Term: 2, Node: "n1"}, {At: 5 * second, Term: 3, Node: "n3"}}
-	r.Samples = map[string][]harness.Sample{}
+	r.Observed.Elections = []monitoring.Election{{At: 0, Term: 2, Node: "n1"}, {At: 5 * second, Term: 3, Node: "n3"}}
+	r.Samples = map[string][]monitoring.Sample{}
 	for _, node := range r.Nodes {
 		for at := time.Duration(0); at < 12*second; at += second / 10 {
-			r.Samples[node] = append(r.Samples[node], harness.Sample{At: at, Node: node, Status: statusAt(node, at)})
+			r.Samples[node] = append(r.Samples[node], monitoring.Sample{At: at, Node: node, Status: statusAt(node, at)})
 		}
 	}
 	r.History = linearizability.History{Operations: m.ops}

@@ -8,7 +8,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -36,6 +36,6 @@ func TestThePageShowsTheCommandsAndLogLinesUntilTheViolationAsText(t *testing.T)
 func TestThePageNamesAnEarlierViolationOfAnotherCheck(t *testing.T) {
 	r := violating(t)
 	fell := linearizability.Explanation{Sentence: "n2 went from term 2 to 1"}
-	r.moments = []verdict.Moment{{Check: string(harness.TermMonotonic), At: second, Explanation: fell}}
+	r.moments = []verdict.Moment{{Check: string(monitoring.TermMonotonic), At: second, Explanation: fell}}
 	contains(t, rendered(t, r), "At 1.000 s: The term of a node went back. n2 went from term 2 to 1.")
 }

@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -162,16 +162,16 @@ func (r Run) faultAt(node string, from, to time.Duration) string {
 }
 
 // sampleAt returns the last sample of the node before or at the given time.
-func (r Run) sampleAt(node string, at time.Duration) (harness.Sample, bool) {
+func (r Run) sampleAt(node string, at time.Duration) (monitoring.Sample, bool) {
 	samples := r.Samples[node]
-	i, _ := slices.BinarySearchFunc(samples, at, func(s harness.Sample, at time.Duration) int {
+	i, _ := slices.BinarySearchFunc(samples, at, func(s monitoring.Sample, at time.Duration) int {
 		if s.At <= at {
 			return -1
 		}
 		return 1
 	})
 	if i == 0 {
-		return harness.Sample{}, false
+		return monitoring.Sample{}, false
 	}
 	return samples[i-1], true
 }

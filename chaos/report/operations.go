@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -90,7 +90,7 @@ func (r Run) buckets(step time.Duration) []bucket {
 	for i := range buckets {
 		buckets[i] = bucket{}
 	}
-	for _, op := range harness.LoadByReturn(r.History.Operations) {
+	for _, op := range loadgen.LoadByReturn(r.History.Operations) {
 		buckets[max(op.Return, op.Call)/step][op.Outcome]++
 	}
 	return buckets

@@ -21,6 +21,7 @@ import (
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -390,14 +391,14 @@ func (p *packer) reference(value string) any {
 }
 
 // samples returns every sample in which the role or the term has changed, and about samplesMax other samples.
-func (p *packer) samples(all []harness.Sample) samples {
+func (p *packer) samples(all []monitoring.Sample) samples {
 	var s samples
 	if len(all) == 0 {
 		return s
 	}
 
 	every := (all[len(all)-1].At - all[0].At) / samplesMax
-	var last harness.Sample
+	var last monitoring.Sample
 	for i, sample := range all {
 		same := i > 0 && (sample.Status == nil) == (last.Status == nil)
 		if same && sample.Status != nil {

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -39,7 +40,7 @@ func TestTheTimelineShowsTheRolesOfEachNode(t *testing.T) {
 	if got := describe("n5")[2]; got != "9.0-10.0  0kill" {
 		t.Errorf("n5 did not answer because of a kill, but the report names another cause: %s", got)
 	}
-	r.Samples["n2"] = slices.DeleteFunc(r.Samples["n2"], func(s harness.Sample) bool { return s.At > 6*second && s.At < 10*second })
+	r.Samples["n2"] = slices.DeleteFunc(r.Samples["n2"], func(s monitoring.Sample) bool { return s.At > 6*second && s.At < 10*second })
 	if got := describe("n2"); !slices.Contains(got, "6.0-10.0  0") {
 		t.Errorf("n2 has no samples from 6 s to 10 s, but the row of n2 shows %q", got)
 	}
@@ -48,7 +49,7 @@ func TestTheTimelineShowsTheRolesOfEachNode(t *testing.T) {
 func TestTheTimelineShowsAddedAndRemovedNodes(t *testing.T) {
 	r := violating(t)
 	cut := func(node string, from, to time.Duration) {
-		r.Samples[node] = slices.DeleteFunc(r.Samples[node], func(s harness.Sample) bool { return s.At < from || s.At > to })
+		r.Samples[node] = slices.DeleteFunc(r.Samples[node], func(s monitoring.Sample) bool { return s.At < from || s.At > to })
 	}
 	r.Samples["n6"] = slices.Clone(r.Samples["n4"])
 	cut("n2", 0, 5*second)
@@ -90,7 +91,7 @@ func TestAvailabilityIsMeasuredBeforeDuringAndAfterEachFault(t *testing.T) {
 		{Text: "pause leader", Number: 1, Nodes: []string{"n1"}, Leader: "n1", Term: 4, From: 1 * second, InForce: 1100 * ms, To: 3 * second},
 		{Text: "crash leader", Number: 2}, // skipped
 	}
-	r.Observed.Elections = []harness.Election{{At: 1500 * ms, Term: 4, Node: "n1"}, {At: 1600 * ms, Term: 5, Node: "n2"}}
+	r.Observed.Elections = []monitoring.Election{{At: 1500 * ms, Term: 4, Node: "n1"}, {At: 1600 * ms, Term: 5, Node: "n2"}}
 	rows := r.Availability()
 	if len(rows) != 1 {
 		t.Fatalf("the second fault was skipped, so want availability for the first fault only, got %d rows", len(rows))
@@ -251,7 +252,7 @@ func TestALeaderThatTheLabSeesJustAfterTheRecoveryBelongsToTheFault(t *testing.T
 	}
 
 	for seen, want := range map[time.Duration]string{2050 * ms: "n2", 4 * second: ""} {
-		r.Observed.Elections = []harness.Election{{At: seen, Term: 2, Node: "n2"}}
+		r.Observed.Elections = []monitoring.Election{{At: seen, Term: 2, Node: "n2"}}
 		got := r.Availability()[0].Leader
 		if got != want {
 			t.Errorf("with an election at %v, got the new leader %q, want %q", seen, got, want)

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -73,7 +74,7 @@ func Read(dir string) (Run, error) {
 		r.Served.LongestGap, r.Served.GapFrom = r.outages().Longest()
 	}
 
-	if r.Samples, err = harness.ReadSamples(dir); err != nil {
+	if r.Samples, err = monitoring.ReadSamples(dir); err != nil {
 		r.missing("node samples", err)
 	}
 	if r.traffic, err = traffic.Read(dir); err != nil {

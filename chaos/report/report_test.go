@@ -17,6 +17,7 @@ import (
 
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -170,7 +171,7 @@ func writeRun(t *testing.T, r Run) string {
 	if err := dir.WriteJSON("check.json", checks); err != nil {
 		t.Fatal(err)
 	}
-	samples := dir.Samples()
+	samples := monitoring.NewSamples(dir)
 	for _, of := range r.Samples {
 		for _, s := range of {
 			samples.Write(s)

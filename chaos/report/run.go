@@ -21,7 +21,7 @@ import (
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -32,9 +32,9 @@ type Run struct {
 	Summary
 	Checks       []Check
 	Linearizable linearizability.Report
-	Observed     harness.Observed
+	Observed     monitoring.Observed
 	History      linearizability.History
-	Samples      map[string][]harness.Sample // for each node, its samples in the order of their times
+	Samples      map[string][]monitoring.Sample // for each node, its samples in the order of their times
 	Files        []File
 	Missing      []string // a sentence for each file that is missing or damaged
 	Damaged      string   // why run.json cannot be read

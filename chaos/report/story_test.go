@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -206,8 +207,8 @@ func TestEachVerdictIsExplained(t *testing.T) {
 		"environment": {func(r *Run) { r.Verdict, r.Reason = Environment, "run: n1 ended with code 7" }, "The run could not be judged. Run: n1 ended with code 7."},
 		"a broken invariant": {func(r *Run) {
 			r.Verdict = Fail
-			r.Checks[1] = Check{Name: string(harness.OneLeaderPerTerm), Verdict: Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}
-			r.Observed.Findings = []harness.Finding{{At: 5 * second, Rule: harness.OneLeaderPerTerm, Text: "n1 and n2 both lead in term 3"}}
+			r.Checks[1] = Check{Name: string(monitoring.OneLeaderPerTerm), Verdict: Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}
+			r.Observed.Findings = []monitoring.Finding{{At: 5 * second, Rule: monitoring.OneLeaderPerTerm, Text: "n1 and n2 both lead in term 3"}}
 		}, `Two nodes led in one term. At 5s: n1 and n2 both lead in term 3. | seen at: 5.000 s: n1 and n2 both lead in term 3 | fault: #1 partition leader`},
 		"a halt":       {func(r *Run) { r.Verdict, r.Interrupted, r.Halt = Unknown, true, &verdict.Halt{} }, "The lab killed all nodes"},
 		"an interrupt": {func(r *Run) { r.Verdict, r.Reason, r.Interrupted = Unknown, "interrupted before the end", true }, "| interrupted: The run was stopped early."},

@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -277,11 +277,11 @@ func (t *timeline) outages() track {
 	all := t.run.outages()
 	longest, _ := all.Longest()
 	least := min(longest, max(drawnMin, 5*t.run.Served.Median))
-	return t.periods("outage", t.run.outageWords(), sets.Filter(all, func(o harness.Interval) bool { return o.To-o.From >= least }))
+	return t.periods("outage", t.run.outageWords(), sets.Filter(all, func(o control.Interval) bool { return o.To-o.From >= least }))
 }
 
 // periods draws a bar for each time in which something was lacking.
-func (t *timeline) periods(name, lack string, times []harness.Interval) track {
+func (t *timeline) periods(name, lack string, times []control.Interval) track {
 	return track{name: name, height: 26, draw: func(t *timeline, y float64) {
 		t.open("g", "clip-path", "url(#plot)")
 		for _, gap := range times {

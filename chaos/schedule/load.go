@@ -17,12 +17,12 @@ type Load struct {
 	Rate    float64 `json:"rate"` // operations per second over all clients
 	// Calm, if it is not zero, is the rate at which operations can see little. Rate then holds only around the start and the heal of a fault,
 	// during commands and an absence of more than 3 s, after a change of leader or an outage, and while a trigger waits for operations.
-	// See harness.LoadConfig.Calm.
+	// See loadgen.LoadConfig.Calm.
 	Calm float64 `json:"calm,omitempty"`
 	// AtLeader is the number of clients that query only the leader. While a fault affects the leader, they continue to query
 	// this node, even after the election of another leader.
 	AtLeader int `json:"at_leader"`
-	// Readers is the number of clients that only read, or only watch. See harness.LoadConfig.Readers.
+	// Readers is the number of clients that only read, or only watch. See loadgen.LoadConfig.Readers.
 	Readers int `json:"readers,omitempty"`
 	// ValueSize is the number of bytes to which clients pad the values that they write into registers. The history contains the values
 	// without the padding. Zero means no padding.

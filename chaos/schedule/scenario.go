@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/harness"
 	"raftlab/harness/suggest"
+	"raftlab/internal/harness/control"
 )
 
 // Scenario is a named template for schedules. The method Schedule chooses the times and durations at random, from a seed.
@@ -229,7 +230,7 @@ func FindScenario(name string) (Scenario, error) {
 
 // ScheduleOn returns the schedule for a seed. If the scenario has random faults, `cannot` says which fault types the backend or the
 // system does not support, and why.
-func (s Scenario) ScheduleOn(ctx context.Context, b harness.Able, system harness.System, seed uint64) (drawn Schedule, cannot []string) {
+func (s Scenario) ScheduleOn(ctx context.Context, b control.Able, system harness.System, seed uint64) (drawn Schedule, cannot []string) {
 	if s.total > 0 {
 		faults, cannot := drawable(func(f fault.Fault) error { return f.PossibleOn(ctx, b, system) })
 		return composeWith(faults, staples(faults), s.total, seed), cannot

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/plaintext"
 	"raftlab/internal/setting"
 )
@@ -202,7 +202,7 @@ func (e Event) overlaps(other Event) bool {
 }
 
 // Fits returns an error if the schedule contains a fault that is impossible in a cluster with these members. The services are those
-// of harness.Services.
+// of control.Services.
 func (s Schedule) Fits(members []string, services ...string) error {
 	if len(members) == 0 {
 		return fmt.Errorf("%w: the cluster has no nodes", ErrSchedule)
@@ -221,7 +221,7 @@ func (s Schedule) Fits(members []string, services ...string) error {
 }
 
 // Avoids returns an error if a fault names one of the bystanders: see fault.Fault.Avoids. Call it before Fits, which knows no cause.
-func (s Schedule) Avoids(bystanders map[string]harness.Bystander, reachable []string) error {
+func (s Schedule) Avoids(bystanders map[string]control.Bystander, reachable []string) error {
 	for i, e := range s.Events {
 		err := e.Fault.Avoids(bystanders, reachable)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
+	"raftlab/internal/harness/control"
 )
 
 // anyFault returns a random fault. It sets a random selection of the parameters to their default values.
@@ -85,17 +86,17 @@ type anything struct {
 
 func (anything) Backend() string { return "any" }
 
-func (anything) Abilities() harness.Abilities {
-	offers := map[harness.Ability]harness.Offer{}
-	for _, a := range []harness.Ability{
-		harness.Kill, harness.KillInSnapshot, harness.Restart, harness.Pause, harness.Resize,
-		harness.CutLinks, harness.DirectLinks, harness.DisturbClients,
-		harness.ShapeLinks, harness.MixPackets, harness.BreakLinks, harness.SelectPorts, harness.ChangeNames,
-		harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs,
+func (anything) Abilities() control.Abilities {
+	offers := map[control.Ability]control.Offer{}
+	for _, a := range []control.Ability{
+		control.Kill, control.KillInSnapshot, control.Restart, control.Pause, control.Resize,
+		control.CutLinks, control.DirectLinks, control.DisturbClients,
+		control.ShapeLinks, control.MixPackets, control.BreakLinks, control.SelectPorts, control.ChangeNames,
+		control.BreakDisks, control.SimulateDisks, control.DelaySyncs,
 	} {
-		offers[a] = harness.Offer{}
+		offers[a] = control.Offer{}
 	}
-	return harness.Abilities{Backend: "any", Offers: offers}
+	return control.Abilities{Backend: "any", Offers: offers}
 }
 
 func drawn(s Scenario, seed uint64) Schedule {

@@ -13,6 +13,7 @@ import (
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/etcd"
 	"raftlab/harness/systems/httpkv"
+	"raftlab/internal/harness/control"
 )
 
 func TestAFaultThatTheSystemDoesNotSupportIsRefusedAndNeverDrawn(t *testing.T) {
@@ -54,7 +55,7 @@ func TestLinksBetweenProcessesThatIgnoreTheProxyCannotBeCut(t *testing.T) {
 
 // The lab asks the backend before the start, and the cluster before each fault.
 func TestABackendPromisesTheFaultsThatItsClusterOffers(t *testing.T) {
-	for cluster, backend := range map[harness.Cluster]harness.Able{
+	for cluster, backend := range map[harness.Cluster]control.Able{
 		&process.Cluster{}: process.Backend{}, &docker.Cluster{}: docker.Backend{}, &virtual.Cluster{}: virtual.Backend{},
 		&compose.Cluster{Containers: &docker.Containers{}}: compose.Backend{},
 	} {

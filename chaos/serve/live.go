@@ -18,6 +18,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/linearizability"
 	"raftlab/node/server/live"
 )
@@ -56,7 +58,7 @@ const loadEvery = 100 * time.Millisecond
 func (l *LiveCluster) Load() error {
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	for _, node := range harness.Names(l.cluster) {
+	for _, node := range control.Names(l.cluster) {
 		client, err := l.system.Dial(node, func(ctx context.Context) (string, error) { return l.cluster.Endpoint(ctx, node) })
 		if err != nil {
 			return err
@@ -144,15 +146,15 @@ func (l *LiveCluster) Inject(ctx context.Context, what, node string) (string, er
 
 	if node == "leader" { // find the leader before locking, so that Heal can end the fault that prevents an election
 		limited, cancel := context.WithTimeout(ctx, leaderTimeout)
-		found, _, err := harness.AwaitLeader(limited, l.cluster, l.system)
+		found, _, err := polling.AwaitLeader(limited, l.cluster, l.system)
 		cancel()
 		if err != nil {
 			return "", fmt.Errorf("there is no leader: %w", err)
 		}
 		node = found
 	}
-	if !slices.Contains(harness.Names(l.cluster), node) {
-		return "", fmt.Errorf("there is no node %q; use one of %s", node, strings.Join(harness.Names(l.cluster), " "))
+	if !slices.Contains(control.Names(l.cluster), node) {
+		return "", fmt.Errorf("there is no node %q; use one of %s", node, strings.Join(control.Names(l.cluster), " "))
 	}
 
 	l.mu.Lock()
@@ -168,7 +170,7 @@ func (l *LiveCluster) Inject(ctx context.Context, what, node string) (string, er
 		return "", err
 	}
 	injected := &fault.Injection{
-		Record:  fault.Record{Fault: f, Nodes: []string{node}, Members: harness.Names(l.cluster)},
+		Record:  fault.Record{Fault: f, Nodes: []string{node}, Members: control.Names(l.cluster)},
 		Cluster: l.cluster,
 		System:  l.system,
 		Random:  schedule.Random(uint64(time.Now().UnixNano()), 1),
@@ -241,7 +243,7 @@ func (l *LiveCluster) Close() {
 // forward passes a request for a key on to a node. The browser does not let the page send requests to the node itself.
 func (l *LiveCluster) forward(w http.ResponseWriter, r *http.Request) {
 	member := r.PathValue("member")
-	if !slices.Contains(harness.Names(l.cluster), member) {
+	if !slices.Contains(control.Names(l.cluster), member) {
 		http.Error(w, "there is no node "+member, http.StatusNotFound)
 		return
 	}

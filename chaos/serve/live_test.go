@@ -25,6 +25,8 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 )
 
 func TestMain(m *testing.M) { os.Exit(browser.Main(m)) }
@@ -56,7 +58,7 @@ func leader(t *testing.T, c harness.Cluster, s harness.System) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	node, _, err := harness.AwaitLeader(ctx, c, s)
+	node, _, err := polling.AwaitLeader(ctx, c, s)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,8 +270,8 @@ func (noProcesses) Endpoint(context.Context, string) (string, error) { return ""
 // stuck is a cluster that can neither kill nor start its nodes.
 type stuck struct{ noProcesses }
 
-func (stuck) Abilities() harness.Abilities {
-	return harness.Abilities{Offers: map[harness.Ability]harness.Offer{harness.Kill: {}}}
+func (stuck) Abilities() control.Abilities {
+	return control.Abilities{Offers: map[control.Ability]control.Offer{control.Kill: {}}}
 }
 
 var errStuck = errors.New("permission denied")

@@ -14,7 +14,7 @@ import (
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -142,8 +142,8 @@ func (j *judge) checkService(a *application.Record, name, service string) Check 
 	return c
 }
 
-func afterward(from time.Duration) harness.Interval {
-	return harness.Interval{From: from, To: math.MaxInt64}
+func afterward(from time.Duration) control.Interval {
+	return control.Interval{From: from, To: math.MaxInt64}
 }
 
 // checkRecovery judges the troubles that concern one check. A run ends with its first trouble, so that the others have no final result.

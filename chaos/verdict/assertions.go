@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // assertion is a line of JSON that a node has written with the SDK of Antithesis. The SDK writes one line when an assertion is
@@ -94,7 +95,7 @@ func checkAssertions(found Assertions) Check {
 }
 
 func eachAssertion(nodes string, do func(node string, a assertion)) {
-	files, _ := filepath.Glob(filepath.Join(nodes, "*", harness.AssertionsFile))
+	files, _ := filepath.Glob(filepath.Join(nodes, "*", control.AssertionsFile))
 	for _, path := range files {
 		lines, err := harness.ReadFile(filepath.Split(path))
 		if err != nil {

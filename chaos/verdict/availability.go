@@ -11,8 +11,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
 	"raftlab/internal/frequent"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -133,7 +133,7 @@ func (p *progress) withNeedlessTerms(c Check) Check {
 			continue
 		}
 
-		s := liveness.Stall{Interval: harness.Interval{From: f.From, To: f.To}, Check: checklist.Availability, Symptom: liveness.EndlessElections}
+		s := liveness.Stall{Interval: control.Interval{From: f.From, To: f.To}, Check: checklist.Availability, Symptom: liveness.EndlessElections}
 		during := p.spanAt(middle(s.Interval))
 		s.Connected = during.connected()
 		s.Beside = p.needs(during)

@@ -10,6 +10,8 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -19,7 +21,7 @@ func lively() (Record, []linearizability.Operation) {
 	sec := time.Second
 	r := Record{Summary: Summary{
 		Faults: []fault.Record{{Number: 1, Fault: fault.Fault{Kind: fault.Crash}, Members: five[:3], From: 10 * sec, To: 30 * sec, Evidence: fault.Evidence{Outcome: fault.Verified}, Effect: fault.Effect{Down: []string{"n1"}}}},
-	}, Observed: harness.Observed{Leaderless: []harness.Interval{{From: 10 * sec, To: 11 * sec}}}}
+	}, Observed: monitoring.Observed{Leaderless: []control.Interval{{From: 10 * sec, To: 11 * sec}}}}
 	var ops []linearizability.Operation
 	for i := range 45 {
 		ops = append(ops, linearizability.Operation{Client: 1, Call: time.Duration(i)*sec + 1, Return: time.Duration(i)*sec + 2,
@@ -39,7 +41,7 @@ func availabilityOf(b Bounds, r Record, clients []int, ops []linearizability.Ope
 // silence makes all operations fail while no node leads.
 func silence(r Record, ops []linearizability.Operation) {
 	for i, op := range ops {
-		if slices.ContainsFunc(r.Observed.Leaderless, func(gap harness.Interval) bool { return op.Return > gap.From && op.Return < gap.To }) {
+		if slices.ContainsFunc(r.Observed.Leaderless, func(gap control.Interval) bool { return op.Return > gap.From && op.Return < gap.To }) {
 			ops[i].Outcome = linearizability.Failed
 		}
 	}
@@ -50,8 +52,8 @@ func silence(r Record, ops []linearizability.Operation) {
 func limitMemory(r *Record, killed time.Duration) {
 	w := &r.Faults[0]
 	w.Fault.Kind, w.Nodes, w.Effect.Down = fault.Memory, []string{"n1", "n2"}, []string{"n1", "n2"}
-	down := harness.Interval{From: killed, To: w.To}
-	w.Killed, r.Observed.Leaderless[0].To = map[string]harness.Interval{"n1": down, "n2": down}, w.To
+	down := control.Interval{From: killed, To: w.To}
+	w.Killed, r.Observed.Leaderless[0].To = map[string]control.Interval{"n1": down, "n2": down}, w.To
 }
 
 // starve changes the fault of a run: one node lacks memory while n1 leads, and is not killed. There is no leader from 10 s to 22 s.
@@ -101,10 +103,10 @@ func TestExceedingAWaitLimitFailsTheAvailabilityCheck(t *testing.T) {
 			limitMemory(r, 15*time.Second)
 		}, Pass, ""},
 		{"no leader while the lab did not forward connections", func(r *Record, _ []linearizability.Operation) {
-			r.Observed.Leaderless[0].To, r.Interruptions = 24*time.Second, []harness.Interval{{From: 15 * time.Second, To: 24 * time.Second}}
+			r.Observed.Leaderless[0].To, r.Interruptions = 24*time.Second, []control.Interval{{From: 15 * time.Second, To: 24 * time.Second}}
 		}, Pass, ""},
 		{"no leader after the lab had not forwarded connections", func(r *Record, _ []linearizability.Operation) {
-			r.Observed.Leaderless[0].To, r.Interruptions = 24*time.Second, []harness.Interval{{From: 5 * time.Second, To: 11 * time.Second}}
+			r.Observed.Leaderless[0].To, r.Interruptions = 24*time.Second, []control.Interval{{From: 5 * time.Second, To: 11 * time.Second}}
 		}, Fail, "no leader for 13s"},
 		{"a client without a successful operation for 18 s", func(_ *Record, ops []linearizability.Operation) {
 			for i := 12; i < 30; i++ {
@@ -307,11 +309,11 @@ func TestTooManyElectionsDuringAFaultThatNeedsNoneAreAFailure(t *testing.T) {
 			row.other.Fault, row.other.Evidence.Outcome = f, fault.Indeterminate
 			r.Faults = append(r.Faults, row.other)
 		}
-		r.Observed.Terms = []harness.Term{{At: 0, Term: 1}, {At: 1, Term: 2}}
+		r.Observed.Terms = []monitoring.Term{{At: 0, Term: 1}, {At: 1, Term: 2}}
 		for i := range row.terms {
-			r.Observed.Terms = append(r.Observed.Terms, harness.Term{At: 11*sec + time.Duration(i)*sec, Term: uint64(3 + i)})
+			r.Observed.Terms = append(r.Observed.Terms, monitoring.Term{At: 11*sec + time.Duration(i)*sec, Term: uint64(3 + i)})
 		}
-		r.Observed.Terms = append(r.Observed.Terms, harness.Term{At: 31 * sec, Term: 99}) // after the fault
+		r.Observed.Terms = append(r.Observed.Terms, monitoring.Term{At: 31 * sec, Term: 99}) // after the fault
 		c := availabilityOf(Bounds{}.Or(5, harness.Pace{}), r, []int{1}, ops)
 		if c.Verdict != row.want || (row.most > 0) != strings.Contains(c.Looked, humanize.Count(row.most, "new term")+" during fault #1") || (c.Verdict == Fail) != strings.Contains(c.Reason, "although the leader n1 could reach a majority") {
 			t.Errorf("%s: the availability check returned %+v; want %s, and %d new terms during the fault", row.name, c, row.want, row.most)

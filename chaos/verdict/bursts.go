@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/fault"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func isIdle(f fault.Record) bool {
@@ -12,10 +12,10 @@ func isIdle(f fault.Record) bool {
 }
 
 // idle returns the times in which the schedule stopped the clients, or their writes.
-func (j *judge) idle() (times []harness.Interval) {
+func (j *judge) idle() (times []control.Interval) {
 	for _, f := range j.Faults {
 		if isIdle(f) {
-			times = append(times, harness.Interval{From: f.From, To: f.To})
+			times = append(times, control.Interval{From: f.From, To: f.To})
 		}
 	}
 	return merged(times)
@@ -32,7 +32,7 @@ func disrupts(f fault.Record) bool {
 
 // bursts returns the moments at which a fault struck a store that had no time to recover from an earlier one. A wait begins anew at each of
 // them. A store that does not recover still exceeds its bounds after the last one.
-func (j *judge) bursts() (moments []harness.Interval) {
+func (j *judge) bursts() (moments []control.Interval) {
 	for _, f := range j.Faults {
 		early := func(o fault.Record) bool {
 			unawaited := o.Unsettled || o.Brief
@@ -41,7 +41,7 @@ func (j *judge) bursts() (moments []harness.Interval) {
 			return unawaited && justBefore && disrupts(o)
 		}
 		if disrupts(f) && slices.ContainsFunc(j.Faults, early) {
-			moments = append(moments, harness.Interval{From: f.From, To: max(f.From, f.InForce) + 1})
+			moments = append(moments, control.Interval{From: f.From, To: max(f.From, f.InForce) + 1})
 		}
 	}
 	return merged(moments)
@@ -58,7 +58,7 @@ func (j *judge) hurried(f fault.Record, spans []span) bool {
 	}
 
 	return !slices.ContainsFunc(spans, func(s span) bool {
-		part := harness.Interval{From: max(s.From, from), To: min(s.To, f.To)}
+		part := control.Interval{From: max(s.From, from), To: min(s.To, f.To)}
 		return s.quorum() && longestOutside(part, idle) >= min(serviceMin, f.To-from)
 	})
 }

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -25,29 +25,29 @@ func (j *judge) injections() []fault.Record {
 }
 
 // whole returns an interval that contains the whole run if the cause was present, and otherwise nothing.
-func whole(present bool) []harness.Interval {
+func whole(present bool) []control.Interval {
 	if !present {
 		return nil
 	}
-	return []harness.Interval{{From: math.MinInt64 / 2, To: math.MaxInt64 / 2}}
+	return []control.Interval{{From: math.MinInt64 / 2, To: math.MaxInt64 / 2}}
 }
 
 // diskFailed includes a repair that has taken writes from a node, unless the user has asked for a fault that does so.
-func (j *judge) diskFailed() []harness.Interval {
+func (j *judge) diskFailed() []control.Interval {
 	return whole(j.Failed.Disk != "" || slices.ContainsFunc(j.injections(), func(f fault.Record) bool {
 		return !f.Fault.Kind.Type().Impact.Forgets && slices.ContainsFunc(f.Refusals, func(r fault.Refusal) bool { return r.Undone })
 	}))
 }
 
-func (j *judge) platformSlow() []harness.Interval { return whole(j.Failed.Slow != "") }
-func (j *judge) oneAtATime() []harness.Interval {
+func (j *judge) platformSlow() []control.Interval { return whole(j.Failed.Slow != "") }
+func (j *judge) oneAtATime() []control.Interval {
 	return whole(j.Final != nil && j.Final.OneAtATime)
 }
-func (j *judge) interrupted() []harness.Interval { return merged(slices.Clone(j.Interruptions)) }
+func (j *judge) interrupted() []control.Interval { return merged(slices.Clone(j.Interruptions)) }
 
 // notHealed begins with the first heal that has failed, because a stall before it may be the reason why it failed. Of other problems, the
 // time is not known.
-func (j *judge) notHealed() []harness.Interval {
+func (j *judge) notHealed() []control.Interval {
 	times := whole(j.healed == Unknown)
 	failed := timesOf(j.Faults, func(f fault.Record) bool { return f.Unhealed })
 	if len(times) == 0 || len(failed) == 0 {
@@ -56,18 +56,18 @@ func (j *judge) notHealed() []harness.Interval {
 
 	onlyHealsFailed := len(failed) == len(j.Healed.Problems) && checkHealed(Healed{Nodes: j.Healed.Nodes}).Verdict == Pass
 	if onlyHealsFailed {
-		times[0].From = slices.MinFunc(failed, func(a, b harness.Interval) int { return cmp.Compare(a.To, b.To) }).To
+		times[0].From = slices.MinFunc(failed, func(a, b control.Interval) int { return cmp.Compare(a.To, b.To) }).To
 	}
 	return times
 }
 
-func (j *judge) slowed() []harness.Interval {
+func (j *judge) slowed() []control.Interval {
 	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders(), j.starved(), j.saturated()))
 }
 
 // saturated returns the times in which the padded values of the clients alone took half of a limited bandwidth. With their encoding, the
 // queue of a correct store may then grow until each write times out.
-func (j *judge) saturated() []harness.Interval {
+func (j *judge) saturated() []control.Interval {
 	return timesOf(j.injections(), func(f fault.Record) bool {
 		if f.Fault.Kind != fault.Bandwidth {
 			return false
@@ -97,13 +97,13 @@ func (j *judge) offered(from, to time.Duration) float64 {
 
 // starved returns the times in which a majority had a limit of memory, or the leader of a store that may have no failover. Before the
 // kernel kills such a node, it frees the node's page cache again and again, and the node can stall for many seconds.
-func (j *judge) starved() (times []harness.Interval) {
+func (j *judge) starved() (times []control.Interval) {
 	for _, f := range j.injections() {
 		if f.Fault.Kind != fault.Memory {
 			continue
 		}
 
-		limited := harness.Interval{From: f.From, To: max(f.To, f.HealedAt)}
+		limited := control.Interval{From: f.From, To: max(f.To, f.HealedAt)}
 		switch {
 		case 2*len(fault.Except(f.Voters(), f.Nodes)) <= len(f.Voters()):
 			times = append(times, limited)
@@ -121,7 +121,7 @@ func (j *judge) starved() (times []harness.Interval) {
 
 // slowLeaders returns the times in which a node led that a fault had made very slow or hard to reach. Raft does not replace a leader that sends
 // heartbeats, although each operation may then take longer than a client waits.
-func (j *judge) slowLeaders() (times []harness.Interval) {
+func (j *judge) slowLeaders() (times []control.Interval) {
 	for _, f := range j.injections() {
 		impact := f.Fault.Kind.Type().Impact
 		isSlow := impact.SlowNodes != nil && impact.SlowNodes(f.Fault)
@@ -140,11 +140,11 @@ func (j *judge) slowLeaders() (times []harness.Interval) {
 			}
 		}
 	}
-	return slices.DeleteFunc(times, func(i harness.Interval) bool { return i.To <= i.From })
+	return slices.DeleteFunc(times, func(i control.Interval) bool { return i.To <= i.From })
 }
 
 // reign returns the part of a time in which the leader of a term stayed in office.
-func (j *judge) reign(from, to time.Duration, term uint64) harness.Interval {
+func (j *judge) reign(from, to time.Duration, term uint64) control.Interval {
 	for _, gap := range j.result.Gaps {
 		if gap.To > from && !j.result.Observed.Inferred {
 			to = min(to, gap.From)
@@ -155,11 +155,11 @@ func (j *judge) reign(from, to time.Duration, term uint64) harness.Interval {
 			to = min(to, e.At)
 		}
 	}
-	return harness.Interval{From: from, To: to}
+	return control.Interval{From: from, To: to}
 }
 
 // leaderless returns the times in which no store could serve clients: no majority of the nodes could reach each other, or the leader was
 // down and the store has no failover.
-func (j *judge) leaderless() []harness.Interval {
+func (j *judge) leaderless() []control.Interval {
 	return merged(slices.Concat(withoutMajority(j.withExits(), possible), j.withoutFailover()))
 }

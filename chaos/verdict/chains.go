@@ -5,19 +5,20 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // This file has what a chain adds to its faults: the times in which it demanded no progress.
 
 // directed returns the times of chains outside of their spans. A chain then passes single messages, holds the clients back or runs a
 // storm, so it may itself keep the store from serving.
-func (j *judge) directed() []harness.Interval {
+func (j *judge) directed() []control.Interval {
 	return merged(timesOf(effects(j.Faults), liveness.IsDirected))
 }
 
 // storms returns the times of all storms, in order.
-func (j *judge) storms() (times []harness.Interval) {
+func (j *judge) storms() (times []control.Interval) {
 	for _, f := range j.Faults {
 		if f.Chain == nil {
 			continue
@@ -30,7 +31,7 @@ func (j *judge) storms() (times []harness.Interval) {
 }
 
 // staged returns the directed times outside of storms.
-func (j *judge) staged() (times []harness.Interval) {
+func (j *judge) staged() (times []control.Interval) {
 	storms := j.storms()
 	for _, directed := range j.directed() {
 		times = append(times, outside(directed, storms)...)
@@ -39,7 +40,7 @@ func (j *judge) staged() (times []harness.Interval) {
 }
 
 // stormy returns the other directed times.
-func (j *judge) stormy() (times []harness.Interval) {
+func (j *judge) stormy() (times []control.Interval) {
 	staged := j.staged()
 	for _, directed := range j.directed() {
 		times = append(times, outside(directed, staged)...)
@@ -56,7 +57,7 @@ func (j *judge) warnOfStorm(s sighting) warning {
 
 	for _, storm := range j.storms() {
 		w := *s.wait
-		w.Interval = harness.Interval{From: max(w.From, storm.From), To: min(w.To, storm.To)}
+		w.Interval = control.Interval{From: max(w.From, storm.From), To: min(w.To, storm.To)}
 		if w.lasted() > w.bound {
 			return warning{text: "during random faults, " + w.String() + "; they demand no progress, so put serve:all after a fault to demand it"}
 		}
@@ -65,7 +66,7 @@ func (j *judge) warnOfStorm(s sighting) warning {
 }
 
 // leaderCutOff returns the times between the spans of chains in which cuts kept the latest leader from a majority.
-func leaderCutOff(faults []fault.Record, elections []harness.Election) (gaps []harness.Interval) {
+func leaderCutOff(faults []fault.Record, elections []monitoring.Election) (gaps []control.Interval) {
 	for _, s := range timeline(faults, possible) {
 		leader, untilNext := liveness.LeaderAt(elections, s.Interval)
 		cuts := fault.Effect{Cut: s.lost.Cut}

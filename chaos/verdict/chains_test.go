@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/explain/checklist"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // inChain makes the faults so far the parts of a chain.
@@ -26,7 +26,7 @@ func (c *cluster) inChain(spans ...chain.Span) *cluster {
 }
 
 func (c *cluster) inStorm() *cluster {
-	c.inChain().Faults[0].Chain.Rounds = []chain.Round{{Storms: []harness.Interval{troubled}}}
+	c.inChain().Faults[0].Chain.Rounds = []chain.Round{{Storms: []control.Interval{troubled}}}
 	return c
 }
 

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -118,7 +119,7 @@ func checkFinalReads(f FinalReads) Check {
 
 func checkClosed(e Closed) Check {
 	if e.Unlisted {
-		return Check{Verdict: Nothing, Looked: notChecked("the backend cannot list what it leaves behind (harness.Sweeper)")}
+		return Check{Verdict: Nothing, Looked: notChecked("the backend cannot list what it leaves behind (control.Sweeper)")}
 	}
 	c := Check{Verdict: Pass, Looked: "search for remaining processes and containers of " + humanize.Count(e.Nodes, "node")}
 	if e.Nodes == 0 {
@@ -135,12 +136,12 @@ func checkClosed(e Closed) Check {
 func notChecked(why string) string { return "not checked: " + why }
 
 // Unreported returns an empty string if the nodes report the values that the check compares, and otherwise the reason. The check is
-// "converged" or a harness.Rule.
-func (r Record) Unreported(check string, seen harness.Observed) string {
-	if r.NoMonitor != "" || check == string(harness.OneLeaderPerTerm) {
+// "converged" or a monitoring.Rule.
+func (r Record) Unreported(check string, seen monitoring.Observed) string {
+	if r.NoMonitor != "" || check == string(monitoring.OneLeaderPerTerm) {
 		return r.NoMonitor
 	}
-	if check == string(harness.CommitMonotonic) && seen.Commit > 0 {
+	if check == string(monitoring.CommitMonotonic) && seen.Commit > 0 {
 		return ""
 	}
 	if r.NoState != "" || seen.Samples == seen.Failed {
@@ -153,7 +154,7 @@ func (r Record) Unreported(check string, seen harness.Observed) string {
 	case checklist.Converged:
 		value = "an applied index"
 		reported = seen.Applied > 0
-	case string(harness.EqualStateHash):
+	case string(monitoring.EqualStateHash):
 		value = "a state hash"
 		reported = seen.Hashes > 0
 	}
@@ -163,8 +164,8 @@ func (r Record) Unreported(check string, seen harness.Observed) string {
 	return ""
 }
 
-// checkInvariant checks a harness.Rule, such as "one leader per term", with the values that the monitor has observed.
-func checkInvariant(rule harness.Rule, seen harness.Observed, unreported string) Check {
+// checkInvariant checks a monitoring.Rule, such as "one leader per term", with the values that the monitor has observed.
+func checkInvariant(rule monitoring.Rule, seen monitoring.Observed, unreported string) Check {
 	if unreported != "" {
 		return Check{Verdict: Nothing, Looked: notChecked(unreported)}
 	}
@@ -173,10 +174,10 @@ func checkInvariant(rule harness.Rule, seen harness.Observed, unreported string)
 	c := Check{Verdict: Pass, Looked: humanize.Count(replies, "status report") + " of nodes"}
 	compared := replies
 	switch rule {
-	case harness.OneLeaderPerTerm:
+	case monitoring.OneLeaderPerTerm:
 		compared = len(seen.Elections)
 		c.Looked += fmt.Sprintf(", %s with a leader", humanize.Count(compared, "term"))
-	case harness.EqualStateHash:
+	case monitoring.EqualStateHash:
 		compared = seen.Compared
 		c.Looked += ", " + humanize.Count(compared, "comparison")
 	}
@@ -196,7 +197,7 @@ func checkInvariant(rule harness.Rule, seen harness.Observed, unreported string)
 		}
 	}
 
-	if rule == harness.EqualStateHash && len(seen.Last) == 1 && c.Verdict == Unknown {
+	if rule == monitoring.EqualStateHash && len(seen.Last) == 1 && c.Verdict == Unknown {
 		return Check{Verdict: Nothing, Looked: "not checked: the cluster has only one node"}
 	}
 	return c
@@ -208,13 +209,13 @@ const hashedMin = 10
 
 // provesNothing says why the reported values could not have shown a violation, for example because the state hash never changed.
 // It returns an empty string if they could.
-func provesNothing(rule harness.Rule, seen harness.Observed) string {
+func provesNothing(rule monitoring.Rule, seen monitoring.Observed) string {
 	switch {
-	case rule == harness.EqualStateHash && seen.Hashes > 0 && seen.Applied == 0:
+	case rule == monitoring.EqualStateHash && seen.Hashes > 0 && seen.Applied == 0:
 		return "the nodes reported a state hash, but no applied index"
-	case rule == harness.EqualStateHash && seen.Applied == 1:
+	case rule == monitoring.EqualStateHash && seen.Applied == 1:
 		return "the nodes reported the same applied index all the time, although clients wrote"
-	case rule == harness.EqualStateHash && seen.Hashes == 1 && seen.Hashed >= hashedMin:
+	case rule == monitoring.EqualStateHash && seen.Hashes == 1 && seen.Hashed >= hashedMin:
 		return fmt.Sprintf("the state hash was the same at %s applied indexes, so it does not depend on the state",
 			humanize.Thousands(seen.Hashed))
 	}

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -127,18 +128,18 @@ func TestAPanicInTheLogOfOneNodeIsAFailure(t *testing.T) {
 }
 
 func TestAnInvariantCheckIsUnknownIfNoNodeReportedItsState(t *testing.T) {
-	rules := []harness.Rule{harness.OneLeaderPerTerm, harness.CommitMonotonic, harness.EqualStateHash}
-	seen := harness.Observed{Samples: 10, Failed: 2, Compared: 3, Applied: 4, Hashed: 4, Hashes: 4, Commit: 9, Elections: []harness.Election{{Term: 1, Node: "n1"}}}
+	rules := []monitoring.Rule{monitoring.OneLeaderPerTerm, monitoring.CommitMonotonic, monitoring.EqualStateHash}
+	seen := monitoring.Observed{Samples: 10, Failed: 2, Compared: 3, Applied: 4, Hashed: 4, Hashes: 4, Commit: 9, Elections: []monitoring.Election{{Term: 1, Node: "n1"}}}
 	for _, rule := range rules {
 		if c := checkInvariant(rule, seen, ""); c.Verdict != Pass {
 			t.Errorf("the check %s does not pass for a correct run: %+v", rule, c)
 		}
-		if c := checkInvariant(rule, harness.Observed{Samples: 5, Failed: 5}, ""); c.Verdict != Unknown {
+		if c := checkInvariant(rule, monitoring.Observed{Samples: 5, Failed: 5}, ""); c.Verdict != Unknown {
 			t.Errorf("no node reported its state, so want UNKNOWN from the check %s, got %+v", rule, c)
 		}
 		for _, broken := range rules {
 			bad := seen
-			bad.Findings = []harness.Finding{{Rule: broken, Text: "n1 and n2 differ"}}
+			bad.Findings = []monitoring.Finding{{Rule: broken, Text: "n1 and n2 differ"}}
 			want := Pass
 			if broken == rule {
 				want = Fail
@@ -151,29 +152,29 @@ func TestAnInvariantCheckIsUnknownIfNoNodeReportedItsState(t *testing.T) {
 }
 
 func TestTheStateHashesOfASingleNodeAreNotCompared(t *testing.T) {
-	seen := harness.Observed{Samples: 100, Applied: 40, Hashed: 40, Hashes: 40, Commit: 9, Last: map[string]harness.Sample{"n1": {}}}
-	if c := checkInvariant(harness.EqualStateHash, seen, ""); c.Verdict != Nothing {
+	seen := monitoring.Observed{Samples: 100, Applied: 40, Hashed: 40, Hashes: 40, Commit: 9, Last: map[string]monitoring.Sample{"n1": {}}}
+	if c := checkInvariant(monitoring.EqualStateHash, seen, ""); c.Verdict != Nothing {
 		t.Errorf("the cluster has only one node, so want NOTHING, got %+v", c)
 	}
-	seen.Findings = []harness.Finding{{Rule: harness.EqualStateHash, Text: "n1 has two hashes at index 7"}}
-	if c := checkInvariant(harness.EqualStateHash, seen, ""); c.Verdict != Fail {
+	seen.Findings = []monitoring.Finding{{Rule: monitoring.EqualStateHash, Text: "n1 has two hashes at index 7"}}
+	if c := checkInvariant(monitoring.EqualStateHash, seen, ""); c.Verdict != Fail {
 		t.Errorf("one node reported two hashes for the same state, so want FAIL, got %+v", c)
 	}
 }
 
 // If a harness.System reports no values, or always the same values, the nodes seem to agree even if their states differ.
 func TestAnInvariantCheckIsUnknownIfNodesReportOnlyConstantValues(t *testing.T) {
-	honest := harness.Observed{Samples: 100, Compared: 50, Applied: 40, Hashed: 40, Hashes: 40, Commit: 9}
+	honest := monitoring.Observed{Samples: 100, Compared: 50, Applied: 40, Hashed: 40, Hashes: 40, Commit: 9}
 	for name, c := range map[string]struct {
-		rule   harness.Rule
-		change func(*harness.Observed)
+		rule   monitoring.Rule
+		change func(*monitoring.Observed)
 		want   string
 	}{
-		"one hash for all states":                          {harness.EqualStateHash, func(o *harness.Observed) { o.Hashes = 1 }, "the same at 40 applied indexes"},
-		"one applied index":                                {harness.EqualStateHash, func(o *harness.Observed) { o.Applied, o.Hashed, o.Hashes = 1, 1, 1 }, "the same applied index all the time"},
-		"hashes without an applied index":                  {harness.EqualStateHash, func(o *harness.Observed) { o.Applied, o.Hashed, o.Compared = 0, 0, 0 }, "a state hash, but no applied index"},
-		"the same state hash at only two applied indexes":  {harness.EqualStateHash, func(o *harness.Observed) { o.Hashed, o.Hashes = 2, 1 }, ""},
-		"several applied indexes with the same state hash": {harness.EqualStateHash, func(o *harness.Observed) { o.Hashes = 12 }, ""},
+		"one hash for all states":                          {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Hashes = 1 }, "the same at 40 applied indexes"},
+		"one applied index":                                {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Applied, o.Hashed, o.Hashes = 1, 1, 1 }, "the same applied index all the time"},
+		"hashes without an applied index":                  {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Applied, o.Hashed, o.Compared = 0, 0, 0 }, "a state hash, but no applied index"},
+		"the same state hash at only two applied indexes":  {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Hashed, o.Hashes = 2, 1 }, ""},
+		"several applied indexes with the same state hash": {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Hashes = 12 }, ""},
 	} {
 		seen := honest
 		c.change(&seen)
@@ -209,8 +210,8 @@ func TestAStatusThatTheLabCannotReadFromAWorkingNodeIsNoFailure(t *testing.T) {
 
 func TestTheReasonBeginsWithReplicasThatDiffer(t *testing.T) {
 	r := Result{Summary: Summary{Verdict: Fail}, Checks: []Check{
-		{Name: "linearizable", Verdict: Fail, Reason: "reads were old"}, {Name: string(harness.EqualStateHash), Verdict: Fail, Reason: "n1 and n2 differ"}}}
-	if got, want := r.reason(false), string(harness.EqualStateHash)+": n1 and n2 differ · linearizable: reads were old"; got != want {
+		{Name: "linearizable", Verdict: Fail, Reason: "reads were old"}, {Name: string(monitoring.EqualStateHash), Verdict: Fail, Reason: "n1 and n2 differ"}}}
+	if got, want := r.reason(false), string(monitoring.EqualStateHash)+": n1 and n2 differ · linearizable: reads were old"; got != want {
 		t.Errorf("the reason is %q, want %q", got, want)
 	}
 }

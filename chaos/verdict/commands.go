@@ -12,6 +12,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -77,8 +79,8 @@ func (j *judge) failMembers(check Check, v operator.View, sentence string) Check
 
 // isCurrent reports whether the witness of a view must have known all earlier changes: its leader has committed a later entry.
 func (j *judge) isCurrent(v operator.View, writes load) bool {
-	isDeposed := slices.ContainsFunc(j.Observed.Elections, func(e harness.Election) bool { return e.Term > v.Term && e.At <= v.To })
-	hasCommitted := writes.succeeded(harness.Interval{From: v.From, To: middle(v.Interval)})
+	isDeposed := slices.ContainsFunc(j.Observed.Elections, func(e monitoring.Election) bool { return e.Term > v.Term && e.At <= v.To })
+	hasCommitted := writes.succeeded(control.Interval{From: v.From, To: middle(v.Interval)})
 	return v.To-v.From >= operator.StaleMax && hasCommitted && !isDeposed
 }
 
@@ -86,7 +88,7 @@ func (j *judge) isCurrent(v operator.View, writes load) bool {
 const electionSeenWithin = 200 * time.Millisecond
 
 // reignAt returns the part of an interval that had the same leader as the time `at`.
-func (j *judge) reignAt(at time.Duration, reign harness.Interval) harness.Interval {
+func (j *judge) reignAt(at time.Duration, reign control.Interval) control.Interval {
 	for _, e := range j.Observed.Elections {
 		if e.At > at {
 			reign.To = min(reign.To, e.At-electionSeenWithin)
@@ -102,7 +104,7 @@ func (j *judge) reignAt(at time.Duration, reign harness.Interval) harness.Interv
 func (j *judge) wasUndoneOnPurpose(s sighting) bool {
 	c := s.contradiction.command
 	v := s.contradiction.view
-	since := harness.Interval{From: c.To, To: v.From}
+	since := control.Interval{From: c.To, To: v.From}
 	committedUnder := func(at time.Duration) bool { return at > 0 && s.contradiction.writes.succeeded(j.reignAt(at, since)) }
 	wasCommitted := c.Effect == operator.Seen && (committedUnder(c.From) || committedUnder(c.Confirmed))
 
@@ -141,7 +143,7 @@ func (j *judge) mayHaveJoined(seen sighting) bool {
 	}
 
 	if v.Ended {
-		return slices.ContainsFunc(j.samples[v.Node], func(s harness.Sample) bool { return s.Status != nil && command.From < s.At && s.At < v.To })
+		return slices.ContainsFunc(j.samples[v.Node], func(s monitoring.Sample) bool { return s.Status != nil && command.From < s.At && s.At < v.To })
 	}
 	return v.Started > 0 && v.Started+joinMax > command.From
 }
@@ -177,8 +179,8 @@ func (j *judge) checkCommands(writes load) Check {
 		last := tries[len(tries)-1]
 
 		isOther := func(f fault.Record) bool { return f.Number != first.Fault && f.Done() }
-		for _, calm := range outside(harness.Interval{From: first.From, To: last.To}, merged(timesOf(j.withExits(), isOther))) {
-			served := writes.succeeded(harness.Interval{From: middle(calm), To: calm.To}) // otherwise the rule of progress reports it
+		for _, calm := range outside(control.Interval{From: first.From, To: last.To}, merged(timesOf(j.withExits(), isOther))) {
+			served := writes.succeeded(control.Interval{From: middle(calm), To: calm.To}) // otherwise the rule of progress reports it
 			if calm.To-calm.From <= bound || !served {
 				continue
 			}
@@ -312,7 +314,7 @@ func (j *judge) leftOldSnapshot(c operator.Command) bool {
 	}
 
 	samples := j.samples[c.At]
-	tells := slices.ContainsFunc(samples, func(s harness.Sample) bool { return s.Status != nil && s.Status.Snapshot > 0 })
-	later := slices.IndexFunc(samples, func(s harness.Sample) bool { return s.Status != nil && s.At > c.To+time.Second })
+	tells := slices.ContainsFunc(samples, func(s monitoring.Sample) bool { return s.Status != nil && s.Status.Snapshot > 0 })
+	later := slices.IndexFunc(samples, func(s monitoring.Sample) bool { return s.Status != nil && s.At > c.To+time.Second })
 	return tells && later >= 0 && samples[later].Status.Snapshot == c.Before.Snapshot
 }

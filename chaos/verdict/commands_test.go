@@ -8,11 +8,13 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
-func fromSecond(from, to int) harness.Interval {
-	return harness.Interval{From: time.Duration(from) * time.Second, To: time.Duration(to) * time.Second}
+func fromSecond(from, to int) control.Interval {
+	return control.Interval{From: time.Duration(from) * time.Second, To: time.Duration(to) * time.Second}
 }
 
 func commandAboutN3(name harness.Task, outcome linearizability.Outcome, from, to int) operator.Command {
@@ -49,7 +51,7 @@ func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
 	missedAnAdd := func(j *judge) {
 		sentEarlier(linearizability.OK, 2)(j)
 		j.Commands.Commands[0].At = "n2"
-		j.Observed.Elections = []harness.Election{{Term: 2, Node: "n2"}}
+		j.Observed.Elections = []monitoring.Election{{Term: 2, Node: "n2"}}
 	}
 
 	for name, c := range map[string]struct {
@@ -69,7 +71,7 @@ func TestARemovalIsLostOnlyIfNothingElseExplainsTheVote(t *testing.T) {
 		"its node had missed an add":   {missedAnAdd, Fail},
 		"the view is brief":            {func(j *judge) { j.Commands.Views[0].Interval = fromSecond(30, 35) }, Pass},
 		"nothing was committed":        {func(j *judge) { j.History.Operations = j.History.Operations[:30] }, Pass},
-		"the leader was deposed":       {func(j *judge) { j.Observed.Elections = []harness.Election{{Term: 3}} }, Pass},
+		"the leader was deposed":       {func(j *judge) { j.Observed.Elections = []monitoring.Election{{Term: 3}} }, Pass},
 		"the node may have rejoined":   {func(j *judge) { j.Commands.Views[0].Started = 25 * time.Second }, Fail},
 	} {
 		j := withCommands(commandAboutN3(harness.RemoveTask, linearizability.OK, 20, 22))
@@ -134,7 +136,7 @@ func TestACommandFailsOnlyIfItHasWorkedAndThenNeverAgain(t *testing.T) {
 func TestALeaderThatAnAutopilotMayPreferGetsOnlyAWarning(t *testing.T) {
 	for name, change := range map[string]func(*judge){
 		"only its peer has handed over": func(j *judge) { j.Commands.Commands[0].At = "n2" },
-		"it has passed a transfer on":   func(j *judge) { j.Observed.Elections = []harness.Election{{Term: 1, Node: "n2"}} },
+		"it has passed a transfer on":   func(j *judge) { j.Observed.Elections = []monitoring.Election{{Term: 1, Node: "n2"}} },
 		"it takes the lead back": func(j *judge) {
 			for i := range j.Commands.Commands {
 				j.Commands.Commands[i].Before = &harness.Status{Term: uint64(2 * i)}
@@ -232,7 +234,7 @@ func TestAChangeThatALaterLeaderHasCommittedIsNotLost(t *testing.T) {
 		j := withCommands(add)
 		j.Autopilot = true
 		j.Nodes = five[:3]
-		j.Observed.Elections = []harness.Election{{At: 23 * time.Second, Term: 2, Node: "n2"}}
+		j.Observed.Elections = []monitoring.Election{{At: 23 * time.Second, Term: 2, Node: "n2"}}
 		j.Commands.Views = []operator.View{{Interval: fromSecond(30, 41), Witness: "n2", Leads: true, Term: 2, Node: "n3"}}
 
 		j.addCommands()

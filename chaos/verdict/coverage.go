@@ -11,8 +11,10 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
 	"raftlab/internal/frequent"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -20,7 +22,7 @@ import (
 // coverage collects what a run lacks to find a violation.
 type coverage struct {
 	*judge
-	load    []linearizability.Operation // in the order of harness.LoadByReturn
+	load    []linearizability.Operation // in the order of loadgen.LoadByReturn
 	calm    calm
 	reads   map[string][]time.Duration // by node: when clients sent reads to it
 	inForce []span                     // the timeline of this phase
@@ -33,7 +35,7 @@ type coverage struct {
 
 	// The next fields count faults that were not exempt, successful operations and elections during them, and reads from old leaders.
 	faults, served, stale int
-	elected               []harness.Election
+	elected               []monitoring.Election
 	ofChains              int  // verified faults, which the field faults leaves out
 	fixed                 bool // the leader of the system may be fixed
 }
@@ -48,7 +50,7 @@ type coverage struct {
 // the leader, and no other node served them, and faults that gave the store no time. If all faults are exempt, clients must have
 // completed operations of each kind before the first fault and after the last one.
 func (j *judge) checkCoverage() Check {
-	load := harness.LoadByReturn(j.History.Operations)
+	load := loadgen.LoadByReturn(j.History.Operations)
 	v := &coverage{judge: j, load: load, calm: withoutFault(j.Faults, load), reads: j.readTimes(load), inForce: timeline(j.Faults, inForce)}
 	v.missing = append(neverInjected(j.Planned, j.Faults), missedLeader(j.Faults)...)
 	v.examineFaults()
@@ -103,7 +105,7 @@ func (v *coverage) examineFaults() {
 		default:
 			tried := *v // so that an exempt fault changes no count
 			isLacking := len(tried.lacks(f)) > 0
-			meets := func(i harness.Interval) bool { return overlap(i, harness.Interval{From: f.From, To: f.To}) }
+			meets := func(i control.Interval) bool { return overlap(i, control.Interval{From: f.From, To: f.To}) }
 			if isLacking && slices.ContainsFunc(shortOfVoters, meets) {
 				v.exempt = append(v.exempt, name)
 				continue
@@ -262,11 +264,11 @@ type calm struct {
 }
 
 // withoutFault returns how long no fault was in force, and how many operations succeeded in this time. The operations must be in the
-// order of harness.LoadByReturn.
+// order of loadgen.LoadByReturn.
 func withoutFault(faults []fault.Record, load []linearizability.Operation) (c calm) {
-	var inForce []harness.Interval
+	var inForce []control.Interval
 	for _, f := range faults {
-		inForce = append(inForce, harness.Interval{From: f.From, To: f.To})
+		inForce = append(inForce, control.Interval{From: f.From, To: f.To})
 	}
 	inForce = merged(inForce)
 
@@ -279,7 +281,7 @@ func withoutFault(faults []fault.Record, load []linearizability.Operation) (c ca
 	for i := range load {
 		op := &load[i]
 		end = max(end, op.Call, op.Return)
-		next, _ := slices.BinarySearchFunc(inForce, op.Call, func(i harness.Interval, call time.Duration) int {
+		next, _ := slices.BinarySearchFunc(inForce, op.Call, func(i control.Interval, call time.Duration) int {
 			return cmp.Compare(i.To, call)
 		})
 		betweenFaults := next == len(inForce) || op.Return < inForce[next].From
@@ -328,11 +330,11 @@ func aroundFaults(kinds []linearizability.Kind, faults []fault.Record, load []li
 }
 
 // okBetween returns the number of operations that began after `from` and succeeded before `to`, and the kinds without such an
-// operation. The operations must be in the order of harness.LoadByReturn.
+// operation. The operations must be in the order of loadgen.LoadByReturn.
 func okBetween(kinds []linearizability.Kind, from, to time.Duration,
 	load []linearizability.Operation) (ok int, absent []linearizability.Kind) {
 	seen := make(map[linearizability.Kind]bool)
-	for _, op := range harness.EndedSince(load, from) {
+	for _, op := range loadgen.EndedSince(load, from) {
 		if op.Return > to {
 			break
 		}
@@ -375,8 +377,8 @@ func countBetween(times []time.Duration, from, to time.Duration) int {
 
 // electionsIn returns the elections that the fault may have caused. Their term is higher than the term before the fault, and they
 // ended before the fault did.
-func electionsIn(f fault.Record, elections []harness.Election) []harness.Election {
-	return sets.Filter(elections, func(e harness.Election) bool { return e.At <= f.To && e.Term > f.Term })
+func electionsIn(f fault.Record, elections []monitoring.Election) []monitoring.Election {
+	return sets.Filter(elections, func(e monitoring.Election) bool { return e.At <= f.To && e.Term > f.Term })
 }
 
 // faultsProven requires evidence for every fault, because a fault without an effect tests nothing.

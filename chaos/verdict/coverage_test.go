@@ -10,6 +10,8 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -17,9 +19,9 @@ import (
 var kinds = harness.Kinds(nil)
 
 // coverageOf returns the result of the coverage check for a run of the workload `registers`.
-func coverageOf(functions []linearizability.Kind, planned []string, faults []fault.Record, ops []linearizability.Operation, elections []harness.Election) Check {
+func coverageOf(functions []linearizability.Kind, planned []string, faults []fault.Record, ops []linearizability.Operation, elections []monitoring.Election) Check {
 	j := &judge{Record: Record{Summary: Summary{Faults: faults}, Workload: workload.Registers, Functions: functions, Planned: planned,
-		History: linearizability.History{Operations: ops}, Observed: harness.Observed{Elections: elections}}}
+		History: linearizability.History{Operations: ops}, Observed: monitoring.Observed{Elections: elections}}}
 	return j.checkCoverage()
 }
 
@@ -32,7 +34,7 @@ func become(f *fault.Record, k fault.Kind, target fault.Target, nodes ...string)
 
 // honest returns the records of a run that passes the coverage check. The faults isolate the leader and pause a follower, and
 // operations succeed during both.
-func honest() ([]fault.Record, []linearizability.Operation, []harness.Election) {
+func honest() ([]fault.Record, []linearizability.Operation, []monitoring.Election) {
 	installed := fault.Evidence{Outcome: fault.Verified}
 	faults := []fault.Record{
 		{Number: 1, Fault: fault.Fault{Kind: fault.Partition, Target: fault.Leader}, Nodes: []string{"n1"}, Leader: "n1", Term: 1,
@@ -51,7 +53,7 @@ func honest() ([]fault.Record, []linearizability.Operation, []harness.Election) 
 			ops = append(ops, op)
 		}
 	}
-	return faults, ops, []harness.Election{{At: time.Second, Term: 1, Node: "n1"}, {At: 11 * time.Second, Term: 2, Node: "n2"}}
+	return faults, ops, []monitoring.Election{{At: time.Second, Term: 1, Node: "n1"}, {At: 11 * time.Second, Term: 2, Node: "n2"}}
 }
 
 func TestARunWithOperationsDuringAllFaultsPassesTheCoverageCheck(t *testing.T) {
@@ -78,7 +80,7 @@ func TestTheCoverageCheckNamesTheEvidenceThatARunLacks(t *testing.T) {
 	type run struct {
 		faults    []fault.Record
 		ops       []linearizability.Operation
-		elections []harness.Election
+		elections []monitoring.Election
 	}
 	for _, c := range []struct {
 		name  string
@@ -216,7 +218,7 @@ func TestTwoFaultsCanTogetherTakeTheMajorityFromTheLeader(t *testing.T) {
 // A fault can list a node that was replaced later. This node is no member any more, so it does not reduce the majority.
 func TestFaultsAtARemovedNodeDoNotAffectTheMajority(t *testing.T) {
 	members := []string{"n2", "n3", "n4", "n5", "n6"} // n6 has replaced n1
-	both := fault.Effect{Down: []string{"n1", "n7", "n8"}}.And(fault.Effect{Cut: []harness.Link{{From: "n2", To: "n5"}, {From: "n2", To: "n6"}, {From: "n3", To: "n5"}, {From: "n3", To: "n6"}}})
+	both := fault.Effect{Down: []string{"n1", "n7", "n8"}}.And(fault.Effect{Cut: []control.Link{{From: "n2", To: "n5"}, {From: "n2", To: "n6"}, {From: "n3", To: "n5"}, {From: "n3", To: "n6"}}})
 	if !both.Quorum(members) || both.Loses("n4", members) {
 		t.Errorf("n4 can reach a majority and lead, but the effect says that it cannot: %+v", both)
 	}

@@ -8,7 +8,8 @@ import (
 
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -23,12 +24,12 @@ func (j *judge) deadlocks() (all []chain.Deadlock) {
 	return all
 }
 
-func timeOfDeadlock(d chain.Deadlock) harness.Interval {
-	return harness.Interval{From: d.From, To: cmp.Or(d.To, always.To/2)}
+func timeOfDeadlock(d chain.Deadlock) control.Interval {
+	return control.Interval{From: d.From, To: cmp.Or(d.To, always.To/2)}
 }
 
 // deadlocked leaves out a stall under a leader. In the deadlock of a correct store, no node can get the votes that it needs.
-func (j *judge) deadlocked() (times []harness.Interval) {
+func (j *judge) deadlocked() (times []control.Interval) {
 	for _, d := range j.deadlocks() {
 		if !j.keptLeader(timeOfDeadlock(d)) {
 			times = append(times, timeOfDeadlock(d))
@@ -38,7 +39,7 @@ func (j *judge) deadlocked() (times []harness.Interval) {
 }
 
 // keptLeader reports whether one node has led the highest term, and could reach the others, in the whole second half of a time.
-func (j *judge) keptLeader(during harness.Interval) bool {
+func (j *judge) keptLeader(during control.Interval) bool {
 	var end time.Duration
 	for _, samples := range j.samples {
 		for _, s := range samples {
@@ -57,8 +58,8 @@ func (j *judge) keptLeader(during harness.Interval) bool {
 
 	spans := timeline(j.withExits(), possible)
 	for node, samples := range j.samples {
-		late := sets.Filter(samples, func(s harness.Sample) bool { return during.From <= s.At && s.At <= during.To })
-		doesNotLead := func(s harness.Sample) bool {
+		late := sets.Filter(samples, func(s monitoring.Sample) bool { return during.From <= s.At && s.At <= during.To })
+		doesNotLead := func(s monitoring.Sample) bool {
 			return s.Status == nil || s.Status.Role != "leader" || s.Status.Term != highest
 		}
 		cutsOff := func(s span) bool {

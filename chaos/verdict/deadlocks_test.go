@@ -9,12 +9,12 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/explain/checklist"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // withDeadlock adds a chain that has ended long before the planted failures, so that only its deadlock can excuse them.
 func withDeadlock(r *Record, from, to time.Duration) {
-	deadlock := chain.Deadlock{Interval: harness.Interval{From: from, To: to}, Command: "remove n2"}
+	deadlock := chain.Deadlock{Interval: control.Interval{From: from, To: to}, Command: "remove n2"}
 	r.Faults = append(r.Faults, fault.Record{
 		Number: 2, Fault: fault.Fault{Kind: fault.Chain, Target: fault.All}, From: time.Second, To: 2 * time.Second, Members: five,
 		Parts: []fault.Record{}, Chain: &chain.Record{Deadlocks: []chain.Deadlock{deadlock}},

@@ -7,7 +7,8 @@ import (
 
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // A check reports all that it sees. The function excuse applies the table in excuses.go to each sighting, and records each excuse that has
@@ -18,7 +19,7 @@ type Excuse struct {
 	Cause  string           `json:"cause"` // the same text in each run
 	Check  string           `json:"check"`
 	Node   string           `json:"node,omitempty"`
-	During harness.Interval `json:"during,omitzero"` // of what was excused; zero if the lab does not know it
+	During control.Interval `json:"during,omitzero"` // of what was excused; zero if the lab does not know it
 	Quote  string           `json:"quote"`           // what was excused
 	// Verdict is what has become of the FAIL. It is PASS if the failure does not count.
 	Verdict Verdict `json:"verdict"`
@@ -44,7 +45,7 @@ func (e Excuse) String() string {
 const (
 	lag             = checklist.FailureCount + iota // a wait for one member
 	logged                                          // a report of a bug in a log
-	brokenRule                                      // a status that breaks a harness.Rule
+	brokenRule                                      // a status that breaks a monitoring.Rule
 	lostChange                                      // an answer about the members that contradicts a command
 	refusedTransfer                                 // a transfer that has stopped working
 	failedCheck                                     // any check that has failed in the end
@@ -52,7 +53,7 @@ const (
 
 // sighting is something that fails a check, unless it has an excuse.
 type sighting struct {
-	harness.Interval // `always` if it has no time
+	control.Interval // `always` if it has no time
 	kind             checklist.Failure
 	check, node      string
 	quote            string
@@ -61,7 +62,7 @@ type sighting struct {
 	// The evidence, according to the kind.
 	wait          *wait
 	report        *logReport
-	finding       *harness.Finding
+	finding       *monitoring.Finding
 	contradiction *contradiction
 	tries         *vainTries
 	outcome       *Check
@@ -73,8 +74,8 @@ type rule struct {
 	verdicts map[checklist.Failure]Verdict // what becomes of each kind of sighting that the cause can explain
 
 	// One of these functions finds the cause.
-	during func(*judge) []harness.Interval           // when it was present
-	meets  func(*judge, sighting) []harness.Interval // the same, if that depends on the sighting
+	during func(*judge) []control.Interval           // when it was present
+	meets  func(*judge, sighting) []control.Interval // the same, if that depends on the sighting
 	fits   func(*judge, sighting) bool               // whether it explains all of the sighting
 
 	lacks []symptom // the waits to which the rule applies; nil for all
@@ -208,7 +209,7 @@ func (j *judge) without(r *rule, s sighting) (rest []sighting, isChanged bool) {
 	}
 
 	switch {
-	case !slices.ContainsFunc(times, func(i harness.Interval) bool { return overlap(i, s.Interval) }):
+	case !slices.ContainsFunc(times, func(i control.Interval) bool { return overlap(i, s.Interval) }):
 		return unchanged, false
 	case s.wait == nil:
 		return nil, true
@@ -227,7 +228,7 @@ func (j *judge) without(r *rule, s sighting) (rest []sighting, isChanged bool) {
 }
 
 // timesOfCause returns intervals that are in order and apart.
-func (j *judge) timesOfCause(r *rule, s sighting) []harness.Interval {
+func (j *judge) timesOfCause(r *rule, s sighting) []control.Interval {
 	switch {
 	case r.meets != nil:
 		return r.meets(j, s)
@@ -239,7 +240,7 @@ func (j *judge) timesOfCause(r *rule, s sighting) []harness.Interval {
 	if !isKnown {
 		times = merged(r.during(j))
 		if j.causes == nil {
-			j.causes = map[*rule][]harness.Interval{}
+			j.causes = map[*rule][]control.Interval{}
 		}
 		j.causes[r] = times
 	}
@@ -330,7 +331,7 @@ func (j *judge) ruled(r ruling, failed Check) Check {
 }
 
 // excused applies the table to a check that fails as a whole, in a time.
-func (j *judge) excused(k checklist.Failure, failed harness.Interval, c Check) Check {
+func (j *judge) excused(k checklist.Failure, failed control.Interval, c Check) Check {
 	if c.Verdict != Fail {
 		return c
 	}

@@ -13,6 +13,8 @@ import (
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -21,8 +23,8 @@ func hitting(kind fault.Kind, node string) []fault.Record {
 }
 
 func forgottenVote(kind fault.Kind) (r Record) {
-	r.Observed = harness.Observed{Samples: 9, Votes: 9, VotesCompared: 5}
-	r.Observed.Findings = []harness.Finding{{Since: time.Second, At: time.Minute, Rule: harness.VotePersistent, Node: "n1", Text: "n1 forgot"}}
+	r.Observed = monitoring.Observed{Samples: 9, Votes: 9, VotesCompared: 5}
+	r.Observed.Findings = []monitoring.Finding{{Since: time.Second, At: time.Minute, Rule: monitoring.VotePersistent, Node: "n1", Text: "n1 forgot"}}
 	r.Faults = hitting(kind, "n1")
 	return r
 }
@@ -84,12 +86,12 @@ func builtRecords(t *testing.T) []Record {
 		healthy(t).chain().refuseWrites().Record,
 		healthy(t).inject("crash n1,n2").refuseWrites().with(func(r *Record) {
 			r.Faults[0].To = 20 * time.Second
-			r.Observed.Leaderless = []harness.Interval{troubled}
+			r.Observed.Leaderless = []control.Interval{troubled}
 			r.Recovery = 25 * time.Second
 			r.Bounds = Bounds{}.Or(3, harness.Pace{Recovery: r.Recovery})
 		}).Record,
 		healthy(t).inject("crash n3").refuseWrites().with(func(r *Record) { r.NoFailover = true }).Record,
-		healthy(t).with(unserved(func(*operation) {})).with(func(r *Record) { r.Audits = []harness.Interval{troubled} }).Record,
+		healthy(t).with(unserved(func(*operation) {})).with(func(r *Record) { r.Audits = []control.Interval{troubled} }).Record,
 		healthy(t).with(unserved(func(op *operation) { op.Starting = op.Call/time.Second == 20 || op.Call/time.Second == 35 })).Record,
 		healthy(t).inject("leave n3").with(refusedAdd).inject("pause n2").with(func(r *Record) { r.Faults[1].Effect = fault.Effect{} }).Record,
 		healthy(t).inject("leave n3").with(refusedAdd).with(func(r *Record) { r.Observed.Inferred = true }).Record,
@@ -102,8 +104,8 @@ func builtRecords(t *testing.T) []Record {
 
 		healthy(t).inject("crash n1,n2").refuseWrites().with(func(r *Record) {
 			r.Faults[0].To = 30 * time.Second
-			r.Observed.Leaderless = []harness.Interval{troubled}
-			r.Observed.Elections = append(r.Observed.Elections, harness.Election{At: troubled.To, Node: "n1", Term: 2})
+			r.Observed.Leaderless = []control.Interval{troubled}
+			r.Observed.Elections = append(r.Observed.Elections, monitoring.Election{At: troubled.To, Node: "n1", Term: 2})
 			r.Unmeasured = true
 		}).Record,
 		healthy(t).silence("n2").Record,

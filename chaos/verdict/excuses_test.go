@@ -13,6 +13,8 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -27,11 +29,11 @@ var failures = [checklist.FailureCount]struct {
 }{
 	checklist.Wrong: {"wrong data", "server errors", func(r *Record) { r.History.Operations[5].Bug = true }},
 	checklist.Waits: {"availability", checklist.Availability, func(r *Record) {
-		r.Observed.Leaderless = []harness.Interval{{From: 12 * time.Second, To: 28 * time.Second}}
+		r.Observed.Leaderless = []control.Interval{{From: 12 * time.Second, To: 28 * time.Second}}
 		silence(*r, r.History.Operations)
 	}},
 	checklist.Terms: {"new terms", checklist.Availability, func(r *Record) {
-		r.Observed.Terms = []harness.Term{{At: 0, Term: 1}, {At: 20 * time.Second, Term: 21}}
+		r.Observed.Terms = []monitoring.Term{{At: 0, Term: 1}, {At: 20 * time.Second, Term: 21}}
 	}},
 	checklist.Converges: {"converged", checklist.Converged, func(r *Record) { r.Converged.Error = "n1 has another state" }},
 	checklist.Finals:    {"final reads", checklist.FinalReads, func(r *Record) { r.Final.Late, r.Final.Error = true, "no answer" }},
@@ -47,7 +49,7 @@ func correct(t *testing.T) Record {
 	}
 	w := fault.Record{Number: 1, Fault: f, Nodes: []string{"n3"}, Leader: "n1", Term: 1, From: 10 * time.Second, To: 30 * time.Second, Evidence: fault.Evidence{Outcome: fault.Verified}}
 	w.SetEffects(five, fault.Effect{})
-	settled := harness.Interval{From: 46 * time.Second, To: 50 * time.Second}
+	settled := control.Interval{From: 46 * time.Second, To: 50 * time.Second}
 	return Record{Summary: Summary{Faults: []fault.Record{w}}, History: linearizability.History{Operations: ops}, TryAll: []int{1}, Bounds: Bounds{}.Or(5, harness.Pace{}),
 		Healed: &Healed{}, Converged: &Converged{Interval: settled}, Final: &FinalReads{Interval: settled}, Closed: &Closed{}, Observed: r.Observed}
 }
@@ -85,7 +87,7 @@ func TestEachCauseExcusesOnlyTheFailuresThatItCanExplain(t *testing.T) {
 		{"nothing", func(*Record) {}, byFailure{Fail, Fail, Fail, Fail, Fail, Fail}},
 		{"three of five nodes were down", func(r *Record) { during(r, "crash n2,n4,n5", false, "n2", "n4", "n5") }, byFailure{Fail, Pass, Pass, Fail, Fail, Fail}},
 		{"the lab did not forward connections", func(r *Record) {
-			r.Interruptions = []harness.Interval{{From: 11 * time.Second, To: 29 * time.Second}, {From: 45 * time.Second, To: 47 * time.Second}}
+			r.Interruptions = []control.Interval{{From: 11 * time.Second, To: 29 * time.Second}, {From: 45 * time.Second, To: 47 * time.Second}}
 		}, byFailure{Fail, Pass, Fail, Environment, Environment, Fail}},
 		{"one node at a time executes reads", func(r *Record) { r.Final.OneAtATime = true }, byFailure{Fail, Fail, Fail, Fail, Unknown, Fail}},
 		{"a power cut failed", func(r *Record) { r.Failed.Disk = "no answer" }, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},

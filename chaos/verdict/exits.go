@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/observe/declare"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -204,7 +205,7 @@ func (j *judge) recordExits() {
 		if e.Verdict == exits.Excused {
 			w = warning{text: e.String(), kind: warningKind(e), variant: digits.ReplaceAllString(e.Line, "")}
 		}
-		at := harness.Interval{From: e.At, To: e.At}
+		at := control.Interval{From: e.At, To: e.At}
 		j.addExcuse(Excuse{Cause: e.Excuse(), Check: HealedCheck, Node: e.Node, During: at, Quote: e.String(), Verdict: Pass}, w)
 	}
 }

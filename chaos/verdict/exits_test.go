@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // leaderlessWithout judges a run of three nodes that has no leader from 10 s on. Some nodes have then ended by themselves.
@@ -28,12 +29,12 @@ func leaderlessWithout(t *testing.T, dead ...string) Result {
 	r.Bounds = Bounds{}.Or(3, harness.Pace{})
 	r.Healed = &Healed{}
 	r.NodeLogs = []NodeLog{{Node: "n3", text: "KeyError: 'gone'\n"}}
-	r.samples = map[string][]harness.Sample{}
+	r.samples = map[string][]monitoring.Sample{}
 
 	for _, node := range dead {
 		r.Healed.Nodes = append(r.Healed.Nodes, Survivor{Node: node, Process: harness.Probe{State: harness.Exited, Exit: 1}})
 		r.NodeLogs = append(r.NodeLogs, NodeLog{Node: node, text: "started\ncannot read the journal\n"})
-		r.samples[node] = []harness.Sample{{At: 10 * time.Second, Status: &harness.Status{}}}
+		r.samples[node] = []monitoring.Sample{{At: 10 * time.Second, Status: &harness.Status{}}}
 	}
 	return Judge(t.Context(), r)
 }

@@ -9,7 +9,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -21,12 +22,12 @@ func (j *judge) holdsElections() bool {
 	}
 
 	seen := j.Observed
-	isSuccessor := func(e harness.Election) bool { return e.Node != seen.Elections[0].Node }
+	isSuccessor := func(e monitoring.Election) bool { return e.Node != seen.Elections[0].Node }
 	if seen.Votes > 0 || seen.Commit > 0 || slices.ContainsFunc(seen.Elections, isSuccessor) {
 		return true
 	}
 
-	campaigns := func(s harness.Sample) bool { return s.Status != nil && strings.Contains(s.Status.Role, "candidate") }
+	campaigns := func(s monitoring.Sample) bool { return s.Status != nil && strings.Contains(s.Status.Role, "candidate") }
 	for _, samples := range j.samples {
 		if slices.ContainsFunc(samples, campaigns) {
 			return true
@@ -46,7 +47,7 @@ func (j *judge) hasFailedOver() bool {
 
 // withoutFailover returns the long times in which the leader was stopped or isolated, and no node began an election, in a store that may
 // have no failover. The check "coverage" reports the missing election.
-func (j *judge) withoutFailover() (times []harness.Interval) {
+func (j *judge) withoutFailover() (times []control.Interval) {
 	if j.holdsElections() {
 		return nil
 	}
@@ -70,7 +71,7 @@ func (j *judge) withoutFailover() (times []harness.Interval) {
 			})
 		}
 		if idle {
-			times = append(times, harness.Interval{From: f.From, To: max(f.To, f.HealedAt)})
+			times = append(times, control.Interval{From: f.From, To: max(f.To, f.HealedAt)})
 		}
 	}
 	return times
@@ -93,7 +94,7 @@ const electionMax = 30 * time.Second
 // It is zero otherwise. After a failover of that length, the bound would have allowed the wait.
 func (j *judge) slowElection(w wait) time.Duration {
 	for _, gap := range j.Observed.Leaderless {
-		returned := slices.IndexFunc(j.measured.down, func(d harness.Interval) bool {
+		returned := slices.IndexFunc(j.measured.down, func(d control.Interval) bool {
 			return gap.From <= d.To+noticedWithin && (w.From-d.To).Abs() <= noticedWithin
 		})
 		endsWait := w.From < gap.To && w.To <= gap.To+2*noticedWithin
@@ -102,7 +103,7 @@ func (j *judge) slowElection(w wait) time.Duration {
 		}
 
 		gap.From = j.measured.down[returned].To
-		isElected := slices.ContainsFunc(j.Observed.Elections, func(e harness.Election) bool { return e.At == gap.To })
+		isElected := slices.ContainsFunc(j.Observed.Elections, func(e monitoring.Election) bool { return e.At == gap.To })
 		isHelped := slices.ContainsFunc(j.measured.spans, func(s span) bool { return gap.From < s.To && s.To < gap.To || gap.From < s.From && s.From < gap.To })
 		if isElected && !isHelped && gap.To-gap.From <= electionMax && liveness.Campaigns(j.Observed, gap) <= j.Bounds.Terms {
 			return gap.To - gap.From

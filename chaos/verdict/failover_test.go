@@ -7,6 +7,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -18,8 +20,8 @@ func failover(until time.Duration) (Record, []linearizability.Operation) {
 	w.Fault, _ = fault.ParseFault("crash n1")
 	w.Leader, w.Term = "n1", 1
 	w.HitLeader = true
-	r.Observed.Terms = []harness.Term{{At: 1, Term: 1}}
-	r.Observed.Leaderless = []harness.Interval{{From: w.From, To: until}}
+	r.Observed.Terms = []monitoring.Term{{At: 1, Term: 1}}
+	r.Observed.Leaderless = []control.Interval{{From: w.From, To: until}}
 	for i, op := range ops {
 		if op.Return > w.From && op.Return < until {
 			ops[i].Outcome = linearizability.Failed
@@ -58,7 +60,7 @@ func TestOnlyALossOfTheMajorityAllowsTheRecoveryTimeWithoutALeader(t *testing.T)
 	} {
 		r, ops := lively()
 		r.Faults[0].Effect.Down, r.Faults[0].To = row.down, 11*time.Second
-		r.Observed.Leaderless = []harness.Interval{{From: 10 * time.Second, To: row.until}}
+		r.Observed.Leaderless = []control.Interval{{From: 10 * time.Second, To: row.until}}
 		r.Recovery = row.declared
 		silence(r, ops)
 		bounds := Bounds{}.Or(3, harness.Pace{Recovery: row.declared})
@@ -79,7 +81,7 @@ func TestForAStoreWithoutFailoverWaitsCountFromTheLeaderRestart(t *testing.T) {
 		t.Errorf("the system declares how long an election takes, and no node took over, so want FAIL, got %+v", c)
 	}
 	r.HasFailover = false
-	r.Observed.Terms = append(r.Observed.Terms, harness.Term{At: 12 * time.Second, Term: 2})
+	r.Observed.Terms = append(r.Observed.Terms, monitoring.Term{At: 12 * time.Second, Term: 2})
 	if c := availabilityOf(bounds, r, []int{1}, ops); c.Verdict != Fail {
 		t.Errorf("the nodes failed to elect a leader for 19 s, so want FAIL, got %+v", c)
 	}
@@ -93,7 +95,7 @@ func TestForAStoreWithoutFailoverThatHidesItsLeaderWaitsCountFromTheHeal(t *test
 	bounds := Bounds{Leader: 5 * time.Second, Client: 6 * time.Second}.Or(3, harness.Pace{})
 	for until, want := range map[time.Duration]Verdict{31 * time.Second: Pass, 38 * time.Second: Fail} {
 		r, ops := failover(until)
-		r.NoMonitor, r.Observed = "no Inspect", harness.Observed{}
+		r.NoMonitor, r.Observed = "no Inspect", monitoring.Observed{}
 		r.Faults[0].Leader, r.Faults[0].Term = "", 0
 		if c := availabilityOf(bounds, r, []int{1}, ops); c.Verdict != want {
 			t.Errorf("the fault was healed at 30s, and operations succeed again at %v, so want %s, got %+v", until, want, c)
@@ -103,7 +105,7 @@ func TestForAStoreWithoutFailoverThatHidesItsLeaderWaitsCountFromTheHeal(t *test
 
 func TestAMissingTakeoverIsNotedOnlyIfAMajorityHadTheTime(t *testing.T) {
 	short := func(r *Record) { r.Faults[0].To = 14 * time.Second }
-	newTerm := func(r *Record) { r.Observed.Terms = []harness.Term{{At: 12 * time.Second, Term: 2}} }
+	newTerm := func(r *Record) { r.Observed.Terms = []monitoring.Term{{At: 12 * time.Second, Term: 2}} }
 	noStatus := func(r *Record) { r.NoMonitor = "no status" }
 
 	for name, c := range map[string]struct {

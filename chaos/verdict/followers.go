@@ -8,7 +8,8 @@ import (
 
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -37,11 +38,11 @@ func (p *progress) followerWaits() (waits []wait) {
 
 // lags asks after each sample what its node owes, and keeps the last state of each wait.
 func (p *progress) lags() (lags []pending.Wait) {
-	var samples []harness.Sample
+	var samples []monitoring.Sample
 	for _, node := range slices.Sorted(maps.Keys(p.samples)) {
 		samples = append(samples, p.samples[node]...)
 	}
-	slices.SortStableFunc(samples, func(a, b harness.Sample) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(samples, func(a, b monitoring.Sample) int { return cmp.Compare(a.At, b.At) })
 
 	var tracker pending.Tracker
 	stateless := p.stateless()
@@ -74,7 +75,7 @@ func (p *progress) lags() (lags []pending.Wait) {
 
 // stateless returns the nodes that never reported an index, such as witnesses. Some stores have a commit index only at their leader.
 func (p *progress) stateless() (nodes []string) {
-	hasIndex := func(s harness.Sample) bool {
+	hasIndex := func(s monitoring.Sample) bool {
 		if s.Status == nil {
 			return false
 		}
@@ -90,23 +91,23 @@ func (p *progress) stateless() (nodes []string) {
 }
 
 // absence returns the time for which faults had kept a node from its leader just before a lag, up to reconnectMax.
-func (j *judge) absence(seen sighting) []harness.Interval {
+func (j *judge) absence(seen sighting) []control.Interval {
 	lag := seen.wait.lag
-	var apart []harness.Interval
+	var apart []control.Interval
 	for _, s := range j.measured.spans {
 		mayBeApart := s.isDirected || !liveness.Connects(s.lost, lag.Leader, lag.Node)
 		if s.From <= lag.From && mayBeApart {
 			apart = append(apart, s.Interval)
 		}
 	}
-	longAgo := func(i harness.Interval) bool { return i.To < lag.From-pending.UnseenMax }
+	longAgo := func(i control.Interval) bool { return i.To < lag.From-pending.UnseenMax }
 	away := min(total(slices.DeleteFunc(merged(apart), longAgo)), reconnectMax)
-	return []harness.Interval{{From: lag.From - away, To: lag.From}}
+	return []control.Interval{{From: lag.From - away, To: lag.From}}
 }
 
 // hung reports whether clients still tried a node in the second half of a time, and got no answer. A node that refuses connections may be
 // starting, and one that answers has only a broken status.
-func (j *judge) hung(node string, during harness.Interval) bool {
+func (j *judge) hung(node string, during control.Interval) bool {
 	tried := false
 	for _, op := range j.History.Operations {
 		isInside := middle(during) <= op.Call && op.Call < op.Return && op.Return <= during.To-noticedWithin

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -60,7 +61,7 @@ func TestASilentFollowerFailsOnlyIfItsClientsHangToo(t *testing.T) {
 
 func TestADeadlockFailsToConvergeAlthoughTheFinalReadsOutlastIt(t *testing.T) {
 	for want, run := range map[Verdict]*cluster{Fail: healthy(t).deadlock("n2"), Unknown: healthy(t).silence("n2")} {
-		run.Converged = &Converged{Interval: harness.Interval{From: 12 * time.Second, To: 42 * time.Second}, Error: "silent", Unreadable: "n2"}
+		run.Converged = &Converged{Interval: control.Interval{From: 12 * time.Second, To: 42 * time.Second}, Error: "silent", Unreadable: "n2"}
 		run.Final = &FinalReads{Complete: run.Nodes}
 
 		r, _ := run.judged()

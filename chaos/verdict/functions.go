@@ -10,8 +10,8 @@ import (
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
 	"raftlab/internal/frequent"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -59,7 +59,7 @@ func (j *judge) addFunctions() {
 func (j *judge) nodeBound() time.Duration { return max(j.Bounds.Converge, j.Bounds.Client) }
 
 // isDeadEverywhere leaves plain reads and writes to the rule of progress, and so a cluster that serves nothing.
-func (p *progress) isDeadEverywhere(tries load, calmTimes []harness.Interval) bool {
+func (p *progress) isDeadEverywhere(tries load, calmTimes []control.Interval) bool {
 	during := tries.during()
 	if isService(tries[0]) || during.To-during.From <= p.Bounds.Client || !p.isBeyondChance(tries, calmTimes) {
 		return false
@@ -72,8 +72,8 @@ func (p *progress) isDeadEverywhere(tries load, calmTimes []harness.Interval) bo
 }
 
 // isDeadAtNode does not count the time in which the node is behind its leader, which the rule of progress judges.
-func (p *progress) isDeadAtNode(tries load, calmTimes []harness.Interval) bool {
-	var lags []harness.Interval
+func (p *progress) isDeadAtNode(tries load, calmTimes []control.Interval) bool {
+	var lags []control.Interval
 	for _, w := range p.waits {
 		if w.lag.Node == tries[0].Node {
 			lags = append(lags, w.Interval)
@@ -90,7 +90,7 @@ const chanceMax = 1e-6
 // isBeyondChance reports whether a function had worked before some tries, and too seldom failed to explain them. A transaction may be
 // aborted often, and a follower may refuse each write, so only the nodes that had served it tell how often it fails. Their failures
 // since their last success tell nothing, because the function may have died before an earlier fault.
-func (p *progress) isBeyondChance(tries load, calmTimes []harness.Interval) bool {
+func (p *progress) isBeyondChance(tries load, calmTimes []control.Interval) bool {
 	first := tries[0]
 	earlier := p.load.only(func(op *operation) bool { return op.Kind == first.Kind && !op.Starting && op.Call < first.Call })
 	succeeded := earlier.only(func(op *operation) bool { return op.Outcome == linearizability.OK })
@@ -103,7 +103,7 @@ func (p *progress) isBeyondChance(tries load, calmTimes []harness.Interval) bool
 	}
 
 	calm := earlier.only(func(op *operation) bool {
-		isInside := func(i harness.Interval) bool { return i.From <= op.Call && endOf(op) <= i.To }
+		isInside := func(i control.Interval) bool { return i.From <= op.Call && endOf(op) <= i.To }
 		mayBeDead := op.Call > lastSuccess && slices.Contains(failing, op.Node)
 		return slices.Contains(servers, op.Node) && !mayBeDead && slices.ContainsFunc(calmTimes, isInside)
 	})
@@ -113,7 +113,7 @@ func (p *progress) isBeyondChance(tries load, calmTimes []harness.Interval) bool
 	return len(servers) > 0 && len(tries) >= liveness.AbnormalTries && math.Pow(failureRate, float64(len(tries))) < chanceMax
 }
 
-func (l load) during() harness.Interval { return harness.Interval{From: l[0].Call, To: l.end()} }
+func (l load) during() control.Interval { return control.Interval{From: l[0].Call, To: l.end()} }
 
 func (l load) nodes() (nodes []string) {
 	for _, op := range l {

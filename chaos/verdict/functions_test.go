@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -30,7 +30,7 @@ func withCAS(fails func(operation) bool) func(*Record) {
 	}
 }
 
-func within(during harness.Interval, nodes ...string) func(operation) bool {
+func within(during control.Interval, nodes ...string) func(operation) bool {
 	return func(op operation) bool {
 		return slices.Contains(nodes, op.Node) && during.From <= op.Call && op.Call < during.To
 	}

@@ -3,7 +3,7 @@ package verdict
 import (
 	"slices"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // withoutInferred returns a record that knows no leader if the lab has only inferred it. A wrong guess must neither break a rule nor take
@@ -13,7 +13,7 @@ func (r Record) withoutInferred() Record {
 		return r
 	}
 
-	r.Observed = harness.Observed{}
+	r.Observed = monitoring.Observed{}
 	r.samples = nil
 	r.Faults = slices.Clone(r.Faults)
 	for i := range r.Faults {

@@ -16,8 +16,9 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
-	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
 )
@@ -45,7 +46,7 @@ type judge struct {
 	// These are filled when they are first needed.
 	flattened []fault.Record
 	measured  *progress
-	causes    map[*rule][]harness.Interval
+	causes    map[*rule][]control.Interval
 	warned    []warning
 }
 
@@ -116,7 +117,7 @@ func Judge(ctx context.Context, r Record) Result {
 }
 
 // always is the time of a failure that does not depend on time.
-var always = harness.Interval{From: math.MinInt64, To: math.MaxInt64}
+var always = control.Interval{From: math.MinInt64, To: math.MaxInt64}
 
 func (j *judge) add(name string, check func() Check) {
 	c := guarded(name, check)
@@ -125,7 +126,7 @@ func (j *judge) add(name string, check func() Check) {
 }
 
 // addExcusable adds a check whose failure a cause in this time may excuse.
-func (j *judge) addExcusable(name string, during harness.Interval, check func() Check) {
+func (j *judge) addExcusable(name string, during control.Interval, check func() Check) {
 	j.add(name, func() Check { return j.excused(checklist.Named(name).Excuse, during, guarded(name, check)) })
 }
 
@@ -162,10 +163,10 @@ func (j *judge) checkAll(ctx context.Context) {
 		return checkLogOrder(j.result.LogOrder, j.NoRaftLogs, j.result.Linearizable.Verdict)
 	})
 
-	for _, rule := range []harness.Rule{harness.OneLeaderPerTerm, harness.CommitMonotonic, harness.EqualStateHash} {
+	for _, rule := range []monitoring.Rule{monitoring.OneLeaderPerTerm, monitoring.CommitMonotonic, monitoring.EqualStateHash} {
 		j.violation(string(rule), func() Check { return checkInvariant(rule, j.Observed, j.Unreported(string(rule), j.Observed)) })
 	}
-	j.violation(string(harness.TermMonotonic), j.checkTerms)
+	j.violation(string(monitoring.TermMonotonic), j.checkTerms)
 	j.addOptionalRules()
 
 	j.settled()

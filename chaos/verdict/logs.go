@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/mask"
 	"raftlab/internal/sets"
 )
@@ -150,7 +151,7 @@ func (j *judge) excuseReports() {
 func (r logReport) sighting(node string) sighting {
 	s := sighting{Interval: always, kind: logged, check: PanicsCheck, node: node, quote: node + ": " + mask.Plain(quoted(r.Text)), report: &r}
 	if r.isTimed {
-		s.Interval = harness.Interval{From: r.at, To: r.at}
+		s.Interval = control.Interval{From: r.at, To: r.at}
 	}
 	return s
 }

@@ -13,6 +13,8 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -28,7 +30,7 @@ const laterAnswers = 3
 
 // commit is an index that a leader has committed between two of its answers.
 type commit struct {
-	harness.Interval
+	control.Interval
 	leader      string
 	term, index uint64
 	voters      int      // the fewest that the leader has reported around this time, or zero
@@ -36,7 +38,7 @@ type commit struct {
 }
 
 // commitsOf returns the commits in the samples of one node.
-func commitsOf(samples []harness.Sample) (commits []commit) {
+func commitsOf(samples []monitoring.Sample) (commits []commit) {
 	for i := 1; i < len(samples); i++ {
 		before, now := samples[i-1].Status, samples[i].Status
 		if !leads(before) || !leads(now) || before.Term != now.Term {
@@ -50,7 +52,7 @@ func commitsOf(samples []harness.Sample) (commits []commit) {
 
 		// The earlier status may be as old as the answer before it.
 		c := commit{leader: samples[i].Node, term: now.Term, index: index, voters: len(before.Voters), listed: before.Voters}
-		c.Interval = harness.Interval{From: samples[max(0, i-2)].At, To: samples[i].At}
+		c.Interval = control.Interval{From: samples[max(0, i-2)].At, To: samples[i].At}
 		for _, next := range samples[i:min(len(samples), i+laterAnswers)] {
 			if next.Status != nil {
 				c.voters = min(c.voters, len(next.Status.Voters))
@@ -75,7 +77,7 @@ func (j *judge) lacks(node string, c commit) bool {
 	}
 
 	samples := j.samples[node]
-	byTime := func(s harness.Sample, at time.Duration) int { return cmp.Compare(s.At, at) }
+	byTime := func(s monitoring.Sample, at time.Duration) int { return cmp.Compare(s.At, at) }
 	first, _ := slices.BinarySearchFunc(samples, c.From, byTime)
 	later, _ := slices.BinarySearchFunc(samples, c.To, byTime)
 	if first == 0 || later+laterAnswers > len(samples) {
@@ -154,7 +156,7 @@ func (j *judge) lacksVoteAt(node string, c commit) bool {
 }
 
 // withoutMajority returns a finding for the first commit that too few nodes can hold, and the number of commits that it could judge.
-func (j *judge) withoutMajority() (first *harness.Finding, judged int) {
+func (j *judge) withoutMajority() (first *monitoring.Finding, judged int) {
 	nodes := fault.Union(j.Faults[0].Members, slices.Sorted(maps.Keys(j.samples)))
 	var commits []commit
 	for _, node := range nodes {
@@ -187,7 +189,7 @@ func (j *judge) withoutMajority() (first *harness.Finding, judged int) {
 		if len(lacking) > 0 && 2*holders <= voters {
 			text := fmt.Sprintf("%s committed index %d in term %d, although at most %d of %d voters had it; the logs of %s ended before it",
 				c.leader, c.index, c.term, holders, voters, humanize.List(lacking))
-			return &harness.Finding{At: c.To, Rule: checklist.Majority, Text: text}, judged
+			return &monitoring.Finding{At: c.To, Rule: checklist.Majority, Text: text}, judged
 		}
 	}
 	return nil, judged

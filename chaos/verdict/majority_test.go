@@ -10,6 +10,8 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // withLogs returns a run in which the leader n1 commits index 20 after one second. Before that, all logs end at index 10. From then
@@ -18,7 +20,7 @@ func withLogs(ends ...uint64) *judge {
 	j := &judge{}
 	j.Ends = &exits.Record{}
 	j.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Partition}, Members: []string{"n1", "n2", "n3", "n4", "n5"}}}
-	j.samples = map[string][]harness.Sample{}
+	j.samples = map[string][]monitoring.Sample{}
 
 	for n, end := range ends {
 		node := fmt.Sprintf("n%d", n+1)
@@ -31,7 +33,7 @@ func withLogs(ends ...uint64) *judge {
 				status.Role = "leader"
 				status.Commit = status.LastIndex
 			}
-			j.samples[node] = append(j.samples[node], harness.Sample{At: time.Duration(poll) * 100 * time.Millisecond, Node: node, Status: &status})
+			j.samples[node] = append(j.samples[node], monitoring.Sample{At: time.Duration(poll) * 100 * time.Millisecond, Node: node, Status: &status})
 		}
 	}
 	return j
@@ -58,7 +60,7 @@ func TestACommitFailsOnlyIfTheRecordShowsThatNoMajorityHadIt(t *testing.T) {
 		return func(j *judge) {
 			for _, node := range []string{"n4", "n5"} {
 				request := operator.Request{Name: harness.RemoveTask, Other: node}
-				j.Commands.Commands = append(j.Commands.Commands, operator.Command{Request: request, Interval: harness.Interval{From: from}})
+				j.Commands.Commands = append(j.Commands.Commands, operator.Command{Request: request, Interval: control.Interval{From: from}})
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -21,14 +22,14 @@ import (
 // This file applies what the store has said about its members: who votes, and who is ready. It warns of each stall that this excuses.
 
 // shortOfVoters returns the times in which the faults left a majority of the nodes, but perhaps none of the voters that were ready.
-func (j *judge) shortOfVoters() []harness.Interval {
+func (j *judge) shortOfVoters() []control.Interval {
 	return merged(slices.Concat(j.saidToLackVoters(), j.votersUnknown()))
 }
 
 // votersUnknown returns the times in which a store with an autopilot may have had a configuration that the lab never saw. A leader can
 // drop a node, lose its majority, and have the node back before it can answer the command member again. So these times begin with the
 // last write that the connected nodes acknowledged, which proved their majority, and end when the absent voters return.
-func (j *judge) votersUnknown() (times []harness.Interval) {
+func (j *judge) votersUnknown() (times []control.Interval) {
 	if !j.Autopilot {
 		return nil
 	}
@@ -53,7 +54,7 @@ func (j *judge) votersUnknown() (times []harness.Interval) {
 }
 
 // saidToLackVoters returns the times in which the store's own statements left no majority.
-func (j *judge) saidToLackVoters() (times []harness.Interval) {
+func (j *judge) saidToLackVoters() (times []control.Interval) {
 	unready := j.unready()
 	var edges []time.Duration
 	for _, c := range j.Members {
@@ -94,10 +95,10 @@ func (s span) lacksVoters(changes roster.Record, unready []string) bool {
 }
 
 // divided cuts an interval at some times, which must be in order.
-func divided(rest harness.Interval, edges []time.Duration) (parts []harness.Interval) {
+func divided(rest control.Interval, edges []time.Duration) (parts []control.Interval) {
 	for _, edge := range edges {
 		if rest.From < edge && edge < rest.To {
-			parts = append(parts, harness.Interval{From: rest.From, To: edge})
+			parts = append(parts, control.Interval{From: rest.From, To: edge})
 			rest.From = edge
 		}
 	}
@@ -106,7 +107,7 @@ func divided(rest harness.Interval, edges []time.Duration) (parts []harness.Inte
 
 // unreadyTime lasts from the first to the last status in a row with which a node has said that it is not ready.
 type unreadyTime struct {
-	harness.Interval
+	control.Interval
 	node string
 }
 
@@ -118,7 +119,7 @@ func (j *judge) unready() (times unreadyTimes) {
 		for _, s := range samples {
 			isUnready := s.Status != nil && s.Status.Unready
 			if isUnready && !wasUnready {
-				times = append(times, unreadyTime{Interval: harness.Interval{From: s.At}, node: node})
+				times = append(times, unreadyTime{Interval: control.Interval{From: s.At}, node: node})
 			}
 			if isUnready {
 				times[len(times)-1].To = s.At
@@ -130,7 +131,7 @@ func (j *judge) unready() (times unreadyTimes) {
 }
 
 // during returns the nodes that were not ready at some moment of a time.
-func (times unreadyTimes) during(i harness.Interval) (nodes []string) {
+func (times unreadyTimes) during(i control.Interval) (nodes []string) {
 	for _, u := range times {
 		if overlap(u.Interval, i) {
 			nodes = append(nodes, u.node)
@@ -141,12 +142,12 @@ func (times unreadyTimes) during(i harness.Interval) (nodes []string) {
 }
 
 // outsideOfCluster returns the times in which the store has said that a node need not get the log, or could not say.
-func (j *judge) outsideOfCluster(seen sighting) []harness.Interval {
+func (j *judge) outsideOfCluster(seen sighting) []control.Interval {
 	times := slices.Clone(j.measured.unknownVoters)
 	var previous time.Duration
 	for _, s := range j.samples[seen.node] {
 		if s.At > seen.From && previous < seen.To && j.Members.MayBeOutside(seen.node, s.At) {
-			times = append(times, harness.Interval{From: previous, To: s.At})
+			times = append(times, control.Interval{From: previous, To: s.At})
 		}
 		previous = s.At
 	}

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -79,7 +80,7 @@ func TestAStoreMayUndoOnlyAChangeThatItCannotHaveLost(t *testing.T) {
 		"the store drops the node": {func(*judge) {}, Pass},
 		"it declares no autopilot": {func(j *judge) { j.Autopilot = false }, Fail},
 		"the add was never seen":   {func(j *judge) { j.Commands.Commands[0].Effect = "" }, Fail},
-		"its leader fell at once":  {func(j *judge) { j.Observed.Elections = []harness.Election{{At: 22 * time.Second, Node: "n1"}} }, Fail},
+		"its leader fell at once":  {func(j *judge) { j.Observed.Elections = []monitoring.Election{{At: 22 * time.Second, Node: "n1"}} }, Fail},
 		"only a follower says so":  {func(j *judge) { j.Commands.Views[0].Leads = false }, Fail},
 		"all nodes have restarted": {func(j *judge) { j.Faults = []fault.Record{restartOfAll} }, Fail},
 	} {

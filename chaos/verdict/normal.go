@@ -8,7 +8,8 @@ import (
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -21,7 +22,7 @@ func (p *progress) abnormalities() (warnings []string) {
 	}
 
 	times := p.healedTimes()
-	for _, find := range []func(harness.Interval) string{p.needlessElections, p.stoppedCompaction} {
+	for _, find := range []func(control.Interval) string{p.needlessElections, p.stoppedCompaction} {
 		for _, healed := range times {
 			if text := find(healed); text != "" {
 				warnings = append(warnings, text)
@@ -33,21 +34,21 @@ func (p *progress) abnormalities() (warnings []string) {
 }
 
 // healedTimes returns the times after the first fault in which no fault was in force, and no command ran.
-func (p *progress) healedTimes() []harness.Interval {
+func (p *progress) healedTimes() []control.Interval {
 	if len(p.spans) == 0 {
 		return nil
 	}
 
 	disturbed := slices.Concat(timesOf(p.withExits(), func(fault.Record) bool { return true }), p.uncounted(), p.slowed(), p.notHealed())
 	for _, c := range p.Commands.Commands {
-		disturbed = append(disturbed, harness.Interval{From: c.From, To: c.To + noticedWithin})
+		disturbed = append(disturbed, control.Interval{From: c.From, To: c.To + noticedWithin})
 	}
-	return outside(harness.Interval{From: p.spans[0].From, To: whole(true)[0].To}, merged(disturbed))
+	return outside(control.Interval{From: p.spans[0].From, To: whole(true)[0].To}, merged(disturbed))
 }
 
 // needlessElections counts leaders, because the rule of progress judges the campaigns that elect none.
-func (p *progress) needlessElections(healed harness.Interval) string {
-	elections := sets.Filter(p.Observed.Elections, func(e harness.Election) bool { return healed.From+settlesWithin < e.At && e.At < healed.To })
+func (p *progress) needlessElections(healed control.Interval) string {
+	elections := sets.Filter(p.Observed.Elections, func(e monitoring.Election) bool { return healed.From+settlesWithin < e.At && e.At < healed.To })
 	if len(elections) < liveness.NeedlessTerms {
 		return ""
 	}
@@ -57,7 +58,7 @@ func (p *progress) needlessElections(healed harness.Interval) string {
 }
 
 // stoppedCompaction finds a node that applies entries, and keeps them all.
-func (p *progress) stoppedCompaction(healed harness.Interval) string {
+func (p *progress) stoppedCompaction(healed control.Interval) string {
 	for _, node := range p.Nodes {
 		own := p.answersIn(node, healed)
 		if len(own) == 0 {
@@ -65,9 +66,9 @@ func (p *progress) stoppedCompaction(healed harness.Interval) string {
 		}
 
 		last := own[len(own)-1]
-		since := own[slices.IndexFunc(own, func(s harness.Sample) bool { return s.Status.Snapshot == last.Status.Snapshot })]
+		since := own[slices.IndexFunc(own, func(s monitoring.Sample) bool { return s.Status.Snapshot == last.Status.Snapshot })]
 		for _, peer := range p.Nodes {
-			taken := snapshotsUpTo(last.Status.Applied, p.answersIn(peer, harness.Interval{From: since.At, To: healed.To}))
+			taken := snapshotsUpTo(last.Status.Applied, p.answersIn(peer, control.Interval{From: since.At, To: healed.To}))
 			if taken >= liveness.MissedSnapshots {
 				return fmt.Sprintf("after a heal, %s took no snapshot from index %s to %s, while %s took %d; its log may grow until the disk is full",
 					node, humanize.Thousands(since.Status.Applied), humanize.Thousands(last.Status.Applied), peer, taken)
@@ -77,12 +78,12 @@ func (p *progress) stoppedCompaction(healed harness.Interval) string {
 	return ""
 }
 
-func (j *judge) answersIn(node string, during harness.Interval) []harness.Sample {
-	return sets.Filter(j.samples[node], func(s harness.Sample) bool { return s.Status != nil && during.From <= s.At && s.At <= during.To })
+func (j *judge) answersIn(node string, during control.Interval) []monitoring.Sample {
+	return sets.Filter(j.samples[node], func(s monitoring.Sample) bool { return s.Status != nil && during.From <= s.At && s.At <= during.To })
 }
 
 // snapshotsUpTo counts the new snapshots in the answers of a node.
-func snapshotsUpTo(index uint64, answers []harness.Sample) (count int) {
+func snapshotsUpTo(index uint64, answers []monitoring.Sample) (count int) {
 	for i := 1; i < len(answers); i++ {
 		if snapshot := answers[i].Status.Snapshot; answers[i-1].Status.Snapshot < snapshot && snapshot <= index {
 			count++

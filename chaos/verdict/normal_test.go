@@ -9,6 +9,8 @@ import (
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -19,7 +21,7 @@ func backToNormal() *judge {
 	j.Bounds = Bounds{}.Or(3, harness.Pace{})
 	j.Faults = []fault.Record{{Number: 1, Fault: fault.Fault{Kind: fault.Pause}, Members: j.Nodes, From: 5 * time.Second, To: 10 * time.Second}}
 	j.Usage = []map[string]containers.Usage{{}, {}}
-	j.samples = map[string][]harness.Sample{}
+	j.samples = map[string][]monitoring.Sample{}
 
 	for n := range uint64(30) {
 		for _, node := range j.Nodes {
@@ -27,14 +29,14 @@ func backToNormal() *judge {
 			write := operation{Node: node, Kind: linearizability.Put, Call: at, Return: at + time.Millisecond}
 			write.Outcome = linearizability.OK
 			j.History.Operations = append(j.History.Operations, write)
-			j.samples[node] = append(j.samples[node], harness.Sample{At: at, Node: node, Status: &harness.Status{Applied: n, Snapshot: n}})
+			j.samples[node] = append(j.samples[node], monitoring.Sample{At: at, Node: node, Status: &harness.Status{Applied: n, Snapshot: n}})
 			j.Usage[n%2][node] = containers.Usage{Files: 3, Open: 1}
 		}
 	}
 	return j
 }
 
-func writesFailAt(nodes string, during harness.Interval, after time.Duration) func(*judge) {
+func writesFailAt(nodes string, during control.Interval, after time.Duration) func(*judge) {
 	return func(j *judge) {
 		for i, op := range j.History.Operations {
 			if strings.Contains(nodes, op.Node) && during.From <= op.Call && op.Call < during.To {
@@ -48,7 +50,7 @@ func writesFailAt(nodes string, during harness.Interval, after time.Duration) fu
 func electionsAt(seconds ...time.Duration) func(*judge) {
 	return func(j *judge) {
 		for _, at := range seconds {
-			j.Observed.Elections = append(j.Observed.Elections, harness.Election{At: at * time.Second, Term: uint64(at), Node: "n1"})
+			j.Observed.Elections = append(j.Observed.Elections, monitoring.Election{At: at * time.Second, Term: uint64(at), Node: "n1"})
 		}
 	}
 }

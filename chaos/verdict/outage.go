@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // measureOutages sets the one figure for an outage. It has two names in run.json.
@@ -19,8 +19,8 @@ func (j *judge) measureOutages() {
 }
 
 // withoutWrite returns the longest part of an outage in which a connected majority owed a write, outside of some further times.
-func (j *judge) withoutWrite(exempt ...harness.Interval) (longest time.Duration) {
-	warmUp := []harness.Interval{{To: j.ScheduleFrom}}
+func (j *judge) withoutWrite(exempt ...control.Interval) (longest time.Duration) {
+	warmUp := []control.Interval{{To: j.ScheduleFrom}}
 	exempt = merged(slices.Concat(exempt, warmUp, withoutMajority(j.Faults, possible), j.directed(), j.idle(), j.interrupted()))
 	for _, outage := range j.outages {
 		longest = max(longest, longestOutside(outage, exempt))

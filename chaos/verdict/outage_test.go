@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestAnOutageHasOneValueWithOrWithoutAMajority(t *testing.T) {
@@ -25,7 +25,7 @@ func TestAnOutageHasOneValueWithOrWithoutAMajority(t *testing.T) {
 
 func TestAnElectionInWhichNoClientTriedIsAnOutage(t *testing.T) {
 	elects := func(r *Record) {
-		r.Observed.Leaderless = []harness.Interval{{From: troubled.From, To: troubled.From + 3*time.Second}}
+		r.Observed.Leaderless = []control.Interval{{From: troubled.From, To: troubled.From + 3*time.Second}}
 	}
 
 	r, _ := healthy(t).chain(chain.Span{}).spare(five...).with(elects).judged()

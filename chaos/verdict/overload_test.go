@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/observe/overload"
-	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -25,7 +25,7 @@ func TestAnOverloadExcusesALongWaitButNoWrongState(t *testing.T) {
 		t.Errorf("despite the overload, got %s (%s), want FAIL (%s)", got.Verdict, got.Reason, calm.Reason)
 	}
 
-	r.Observed = harness.Observed{Samples: 9, Hashes: 2, Findings: []harness.Finding{{Rule: harness.EqualStateHash}}}
+	r.Observed = monitoring.Observed{Samples: 9, Hashes: 2, Findings: []monitoring.Finding{{Rule: monitoring.EqualStateHash}}}
 	if got := Judge(t.Context(), r); got.Verdict != Fail || got.Failure != "safety" {
 		t.Errorf("with replicas that differ, got %s (%s), want FAIL", got.Verdict, got.Reason)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestOnlyALoopThatHasEndedItsRunFailsIt(t *testing.T) {
@@ -33,7 +34,7 @@ func TestAClientProgramThatHasEndedLeavesTheRunUnknown(t *testing.T) {
 }
 
 func TestANodeWhoseStatusHangsIsLostOnlyInVirtualTime(t *testing.T) {
-	for _, speed := range []*harness.Speed{nil, {}} {
+	for _, speed := range []*control.Speed{nil, {}} {
 		j := &judge{}
 		j.result.Verdict = Unknown
 		j.Converged = &Converged{Unreadable: "n1"}

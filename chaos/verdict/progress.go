@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -24,10 +24,10 @@ type progress struct {
 	waits        []wait   // as the record shows them; each kind before those that it can cause
 	rulings      []ruling // on their parts that count
 
-	untried       []harness.Interval // no client had an operation
-	down          []harness.Interval // no node could lead
-	unknownVoters []harness.Interval
-	tolerated     []harness.Interval
+	untried       []control.Interval // no client had an operation
+	down          []control.Interval // no node could lead
+	unknownVoters []control.Interval
+	tolerated     []control.Interval
 }
 
 // progress finds the waits of the run, and applies the table of excuses to them, once.
@@ -59,7 +59,7 @@ func (j *judge) progress() *progress {
 }
 
 // uncounted returns the times in which no client had to be served.
-func (j *judge) uncounted() (times []harness.Interval) {
+func (j *judge) uncounted() (times []control.Interval) {
 	for i := range excuses {
 		r := &excuses[i]
 		if r.during != nil && r.lacks == nil && r.verdicts[checklist.Waits] == Pass {
@@ -70,12 +70,12 @@ func (j *judge) uncounted() (times []harness.Interval) {
 }
 
 // afterEnd returns the time in which the lab no longer gave the cluster a chance.
-func (j *judge) afterEnd() []harness.Interval {
+func (j *judge) afterEnd() []control.Interval {
 	switch {
 	case j.Decided != nil:
-		return []harness.Interval{{From: j.Decided.At, To: always.To}}
+		return []control.Interval{{From: j.Decided.At, To: always.To}}
 	case j.Halt != nil:
-		return []harness.Interval{{From: j.Halt.At, To: always.To}}
+		return []control.Interval{{From: j.Halt.At, To: always.To}}
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (p *progress) stalls() (stalls []liveness.Stall) {
 }
 
 // provenStalls returns the times of the stalls that the history proves, and that fail, leave a doubt, or are only not promised.
-func (p *progress) provenStalls() (times []harness.Interval) {
+func (p *progress) provenStalls() (times []control.Interval) {
 	for _, r := range p.rulings {
 		if r.verdict != Pass && p.isProven(*r.wait) {
 			times = append(times, r.Interval)
@@ -157,10 +157,10 @@ func (j *judge) isUnprovenFlood(s sighting) bool {
 
 // isProven reports whether the history rules out the harmless reasons for a wait.
 func (p *progress) isProven(w wait) bool {
-	firstHalf := harness.Interval{From: w.From, To: middle(w.Interval)}
+	firstHalf := control.Interval{From: w.From, To: middle(w.Interval)}
 	switch w.lack {
 	case liveness.NoLeader: // the clients may not have repeated the function that failed
-		return !p.writes.succeeded(harness.Interval{From: firstHalf.To, To: w.To - noticedWithin})
+		return !p.writes.succeeded(control.Interval{From: firstHalf.To, To: w.To - noticedWithin})
 	case liveness.NoCommit:
 		return p.triedEachVoter(w, liveness.IsWrite)
 	case liveness.NoRead: // a leader without a no-op may refuse reads until its first write
@@ -342,7 +342,7 @@ func (j *judge) needs(s span) []liveness.Promise {
 func (j *judge) tolerates(p liveness.Promise) bool { return slices.Contains(j.Tolerated, string(p)) }
 
 // unpromised returns the times in which an outage is only a warning.
-func (j *judge) unpromised() (times []harness.Interval) {
+func (j *judge) unpromised() (times []control.Interval) {
 	for _, s := range timeline(j.Faults, possible) {
 		if slices.ContainsFunc(j.needs(s), j.tolerates) {
 			times = append(times, s.Interval)
@@ -352,7 +352,7 @@ func (j *judge) unpromised() (times []harness.Interval) {
 }
 
 // unpromisedFor is like unpromised. For new terms, only their own fault counts.
-func (j *judge) unpromisedFor(s sighting) []harness.Interval {
+func (j *judge) unpromisedFor(s sighting) []control.Interval {
 	if s.wait != nil {
 		return j.measured.tolerated
 	}

@@ -12,6 +12,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -23,7 +25,7 @@ type cluster struct {
 }
 
 // troubled is the time in which the methods of cluster plant faults and stalls.
-var troubled = harness.Interval{From: 10 * time.Second, To: 50 * time.Second}
+var troubled = control.Interval{From: 10 * time.Second, To: 50 * time.Second}
 
 func isTroubled(at time.Duration) bool { return troubled.From <= at && at < troubled.To }
 
@@ -33,8 +35,8 @@ func healthy(t *testing.T) *cluster {
 	c.TryAll = []int{1}
 	c.Bounds = Bounds{}.Or(3, harness.Pace{})
 	c.Tolerated = humanize.Strings(liveness.Promises)
-	c.Observed = harness.Observed{Commit: 100, Elections: []harness.Election{{Node: "n1", Term: 1}}}
-	c.samples = map[string][]harness.Sample{}
+	c.Observed = monitoring.Observed{Commit: 100, Elections: []monitoring.Election{{Node: "n1", Term: 1}}}
+	c.samples = map[string][]monitoring.Sample{}
 
 	for second := range 100 {
 		for i, node := range c.Nodes {
@@ -43,7 +45,7 @@ func healthy(t *testing.T) *cluster {
 			if node == "n1" {
 				status.Role = "leader"
 			}
-			c.samples[node] = append(c.samples[node], harness.Sample{At: at, Node: node, Status: &status})
+			c.samples[node] = append(c.samples[node], monitoring.Sample{At: at, Node: node, Status: &status})
 
 			for _, kind := range []linearizability.Kind{linearizability.Put, linearizability.Get} {
 				op := operation{Client: 1, Node: node, Kind: kind, Call: at, Return: at + time.Millisecond}
@@ -230,13 +232,13 @@ func TestWhatACorrectStoreMayDoIsNoStall(t *testing.T) {
 
 func TestAnOutageThatPlainRaftMayHaveFailsOnlyIfItIsPromised(t *testing.T) {
 	disrupted := func(r *Record) {
-		r.Observed.Terms = []harness.Term{{At: 20 * time.Second, Term: 2}, {At: 30 * time.Second, Term: 3}}
+		r.Observed.Terms = []monitoring.Term{{At: 20 * time.Second, Term: 2}, {At: 30 * time.Second, Term: 3}}
 	}
 	n3 := []string{"n3"}
 
 	for promise, runs := range map[liveness.Promise][]*cluster{
 		liveness.PartialPartitions:    {healthy(t).inject("bridge n2"), healthy(t).inject("partition n1 from=n3")},
-		liveness.AsymmetricPartitions: {healthy(t).inject("one-way n1"), healthy(t).chain(chain.Span{Cut: []harness.Link{{From: "n1", To: "n3"}}})},
+		liveness.AsymmetricPartitions: {healthy(t).inject("one-way n1"), healthy(t).chain(chain.Span{Cut: []control.Link{{From: "n1", To: "n3"}}})},
 		liveness.FastClocks:           {healthy(t).inject("clock-rate n3"), healthy(t).chain(chain.Span{Fast: n3})},
 		liveness.BadDisks:             {healthy(t).inject("disk-hang n1"), healthy(t).chain(chain.Span{BadDisks: n3})},
 		liveness.RemovedNodes:         {healthy(t).inject("leave n3").with(disrupted), healthy(t).chain(chain.Span{Removed: n3}).with(disrupted)},
@@ -270,7 +272,7 @@ func TestEachStoreMustRecoverAfterTheHealOfABridge(t *testing.T) {
 
 func TestAFollowerThatIsStuckInTheEndFailsOnlyOneCheck(t *testing.T) {
 	run := healthy(t).freeze("n2")
-	run.Converged = &Converged{Interval: harness.Interval{From: 20 * time.Second, To: troubled.To}, Error: "n2 is behind"}
+	run.Converged = &Converged{Interval: control.Interval{From: 20 * time.Second, To: troubled.To}, Error: "n2 is behind"}
 
 	r, c := run.judged()
 	if c.Verdict != Pass || len(r.Stalls) != 1 || r.Stalls[0].Check != checklist.Converged || strings.Contains(r.Reason, "clients waited") {
@@ -286,7 +288,7 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 		},
 		"an election storm: 140 terms in 1.4s": func(r *Record) {
 			for i := range 20 {
-				r.Observed.Terms = append(r.Observed.Terms, harness.Term{At: time.Minute + time.Duration(i)*100*time.Millisecond, Term: uint64(10 * i)})
+				r.Observed.Terms = append(r.Observed.Terms, monitoring.Term{At: time.Minute + time.Duration(i)*100*time.Millisecond, Term: uint64(10 * i)})
 			}
 		},
 		"their median was 300ms, and 1ms before": func(r *Record) {
@@ -308,7 +310,7 @@ func TestAnOutageOfAStoreThatMayHaveNoFailoverFailsOnlyIfItHoldsElections(t *tes
 	onlyRoles := func(r *Record) { r.Observed.Commit = 0 }
 	noStatus := func(r *Record) {
 		r.NoMonitor = "no status"
-		r.Observed = harness.Observed{}
+		r.Observed = monitoring.Observed{}
 		r.samples = nil
 	}
 
@@ -339,7 +341,7 @@ func TestTheTimeWithoutAWriteBeginsWhenOneIsFirstWanted(t *testing.T) {
 	}
 	reads := func(r *Record) { r.History.Operations[len(r.History.Operations)-1].Kind = linearizability.Get }
 	elects := func(r *Record) {
-		r.Observed.Leaderless = []harness.Interval{{From: wanted, To: wanted + 600*time.Millisecond}}
+		r.Observed.Leaderless = []control.Interval{{From: wanted, To: wanted + 600*time.Millisecond}}
 	}
 
 	for name, run := range map[string]*cluster{

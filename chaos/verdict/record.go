@@ -17,6 +17,8 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
 )
@@ -67,12 +69,12 @@ type Record struct {
 	// OperationTimeout is zero in runs of db393ea3 and earlier, whose operations had OperationMax.
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 
-	Observed      harness.Observed   `json:"observed"`
-	NoMonitor     string             `json:"no_monitor,omitempty"`    // why the leader is not known; empty if it is
-	NoState       string             `json:"no_state,omitempty"`      // why the states of the nodes cannot be compared; empty if they can
-	NoRaftLogs    string             `json:"no_raft_logs,omitempty"`  // why some Raft logs are missing; empty if all were read
-	Interruptions []harness.Interval `json:"interruptions,omitempty"` // times in which the lab did not forward the connections of clients
-	Work          liveness.Work      `json:"work,omitzero"`
+	Observed      monitoring.Observed `json:"observed"`
+	NoMonitor     string              `json:"no_monitor,omitempty"`    // why the leader is not known; empty if it is
+	NoState       string              `json:"no_state,omitempty"`      // why the states of the nodes cannot be compared; empty if they can
+	NoRaftLogs    string              `json:"no_raft_logs,omitempty"`  // why some Raft logs are missing; empty if all were read
+	Interruptions []control.Interval  `json:"interruptions,omitempty"` // times in which the lab did not forward the connections of clients
+	Work          liveness.Work       `json:"work,omitzero"`
 
 	// Commands is empty in runs of b8737008 and earlier.
 	Commands operator.Record `json:"commands,omitzero"`
@@ -84,7 +86,7 @@ type Record struct {
 	Unjoined  []string      `json:"unjoined,omitempty"`  // nodes that had not joined when the faults began
 	Unchecked []string      `json:"unchecked,omitempty"` // nodes that the last looks have left out, because they were no members
 	// Audits has the times in which the audit chose the nodes and the operations of the clients.
-	Audits []harness.Interval `json:"audits,omitempty"`
+	Audits []control.Interval `json:"audits,omitempty"`
 	// Usage has what each node held before the first fault, and then at each audit.
 	Usage []map[string]containers.Usage `json:"usage,omitempty"`
 
@@ -103,7 +105,7 @@ type Record struct {
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted
 	Failed  Failures               `json:"failed"`  // what went wrong in the lab
 
-	samples map[string][]harness.Sample // of each node
+	samples map[string][]monitoring.Sample // of each node
 }
 
 // Failures describes what went wrong in the lab. An empty text means that nothing did.
@@ -132,7 +134,7 @@ type Survivor struct {
 
 // Converged describes the wait until all nodes had the same state.
 type Converged struct {
-	harness.Interval
+	control.Interval
 	Nodes       int           `json:"nodes"`
 	Hashes      bool          `json:"hashes,omitempty"` // the nodes report hashes of their states
 	Bound       time.Duration `json:"bound_ns"`
@@ -145,7 +147,7 @@ type Converged struct {
 
 // FinalReads describes the final operations of the workload at each node.
 type FinalReads struct {
-	harness.Interval
+	control.Interval
 	OK       int           `json:"ok"` // successful operations
 	Nodes    []string      `json:"nodes"`
 	Complete []string      `json:"complete"` // nodes that have executed all final operations
@@ -164,7 +166,7 @@ type Closed struct {
 	Nodes int      `json:"nodes"`
 	Left  []string `json:"left,omitempty"`  // processes and containers that remain
 	Error string   `json:"error,omitempty"` // why it is not known what remains
-	// Unlisted is true if the cluster was closed, but is no harness.Sweeper.
+	// Unlisted is true if the cluster was closed, but is no control.Sweeper.
 	Unlisted bool `json:"unlisted,omitempty"`
 }
 
@@ -231,6 +233,6 @@ func (r *Record) ReadFiles(dir string) {
 	j.excuseReports() // for NodeLog.Bug; Judge records the excuses
 	r.NodeLogs = j.NodeLogs
 
-	r.samples, _ = harness.ReadSamples(dir) // the report names a damaged file
+	r.samples, _ = monitoring.ReadSamples(dir) // the report names a damaged file
 	r.Asserted = readAssertions(filepath.Clean(dir))
 }

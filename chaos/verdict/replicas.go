@@ -8,7 +8,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/models"
 )
 
@@ -17,7 +18,7 @@ const CopiesCheck = checklist.Copies
 
 // Copies describes how the lab has read the keys from the own copy of each node, after the final reads.
 type Copies struct {
-	harness.Interval
+	control.Interval
 	Keys   int           `json:"keys"`
 	Bound  time.Duration `json:"bound_ns"`
 	Differ string        `json:"differ,omitempty"` // the first key whose copies still differed in the end, with the values
@@ -62,22 +63,22 @@ func (j *judge) checkTerms() Check {
 	if j.NoMonitor == "" && seen.TermsCompared == 0 {
 		return Check{Verdict: Nothing, Looked: notChecked("no node reported a term that must not fall; see term_may_fall in the status")}
 	}
-	return checkInvariant(harness.TermMonotonic, seen, j.NoMonitor)
+	return checkInvariant(monitoring.TermMonotonic, seen, j.NoMonitor)
 }
 
 // addOptionalRules adds the checks of the vote and of the end of the log, if the nodes report them.
 func (j *judge) addOptionalRules() {
 	seen := j.Observed
 	if seen.Votes > 0 {
-		j.violation(string(harness.VotePersistent), func() Check {
+		j.violation(string(monitoring.VotePersistent), func() Check {
 			if seen.VotesCompared == 0 {
 				return Check{Verdict: Nothing, Looked: notChecked("no node showed a vote for the leader of its term for long enough")}
 			}
-			return checkInvariant(harness.VotePersistent, seen, "")
+			return checkInvariant(monitoring.VotePersistent, seen, "")
 		})
 	}
 	if seen.LogsCompared > 0 {
-		j.violation(string(harness.CommittedKept), func() Check { return checkInvariant(harness.CommittedKept, seen, "") })
+		j.violation(string(monitoring.CommittedKept), func() Check { return checkInvariant(monitoring.CommittedKept, seen, "") })
 	}
 	j.addMajority()
 }
@@ -91,9 +92,9 @@ func (j *judge) excuseFindings() {
 		return
 	}
 
-	j.Observed.Findings = slices.DeleteFunc(slices.Clone(j.Observed.Findings), func(found harness.Finding) bool {
+	j.Observed.Findings = slices.DeleteFunc(slices.Clone(j.Observed.Findings), func(found monitoring.Finding) bool {
 		seen := sighting{
-			Interval: harness.Interval{From: found.At, To: found.At},
+			Interval: control.Interval{From: found.At, To: found.At},
 			kind:     brokenRule, check: string(found.Rule), node: found.Node, quote: found.Text, finding: &found,
 		}
 		return j.excuse(seen)[0].verdict == Pass
@@ -105,7 +106,7 @@ func (j *judge) excuseFindings() {
 func (j *judge) hasLeft(s sighting) bool {
 	found := s.finding
 	lastKnown := found.At - rejoinWithin
-	if found.Rule == harness.VotePersistent {
+	if found.Rule == monitoring.VotePersistent {
 		lastKnown = found.Since
 	}
 

@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 func TestAPassSaysIfNothingHasComparedTheReplicas(t *testing.T) {
@@ -16,7 +16,7 @@ func TestAPassSaysIfNothingHasComparedTheReplicas(t *testing.T) {
 		copies *Copies
 		says   bool
 	}{"nothing": {0, nil, true}, "hashes": {5, nil, false}, "copies": {0, &Copies{Keys: 1}, false}} {
-		j := &judge{Record: Record{Final: &FinalReads{}, Copies: c.copies, Observed: harness.Observed{Hashes: c.hashes}}}
+		j := &judge{Record: Record{Final: &FinalReads{}, Copies: c.copies, Observed: monitoring.Observed{Hashes: c.hashes}}}
 		j.Nodes, j.result.Verdict, j.result.Faults = []string{"n1", "n2"}, Pass, []fault.Record{{}}
 		j.addCopies()
 		if reason := strings.Join(j.result.Caveats(), "; "); strings.Contains(reason, "replicas were not compared") != c.says {
@@ -28,10 +28,10 @@ func TestAPassSaysIfNothingHasComparedTheReplicas(t *testing.T) {
 func TestALowerTermFailsUnlessItsNodeHasLeftTheCluster(t *testing.T) {
 	for left, want := range map[string]Verdict{"n1": Pass, "n2": Fail} {
 		var r Record
-		r.Observed = harness.Observed{Samples: 9, TermsCompared: 5}
-		r.Observed.Findings = []harness.Finding{{At: 2 * time.Second, Rule: harness.TermMonotonic, Node: "n1"}}
+		r.Observed = monitoring.Observed{Samples: 9, TermsCompared: 5}
+		r.Observed.Findings = []monitoring.Finding{{At: 2 * time.Second, Rule: monitoring.TermMonotonic, Node: "n1"}}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Leave}, Nodes: []string{left}, From: time.Second}}
-		if c := verdictOf(Judge(t.Context(), r), string(harness.TermMonotonic)); c.Verdict != want {
+		if c := verdictOf(Judge(t.Context(), r), string(monitoring.TermMonotonic)); c.Verdict != want {
 			t.Errorf("the term of n1 falls after %s has left: got %+v, want %s", left, c, want)
 		}
 	}
@@ -39,10 +39,10 @@ func TestALowerTermFailsUnlessItsNodeHasLeftTheCluster(t *testing.T) {
 
 func TestALowerTermFailsLongAfterItsNodeHasJoinedAgain(t *testing.T) {
 	var r Record
-	r.Observed = harness.Observed{Samples: 9, TermsCompared: 5}
-	r.Observed.Findings = []harness.Finding{{At: time.Minute, Rule: harness.TermMonotonic, Node: "n1"}}
+	r.Observed = monitoring.Observed{Samples: 9, TermsCompared: 5}
+	r.Observed.Findings = []monitoring.Finding{{At: time.Minute, Rule: monitoring.TermMonotonic, Node: "n1"}}
 	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Leave}, Nodes: []string{"n1"}, From: time.Second, HealedAt: 2 * time.Second}}
-	if c := verdictOf(Judge(t.Context(), r), string(harness.TermMonotonic)); c.Verdict != Fail {
+	if c := verdictOf(Judge(t.Context(), r), string(monitoring.TermMonotonic)); c.Verdict != Fail {
 		t.Errorf("got %+v, want FAIL", c)
 	}
 }
@@ -60,10 +60,10 @@ func TestCopiesThatDifferAtOnePositionAreAWrongStateAndNoWait(t *testing.T) {
 func TestAForgottenVoteFailsUnlessAFaultHasKeptItFromTheDisk(t *testing.T) {
 	for kind, want := range map[fault.Kind]Verdict{fault.Crash: Fail, fault.PowerCut: Fail, fault.DiskHang: Pass, fault.OldCopy: Pass} {
 		var r Record
-		r.Observed = harness.Observed{Samples: 9, Votes: 9, VotesCompared: 5}
-		r.Observed.Findings = []harness.Finding{{Since: time.Second, At: time.Minute, Rule: harness.VotePersistent, Node: "n1"}}
+		r.Observed = monitoring.Observed{Samples: 9, Votes: 9, VotesCompared: 5}
+		r.Observed.Findings = []monitoring.Finding{{Since: time.Second, At: time.Minute, Rule: monitoring.VotePersistent, Node: "n1"}}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: kind}, Nodes: []string{"n1"}, From: time.Second, HealedAt: 2 * time.Second}}
-		if c := verdictOf(Judge(t.Context(), r), string(harness.VotePersistent)); c.Verdict != want {
+		if c := verdictOf(Judge(t.Context(), r), string(monitoring.VotePersistent)); c.Verdict != want {
 			t.Errorf("after %s: got %+v, want %s", kind, c, want)
 		}
 	}
@@ -74,7 +74,7 @@ func TestAChainExplainsALowerTermOnlyAtANodeThatItHasRemoved(t *testing.T) {
 	f := fault.Record{Fault: fault.Fault{Kind: fault.Chain}, Nodes: []string{"n1", "n2"}}
 	f.Chain = &chain.Record{Rounds: []chain.Round{{Reigns: []chain.Reign{reign}}}}
 	for node, want := range map[string]bool{"n1": false, "n2": true} {
-		left, _ := unexcused(Record{Summary: Summary{Faults: []fault.Record{f}}}, []harness.Finding{{Rule: harness.TermMonotonic, Node: node}})
+		left, _ := unexcused(Record{Summary: Summary{Faults: []fault.Record{f}}}, []monitoring.Finding{{Rule: monitoring.TermMonotonic, Node: node}})
 		if got := len(left) == 0; got != want {
 			t.Errorf("%s: got %v, want %v", node, got, want)
 		}

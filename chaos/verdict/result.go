@@ -14,6 +14,8 @@ import (
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 	judging "raftlab/linearizability/judge"
 )
@@ -23,7 +25,7 @@ type Result struct {
 	Summary
 	Dir          string // path of the run directory
 	Checks       []Check
-	Observed     harness.Observed
+	Observed     monitoring.Observed
 	LeaderHidden bool // true if the system does not report its leader
 	Linearizable linearizability.Report
 	LogOrder     linearizability.LogOrderReport
@@ -69,13 +71,13 @@ type Summary struct {
 	Unit      string            `json:"dropped_unit,omitempty"` // unit of Dropped, such as packets
 
 	Leaderless time.Duration          `json:"without_leader_ns"`
-	Gaps       []harness.Interval     `json:"leaderless,omitempty"` // times without a leader
+	Gaps       []control.Interval     `json:"leaderless,omitempty"` // times without a leader
 	Digest     string                 `json:"history_sha256,omitempty"`
 	Faults     []fault.Record         `json:"faults"`
 	Failure    string                 `json:"failure,omitempty"` // type of a FAIL: safety or liveness
 	Counts     linearizability.Counts `json:"operations"`
 	Calls      calls.Counts           `json:"calls,omitempty"`  // of the functions and commands of a cluster
-	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see harness.Lenient
+	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see control.Lenient
 	// WithoutWrite is the longest outage of a cluster, and equals Served.LongestGap. Runs of 4b77d795 and earlier left out some times.
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.
@@ -111,10 +113,10 @@ type Summary struct {
 	// NoTakeover is true if a node was stopped or cut off, and the others took no write within Bounds.Client although they were a majority.
 	// It is false for a store that is known to hold elections, which fails the check "availability" then.
 	NoTakeover bool `json:"no_takeover,omitempty"`
-	// Fingerprint is equal for two runs in which the nodes have done the same: see harness.Exact.
+	// Fingerprint is equal for two runs in which the nodes have done the same: see control.Exact.
 	Fingerprint string `json:"fingerprint,omitempty"`
 	// Speed is nil unless the nodes were programs in virtual time.
-	Speed *harness.Speed `json:"speed,omitempty"`
+	Speed *control.Speed `json:"speed,omitempty"`
 	About
 
 	// World contained the name of the backend in runs of December 2026 and earlier.
@@ -157,7 +159,7 @@ type checks struct {
 	Checks       []Check                        `json:"checks"`
 	Linearizable linearizability.Report         `json:"linearizable"`
 	LogOrder     linearizability.LogOrderReport `json:"log_order"`
-	Observed     harness.Observed               `json:"observed"`
+	Observed     monitoring.Observed            `json:"observed"`
 	Missed
 	Violation  *judging.Violation                 `json:"violation,omitempty"`
 	Violations map[linearizability.Pattern]int    `json:"violations,omitempty"`

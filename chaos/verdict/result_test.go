@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -17,7 +18,7 @@ func TestAResultIsReadAsItWasWritten(t *testing.T) {
 	}
 	written := Result{
 		Summary: Summary{Verdict: Fail, Backend: "kubernetes"}, Dir: dir.Dir(), Checks: []Check{{Name: "log order", Verdict: Fail}},
-		Observed: harness.Observed{Samples: 7}, Linearizable: linearizability.Report{Verdict: Pass},
+		Observed: monitoring.Observed{Samples: 7}, Linearizable: linearizability.Report{Verdict: Pass},
 		LogOrder: linearizability.CheckLogOrder(append(claims(5), claims(5)...), nil),
 	}
 	if err := written.Write(dir); err != nil {

@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/inferred"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -39,7 +39,7 @@ func (r Result) onlyStalled() bool {
 
 // gravestFirst moves replicas that differ to the front. They differ for good, and often explain what the other checks found.
 func gravestFirst(checks []Check) []Check {
-	i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == string(harness.EqualStateHash) && c.Verdict == Fail })
+	i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == string(monitoring.EqualStateHash) && c.Verdict == Fail })
 	if i < 0 {
 		return checks
 	}

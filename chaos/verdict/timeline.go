@@ -9,12 +9,13 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // span is a time in which the state of the nodes did not change.
 type span struct {
-	harness.Interval
+	control.Interval
 	faults   []fault.Record // in force
 	members  []string       // the voters
 	learners []string
@@ -88,7 +89,7 @@ func timeline(faults []fault.Record, p phase) (spans []span) {
 			continue
 		}
 
-		s := span{Interval: harness.Interval{From: edges[i-1], To: to}}
+		s := span{Interval: control.Interval{From: edges[i-1], To: to}}
 		var latest time.Duration
 		for _, f := range inForceDuring(faults, s.Interval) {
 			s.isDirected = s.isDirected || liveness.IsDirected(f)
@@ -116,7 +117,7 @@ func timeline(faults []fault.Record, p phase) (spans []span) {
 
 // inForceDuring returns the records that overlap a time. The span of a chain takes the place of the chain's faults, because it has what
 // the chain saw of them: a node may run on after an error of its disk, for example.
-func inForceDuring(faults []fault.Record, during harness.Interval) (found []fault.Record) {
+func inForceDuring(faults []fault.Record, during control.Interval) (found []fault.Record) {
 	var spanned []int
 	for i := range faults {
 		f := &faults[i]
@@ -205,7 +206,7 @@ func effects(faults []fault.Record) (all []fault.Record) {
 }
 
 // withoutMajority returns the intervals, in order, in which no node could lead.
-func withoutMajority(faults []fault.Record, p phase) (without []harness.Interval) {
+func withoutMajority(faults []fault.Record, p phase) (without []control.Interval) {
 	for _, s := range timeline(faults, p) {
 		if !s.quorum() {
 			without = append(without, s.Interval)
@@ -262,7 +263,7 @@ func overlapped(f fault.Record, all []fault.Record) bool {
 // an isolated leader, which still reports that it leads. timesWithoutLeader therefore adds an interval for each fault that must
 // cause an election. The interval begins when the fault is completely in force. It ends with the next election, or with the heal if
 // the old leader leads until then. A fault that ends nodes later adds no interval, because the monitor notices when the leader ends.
-func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.Interval {
+func timesWithoutLeader(faults []fault.Record, seen monitoring.Observed) []control.Interval {
 	gaps := slices.Concat(seen.Leaderless, leaderCutOff(faults, seen.Elections))
 	spans := timeline(faults, inForce)
 	for _, f := range faults {
@@ -274,8 +275,8 @@ func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.
 			continue
 		}
 
-		gap := harness.Interval{From: max(f.From, f.InForce), To: max(f.To, f.HealedAt)}
-		if i := slices.IndexFunc(seen.Elections, func(e harness.Election) bool { return e.Term > f.Term && e.At >= f.From }); i >= 0 {
+		gap := control.Interval{From: max(f.From, f.InForce), To: max(f.To, f.HealedAt)}
+		if i := slices.IndexFunc(seen.Elections, func(e monitoring.Election) bool { return e.Term > f.Term && e.At >= f.From }); i >= 0 {
 			gap.To = min(gap.To, seen.Elections[i].At)
 		}
 		gaps = append(gaps, gap)
@@ -284,22 +285,22 @@ func timesWithoutLeader(faults []fault.Record, seen harness.Observed) []harness.
 }
 
 // timesOf returns the times in which some of the faults may have had an effect.
-func timesOf(faults []fault.Record, wanted func(fault.Record) bool) (times []harness.Interval) {
+func timesOf(faults []fault.Record, wanted func(fault.Record) bool) (times []control.Interval) {
 	for _, f := range faults {
 		if wanted(f) {
-			times = append(times, harness.Interval{From: f.From, To: max(f.To, f.HealedAt, f.ResentAt)})
+			times = append(times, control.Interval{From: f.From, To: max(f.To, f.HealedAt, f.ResentAt)})
 		}
 	}
 	return times
 }
 
-func overlap(a, b harness.Interval) bool { return a.From < b.To && b.From < a.To }
+func overlap(a, b control.Interval) bool { return a.From < b.To && b.From < a.To }
 
-func middle(i harness.Interval) time.Duration { return i.From + (i.To-i.From)/2 }
+func middle(i control.Interval) time.Duration { return i.From + (i.To-i.From)/2 }
 
 // merged sorts intervals, and joins intervals that overlap or touch.
-func merged(gaps []harness.Interval) (apart []harness.Interval) {
-	slices.SortFunc(gaps, func(a, b harness.Interval) int { return cmp.Compare(a.From, b.From) })
+func merged(gaps []control.Interval) (apart []control.Interval) {
+	slices.SortFunc(gaps, func(a, b control.Interval) int { return cmp.Compare(a.From, b.From) })
 	for _, gap := range gaps {
 		last := len(apart) - 1
 		switch {
@@ -313,7 +314,7 @@ func merged(gaps []harness.Interval) (apart []harness.Interval) {
 	return apart
 }
 
-func total(gaps []harness.Interval) (sum time.Duration) {
+func total(gaps []control.Interval) (sum time.Duration) {
 	for _, gap := range gaps {
 		sum += gap.To - gap.From
 	}
@@ -321,25 +322,25 @@ func total(gaps []harness.Interval) (sum time.Duration) {
 }
 
 // outside returns the parts of gap that are outside all exempt intervals, which must be in order and apart.
-func outside(gap harness.Interval, exempt []harness.Interval) (parts []harness.Interval) {
+func outside(gap control.Interval, exempt []control.Interval) (parts []control.Interval) {
 	at := gap.From
 	for _, e := range exempt {
 		if e.To <= at || e.From >= gap.To {
 			continue
 		}
 		if at < e.From {
-			parts = append(parts, harness.Interval{From: at, To: e.From})
+			parts = append(parts, control.Interval{From: at, To: e.From})
 		}
 		at = e.To
 	}
 	if at < gap.To {
-		parts = append(parts, harness.Interval{From: at, To: gap.To})
+		parts = append(parts, control.Interval{From: at, To: gap.To})
 	}
 	return parts
 }
 
 // longestOutside returns the length of the longest part of gap that is outside all exempt intervals.
-func longestOutside(gap harness.Interval, exempt []harness.Interval) (longest time.Duration) {
+func longestOutside(gap control.Interval, exempt []control.Interval) (longest time.Duration) {
 	for _, part := range outside(gap, exempt) {
 		longest = max(longest, part.To-part.From)
 	}

@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -37,7 +37,7 @@ func atItsNode(op *operation) string { return op.Node }
 func atAnyNode(*operation) string    { return "" }
 
 // triesInVain returns the rows of failures of one function at one place, which lasted beyond the bound or until the end of a time.
-func (p *progress) triesInVain(calm harness.Interval, placeOf func(*operation) string) (rows []load) {
+func (p *progress) triesInVain(calm control.Interval, placeOf func(*operation) string) (rows []load) {
 	if calm.To < calm.From+liveness.AbnormalFor {
 		return nil
 	}
@@ -109,36 +109,36 @@ func (p *progress) standOut(tries load, isNormal func(*operation) bool) bool {
 	}
 
 	first := tries[0]
-	during := harness.Interval{From: first.Call, To: tries.end()}
+	during := control.Interval{From: first.Call, To: tries.end()}
 	normal := p.load.only(func(op *operation) bool { return op.Kind == first.Kind && !op.Starting && isNormal(op) })
-	nodesIn := func(i harness.Interval) []string {
+	nodesIn := func(i control.Interval) []string {
 		return sets.Filter(p.Nodes, func(node string) bool {
 			return slices.ContainsFunc(normal, func(op *operation) bool { return op.Node == node && i.From <= op.Call && op.Call < i.To })
 		})
 	}
 
-	early := nodesIn(harness.Interval{From: during.From, To: middle(during)})
-	late := nodesIn(harness.Interval{From: middle(during), To: during.To})
+	early := nodesIn(control.Interval{From: during.From, To: middle(during)})
+	late := nodesIn(control.Interval{From: middle(during), To: during.To})
 	peers := len(sets.Intersect(early, late))
 
 	member := p.sinceRemoval(first.Node, during)
 	before := normal.only(func(op *operation) bool {
 		return op.Node == first.Node && member.From <= op.Call && op.Call < member.To
 	})
-	role := p.roleDuring(first.Node, harness.Interval{From: middle(during), To: tries[len(tries)-1].Call})
+	role := p.roleDuring(first.Node, control.Interval{From: middle(during), To: tries[len(tries)-1].Call})
 	servedInRole := role != "" && len(before) > 0 && slices.ContainsFunc(normal, func(op *operation) bool {
-		return p.roleDuring(op.Node, harness.Interval{From: op.Call, To: endOf(op)}) == role
+		return p.roleDuring(op.Node, control.Interval{From: op.Call, To: endOf(op)}) == role
 	})
 
 	leadersTookTurns := !p.hangs(first) && (!p.leaderKnown() || liveness.Campaigns(p.Observed, during) > 1)
 	differsFromPeers := len(before) > 0 && peers >= 2 && !leadersTookTurns
-	clusterWorks := peers > 0 || !isService(first) && p.writes.succeeded(harness.Interval{From: during.From, To: middle(during)})
+	clusterWorks := peers > 0 || !isService(first) && p.writes.succeeded(control.Interval{From: during.From, To: middle(during)})
 	return differsFromPeers || servedInRole && clusterWorks
 }
 
 // sinceRemoval returns the time before some tries since the lab or the store last took the vote of a node. A former member need not serve.
-func (p *progress) sinceRemoval(node string, tries harness.Interval) harness.Interval {
-	since := harness.Interval{To: tries.From}
+func (p *progress) sinceRemoval(node string, tries control.Interval) control.Interval {
+	since := control.Interval{To: tries.From}
 	for _, f := range fault.Injections(p.Faults...) {
 		if f.RemovesNodes() && slices.Contains(f.Nodes, node) && f.From < tries.To {
 			since.From = max(f.To, f.HealedAt) + noticedWithin
@@ -154,7 +154,7 @@ func (p *progress) sinceRemoval(node string, tries harness.Interval) harness.Int
 }
 
 // roleDuring returns the role that a node has reported, in one term, before and after a time. Otherwise the result is empty.
-func (j *judge) roleDuring(node string, during harness.Interval) string {
+func (j *judge) roleDuring(node string, during control.Interval) string {
 	samples := j.samples[node]
 	first := sort.Search(len(samples), func(i int) bool { return samples[i].At > during.From }) - 1
 	last := sort.Search(len(samples), func(i int) bool { return samples[i].At > during.To })

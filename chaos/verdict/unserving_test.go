@@ -7,10 +7,11 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
-func failing(during harness.Interval, nodes ...string) func(*Record) {
+func failing(during control.Interval, nodes ...string) func(*Record) {
 	return func(r *Record) {
 		for i, op := range r.History.Operations {
 			isHit := slices.Contains(nodes, op.Node) && during.From <= op.Call && op.Call < during.To

@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // A status may show a vote before it is on the disk. This file says when a fault excuses the loss of a vote.
@@ -41,13 +41,13 @@ func losesFiles(f fault.Record) bool {
 }
 
 // meetsVote reports whether a finding is a forgotten vote, and its node had a fault between that vote and its loss.
-func meetsVote(f fault.Record, found harness.Finding) bool {
-	isAboutVote := found.Rule == harness.VotePersistent && slices.Contains(f.Nodes, found.Node)
+func meetsVote(f fault.Record, found monitoring.Finding) bool {
+	isAboutVote := found.Rule == monitoring.VotePersistent && slices.Contains(f.Nodes, found.Node)
 	return isAboutVote && f.From <= found.At && (f.HealedAt == 0 || found.Since <= f.HealedAt)
 }
 
 // delaysVote reports whether a fault has met the write of a vote, and the node has not gone on without that write.
-func (r Record) delaysVote(f fault.Record, found harness.Finding) bool {
+func (r Record) delaysVote(f fault.Record, found monitoring.Finding) bool {
 	healed := f.HealedAt
 	if healed == 0 {
 		healed = found.At
@@ -77,7 +77,7 @@ func (r Record) delaysVote(f fault.Record, found harness.Finding) bool {
 }
 
 // whileVoted returns the statuses with which a node has shown the vote that it has then forgotten.
-func (r Record) whileVoted(found harness.Finding) (samples []harness.Sample) {
+func (r Record) whileVoted(found monitoring.Finding) (samples []monitoring.Sample) {
 	for _, s := range r.samples[found.Node] {
 		if s.At < found.Since || s.At > found.At || s.Status == nil || s.Status.Vote == nil {
 			continue
@@ -91,8 +91,8 @@ func (r Record) whileVoted(found harness.Finding) (samples []harness.Sample) {
 }
 
 // lastProgress returns when a node last applied or committed entries while it showed that vote.
-func (r Record) lastProgress(found harness.Finding) (at time.Duration) {
-	index := func(s harness.Sample) uint64 { return cmp.Or(s.Status.Applied, s.Status.Commit) }
+func (r Record) lastProgress(found monitoring.Finding) (at time.Duration) {
+	index := func(s monitoring.Sample) uint64 { return cmp.Or(s.Status.Applied, s.Status.Commit) }
 
 	samples := r.whileVoted(found)
 	for i := 1; i < len(samples); i++ {
@@ -105,7 +105,7 @@ func (r Record) lastProgress(found harness.Finding) (at time.Duration) {
 
 // claimsToWork reports whether a node still showed that vote after a time, was ready in a role of Raft, and was not about to exit. So a
 // node also goes on if no client writes.
-func (r Record) claimsToWork(found harness.Finding, after time.Duration) bool {
+func (r Record) claimsToWork(found monitoring.Finding, after time.Duration) bool {
 	if r.Ends == nil { // the run does not tell its exits
 		return false
 	}
@@ -113,7 +113,7 @@ func (r Record) claimsToWork(found harness.Finding, after time.Duration) bool {
 	exitsMeanwhile := slices.ContainsFunc(r.Ends.Judge(), func(e exits.Judged) bool {
 		return e.Node == found.Node && e.IsAllowed() && found.Since <= e.At && e.At <= found.At
 	})
-	works := func(s harness.Sample) bool {
+	works := func(s monitoring.Sample) bool {
 		return s.At > after && !s.Status.Unready && roster.IsOfRaft(s.Status.Role)
 	}
 	return !exitsMeanwhile && slices.ContainsFunc(r.whileVoted(found), works)

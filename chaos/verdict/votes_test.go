@@ -7,10 +7,11 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // unexcused returns the findings that fail a run, and its warnings.
-func unexcused(r Record, findings []harness.Finding) ([]harness.Finding, []string) {
+func unexcused(r Record, findings []monitoring.Finding) ([]monitoring.Finding, []string) {
 	j := &judge{Record: r}
 	j.Observed.Findings = findings
 	j.excuseFindings()
@@ -28,14 +29,14 @@ func TestADiskErrorExcusesALateVoteButNoNodeThatGoesOn(t *testing.T) {
 		"it ignores errors that last":      {s, 10 * s, 9 * s, false},
 		"the vote is older than the error": {8 * s, 9 * s, 8 * s, false},
 	} {
-		r := Record{samples: map[string][]harness.Sample{}}
+		r := Record{samples: map[string][]monitoring.Sample{}}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}, From: c.from, To: c.to, HealedAt: c.to}}
 		for at := s; at <= 10*s; at += s {
 			status := &harness.Status{Vote: new("n2"), Applied: uint64(min(at, c.worksUntil))}
-			r.samples["n1"] = append(r.samples["n1"], harness.Sample{At: at, Status: status})
+			r.samples["n1"] = append(r.samples["n1"], monitoring.Sample{At: at, Status: status})
 		}
 
-		left, warnings := unexcused(r, []harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
+		left, warnings := unexcused(r, []monitoring.Finding{{Since: s, At: 11 * s, Rule: monitoring.VotePersistent, Node: "n1"}})
 		if (len(left) == 0) != c.isExcused || len(left)+len(warnings) != 1 {
 			t.Errorf("%s: got the findings %v and the warnings %q", name, left, warnings)
 		}
@@ -64,14 +65,14 @@ func TestADiskErrorExcusesNoIdleNodeThatClaimsToWork(t *testing.T) {
 		"it is not ready":      {harness.Status{Role: "follower", Unready: true}, 6 * s, noExit, true},
 		"it has stopped":       {harness.Status{Role: "error"}, 6 * s, noExit, true},
 	} {
-		r := Record{Ends: c.ends, samples: map[string][]harness.Sample{}}
+		r := Record{Ends: c.ends, samples: map[string][]monitoring.Sample{}}
 		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}, From: s, To: 2 * s, HealedAt: 2 * s}}
 		c.status.Vote = new("n2")
 		for at := s; at <= c.until; at += s {
-			r.samples["n1"] = append(r.samples["n1"], harness.Sample{At: at, Status: &c.status})
+			r.samples["n1"] = append(r.samples["n1"], monitoring.Sample{At: at, Status: &c.status})
 		}
 
-		left, _ := unexcused(r, []harness.Finding{{Since: s, At: 11 * s, Rule: harness.VotePersistent, Node: "n1"}})
+		left, _ := unexcused(r, []monitoring.Finding{{Since: s, At: 11 * s, Rule: monitoring.VotePersistent, Node: "n1"}})
 		if (len(left) == 0) != c.isExcused {
 			t.Errorf("%s: got the findings %v", name, left)
 		}
@@ -83,7 +84,7 @@ func TestACommandExcusesOnlyAVoteThatItHasMetAndWarns(t *testing.T) {
 	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Command}, Nodes: []string{"n1"}, From: 2 * time.Second, HealedAt: 3 * time.Second}}
 
 	for voted, want := range map[time.Duration]int{time.Second: 1, 4 * time.Second: 0} {
-		lost := []harness.Finding{{Since: voted, At: time.Minute, Rule: harness.VotePersistent, Node: "n1"}}
+		lost := []monitoring.Finding{{Since: voted, At: time.Minute, Rule: monitoring.VotePersistent, Node: "n1"}}
 		left, warnings := unexcused(r, lost)
 		if len(warnings) != want || len(left) != 1-want {
 			t.Errorf("a vote at %v: got the findings %v and the warnings %q", voted, left, warnings)

@@ -12,8 +12,9 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -25,16 +26,16 @@ type symptom = liveness.Symptom
 
 // wait is a time in which the cluster did not do something that the rule of progress demands.
 type wait struct {
-	harness.Interval
+	control.Interval
 	lack  symptom
 	bound time.Duration
-	idle  []harness.Interval // times that the table of excuses has taken out; the wait goes on after each
+	idle  []control.Interval // times that the table of excuses has taken out; the wait goes on after each
 
 	previous time.Duration      // of the last success before the wait; zero if there was none
-	rests    []harness.Interval // no client tried such an operation
-	gap      harness.Interval   // the whole time without a leader
+	rests    []control.Interval // no client tried such an operation
+	gap      control.Interval   // the whole time without a leader
 	client   int
-	starts   []harness.Interval // of the program of this client
+	starts   []control.Interval // of the program of this client
 	lag      pending.Wait       // of a follower
 	refusal  fault.RefusedCommand
 	fault    int  // the number of the fault that has sent the command
@@ -54,8 +55,8 @@ func (w wait) brief() string {
 	return fmt.Sprintf("%s for %v", w.lack.Words(), humanize.Duration(w.lasted()))
 }
 
-func rests(_ *judge, s sighting) []harness.Interval  { return s.wait.rests }
-func starts(_ *judge, s sighting) []harness.Interval { return s.wait.starts }
+func rests(_ *judge, s sighting) []control.Interval  { return s.wait.rests }
+func starts(_ *judge, s sighting) []control.Interval { return s.wait.starts }
 
 // lasted returns the length of the wait without its idle times.
 func (w wait) lasted() time.Duration { return total(outside(w.Interval, w.idle)) }
@@ -64,7 +65,7 @@ func (w wait) lasted() time.Duration { return total(outside(w.Interval, w.idle))
 type load []*operation
 
 func loadOf(history []operation) (l load) {
-	ops := harness.LoadByReturn(history)
+	ops := loadgen.LoadByReturn(history)
 	for i := range ops {
 		l = append(l, &ops[i])
 	}
@@ -85,7 +86,7 @@ func (l load) end() time.Duration {
 }
 
 // succeeded reports whether an operation began and succeeded within a time.
-func (l load) succeeded(during harness.Interval) bool {
+func (l load) succeeded(during control.Interval) bool {
 	return slices.ContainsFunc(l, func(op *operation) bool {
 		return op.Outcome == linearizability.OK && op.Call >= during.From && op.Return <= during.To
 	})
@@ -116,19 +117,19 @@ func (l load) unanswered(end time.Duration) (waits []wait) {
 	}
 
 	for _, w := range tracker.Pending(demand) {
-		waits = append(waits, wait{Interval: harness.Interval{From: w.From, To: end}, previous: w.Previous})
+		waits = append(waits, wait{Interval: control.Interval{From: w.From, To: end}, previous: w.Previous})
 	}
 	return waits
 }
 
 // idleIn returns the times without an operation. The pause that a client keeps after a quick refusal is none of them.
-func (j *judge) idleIn(l load) []harness.Interval {
+func (j *judge) idleIn(l load) []control.Interval {
 	return l.idle(max(j.Interval, j.OperationTimeout, OperationMax))
 }
 
 // restsOf returns the idle times of one client. If the rate does not let it try each node within the bound, then the lab has used up that
 // bound. So only a part of each pause counts, which leaves the client two tries at each node.
-func (j *judge) restsOf(own load) []harness.Interval {
+func (j *judge) restsOf(own load) []control.Interval {
 	nodes := time.Duration(len(j.Nodes))
 	if nodes*j.Interval > j.Bounds.Client {
 		return own.idle(j.Bounds.Client / (2 * nodes))
@@ -137,10 +138,10 @@ func (j *judge) restsOf(own load) []harness.Interval {
 }
 
 // idle returns the times outside of each operation and the pause after it.
-func (l load) idle(pause time.Duration) []harness.Interval {
-	var busy []harness.Interval
+func (l load) idle(pause time.Duration) []control.Interval {
+	var busy []control.Interval
 	for _, op := range l {
-		busy = append(busy, harness.Interval{From: op.Call, To: endOf(op) + pause})
+		busy = append(busy, control.Interval{From: op.Call, To: endOf(op) + pause})
 	}
 	return outside(whole(true)[0], merged(busy))
 }
@@ -162,7 +163,7 @@ func (p *progress) leaderWaits() (waits []wait) {
 			for _, gap := range p.result.Gaps {
 				if overlap(gap, w.Interval) {
 					waits = append(waits, wait{
-						Interval: harness.Interval{From: max(gap.From, w.From), To: min(gap.To, w.To)},
+						Interval: control.Interval{From: max(gap.From, w.From), To: min(gap.To, w.To)},
 						lack:     liveness.NoLeader, bound: p.Bounds.Leader, rests: p.untried, gap: gap,
 					})
 				}
@@ -191,7 +192,7 @@ func (p *progress) serviceWaits(lack liveness.Symptom, ops load) (waits []wait) 
 }
 
 // lackedANode returns the times of the faults that may stop a store without failover.
-func (j *judge) lackedANode() []harness.Interval {
+func (j *judge) lackedANode() []control.Interval {
 	mayNeedEachNode := j.NoFailover || !j.leaderKnown() && !j.holdsElections()
 	if !mayNeedEachNode {
 		return nil
@@ -200,7 +201,7 @@ func (j *judge) lackedANode() []harness.Interval {
 }
 
 // choseNodes returns the times in which no client was free to try all nodes.
-func (j *judge) choseNodes() []harness.Interval {
+func (j *judge) choseNodes() []control.Interval {
 	return append(timesOf(j.Faults, func(f fault.Record) bool { return f.Fault.Directs() }), j.Audits...)
 }
 
@@ -210,10 +211,10 @@ func (p *progress) clientWaits() (waits []wait) {
 		own := p.load.only(func(op *operation) bool { return op.Client == client && !listened(*op) })
 		idle := p.restsOf(own)
 
-		var starts []harness.Interval
+		var starts []control.Interval
 		for _, op := range own {
 			if op.Starting {
-				starts = append(starts, harness.Interval{From: op.Call, To: endOf(op) + 1})
+				starts = append(starts, control.Interval{From: op.Call, To: endOf(op) + 1})
 			}
 		}
 		starts = merged(starts)
@@ -246,22 +247,22 @@ func (p *progress) commandWaits() (waits []wait) {
 }
 
 // otherFaults returns the times of the faults beside that of a command.
-func (j *judge) otherFaults(s sighting) []harness.Interval {
+func (j *judge) otherFaults(s sighting) []control.Interval {
 	return merged(timesOf(j.Faults, func(f fault.Record) bool { return f.Number != s.wait.fault && disrupts(f) }))
 }
 
-func (j *judge) guessedLeader() []harness.Interval { return whole(j.result.Observed.Inferred) }
+func (j *judge) guessedLeader() []control.Interval { return whole(j.result.Observed.Inferred) }
 
 // The monitor notices within noticedWithin that no node leads.
 const noticedWithin = time.Second
 
 // recoveries returns the parts of a gap without a leader in which restarted nodes may still load their data. A recovery begins at the end
 // of each time in which no node could lead, if there was no leader then.
-func (j *judge) recoveries(s sighting) (times []harness.Interval) {
+func (j *judge) recoveries(s sighting) (times []control.Interval) {
 	gap := s.wait.gap
 	for _, d := range j.measured.down {
 		if gap.From <= d.To+noticedWithin && d.To < gap.To {
-			times = append(times, harness.Interval{From: d.To, To: d.To + j.Recovery})
+			times = append(times, control.Interval{From: d.To, To: d.To + j.Recovery})
 		}
 	}
 	return merged(times)

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -136,9 +137,9 @@ func (p *progress) slowWrites() string {
 		return ""
 	}
 
-	healed := harness.Interval{From: p.spans[len(p.spans)-1].To, To: p.load.end()}
-	before, knowsBefore := p.writes.median(harness.Interval{To: p.spans[0].From})
-	after, knowsAfter := p.writes.median(harness.Interval{From: max(healed.From+settlesWithin, middle(healed)), To: healed.To})
+	healed := control.Interval{From: p.spans[len(p.spans)-1].To, To: p.load.end()}
+	before, knowsBefore := p.writes.median(control.Interval{To: p.spans[0].From})
+	after, knowsAfter := p.writes.median(control.Interval{From: max(healed.From+settlesWithin, middle(healed)), To: healed.To})
 	if !knowsBefore || !knowsAfter || after < slowdownFactor*before || after < before+slowdownMin {
 		return ""
 	}
@@ -147,7 +148,7 @@ func (p *progress) slowWrites() string {
 }
 
 // median returns the median duration of the operations that succeeded within a time, if there are enough of them.
-func (l load) median(during harness.Interval) (median time.Duration, known bool) {
+func (l load) median(during control.Interval) (median time.Duration, known bool) {
 	var took []time.Duration
 	for _, op := range l {
 		if op.Outcome == linearizability.OK && op.Call >= during.From && op.Return <= during.To {

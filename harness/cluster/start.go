@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/mask"
 )
 
@@ -43,20 +45,20 @@ func StartAll(ctx context.Context, c harness.Cluster, system harness.System, gra
 		watchers.Go(func() { watch(ctx, c, node, cancel) })
 		return nil
 	}
-	nodes := harness.Names(c)
+	nodes := control.Names(c)
 	if err := start(nodes[0]); err != nil {
 		return err
 	}
 	alone, stop := context.WithTimeout(ctx, grace)
-	err := harness.AwaitReady(alone, c, system, nodes[0])
+	err := polling.AwaitReady(alone, c, system, nodes[0])
 	stop()
 	if err != nil && ctx.Err() != nil {
 		return err
 	}
-	if err := harness.Parallel(nodes[1:], start); err != nil {
+	if err := control.Parallel(nodes[1:], start); err != nil {
 		return err
 	}
-	return harness.AwaitReady(ctx, c, system)
+	return polling.AwaitReady(ctx, c, system)
 }
 
 // AwaitReady returns when all nodes are ready. If a node ends by itself, AwaitReady returns at once, with an error that contains
@@ -66,10 +68,10 @@ func AwaitReady(ctx context.Context, c harness.Cluster, system harness.System) e
 	var watchers sync.WaitGroup
 	defer watchers.Wait()
 	defer cancel(nil)
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		watchers.Go(func() { watch(ctx, c, node, cancel) })
 	}
-	return harness.AwaitReady(ctx, c, system)
+	return polling.AwaitReady(ctx, c, system)
 }
 
 // EndedError means that a node ended by itself while the lab waited for it.
@@ -167,9 +169,9 @@ func (r *Roster) Joining(node harness.Node) (harness.Node, []harness.Node) {
 	return node, append(all, node)
 }
 
-// Builds maps the id of a program or an image to harness.OldBuild or harness.NewBuild. If the cluster was started without an
+// Builds maps the id of a program or an image to control.OldBuild or control.NewBuild. If the cluster was started without an
 // old build, Builds is empty.
-type Builds map[string]harness.Build
+type Builds map[string]control.Build
 
 // FindBuilds returns the Builds for two programs or images. The function `id` returns the id of the program or image with
 // this name.
@@ -185,5 +187,5 @@ func FindBuilds(oldBuild, newBuild string, id func(name string) (string, error))
 	if oldID == newID {
 		return nil, fmt.Errorf("%s is the same program as %s: an upgrade needs two builds", newBuild, oldBuild)
 	}
-	return Builds{oldID: harness.OldBuild, newID: harness.NewBuild}, nil
+	return Builds{oldID: control.OldBuild, newID: control.NewBuild}, nil
 }

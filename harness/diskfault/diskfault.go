@@ -21,7 +21,7 @@ type Faults struct {
 	SyncHang   bool          `json:"sync_hang,omitempty"`     // no fsync returns until the fault ends
 	SyncError  string        `json:"sync_error,omitempty"`    // EIO or ENOSPC: each fsync returns this error and makes nothing durable
 	WriteError string        `json:"write_error,omitempty"`   // each write returns this error and writes nothing
-	// Spread makes SyncDelay the mean of random delays. It needs the ability harness.SpreadFaults.
+	// Spread makes SyncDelay the mean of random delays. It needs the ability control.SpreadFaults.
 	Spread bool `json:"spread,omitempty"`
 	// Full means that the disk has no free block. A write succeeds only if it needs no new block of 4 KiB: it changes a
 	// block that contains data or that fallocate(2) has reserved, or it writes only zeros. Zeros never occupy a block, as on a

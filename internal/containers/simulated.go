@@ -25,7 +25,7 @@ type Trap struct {
 	// SkipsRoutine counts from the first call that the program has not been repeating, as it repeats the appends to its log. With AnyCall,
 	// it skips the later appends too, because clients may write all the time.
 	SkipsRoutine bool
-	Journal      bool // see harness.PowerCut
+	Journal      bool // see control.PowerCut
 	// Staged means that the lab lets the program do one thing while the trap waits, and wants to know its calls. SkipsRoutine then skips
 	// only the calls before that thing, and each power cut keeps some unsynced sectors.
 	Staged bool
@@ -38,7 +38,7 @@ const (
 	KillAfter     TrapFault = iota // a write, an fsync or a rename
 	CutPowerAfter                  // the same
 	ReturnError                    // one write or fsync returns EIO
-	Hang                           // this fsync and all later ones wait until harness.Disker.SetDisk ends the fault
+	Hang                           // this fsync and all later ones wait until control.Disker.SetDisk ends the fault
 )
 
 // ArmedTrap is a Trap at a disk.

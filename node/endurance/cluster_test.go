@@ -30,6 +30,10 @@ import (
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/harness/polling"
 	"raftlab/linearizability"
 )
 
@@ -63,8 +67,8 @@ func TestMain(m *testing.M) {
 
 type backend interface {
 	harness.Cluster
-	harness.Killer
-	harness.ResizableCluster
+	control.Killer
+	control.ResizableCluster
 }
 
 // cluster is a cluster under load. The nodes run as processes, or in containers if RAFTLAB_BACKEND is docker.
@@ -73,10 +77,10 @@ type cluster struct {
 	t         *testing.T
 	system    *raftkv.System
 	seed      uint64
-	load      *harness.Load
+	load      *loadgen.Load
 	generator workload.Generator
 	recorder  *linearizability.Recorder
-	monitor   *harness.Monitor
+	monitor   *monitoring.Monitor
 	history   string // path of the file with the history
 	dir       string
 }
@@ -111,9 +115,9 @@ func start(t *testing.T, c config) *cluster {
 	w.must(err)
 	w.generator, err = workload.Registers.New(workload.Config{Keys: c.keys, Functions: c.functions})
 	w.must(err)
-	w.monitor, err = harness.Watch(t.Context(), w, w.system, harness.MonitorConfig{Now: w.recorder.Now})
+	w.monitor, err = monitoring.Watch(t.Context(), w, w.system, monitoring.MonitorConfig{Now: w.recorder.Now})
 	w.must(err)
-	w.load, err = harness.StartLoad(t.Context(), w, w.system, harness.LoadConfig{
+	w.load, err = loadgen.StartLoad(t.Context(), w, w.system, loadgen.LoadConfig{
 		Seed: w.seed, Clients: c.clients, Rate: c.rate, Generator: w.generator, Recorder: w.recorder, Timeout: c.timeout,
 	})
 	w.must(err)
@@ -196,14 +200,14 @@ func (w *cluster) eventually(limit time.Duration, done func() (bool, string)) {
 
 // settle ends a test: it stops the clients, waits until all nodes have the same state, reads every key on every node, stops the
 // nodes, and checks the history of all operations.
-func (w *cluster) settle() (linearizability.Counts, harness.Observed) {
+func (w *cluster) settle() (linearizability.Counts, monitoring.Observed) {
 	w.t.Helper()
 	w.must(w.load.Stop())
-	statuses, err := harness.AwaitConverged(patient(w.t), w, w.system)
+	statuses, err := polling.AwaitConverged(patient(w.t), w, w.system)
 	w.must(err)
-	_, err = harness.ReadAll(patient(w.t), w, w.system, w.recorder, w.generator, 1000, time.Second, patience)
+	_, err = loadgen.ReadAll(patient(w.t), w, w.system, w.recorder, w.generator, 1000, time.Second, patience)
 	w.must(err)
-	logs, failed, err := harness.ReadLogs(patient(w.t), w, w.system)
+	logs, failed, err := polling.ReadLogs(patient(w.t), w, w.system)
 	if err != nil && !errors.Is(err, harness.ErrUnsupported) || len(failed) > 0 {
 		w.t.Fatalf("cannot read the logs of all nodes: %v %v", err, failed)
 	}
@@ -211,7 +215,7 @@ func (w *cluster) settle() (linearizability.Counts, harness.Observed) {
 	for _, f := range observed.Findings {
 		w.t.Errorf("the monitor found a violation of %s: %s", f.Rule, f.Text)
 	}
-	for _, node := range harness.NamesWithDropped(w) {
+	for _, node := range control.NamesWithDropped(w) {
 		var log strings.Builder
 		w.must(w.Log(context.Background(), node, &log))
 		if i := strings.Index(log.String(), "panic: "); i >= 0 {

@@ -11,8 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 )
 
 // Another program fills the disk of a follower, then the disk of the leader. Each disk is a small tmpfs. While a disk is
@@ -31,10 +32,10 @@ func TestAFullDiskDoesNotStopTheCluster(t *testing.T) {
 	}
 	w := start(t, config{nodes: 3, clients: 8, rate: 400, dir: dir})
 	w.awaitServed(50)
-	leader, _, err := harness.AwaitLeader(patient(t), w, w.system)
+	leader, _, err := polling.AwaitLeader(patient(t), w, w.system)
 	w.must(err)
 	var follower string
-	for _, node := range harness.Names(w) {
+	for _, node := range control.Names(w) {
 		if node != leader {
 			follower = node
 		}
@@ -58,7 +59,7 @@ func (w *cluster) fill(node, disk string) {
 		return failed == 1, fmt.Sprintf("%s does not report that its disk is full", node)
 	})
 	w.awaitServed(100)
-	leader, _, err := harness.AwaitLeader(patient(w.t), w, w.system)
+	leader, _, err := polling.AwaitLeader(patient(w.t), w, w.system)
 	w.must(err)
 	w.t.Logf("filled the disk of %s with %d KiB at applied index %d; the leader is now %s; clients were served within %v", node, written>>10, before, leader, time.Since(began).Round(time.Millisecond))
 	w.must(os.Remove(filepath.Join(disk, "ballast")))

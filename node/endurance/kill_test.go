@@ -9,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/linearizability"
 )
 
@@ -64,7 +65,7 @@ func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 
 // victims returns a random set of at least one node.
 func (w *cluster) victims(random *rand.Rand) []string {
-	members := harness.Names(w)
+	members := control.Names(w)
 	set := 1 + random.IntN(1<<len(members)-1)
 	var chosen []string
 	for i, node := range members {
@@ -84,10 +85,10 @@ func TestANodeThatMissedManyEntriesCatchesUpBySnapshot(t *testing.T) {
 	w := start(t, config{nodes: 3, clients: 64, rate: 1e6, keys: 64, timeout: 5 * time.Second, functions: []linearizability.Kind{linearizability.Put},
 		args: []string{"--snapshot-entries", fmt.Sprint(keep), "--tail-entries", fmt.Sprint(keep / 10)}})
 	w.awaitServed(20)
-	leader, _, err := harness.AwaitLeader(patient(t), w, w.system)
+	leader, _, err := polling.AwaitLeader(patient(t), w, w.system)
 	w.must(err)
 	var away string
-	for _, node := range harness.Names(w) {
+	for _, node := range control.Names(w) {
 		if node != leader {
 			away = node
 		}

@@ -7,13 +7,16 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/membership"
+	"raftlab/internal/harness/polling"
 )
 
 // grow adds nodes until the cluster has n nodes.
 func (w *cluster) grow(n int) {
 	w.t.Helper()
 	for len(w.Nodes()) < n {
-		added, err := harness.Grow(patient(w.t), w, w.system)
+		added, err := membership.Grow(patient(w.t), w, w.system)
 		w.must(err)
 		w.awaitAgreement(added.Address, true)
 		w.awaitServed(20)
@@ -24,10 +27,10 @@ func (w *cluster) grow(n int) {
 func (w *cluster) shrink(n int) {
 	w.t.Helper()
 	for leader := true; len(w.Nodes()) > n; leader = false {
-		led, _, err := harness.AwaitLeader(patient(w.t), w, w.system)
+		led, _, err := polling.AwaitLeader(patient(w.t), w, w.system)
 		w.must(err)
 		node := led
-		for _, other := range harness.Names(w) {
+		for _, other := range control.Names(w) {
 			if !leader && other != led {
 				node = other
 			}
@@ -40,7 +43,7 @@ func (w *cluster) remove(node string) {
 	w.t.Helper()
 	i := slices.IndexFunc(w.Nodes(), func(p harness.Node) bool { return p.Name == node })
 	removed := w.Nodes()[i]
-	w.must(harness.Shrink(patient(w.t), w, w.system, removed))
+	w.must(membership.Shrink(patient(w.t), w, w.system, removed))
 	w.awaitAgreement(removed.Address, false)
 	w.awaitServed(20)
 }
@@ -50,7 +53,7 @@ func (w *cluster) remove(node string) {
 func (w *cluster) awaitAgreement(address string, in bool) {
 	w.t.Helper()
 	w.eventually(patience, func() (bool, string) {
-		reported, failed, err := harness.Configurations(w.t.Context(), w, w.system)
+		reported, failed, err := membership.Configurations(w.t.Context(), w, w.system)
 		w.must(err)
 		if len(failed) > 0 {
 			return false, fmt.Sprint(failed)
@@ -71,7 +74,7 @@ func TestAClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	for _, size := range []int{5, 3, 5} {
 		w.grow(size)
 		w.shrink(size)
-		t.Logf("%d nodes: %v", size, harness.Names(w))
+		t.Logf("%d nodes: %v", size, control.Names(w))
 	}
 	_, observed := w.settle()
 	if len(observed.Elections) < 2 {
@@ -84,8 +87,8 @@ func TestEveryNodeIsReplacedUnderLoad(t *testing.T) {
 	w := start(t, config{nodes: 3, clients: 8, rate: 400})
 	w.awaitServed(20)
 	leaders := 0
-	for _, old := range harness.Names(w) {
-		led, _, err := harness.AwaitLeader(patient(t), w, w.system)
+	for _, old := range control.Names(w) {
+		led, _, err := polling.AwaitLeader(patient(t), w, w.system)
 		w.must(err)
 		if led == old {
 			leaders++
@@ -93,7 +96,7 @@ func TestEveryNodeIsReplacedUnderLoad(t *testing.T) {
 		w.grow(4)
 		w.remove(old)
 	}
-	if names := harness.Names(w); !slices.Equal(names, []string{"n4", "n5", "n6"}) {
+	if names := control.Names(w); !slices.Equal(names, []string{"n4", "n5", "n6"}) {
 		t.Errorf("after all nodes were replaced, the nodes are %v; want n4, n5 and n6", names)
 	}
 	if leaders == 0 {

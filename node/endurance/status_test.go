@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // status returns the status of a node, and waits until the node answers.
@@ -53,7 +54,7 @@ func (w *cluster) metric(node, name string) float64 {
 func (w *cluster) put(key string, value []byte) {
 	w.t.Helper()
 	var why error
-	for _, node := range harness.Names(w) {
+	for _, node := range control.Names(w) {
 		endpoint, err := w.Endpoint(w.t.Context(), node)
 		w.must(err)
 		request, err := http.NewRequestWithContext(within(w.t, 2*time.Second), http.MethodPut, "http://"+endpoint+"/"+key, bytes.NewReader(value))

@@ -11,6 +11,8 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/linearizability"
 )
@@ -44,7 +46,7 @@ func (o *operator) awaitExit(ctx context.Context, node string) error {
 }
 
 func (o *operator) stop(ctx context.Context, node string) error {
-	return errors.Join(o.cluster.(harness.Killer).Kill(ctx, node, syscall.SIGTERM), o.awaitExit(ctx, node))
+	return errors.Join(o.cluster.(control.Killer).Kill(ctx, node, syscall.SIGTERM), o.awaitExit(ctx, node))
 }
 
 // command executes a command of raftd.
@@ -91,9 +93,9 @@ func (o *operator) restore(ctx context.Context) (lost linearizability.Result, er
 		return lost, err
 	}
 	o.next = strings.Fields("--listen 0.0.0.0:7000 --advertise n1:7000 --data /data/r1 --join n1:7000")
-	err = errors.Join(o.cluster.Start(ctx, "n1"), harness.AwaitReady(ctx, o.cluster, o, "n1"))
+	err = errors.Join(o.cluster.Start(ctx, "n1"), polling.AwaitReady(ctx, o.cluster, o, "n1"))
 	for _, node := range []string{"n2", "n3"} {
-		err = errors.Join(err, o.cluster.(harness.ResizableCluster).Wipe(ctx, node), o.cluster.Start(ctx, node), harness.AwaitReady(ctx, o.cluster, o, node))
+		err = errors.Join(err, o.cluster.(control.ResizableCluster).Wipe(ctx, node), o.cluster.Start(ctx, node), polling.AwaitReady(ctx, o.cluster, o, node))
 	}
 	return lost, err
 }
@@ -137,10 +139,10 @@ func TestARestoredClusterHasTheDataOfTheBackup(t *testing.T) {
 		if lost, err = o.restore(ctx); err == nil {
 			err = o.check(ctx, lost)
 		}
-		for _, node := range harness.Names(o.cluster) {
+		for _, node := range control.Names(o.cluster) {
 			err = errors.Join(err, o.cluster.Log(ctx, node, &logs))
 		}
-		err = errors.Join(err, o.cluster.(harness.Exact).Broken(), o.cluster.Close(ctx))
+		err = errors.Join(err, o.cluster.(control.Exact).Broken(), o.cluster.Close(ctx))
 	})
 	if err != nil {
 		t.Fatalf("%v\nThe logs of n1, n2 and n3:\n%s", err, &logs)

@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/observe/inferred"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/control"
 )
 
 // inference is what init learns about a store without a status.
@@ -31,7 +32,7 @@ type inference struct {
 func (i *inference) watch(t *chaos.Test) error {
 	if finder, infers := t.System.(inferred.Finder); infers {
 		finder.Found = func(c harness.Cluster, pattern *regexp.Regexp) {
-			adopter, adopts := c.(harness.Adopter)
+			adopter, adopts := c.(control.Adopter)
 			*i = inference{pattern: pattern, adopted: adopts && !adopter.Started()}
 		}
 		t.System = finder

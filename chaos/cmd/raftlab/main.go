@@ -25,8 +25,8 @@ import (
 	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 func main() {
@@ -56,7 +56,7 @@ func exitFor(err error) exit {
 		return exit{code: chaos.ExitPass}
 	}
 	e := exit{chaos.ExitEnvironment, err}
-	if errors.Is(err, harness.ErrOption) {
+	if errors.Is(err, control.ErrOption) {
 		e.code = chaos.ExitUsage
 	}
 	errors.As(err, &e)

@@ -13,8 +13,8 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/monitoring"
 )
 
 // runOfLines executes a schedule in virtual time, with the seed 1.
@@ -61,9 +61,9 @@ func TestADeadlockedFollowerFailsWhoeverWaitsForIt(t *testing.T) {
 func TestARunEndsSoonAfterItsVerdictIsCertain(t *testing.T) {
 	testenv.Long(t)
 	for want, store := range map[string]string{
-		checklist.Panics:                 brokenByRestart(t, `panic("cannot start twice")`),
-		string(harness.OneLeaderPerTerm): brokenByRestart(t, "n.mu.Lock(); n.becomeLeader(); n.mu.Unlock()"),
-		string(harness.EqualStateHash):   changedStore(t, `"hash":`, `"hash": n.id +`),
+		checklist.Panics:                    brokenByRestart(t, `panic("cannot start twice")`),
+		string(monitoring.OneLeaderPerTerm): brokenByRestart(t, "n.mu.Lock(); n.becomeLeader(); n.mu.Unlock()"),
+		string(monitoring.EqualStateHash):   changedStore(t, `"hash":`, `"hash": n.id +`),
 	} {
 		for _, lines := range []string{longRestart, restartInChain} {
 			r := runOfLines(t, store, lines)

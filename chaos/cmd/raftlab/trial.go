@@ -19,6 +19,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 )
 
 // trial is a backend that tests the client program as soon as the nodes are ready. If the client is not honest, the run does not begin.
@@ -35,7 +36,7 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 	if err != nil {
 		return nil, err
 	}
-	if adopted, ok := c.(harness.Adopter); ok && !adopted.Started() {
+	if adopted, ok := c.(control.Adopter); ok && !adopted.Started() {
 		t.say("the field project of x-raftlab selects running containers, and faults will hit them; without it, the lab starts a copy")
 	}
 	return c, t.await(ctx, launch.ReadyTimeout, func() error {
@@ -94,7 +95,7 @@ func (t trial) test(ctx context.Context, c harness.Cluster) error {
 	var answers []string
 	later := false // a node may accept writes later
 	var slow error // the client has not started in time
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		var claims []program.Claim
 		endpoint, err := c.Endpoint(ctx, node)
 		if err != nil { // the engine may restart the node

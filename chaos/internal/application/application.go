@@ -24,6 +24,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/suggest"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 )
 
 // System describes an application. A run recognises it with harness.Capability.
@@ -121,28 +122,28 @@ func (s *System) Fits(services []string) error {
 	const formsOfLoad = " (load has `SERVICE: COMMAND` or `NAME: {SERVICE: COMMAND}`, and clients and rate stand beside it)"
 	for _, c := range s.Load {
 		if !slices.Contains(services, c.Service) {
-			return fmt.Errorf(lacks+formsOfLoad, harness.ErrOption, c.Service, suggest.Hint(c.Service, services, ""))
+			return fmt.Errorf(lacks+formsOfLoad, control.ErrOption, c.Service, suggest.Hint(c.Service, services, ""))
 		}
 	}
 	for _, c := range s.InServices() {
 		if !slices.Contains(services, c.Service) {
-			return fmt.Errorf(lacks, harness.ErrOption, c.Service, suggest.Hint(c.Service, services, ""))
+			return fmt.Errorf(lacks, control.ErrOption, c.Service, suggest.Hint(c.Service, services, ""))
 		}
 	}
 
 	for _, service := range s.Outside {
 		if !slices.Contains(services, service) {
-			return fmt.Errorf("%w: --outside names the service %q, which is not in the project; %s", harness.ErrOption, service,
+			return fmt.Errorf("%w: --outside names the service %q, which is not in the project; %s", control.ErrOption, service,
 				suggest.Hint(service, services, ""))
 		}
 	}
 	if len(s.Outside) > 0 && len(fault.Except(services, s.Outside)) == 0 {
-		return fmt.Errorf("%w: --outside names all services, so there is nothing to test", harness.ErrOption)
+		return fmt.Errorf("%w: --outside names all services, so there is nothing to test", control.ErrOption)
 	}
 
 	for _, probe := range s.Probes {
 		if !slices.Contains(services, probe.Service) {
-			return fmt.Errorf("%w: --probe names the service %q, which is not in the project; %s", harness.ErrOption, probe.Service,
+			return fmt.Errorf("%w: --probe names the service %q, which is not in the project; %s", control.ErrOption, probe.Service,
 				suggest.Hint(probe.Service, services, ""))
 		}
 	}

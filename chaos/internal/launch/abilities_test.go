@@ -11,17 +11,18 @@ import (
 	"raftlab/harness/cluster/kubernetes"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
+	"raftlab/internal/harness/control"
 )
 
 // allBackends have no options set.
-var allBackends = []harness.Declarer{
+var allBackends = []control.Declarer{
 	process.Backend{}, docker.Backend{}, compose.Backend{}, kubernetes.Backend{},
 	virtual.Backend{}, virtual.Programs{},
 }
 
 func TestEveryBackendRefusesAnAbilityThatItDoesNotList(t *testing.T) {
 	for _, b := range allBackends {
-		if err := b.(harness.Able).Can(t.Context(), "do something new"); !errors.Is(err, harness.ErrUnsupported) {
+		if err := b.(control.Able).Can(t.Context(), "do something new"); !errors.Is(err, harness.ErrUnsupported) {
 			t.Errorf("%s answers %v, want a refusal", b.Abilities().Backend, err)
 		}
 	}
@@ -29,23 +30,23 @@ func TestEveryBackendRefusesAnAbilityThatItDoesNotList(t *testing.T) {
 
 // Faults convert the cluster to the interface of an ability without a check.
 func TestEachClusterHasTheInterfacesOfTheAbilitiesInItsTable(t *testing.T) {
-	interfaces := map[reflect.Type][]harness.Ability{
-		reflect.TypeFor[harness.Killer]():           {harness.Kill, harness.KillInSnapshot, harness.Restart},
-		reflect.TypeFor[harness.Pauser]():           {harness.Pause},
-		reflect.TypeFor[harness.Upgrader]():         {harness.ChangeBuild},
-		reflect.TypeFor[harness.ClockChanger]():     {harness.ChangeClocks},
-		reflect.TypeFor[harness.Limiter]():          {harness.LimitCPU, harness.LimitMemory},
-		reflect.TypeFor[harness.ResizableCluster](): {harness.Resize},
-		reflect.TypeFor[harness.Machines]():         {harness.Drain, harness.PowerOff},
-		reflect.TypeFor[harness.Networker]():        {harness.CutLinks, harness.DirectLinks},
-		reflect.TypeFor[harness.Shaper]():           {harness.ShapeLinks, harness.MixPackets, harness.BreakLinks, harness.SelectPorts, harness.ChangeNames},
-		reflect.TypeFor[harness.Disker]():           {harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.FillDisks},
-		reflect.TypeFor[harness.CallStopper]():      {harness.StopAtCalls},
-		reflect.TypeFor[harness.FileDamager]():      {harness.DamageFiles},
+	interfaces := map[reflect.Type][]control.Ability{
+		reflect.TypeFor[control.Killer]():           {control.Kill, control.KillInSnapshot, control.Restart},
+		reflect.TypeFor[control.Pauser]():           {control.Pause},
+		reflect.TypeFor[control.Upgrader]():         {control.ChangeBuild},
+		reflect.TypeFor[control.ClockChanger]():     {control.ChangeClocks},
+		reflect.TypeFor[control.Limiter]():          {control.LimitCPU, control.LimitMemory},
+		reflect.TypeFor[control.ResizableCluster](): {control.Resize},
+		reflect.TypeFor[control.Machines]():         {control.Drain, control.PowerOff},
+		reflect.TypeFor[control.Networker]():        {control.CutLinks, control.DirectLinks},
+		reflect.TypeFor[control.Shaper]():           {control.ShapeLinks, control.MixPackets, control.BreakLinks, control.SelectPorts, control.ChangeNames},
+		reflect.TypeFor[control.Disker]():           {control.BreakDisks, control.SimulateDisks, control.DelaySyncs, control.FillDisks},
+		reflect.TypeFor[control.CallStopper]():      {control.StopAtCalls},
+		reflect.TypeFor[control.FileDamager]():      {control.DamageFiles},
 	}
-	for _, c := range []harness.Declarer{new(process.Cluster), new(docker.Cluster), new(compose.Cluster), new(kubernetes.Cluster), new(virtual.Cluster)} {
+	for _, c := range []control.Declarer{new(process.Cluster), new(docker.Cluster), new(compose.Cluster), new(kubernetes.Cluster), new(virtual.Cluster)} {
 		table := c.Abilities()
-		if _, sweeps := c.(harness.Sweeper); !sweeps {
+		if _, sweeps := c.(control.Sweeper); !sweeps {
 			t.Errorf("a cluster of %s cannot list what it leaves behind", table.Backend)
 		}
 		for needed, abilities := range interfaces {

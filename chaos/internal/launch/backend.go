@@ -11,7 +11,7 @@ import (
 
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // backend is all that differs between the places where nodes run. A new backend is one file, and one element of `backends`.
@@ -30,7 +30,7 @@ type backend interface {
 	restoreFlags(f *Flags, usual map[string]string)
 
 	// resolve checks the settings, and returns what says which faults are possible. It starts no node.
-	resolve(p *Plan) (harness.Able, error)
+	resolve(p *Plan) (control.Able, error)
 	// fits returns an error if the schedule or a setting names a node that will not exist.
 	fits(p *Plan) error
 	// describe names the nodes in the first line of a run.

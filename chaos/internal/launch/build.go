@@ -18,6 +18,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/mask"
 	"raftlab/internal/projectcopy"
 	"raftlab/internal/usercache"
@@ -132,7 +133,7 @@ func whyNoDocker(err error) string {
 // probed is a backend with the answers that it has given already, so that the test does not repeat a probe of several seconds.
 type probed struct {
 	harness.Backend
-	harness.Able
+	control.Able
 }
 
 // prepareFolder executes the command `prepare` of the system's folder, and then the checks that had to wait for its files.

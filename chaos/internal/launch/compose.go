@@ -20,6 +20,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/suggest"
 	"raftlab/internal/composefile"
+	"raftlab/internal/harness/control"
 )
 
 // composeBackend tests the services of a compose project of the user.
@@ -75,7 +76,7 @@ func (composeBackend) restoreFlags(f *Flags, usual map[string]string) {
 	usual["system"], usual["nodes"] = "", ""
 }
 
-func (composeBackend) resolve(p *Plan) (harness.Able, error) {
+func (composeBackend) resolve(p *Plan) (control.Able, error) {
 	backend := compose.Backend{Options: p.composeOptions()}
 	backend.AgentImage = p.agentImage()
 	backend.Disks = true
@@ -223,11 +224,11 @@ func (composeBackend) fits(p *Plan) error {
 	}
 	if disks := p.onDisks(); p.Application() && len(disks) > 0 { // only now the probe knows which services need volumes
 		able, _ := p.backend.resolve(p)
-		p.able = harness.Remember(able)
+		p.able = control.Remember(able)
 	}
 
 	for _, name := range nodes {
-		if _, err := (docker.Adoption{Services: []string{name}}).Select(services); errors.Is(err, harness.ErrOption) {
+		if _, err := (docker.Adoption{Services: []string{name}}).Select(services); errors.Is(err, control.ErrOption) {
 			if files, err := readProject(project); err == nil && p.Project == "" { // they show whether the service needs a profile
 				return usage("%w", notInProject("--nodes", name, files))
 			}

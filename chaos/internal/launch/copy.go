@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
@@ -74,7 +74,7 @@ func (p *Plan) planContainers(ctx context.Context) error {
 	}
 
 	plan, err := compose.PlanCopy(ctx, p.composeOptions(), p.Out)
-	if errors.Is(err, harness.ErrOption) {
+	if errors.Is(err, control.ErrOption) {
 		return usage("%w", err)
 	} else if err != nil {
 		return err
@@ -137,9 +137,9 @@ func (p *Plan) isOmitted(service string) bool {
 
 // checkOmitted refuses a fault, a load or an invariant at a service that the copy leaves out.
 func (p *Plan) checkOmitted() error {
-	absent := map[string]harness.Bystander{}
+	absent := map[string]control.Bystander{}
 	for _, o := range p.omitted() {
-		absent[o.Service] = harness.Bystander{Why: fmt.Sprintf("the copy leaves it out, because %s", o.Why)}
+		absent[o.Service] = control.Bystander{Why: fmt.Sprintf("the copy leaves it out, because %s", o.Why)}
 		if _, hasCommand := applicationOf("", p.adapter.folder).Files()[o.Service]; hasCommand {
 			return usage("x-raftlab has a command for %s, but the copy leaves this service out, because %s", o.Service, o.Why)
 		}

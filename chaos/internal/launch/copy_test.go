@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/overlay"
 )
 
@@ -76,7 +76,7 @@ func TestThePlanRefusesWhatTheStartWouldRefuse(t *testing.T) {
 		"host":                    {project: "services: {api: {build: ., network_mode: host}, db: {image: db}}"},
 	} {
 		inBothBackends(t, c.project, c.large, c.args, func(t *testing.T, _ *Plan, err error) {
-			if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), want) {
+			if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), want) {
 				t.Errorf("the error is %v, want one with %q", err, want)
 			}
 		})

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/control"
 )
 
 // dockerBackend runs the nodes in new containers.
@@ -35,7 +35,7 @@ func (dockerBackend) accepts() []flagRule {
 	}
 }
 
-func (dockerBackend) resolve(p *Plan) (harness.Able, error) {
+func (dockerBackend) resolve(p *Plan) (control.Able, error) {
 	options := docker.Options{AgentImage: p.agentImage(), Disks: true, FuseDevice: p.fuse, OldImage: p.oldBuild()}
 	return docker.Backend{Options: options}, nil
 }

@@ -17,6 +17,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
 )
 
 // lacking prepares a run in containers, and simulates a machine without /dev/fuse.
@@ -35,7 +36,7 @@ func TestARunWithUnsupportedDiskFaultsIsRefusedBeforeItStarts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err = p.Build(t.Context(), io.Discard, nil); !errors.Is(err, harness.ErrUnsupported) || errors.Is(err, harness.ErrOption) {
+	if _, _, err = p.Build(t.Context(), io.Discard, nil); !errors.Is(err, harness.ErrUnsupported) || errors.Is(err, control.ErrOption) {
 		t.Fatalf("without /dev/fuse, Build returned %v; want a refusal that does not blame the user", err)
 	}
 	for _, want := range []string{"the fault disk-hang leader is not possible here", "no /dev/no-such-fuse", "modprobe fuse", "raftlab doctor"} {

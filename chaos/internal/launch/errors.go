@@ -9,13 +9,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/schedule"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
-// usageError is a mistake of the user. It counts as harness.ErrOption, without the text of that error.
+// usageError is a mistake of the user. It counts as control.ErrOption, without the text of that error.
 type usageError struct{ error }
 
-func (usageError) Is(target error) bool { return target == harness.ErrOption }
+func (usageError) Is(target error) bool { return target == control.ErrOption }
 func (e usageError) Unwrap() error      { return e.error }
 
 func usage(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/harness"
 	"raftlab/internal/composefile"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/setting"
 	"raftlab/internal/xraftlab"
 )
@@ -147,7 +147,7 @@ var blamedFlag = regexp.MustCompile(`(?:^|: )--([a-z-]+)`)
 
 // nameField adds the place of a field to an error about its flag, because the user has not typed this flag.
 func (a adapter) nameField(err error, isField func(flag string) bool) error {
-	if a.folder == nil || !errors.Is(err, harness.ErrOption) {
+	if a.folder == nil || !errors.Is(err, control.ErrOption) {
 		return err
 	}
 

@@ -17,6 +17,7 @@ import (
 	"raftlab/harness/systems/folder"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
 )
 
 // writeFolder creates a folder that describes a system for the flag --system. The command `prepare` in the description creates
@@ -91,7 +92,7 @@ func TestASecondTryFindsTheClientThatTheFirstOneHasBuilt(t *testing.T) {
 
 func TestARunIsRefusedIfTheCommandOfAFolderDoesNotBuildItsClient(t *testing.T) {
 	p := planned(t, "no-faults --out "+t.TempDir()+" --system "+writeFolder(t, "  client: ./none.py"))
-	if _, _, err := p.Build(t.Context(), io.Discard, nil); !errors.Is(err, harness.ErrOption) || !strings.HasSuffix(err.Error(), "/none.py does not exist") {
+	if _, _, err := p.Build(t.Context(), io.Discard, nil); !errors.Is(err, control.ErrOption) || !strings.HasSuffix(err.Error(), "/none.py does not exist") {
 		t.Errorf("Build returned %v, want an error about none.py", err)
 	}
 }
@@ -152,11 +153,11 @@ func TestAMistakeInAFolderIsNamed(t *testing.T) {
 		"  client: client\n  nodes: db3":                          `service "db3" is not in the compose project`,
 	} {
 		_, err := parsed(t, "default --system "+writeFolder(t, description)).Plan()
-		if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), want) {
+		if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want a mistake of the user that contains %q", description, err, want)
 		}
 	}
-	if _, err := parsed(t, "default --system "+writeFolder(t, described)+":fast").Plan(); !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "slow") {
+	if _, err := parsed(t, "default --system "+writeFolder(t, described)+":fast").Plan(); !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "slow") {
 		t.Errorf("for an unknown variant, want a mistake of the user that names the known variant `slow`; got %v", err)
 	}
 }

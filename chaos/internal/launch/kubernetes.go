@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/kubernetes"
+	"raftlab/internal/harness/control"
 )
 
 // kubernetesBackend tests the pods of a StatefulSet of the user.
@@ -75,7 +75,7 @@ func (kubernetesBackend) restoreFlags(f *Flags, usual map[string]string) {
 	}
 }
 
-func (kubernetesBackend) resolve(p *Plan) (harness.Able, error) {
+func (kubernetesBackend) resolve(p *Plan) (control.Able, error) {
 	options := p.podOptions()
 	p.lacksLab = sync.OnceValue(func() bool { return !kubernetes.New(options).HasArgument("--lab") })
 	return kubernetes.Backend{Options: options}, nil

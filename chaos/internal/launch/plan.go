@@ -5,7 +5,7 @@
 //	defer cleanup()
 //	result, err := plan.Run(ctx, test)
 //
-// Resolve finds the mistakes of the user and makes the schedule, and Build has all effects. Errors that wrap harness.ErrOption are
+// Resolve finds the mistakes of the user and makes the schedule, and Build has all effects. Errors that wrap control.ErrOption are
 // mistakes of the user. Each backend is one file: see the interface `backend`.
 package launch
 
@@ -27,10 +27,11 @@ import (
 	"raftlab/chaos/internal/observe/promise"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
-	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
@@ -48,7 +49,7 @@ type Plan struct {
 	built    string // the directory with the programs of the last Build
 	backend  backend
 	noDocker error        // why the backend `auto` stands for local processes
-	able     harness.Able // says which faults are possible, and remembers the answers
+	able     control.Able // says which faults are possible, and remembers the answers
 	adapter  adapter
 	workload workload.Workload
 	token    string // content of --token-file
@@ -223,7 +224,7 @@ func (p *Plan) resolveBackend() (err error) {
 		p.backend = processBackend{}
 	}
 	able, err := p.backend.resolve(p)
-	p.able = harness.Remember(able)
+	p.able = control.Remember(able)
 	return err
 }
 
@@ -237,7 +238,7 @@ func (p *Plan) checkClients() error {
 		return err
 	}
 	defer closeSystem(system)
-	if _, err := harness.Prepare(system, p.workload, p.Keys); err != nil {
+	if _, err := loadgen.Prepare(system, p.workload, p.Keys); err != nil {
 		return usage("--workload %s, --system %s: %w", p.Workload, system.Name(), err)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 )
 
 // parsed returns the flags of a command line, whose first word is the scenario.
@@ -134,7 +135,7 @@ func TestFlagsOverrideTheLoadOfAScenario(t *testing.T) {
 			t.Errorf("%s: want %q in\n%s", line, want, got)
 		}
 	}
-	if _, err := parsed(t, "default --at-leader 11").Plan(); !errors.Is(err, harness.ErrOption) || err.Error() != "--at-leader 11 must be from 0 to 10" {
+	if _, err := parsed(t, "default --at-leader 11").Plan(); !errors.Is(err, control.ErrOption) || err.Error() != "--at-leader 11 must be from 0 to 10" {
 		t.Errorf("--at-leader 11 with 10 clients: got %v, want a mistake of the user", err)
 	}
 }

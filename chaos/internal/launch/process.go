@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/mutants"
-	"raftlab/harness"
 	"raftlab/harness/carried"
 	"raftlab/harness/cluster/process"
+	"raftlab/internal/harness/control"
 )
 
 // HasProcesses reports whether this machine can run nodes as local processes. Only tests change it.
@@ -40,7 +40,7 @@ func (processBackend) accepts() []flagRule {
 	}
 }
 
-func (processBackend) resolve(p *Plan) (harness.Able, error) {
+func (processBackend) resolve(p *Plan) (control.Able, error) {
 	if p.planted != nil && p.Binary != "" {
 		return nil, usage("give only one of --mutant and --binary, because raftlab compiles the planted bug from source")
 	}

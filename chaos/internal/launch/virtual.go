@@ -24,6 +24,7 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/internal/composefile"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/ownsource"
 	"raftlab/internal/setting"
 	"raftlab/internal/virtual/machine"
@@ -138,7 +139,7 @@ func (b virtualBackend) restoreFlags(f *Flags, usual map[string]string) {
 	usual["nodes"] = ""
 }
 
-func (virtualBackend) resolve(p *Plan) (_ harness.Able, err error) {
+func (virtualBackend) resolve(p *Plan) (_ control.Able, err error) {
 	p.lab = &machine.Setup{StopAt: p.StopAt, Application: p.Application()}
 	p.start, _ = time.Parse(time.DateOnly, cmp.Or(p.Date, "2000-01-01")) // after an error, the year is 1
 	onePackage := p.Go != "" && !strings.Contains(p.Go, "=")

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/launch/images"
-	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -62,7 +62,7 @@ func (p *Plan) takeImages(ctx context.Context, temp string) (map[string]images.I
 		return nil, err
 	}
 	p.chooseDisks()
-	p.able = harness.Remember(virtual.Programs{OldBinary: p.oldBuild(), Lab: p.lab})
+	p.able = control.Remember(virtual.Programs{OldBinary: p.oldBuild(), Lab: p.lab})
 	return all, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/hugeheap"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/internal/virtual/machine"
@@ -30,14 +31,14 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 	recorded, err := p.record(ctx, test)
 	if recorded == nil {
 		result := chaos.Result{Summary: verdict.Summary{Verdict: chaos.Environment, ExitCode: chaos.ExitEnvironment}}
-		if errors.Is(err, harness.ErrOption) {
+		if errors.Is(err, control.ErrOption) {
 			result.ExitCode = chaos.ExitUsage
 		}
 		return result, p.withMachines(err)
 	}
 
 	result, unjudged := recorded.Judge(ctx)
-	if errors.Is(err, harness.ErrOption) {
+	if errors.Is(err, control.ErrOption) {
 		result.ExitCode = chaos.ExitUsage
 	} else if result.Verdict == chaos.Environment && err != nil {
 		err = p.withMachines(err)

@@ -20,11 +20,11 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/chaos/internal/launch/machines"
-	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/suggest"
 	"raftlab/harness/systems/folder"
 	"raftlab/internal/composefile"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/mask"
 	"raftlab/internal/projectcopy"
 	"raftlab/internal/setting"
@@ -291,9 +291,9 @@ func GoPackage(f *folder.Folder, profiles, service string, mains []string) strin
 
 // checkLeftOut refuses a fault that is aimed at a service that virtual time does not run.
 func (p *Plan) checkLeftOut() error {
-	absent := map[string]harness.Bystander{}
+	absent := map[string]control.Bystander{}
 	for _, name := range p.leftOut {
-		absent[name] = harness.Bystander{Why: "virtual time leaves out all but the nodes if `go` is one package; " +
+		absent[name] = control.Bystander{Why: "virtual time leaves out all but the nodes if `go` is one package; " +
 			"write go: {SERVICE: PACKAGE}"}
 	}
 	if err := p.Schedule.Avoids(absent, p.machineNames()); err != nil {

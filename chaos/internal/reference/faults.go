@@ -6,18 +6,18 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/generate/swarm"
-	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/kubernetes"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
+	"raftlab/internal/harness/control"
 )
 
 // backends have no options set.
 var backends = []struct {
 	name string
-	harness.Declarer
+	control.Declarer
 }{
 	{"process", process.Backend{}},
 	{"docker", docker.Backend{}},

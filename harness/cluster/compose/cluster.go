@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/projectcopy"
 )
 
@@ -106,9 +107,9 @@ type Cluster struct {
 
 var (
 	_ harness.Backend = Backend{}
-	_ harness.Able    = Backend{}
+	_ control.Able    = Backend{}
 	_ harness.Cluster = (*Cluster)(nil)
-	_ harness.Disker  = (*Cluster)(nil)
+	_ control.Disker  = (*Cluster)(nil)
 )
 
 // closeTimeout is the longest time that Close takes. Close ignores the deadline of its context.
@@ -124,7 +125,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	}
 	for i, name := range o.Nodes { // a repeated name is usually a typing error for another node
 		if slices.Contains(o.Nodes[:i], name) {
-			return nil, fmt.Errorf("compose: %w: --nodes %s names %s twice", harness.ErrOption, strings.Join(o.Nodes, ","), name)
+			return nil, fmt.Errorf("compose: %w: --nodes %s names %s twice", control.ErrOption, strings.Join(o.Nodes, ","), name)
 		}
 	}
 
@@ -210,7 +211,7 @@ func (c *Cluster) keepLogs(ctx context.Context, o Options) error {
 	if err != nil {
 		return fmt.Errorf("compose: copy the logs: %w", err)
 	}
-	return errors.Join(o.Run.CollectLogs(ctx, &Cluster{Containers: all}), all.Detach())
+	return errors.Join(control.CollectLogs(ctx, o.Run, &Cluster{Containers: all}), all.Detach())
 }
 
 // startProject starts a new copy of the project. It returns an error before any container runs if a node is not in the file, or if
@@ -342,7 +343,7 @@ func checkHealed(ctx context.Context, project string) error {
 	runs, err := docker.Runs(ctx)
 	if err == nil && slices.Contains(runs, ManualRun(project)) {
 		err = fmt.Errorf("compose: %w: faults by hand are still in force in the project %s; "+
-			"end them first: raftlab fault heal --project %s", harness.ErrInUse, project, project)
+			"end them first: raftlab fault heal --project %s", control.ErrInUse, project, project)
 	}
 	return err
 }
@@ -413,7 +414,7 @@ func (c *Cluster) Close(ctx context.Context) error {
 	}
 	if c.Containers != nil {
 		if c.ready && !c.started {
-			if err := c.Recover(ctx, append(harness.Names(c), c.Services()...)); err != nil {
+			if err := c.Recover(ctx, append(control.Names(c), c.Services()...)); err != nil {
 				return errors.Join(err, c.Detach())
 			}
 		}

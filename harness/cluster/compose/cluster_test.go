@@ -19,8 +19,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/harness/polling"
 )
 
 // project has three nodes on two networks, and a service that is not a node. db1 stores the data; db2 and db3 forward
@@ -142,7 +144,7 @@ func TestANodeThatIsNotInTheFileIsReportedBeforeTheProjectStarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := Start(kvdtest.Deadline(t, time.Minute), kvdtest.New(image, ""), Options{File: file, Nodes: []string{"db1", "db4"}, RunID: fmt.Sprintf("absent-%d", os.Getpid()), AgentImage: image})
-	if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), `"db4" is not in the compose project`) {
+	if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), `"db4" is not in the compose project`) {
 		t.Errorf("Start returned %v, want an error that says that db4 is not in the project", err)
 	}
 }
@@ -186,7 +188,7 @@ func TestStartReturnsAtOnceIfANodeHasEnded(t *testing.T) {
 func TestACutStopsTheTrafficOfAllNetworks(t *testing.T) {
 	t.Parallel()
 	c := start(t, writeProject(t))
-	if names := harness.Names(c); fmt.Sprint(names) != "[db1 db2 db3]" {
+	if names := control.Names(c); fmt.Sprint(names) != "[db1 db2 db3]" {
 		t.Fatalf("the cluster has the nodes %v, want db1, db2 and db3", names)
 	}
 	put := func(node string) int {
@@ -196,7 +198,7 @@ func TestACutStopsTheTrafficOfAllNetworks(t *testing.T) {
 	if code := put("db2"); code != 200 {
 		t.Fatalf("a put through db2 before the cut returned status %d, want 200", code)
 	}
-	cut, err := c.Cut(t.Context(), []harness.Link{{From: "db1", To: "db2"}, {From: "db2", To: "db1"}})
+	cut, err := c.Cut(t.Context(), []control.Link{{From: "db1", To: "db2"}, {From: "db2", To: "db1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +208,7 @@ func TestACutStopsTheTrafficOfAllNetworks(t *testing.T) {
 	if code := put("db3"); code != 200 {
 		t.Errorf("a put through db3, which is not cut off, returned status %d, want 200", code)
 	}
-	if dropped, err := cut.Dropped(t.Context()); err != nil || dropped[harness.Link{From: "db2", To: "db1"}] == 0 {
+	if dropped, err := cut.Dropped(t.Context()); err != nil || dropped[control.Link{From: "db2", To: "db1"}] == 0 {
 		t.Errorf("Dropped returned %v and the error %v; want more than 0 packets from db2 to db1", dropped, err)
 	}
 	if err := cut.Heal(t.Context()); err != nil {
@@ -226,7 +228,7 @@ func TestACutFollowsNodesWhoseAddressesChange(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	cut, err := c.Cut(t.Context(), []harness.Link{{From: "db1", To: "db2"}, {From: "db2", To: "db1"}})
+	cut, err := c.Cut(t.Context(), []control.Link{{From: "db1", To: "db2"}, {From: "db2", To: "db1"}})
 	do(err)
 	for _, node := range []string{"db2", "db3"} {
 		do(c.Kill(t.Context(), node, syscall.SIGKILL))
@@ -234,7 +236,7 @@ func TestACutFollowsNodesWhoseAddressesChange(t *testing.T) {
 	for _, node := range []string{"db3", "db2"} { // Docker may give db3 the former address of db2
 		do(c.Containers.Start(t.Context(), node))
 	}
-	do(harness.AwaitReady(kvdtest.Deadline(t, time.Minute), c, kvdtest.New(image, "")))
+	do(polling.AwaitReady(kvdtest.Deadline(t, time.Minute), c, kvdtest.New(image, "")))
 	if code, body := kvdtest.Call(t, c, "db3", "PUT", "/k", "v", 5*time.Second); code != 200 {
 		t.Errorf("a put through db3, which is not cut off, returned status %d, want 200: %s", code, body)
 	}
@@ -366,7 +368,7 @@ func TestAfterAKilledLabTheFaultsInAComposeProjectAreHealed(t *testing.T) {
 	t.Parallel()
 	if file := os.Getenv(killedEnv); file != "" {
 		c := attach(t, file)
-		_, err := c.Cut(t.Context(), []harness.Link{{From: "db2", To: "db1"}})
+		_, err := c.Cut(t.Context(), []control.Link{{From: "db2", To: "db1"}})
 		if err := errors.Join(err, c.Pause(t.Context(), "db2"), c.Kill(t.Context(), "db3", syscall.SIGKILL)); err != nil {
 			t.Fatal(err)
 		}

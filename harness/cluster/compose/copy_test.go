@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/projectcopy"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestAfterComposeHasFailedEachNameIsTakenBeforeTheSweep(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/harness/control"
 )
 
 var errNoDisks = fmt.Errorf("compose: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
@@ -45,7 +46,7 @@ func (b Backend) probeDisks(ctx context.Context) error {
 	var engine error
 	var probing sync.WaitGroup
 	probing.Go(func() {
-		engine = docker.Backend{Options: docker.Options{AgentImage: b.AgentImage, Disks: true}}.Can(ctx, harness.SimulateDisks)
+		engine = docker.Backend{Options: docker.Options{AgentImage: b.AgentImage, Disks: true}}.Can(ctx, control.SimulateDisks)
 	})
 	err = checkVolumes(ctx, c, b.Nodes)
 	probing.Wait()

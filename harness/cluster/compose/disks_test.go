@@ -13,7 +13,8 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 // stores are three separate stores, each with another kind of volume. Only `lazy` does not fsync.
@@ -55,18 +56,18 @@ func TestTheVolumesOfAComposeProjectLoseOnlyUnsyncedWrites(t *testing.T) {
 	c, err := Start(ctx, system, Options{File: file, Nodes: []string{"honest", "lazy", "plain"}, Disks: true, RunID: fmt.Sprintf("disks-%d", os.Getpid()), AgentImage: image})
 	must(err)
 	defer func() { must(c.Close(context.Background())) }()
-	nodes := harness.Names(c)
+	nodes := control.Names(c)
 	for _, node := range nodes {
 		if code, body := kvdtest.Call(t, c, node, "PUT", "/k", "v", time.Minute); code != 200 {
 			t.Fatalf("a put at %s returned %d: %s", node, code, body)
 		}
 	}
-	must(c.CutPower(ctx, []string{"honest", "lazy"}, harness.PowerCut{Keep: "none"}))
+	must(c.CutPower(ctx, []string{"honest", "lazy"}, control.PowerCut{Keep: "none"}))
 	must(c.Kill(ctx, "plain", syscall.SIGKILL))
 	if counted, err := c.DiskCounters(ctx, "plain"); err != nil || counted.Syncs == 0 {
 		t.Errorf("after a kill, the counters are %+v (%v), want the fsyncs before it", counted, err)
 	}
-	must(harness.Parallel(nodes, func(node string) error { return c.Start(ctx, node) })) // fails if the engine has started a node
+	must(control.Parallel(nodes, func(node string) error { return c.Start(ctx, node) })) // fails if the engine has started a node
 	must(cluster.AwaitReady(ctx, c, system))
 	for _, want := range []struct {
 		node, path string
@@ -85,7 +86,7 @@ func TestDiskFaultsAreRefusedWithWhatTheyWouldTake(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]Options{"volumes: [/data]": {File: writeProject(t)}, "omit --project": {Project: "mine"}} {
 		o.Disks, o.AgentImage = true, image
-		if err := (Backend{o}).Can(t.Context(), harness.SimulateDisks); !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), want) {
+		if err := (Backend{o}).Can(t.Context(), control.SimulateDisks); !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), want) {
 			t.Errorf("the answer is %v, want a refusal that contains %q", err, want)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/projectcopy"
 )
 
@@ -104,7 +104,7 @@ func (c command) refuseBeside(ctx context.Context, p *privateCopy) error {
 		return err
 	}
 	return fmt.Errorf("compose: %w: %s, so a copy would use the containers of the project %s; stop this project first",
-		harness.ErrOption, why, running)
+		control.ErrOption, why, running)
 }
 
 // running returns the name of the project if one of its containers runs.

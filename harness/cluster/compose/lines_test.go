@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestLinesReturnsEachNewLineHoweverManyThereAre(t *testing.T) {

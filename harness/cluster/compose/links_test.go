@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 // db2 and db3 forward requests to db1, and return the error of a connection that breaks.
@@ -57,7 +57,7 @@ func TestADelayAffectsOnlyItsLinksAndItsPort(t *testing.T) {
 		}
 		heal()
 	}
-	shaping, err := c.Shape(t.Context(), []harness.Link{{From: "db2", To: "db1"}}, harness.Shape{Delay: delay, Port: 9000})
+	shaping, err := c.Shape(t.Context(), []control.Link{{From: "db2", To: "db1"}}, control.Shape{Delay: delay, Port: 9000})
 	if err != nil {
 		t.Fatal(err)
 	}

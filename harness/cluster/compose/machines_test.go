@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/scratch"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/projectcopy"
 )
 

@@ -17,7 +17,8 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/harness/polling"
 )
 
 // byHand is a project that its user has started, and into which the user injects faults.
@@ -37,7 +38,7 @@ func upByHand(t *testing.T) byHand {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nodes.Detach() })
-	err = harness.AwaitReady(kvdtest.Deadline(t, time.Minute), nodes, kvdtest.New(compose.Image, ""))
+	err = polling.AwaitReady(kvdtest.Deadline(t, time.Minute), nodes, kvdtest.New(compose.Image, ""))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/projectcopy"
 )
 
@@ -41,7 +41,7 @@ func (c *Cluster) useEnginePaths(ctx context.Context) error {
 
 	text, err := overridePaths(project, c.paths)
 	if err != nil {
-		return fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
+		return fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}
 	return c.addOverride("paths.yaml", text)
 }

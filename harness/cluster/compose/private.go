@@ -11,11 +11,11 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/scratch"
 	"raftlab/internal/composefile"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/projectcopy"
 )
 
@@ -72,7 +72,7 @@ func PlanCopy(ctx context.Context, o Options, out string) (projectcopy.Plan, err
 	}
 	project, err := c.source.LoadOr(ctx, func() (string, error) { return Config(ctx, o) })
 	if err != nil {
-		return projectcopy.Plan{}, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
+		return projectcopy.Plan{}, fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}
 
 	p := newCopy(project, o)
@@ -94,7 +94,7 @@ func PlanCopy(ctx context.Context, o Options, out string) (projectcopy.Plan, err
 func (p *privateCopy) decide() (err error) {
 	p.project, p.LeftOut, err = projectcopy.WithoutTools(p.project, p.isNode)
 	if err != nil {
-		return fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
+		return fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}
 	idle := func(name string) bool { return new(p.project.Services[name]).GetScale() == 0 }
 	p.Services = slices.DeleteFunc(p.project.ServiceNames(), idle)
@@ -104,7 +104,7 @@ func (p *privateCopy) decide() (err error) {
 	p.sizeMax = cmp.Or(p.sizeMax, projectcopy.UsualSizeMax)
 	err = p.planFolders()
 	if err != nil {
-		return fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
+		return fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (c *Cluster) makePrivate(ctx context.Context, o Options) (_ *privateCopy, e
 	}
 	project, err := c.command.source.LoadOr(ctx, func() (string, error) { return text, nil })
 	if err != nil {
-		return nil, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
+		return nil, fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}
 	p := newCopy(project, o)
 	if err := c.command.refuseBeside(ctx, p); err != nil {

@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/composefile"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/projectcopy"
 )
 
@@ -66,7 +67,7 @@ func open(ctx context.Context, o Options) (command, error) {
 	}
 	source, err := composefile.Locate(files, o.Profiles, o.Env)
 	if err != nil {
-		return command{}, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
+		return command{}, fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}
 	c, err := findCommand(ctx)
 	c.source = source
@@ -134,7 +135,7 @@ func (c command) config(ctx context.Context, options ...string) (string, error) 
 			err = fmt.Errorf("%w; this is docker-compose %s, which does not know newer features such as `include`: "+
 				"install the plugin `docker compose`", err, c.old)
 		}
-		err = fmt.Errorf("%w: %w", harness.ErrOption, err)
+		err = fmt.Errorf("%w: %w", control.ErrOption, err)
 	}
 	return text, err
 }
@@ -146,7 +147,7 @@ func (c command) resolve(ctx context.Context) (resolved, error) {
 		return text, refused
 	})
 	if err != nil {
-		return resolved{}, cmp.Or(refused, fmt.Errorf("compose: %w: %w", harness.ErrOption, err))
+		return resolved{}, cmp.Or(refused, fmt.Errorf("compose: %w: %w", control.ErrOption, err))
 	}
 	return resolved{project}, nil
 }
@@ -159,7 +160,7 @@ func (c command) accepted(ctx context.Context) (resolved, error) {
 	}
 	project, err := c.source.LoadOr(ctx, func() (string, error) { return text, nil })
 	if err != nil {
-		return resolved{}, fmt.Errorf("compose: %w: %w", harness.ErrOption, err)
+		return resolved{}, fmt.Errorf("compose: %w: %w", control.ErrOption, err)
 	}
 	return resolved{project}, nil
 }
@@ -201,7 +202,7 @@ func Services(ctx context.Context, o Options) (names []string, err error) {
 			return nil, err
 		}
 		if len(p.Services) == 0 && len(p.DisabledServices) > 0 {
-			return nil, fmt.Errorf("compose: %w: %s", harness.ErrOption, composefile.Inactive(p.Project))
+			return nil, fmt.Errorf("compose: %w: %s", control.ErrOption, composefile.Inactive(p.Project))
 		}
 		names = p.names()
 	}

@@ -12,8 +12,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 // write writes the files of a project into a new directory. Each file is a line in `files`, as NAME: CONTENT.
@@ -70,7 +71,7 @@ func TestTheProjectIsTheOneThatDockerComposeWouldRun(t *testing.T) {
 		}
 		got, err := Services(kvdtest.Deadline(t, time.Minute), o)
 		if name == "include" && command.old != "" {
-			if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "does not know newer features such as `include`") {
+			if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "does not know newer features such as `include`") {
 				t.Errorf("%s: got the error %v, want one that says that this version does not know include", name, err)
 			}
 			continue
@@ -102,7 +103,7 @@ func TestAComposeProjectThatTheLabCannotTestIsRefusedAtOnceWithTheReason(t *test
 	testenv.Require(t, docker.Available(t.Context()))
 	node := "docker-compose.yml: version: '2.4'\nservices:\n  db1: {image: \"" + image + "\", command: [--listen, \"0.0.0.0:8000\", --data, /tmp], %s}\n"
 	host := write(t, fmt.Sprintf(node, "network_mode: host"))
-	if err := refusal(t, host, Options{Port: 8000}); !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "db1 uses the network of the host") {
+	if err := refusal(t, host, Options{Port: 8000}); !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "db1 uses the network of the host") {
 		t.Errorf("for a node in the network of the host, Start returned %v, want this reason", err)
 	}
 }
@@ -124,7 +125,7 @@ services:
 		t.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	if names := harness.Names(c); fmt.Sprint(names) != "[db1 db2]" {
+	if names := control.Names(c); fmt.Sprint(names) != "[db1 db2]" {
 		t.Errorf("the nodes are %v, want db1 and db2 without the job", names)
 	}
 	if code, body := kvdtest.Call(t, c, "db2", "PUT", "/k", "v", 5*time.Second); code != 200 {

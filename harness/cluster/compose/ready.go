@@ -11,6 +11,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/joining"
+	"raftlab/internal/harness/control"
 )
 
 // describe says what the start waits for at this moment.
@@ -106,7 +107,7 @@ type health struct {
 }
 
 func (c *Cluster) health(ctx context.Context) (h health, err error) {
-	nodes := harness.Names(c)
+	nodes := control.Names(c)
 	for _, name := range slices.Concat(nodes, c.Services()) {
 		found, err := c.Health(ctx, name)
 		if err != nil {
@@ -128,9 +129,9 @@ func (c *Cluster) health(ctx context.Context) (h health, err error) {
 func (c *Cluster) unready(ctx context.Context, system harness.System) string {
 	h, _ := c.health(ctx) // awaitReady reports an engine that fails
 	lines := slices.Concat(h.nodes, h.services)
-	nodes := harness.Names(c)
+	nodes := control.Names(c)
 	refused := make([]string, len(nodes))
-	_ = harness.Parallel(nodes, func(node string) error {
+	_ = control.Parallel(nodes, func(node string) error {
 		endpoint, err := c.Endpoint(ctx, node)
 		if err == nil {
 			err = system.Ready(ctx, endpoint)

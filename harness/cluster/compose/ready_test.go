@@ -13,8 +13,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/harness/polling"
 )
 
 // A health check that fails: kvd does not know this flag.
@@ -134,7 +135,7 @@ func TestTheLogOfAComposeProjectThatRunsBeginsWithTheRun(t *testing.T) {
 	}
 	defer c.Close(ctx)
 	var before, after strings.Builder
-	if err := errors.Join(c.Log(ctx, "db", &before), c.Kill(ctx, "db", syscall.SIGKILL), c.Start(ctx, "db"), harness.AwaitReady(ctx, c, system), c.Log(ctx, "db", &after)); err != nil {
+	if err := errors.Join(c.Log(ctx, "db", &before), c.Kill(ctx, "db", syscall.SIGKILL), c.Start(ctx, "db"), polling.AwaitReady(ctx, c, system), c.Log(ctx, "db", &after)); err != nil {
 		t.Fatal(err)
 	}
 	if c.Started() || before.Len() > 0 || after.Len() == 0 {

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 // checkedProject has services that run testdata/check, and differ in one setting each.
@@ -151,7 +151,7 @@ func TestChecksShareALastingProcess(t *testing.T) {
 		}
 	})
 	t.Run("two checks run at the same time", func(t *testing.T) {
-		must(t, harness.Parallel([]string{"first", "second"}, func(string) error {
+		must(t, control.Parallel([]string{"first", "second"}, func(string) error {
 			out, err := inside.Run(ctx, "sealed", []string{"check", "meet"})
 			if out.Exit != 0 {
 				t.Errorf("the check gives %+v", out)

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 // inject injects a fault, and returns a function that heals it and checks its evidence.
@@ -24,12 +24,12 @@ func inject(t *testing.T, c *Cluster, text string) (heal func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := fault.Injection{Record: fault.Record{Fault: f, Services: harness.Services(c)}, Cluster: c, System: kvdtest.New(image, "")}
-	i.Nodes, err = f.Target.Resolve(fault.View{Members: harness.Names(c), Services: i.Services}, rand.New(rand.NewPCG(1, 1)))
+	i := fault.Injection{Record: fault.Record{Fault: f, Services: control.Services(c)}, Cluster: c, System: kvdtest.New(image, "")}
+	i.Nodes, err = f.Target.Resolve(fault.View{Members: control.Names(c), Services: i.Services}, rand.New(rand.NewPCG(1, 1)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	i.SetEffects(harness.Names(c), fault.Effect{})
+	i.SetEffects(control.Names(c), fault.Effect{})
 	for _, step := range []func() error{func() error { return i.Prepare(t.Context()) }, func() error { return i.Inject(t.Context()) }} {
 		if err := step(); err != nil {
 			t.Fatalf("%s: %v", text, err)
@@ -53,7 +53,7 @@ func inject(t *testing.T, c *Cluster, text string) (heal func()) {
 func TestAnIsolatedNodeCannotContinueThroughAServiceThatIsNoNode(t *testing.T) {
 	t.Parallel()
 	c := startNodes(t, writeProject(t), "db2", "db3")
-	if services := harness.Services(c); !slices.Equal(services, []string{"app", "db1"}) {
+	if services := control.Services(c); !slices.Equal(services, []string{"app", "db1"}) {
 		t.Fatalf("the services are %v, want app and db1", services)
 	}
 	put := func(node string) int {
@@ -96,7 +96,7 @@ func TestASelectedServiceWithoutAPortGetsFaultsAndNoClients(t *testing.T) {
 	}
 	defer c.Close(t.Context())
 	limits := strings.Join(c.Limits(), "; ")
-	if nodes := harness.Names(c); !slices.Equal(nodes, []string{"db"}) || !strings.Contains(limits, "worker has no port") {
+	if nodes := control.Names(c); !slices.Equal(nodes, []string{"db"}) || !strings.Contains(limits, "worker has no port") {
 		t.Errorf("the nodes are %q, and the limits are %q", nodes, limits)
 	}
 	inject(t, c, "crash worker")()

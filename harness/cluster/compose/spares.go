@@ -11,9 +11,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
-var _ harness.ResizableCluster = (*Cluster)(nil)
+var _ control.ResizableCluster = (*Cluster)(nil)
 
 var errSparesOfCopy = fmt.Errorf("compose: the lab adds nodes only to a copy that it starts itself, but the project runs already: %w",
 	harness.ErrUnsupported)
@@ -25,14 +26,14 @@ type spares struct {
 	dropped []string
 }
 
-func (b Backend) offerSpares() harness.Offer {
+func (b Backend) offerSpares() control.Offer {
 	if len(b.Spares) == 0 {
-		return harness.Offer{Unset: fmt.Errorf("%w: %w", containers.ErrNoSpares, harness.ErrUnsupported)}
+		return control.Offer{Unset: fmt.Errorf("%w: %w", containers.ErrNoSpares, harness.ErrUnsupported)}
 	}
 	if b.Project != "" {
-		return harness.Offer{Unset: errSparesOfCopy}
+		return control.Offer{Unset: errSparesOfCopy}
 	}
-	return harness.Offer{}
+	return control.Offer{}
 }
 
 // isSpare takes the name of a service, or of a replica such as db-2.
@@ -95,5 +96,5 @@ func (c *Cluster) Former() []string {
 
 // Wipe is not supported. The compose file gives a node its identity, which must not return without its votes and its log.
 func (c *Cluster) Wipe(context.Context, string) error {
-	return harness.Cannot(c.Backend(), "delete the data of a node")
+	return control.Cannot(c.Backend(), "delete the data of a node")
 }

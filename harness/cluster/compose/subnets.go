@@ -13,7 +13,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/projectcopy"
 )
 
@@ -47,7 +47,7 @@ func subnetTaken(err error) bool {
 
 func subnetInUse(failed error) error {
 	return fmt.Errorf("%w: another network has a subnet of the project; `docker compose down` frees those of your project, and "+
-		"keeps its named volumes: %w", harness.ErrOption, failed)
+		"keeps its named volumes: %w", control.ErrOption, failed)
 }
 
 // createElsewhere creates the copy of an application with other subnets, if its own ones were the reason why create has `failed`.

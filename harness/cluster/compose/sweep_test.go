@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestSweepDoesNotStartAProjectThatTheUserHasStopped(t *testing.T) {
@@ -60,7 +60,7 @@ func TestSweepHealsThePartitionsOfRaftlabFault(t *testing.T) {
 		code, _ := kvdtest.Call(t, manual, "db2", "PUT", "/k", "v", 2*time.Second)
 		return code
 	}
-	if _, err := manual.Cut(t.Context(), []harness.Link{{From: "db2", To: "db1"}}); err != nil {
+	if _, err := manual.Cut(t.Context(), []control.Link{{From: "db2", To: "db1"}}); err != nil {
 		t.Fatal(err)
 	}
 	if code := put(); code == 200 {

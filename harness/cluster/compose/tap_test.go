@@ -15,9 +15,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/kvdtest"
 )
 
 // listening is a system that keeps the pieces, and holds those that begin with "held".

@@ -8,18 +8,19 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
-var _ harness.Able = Backend{}
+var _ control.Able = Backend{}
 
 const diskCheckTimeout = 20 * time.Second
 
-// Can implements harness.Able.
-func (b Backend) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
+// Can implements control.Able.
+func (b Backend) Can(ctx context.Context, a control.Ability) error { return b.Abilities().Can(ctx, a) }
 
 // Abilities says what clusters with these options can do. If AgentImage is known, the probe for disk faults mounts a simulated disk in a
 // new container.
-func (b Backend) Abilities() harness.Abilities {
+func (b Backend) Abilities() control.Abilities {
 	if b.AgentImage == "" {
 		return b.abilities(nil)
 	}
@@ -27,12 +28,12 @@ func (b Backend) Abilities() harness.Abilities {
 }
 
 // Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
-func (c *Cluster) Abilities() harness.Abilities {
+func (c *Cluster) Abilities() control.Abilities {
 	return Backend{c.options}.abilities(nil)
 }
 
-func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abilities {
-	build, disks := harness.Offer{}, harness.Offer{Probe: probeDisks}
+func (b Backend) abilities(probeDisks func(context.Context) error) control.Abilities {
+	build, disks := control.Offer{}, control.Offer{Probe: probeDisks}
 	if b.OldImage == "" {
 		build.Unset = fmt.Errorf("docker: there is no old build; set Options.OldImage (--image-old): %w", harness.ErrUnsupported)
 	}
@@ -40,10 +41,10 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 		disks.Unset = errNoDisks
 	}
 	table := ContainerAbilities("docker")
-	maps.Copy(table.Offers, map[harness.Ability]harness.Offer{
-		harness.Resize: {}, harness.ChangeBuild: build,
-		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks, harness.FillDisks: disks,
-		harness.StopAtCalls: disks, harness.DamageFiles: disks,
+	maps.Copy(table.Offers, map[control.Ability]control.Offer{
+		control.Resize: {}, control.ChangeBuild: build,
+		control.BreakDisks: disks, control.SimulateDisks: disks, control.DelaySyncs: disks, control.FillDisks: disks,
+		control.StopAtCalls: disks, control.DamageFiles: disks,
 	})
 	return table
 }
@@ -56,11 +57,11 @@ func (b Backend) probeDisks(ctx context.Context) error {
 }
 
 // ContainerAbilities says what the lab can do with containers that it did not create, for example those of a compose project.
-func ContainerAbilities(backend string) harness.Abilities {
-	return harness.Abilities{Backend: backend, Offers: map[harness.Ability]harness.Offer{
-		harness.Kill: {}, harness.KillInSnapshot: {}, harness.Restart: {}, harness.Pause: {}, harness.LimitCPU: {}, harness.LimitMemory: {},
-		harness.CutLinks: {}, harness.DirectLinks: {}, harness.ShapeLinks: {}, harness.MixPackets: {}, harness.BreakLinks: {},
-		harness.SelectPorts: {}, harness.DisturbClients: {}, harness.ChangeNames: {},
-		harness.ChangeClocks: {Probe: canChangeClocks},
+func ContainerAbilities(backend string) control.Abilities {
+	return control.Abilities{Backend: backend, Offers: map[control.Ability]control.Offer{
+		control.Kill: {}, control.KillInSnapshot: {}, control.Restart: {}, control.Pause: {}, control.LimitCPU: {}, control.LimitMemory: {},
+		control.CutLinks: {}, control.DirectLinks: {}, control.ShapeLinks: {}, control.MixPackets: {}, control.BreakLinks: {},
+		control.SelectPorts: {}, control.DisturbClients: {}, control.ChangeNames: {},
+		control.ChangeClocks: {Probe: canChangeClocks},
 	}}
 }

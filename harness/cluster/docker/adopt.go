@@ -18,6 +18,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/suggest"
+	"raftlab/internal/harness/control"
 )
 
 // Docker compose sets these labels on the containers that it creates. All versions of docker compose use the same labels.
@@ -41,7 +42,7 @@ func isReplica(labels map[string]string) bool {
 }
 
 // Adoption selects the containers of a compose project that become nodes. The other containers become services: see
-// harness.Accompanied.
+// control.Accompanied.
 type Adoption struct {
 	Project string
 	// Services are names or patterns such as db*. If a service has several containers, each container is a node, such as
@@ -131,7 +132,7 @@ func (a Adoption) Select(services []string) (map[string]bool, error) {
 		}
 		if !matched && !a.partial {
 			return nil, fmt.Errorf("docker: %w: service %q is not in the compose project%s; %s",
-				harness.ErrOption, pattern, strings.TrimRight(" "+a.Project, " "), suggest.Hint(pattern, services, ""))
+				control.ErrOption, pattern, strings.TrimRight(" "+a.Project, " "), suggest.Hint(pattern, services, ""))
 		}
 	}
 	return chosen, nil
@@ -189,7 +190,7 @@ func (c *Containers) adoptAll(ctx context.Context, a Adoption) error {
 			err = c.adopt(ctx, ids[name], name, a, false)
 		}
 		// Lasting is true for raftlab fault, which has no flag --nodes.
-		if errors.Is(err, harness.ErrOption) && len(a.Services) == 0 && !a.Lasting && !a.Portless {
+		if errors.Is(err, control.ErrOption) && len(a.Services) == 0 && !a.Lasting && !a.Portless {
 			err = fmt.Errorf("%w; if %s is not a node, list the nodes with --nodes", err, name)
 		}
 		if err != nil {
@@ -234,7 +235,7 @@ func (c *Containers) adopt(ctx context.Context, id, name string, a Adoption, isN
 			err = c.engine.checkPublished(found, n.port)
 		}
 		if err != nil && !a.Lasting && !a.Portless {
-			return fmt.Errorf("docker: %s: %w: %w", name, harness.ErrOption, err)
+			return fmt.Errorf("docker: %s: %w: %w", name, control.ErrOption, err)
 		}
 	}
 
@@ -262,15 +263,15 @@ func (c *Containers) adoptService(n *node, found container.InspectResponse, last
 		c.SetAddresses(n.name, addresses)
 		c.services = append(c.services, n.name)
 	case found.State.Running && !found.State.Restarting:
-		c.bystanders[n.name] = harness.Bystander{Why: "it has no network of its own (network_mode)", Ran: true}
+		c.bystanders[n.name] = control.Bystander{Why: "it has no network of its own (network_mode)", Ran: true}
 	default:
-		c.bystanders[n.name] = harness.Bystander{Why: "it did not run when the test began",
+		c.bystanders[n.name] = control.Bystander{Why: "it did not run when the test began",
 			Ran: found.State.Status != container.StateCreated}
 	}
 }
 
 // Bystanders returns the containers of the compose project that had no address when the lab adopted the project, such as finished jobs.
-func (c *Containers) Bystanders() map[string]harness.Bystander { return maps.Clone(c.bystanders) }
+func (c *Containers) Bystanders() map[string]control.Bystander { return maps.Clone(c.bystanders) }
 
 // Services returns the containers of the compose project that are not nodes, but that ran when the lab adopted the project.
 func (c *Containers) Services() []string { return slices.Clone(c.services) }

@@ -11,10 +11,10 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
-var _ harness.Asserter = (*Containers)(nil)
+var _ control.Asserter = (*Containers)(nil)
 
 // assertionsDirectory exists in every container that Cluster creates. The directory is not in the node's volume, because
 // some stores refuse to start in a directory that contains unknown files.
@@ -23,7 +23,7 @@ const assertionsDirectory = "raftlab-assertions/"
 const assertionsPath = "/" + assertionsDirectory + "sdk.jsonl"
 
 // Assertions returns the assertions of all processes that the node has had. In a compose project, the compose file must set the
-// environment variable harness.AssertionsVariable.
+// environment variable control.AssertionsVariable.
 func (c *Containers) Assertions(ctx context.Context, name string) ([]byte, error) {
 	n, err := c.node(name)
 	if err != nil {
@@ -83,14 +83,14 @@ func (e *engine) assertions(ctx context.Context, id string) ([]byte, error) {
 	return lines, err
 }
 
-// assertionsFile returns the file that harness.AssertionsVariable names in the environment of a container, if there is one.
+// assertionsFile returns the file that control.AssertionsVariable names in the environment of a container, if there is one.
 func (e *engine) assertionsFile(ctx context.Context, id string) (path string, err error) {
 	inspected, err := e.api.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 	if err != nil {
 		return "", err
 	}
 	for _, variable := range inspected.Container.Config.Env {
-		if value, found := strings.CutPrefix(variable, harness.AssertionsVariable+"="); found {
+		if value, found := strings.CutPrefix(variable, control.AssertionsVariable+"="); found {
 			path = value
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestAClaimWaitsForAContainerThatTheEngineStillCreates(t *testing.T) {

@@ -11,9 +11,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
+	"raftlab/internal/harness/control"
 )
 
-var _ harness.ClockChanger = (*Containers)(nil)
+var _ control.ClockChanger = (*Containers)(nil)
 
 func canChangeClocks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
@@ -61,10 +62,10 @@ func (c *Containers) processAgent(ctx context.Context, name, target string) (lin
 	return c.engine.agent(id, c.agentPath), err
 }
 
-func (c *Containers) ClockUse(ctx context.Context, name string) (harness.ClockUse, error) {
+func (c *Containers) ClockUse(ctx context.Context, name string) (control.ClockUse, error) {
 	n, err := c.node(name)
 	if err != nil {
-		return harness.ClockUse{}, err
+		return control.ClockUse{}, err
 	}
 	return n.clock.Used(ctx)
 }

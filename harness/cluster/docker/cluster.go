@@ -28,6 +28,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/harness/control"
 )
 
 // Options configure a cluster. A field that is zero has its default value.
@@ -51,7 +52,7 @@ type Options struct {
 	DiskSize   int64
 	FuseDevice string // path on the engine's machine, default /dev/fuse
 	// OldImage, if set, is the image of an older build of the store. The nodes start with this build, so that the lab can
-	// upgrade them during the run: see harness.Upgrader.
+	// upgrade them during the run: see control.Upgrader.
 	OldImage string
 	// If Start fails, it copies the logs of the nodes to the directory Run. Run may be nil.
 	Run *harness.RunDir
@@ -78,7 +79,7 @@ type Backend struct{ Options }
 
 func (b Backend) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
 	if b.Nodes != 0 && b.Nodes != nodes {
-		return nil, fmt.Errorf("%w: docker.Options has %d Nodes, but the test has %d; set only those of the test", harness.ErrOption, b.Nodes, nodes)
+		return nil, fmt.Errorf("%w: docker.Options has %d Nodes, but the test has %d; set only those of the test", control.ErrOption, b.Nodes, nodes)
 	}
 	b.Nodes = nodes
 	b.RunID = cmp.Or(b.RunID, run.ID())
@@ -104,8 +105,8 @@ type Cluster struct {
 var (
 	_ harness.Backend          = Backend{}
 	_ harness.Cluster          = (*Cluster)(nil)
-	_ harness.ResizableCluster = (*Cluster)(nil)
-	_ harness.Upgrader         = (*Cluster)(nil)
+	_ control.ResizableCluster = (*Cluster)(nil)
+	_ control.Upgrader         = (*Cluster)(nil)
 )
 
 const defaultAgentPath = "/raftlab-agent"
@@ -135,7 +136,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		err = c.awaitStrategies(ctx)
 	}
 	if err != nil {
-		return nil, errors.Join(err, o.Run.CollectLogs(ctx, c), c.Close(ctx))
+		return nil, errors.Join(err, control.CollectLogs(ctx, o.Run, c), c.Close(ctx))
 	}
 	return c, nil
 }
@@ -213,7 +214,7 @@ func (c *Cluster) create(ctx context.Context) (err error) {
 		m := c.known[place.Name]
 		spec := c.system.Spec(place, c.Nodes())
 		if c.options.OldImage != "" {
-			m.build = harness.OldBuild
+			m.build = control.OldBuild
 		}
 		creating.Go(func() error { return c.prepare(ctx, m, spec) })
 	}
@@ -345,8 +346,8 @@ func (c *Cluster) Wipe(ctx context.Context, node string) error {
 }
 
 // SetBuild replaces the stopped container of a node by a container that runs the build `b`, with the same volume.
-func (c *Cluster) SetBuild(ctx context.Context, node string, b harness.Build) error {
-	if err := c.Abilities().Can(ctx, harness.ChangeBuild); err != nil {
+func (c *Cluster) SetBuild(ctx context.Context, node string, b control.Build) error {
+	if err := c.Abilities().Can(ctx, control.ChangeBuild); err != nil {
 		return err
 	}
 	m, err := c.ended(ctx, node, "change the build of")
@@ -370,7 +371,7 @@ func (c *Cluster) SetBuild(ctx context.Context, node string, b harness.Build) er
 	return nil
 }
 
-func (c *Cluster) RunningBuild(ctx context.Context, node string) (harness.Build, string, error) {
+func (c *Cluster) RunningBuild(ctx context.Context, node string) (control.Build, string, error) {
 	m, err := c.node(node)
 	if err != nil {
 		return "", "", err

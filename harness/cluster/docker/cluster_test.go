@@ -23,8 +23,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestContainersPassTheConformanceTest(t *testing.T) {
@@ -34,7 +35,7 @@ func TestContainersPassTheConformanceTest(t *testing.T) {
 func TestOneProcessOfTheAgentCutsCountsAndHeals(t *testing.T) {
 	c, _ := startKVD(t, 2)
 	ctx := kvdtest.Deadline(t, time.Minute)
-	cut, err := c.Cut(ctx, []harness.Link{{From: "n1", To: "n2"}})
+	cut, err := c.Cut(ctx, []control.Link{{From: "n1", To: "n2"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +67,7 @@ func TestSweepRemovesTheObjectsOfAKilledLab(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	if _, err := c.Cut(t.Context(), []harness.Link{{From: "n1", To: "n2"}}); err != nil {
+	if _, err := c.Cut(t.Context(), []control.Link{{From: "n1", To: "n2"}}); err != nil {
 		t.Fatal(err)
 	}
 	removed, err := Sweep(t.Context(), id)
@@ -181,7 +182,7 @@ func TestADockerEngineThatDoesNotAnswerIsAnEnvironmentError(t *testing.T) {
 	}
 	defer l.Close()
 	t.Setenv("DOCKER_HOST", "unix://"+socket)
-	if err := Available(t.Context()); !errors.Is(err, ErrUnavailable) || !errors.Is(err, harness.ErrEnvironment) || !strings.Contains(err.Error(), "no answer in time") {
+	if err := Available(t.Context()); !errors.Is(err, ErrUnavailable) || !errors.Is(err, control.ErrEnvironment) || !strings.Contains(err.Error(), "no answer in time") {
 		t.Fatalf("for a silent engine, Available returned %v, want ErrUnavailable and ErrEnvironment", err)
 	}
 }
@@ -362,7 +363,7 @@ func TestOnlyANodeThatReachedItsLimitReportsScarceMemory(t *testing.T) {
 	}
 	ctx := kvdtest.Deadline(t, time.Minute)
 	for now := before; now.Scarce == 0 && now.Killed.IsZero(); {
-		for _, node := range harness.Names(c) {
+		for _, node := range control.Names(c) {
 			kvdtest.Call(t, c, node, "PUT", "/k", strings.Repeat("x", 256<<10), time.Second)
 		}
 		if now, err = c.Memory(ctx, "n1"); err != nil {

@@ -23,6 +23,7 @@ import (
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/diskfault"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/mask"
 )
 
@@ -44,7 +45,7 @@ type Containers struct {
 	// recordKills means that the user has started the containers, so Kill must call recordKill.
 	recordKills bool
 	services    []string // adopted containers that are not nodes
-	bystanders  map[string]harness.Bystander
+	bystanders  map[string]control.Bystander
 	disks       disks
 	agentFile   agentFile
 
@@ -83,23 +84,23 @@ type node struct {
 	created *testcontainers.DockerContainer
 	spec    harness.Spec
 	volume  string
-	build   harness.Build
+	build   control.Build
 }
 
 var (
-	_ harness.Killer = (*Containers)(nil)
-	_ harness.Pauser = (*Containers)(nil)
+	_ control.Killer = (*Containers)(nil)
+	_ control.Pauser = (*Containers)(nil)
 	_ links.Engine   = (*Containers)(nil)
 
-	_ harness.Accompanied = (*Containers)(nil)
-	_ harness.Attended    = (*Containers)(nil)
+	_ control.Accompanied = (*Containers)(nil)
+	_ control.Attended    = (*Containers)(nil)
 )
 
 func (c *Containers) init(e *engine, runID, agentImage, agentPath string) {
 	c.engine, c.runID, c.agentImage, c.agentPath = e, runID, agentImage, agentPath
 	c.owner = scratch.Owner()
 	c.known = map[string]*node{}
-	c.bystanders = map[string]harness.Bystander{}
+	c.bystanders = map[string]control.Bystander{}
 	c.Network = links.New(c)
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/testcontainers/testcontainers-go"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // With returns the backend with options of testcontainers for each node, such as WithFiles, WithEnv and WithWaitStrategy:
@@ -53,7 +54,7 @@ var openFields = []string{
 }
 
 func refuseOption(format string, args ...any) error {
-	return fmt.Errorf("%w: an option of testcontainers %s", harness.ErrOption, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: an option of testcontainers %s", control.ErrOption, fmt.Sprintf(format, args...))
 }
 
 // customized returns what the system and the user's options want for a node.
@@ -61,7 +62,7 @@ func (o Options) customized(spec harness.Spec) (testcontainers.GenericContainerR
 	plain := testcontainers.GenericContainerRequest{Started: true}
 	plain.Image = spec.Image
 	plain.Cmd = spec.Args
-	plain.Env = map[string]string{harness.AssertionsVariable: assertionsPath}
+	plain.Env = map[string]string{control.AssertionsVariable: assertionsPath}
 	for _, pair := range spec.Env {
 		name, value, _ := strings.Cut(pair, "=")
 		plain.Env[name] = value
@@ -241,7 +242,7 @@ func (c *Cluster) awaitStrategies(ctx context.Context) error {
 	c.options.customizers.waiting.Lock()
 	defer c.options.customizers.waiting.Unlock()
 
-	for _, name := range harness.Names(c) {
+	for _, name := range control.Names(c) {
 		m, err := c.node(name)
 		if err != nil {
 			return err

@@ -18,7 +18,8 @@ import (
 	"github.com/testcontainers/testcontainers-go/wait"
 
 	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestTheOptionsOfTestcontainersReachEachNode(t *testing.T) {
@@ -103,7 +104,7 @@ func TestAWaitStrategyThatIsNeverMetFailsTheStart(t *testing.T) {
 func TestAModifierMayNotLetTheEngineRestartANode(t *testing.T) {
 	err := startError(t, testcontainers.WithHostConfigModifier(func(hc *container.HostConfig) { hc.RestartPolicy.Name = "always" }))
 
-	if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "RestartPolicy") {
+	if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "RestartPolicy") {
 		t.Errorf("Start returned %v, want a refusal of RestartPolicy", err)
 	}
 }
@@ -128,7 +129,7 @@ func TestAnOptionThatWouldBeLostIsRefusedByName(t *testing.T) {
 	} {
 		_, err := Backend{Options{Data: "/data", Disks: true}}.With(option).customized(spec)
 
-		if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), want) {
+		if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want a refusal with %q", err, want)
 		}
 	}
@@ -137,7 +138,7 @@ func TestAnOptionThatWouldBeLostIsRefusedByName(t *testing.T) {
 func TestTheNumberOfNodesInTheOptionsIsNotOverwritten(t *testing.T) {
 	_, err := Backend{Options{Nodes: 3}}.Start(t.Context(), kvdtest.New(image, ""), 5, nil)
 
-	if !errors.Is(err, harness.ErrOption) {
+	if !errors.Is(err, control.ErrOption) {
 		t.Errorf("Start returned %v, want a refusal", err)
 	}
 }

@@ -22,11 +22,12 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/harness/control"
 )
 
 var (
-	_ harness.CallStopper = (*Cluster)(nil)
-	_ harness.FileDamager = (*Cluster)(nil)
+	_ control.CallStopper = (*Cluster)(nil)
+	_ control.FileDamager = (*Cluster)(nil)
 )
 
 // These paths exist in the container of a node with a simulated disk.
@@ -170,8 +171,8 @@ func (e *engine) give(ctx context.Context, id, directory string, files ...file) 
 
 var errNoDisks = fmt.Errorf("docker: the nodes have no simulated disks, because Options.Disks is not set: %w", harness.ErrUnsupported)
 
-func (c *Containers) SetDisk(ctx context.Context, node string, d harness.Disk) error {
-	heals := d == harness.Disk{}
+func (c *Containers) SetDisk(ctx context.Context, node string, d control.Disk) error {
+	heals := d == control.Disk{}
 	if !heals {
 		err := c.suspendPolicy(ctx, node)
 		if err != nil {
@@ -186,11 +187,11 @@ func (c *Containers) SetDisk(ctx context.Context, node string, d harness.Disk) e
 	return errors.Join(err, c.restorePolicy(ctx, node))
 }
 
-func (c *Containers) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {
+func (c *Containers) CutPower(ctx context.Context, nodes []string, cut control.PowerCut) error {
 	return c.endOnDisk(ctx, nodes, diskfault.Request{Cut: &cut})
 }
 
-func (c *Containers) StopAtCall(ctx context.Context, nodes []string, call diskfault.Call, cut harness.PowerCut) error {
+func (c *Containers) StopAtCall(ctx context.Context, nodes []string, call diskfault.Call, cut control.PowerCut) error {
 	return c.endOnDisk(ctx, nodes, diskfault.Request{Cut: &cut, At: &call})
 }
 
@@ -238,7 +239,7 @@ func (c *Containers) endOnDisk(ctx context.Context, nodes []string, q diskfault.
 
 	var mu sync.Mutex
 	open := map[string]*links.Session{}
-	err = harness.Parallel(nodes, func(node string) error {
+	err = control.Parallel(nodes, func(node string) error {
 		s, _, err := c.openDisk(ctx, node, diskfault.Request{}) // shows that a kept session still works
 		mu.Lock()
 		defer mu.Unlock()
@@ -253,7 +254,7 @@ func (c *Containers) endOnDisk(ctx context.Context, nodes []string, q diskfault.
 		}
 		return err
 	}
-	return harness.Parallel(nodes, func(node string) error { return c.cutPower(ctx, node, open[node], question) })
+	return control.Parallel(nodes, func(node string) error { return c.cutPower(ctx, node, open[node], question) })
 }
 
 func (c *Containers) cutPower(ctx context.Context, node string, s *links.Session, question []byte) error {
@@ -275,24 +276,24 @@ func (c *Containers) cutPower(ctx context.Context, node string, s *links.Session
 
 // DiskCounters requests the counters from the simulated disk. If the container does not run, DiskCounters reads the saved
 // counters.
-func (c *Containers) DiskCounters(ctx context.Context, node string) (harness.DiskCounters, error) {
+func (c *Containers) DiskCounters(ctx context.Context, node string) (control.DiskCounters, error) {
 	probe, err := c.Probe(ctx, node)
 	if err != nil {
-		return harness.DiskCounters{}, err
+		return control.DiskCounters{}, err
 	}
 	if probe.State != harness.Exited {
 		return c.askDisk(ctx, node, diskfault.Request{})
 	}
 	m, err := c.node(node)
 	if err != nil {
-		return harness.DiskCounters{}, err
+		return control.DiskCounters{}, err
 	}
 	saved, err := c.engine.readFile(ctx, m.id(), path.Join(diskBack, diskfault.Saved))
 	if errdefs.IsNotFound(err) {
-		return harness.DiskCounters{}, nil
+		return control.DiskCounters{}, nil
 	}
 	if err != nil {
-		return harness.DiskCounters{}, fmt.Errorf("docker: read the saved disk counters of %s: %w", node, err)
+		return control.DiskCounters{}, fmt.Errorf("docker: read the saved disk counters of %s: %w", node, err)
 	}
 	return diskfault.ReadSaved(bytes.NewReader(saved))
 }

@@ -15,8 +15,10 @@ import (
 	"github.com/moby/moby/client"
 
 	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/harness/polling"
 )
 
 func needDisks(t *testing.T) {
@@ -49,13 +51,13 @@ func TestANodeOnASimulatedDiskRunsAsTheUserOfItsImage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := harness.AwaitReady(kvdtest.Deadline(t, 10*time.Second), c, system, added.Name); err != nil {
+	if err := polling.AwaitReady(kvdtest.Deadline(t, 10*time.Second), c, system, added.Name); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.DiskCounters(t.Context(), added.Name); err != nil {
 		t.Error(err)
 	}
-	if err := c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Keep: "all"}); err != nil {
+	if err := c.CutPower(t.Context(), []string{"n1"}, control.PowerCut{Keep: "all"}); err != nil {
 		t.Fatal(err)
 	}
 	m, err := c.node("n1")
@@ -77,7 +79,7 @@ func TestANodeOnASimulatedDiskRunsAsTheUserOfItsImage(t *testing.T) {
 	if err := c.Start(t.Context(), "n1"); err != nil {
 		t.Fatal(err)
 	}
-	if err := harness.AwaitReady(kvdtest.Deadline(t, 10*time.Second), c, system); err != nil {
+	if err := polling.AwaitReady(kvdtest.Deadline(t, 10*time.Second), c, system); err != nil {
 		t.Fatal(err)
 	}
 	if counted, err := c.DiskCounters(t.Context(), "n1"); err != nil || counted.Cuts != 0 {
@@ -88,7 +90,7 @@ func TestANodeOnASimulatedDiskRunsAsTheUserOfItsImage(t *testing.T) {
 func TestDiskFaultsAreRefusedWithoutSimulatedDisks(t *testing.T) {
 	c, _ := startKVD(t, 1)
 	for _, err := range []error{
-		c.Abilities().Can(t.Context(), harness.BreakDisks), c.SetDisk(t.Context(), "n1", harness.Disk{Full: true}), c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Keep: "none"}),
+		c.Abilities().Can(t.Context(), control.BreakDisks), c.SetDisk(t.Context(), "n1", control.Disk{Full: true}), c.CutPower(t.Context(), []string{"n1"}, control.PowerCut{Keep: "none"}),
 	} {
 		if !errors.Is(err, harness.ErrUnsupported) {
 			t.Errorf("without simulated disks, a disk fault returned %v, want ErrUnsupported", err)
@@ -138,7 +140,7 @@ func TestADiskWithASizeLimitCanBeFilledAndKeepsItsFiles(t *testing.T) {
 		if err := c.Start(t.Context(), "n1"); err != nil {
 			t.Fatal(err)
 		}
-		if err := harness.AwaitReady(kvdtest.Deadline(t, 10*time.Second), c, system); err != nil {
+		if err := polling.AwaitReady(kvdtest.Deadline(t, 10*time.Second), c, system); err != nil {
 			t.Fatal(err)
 		}
 		if code, body := kvdtest.Call(t, c, "n1", "GET", "/k", "", 5*time.Second); code != 200 || body != "v" {
@@ -152,7 +154,7 @@ func TestADiskWithASizeLimitCanBeFilledAndKeepsItsFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	again()
-	if err := c.SetDisk(t.Context(), "n1", harness.Disk{Filled: true}); err != nil {
+	if err := c.SetDisk(t.Context(), "n1", control.Disk{Filled: true}); err != nil {
 		t.Fatal(err)
 	}
 	if counted, err := c.DiskCounters(t.Context(), "n1"); err != nil || counted.Room != 0 {

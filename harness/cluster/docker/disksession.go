@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"path"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/harness/control"
 )
 
 // openDisk sends a request to the simulated disk of a node, and returns the reply with the session, which the caller must end or
@@ -39,7 +39,7 @@ func (c *Containers) openDisk(ctx context.Context, node string, q diskfault.Requ
 	return s, reply, nil
 }
 
-func (c *Containers) askDisk(ctx context.Context, node string, q diskfault.Request) (harness.DiskCounters, error) {
+func (c *Containers) askDisk(ctx context.Context, node string, q diskfault.Request) (control.DiskCounters, error) {
 	s, reply, err := c.openDisk(ctx, node, q)
 	if err != nil {
 		return reply.Counters, err

@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // This file adds a second container to a service of a running copy.
@@ -48,7 +48,7 @@ func (in *inside) Double(ctx context.Context, name string) (containers.Double, e
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.known[double.Name] = &node{name: double.Name, container: id}
-	c.bystanders[double.Name] = harness.Bystander{Why: containers.WhyDouble, Ran: true}
+	c.bystanders[double.Name] = control.Bystander{Why: containers.WhyDouble, Ran: true}
 	return double, nil
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestTheAddressOfAStoppedDoubleIsNotFree(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // ErrUnavailable means that no Docker engine answered, or that its API is too old.
@@ -168,7 +169,7 @@ func connect(ctx context.Context) (*engine, error) {
 		failed.add(at, err)
 	}
 	if failed.slow {
-		return nil, fmt.Errorf("%w: %w", failed, harness.ErrEnvironment)
+		return nil, fmt.Errorf("%w: %w", failed, control.ErrEnvironment)
 	}
 	return nil, failed
 }
@@ -282,10 +283,10 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// late wraps harness.ErrEnvironment around the error of an engine that did not answer in time.
+// late wraps control.ErrEnvironment around the error of an engine that did not answer in time.
 func late(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || client.IsErrConnectionFailed(err) {
-		return fmt.Errorf("%w: %w", harness.ErrEnvironment, err)
+		return fmt.Errorf("%w: %w", control.ErrEnvironment, err)
 	}
 	return err
 }

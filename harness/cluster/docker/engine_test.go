@@ -15,7 +15,7 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestARequestAfterCloseLeavesNoConnection(t *testing.T) {

@@ -12,10 +12,11 @@ import (
 	"github.com/moby/moby/client"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/mask"
 )
 
-var _ harness.Executor = (*Containers)(nil)
+var _ control.Executor = (*Containers)(nil)
 
 // Execute runs a program in the container of a node, as `docker exec` does. The engine has no call that ends such a program, so it may
 // outlast ctx.

@@ -14,8 +14,8 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/projectcopy"
 )
 
@@ -85,7 +85,7 @@ func (c *Containers) createReader(ctx context.Context, wanted containers.Copy) (
 	}
 	source, err := paths.OnEngine(wanted.Dir)
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", harness.ErrOption, err)
+		return "", fmt.Errorf("%w: %w", control.ErrOption, err)
 	}
 
 	mounts := []mount.Mount{{Type: mount.TypeBind, Source: source, Target: copyPlace, ReadOnly: true}}
@@ -123,7 +123,7 @@ func (c *Containers) fill(ctx context.Context, wanted containers.Copy, into stri
 	_, err = c.engine.api.CopyToContainer(ctx, to, client.CopyToContainerOptions{DestinationPath: into, Content: content})
 	if content.N == 0 { // the engine may accept an archive that ends between two files
 		tooLarge := projectcopy.TooLarge(projectcopy.Folder{Path: wanted.Dir, Size: wanted.SizeMax}, wanted.SizeMax)
-		return fmt.Errorf("%w: %w", harness.ErrOption, tooLarge)
+		return fmt.Errorf("%w: %w", control.ErrOption, tooLarge)
 	}
 	return err
 }

@@ -19,9 +19,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
+	"raftlab/internal/harness/control"
 )
 
-var _ harness.Limiter = (*Containers)(nil)
+var _ control.Limiter = (*Containers)(nil)
 
 // period is the CPU period (`docker run --cpu-period`) of containers that the lab has limited, in microseconds. It differs from
 // the default of 100 000, so that a later lab process recognizes the limits of a killed lab.
@@ -179,7 +180,7 @@ func (c *Containers) limitReached(ctx context.Context, n *node, started string) 
 
 // Memory returns values from the control group of the container. Scarce is the number of times that the present process of the node
 // has reached the limit.
-func (c *Containers) Memory(ctx context.Context, name string) (m harness.Memory, err error) {
+func (c *Containers) Memory(ctx context.Context, name string) (m control.Memory, err error) {
 	n, err := c.node(name)
 	if err != nil {
 		return m, err

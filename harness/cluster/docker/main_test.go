@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/client"
 	"go.uber.org/goleak"
 
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/kvdtest"
 )
 
 // image contains the agent and kvd, a key-value store for tests. TestMain creates and removes this image. If the tests cannot use

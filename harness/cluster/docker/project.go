@@ -10,7 +10,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // checkNetwork returns an error if the container has no network of its own. The lab could then not cut its links: a packet filter rule
@@ -19,7 +19,7 @@ func checkNetwork(found container.InspectResponse) error {
 	if found.HostConfig.NetworkMode.IsHost() {
 		return fmt.Errorf("%w: it uses the network of the host, so the lab cannot cut its links; "+
 			"remove `network_mode: host` from the compose file, or override it in another file (--compose a.yml,b.yml)",
-			harness.ErrOption)
+			control.ErrOption)
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func ProjectServices(ctx context.Context, project string) ([]string, error) {
 }
 
 func missing(project string) error {
-	return fmt.Errorf("docker: %w: the compose project %q %w; start it with docker compose up", harness.ErrOption, project, ErrNoContainers)
+	return fmt.Errorf("docker: %w: the compose project %q %w; start it with docker compose up", control.ErrOption, project, ErrNoContainers)
 }
 
 // Projects returns the names of the compose projects with a container whose image name begins with imagePrefix.

@@ -19,6 +19,7 @@ import (
 	"github.com/testcontainers/testcontainers-go"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Prepare pulls the missing images and compiles the agent, as Start does too. chaos.Test calls it first, so that its StartTimeout need not
@@ -69,7 +70,7 @@ func (e *engine) obtainImage(ctx context.Context, name string, how testcontainer
 		remote, err = reference.ParseNormalizedNamed(path.Join(hubPrefix, name))
 	}
 	if err != nil {
-		return "", fmt.Errorf("%w: the image %q: %w", harness.ErrOption, name, err)
+		return "", fmt.Errorf("%w: the image %q: %w", control.ErrOption, name, err)
 	}
 
 	remoteName := reference.FamiliarString(remote)

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestAContainerOfThisEngineAnswers(t *testing.T) {

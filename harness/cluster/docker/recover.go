@@ -14,6 +14,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/control"
 )
 
 // Recover removes every packet filter rule and every limit of the lab, and resumes nodes and services that are paused. It starts those
@@ -66,7 +67,7 @@ func Record(ctx context.Context, a Adoption) error {
 	return err
 }
 
-// CheckUnused returns an error that wraps harness.ErrInUse if a run other than runID may still be testing the compose project.
+// CheckUnused returns an error that wraps control.ErrInUse if a run other than runID may still be testing the compose project.
 func CheckUnused(ctx context.Context, project, runID string) error {
 	_, err := withEngine(ctx, func(e *engine) (any, error) { return nil, e.checkUnused(ctx, project, runID) })
 	return err
@@ -79,7 +80,7 @@ func (e *engine) checkUnused(ctx context.Context, project, runID string) error {
 	}
 	for _, v := range records.Items {
 		if run, owner := v.Labels[labelRun], v.Labels[labelOwner]; run != runID && !scratch.Ended(owner) {
-			return fmt.Errorf("docker: compose project %s: %w: %s", project, harness.ErrInUse, advice(run, owner))
+			return fmt.Errorf("docker: compose project %s: %w: %s", project, control.ErrInUse, advice(run, owner))
 		}
 	}
 	return nil

@@ -9,13 +9,13 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/testcontainers/testcontainers-go"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // request returns what testcontainers must create for a node: the wishes of the system and of the user, and then the needs of the lab.
 func (c *Cluster) request(ctx context.Context, m *node) (r testcontainers.GenericContainerRequest, err error) {
 	spec := m.spec
-	if m.build == harness.OldBuild {
+	if m.build == control.OldBuild {
 		spec.Image = c.options.OldImage
 	}
 	r, err = c.options.customized(spec)
@@ -85,7 +85,7 @@ func (e *engine) bindings(ports []string) (network.PortMap, error) {
 	for _, text := range ports {
 		all, err := network.ParsePortRange(text)
 		if err != nil {
-			return nil, fmt.Errorf("%w: the port %q: %w", harness.ErrOption, text, err)
+			return nil, fmt.Errorf("%w: the port %q: %w", control.ErrOption, text, err)
 		}
 		for port := range all.All() {
 			bindings[port] = []network.PortBinding{e.binding()}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // This file runs checks through residents. A resident is a process of `agent execute` that stays in the container of a service, because a
@@ -51,7 +51,7 @@ type residents struct {
 // its timeout.
 func (c *Containers) PrepareChecks(ctx context.Context) {
 	in := &inside{c: c}
-	_ = harness.Parallel(in.Names(), func(name string) error { // a check reports an engine that fails
+	_ = control.Parallel(in.Names(), func(name string) error { // a check reports an engine that fails
 		found, err := in.inspect(ctx, name)
 		if err == nil && hasHealthCheck(found) {
 			c.installResident(ctx, name, found)

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestTheSocketsOfAContainerAreThoseOfItsLatestStart(t *testing.T) {

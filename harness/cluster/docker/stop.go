@@ -11,14 +11,14 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
-var _ harness.Stopper = (*Containers)(nil)
+var _ control.Stopper = (*Containers)(nil)
 
 // StopRule returns what `docker stop` does: the STOPSIGNAL of the image or stop_signal, and then SIGKILL after stop_grace_period.
-func (c *Containers) StopRule(ctx context.Context, name string) (rule harness.StopRule, err error) {
+func (c *Containers) StopRule(ctx context.Context, name string) (rule control.StopRule, err error) {
 	n, err := c.node(name)
 	if err != nil {
 		return rule, err

@@ -15,6 +15,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -32,7 +33,7 @@ type Witness interface {
 
 // AwaitReady is cluster.AwaitReady, but it starts the nodes that fail again, as long as a node runs that they could join.
 func AwaitReady(ctx context.Context, c harness.Cluster, system harness.System) error {
-	if adopted, is := c.(harness.Adopter); is && !adopted.Started() { // the user may have stopped a node
+	if adopted, is := c.(control.Adopter); is && !adopted.Started() { // the user may have stopped a node
 		return cluster.AwaitReady(ctx, c, system)
 	}
 
@@ -92,7 +93,7 @@ type failure struct {
 
 // failures leaves out a job that has done its work, and a node that the backend cannot ask.
 func failures(ctx context.Context, c harness.Cluster) (failed []failure) {
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		probe, err := c.Probe(ctx, node)
 		if err != nil || probe.State != harness.Exited {
 			continue

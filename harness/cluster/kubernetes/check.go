@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Every run needs these permissions in the namespace. Each permission is a verb and a resource. The role in role.yaml grants
@@ -19,12 +20,12 @@ var permissions = []string{
 
 // Only some faults need these permissions. Machines (Kubernetes nodes) belong to no namespace, so only a ClusterRole can grant
 // the permissions for them.
-var further = map[harness.Ability][]string{
-	harness.Kill:       {"patch pods", "delete pods"},
-	harness.BreakDisks: {"patch pods", "delete pods"},
-	harness.Drain:      {"create pods/eviction", "update configmaps", "get nodes", "patch nodes"},
-	harness.PowerOff:   {"update configmaps"},
-	harness.Resize: {"patch pods", "delete pods", "get persistentvolumeclaims", "delete persistentvolumeclaims",
+var further = map[control.Ability][]string{
+	control.Kill:       {"patch pods", "delete pods"},
+	control.BreakDisks: {"patch pods", "delete pods"},
+	control.Drain:      {"create pods/eviction", "update configmaps", "get nodes", "patch nodes"},
+	control.PowerOff:   {"update configmaps"},
+	control.Resize: {"patch pods", "delete pods", "get persistentvolumeclaims", "delete persistentvolumeclaims",
 		"get statefulsets/scale", "patch statefulsets/scale", "update configmaps"},
 }
 
@@ -43,7 +44,7 @@ func (c *Cluster) check(ctx context.Context) error {
 }
 
 func (k kubectl) may(ctx context.Context, permissions []string) error {
-	return harness.Parallel(permissions, func(permission string) error {
+	return control.Parallel(permissions, func(permission string) error {
 		verb, resource, _ := strings.Cut(permission, " ")
 		resource, subresource, _ := strings.Cut(resource, "/")
 		answer, err := k.run(ctx, nil, "auth", "can-i", verb, resource, "--subresource", subresource)

@@ -23,6 +23,8 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/cluster/proxy"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 )
 
 // Options select the pods that become nodes.
@@ -53,7 +55,7 @@ func (b Backend) Start(ctx context.Context, system harness.System, _ int, run *h
 	var unread error
 	b.RunID = cmp.Or(b.RunID, run.ID())
 	if b.Failed == nil {
-		b.Failed = func(c harness.Cluster) { unread = run.CollectLogs(ctx, c) }
+		b.Failed = func(c harness.Cluster) { unread = control.CollectLogs(ctx, run, c) }
 	}
 	c, err := Start(ctx, system, b.Options)
 	if err != nil {
@@ -83,22 +85,22 @@ type Cluster struct {
 	notes  map[string]string // data of the run's ConfigMap
 
 	asking sync.Once
-	able   harness.Able // the answers of Can; set by the first call
+	able   control.Able // the answers of Can; set by the first call
 }
 
 var (
-	_ harness.Able             = Backend{}
+	_ control.Able             = Backend{}
 	_ harness.Cluster          = (*Cluster)(nil)
-	_ harness.Declarer         = (*Cluster)(nil)
-	_ harness.Restarter        = (*Cluster)(nil)
-	_ harness.Killer           = (*Cluster)(nil)
-	_ harness.Pauser           = (*Cluster)(nil)
-	_ harness.Machines         = (*Cluster)(nil)
-	_ harness.Replacer         = (*Cluster)(nil)
-	_ harness.Forwarder        = (*Cluster)(nil)
-	_ harness.ClockChanger     = (*Cluster)(nil)
-	_ harness.Disker           = (*Cluster)(nil)
-	_ harness.ResizableCluster = (*Cluster)(nil)
+	_ control.Declarer         = (*Cluster)(nil)
+	_ control.Restarter        = (*Cluster)(nil)
+	_ control.Killer           = (*Cluster)(nil)
+	_ control.Pauser           = (*Cluster)(nil)
+	_ control.Machines         = (*Cluster)(nil)
+	_ control.Replacer         = (*Cluster)(nil)
+	_ control.Forwarder        = (*Cluster)(nil)
+	_ control.ClockChanger     = (*Cluster)(nil)
+	_ control.Disker           = (*Cluster)(nil)
+	_ control.ResizableCluster = (*Cluster)(nil)
 	_ links.Engine             = (*Cluster)(nil)
 )
 
@@ -122,7 +124,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		return nil, err
 	}
 
-	names := harness.Names(c)
+	names := control.Names(c)
 	if len(names) == 0 {
 		err = fmt.Errorf("kubernetes: no pod in namespace %s has the labels %s; "+
 			"kubectl get pods --all-namespaces --show-labels lists all pods", c.kubectl.namespace, o.Selector)
@@ -142,14 +144,14 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 	}
 	// The first agent starts alone. If its image cannot be pulled, there is one error message, and not one for each pod.
 	if err = prepare(names[0]); err == nil {
-		err = harness.Parallel(names[1:], prepare)
+		err = control.Parallel(names[1:], prepare)
 	}
 
 	c.direct = c.kubectl.inPod || c.reachable()
 	if err == nil {
 		// The pods ran before the lab connected to them. If they do not answer now, the port is usually wrong.
 		ready, cancel := context.WithTimeout(ctx, readyTimeout)
-		if err = harness.AwaitReady(ready, c, system); err != nil {
+		if err = polling.AwaitReady(ready, c, system); err != nil {
 			err = fmt.Errorf("%w; the lab connected to port %d of %s; if this is not the port for clients, set --port",
 				err, c.nodes[names[0]].port, names[0])
 		}

@@ -12,6 +12,8 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 )
 
 // These tests need a Kubernetes cluster: make test-kubernetes.
@@ -179,15 +181,15 @@ func awaitReady(t *testing.T, c *Cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	must(t, harness.AwaitReady(ctx, c, raftkv.New(raftkv.Options{})))
+	must(t, polling.AwaitReady(ctx, c, raftkv.New(raftkv.Options{})))
 }
 
 // isolate cuts all links of raftd-0.
-func isolate(t *testing.T, c *Cluster) (harness.Cut, int) {
+func isolate(t *testing.T, c *Cluster) (control.Cut, int) {
 	t.Helper()
-	var links []harness.Link
+	var links []control.Link
 	for _, other := range []string{"raftd-1", "raftd-2"} {
-		links = append(links, harness.Link{From: "raftd-0", To: other}, harness.Link{From: other, To: "raftd-0"})
+		links = append(links, control.Link{From: "raftd-0", To: other}, control.Link{From: other, To: "raftd-0"})
 	}
 	cut, err := c.Cut(t.Context(), links)
 	must(t, err)
@@ -217,7 +219,7 @@ func healWhileDown(t *testing.T, c *Cluster) {
 	awaitReady(t, c)
 }
 
-func sum(dropped map[harness.Link]uint64) (total uint64) {
+func sum(dropped map[control.Link]uint64) (total uint64) {
 	for _, packets := range dropped {
 		total += packets
 	}
@@ -240,7 +242,7 @@ func cleanHeals(t *testing.T, c *Cluster) {
 	if text := kubectlOrFail(t, "", "get", "node", machine); strings.Contains(text, "SchedulingDisabled") {
 		t.Errorf("the machine is still cordoned: %s", text)
 	}
-	for _, name := range harness.Names(c) {
+	for _, name := range control.Names(c) {
 		for c.probeOrFail(t, name).State == harness.Exited {
 			awaitChange(t, c)
 		}

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"sync"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 	"raftlab/harness/diskfault"
+	"raftlab/internal/harness/control"
 )
 
 // disk injects faults into the disk calls of a node. The agent intercepts the calls with ptrace, because the pods have no simulated
@@ -15,30 +15,30 @@ import (
 type disk struct {
 	mu      sync.Mutex
 	session *links.Session       // nil if no fault is in force
-	before  harness.DiskCounters // counters of earlier sessions
-	now     harness.DiskCounters // sum of `before` and the latest counters of this session
+	before  control.DiskCounters // counters of earlier sessions
+	now     control.DiskCounters // sum of `before` and the latest counters of this session
 }
 
 // CutPower always returns an error, because the pods have no simulated disks.
-func (c *Cluster) CutPower(ctx context.Context, _ []string, _ harness.PowerCut) error {
-	return c.Abilities().Can(ctx, harness.SimulateDisks)
+func (c *Cluster) CutPower(ctx context.Context, _ []string, _ control.PowerCut) error {
+	return c.Abilities().Can(ctx, control.SimulateDisks)
 }
 
 // If system calls of the node must fail, SetDisk returns after the first of them has failed. The node may then end. The kubelet then
 // restarts the container, and the new process has a disk without faults.
-func (c *Cluster) SetDisk(ctx context.Context, name string, faults harness.Disk) error {
+func (c *Cluster) SetDisk(ctx context.Context, name string, faults control.Disk) error {
 	n, err := c.node(name)
 	if err != nil {
 		return err
 	}
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()
-	if n.disk.session == nil && faults != (harness.Disk{}) {
+	if n.disk.session == nil && faults != (control.Disk{}) {
 		if n.disk.session, err = n.agent.Converse(ctx, "trace", n.containerID()); err != nil {
 			return err
 		}
 	}
-	if err := n.disk.ask(ctx, diskfault.Request{Set: &faults}); err != nil || faults != (harness.Disk{}) || n.disk.session == nil {
+	if err := n.disk.ask(ctx, diskfault.Request{Set: &faults}); err != nil || faults != (control.Disk{}) || n.disk.session == nil {
 		return err
 	}
 	err = n.disk.session.End(ctx)
@@ -53,10 +53,10 @@ func (d *disk) forget() {
 }
 
 // DiskCounters returns the last known counters if the node has ended, because the agent has then ended too.
-func (c *Cluster) DiskCounters(ctx context.Context, name string) (harness.DiskCounters, error) {
+func (c *Cluster) DiskCounters(ctx context.Context, name string) (control.DiskCounters, error) {
 	n, err := c.node(name)
 	if err != nil {
-		return harness.DiskCounters{}, err
+		return control.DiskCounters{}, err
 	}
 	n.disk.mu.Lock()
 	defer n.disk.mu.Unlock()

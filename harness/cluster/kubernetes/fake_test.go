@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/scratch"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 )
 
 // fake is a shell script that replaces kubectl. fake prints the files that a test has prepared. It appends its arguments to the
@@ -137,21 +138,21 @@ func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
 	testenv.Slow(t)
 	inMemory := strings.Replace(pods, `"subdomain"`, `"volumes": [{"emptyDir": {}}], "subdomain"`, 1)
 	for name, c := range map[string]struct {
-		ability          harness.Ability
+		ability          control.Ability
 		file, text, says string
 	}{
-		"delete a pod":        {harness.Kill, "forbidden", "delete pods", "you have no permission to delete pods in namespace shop"},
-		"evict a pod":         {harness.Drain, "forbidden", "create pods --subresource eviction", "you have no permission to create pods/eviction"},
-		"cordon a machine":    {harness.Drain, "forbidden", "patch nodes", "you have no permission to patch nodes"},
-		"data in an emptyDir": {harness.Kill, "pods", inMemory, "delete pod db-0 and its data"},
-		"turn off a machine":  {harness.PowerOff, "pods", pods, "--power-off and --power-on"},
-		"delete a volume":     {harness.Resize, "forbidden", "delete persistentvolumeclaims", "no permission to delete persistentvolumeclaims"},
-		"scale":               {harness.Resize, "forbidden", "patch statefulsets --subresource scale", "no permission to patch statefulsets/scale"},
-		"wipe without volume": {harness.Resize, "pods", pods, "db-0 has no PersistentVolumeClaim"},
-		"shared volume":       {harness.Resize, "pods", withClaim("shared"), "other pods may also use its PersistentVolumeClaim shared"},
-		"no consent":          {harness.Resize, "pods", withClaim("data-db-0"), "set --delete-volumes"},
-		"clock on arm64":      {harness.ChangeClocks, "platform", "linux/arm64", "only on amd64 processors"},
-		"fill a disk":         {harness.SimulateDisks, "pods", pods, "needs a simulated disk"},
+		"delete a pod":        {control.Kill, "forbidden", "delete pods", "you have no permission to delete pods in namespace shop"},
+		"evict a pod":         {control.Drain, "forbidden", "create pods --subresource eviction", "you have no permission to create pods/eviction"},
+		"cordon a machine":    {control.Drain, "forbidden", "patch nodes", "you have no permission to patch nodes"},
+		"data in an emptyDir": {control.Kill, "pods", inMemory, "delete pod db-0 and its data"},
+		"turn off a machine":  {control.PowerOff, "pods", pods, "--power-off and --power-on"},
+		"delete a volume":     {control.Resize, "forbidden", "delete persistentvolumeclaims", "no permission to delete persistentvolumeclaims"},
+		"scale":               {control.Resize, "forbidden", "patch statefulsets --subresource scale", "no permission to patch statefulsets/scale"},
+		"wipe without volume": {control.Resize, "pods", pods, "db-0 has no PersistentVolumeClaim"},
+		"shared volume":       {control.Resize, "pods", withClaim("shared"), "other pods may also use its PersistentVolumeClaim shared"},
+		"no consent":          {control.Resize, "pods", withClaim("data-db-0"), "set --delete-volumes"},
+		"clock on arm64":      {control.ChangeClocks, "platform", "linux/arm64", "only on amd64 processors"},
+		"fill a disk":         {control.SimulateDisks, "pods", pods, "needs a simulated disk"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			calls := fakeKubectl(t, map[string]string{c.file: c.text})
@@ -159,7 +160,7 @@ func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
 			if !errors.Is(err, harness.ErrUnsupported) || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("Can returned %v, want ErrUnsupported with %q", err, c.says)
 			}
-			if c.ability == harness.PowerOff || c.ability == harness.SimulateDisks || name == "no consent" {
+			if c.ability == control.PowerOff || c.ability == control.SimulateDisks || name == "no consent" {
 				return
 			}
 			for call := range strings.Lines(calls()) {
@@ -170,7 +171,7 @@ func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
 		})
 	}
 	fakeKubectl(t, nil)
-	for _, a := range []harness.Ability{harness.Kill, harness.Pause, harness.CutLinks, harness.Drain, harness.BreakDisks, harness.ChangeClocks} {
+	for _, a := range []control.Ability{control.Kill, control.Pause, control.CutLinks, control.Drain, control.BreakDisks, control.ChangeClocks} {
 		if err := New(Options{Selector: "app=db"}).Abilities().Can(t.Context(), a); err != nil {
 			t.Errorf("the user has every permission, but Can(%q) returned %v", a, err)
 		}
@@ -180,7 +181,7 @@ func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
 func TestOnlyTheAnswerNoIsAMissingPermission(t *testing.T) {
 	for answer, missing := range map[string]bool{"no": true, "no - denied by a webhook": true, "": false} {
 		fakeKubectl(t, map[string]string{"answer": answer})
-		err := New(Options{Selector: "app=db"}).Abilities().Can(t.Context(), harness.Kill)
+		err := New(Options{Selector: "app=db"}).Abilities().Can(t.Context(), control.Kill)
 		if err == nil || errors.Is(err, harness.ErrUnsupported) != missing || !missing && !strings.Contains(err.Error(), "kubectl auth can-i delete pods") {
 			t.Errorf("kubectl answered %q, and Can returned %v; want an error, which is a missing permission: %v", answer, err, missing)
 		}

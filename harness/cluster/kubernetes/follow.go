@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 const (
@@ -21,7 +22,7 @@ func (c *Cluster) follow(ctx context.Context) {
 	defer close(c.followed)
 	for ctx.Err() == nil {
 		changed := c.watch.next()
-		failed := harness.Parallel(harness.Names(c), func(node string) error {
+		failed := control.Parallel(control.Names(c), func(node string) error {
 			limited, cancel := context.WithTimeout(ctx, rejoinTimeout)
 			defer cancel()
 			n, err := c.node(node)

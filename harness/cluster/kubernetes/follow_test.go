@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // podWith returns the pod db-0 with a running agent. Its container `db` has this id and state.
@@ -38,7 +38,7 @@ func TestTheRulesOfAHealedPartitionEndWhenTheContainerRestarts(t *testing.T) {
 	other.Metadata.Name = "db-1"
 	must(t, c.adopt(other))
 	must(t, c.rejoin(t.Context(), c.nodes["db-0"]))
-	cut, err := c.Cut(t.Context(), []harness.Link{{From: "db-1", To: "db-0"}})
+	cut, err := c.Cut(t.Context(), []control.Link{{From: "db-1", To: "db-0"}})
 	must(t, err)
 	c.watch.become(t, podWith("first", `"terminated": {"exitCode": 1}`))
 	must(t, cut.Heal(t.Context()))

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
+	"raftlab/internal/harness/control"
 )
 
 // forward forwards the connections of clients to a port of a pod. Clients connect to this process, which forwards their data to
@@ -311,7 +311,7 @@ func accepts(p pod, port int) bool {
 // Interruptions returns the intervals in which kubectl or the API server kept the port to a pod closed. It leaves out ports
 // that opened within openWithin, and the time in which the machine of the pod did not answer. The times in the result are
 // relative to `began`.
-func (c *Cluster) Interruptions(began time.Time) (long []harness.Interval) {
+func (c *Cluster) Interruptions(began time.Time) (long []control.Interval) {
 	for _, n := range c.all() {
 		n.forward.mu.Lock()
 		for _, o := range n.forward.openings {
@@ -324,7 +324,7 @@ func (c *Cluster) Interruptions(began time.Time) (long []harness.Interval) {
 					continue // the method explain found this cause only after the port had opened
 				}
 				if cause.lab {
-					long = append(long, harness.Interval{From: cause.since.Sub(began), To: ended.Sub(began)})
+					long = append(long, control.Interval{From: cause.since.Sub(began), To: ended.Sub(began)})
 				}
 				ended = cause.since
 			}

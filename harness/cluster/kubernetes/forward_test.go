@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/harness/polling"
 )
 
 func TestAPortForwardThatForwardsNothingIsReplaced(t *testing.T) {
@@ -108,7 +108,7 @@ func clientsFollow(t *testing.T, c *Cluster) {
 	defer func() { c.direct = direct }()
 	system := raftkv.New(raftkv.Options{})
 	defer system.Close()
-	must(t, harness.AwaitReady(t.Context(), c, system))
+	must(t, polling.AwaitReady(t.Context(), c, system))
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	asking, stop := context.WithCancel(t.Context())
@@ -128,5 +128,5 @@ func clientsFollow(t *testing.T, c *Cluster) {
 	must(t, c.Start(t.Context(), "raftd-0"))
 	ready, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	must(t, harness.AwaitReady(ready, c, system))
+	must(t, polling.AwaitReady(ready, c, system))
 }

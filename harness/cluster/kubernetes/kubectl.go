@@ -18,6 +18,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/links"
+	"raftlab/internal/harness/control"
 )
 
 // kubectl runs the installed program kubectl, with the user's configuration and login plugins.
@@ -122,7 +123,7 @@ func failure(ctx context.Context, args []string, err error, stderr string) error
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		err = fmt.Errorf("%w: %w", harness.ErrEnvironment, context.Cause(ctx))
+		err = fmt.Errorf("%w: %w", control.ErrEnvironment, context.Cause(ctx))
 	case errors.As(err, &exit) && exit.ExitCode() == links.AgentUnsupported:
 		err = harness.ErrUnsupported
 	}

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
+	"raftlab/internal/harness/control"
 )
 
 // finalizer keeps a killed pod in the API server, so that its StatefulSet makes no new pod before Start.
@@ -100,14 +101,14 @@ func (c *Cluster) Start(ctx context.Context, name string) error {
 // isDelayed reports whether the lab must replace the pod to start the node in time. If a container has ended several times, the kubelet
 // waits up to five minutes before it starts the container again. A new pod starts at once.
 func (n *node) isDelayed(p pod) bool {
-	return find(p.Status.Containers, n.container).isDelayed() && n.agent.cluster.Abilities().Can(context.Background(), harness.Kill) == nil
+	return find(p.Status.Containers, n.container).isDelayed() && n.agent.cluster.Abilities().Can(context.Background(), control.Kill) == nil
 }
 
 func (s containerStatus) isDelayed() bool {
 	return s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff"
 }
 
-// blameDelay wraps a harness.EnvironmentError around err if the kubelet delays the restart of a node that the lab has ended with a signal.
+// blameDelay wraps a control.EnvironmentError around err if the kubelet delays the restart of a node that the lab has ended with a signal.
 // The store is not to blame for this delay. After SIGTERM, a process may exit with 0. If a later process of the node ended, for example
 // because a liveness probe failed, the store is to blame.
 func (n *node) blameDelay(p pod, err error) error {
@@ -120,7 +121,7 @@ func (n *node) blameDelay(p pod, err error) error {
 	}
 	delayed := fmt.Sprintf("the kubelet delayed the restart of %s (CrashLoopBackOff), because its container had ended several times; "+
 		"start the next run ten minutes later", n.name)
-	return fmt.Errorf("%w: %w", harness.EnvironmentError(delayed), err)
+	return fmt.Errorf("%w: %w", control.EnvironmentError(delayed), err)
 }
 
 // letGo removes the finalizer of a killed pod, and waits until the pod is gone.
@@ -259,10 +260,10 @@ func (c *Cluster) SetClock(ctx context.Context, name string, by time.Duration) e
 	return n.clock.Set(ctx, n.containerID(), by, func() (links.Agent, error) { return &n.agent, nil })
 }
 
-func (c *Cluster) ClockUse(ctx context.Context, name string) (harness.ClockUse, error) {
+func (c *Cluster) ClockUse(ctx context.Context, name string) (control.ClockUse, error) {
 	n, err := c.node(name)
 	if err != nil {
-		return harness.ClockUse{}, err
+		return control.ClockUse{}, err
 	}
 	return n.clock.Used(ctx)
 }

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
 )
 
 // restart restarts the node db-0. Its pod has the state `after` once the lab has killed the node. The fake never replaces or starts a
@@ -70,7 +71,7 @@ func TestTheStoreIsNotBlamedIfTheKubeletDelaysItsRestart(t *testing.T) {
 		return temporary(podWith("first", fmt.Sprintf(`"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": {"terminated": {"exitCode": %d}`, exit)))
 	}
 	_, calls, err := restart(t, syscall.SIGKILL, delayed(137), "can-i patch pods")
-	var reason harness.EnvironmentError
+	var reason control.EnvironmentError
 	if !errors.As(err, &reason) || !strings.Contains(reason.Error(), "db-0 (CrashLoopBackOff)") || strings.Contains(calls, "delete pod db-0") {
 		t.Errorf("Restart returned %v, and called kubectl with\n%swant an EnvironmentError that names the state of db-0, and no deletion of the pod", err, calls)
 	}

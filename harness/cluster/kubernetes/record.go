@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/harness"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/control"
 )
 
 // label marks the ConfigMap that records which pods a run uses.
@@ -27,7 +27,7 @@ func (c *Cluster) record(ctx context.Context) error {
 	}
 	for _, other := range others {
 		if other["selector"] == c.options.Selector {
-			return fmt.Errorf("kubernetes: %w: %s", harness.ErrInUse, advice(other))
+			return fmt.Errorf("kubernetes: %w: %s", control.ErrInUse, advice(other))
 		}
 	}
 	object, err := c.configMap()
@@ -112,14 +112,14 @@ func (c *Cluster) recordName() string { return "raftlab-" + strings.ToLower(c.op
 // recover heals every fault, including those of a killed lab.
 func (c *Cluster) recover(ctx context.Context) error {
 	c.healing = true
-	if err := harness.Parallel(c.noted(turnedOff), func(machine string) error { return c.PowerOn(ctx, machine) }); err != nil {
+	if err := control.Parallel(c.noted(turnedOff), func(machine string) error { return c.PowerOn(ctx, machine) }); err != nil {
 		return err
 	}
-	if err := harness.Parallel(c.noted(cordoned), func(machine string) error { return c.Undrain(ctx, machine) }); err != nil {
+	if err := control.Parallel(c.noted(cordoned), func(machine string) error { return c.Undrain(ctx, machine) }); err != nil {
 		return err
 	}
-	healed := harness.Parallel(harness.NamesWithDropped(c), func(node string) error {
-		if err := errors.Join(c.Resume(ctx, node), c.SetDisk(ctx, node, harness.Disk{}),
+	healed := control.Parallel(control.NamesWithDropped(c), func(node string) error {
+		if err := errors.Join(c.Resume(ctx, node), c.SetDisk(ctx, node, control.Disk{}),
 			c.SetClock(ctx, node, 0), c.letGo(ctx, node)); err != nil {
 			return err
 		}

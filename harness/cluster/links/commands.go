@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Commands executes the commands of an agent in one process `agent serve`, because the start of a process in a container takes up to a
@@ -42,7 +43,7 @@ func (c *Commands) Run(ctx context.Context, agent Agent, place string, args ...s
 		}
 		c.Close() // a late answer must not become the answer to the next command
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("%w: %w", harness.ErrEnvironment, context.Cause(ctx))
+			return nil, fmt.Errorf("%w: %w", control.ErrEnvironment, context.Cause(ctx))
 		}
 		if !repeat {
 			return nil, err

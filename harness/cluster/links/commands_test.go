@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // serving is an agent whose processes `agent serve` answer with the function `answer`. An empty answer ends the process.
@@ -92,7 +93,7 @@ func TestALateAnswerIsNotTakenForThatOfTheNextCommand(t *testing.T) {
 		}
 		return sayProcess(process, question)
 	})
-	if _, err := c.Run(ctx, agent, "", "counters"); !errors.Is(err, harness.ErrEnvironment) {
+	if _, err := c.Run(ctx, agent, "", "counters"); !errors.Is(err, control.ErrEnvironment) {
 		t.Errorf("a command without an answer returned %v, want ErrEnvironment", err)
 	}
 	close(late)

@@ -9,26 +9,26 @@ import (
 	"slices"
 	"sync"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // cut is the result of one call of Network.Cut. Network.mu guards the fields.
 type cut struct {
 	network *Network
-	links   map[harness.Link]uint64 // for each link: how many packets its rule had dropped before this cut
-	healed  []harness.Link
+	links   map[control.Link]uint64 // for each link: how many packets its rule had dropped before this cut
+	healed  []control.Link
 }
 
 // Cut drops every packet on these links until the returned cut is healed. A cut of one direction soon stops both directions
 // of a TCP connection, because it also drops the acknowledgements for the other direction.
-func (n *Network) Cut(ctx context.Context, links []harness.Link) (harness.Cut, error) {
+func (n *Network) Cut(ctx context.Context, links []control.Link) (control.Cut, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err := n.check(links); err != nil {
 		return nil, err
 	}
 
-	before := map[harness.Link]uint64{}
+	before := map[control.Link]uint64{}
 	if len(n.owner) > 0 {
 		var err error
 		if before, err = n.dropped(ctx); err != nil {
@@ -41,8 +41,8 @@ func (n *Network) Cut(ctx context.Context, links []harness.Link) (harness.Cut, e
 	}
 
 	// Record the cut before apply sets the rules, so that Heal can remove the cut even if apply fails at some nodes.
-	made := &cut{network: n, links: map[harness.Link]uint64{}}
-	var fresh []harness.Link
+	made := &cut{network: n, links: map[control.Link]uint64{}}
+	var fresh []control.Link
 	for _, link := range links {
 		if n.holders[link] == nil {
 			n.holders[link] = map[*cut]bool{}
@@ -64,8 +64,8 @@ func (n *Network) Cut(ctx context.Context, links []harness.Link) (harness.Cut, e
 // owners chooses at which end of each link the rule is set. To use few agents, it repeatedly chooses the running node with the
 // most remaining links. For example, if n1 is isolated, n1 gets all rules. If neither end of a link runs, the sender gets the
 // rule when it starts.
-func owners(links []harness.Link, running map[string]bool) map[string][]harness.Link {
-	plan := map[string][]harness.Link{}
+func owners(links []control.Link, running map[string]bool) map[string][]control.Link {
+	plan := map[string][]control.Link{}
 	left := slices.Clone(links)
 	for len(left) > 0 {
 		count := map[string]int{}
@@ -87,7 +87,7 @@ func owners(links []harness.Link, running map[string]bool) map[string][]harness.
 			return plan
 		}
 
-		left = slices.DeleteFunc(left, func(link harness.Link) bool {
+		left = slices.DeleteFunc(left, func(link control.Link) bool {
 			mine := link.From == best || link.To == best
 			if mine {
 				plan[best] = append(plan[best], link)
@@ -100,10 +100,10 @@ func owners(links []harness.Link, running map[string]bool) map[string][]harness.
 
 // apply sets the rules in the network namespaces of the running nodes. For a node that does not run, the method
 // Return sets the rules when the node starts.
-func (n *Network) apply(ctx context.Context, plan map[string][]harness.Link, running map[string]bool) error {
+func (n *Network) apply(ctx context.Context, plan map[string][]control.Link, running map[string]bool) error {
 	var mu sync.Mutex // guards n.agents
 	owners := slices.DeleteFunc(slices.Collect(maps.Keys(plan)), func(node string) bool { return !running[node] })
-	return harness.Parallel(owners, func(node string) error {
+	return control.Parallel(owners, func(node string) error {
 		peers := n.peers(node, plan[node])
 		if len(peers) == 0 { // the other ends have never run, so they have no address
 			return nil
@@ -132,7 +132,7 @@ func (m *cut) Heal(ctx context.Context) error {
 	n := m.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	open := map[string][]harness.Link{}
+	open := map[string][]control.Link{}
 	for link := range m.links {
 		if len(n.holders[link]) == 1 {
 			open[n.owner[link]] = append(open[n.owner[link]], link)
@@ -152,16 +152,16 @@ func (m *cut) Heal(ctx context.Context) error {
 	return nil
 }
 
-func (n *Network) forget(link harness.Link) {
+func (n *Network) forget(link control.Link) {
 	delete(n.holders, link)
 	delete(n.owner, link)
 	delete(n.carried, link)
 }
 
 // open removes the rules that cut these links. The keys of the map are the nodes at which the rules are set.
-func (n *Network) open(ctx context.Context, links map[string][]harness.Link) error {
+func (n *Network) open(ctx context.Context, links map[string][]control.Link) error {
 	var mu sync.Mutex
-	return harness.Parallel(slices.Collect(maps.Keys(links)), func(node string) error {
+	return control.Parallel(slices.Collect(maps.Keys(links)), func(node string) error {
 		mu.Lock()
 		a := n.agents[node]
 		mu.Unlock()
@@ -206,7 +206,7 @@ func (n *Network) Restore(ctx context.Context) error {
 }
 
 // Dropped reads the counters of the kernel. The result contains a healed link only if its rule still exists by mistake.
-func (m *cut) Dropped(ctx context.Context) (map[harness.Link]uint64, error) {
+func (m *cut) Dropped(ctx context.Context) (map[control.Link]uint64, error) {
 	n := m.network
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -214,7 +214,7 @@ func (m *cut) Dropped(ctx context.Context) (map[harness.Link]uint64, error) {
 	if err != nil {
 		return nil, err
 	}
-	mine := map[harness.Link]uint64{}
+	mine := map[control.Link]uint64{}
 	for link, before := range m.links {
 		if packets, found := all[link]; found {
 			mine[link] = packets - min(before, packets)
@@ -230,11 +230,11 @@ func (m *cut) Dropped(ctx context.Context) (map[harness.Link]uint64, error) {
 
 // dropped counts the dropped packets of each link. If the platform has restarted a node by itself, the node has a new network
 // namespace without rules. The result then omits the links of these rules. The caller must hold n.mu.
-func (n *Network) dropped(ctx context.Context) (map[harness.Link]uint64, error) {
+func (n *Network) dropped(ctx context.Context) (map[control.Link]uint64, error) {
 	var mu sync.Mutex
 	dropped := maps.Clone(n.carried)
 	gone := map[string]bool{} // nodes that lost their rules, because they have a new network namespace
-	err := harness.Parallel(slices.Collect(maps.Keys(n.agents)), func(node string) error {
+	err := control.Parallel(slices.Collect(maps.Keys(n.agents)), func(node string) error {
 		counted, err := n.links(ctx, node, n.agents[node])
 		now, unknown := n.engine.Namespace(ctx, node)
 		moved := unknown == nil && now != n.agents[node].namespace
@@ -264,12 +264,12 @@ func (n *Network) dropped(ctx context.Context) (map[harness.Link]uint64, error) 
 	return dropped, err
 }
 
-func (n *Network) links(ctx context.Context, node string, a *attached) (map[harness.Link]uint64, error) {
+func (n *Network) links(ctx context.Context, node string, a *attached) (map[control.Link]uint64, error) {
 	counters, err := readCounters(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	links := map[harness.Link]uint64{}
+	links := map[control.Link]uint64{}
 	for _, rule := range counters.Rules {
 		link, err := n.linkOf(node, rule.Peer, rule.Direction)
 		if err != nil {
@@ -294,7 +294,7 @@ func (n *Network) Leave(ctx context.Context, node string) error {
 		}
 
 		running[node] = false
-		plan := map[string][]harness.Link{}
+		plan := map[string][]control.Link{}
 		for _, link := range mine {
 			other := link.To
 			if other == node {
@@ -338,7 +338,7 @@ func (n *Network) Leave(ctx context.Context, node string) error {
 }
 
 // owned returns the links whose rules are in the namespace of a node.
-func (n *Network) owned(node string) (links []harness.Link) {
+func (n *Network) owned(node string) (links []control.Link) {
 	for link, owner := range n.owner {
 		if owner == node {
 			links = append(links, link)
@@ -356,7 +356,7 @@ func (n *Network) Return(ctx context.Context, node string, addresses []netip.Add
 			return err
 		}
 	}
-	return errors.Join(n.apply(ctx, map[string][]harness.Link{node: n.owned(node)}, map[string]bool{node: true}), n.reshape(ctx, node))
+	return errors.Join(n.apply(ctx, map[string][]control.Link{node: n.owned(node)}, map[string]bool{node: true}), n.reshape(ctx, node))
 }
 
 // readdress recreates all rules after the addresses of a node have changed. All rules must be recreated, because rules
@@ -366,7 +366,7 @@ func (n *Network) readdress(ctx context.Context, node string, addresses []netip.
 	if n.carried, err = n.dropped(ctx); err != nil {
 		return err
 	}
-	err = harness.Parallel(slices.Collect(maps.Keys(n.agents)), func(owner string) error {
+	err = control.Parallel(slices.Collect(maps.Keys(n.agents)), func(owner string) error {
 		_, err := n.agents[owner].Run(ctx, "heal")
 		n.agents[owner].last = nil
 		return err
@@ -379,7 +379,7 @@ func (n *Network) readdress(ctx context.Context, node string, addresses []netip.
 	if err != nil {
 		return err
 	}
-	plan := map[string][]harness.Link{}
+	plan := map[string][]control.Link{}
 	for link, owner := range n.owner {
 		plan[owner] = append(plan[owner], link)
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // pods is an engine with agents that keep their rules in memory, as nodes with separate network namespaces do.
@@ -67,7 +67,7 @@ func (a *podAgent) Run(_ context.Context, args ...string) ([]byte, error) {
 }
 
 // isolated returns a network of two nodes in which n1 has the rules that isolate it.
-func isolated(t *testing.T) (*pods, *Network, harness.Cut) {
+func isolated(t *testing.T) (*pods, *Network, control.Cut) {
 	p := &pods{namespace: map[string]string{}, rules: map[string][]string{}}
 	n := New(p)
 	for i := 1; i <= 2; i++ {
@@ -75,7 +75,7 @@ func isolated(t *testing.T) (*pods, *Network, harness.Cut) {
 		p.namespace[name] = name
 		n.SetAddresses(name, []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})})
 	}
-	cut, err := n.Cut(t.Context(), []harness.Link{{From: "n1", To: "n2"}, {From: "n2", To: "n1"}})
+	cut, err := n.Cut(t.Context(), []control.Link{{From: "n1", To: "n2"}, {From: "n2", To: "n1"}})
 	if err != nil || len(p.rules["n1"]) != 2 {
 		t.Fatalf("Cut set the rules %v and returned %v, want two rules at n1", p.rules, err)
 	}
@@ -91,7 +91,7 @@ func TestLeaveMovesRulesWithoutOpeningTheLinks(t *testing.T) {
 	if len(p.rules["n1"]) != 0 || len(p.rules["n2"]) != 2 || p.opened {
 		t.Errorf("after Leave the rules are %v, and all links were open meanwhile: %v; want two rules at n2, and links that stay cut", p.rules, p.opened)
 	}
-	if dropped, err := cut.Dropped(t.Context()); err != nil || dropped[harness.Link{From: "n1", To: "n2"}] != 10 {
+	if dropped, err := cut.Dropped(t.Context()); err != nil || dropped[control.Link{From: "n1", To: "n2"}] != 10 {
 		t.Errorf("after Leave, Dropped returned %v and the error %v; want the packets of the old and the new rule, 5 each", dropped, err)
 	}
 	if err := cut.Heal(t.Context()); err != nil || len(p.rules["n1"])+len(p.rules["n2"]) != 0 {

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"sync"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // AgentUnsupported is the exit code of the agent if the kernel or the container lacks what a command needs.
@@ -54,12 +54,12 @@ type Network struct {
 	mu sync.Mutex
 	// holders contains the active cuts of each link. A link has only one rule, which Heal removes when the last cut of this
 	// link is healed.
-	holders map[harness.Link]map[*cut]bool
+	holders map[control.Link]map[*cut]bool
 	// owner is the node that has the rule for a link. A rule at one end of a link is enough, so a single agent can isolate
 	// a node.
-	owner   map[harness.Link]string
+	owner   map[control.Link]string
 	agents  map[string]*attached
-	carried map[harness.Link]uint64 // number of packets that removed rules had dropped
+	carried map[control.Link]uint64 // number of packets that removed rules had dropped
 	shapes  []*shaping
 	shaped  int  // number of the latest call of Shape
 	keep    bool // see Keep
@@ -68,12 +68,12 @@ type Network struct {
 type attached struct {
 	Agent
 	namespace string
-	last      map[harness.Link]uint64 // packets that the agent's rules had dropped when they were last read
+	last      map[control.Link]uint64 // packets that the agent's rules had dropped when they were last read
 }
 
 var (
-	_ harness.Networker = (*Network)(nil)
-	_ harness.Shaper    = (*Network)(nil)
+	_ control.Networker = (*Network)(nil)
+	_ control.Shaper    = (*Network)(nil)
 )
 
 func New(engine Engine) *Network {
@@ -94,8 +94,8 @@ func (n *Network) Keep() {
 const shapedMax = 1 << 15
 
 func (n *Network) forgetAll() {
-	n.holders = map[harness.Link]map[*cut]bool{}
-	n.owner, n.carried = map[harness.Link]string{}, map[harness.Link]uint64{}
+	n.holders = map[control.Link]map[*cut]bool{}
+	n.owner, n.carried = map[control.Link]string{}, map[control.Link]uint64{}
 }
 
 // SetAddresses adds a node with its addresses. The list may be empty if the node does not run.
@@ -128,7 +128,7 @@ func (n *Network) move(node string, addresses []netip.Addr) {
 	n.addresses[node] = addresses
 }
 
-func (n *Network) check(links []harness.Link) error {
+func (n *Network) check(links []control.Link) error {
 	names := n.names()
 	for _, link := range links {
 		if !slices.Contains(names, link.From) || !slices.Contains(names, link.To) || link.From == link.To {
@@ -141,7 +141,7 @@ func (n *Network) check(links []harness.Link) error {
 func (n *Network) running(ctx context.Context) (map[string]bool, error) {
 	var mu sync.Mutex
 	running := map[string]bool{}
-	err := harness.Parallel(n.names(), func(node string) error {
+	err := control.Parallel(n.names(), func(node string) error {
 		namespace, err := n.engine.Namespace(ctx, node)
 		mu.Lock()
 		defer mu.Unlock()
@@ -217,7 +217,7 @@ func (n *Network) Remember(ctx context.Context) error {
 }
 
 // Rules returns the number of packets that the rules have dropped on each link.
-func (n *Network) Rules(ctx context.Context) (map[harness.Link]uint64, error) {
+func (n *Network) Rules(ctx context.Context) (map[control.Link]uint64, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.dropped(ctx)
@@ -253,11 +253,11 @@ func RestoreAt(ctx context.Context, run func(context.Context, ...string) ([]byte
 }
 
 // Kept returns what the faults of Network.Keep have done on each link so far, also those of earlier lab processes.
-func (n *Network) Kept(ctx context.Context) (map[harness.Link]harness.Passed, error) {
+func (n *Network) Kept(ctx context.Context) (map[control.Link]control.Passed, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	all := map[harness.Link]harness.Passed{}
+	all := map[control.Link]control.Passed{}
 	var errs []error
 	for node, a := range n.agents {
 		var read map[string][]peerPassed
@@ -271,7 +271,7 @@ func (n *Network) Kept(ctx context.Context) (map[harness.Link]harness.Passed, er
 				// An error means that the user has removed the node since then.
 				if link, err := n.linkOf(node, p.Peer, p.Direction); err == nil {
 					if strings.HasPrefix(name, namesPrefix) {
-						link.From = harness.NameServers
+						link.From = control.NameServers
 					}
 					all[link] = all[link].Add(p.total())
 				}
@@ -294,7 +294,7 @@ func (n *Network) Listening(ctx context.Context) (map[string][]int, error) {
 
 	var mu sync.Mutex // guards n.agents and all
 	all := map[string][]int{}
-	return all, harness.Parallel(slices.DeleteFunc(n.names(), func(node string) bool { return !running[node] }), func(node string) error {
+	return all, control.Parallel(slices.DeleteFunc(n.names(), func(node string) bool { return !running[node] }), func(node string) error {
 		a, err := n.agentFor(ctx, node, &mu)
 		if err != nil {
 			return err
@@ -333,7 +333,7 @@ func readCounters(ctx context.Context, a Agent) (counters, error) {
 }
 
 // peers returns the command-line arguments that describe these links to the agent of node.
-func (n *Network) peers(node string, links []harness.Link) []string {
+func (n *Network) peers(node string, links []control.Link) []string {
 	var args []string
 	for _, link := range links {
 		peer, direction := link.From, "in"
@@ -341,7 +341,7 @@ func (n *Network) peers(node string, links []harness.Link) []string {
 			peer, direction = link.To, "out"
 		}
 		addresses := n.Addresses(peer)
-		if peer == harness.ClientSide || peer == harness.NameServers {
+		if peer == control.ClientSide || peer == control.NameServers {
 			addresses = anyone
 		}
 		for _, ip := range addresses {
@@ -355,16 +355,16 @@ func (n *Network) peers(node string, links []harness.Link) []string {
 var anyone = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 
 // linkOf returns the link that a rule at a node cuts or shapes.
-func (n *Network) linkOf(node string, address netip.Addr, direction string) (harness.Link, error) {
-	for _, name := range append(n.names(), harness.ClientSide) {
+func (n *Network) linkOf(node string, address netip.Addr, direction string) (control.Link, error) {
+	for _, name := range append(n.names(), control.ClientSide) {
 		switch {
-		case name == harness.ClientSide && !address.IsUnspecified(),
-			name != harness.ClientSide && !slices.Contains(n.Addresses(name), address):
+		case name == control.ClientSide && !address.IsUnspecified(),
+			name != control.ClientSide && !slices.Contains(n.Addresses(name), address):
 		case direction == "in":
-			return harness.Link{From: name, To: node}, nil
+			return control.Link{From: name, To: node}, nil
 		default:
-			return harness.Link{From: node, To: name}, nil
+			return control.Link{From: node, To: name}, nil
 		}
 	}
-	return harness.Link{}, fmt.Errorf("links: a rule at %s contains the address %s, which belongs to no node", node, address)
+	return control.Link{}, fmt.Errorf("links: a rule at %s contains the address %s, which belongs to no node", node, address)
 }

@@ -7,12 +7,12 @@ import (
 	"net/netip"
 	"testing"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestOwnersNeedsOneAgentToIsolateANode(t *testing.T) {
 	all := map[string]bool{"n1": true, "n2": true, "n3": true}
-	isolated := []harness.Link{{From: "n2", To: "n1"}, {From: "n1", To: "n2"}, {From: "n2", To: "n3"}, {From: "n3", To: "n2"}}
+	isolated := []control.Link{{From: "n2", To: "n1"}, {From: "n1", To: "n2"}, {From: "n2", To: "n3"}, {From: "n3", To: "n2"}}
 	if plan := owners(isolated, all); len(plan) != 1 || len(plan["n2"]) != 4 {
 		t.Fatalf("n2 must have all four rules that isolate it, but owners returned %v", plan)
 	}
@@ -91,12 +91,12 @@ func TestAdoptRemovesTheAgentOfANodeThatHasRestarted(t *testing.T) {
 func TestTheReceiverOfALinkDelaysItsPackets(t *testing.T) {
 	const receiver, sender = "10.0.0.1/in", "10.0.0.2/out"
 	for _, c := range []struct {
-		shape         harness.Shape
+		shape         control.Shape
 		stopped, want string
-	}{{harness.Shape{Delay: 1}, "", receiver}, {harness.Shape{Delay: 1}, "n1", receiver}, {harness.Shape{Delay: 1}, "n2", sender},
-		{harness.Shape{Delay: 1, Duplicate: 0.5}, "", sender}, {harness.Shape{Rate: 1}, "", sender}} {
+	}{{control.Shape{Delay: 1}, "", receiver}, {control.Shape{Delay: 1}, "n1", receiver}, {control.Shape{Delay: 1}, "n2", sender},
+		{control.Shape{Delay: 1, Duplicate: 0.5}, "", sender}, {control.Shape{Rate: 1}, "", sender}} {
 		e := &restarting{namespace: "now", stopped: c.stopped}
-		if _, err := e.network().Shape(t.Context(), []harness.Link{{From: "n1", To: "n2"}}, c.shape); err != nil {
+		if _, err := e.network().Shape(t.Context(), []control.Link{{From: "n1", To: "n2"}}, c.shape); err != nil {
 			t.Fatal(err)
 		}
 		if len(e.started) == 0 || e.started[len(e.started)-1] != c.want {
@@ -107,9 +107,9 @@ func TestTheReceiverOfALinkDelaysItsPackets(t *testing.T) {
 
 // The container engine can restart a node that has crashed. The new network namespace of the node has no rules.
 func TestALinkIsNotReportedAsCutAfterTheRestartOfItsNode(t *testing.T) {
-	link := harness.Link{From: "n2", To: "n1"}
+	link := control.Link{From: "n2", To: "n1"}
 	e := &restarting{namespace: "before"}
-	cut, err := e.network().Cut(t.Context(), []harness.Link{link})
+	cut, err := e.network().Cut(t.Context(), []control.Link{link})
 	if err != nil {
 		t.Fatal(err)
 	}

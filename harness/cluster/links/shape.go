@@ -11,26 +11,26 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // shaping is the result of one call of Shape. Each node in `plan` runs one process `agent shape`. Network.mu guards the fields.
 type shaping struct {
 	network *Network
 	number  int
-	shape   harness.Shape
+	shape   control.Shape
 	began   time.Time
-	plan    map[string][]harness.Link // links to shape, by the node that shapes them
+	plan    map[string][]control.Link // links to shape, by the node that shapes them
 	shapers map[string]*shaper
-	carried map[harness.Link]harness.Passed // last counters of the shapers that have ended
+	carried map[control.Link]control.Passed // last counters of the shapers that have ended
 }
 
 // Shape sends the packets of each link through the agent of the receiver (NFQUEUE). The agent delays, drops or duplicates the packets.
 // An agent of the sender would slow TCP down too much: TCP sends only a few packets while the earlier ones wait on the same machine
 // (TCP small queues). The sender must limit the rate, because a queue of packets at the receiver would delay all its connections for many
-// seconds. Only the sender can duplicate packets. If the receiver does not run, or is a client (harness.ClientSide), the sender also shapes
+// seconds. Only the sender can duplicate packets. If the receiver does not run, or is a client (control.ClientSide), the sender also shapes
 // the link.
-func (n *Network) Shape(ctx context.Context, links []harness.Link, shape harness.Shape) (harness.Shaping, error) {
+func (n *Network) Shape(ctx context.Context, links []control.Link, shape control.Shape) (control.Shaping, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
@@ -44,8 +44,8 @@ func (n *Network) Shape(ctx context.Context, links []harness.Link, shape harness
 	}
 
 	n.shaped++
-	s := &shaping{network: n, number: n.shaped, shape: shape, began: time.Now(), plan: map[string][]harness.Link{},
-		shapers: map[string]*shaper{}, carried: map[harness.Link]harness.Passed{}}
+	s := &shaping{network: n, number: n.shaped, shape: shape, began: time.Now(), plan: map[string][]control.Link{},
+		shapers: map[string]*shaper{}, carried: map[control.Link]control.Passed{}}
 	for _, link := range links {
 		at := link.To
 		onlySenderRuns := !running[link.To] && running[link.From]
@@ -58,12 +58,12 @@ func (n *Network) Shape(ctx context.Context, links []harness.Link, shape harness
 
 	var mu sync.Mutex
 	nodes := slices.DeleteFunc(slices.Collect(maps.Keys(s.plan)), func(node string) bool { return !running[node] })
-	return s, harness.Parallel(nodes, func(node string) error { return n.unlessEnded(ctx, node, s.begin(ctx, node, &mu)) })
+	return s, control.Parallel(nodes, func(node string) error { return n.unlessEnded(ctx, node, s.begin(ctx, node, &mu)) })
 }
 
 // outside reports whether one end of the link is not in the cluster.
-func outside(l harness.Link) bool {
-	return l.From == harness.ClientSide || l.To == harness.ClientSide || l.From == harness.NameServers
+func outside(l control.Link) bool {
+	return l.From == control.ClientSide || l.To == control.ClientSide || l.From == control.NameServers
 }
 
 // begin starts the shaper at a running node. mu guards n.agents and s.shapers.
@@ -132,12 +132,12 @@ func texts(addresses []netip.Addr) (all []string) {
 	return all
 }
 
-func (s *shaping) Passed(ctx context.Context) (map[harness.Link]harness.Passed, error) {
+func (s *shaping) Passed(ctx context.Context) (map[control.Link]control.Passed, error) {
 	s.network.mu.Lock()
 	defer s.network.mu.Unlock()
 	var mu sync.Mutex
 	passed := maps.Clone(s.carried)
-	err := harness.Parallel(slices.Collect(maps.Keys(s.shapers)), func(node string) error {
+	err := control.Parallel(slices.Collect(maps.Keys(s.shapers)), func(node string) error {
 		counted, err := s.shapers[node].passed(ctx)
 		mu.Lock()
 		defer mu.Unlock()
@@ -147,7 +147,7 @@ func (s *shaping) Passed(ctx context.Context) (map[harness.Link]harness.Passed, 
 				return err
 			}
 			if s.shape.Names != "" {
-				link.From = harness.NameServers
+				link.From = control.NameServers
 			}
 			passed[link] = passed[link].Add(p.total())
 		}
@@ -163,7 +163,7 @@ func (s *shaping) Heal(ctx context.Context) error {
 	defer n.mu.Unlock()
 
 	var mu sync.Mutex
-	err := harness.Parallel(slices.Collect(maps.Keys(s.shapers)), func(node string) error {
+	err := control.Parallel(slices.Collect(maps.Keys(s.shapers)), func(node string) error {
 		mu.Lock()
 		made, a := s.shapers[node], n.agents[node]
 		mu.Unlock()
@@ -214,7 +214,7 @@ func (n *Network) redirect(ctx context.Context, moved string) error {
 	for _, s := range n.shapes {
 		for node, links := range s.plan {
 			old := s.shapers[node]
-			concerned := slices.ContainsFunc(links, func(l harness.Link) bool { return l.From == moved || l.To == moved })
+			concerned := slices.ContainsFunc(links, func(l control.Link) bool { return l.From == moved || l.To == moved })
 			if old == nil || !concerned || node == moved {
 				continue
 			}
@@ -231,7 +231,7 @@ func (s *shaping) carry(node string) {
 	for _, p := range s.shapers[node].last {
 		if link, err := s.network.linkOf(node, p.Peer, p.Direction); err == nil {
 			if s.shape.Names != "" {
-				link.From = harness.NameServers
+				link.From = control.NameServers
 			}
 			s.carried[link] = s.carried[link].Add(p.total())
 		}
@@ -249,10 +249,10 @@ type peerPassed struct {
 	Peer      netip.Addr    `json:"peer"`
 	Direction string        `json:"direction"`
 	Held      time.Duration `json:"held_ns"`
-	harness.Passed
+	control.Passed
 }
 
-func (p peerPassed) total() harness.Passed {
+func (p peerPassed) total() control.Passed {
 	p.Passed.Held = p.Held
 	return p.Passed
 }

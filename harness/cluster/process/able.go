@@ -7,26 +7,27 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
+	"raftlab/internal/harness/control"
 )
 
-var _ harness.Able = Backend{}
+var _ control.Able = Backend{}
 
-// Can implements harness.Able.
-func (b Backend) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
+// Can implements control.Able.
+func (b Backend) Can(ctx context.Context, a control.Ability) error { return b.Abilities().Can(ctx, a) }
 
 // Abilities says what clusters with these options can do. The probe for disk faults mounts a simulated disk on this machine.
-func (b Backend) Abilities() harness.Abilities {
+func (b Backend) Abilities() control.Abilities {
 	return b.abilities(func(ctx context.Context) error { return CheckDisks(ctx, b.DiskAgent) })
 }
 
 // Abilities is the table of the backend. The disks of a cluster need no probe, because its nodes have started on them.
-func (c *Cluster) Abilities() harness.Abilities {
+func (c *Cluster) Abilities() control.Abilities {
 	return Backend{c.options}.abilities(nil)
 }
 
-func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abilities {
-	var build, direct harness.Offer
-	disks := harness.Offer{Probe: probeDisks}
+func (b Backend) abilities(probeDisks func(context.Context) error) control.Abilities {
+	var build, direct control.Offer
+	disks := control.Offer{Probe: probeDisks}
 	if b.OldBinary == "" {
 		build.Unset = fmt.Errorf("process: there is no old build; set Options.OldBinary (--binary-old): %w", harness.ErrUnsupported)
 	}
@@ -37,7 +38,7 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 	links := proxy.Abilities().Offers
 	if b.Separate {
 		for a := range links {
-			links[a] = harness.Offer{Unset: errSlowLinks}
+			links[a] = control.Offer{Unset: errSlowLinks}
 		}
 	} else {
 		direct.Unset = fmt.Errorf("%w: the nodes do not connect to each other through the proxy of the lab; "+
@@ -45,13 +46,13 @@ func (b Backend) abilities(probeDisks func(context.Context) error) harness.Abili
 			"which needs root", harness.ErrUnsupported)
 	}
 
-	offers := map[harness.Ability]harness.Offer{
-		harness.Kill: {}, harness.Restart: {}, harness.Pause: {}, harness.KillInSnapshot: {}, harness.Resize: {},
-		harness.ChangeBuild: build, harness.ChangeClocks: {Probe: probeClocks},
-		harness.CutLinks: {}, harness.DisturbClients: {}, harness.DirectLinks: direct,
-		harness.BreakDisks: disks, harness.SimulateDisks: disks, harness.DelaySyncs: disks,
-		harness.StopAtCalls: disks, harness.DamageFiles: disks,
+	offers := map[control.Ability]control.Offer{
+		control.Kill: {}, control.Restart: {}, control.Pause: {}, control.KillInSnapshot: {}, control.Resize: {},
+		control.ChangeBuild: build, control.ChangeClocks: {Probe: probeClocks},
+		control.CutLinks: {}, control.DisturbClients: {}, control.DirectLinks: direct,
+		control.BreakDisks: disks, control.SimulateDisks: disks, control.DelaySyncs: disks,
+		control.StopAtCalls: disks, control.DamageFiles: disks,
 	}
 	maps.Copy(offers, links)
-	return harness.Abilities{Backend: "process", Offers: offers}
+	return control.Abilities{Backend: "process", Offers: offers}
 }

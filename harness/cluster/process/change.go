@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Add starts a node with a new name, port and directory.
@@ -70,8 +71,8 @@ func (c *Cluster) Wipe(_ context.Context, node string) error {
 }
 
 // SetBuild selects the build that the next Start runs.
-func (c *Cluster) SetBuild(ctx context.Context, node string, b harness.Build) error {
-	if err := c.Abilities().Can(ctx, harness.ChangeBuild); err != nil {
+func (c *Cluster) SetBuild(ctx context.Context, node string, b control.Build) error {
+	if err := c.Abilities().Can(ctx, control.ChangeBuild); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -86,7 +87,7 @@ func (c *Cluster) SetBuild(ctx context.Context, node string, b harness.Build) er
 
 // RunningBuild identifies the program by the hash of /proc/PID/exe. With a simulated disk, the first process of a node is
 // the agent, so RunningBuild checks all processes of the node.
-func (c *Cluster) RunningBuild(_ context.Context, node string) (harness.Build, string, error) {
+func (c *Cluster) RunningBuild(_ context.Context, node string) (control.Build, string, error) {
 	proc, err := c.running(node)
 	if err != nil {
 		return "", "", err
@@ -119,7 +120,7 @@ func (c *Cluster) RunningBuild(_ context.Context, node string) (harness.Build, s
 // Leftovers returns the processes that have not ended. Call Leftovers after Close.
 func (c *Cluster) Leftovers(ctx context.Context) ([]string, error) {
 	var left []string
-	for _, node := range harness.NamesWithDropped(c) {
+	for _, node := range control.NamesWithDropped(c) {
 		m, err := c.member(node)
 		if err != nil {
 			return nil, err

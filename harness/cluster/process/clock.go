@@ -8,9 +8,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/wallclock"
+	"raftlab/internal/harness/control"
 )
 
-var _ harness.ClockChanger = (*Cluster)(nil)
+var _ control.ClockChanger = (*Cluster)(nil)
 
 func probeClocks(context.Context) error {
 	if err := wallclock.Check(); err != nil {
@@ -39,7 +40,7 @@ func (c *Cluster) SetClock(ctx context.Context, node string, by time.Duration) e
 	}
 }
 
-func (c *Cluster) ClockUse(_ context.Context, node string) (used harness.ClockUse, err error) {
+func (c *Cluster) ClockUse(_ context.Context, node string) (used control.ClockUse, err error) {
 	proc, err := c.running(node)
 	if err != nil {
 		return used, err

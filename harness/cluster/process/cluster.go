@@ -24,6 +24,7 @@ import (
 	"raftlab/harness/cluster"
 	"raftlab/harness/scratch"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/ports"
 )
 
@@ -39,7 +40,7 @@ type Options struct {
 	// nodes do not use Node.PeerProxy, but it cannot slow down links. Separate needs root, and the commands ip and nsenter.
 	Separate bool
 	// OldBinary, if set, is an older build of the store. The nodes start with this build, so that the lab can upgrade them
-	// during the run: see harness.Upgrader.
+	// during the run: see control.Upgrader.
 	OldBinary string
 	// Run, if set, receives the logs of the nodes if Start fails.
 	Run *harness.RunDir
@@ -51,7 +52,7 @@ type Backend struct{ Options }
 // Start starts the nodes. They store their data in a new folder below Dir, or by default in the folder data of the run.
 func (b Backend) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
 	if b.Nodes != 0 && b.Nodes != nodes {
-		return nil, fmt.Errorf("%w: process.Options has %d Nodes, but the test has %d; set only those of the test", harness.ErrOption, b.Nodes, nodes)
+		return nil, fmt.Errorf("%w: process.Options has %d Nodes, but the test has %d; set only those of the test", control.ErrOption, b.Nodes, nodes)
 	}
 	b.Nodes = nodes
 	b.Run = cmp.Or(b.Run, run)
@@ -71,8 +72,8 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 type Cluster struct {
 	cluster.Roster
 	cluster.Builds
-	harness.Networker // equal to own if Options.Separate is true, otherwise equal to relay
-	harness.Shaper    // equal to Networker
+	control.Networker // equal to own if Options.Separate is true, otherwise equal to relay
+	control.Shaper    // equal to Networker
 
 	system  harness.System
 	options Options
@@ -90,7 +91,7 @@ type Cluster struct {
 type member struct {
 	node  harness.Node
 	spec  harness.Spec
-	build harness.Build // build that the next start runs
+	build control.Build // build that the next start runs
 	log   string        // path of the log file
 	wiped int           // number of wipes
 	runs  int           // number of starts
@@ -100,11 +101,11 @@ type member struct {
 var (
 	_ harness.Backend          = Backend{}
 	_ harness.Cluster          = (*Cluster)(nil)
-	_ harness.Killer           = (*Cluster)(nil)
-	_ harness.Pauser           = (*Cluster)(nil)
-	_ harness.ResizableCluster = (*Cluster)(nil)
-	_ harness.Upgrader         = (*Cluster)(nil)
-	_ harness.Asserter         = (*Cluster)(nil)
+	_ control.Killer           = (*Cluster)(nil)
+	_ control.Pauser           = (*Cluster)(nil)
+	_ control.ResizableCluster = (*Cluster)(nil)
+	_ control.Upgrader         = (*Cluster)(nil)
+	_ control.Asserter         = (*Cluster)(nil)
 )
 
 // Start starts all nodes and returns when every node is ready. If Start fails, it kills all nodes.
@@ -143,7 +144,7 @@ func Start(ctx context.Context, system harness.System, o Options) (*Cluster, err
 		err = cluster.StartAll(ctx, c, system, o.Grace)
 	}
 	if err != nil {
-		return nil, errors.Join(err, o.Run.CollectLogs(ctx, c), c.Close(ctx))
+		return nil, errors.Join(err, control.CollectLogs(ctx, o.Run, c), c.Close(ctx))
 	}
 	return c, nil
 }
@@ -162,7 +163,7 @@ func (c *Cluster) create() error {
 			return err
 		}
 		if c.options.OldBinary != "" {
-			m.build = harness.OldBuild
+			m.build = control.OldBuild
 		}
 	}
 	var err error
@@ -268,7 +269,7 @@ func (c *Cluster) Start(_ context.Context, node string) error {
 // run starts the process of a node. The caller must hold c.mu.
 func (c *Cluster) run(m *member) error {
 	spec, attr := m.spec, &syscall.SysProcAttr{}
-	if m.build == harness.OldBuild {
+	if m.build == control.OldBuild {
 		spec.Binary = c.options.OldBinary
 	}
 	if len(c.options.DiskAgent) > 0 {
@@ -282,7 +283,7 @@ func (c *Cluster) run(m *member) error {
 		spec = c.own.enter(m.node.Name, spec)
 	}
 	m.runs++
-	spec.Env = append(slices.Clone(spec.Env), fmt.Sprintf("%s=%s.assertions.%d", harness.AssertionsVariable, m.log, m.runs))
+	spec.Env = append(slices.Clone(spec.Env), fmt.Sprintf("%s=%s.assertions.%d", control.AssertionsVariable, m.log, m.runs))
 	proc, err := startProcess(spec, attr, m.log, c.exitRecorder(m.node.Name, m.log))
 	if err != nil {
 		return fmt.Errorf("process: start %s: %w", m.node.Name, err)
@@ -326,7 +327,7 @@ func (c *Cluster) Log(_ context.Context, node string, w io.Writer) error {
 	return err
 }
 
-// Assertions joins the assertion files of a node (see harness.AssertionsVariable). Each process of the node has
+// Assertions joins the assertion files of a node (see control.AssertionsVariable). Each process of the node has
 // its own file.
 func (c *Cluster) Assertions(_ context.Context, node string) (lines []byte, err error) {
 	m, err := c.member(node)

@@ -14,8 +14,9 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/ports"
 )
 
@@ -58,8 +59,8 @@ func TestSeparateNetworkNamespacesCutLinksWithoutAProxy(t *testing.T) {
 		code, _ := kvdtest.Call(t, c, node, "PUT", "/k", "v", time.Second)
 		return code
 	}
-	link := harness.Link{From: "n2", To: "n1"}
-	cut, err := c.Cut(t.Context(), []harness.Link{link})
+	link := control.Link{From: "n2", To: "n1"}
+	cut, err := c.Cut(t.Context(), []control.Link{link})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,11 +14,12 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/diskfault"
 	"raftlab/harness/scratch"
+	"raftlab/internal/harness/control"
 )
 
 var (
-	_ harness.CallStopper = (*Cluster)(nil)
-	_ harness.FileDamager = (*Cluster)(nil)
+	_ control.CallStopper = (*Cluster)(nil)
+	_ control.FileDamager = (*Cluster)(nil)
 )
 
 // onDisk returns the command that starts a node on a simulated disk. The command runs the agent (chaos/agent), which mounts
@@ -89,17 +90,17 @@ func CheckDisks(ctx context.Context, agent []string) error {
 	return fail(fmt.Errorf("%w: %s", err, bytes.TrimSpace(said)))
 }
 
-func (c *Cluster) SetDisk(ctx context.Context, node string, d harness.Disk) error {
+func (c *Cluster) SetDisk(ctx context.Context, node string, d control.Disk) error {
 	_, err := c.askDisk(ctx, node, diskfault.Request{Set: &d})
 	return err
 }
 
 // CutPower simulates a power cut of these nodes, and returns when their processes have ended.
-func (c *Cluster) CutPower(ctx context.Context, nodes []string, cut harness.PowerCut) error {
+func (c *Cluster) CutPower(ctx context.Context, nodes []string, cut control.PowerCut) error {
 	return c.endOnDisk(ctx, nodes, diskfault.Request{Cut: &cut})
 }
 
-func (c *Cluster) StopAtCall(ctx context.Context, nodes []string, call diskfault.Call, cut harness.PowerCut) error {
+func (c *Cluster) StopAtCall(ctx context.Context, nodes []string, call diskfault.Call, cut control.PowerCut) error {
 	return c.endOnDisk(ctx, nodes, diskfault.Request{Cut: &cut, At: &call})
 }
 
@@ -121,7 +122,7 @@ func (c *Cluster) RepairFiles(ctx context.Context, node string) error {
 
 // endOnDisk sends a request that ends the nodes, and waits for their end.
 func (c *Cluster) endOnDisk(ctx context.Context, nodes []string, q diskfault.Request) error {
-	return harness.Parallel(nodes, func(node string) error {
+	return control.Parallel(nodes, func(node string) error {
 		proc, err := c.running(node)
 		if err != nil {
 			return err
@@ -135,7 +136,7 @@ func (c *Cluster) endOnDisk(ctx context.Context, nodes []string, q diskfault.Req
 
 // DiskCounters requests the counters from the simulated disk. If the node does not run, DiskCounters reads the saved
 // counters.
-func (c *Cluster) DiskCounters(ctx context.Context, node string) (harness.DiskCounters, error) {
+func (c *Cluster) DiskCounters(ctx context.Context, node string) (control.DiskCounters, error) {
 	if _, err := c.running(node); err != nil {
 		return c.savedCounters(node)
 	}
@@ -143,8 +144,8 @@ func (c *Cluster) DiskCounters(ctx context.Context, node string) (harness.DiskCo
 }
 
 // savedCounters reads the counters that a disk saves when its node ends.
-func (c *Cluster) savedCounters(node string) (harness.DiskCounters, error) {
-	var saved harness.DiskCounters
+func (c *Cluster) savedCounters(node string) (control.DiskCounters, error) {
+	var saved control.DiskCounters
 	m, err := c.member(node)
 	if err != nil {
 		return saved, err
@@ -160,9 +161,9 @@ func (c *Cluster) savedCounters(node string) (harness.DiskCounters, error) {
 	return diskfault.ReadSaved(f)
 }
 
-func (c *Cluster) askDisk(ctx context.Context, node string, q diskfault.Request) (harness.DiskCounters, error) {
-	if err := c.Abilities().Can(ctx, harness.BreakDisks); err != nil {
-		return harness.DiskCounters{}, err
+func (c *Cluster) askDisk(ctx context.Context, node string, q diskfault.Request) (control.DiskCounters, error) {
+	if err := c.Abilities().Can(ctx, control.BreakDisks); err != nil {
+		return control.DiskCounters{}, err
 	}
 	counters, err := diskfault.Ask(ctx, c.socket(node), q)
 	if err != nil {

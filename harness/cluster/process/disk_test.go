@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/kvdtest"
 )
 
 func TestDisksOfProcessesPassTheConformanceTest(t *testing.T) {

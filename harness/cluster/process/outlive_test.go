@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/kvdtest"
 )
 
 const labDirectory = "RAFTLAB_TEST_LAB_DIRECTORY"

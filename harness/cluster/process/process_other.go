@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // supported returns an error, because this operating system has no /proc, and cannot kill the nodes when the lab is killed.
@@ -26,8 +27,8 @@ func marked(string) []int { return nil }
 
 // namespaces is a placeholder, because only Linux has network namespaces.
 type namespaces struct {
-	harness.Networker
-	harness.Shaper
+	control.Networker
+	control.Shaper
 }
 
 func newNamespaces() (*namespaces, error)                       { return nil, supported() }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // pair is an open connection from n1 to n2 through the relay.
@@ -95,7 +96,7 @@ func (p *pair) await200(t *testing.T, conn net.Conn, d time.Duration) {
 	}
 }
 
-func (p *pair) cut(t *testing.T, links ...harness.Link) harness.Cut {
+func (p *pair) cut(t *testing.T, links ...control.Link) control.Cut {
 	t.Helper()
 	c, err := p.relay.Cut(t.Context(), links)
 	if err != nil {
@@ -104,7 +105,7 @@ func (p *pair) cut(t *testing.T, links ...harness.Link) harness.Cut {
 	return c
 }
 
-func withheld(c harness.Cut, link harness.Link) uint64 {
+func withheld(c control.Cut, link control.Link) uint64 {
 	dropped, _ := c.Dropped(context.Background())
 	return dropped[link]
 }
@@ -134,8 +135,8 @@ func send(t *testing.T, conn net.Conn, text string) {
 }
 
 var (
-	there = harness.Link{From: "n1", To: "n2"}
-	back  = harness.Link{From: "n2", To: "n1"}
+	there = control.Link{From: "n1", To: "n2"}
+	back  = control.Link{From: "n2", To: "n1"}
 )
 
 // A cut of one direction holds back and counts the data of this direction. After the heal, the data arrives in order.
@@ -187,10 +188,10 @@ func TestALinkInTwoCutsIsOpenWhenBothAreHealed(t *testing.T) {
 // TCP needs to send the packet again.
 func TestAShapedLinkIsSlowAndCountsTheDelay(t *testing.T) {
 	p := newPair(t)
-	for name, shape := range map[string]harness.Shape{
+	for name, shape := range map[string]control.Shape{
 		"delay": {Delay: 100 * time.Millisecond}, "loss": {Loss: 1e-9, Delay: 100 * time.Millisecond}, "rate": {Rate: 50},
 	} {
-		s, err := p.relay.Shape(t.Context(), []harness.Link{there, there}, shape)
+		s, err := p.relay.Shape(t.Context(), []control.Link{there, there}, shape)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -214,7 +215,7 @@ func TestAShapedLinkIsSlowAndCountsTheDelay(t *testing.T) {
 			t.Errorf("%s: after the heal, these links are still shaped: %v", name, left)
 		}
 	}
-	lossy, err := p.relay.Shape(t.Context(), []harness.Link{there}, harness.Shape{Loss: 0.99})
+	lossy, err := p.relay.Shape(t.Context(), []control.Link{there}, control.Shape{Loss: 0.99})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -225,8 +226,8 @@ func TestAShapedLinkIsSlowAndCountsTheDelay(t *testing.T) {
 	}) {
 		t.Error("no chunk was counted as lost, although the link has packet loss")
 	}
-	for _, shape := range []harness.Shape{{Reorder: 0.5}, {Duplicate: 0.5}} {
-		if _, err := p.relay.Shape(t.Context(), []harness.Link{there}, shape); !errors.Is(err, harness.ErrUnsupported) {
+	for _, shape := range []control.Shape{{Reorder: 0.5}, {Duplicate: 0.5}} {
+		if _, err := p.relay.Shape(t.Context(), []control.Link{there}, shape); !errors.Is(err, harness.ErrUnsupported) {
 			t.Errorf("Shape(%+v) returned %v, want ErrUnsupported", shape, err)
 		}
 	}
@@ -235,10 +236,10 @@ func TestAShapedLinkIsSlowAndCountsTheDelay(t *testing.T) {
 // A limit of 50 bytes per second delays 5000 bytes by 100 s. The shape that stays delays them by 100 ms.
 func TestDataPassesAtOnceWhenItsRateLimitIsHealed(t *testing.T) {
 	p := newPair(t)
-	var slow harness.Shaping
-	for _, shape := range []harness.Shape{{Delay: 100 * time.Millisecond}, {Rate: 50}} {
+	var slow control.Shaping
+	for _, shape := range []control.Shape{{Delay: 100 * time.Millisecond}, {Rate: 50}} {
 		var err error
-		if slow, err = p.relay.Shape(t.Context(), []harness.Link{there}, shape); err != nil {
+		if slow, err = p.relay.Shape(t.Context(), []control.Link{there}, shape); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -315,7 +316,7 @@ func TestCutStopsAWriteToAReceiverThatDoesNotRead(t *testing.T) {
 
 // A TCP handshake needs both directions of a link.
 func TestNewConnectionsWaitWhileEitherDirectionIsCut(t *testing.T) {
-	for _, link := range []harness.Link{there, back} {
+	for _, link := range []control.Link{there, back} {
 		t.Run(link.From+" to "+link.To, func(t *testing.T) {
 			p := newPair(t)
 			cut := p.cut(t, link)
@@ -376,19 +377,19 @@ func TestTheRelayAlsoAcceptsNamesOfNodes(t *testing.T) {
 	defer other.Close()
 	send(t, byName, "hello")
 	receives(t, other, "hello")
-	p.cut(t, harness.Link{From: "n1", To: "n2"})
+	p.cut(t, control.Link{From: "n1", To: "n2"})
 	send(t, byName, "late")
 	silent(t, other)
 }
 
 func TestTheRelayBreaksOnlyTheConnectionsOfALinkWithThisFault(t *testing.T) {
-	link := harness.Link{From: "n1", To: "n2"}
+	link := control.Link{From: "n1", To: "n2"}
 	for _, c := range []struct {
-		shape harness.Shape
+		shape control.Shape
 		want  string // what n2 receives
-	}{{harness.Shape{Reset: 1}, ""}, {harness.Shape{EndAfter: 4}, "0123"}} {
+	}{{control.Shape{Reset: 1}, ""}, {control.Shape{EndAfter: 4}, "0123"}} {
 		p := newPair(t)
-		broken, err := p.relay.Shape(t.Context(), []harness.Link{link}, c.shape)
+		broken, err := p.relay.Shape(t.Context(), []control.Link{link}, c.shape)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
+	"raftlab/internal/harness/kvdtest"
 )
 
 const endMainThread = "RAFTLAB_TEST_END_MAIN_THREAD"

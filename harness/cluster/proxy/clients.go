@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Clients is a proxy between the clients and the nodes of a cluster. CutClients cuts off all clients from a node that other
@@ -34,16 +35,16 @@ func (p *Clients) Endpoint(_ context.Context, node string) (string, error) {
 	if endpoint := p.endpoints[node]; endpoint != "" {
 		return endpoint, nil
 	}
-	if !slices.Contains(harness.Names(p.Cluster), node) {
+	if !slices.Contains(control.Names(p.Cluster), node) {
 		return "", fmt.Errorf("proxy: there is no node %q", node)
 	}
 	endpoint, err := p.network.Listen(func(client *net.TCPConn) {
 		if address := p.address(node); address != "" {
-			p.network.Forward(bufio.NewReader(client), client, harness.ClientSide, node, address, func() error { return nil })
+			p.network.Forward(bufio.NewReader(client), client, control.ClientSide, node, address, func() error { return nil })
 		}
 	})
 	if err == nil {
-		p.network.Add(harness.ClientSide, node)
+		p.network.Add(control.ClientSide, node)
 		p.endpoints[node] = endpoint
 	}
 	return endpoint, err
@@ -66,23 +67,23 @@ func (p *Clients) Close(context.Context) error {
 }
 
 // CutClients holds back everything between the clients and these nodes, in both directions, until the Cut is healed.
-func (p *Clients) CutClients(ctx context.Context, nodes []string) (harness.Cut, error) {
-	var links []harness.Link
+func (p *Clients) CutClients(ctx context.Context, nodes []string) (control.Cut, error) {
+	var links []control.Link
 	for _, node := range nodes {
 		if _, err := p.Endpoint(ctx, node); err != nil {
 			return nil, err
 		}
-		links = append(links, harness.Link{From: harness.ClientSide, To: node}, harness.Link{From: node, To: harness.ClientSide})
+		links = append(links, control.Link{From: control.ClientSide, To: node}, control.Link{From: node, To: control.ClientSide})
 	}
 	return p.network.Cut(ctx, links)
 }
 
 // ShapeClients applies the faults in s to these links between clients and nodes until the Shaping is healed. One end of each link must be
-// harness.ClientSide.
-func (p *Clients) ShapeClients(ctx context.Context, links []harness.Link, s harness.Shape) (harness.Shaping, error) {
+// control.ClientSide.
+func (p *Clients) ShapeClients(ctx context.Context, links []control.Link, s control.Shape) (control.Shaping, error) {
 	for _, link := range links {
 		node := link.To
-		if node == harness.ClientSide {
+		if node == control.ClientSide {
 			node = link.From
 		}
 		if _, err := p.Endpoint(ctx, node); err != nil {

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Network is a set of links whose connections this process forwards. Network is safe for concurrent use.
@@ -35,17 +35,17 @@ type Network struct {
 
 	mu        sync.Mutex
 	listeners []net.Listener
-	gates     map[harness.Link]*gate // never removed, because a cut may refer to them
+	gates     map[control.Link]*gate // never removed, because a cut may refer to them
 	cuts      map[*cut]bool          // active cuts
 }
 
 var (
-	_ harness.Networker = (*Network)(nil)
-	_ harness.Shaper    = (*Network)(nil)
+	_ control.Networker = (*Network)(nil)
+	_ control.Shaper    = (*Network)(nil)
 )
 
 func NewNetwork() *Network {
-	n := &Network{gates: map[harness.Link]*gate{}, cuts: map[*cut]bool{}}
+	n := &Network{gates: map[control.Link]*gate{}, cuts: map[*cut]bool{}}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
@@ -54,7 +54,7 @@ func NewNetwork() *Network {
 func (n *Network) Add(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, link := range []harness.Link{{From: a, To: b}, {From: b, To: a}} {
+	for _, link := range []control.Link{{From: a, To: b}, {From: b, To: a}} {
 		if n.gates[link] == nil {
 			n.gates[link] = newGate()
 		}
@@ -66,10 +66,10 @@ func (n *Network) Add(a, b string) {
 func (n *Network) directions(from, to string) (there, back *gate) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if there = n.gates[harness.Link{From: from, To: to}]; there == nil {
+	if there = n.gates[control.Link{From: from, To: to}]; there == nil {
 		return newGate(), newGate()
 	}
-	return there, n.gates[harness.Link{From: to, To: from}]
+	return there, n.gates[control.Link{From: to, To: from}]
 }
 
 // Listen accepts connections at a new local address until Close, and calls `serve` for each connection. Listen closes the
@@ -180,11 +180,11 @@ func (n *Network) Close() {
 // cut is the result of one call of Network.Cut. Network.mu guards the fields.
 type cut struct {
 	network *Network
-	before  map[harness.Link]uint64 // value of gate.held for each link when the cut began; empty after the heal
+	before  map[control.Link]uint64 // value of gate.held for each link when the cut began; empty after the heal
 }
 
 // check returns an error if a link does not exist. The caller must hold n.mu.
-func (n *Network) check(links []harness.Link) error {
+func (n *Network) check(links []control.Link) error {
 	for _, link := range links {
 		if n.gates[link] == nil {
 			return fmt.Errorf("proxy: there is no link from %q to %q", link.From, link.To)
@@ -194,13 +194,13 @@ func (n *Network) check(links []harness.Link) error {
 }
 
 // Cut holds back all data on these links until the returned Cut is healed. If Cut returns an error, no link is cut.
-func (n *Network) Cut(_ context.Context, links []harness.Link) (harness.Cut, error) {
+func (n *Network) Cut(_ context.Context, links []control.Link) (control.Cut, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err := n.check(links); err != nil {
 		return nil, err
 	}
-	c := &cut{network: n, before: map[harness.Link]uint64{}}
+	c := &cut{network: n, before: map[control.Link]uint64{}}
 	for _, link := range links {
 		if _, twice := c.before[link]; !twice {
 			c.before[link] = n.gates[link].shut()
@@ -219,7 +219,7 @@ func (n *Network) Restore(context.Context) error {
 	return nil
 }
 
-func (c *cut) Dropped(context.Context) (map[harness.Link]uint64, error) {
+func (c *cut) Dropped(context.Context) (map[control.Link]uint64, error) {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
 	dropped := maps.Clone(c.before)

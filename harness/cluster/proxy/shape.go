@@ -10,16 +10,17 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // shaping is the result of one call of Network.Shape. Network.mu guards the fields.
 type shaping struct {
 	network *Network
-	links   map[harness.Link]*shaped
+	links   map[control.Link]*shaped
 }
 
 // Shape applies the loss, the delay and the rate limit of s to these links.
-func (n *Network) Shape(_ context.Context, links []harness.Link, s harness.Shape) (harness.Shaping, error) {
+func (n *Network) Shape(_ context.Context, links []control.Link, s control.Shape) (control.Shaping, error) {
 	if err := Abilities().CanShape(s); err != nil {
 		return nil, err
 	}
@@ -28,7 +29,7 @@ func (n *Network) Shape(_ context.Context, links []harness.Link, s harness.Shape
 	if err := n.check(links); err != nil {
 		return nil, err
 	}
-	made := &shaping{network: n, links: map[harness.Link]*shaped{}}
+	made := &shaping{network: n, links: map[control.Link]*shaped{}}
 	for _, link := range links {
 		if made.links[link] == nil {
 			made.links[link] = &shaped{shape: s, began: time.Now(), healed: make(chan struct{})}
@@ -39,22 +40,22 @@ func (n *Network) Shape(_ context.Context, links []harness.Link, s harness.Shape
 }
 
 // Abilities says how a proxy can shape links, for the table of a backend.
-func Abilities() harness.Abilities {
-	never := func(why string) harness.Offer {
-		return harness.Offer{Never: fmt.Errorf("proxy: %s; use containers: %w", why, harness.ErrUnsupported)}
+func Abilities() control.Abilities {
+	never := func(why string) control.Offer {
+		return control.Offer{Never: fmt.Errorf("proxy: %s; use containers: %w", why, harness.ErrUnsupported)}
 	}
-	return harness.Abilities{Backend: "proxy", Offers: map[harness.Ability]harness.Offer{
-		harness.ShapeLinks: {}, harness.BreakLinks: {},
-		harness.MixPackets:  never("TCP streams cannot be reordered or duplicated"),
-		harness.ChangeNames: never("local processes ask the name server of this machine, which faults must not change"),
-		harness.SelectPorts: never("the lab forwards the connections to only one port of each node, so faults cannot select a port"),
+	return control.Abilities{Backend: "proxy", Offers: map[control.Ability]control.Offer{
+		control.ShapeLinks: {}, control.BreakLinks: {},
+		control.MixPackets:  never("TCP streams cannot be reordered or duplicated"),
+		control.ChangeNames: never("local processes ask the name server of this machine, which faults must not change"),
+		control.SelectPorts: never("the lab forwards the connections to only one port of each node, so faults cannot select a port"),
 	}}
 }
 
-func (s *shaping) Passed(context.Context) (map[harness.Link]harness.Passed, error) {
+func (s *shaping) Passed(context.Context) (map[control.Link]control.Passed, error) {
 	s.network.mu.Lock()
 	defer s.network.mu.Unlock()
-	passed := map[harness.Link]harness.Passed{}
+	passed := map[control.Link]control.Passed{}
 	for link, shaped := range s.links {
 		shaped.mu.Lock()
 		passed[link] = shaped.passed
@@ -78,12 +79,12 @@ func (s *shaping) Heal(context.Context) error {
 }
 
 type shaped struct {
-	shape  harness.Shape
+	shape  control.Shape
 	began  time.Time
 	healed chan struct{} // closed by Heal
 
 	mu     sync.Mutex
-	passed harness.Passed
+	passed control.Passed
 	free   time.Time // time at which a link with a limited rate will have sent all earlier data
 }
 
@@ -127,10 +128,10 @@ func (g *gate) shape(bytes []byte, sent map[*shaped]uint64) (c chunk, broken err
 		c.delays = append(c.delays, s.delay(c.came, len(bytes)))
 		switch left := s.shape.EndAfter - sent[s]; {
 		case rand.Float64() < s.shape.Reset:
-			s.count(func(p *harness.Passed) { p.Reset++ })
+			s.count(func(p *control.Passed) { p.Reset++ })
 			return c, errReset
 		case s.shape.EndAfter > 0 && left <= uint64(len(c.bytes)):
-			s.count(func(p *harness.Passed) { p.Ended++ })
+			s.count(func(p *control.Passed) { p.Ended++ })
 			c.bytes, broken = c.bytes[:left], errEnded
 		}
 		sent[s] += uint64(len(c.bytes))
@@ -138,7 +139,7 @@ func (g *gate) shape(bytes []byte, sent map[*shaped]uint64) (c chunk, broken err
 	return c, broken
 }
 
-func (s *shaped) count(add func(*harness.Passed)) {
+func (s *shaped) count(add func(*control.Passed)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	add(&s.passed)

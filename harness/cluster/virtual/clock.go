@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // clock is the wall clock of a node: the time of the bubble plus a difference.
@@ -41,14 +41,14 @@ func (c *Cluster) SetClock(_ context.Context, node string, by time.Duration) err
 }
 
 // ClockUse returns how often the node has called Node.Now since the last change of its clock.
-func (c *Cluster) ClockUse(_ context.Context, node string) (harness.ClockUse, error) {
+func (c *Cluster) ClockUse(_ context.Context, node string) (control.ClockUse, error) {
 	m, err := c.member(node)
 	if err != nil {
-		return harness.ClockUse{}, err
+		return control.ClockUse{}, err
 	}
 	m.clock.mu.Lock()
 	defer m.clock.mu.Unlock()
-	return harness.ClockUse{Reads: m.clock.reads}, nil
+	return control.ClockUse{Reads: m.clock.reads}, nil
 }
 
 // SetClock gives an image a turn, because its timers that wait for the wall clock may be due. Those of Go never wait for it.

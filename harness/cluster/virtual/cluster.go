@@ -19,6 +19,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/mask"
 	"raftlab/internal/virtual/bubble"
 )
@@ -77,36 +78,36 @@ type Cluster struct {
 
 // linkFaults are the methods of the network that a Cluster offers.
 type linkFaults interface {
-	Cut(ctx context.Context, links []harness.Link) (harness.Cut, error)
-	CutClients(ctx context.Context, nodes []string) (harness.Cut, error)
+	Cut(ctx context.Context, links []control.Link) (control.Cut, error)
+	CutClients(ctx context.Context, nodes []string) (control.Cut, error)
 	Restore(ctx context.Context) error
-	Shape(ctx context.Context, links []harness.Link, shape harness.Shape) (harness.Shaping, error)
+	Shape(ctx context.Context, links []control.Link, shape control.Shape) (control.Shaping, error)
 	Retransmitted() time.Time
 }
 
 var (
-	_ harness.Killer           = (*Cluster)(nil)
-	_ harness.NetworkPauser    = (*Cluster)(nil)
-	_ harness.Networker        = (*Cluster)(nil)
-	_ harness.ClientCutter     = (*Cluster)(nil)
-	_ harness.Shaper           = (*Cluster)(nil)
-	_ harness.ClockChanger     = (*Cluster)(nil)
-	_ harness.ResizableCluster = (*Cluster)(nil)
-	_ harness.Lenient          = (*Cluster)(nil)
-	_ harness.Retransmitter    = (*Cluster)(nil)
-	_ harness.Disker           = (*Cluster)(nil)
+	_ control.Killer           = (*Cluster)(nil)
+	_ control.NetworkPauser    = (*Cluster)(nil)
+	_ control.Networker        = (*Cluster)(nil)
+	_ control.ClientCutter     = (*Cluster)(nil)
+	_ control.Shaper           = (*Cluster)(nil)
+	_ control.ClockChanger     = (*Cluster)(nil)
+	_ control.ResizableCluster = (*Cluster)(nil)
+	_ control.Lenient          = (*Cluster)(nil)
+	_ control.Retransmitter    = (*Cluster)(nil)
+	_ control.Disker           = (*Cluster)(nil)
 )
 
 // Start connects the system to the virtual network and starts the nodes. The system must be a harness.Connectable.
 func (b Backend) Start(ctx context.Context, system harness.System, nodes int, run *harness.RunDir) (harness.Cluster, error) {
 	if b.Run == nil {
-		return nil, fmt.Errorf("%w: virtual.Backend.Run is missing: set it to the function of a node", harness.ErrOption)
+		return nil, fmt.Errorf("%w: virtual.Backend.Run is missing: set it to the function of a node", control.ErrOption)
 	}
 	if b.Latency < 0 {
-		return nil, fmt.Errorf("%w: virtual.Backend.Latency is %v; it must not be negative", harness.ErrOption, b.Latency)
+		return nil, fmt.Errorf("%w: virtual.Backend.Latency is %v; it must not be negative", control.ErrOption, b.Latency)
 	}
 	if b.Buffer < 0 {
-		return nil, fmt.Errorf("%w: virtual.Backend.Buffer is %d; it must not be negative", harness.ErrOption, b.Buffer)
+		return nil, fmt.Errorf("%w: virtual.Backend.Buffer is %d; it must not be negative", control.ErrOption, b.Buffer)
 	}
 
 	c := b.cluster()
@@ -119,7 +120,7 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 
 	if err := cluster.StartAll(ctx, c, system, cluster.Grace); err != nil {
 		err = errors.Join(err, c.explain())
-		return nil, errors.Join(err, run.CollectLogs(context.WithoutCancel(ctx), c), c.Close(ctx))
+		return nil, errors.Join(err, control.CollectLogs(context.WithoutCancel(ctx), run, c), c.Close(ctx))
 	}
 
 	if b.latest != nil {
@@ -131,11 +132,11 @@ func (b Backend) Start(ctx context.Context, system harness.System, nodes int, ru
 // connect lets the clients of the system use the network of the cluster.
 func (c *Cluster) connect(system harness.System, run *harness.RunDir) error {
 	if !inBubble() {
-		return fmt.Errorf("%w: virtual.Backend needs the clock of a synctest bubble; run the test with chaostest.Virtual", harness.ErrOption)
+		return fmt.Errorf("%w: virtual.Backend needs the clock of a synctest bubble; run the test with chaostest.Virtual", control.ErrOption)
 	}
 	s, ok := harness.Capability[harness.Connectable](system)
 	if !ok {
-		return fmt.Errorf("%w: %s opens its connections itself, so it cannot reach nodes in virtual time; embed harness.Connector in the System, and connect with its DialContext", harness.ErrOption, system.Name())
+		return fmt.Errorf("%w: %s opens its connections itself, so it cannot reach nodes in virtual time; embed harness.Connector in the System, and connect with its DialContext", control.ErrOption, system.Name())
 	}
 
 	if watched, ok := harness.Capability[containers.Witnessed](system); ok && watched.Witness() != nil {
@@ -143,7 +144,7 @@ func (c *Cluster) connect(system harness.System, run *harness.RunDir) error {
 	}
 
 	c.run = run
-	c.clients = c.network.Start(harness.ClientSide)
+	c.clients = c.network.Start(control.ClientSide)
 	s.ConnectWith(c.clients.Dial)
 	return nil
 }

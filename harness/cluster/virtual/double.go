@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -25,7 +25,7 @@ func (in inside) Double(_ context.Context, name string) (containers.Double, erro
 	if _, missing := c.member(second.Name); missing != nil {
 		c.conductor.withDoubles.Store(new(append(slices.Clone(c.conductor.machines()), second)))
 		c.addAt(second.Name, second.Port, true)
-		c.bystanders[second.Name] = harness.Bystander{Why: containers.WhyDouble, Ran: true}
+		c.bystanders[second.Name] = control.Bystander{Why: containers.WhyDouble, Ran: true}
 	}
 
 	address := netip.AddrFrom4([4]byte(c.network.Address(second.Name).To4()))

@@ -14,11 +14,11 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/cluster/virtual/internal/supervisor"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
@@ -222,7 +222,7 @@ func (g *guest) assertionsFile() string {
 	if g.assertions == nil {
 		return ""
 	}
-	return overlay.Variable(g.machine.Env, harness.AssertionsVariable)
+	return overlay.Variable(g.machine.Env, control.AssertionsVariable)
 }
 
 // fail ends the run, which then says nothing about the system.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/supervisor"
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
@@ -155,7 +155,7 @@ func (g *guest) withNames(mounts []machine.Mount) []machine.Mount {
 func (c *programs) startIdle(m machine.Machine, log *lines) *guest {
 	k := c.conductor
 	host := c.clients
-	if m.Name != harness.ClientSide {
+	if m.Name != control.ClientSide {
 		host = c.network.Start(m.Name)
 	}
 

@@ -19,6 +19,7 @@ import (
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/internal/virtual/machine"
 )
@@ -52,7 +53,7 @@ func project(t *testing.T, lab *machine.Setup, do func(context.Context, harness.
 			err = do(ctx, c)
 			time.Sleep(10 * time.Second)
 		}
-		err = errors.Join(err, c.(harness.Exact).Broken(), c.Log(ctx, "db", &text), c.Close(ctx))
+		err = errors.Join(err, c.(control.Exact).Broken(), c.Log(ctx, "db", &text), c.Close(ctx))
 	})
 	return text.String(), err
 }
@@ -89,7 +90,7 @@ func TestAPolicyRestartsAServiceAsOftenAsItSays(t *testing.T) {
 
 func kill(name string) func(context.Context, harness.Cluster) error {
 	return func(ctx context.Context, c harness.Cluster) error {
-		return c.(harness.Killer).Kill(ctx, name, syscall.SIGKILL)
+		return c.(control.Killer).Kill(ctx, name, syscall.SIGKILL)
 	}
 }
 
@@ -127,7 +128,7 @@ func TestAPowerCutLeavesAnImageOnlyWhatItHasSynced(t *testing.T) {
 }
 
 func losePower(ctx context.Context, c harness.Cluster) error {
-	return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"db"}, harness.PowerCut{Keep: "none"}), c.Start(ctx, "db"))
+	return errors.Join(c.(control.Disker).CutPower(ctx, []string{"db"}, control.PowerCut{Keep: "none"}), c.Start(ctx, "db"))
 }
 
 // onDisk returns a project whose only service has its volume on a simulated disk.
@@ -149,7 +150,7 @@ func TestAnFsyncReachesAFileThatHasLostItsFirstName(t *testing.T) {
 
 func TestTheVerdictNamesAnFsyncOutsideOfTheVolumes(t *testing.T) {
 	expectLog(t, onDisk(": > /dev/shm/a; sync /mnt /dev/shm/a /etc/passwd; sleep 99"), func(_ context.Context, c harness.Cluster) error {
-		limits := c.(harness.Lenient).Limits()
+		limits := c.(control.Lenient).Limits()
 		if len(limits) != 1 || !strings.Contains(limits[0], "outside of the volumes, such as in /etc") {
 			t.Errorf("the limits are %q", limits)
 		}
@@ -293,7 +294,7 @@ func TestAFileInAVolumeKeepsItsTimeOverARestart(t *testing.T) {
 func TestAnImageSeesThatItsDiskIsFull(t *testing.T) {
 	const text = `stat -fc %a /mnt | grep -cx 0; sleep 15; stat -fc %a /mnt | grep -cx 0; stat -fc %a /dev | grep -cx 0; sleep 99`
 	expectLog(t, onDisk(text), func(ctx context.Context, c harness.Cluster) error {
-		return c.(harness.Disker).SetDisk(ctx, "db", harness.Disk{Full: true})
+		return c.(control.Disker).SetDisk(ctx, "db", control.Disk{Full: true})
 	}, "0\n1\n0\n")
 }
 
@@ -311,7 +312,7 @@ const (
 func TestAJumpOfItsClockWakesAnIdleImage(t *testing.T) {
 	lab := &machine.Setup{Machines: []machine.Machine{script("db", "data", sleepUntilWall+"; echo woken; sleep 99")}}
 	expectLog(t, lab, func(ctx context.Context, c harness.Cluster) error {
-		return c.(harness.ClockChanger).SetClock(ctx, "db", time.Hour)
+		return c.(control.ClockChanger).SetClock(ctx, "db", time.Hour)
 	}, "woken\n")
 }
 

@@ -16,13 +16,14 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
 var (
 	_ containers.Host  = (*programs)(nil)
-	_ harness.Executor = (*programs)(nil)
-	_ harness.Stopper  = (*programs)(nil)
+	_ control.Executor = (*programs)(nil)
+	_ control.Stopper  = (*programs)(nil)
 )
 
 // Inside implements containers.Host.
@@ -37,15 +38,15 @@ func (c *programs) Endpoint(ctx context.Context, node string) (string, error) {
 	return fmt.Sprintf("%s:%d", c.network.Address(node), k.machine.Port), nil
 }
 
-// StopRule implements harness.Stopper. Only the timeout of its fault limits the end of a Go program.
-func (c *programs) StopRule(_ context.Context, node string) (harness.StopRule, error) {
+// StopRule implements control.Stopper. Only the timeout of its fault limits the end of a Go program.
+func (c *programs) StopRule(_ context.Context, node string) (control.StopRule, error) {
 	if k := c.keepers[node]; k != nil && k.machine.Container != nil {
-		return harness.StopRule{Signal: k.machine.Container.StopSignal, Grace: k.machine.Container.StopGrace}, nil
+		return control.StopRule{Signal: k.machine.Container.StopSignal, Grace: k.machine.Container.StopGrace}, nil
 	}
-	return harness.StopRule{Signal: syscall.SIGTERM, Grace: -1}, nil
+	return control.StopRule{Signal: syscall.SIGTERM, Grace: -1}, nil
 }
 
-// Execute implements harness.Executor.
+// Execute implements control.Executor.
 func (c *programs) Execute(ctx context.Context, node string, args, env []string) error {
 	g, err := c.supervised(node)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -80,7 +81,7 @@ func TestEachCallMakesDurableWhatLinuxPromisesAndNoMore(t *testing.T) {
 		"sync": "111", "syscall.Sync": "111", "syncfs": "111", "sync_file_range": "000", "O_DSYNC": "010", "hole": "101",
 		"msync": "001", "MS_ASYNC": "000", "MAP_PRIVATE": "000", "O_RDONLY": "000", "mprotect": "200", "munmap of a part": "010",
 	} {
-		if log, limits := guests(t, b, cutPower(harness.PowerCut{}), "durable", call); !strings.Contains(log, "pages: "+want) || len(limits) > 0 {
+		if log, limits := guests(t, b, cutPower(control.PowerCut{}), "durable", call); !strings.Contains(log, "pages: "+want) || len(limits) > 0 {
 			t.Errorf("after %s, want the pages %s, got the limits %q and:\n%s", call, want, limits, log)
 		}
 	}
@@ -125,12 +126,12 @@ func TestEachQueryOfDNSGetsItsAnswerAtOnce(t *testing.T) {
 func TestTheOptionsOfAConnectionDecideWhenItEnds(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
 	partition := func(ctx context.Context, c harness.Cluster) error {
-		_, err := c.(harness.Networker).Cut(ctx, []harness.Link{{From: "n1", To: "n2"}})
+		_, err := c.(control.Networker).Cut(ctx, []control.Link{{From: "n1", To: "n2"}})
 		time.Sleep(2 * time.Minute)
 		return err
 	}
 	reboot := func(ctx context.Context, c harness.Cluster) error {
-		return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"n2"}, harness.PowerCut{}), c.Start(ctx, "n2"))
+		return errors.Join(c.(control.Disker).CutPower(ctx, []string{"n2"}, control.PowerCut{}), c.Start(ctx, "n2"))
 	}
 	for want, fault := range map[string]func(context.Context, harness.Cluster) error{
 		"user timeout: 8s, connection timed out\nfast probes: 10s, connection timed out\n" +
@@ -146,12 +147,12 @@ func TestTheOptionsOfAConnectionDecideWhenItEnds(t *testing.T) {
 
 func TestTheAssertionsOfAllProcessesSurviveAPowerCut(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
-	for _, env := range [][]string{nil, {harness.AssertionsVariable + "=sdk.jsonl"}} {
+	for _, env := range [][]string{nil, {control.AssertionsVariable + "=sdk.jsonl"}} {
 		b.Lab = &machine.Setup{Env: env}
 		guests(t, b, func(ctx context.Context, c harness.Cluster) error {
-			err := cutPower(harness.PowerCut{})(ctx, c)
+			err := cutPower(control.PowerCut{})(ctx, c)
 			time.Sleep(time.Second)
-			if lines, _ := c.(harness.Asserter).Assertions(ctx, "n1"); string(lines) != "{}\n{}\n" {
+			if lines, _ := c.(control.Asserter).Assertions(ctx, "n1"); string(lines) != "{}\n{}\n" {
 				t.Errorf("with the variables %q, want a line of each process, got %q", env, lines)
 			}
 			return err
@@ -170,9 +171,9 @@ func TestTheSpeedNamesTheBusiestNode(t *testing.T) {
 	var cluster harness.Cluster
 	guests(t, virtual.Programs{Binary: built(t, "./testdata/guest")}, func(ctx context.Context, c harness.Cluster) error {
 		cluster = c
-		return c.(harness.Pauser).Pause(ctx, "n1")
+		return c.(control.Pauser).Pause(ctx, "n1")
 	}, "gossip")
-	speed := cluster.(harness.Timed).Speed()
+	speed := cluster.(control.Timed).Speed()
 	if speed.Virtual.Round(time.Second) != 2*time.Minute || speed.CPU <= 0 || speed.Busiest != "n2" || speed.MessagesPerSecond != 1 {
 		t.Errorf("want two minutes in which n2 has sent a message each second, got %#v", speed)
 	}

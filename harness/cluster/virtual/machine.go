@@ -12,13 +12,14 @@ import (
 	"sync"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 )
 
 // dataDir is Node.Data for System.Spec.
 const dataDir = "/data"
 
-// assertionsFile is the default of harness.AssertionsVariable.
+// assertionsFile is the default of control.AssertionsVariable.
 const assertionsFile = "/raftlab-assertions.jsonl"
 
 // machine returns what the next process of a node finds.
@@ -55,7 +56,7 @@ func (c *programs) startNode(ctx context.Context, p *process, self *Node) {
 		m.Env = slices.Concat(lab.Env, m.Env) // see overlay.Variable
 	}
 	if m.Container == nil {
-		m.Env = slices.Concat(m.Env, []string{harness.AssertionsVariable + "=" + assertionsFile})
+		m.Env = slices.Concat(m.Env, []string{control.AssertionsVariable + "=" + assertionsFile})
 	}
 
 	g := c.conductor.newGuest(m, self.Name, p.host, self.Rand)
@@ -93,7 +94,7 @@ func (c *programs) startClient(name string, stderr io.Writer) (stdin io.WriteClo
 	}
 
 	g := k.newGuest(c.options.Lab.Client, "client "+name, c.clients, k.randomFor("client "+name))
-	g.machine.Name = harness.ClientSide
+	g.machine.Name = control.ClientSide
 	g.stdout = out
 	g.stderr = stderr
 	g.clock = &clock{}

@@ -17,12 +17,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	agent "raftlab/chaos/agent/disk"
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/diskfault"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
 	"raftlab/node/storage/vfs"
 )
 
@@ -82,9 +82,9 @@ func inVirtualTime(t *testing.T, test func(*testing.T, connection)) {
 		must(t, err)
 		far, err := listener.Accept()
 		must(t, err)
-		to := map[net.Conn]harness.Link{near: {From: "b", To: "a"}, far: {From: "a", To: "b"}}
+		to := map[net.Conn]control.Link{near: {From: "b", To: "a"}, far: {From: "a", To: "b"}}
 		test(t, connection{near, far, b.Kill, func(end net.Conn) func() {
-			cut, _ := n.Cut(t.Context(), []harness.Link{to[end]})
+			cut, _ := n.Cut(t.Context(), []control.Link{to[end]})
 			return func() { cut.Heal(context.Background()) }
 		}, near.(*network.Conn).SetOptions})
 	})
@@ -102,17 +102,17 @@ func newFUSE(t *testing.T) fuse {
 // see agent.RunCommand.
 func (fuse) end(t *testing.T, script, text string, cut diskfault.PowerCut) []byte {
 	dir := testenv.SocketDir(t)
-	back, mount, control := filepath.Join(dir, "back"), filepath.Join(dir, "mount"), filepath.Join(dir, diskfault.Socket)
+	back, mount, socket := filepath.Join(dir, "back"), filepath.Join(dir, "mount"), filepath.Join(dir, diskfault.Socket)
 	must(t, errors.Join(os.Mkdir(back, 0o755), os.Mkdir(mount, 0o755)))
 	self, err := os.Executable()
 	must(t, err)
-	cmd := exec.Command(self, "disk", "--back", back, "--mount", mount, "--control", control, "--", "sh", "-c", script, mount+"/file", text)
+	cmd := exec.Command(self, "disk", "--back", back, "--mount", mount, "--control", socket, "--", "sh", "-c", script, mount+"/file", text)
 	cmd.Stderr = os.Stderr
 	output, err := cmd.StdoutPipe()
 	must(t, err)
 	must(t, cmd.Start())
 	if _, err = bufio.NewReader(output).ReadString('\n'); err == nil {
-		_, err = diskfault.Ask(t.Context(), control, diskfault.Request{Cut: &cut})
+		_, err = diskfault.Ask(t.Context(), socket, diskfault.Request{Cut: &cut})
 	}
 	if err != nil {
 		cmd.Process.Kill()
@@ -159,7 +159,7 @@ func (inMemory) end(t *testing.T, seed uint64, program func(context.Context, vfs
 
 func (m inMemory) tear(t *testing.T, seed uint64, data []byte) []byte {
 	return m.end(t, seed, func(_ context.Context, file vfs.File) { file.WriteAt(data, 0) }, func(ctx context.Context, c *Cluster) error {
-		return c.CutPower(ctx, []string{"n1"}, harness.PowerCut{Keep: "some"})
+		return c.CutPower(ctx, []string{"n1"}, control.PowerCut{Keep: "some"})
 	})
 }
 

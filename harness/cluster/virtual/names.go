@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/network"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/wire"
 )
 
@@ -63,7 +63,7 @@ func (k *conductor) served() []record {
 
 // hostsFile returns the content of /etc/hosts.
 func (g *guest) hostsFile() (text string) {
-	all := !g.k.setup.HasImages() || g.host.Name == harness.ClientSide
+	all := !g.k.setup.HasImages() || g.host.Name == control.ClientSide
 	for _, r := range g.k.records(func(h *network.Host) bool { return all || h.Name == g.host.Name }) {
 		names := slices.DeleteFunc(r.names, func(name string) bool {
 			ownHostname := name == g.machine.Hostname && r.ip.Equal(g.host.IP)

@@ -15,6 +15,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // member is a node with everything that survives its processes.
@@ -178,8 +179,8 @@ func (c *Cluster) Pause(_ context.Context, node string) error {
 		return err
 	}
 
-	var links []harness.Link
-	for _, other := range append(harness.Names(c), harness.ClientSide) {
+	var links []control.Link
+	for _, other := range append(control.Names(c), control.ClientSide) {
 		if other != node {
 			links = append(links, network.Both(node, other)...)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/httpkv"
+	"raftlab/internal/harness/control"
 )
 
 // moment is enough virtual time for everything that needs no timer of a test.
@@ -41,7 +42,7 @@ func started(t *testing.T, run func(context.Context, *Node) error) *Cluster {
 
 func startedWith(t *testing.T, b Backend) *Cluster {
 	c := b.cluster()
-	c.run, c.clients = runDir(t), c.network.Start(harness.ClientSide)
+	c.run, c.clients = runDir(t), c.network.Start(control.ClientSide)
 	c.add()
 	must(t, c.Start(t.Context(), "n1"))
 	t.Cleanup(func() { c.Close(context.Background()) })
@@ -77,7 +78,7 @@ func eachEnd(t *testing.T, first, second func(*testing.T, context.Context, *Node
 				case "SIGTERM":
 					must(t, c.Kill(t.Context(), "n1", syscall.SIGTERM))
 				case "power cut":
-					must(t, c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{}))
+					must(t, c.CutPower(t.Context(), []string{"n1"}, control.PowerCut{}))
 				}
 				time.Sleep(moment)
 				synctest.Wait()
@@ -177,7 +178,7 @@ func TestTheSyncAtWhichThePowerFailsReturnsNoErrorAndNothingIsSentAfterIt(t *tes
 			_, sent = conn.Write([]byte("ok"))
 			return nil
 		})
-		must(t, c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Hold: time.Minute}))
+		must(t, c.CutPower(t.Context(), []string{"n1"}, control.PowerCut{Hold: time.Minute}))
 		time.Sleep(moment)
 		if counts, _ := c.DiskCounters(t.Context(), "n1"); synced != nil || sent == nil || counts.Lost == 0 {
 			t.Errorf("Sync returned %v, the reply after it returned %v, and the disk lost %d bytes", synced, sent, counts.Lost)
@@ -250,7 +251,7 @@ func TestAClusterThatCannotStartNamesTheCause(t *testing.T) {
 
 func TestAStartInRealTimeIsRefused(t *testing.T) {
 	_, err := Backend{Run: func(context.Context, *Node) error { return nil }}.Start(t.Context(), &httpkv.System{}, 1, runDir(t))
-	if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "chaostest.Virtual") {
+	if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "chaostest.Virtual") {
 		t.Errorf("want an error that names chaostest.Virtual, got: %v", err)
 	}
 }
@@ -258,7 +259,7 @@ func TestAStartInRealTimeIsRefused(t *testing.T) {
 func TestAFaultThatTheNodesCannotNoticeIsExplained(t *testing.T) {
 	for want, fault := range map[string]func(context.Context, *Cluster) error{
 		"Node.Now": func(ctx context.Context, c *Cluster) error { return c.SetClock(ctx, "n1", time.Second) },
-		"Node.FS":  func(ctx context.Context, c *Cluster) error { return c.SetDisk(ctx, "n1", harness.Disk{Full: true}) },
+		"Node.FS":  func(ctx context.Context, c *Cluster) error { return c.SetDisk(ctx, "n1", control.Disk{Full: true}) },
 	} {
 		for _, uses := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
@@ -286,7 +287,7 @@ func TestALatePowerCutEndsTheProcessThatRunsThen(t *testing.T) {
 		var latest context.Context
 		c := started(t, func(ctx context.Context, _ *Node) error { latest = ctx; <-ctx.Done(); return nil })
 		cut := make(chan error)
-		go func() { cut <- c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Keep: "some"}) }()
+		go func() { cut <- c.CutPower(t.Context(), []string{"n1"}, control.PowerCut{Keep: "some"}) }()
 		time.Sleep(moment)
 		must(t, c.Kill(t.Context(), "n1", syscall.SIGKILL))
 		must(t, c.Start(t.Context(), "n1"))
@@ -301,8 +302,8 @@ func TestAnUnknownDiskFaultIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := started(t, func(ctx context.Context, _ *Node) error { <-ctx.Done(); return nil })
 		for want, err := range map[string]error{
-			"none, some or all": c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{Keep: "nothing"}),
-			"EIO or ENOSPC":     c.SetDisk(t.Context(), "n1", harness.Disk{SyncError: "EWHAT"}),
+			"none, some or all": c.CutPower(t.Context(), []string{"n1"}, control.PowerCut{Keep: "nothing"}),
+			"EIO or ENOSPC":     c.SetDisk(t.Context(), "n1", control.Disk{SyncError: "EWHAT"}),
 		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("want an error that names %s, got %v", want, err)
@@ -341,7 +342,7 @@ func TestAPowerCutOfTheDiskSilencesTheNetwork(t *testing.T) {
 		})
 		near, err := c.clients.Dial(t.Context(), "tcp", "n1:7000")
 		must(t, err)
-		must(t, c.CutPower(t.Context(), []string{"n1"}, harness.PowerCut{}))
+		must(t, c.CutPower(t.Context(), []string{"n1"}, control.PowerCut{}))
 		near.SetReadDeadline(time.Now().Add(time.Second))
 		_, read := near.Read(make([]byte, 1))
 		if answers := reachable(t, c); answers || !errors.Is(read, os.ErrDeadlineExceeded) {

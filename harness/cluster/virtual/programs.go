@@ -15,6 +15,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )
@@ -52,36 +53,36 @@ func (b Programs) WithSeed(seed uint64) harness.Backend {
 // Explain returns nil, because a program needs no code for the lab in which it could make a mistake. Package chaostest calls it.
 func (b Programs) Explain() error { return nil }
 
-// Can implements harness.Able.
-func (b Programs) Can(ctx context.Context, a harness.Ability) error { return b.Abilities().Can(ctx, a) }
+// Can implements control.Able.
+func (b Programs) Can(ctx context.Context, a control.Ability) error { return b.Abilities().Can(ctx, a) }
 
 // Abilities contains those of a Backend with slow disks, and those that need a process.
-func (b Programs) Abilities() harness.Abilities {
+func (b Programs) Abilities() control.Abilities {
 	table := b.functions().Abilities()
-	more := []harness.Ability{harness.KillInSnapshot, harness.StopAtCalls, harness.DamageFiles, harness.BreakLinks, harness.ChangeBuild}
+	more := []control.Ability{control.KillInSnapshot, control.StopAtCalls, control.DamageFiles, control.BreakLinks, control.ChangeBuild}
 	for _, a := range more {
-		table.Offers[a] = harness.Offer{}
+		table.Offers[a] = control.Offer{}
 	}
-	table.Offers[harness.SelectPorts] = harness.Offer{
+	table.Offers[control.SelectPorts] = control.Offer{
 		Never: fmt.Errorf("in virtual time, faults cannot select a port; use containers: %w", harness.ErrUnsupported),
 	}
-	table.Offers[harness.MixPackets] = harness.Offer{
+	table.Offers[control.MixPackets] = control.Offer{
 		Never: fmt.Errorf("in virtual time, faults cannot reorder or duplicate packets; use containers: %w", harness.ErrUnsupported),
 	}
 
 	if b.OldBinary == "" {
-		table.Offers[harness.ChangeBuild] = harness.Offer{Unset: fmt.Errorf("the cluster has no old build: %w", harness.ErrUnsupported)}
+		table.Offers[control.ChangeBuild] = control.Offer{Unset: fmt.Errorf("the cluster has no old build: %w", harness.ErrUnsupported)}
 	}
 	if b.Lab != nil && len(b.Lab.Machines) > 0 && !slices.ContainsFunc(b.Lab.Machines, isSpare) {
-		table.Offers[harness.Resize] = harness.Offer{Unset: fmt.Errorf("%w: %w", containers.ErrNoSpares, harness.ErrUnsupported)}
+		table.Offers[control.Resize] = control.Offer{Unset: fmt.Errorf("%w: %w", containers.ErrNoSpares, harness.ErrUnsupported)}
 	}
 	if b.Lab != nil && b.Lab.Application {
-		table.Offers[harness.ChangeAddresses] = harness.Offer{}
+		table.Offers[control.ChangeAddresses] = control.Offer{}
 	}
 	if b.Lab != nil && b.Lab.NoDisks != nil {
-		disks := []harness.Ability{harness.BreakDisks, harness.SimulateDisks, harness.DelaySyncs, harness.StopAtCalls, harness.DamageFiles}
+		disks := []control.Ability{control.BreakDisks, control.SimulateDisks, control.DelaySyncs, control.StopAtCalls, control.DamageFiles}
 		for _, a := range disks {
-			table.Offers[a] = harness.Offer{Never: fmt.Errorf("%w: %w", b.Lab.NoDisks, harness.ErrUnsupported)}
+			table.Offers[a] = control.Offer{Never: fmt.Errorf("%w: %w", b.Lab.NoDisks, harness.ErrUnsupported)}
 		}
 	}
 	return table
@@ -95,12 +96,12 @@ type programs struct {
 	options   Programs
 	system    harness.System
 	conductor *conductor
-	builds    map[string]harness.Build // guarded by Cluster.mu; a node without an entry runs the first build
+	builds    map[string]control.Build // guarded by Cluster.mu; a node without an entry runs the first build
 
 	// Only for a compose project.
 	keepers       map[string]*keeper
 	services      []string
-	bystanders    map[string]harness.Bystander
+	bystanders    map[string]control.Bystander
 	clientMachine func() *guest            // starts the supervisor of the clients at its first call
 	twins         map[string]func() *guest // the same for the twin of each service
 	open          context.Context          // ends with Close
@@ -108,12 +109,12 @@ type programs struct {
 }
 
 var (
-	_ harness.Upgrader    = (*programs)(nil)
-	_ harness.CallStopper = (*programs)(nil)
-	_ harness.FileDamager = (*programs)(nil)
-	_ harness.Asserter    = (*programs)(nil)
-	_ harness.Timed       = (*programs)(nil)
-	_ harness.Exact       = (*programs)(nil)
+	_ control.Upgrader    = (*programs)(nil)
+	_ control.CallStopper = (*programs)(nil)
+	_ control.FileDamager = (*programs)(nil)
+	_ control.Asserter    = (*programs)(nil)
+	_ control.Timed       = (*programs)(nil)
+	_ control.Exact       = (*programs)(nil)
 )
 
 // Start starts the nodes. The system must be a harness.Connectable.
@@ -122,7 +123,7 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 		return nil, err
 	}
 
-	c := &programs{Cluster: b.functions().cluster(), options: b, system: system, builds: map[string]harness.Build{}}
+	c := &programs{Cluster: b.functions().cluster(), options: b, system: system, builds: map[string]control.Build{}}
 	c.options.Lab = cmp.Or(b.Lab, &machine.Setup{})
 	c.planAddresses()
 	if err := c.connect(system, run); err != nil {
@@ -152,7 +153,7 @@ func (b Programs) Start(ctx context.Context, system harness.System, nodes int, r
 
 	if err := c.startAll(ctx); err != nil {
 		c.sortServices() // for their logs
-		return nil, errors.Join(cmp.Or(c.Broken(), err), run.CollectLogs(context.WithoutCancel(ctx), c), c.Close(ctx))
+		return nil, errors.Join(cmp.Or(c.Broken(), err), control.CollectLogs(context.WithoutCancel(ctx), run, c), c.Close(ctx))
 	}
 	c.conductor.isUp.Store(!c.options.Lab.Application)
 	return c, nil
@@ -172,12 +173,12 @@ func (c *programs) planAddresses() {
 func (c *programs) addMachines() bool {
 	lab := c.options.Lab
 	c.keepers = map[string]*keeper{}
-	c.bystanders = map[string]harness.Bystander{}
+	c.bystanders = map[string]control.Bystander{}
 	c.open, c.shut = context.WithCancel(context.Background())
 
 	c.clientMachine = sync.OnceValue(func() *guest {
 		m := lab.Client
-		m.Name = harness.ClientSide
+		m.Name = control.ClientSide
 		return c.startIdle(m, &lines{})
 	})
 	c.twins = map[string]func() *guest{}
@@ -197,7 +198,7 @@ func (b Programs) check() error {
 		return fmt.Errorf("%w: %w", harness.ErrUnsupported, err)
 	}
 	if b.Binary == "" && (b.Lab == nil || len(b.Lab.Machines) == 0) {
-		return fmt.Errorf("%w: virtual.Programs.Binary is missing: set it to a program from virtual.Build", harness.ErrOption)
+		return fmt.Errorf("%w: virtual.Programs.Binary is missing: set it to a program from virtual.Build", control.ErrOption)
 	}
 
 	for _, binary := range []string{b.Binary, b.OldBinary} {
@@ -205,27 +206,27 @@ func (b Programs) check() error {
 			continue
 		}
 		if err := overlay.Check(binary); err != nil {
-			return fmt.Errorf("%w: %w; use virtual.Build", harness.ErrOption, err)
+			return fmt.Errorf("%w: %w; use virtual.Build", control.ErrOption, err)
 		}
 	}
 	return nil
 }
 
 // Abilities is the table of the backend.
-func (c *programs) Abilities() harness.Abilities {
+func (c *programs) Abilities() control.Abilities {
 	return c.options.Abilities()
 }
 
 // FromCompose reports whether the nodes are the services of a compose file. Faults then have the same defaults as in containers.
 func (c *programs) FromCompose() bool { return len(c.options.Lab.Machines) > 0 }
 
-// Fingerprint implements harness.Exact.
+// Fingerprint implements control.Exact.
 func (c *programs) Fingerprint() string { return c.options.Lab.Trace.Fingerprint() }
 
-// Broken implements harness.Exact.
+// Broken implements control.Exact.
 func (c *programs) Broken() error { return c.conductor.failure() }
 
-// Assertions implements harness.Asserter.
+// Assertions implements control.Asserter.
 func (c *programs) Assertions(_ context.Context, node string) ([]byte, error) {
 	m, err := c.member(node)
 	if err != nil {
@@ -298,7 +299,7 @@ func (c *programs) Probe(ctx context.Context, node string) (harness.Probe, error
 	return probe, err
 }
 
-func (c *programs) SetBuild(_ context.Context, node string, b harness.Build) error {
+func (c *programs) SetBuild(_ context.Context, node string, b control.Build) error {
 	if _, err := c.idle(node); err != nil {
 		return err
 	}
@@ -313,7 +314,7 @@ func (c *programs) binary(node string) string {
 	c.Cluster.mu.Lock()
 	defer c.Cluster.mu.Unlock()
 	path := c.options.Binary
-	if c.builds[node] != harness.NewBuild {
+	if c.builds[node] != control.NewBuild {
 		path = cmp.Or(c.options.OldBinary, path)
 	}
 	whole, _ := filepath.Abs(path) // Start has read the file, so the working directory exists
@@ -321,7 +322,7 @@ func (c *programs) binary(node string) string {
 }
 
 // RunningBuild asks the kernel which program the process runs.
-func (c *programs) RunningBuild(ctx context.Context, node string) (harness.Build, string, error) {
+func (c *programs) RunningBuild(ctx context.Context, node string) (control.Build, string, error) {
 	_, p, err := c.running(node)
 	if err != nil {
 		return "", "", err
@@ -332,12 +333,12 @@ func (c *programs) RunningBuild(ctx context.Context, node string) (harness.Build
 	}
 
 	program, err := os.ReadFile(path)
-	build := harness.Build("")
+	build := control.Build("")
 	switch {
 	case sameFile(path, c.options.Binary):
-		build = harness.NewBuild
+		build = control.NewBuild
 	case sameFile(path, c.options.OldBinary):
-		build = harness.OldBuild
+		build = control.OldBuild
 	}
 	return build, fmt.Sprintf("%x", sha256.Sum256(program)), err
 }

@@ -24,6 +24,7 @@ import (
 	"raftlab/harness/systems/kvd"
 	"raftlab/harness/testenv"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -62,8 +63,8 @@ func guests(t *testing.T, b virtual.Programs, do func(context.Context, harness.C
 			err = do(ctx, c)
 			time.Sleep(time.Minute)
 		}
-		limits = c.(harness.Lenient).Limits()
-		err = errors.Join(err, c.(harness.Exact).Broken(), c.Log(ctx, "n1", &text), c.Close(ctx))
+		limits = c.(control.Lenient).Limits()
+		err = errors.Join(err, c.(control.Exact).Broken(), c.Log(ctx, "n1", &text), c.Close(ctx))
 	})
 	if err != nil {
 		t.Fatalf("seed %d: %v\n%s", b.Seed, err, &text)
@@ -80,7 +81,7 @@ func TestAProgramRefusesToStartWithoutTheLab(t *testing.T) {
 
 func TestAnOrdinaryBuildIsRefused(t *testing.T) {
 	_, err := virtual.Programs{Binary: "doc.go"}.Start(t.Context(), &guest{}, 1, nil)
-	if !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "not built for virtual time") {
+	if !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "not built for virtual time") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -113,7 +114,7 @@ func TestANodeThatEndsForLackOfASystemCallIsNotToBlame(t *testing.T) {
 		var c harness.Cluster
 		if c, err = b.Start(ctx, &guest{httpkv.System{Args: []string{"insist", "{data}"}}}, 1, dir); err == nil {
 			time.Sleep(time.Minute)
-			err = errors.Join(c.(harness.Exact).Broken(), c.Close(ctx))
+			err = errors.Join(c.(control.Exact).Broken(), c.Close(ctx))
 		}
 	})
 	if !regexp.MustCompile(`(?s)it ended after it had asked for a child process.*function not implemented`).MatchString(fmt.Sprint(err)) {
@@ -135,12 +136,12 @@ func TestTheCallerOfAnExitIsInItsRecordAndNotInTheLog(t *testing.T) {
 }
 
 func restart(ctx context.Context, c harness.Cluster) error {
-	return errors.Join(c.(harness.Killer).Kill(ctx, "n1", syscall.SIGKILL), c.Start(ctx, "n1"))
+	return errors.Join(c.(control.Killer).Kill(ctx, "n1", syscall.SIGKILL), c.Start(ctx, "n1"))
 }
 
-func cutPower(cut harness.PowerCut) func(context.Context, harness.Cluster) error {
+func cutPower(cut control.PowerCut) func(context.Context, harness.Cluster) error {
 	return func(ctx context.Context, c harness.Cluster) error {
-		return errors.Join(c.(harness.Disker).CutPower(ctx, []string{"n1"}, cut), c.Start(ctx, "n1"))
+		return errors.Join(c.(control.Disker).CutPower(ctx, []string{"n1"}, cut), c.Start(ctx, "n1"))
 	}
 }
 
@@ -152,10 +153,10 @@ func TestAKillKeepsAllFilesAndAPowerCutOnlyWhatWasSynced(t *testing.T) {
 		want  string
 	}{
 		{"names", restart, "names: [entry kept unsynced], <nil>\nsize: 2147483648,"},
-		{"names", cutPower(harness.PowerCut{}), "names: [kept], <nil>\nsize: 1073741824,"},
-		{"names", cutPower(harness.PowerCut{Journal: true}), "names: [entry kept unsynced], <nil>\nsize: 1073741824,"},
+		{"names", cutPower(control.PowerCut{}), "names: [kept], <nil>\nsize: 1073741824,"},
+		{"names", cutPower(control.PowerCut{Journal: true}), "names: [entry kept unsynced], <nil>\nsize: 1073741824,"},
 		{"mapped", restart, "mapped: 1 2,"},
-		{"mapped", cutPower(harness.PowerCut{}), "mapped: 1 0,"},
+		{"mapped", cutPower(control.PowerCut{}), "mapped: 1 0,"},
 	} {
 		if log, _ := guests(t, b, c.fault, c.what); !strings.Contains(log, c.want) {
 			t.Errorf("want %q, got:\n%s", c.want, log)
@@ -180,10 +181,10 @@ func TestAProgramReadsDamagedFilesAndARepairSpoilsNoNewData(t *testing.T) {
 		{diskfault.Damage{Kind: diskfault.OldCopy, Age: 2 * time.Second, File: "dir/*"}, "keep", false, `"a"`, `"a"`},
 	} {
 		log, _ := guests(t, b, func(ctx context.Context, cluster harness.Cluster) error {
-			damager := cluster.(harness.FileDamager)
+			damager := cluster.(control.FileDamager)
 			err := errors.Join(damager.DamageFiles(ctx, "n1", c.damage), cluster.Start(ctx, "n1"))
 			if time.Sleep(time.Second); c.stopped {
-				return errors.Join(err, cluster.(harness.Killer).Kill(ctx, "n1", syscall.SIGKILL), damager.RepairFiles(ctx, "n1"), cluster.Start(ctx, "n1"))
+				return errors.Join(err, cluster.(control.Killer).Kill(ctx, "n1", syscall.SIGKILL), damager.RepairFiles(ctx, "n1"), cluster.Start(ctx, "n1"))
 			}
 			return errors.Join(err, damager.RepairFiles(ctx, "n1"))
 		}, "reread", c.mode)
@@ -197,7 +198,7 @@ func TestDataIsDurableOnlyAtTheEndOfItsFsync(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
 	cut := func(ctx context.Context, c harness.Cluster) error {
 		call := diskfault.Call{Name: "write", File: "answer", Nth: 1, Within: time.Minute}
-		return errors.Join(c.(harness.CallStopper).StopAtCall(ctx, []string{"n1"}, call, harness.PowerCut{}), c.Start(ctx, "n1"))
+		return errors.Join(c.(control.CallStopper).StopAtCall(ctx, []string{"n1"}, call, control.PowerCut{}), c.Start(ctx, "n1"))
 	}
 	for _, c := range []struct {
 		writes []string
@@ -244,10 +245,10 @@ func TestAPartitionDropsDatagramsAndAPauseStopsTimers(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
 	for name, fault := range map[string]func(context.Context, harness.Cluster) error{
 		"partition": func(ctx context.Context, c harness.Cluster) error {
-			_, err := c.(harness.Networker).Cut(ctx, []harness.Link{{From: "n2", To: "n1"}})
+			_, err := c.(control.Networker).Cut(ctx, []control.Link{{From: "n2", To: "n1"}})
 			return err
 		},
-		"pause": func(ctx context.Context, c harness.Cluster) error { return c.(harness.Pauser).Pause(ctx, "n2") },
+		"pause": func(ctx context.Context, c harness.Cluster) error { return c.(control.Pauser).Pause(ctx, "n2") },
 	} {
 		log, _ := guests(t, b, fault, "gossip")
 		if own, other := strings.Count(log, "got n1"), strings.Count(log, "got n2"); own != 119 || other != 59 {
@@ -277,12 +278,12 @@ func TestTheWaitForATurnDoesNotChangeTheLatency(t *testing.T) {
 
 func TestAFaultEndsAConnectionAtBothEnds(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest")}
-	for want, shape := range map[string]harness.Shape{
+	for want, shape := range map[string]control.Shape{
 		"received: 0, connection reset by peer\n": {Reset: 1},
 		"received: 3, <nil>\n":                    {EndAfter: 3},
 	} {
 		log, _ := guests(t, b, func(ctx context.Context, c harness.Cluster) error {
-			_, err := c.(harness.Shaper).Shape(ctx, []harness.Link{{From: "n1", To: "n1"}}, shape)
+			_, err := c.(control.Shaper).Shape(ctx, []control.Link{{From: "n1", To: "n1"}}, shape)
 			return err
 		}, "later")
 		if !strings.Contains(log, want) || !strings.Contains(log, "sent: , connection reset by peer") {
@@ -358,7 +359,7 @@ func keepsItsPromiseAndRepeats(t *testing.T) {
 
 func TestAPowerCutLosesWhatAnIgnoredFsyncHasConfirmed(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &machine.Setup{IgnoreFsync: true}}
-	if log, _ := guests(t, b, cutPower(harness.PowerCut{Journal: true}), "names"); strings.Count(log, "done") != 2 || strings.Contains(log, "kept") {
+	if log, _ := guests(t, b, cutPower(control.PowerCut{Journal: true}), "names"); strings.Count(log, "done") != 2 || strings.Contains(log, "kept") {
 		t.Errorf("want two starts without the synced file, got:\n%s", log)
 	}
 }

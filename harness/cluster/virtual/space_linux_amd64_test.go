@@ -7,6 +7,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
 )
 
 func TestAnImageCanWriteToTheSpaceThatItHasReservedOnAFullDisk(t *testing.T) {
@@ -16,6 +17,6 @@ func TestAnImageCanWriteToTheSpaceThatItHasReservedOnAFullDisk(t *testing.T) {
 	const text = `cd /mnt; touch a; fallocate -xl 8K a; fallocate -no 8K -l 4K a; fallocate -po 4K -l 4K a; sleep 15
 for block in 0 1 2 3; do echo x | dd of=a bs=4K seek=$block conv=notrunc 2>/dev/null; echo $?; done; sleep 99`
 	expectLog(t, onDisk(text), func(ctx context.Context, c harness.Cluster) error {
-		return c.(harness.Disker).SetDisk(ctx, "db", harness.Disk{Full: true})
+		return c.(control.Disker).SetDisk(ctx, "db", control.Disk{Full: true})
 	}, "0\n1\n0\n1\n")
 }

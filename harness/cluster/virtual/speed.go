@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // cost is what a run has needed. It is complete when the conductor is closed.
@@ -32,10 +32,10 @@ func labCPU() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// Speed implements harness.Timed.
-func (c *programs) Speed() harness.Speed {
+// Speed implements control.Timed.
+func (c *programs) Speed() control.Speed {
 	cost := &c.conductor.cost
-	speed := harness.Speed{Virtual: cost.virtual, CPU: cost.programs + cost.lab}
+	speed := control.Speed{Virtual: cost.virtual, CPU: cost.programs + cost.lab}
 
 	most := 0
 	for _, node := range slices.Sorted(maps.Keys(cost.sent)) {

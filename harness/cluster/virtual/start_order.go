@@ -11,6 +11,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/joining"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -30,7 +31,7 @@ func (c *programs) startAll(ctx context.Context) error {
 
 	starting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	_ = harness.Parallel(c.firstMachines(), func(name string) error {
+	_ = control.Parallel(c.firstMachines(), func(name string) error {
 		if err := c.startAfterOthers(starting, c.keepers[name]); err != nil {
 			cancel(err)
 		}
@@ -104,7 +105,7 @@ func (c *programs) awaitPorts(ctx context.Context) error {
 // awaitHealth waits until all nodes are healthy. The check of another service counts until its first verdict, but does not fail the start:
 // this test may not need the service.
 func (c *programs) awaitHealth(ctx context.Context) error {
-	nodes := harness.Names(c)
+	nodes := control.Names(c)
 	for _, name := range c.firstMachines() {
 		k := c.keepers[name]
 		why := k.healthy.await(ctx)
@@ -124,7 +125,7 @@ func (c *programs) awaitHealth(ctx context.Context) error {
 
 // sortServices decides which of the machines that are no nodes can get faults.
 func (c *programs) sortServices() {
-	nodes := harness.Names(c)
+	nodes := control.Names(c)
 	c.services = nil
 	for _, name := range c.firstMachines() {
 		switch _, _, err := c.running(name); {
@@ -132,13 +133,13 @@ func (c *programs) sortServices() {
 		case err == nil:
 			c.services = append(c.services, name)
 		default:
-			c.bystanders[name] = harness.Bystander{Why: "it did not run when the test began", Ran: true}
+			c.bystanders[name] = control.Bystander{Why: "it did not run when the test began", Ran: true}
 		}
 	}
 }
 
-// Services implements harness.Accompanied.
+// Services implements control.Accompanied.
 func (c *programs) Services() []string { return slices.Clone(c.services) }
 
-// Bystanders implements harness.Attended.
-func (c *programs) Bystanders() map[string]harness.Bystander { return maps.Clone(c.bystanders) }
+// Bystanders implements control.Attended.
+func (c *programs) Bystanders() map[string]control.Bystander { return maps.Clone(c.bystanders) }

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/harness/polling"
 	"raftlab/linearizability"
 )
 
@@ -43,9 +44,9 @@ func TestTheAdapterAndTheExampleClientExecuteEveryCommand(t *testing.T) {
 				t.Errorf("%T: %s: %v", system, name, err)
 			}
 		}
-		leader, _, _ := harness.AwaitLeader(ctx, c, s)
+		leader, _, _ := polling.AwaitLeader(ctx, c, s)
 		err := system.Perform(ctx, c, harness.TransferTask, leader, other(c, leader))
-		if now, _, _ := harness.AwaitLeader(ctx, c, s); err != nil || now == leader {
+		if now, _, _ := polling.AwaitLeader(ctx, c, s); err != nil || now == leader {
 			t.Errorf("%T: %s leads after the transfer from %s, which returned %v", system, now, leader, err)
 		}
 	}

@@ -15,9 +15,11 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/proxy"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/harness/polling"
 	"raftlab/linearizability"
 )
 
@@ -54,16 +56,16 @@ func dial(t *testing.T, s *System, c harness.Cluster, node string) harness.Clien
 
 func TestAdapterAgainstTheRealEtcd(t *testing.T) {
 	s, c := start(t, Options{})
-	leader, status, err := harness.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
+	leader, status, err := polling.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
 	if err != nil || status.Term == 0 || status.ID == "" {
 		t.Fatalf("AwaitLeader returned %q with the status %+v and the error %v, want a leader with a term and an id", leader, status, err)
 	}
 	ops := kvdtest.AskEverything(t, s, dial(t, s, c, other(c, leader)))
-	statuses, err := harness.AwaitConverged(kvdtest.Deadline(t, 20*time.Second), c, s)
+	statuses, err := polling.AwaitConverged(kvdtest.Deadline(t, 20*time.Second), c, s)
 	if err != nil || statuses["n1"].Hash == "" {
 		t.Fatalf("AwaitConverged returned %+v and the error %v, want statuses with a hash", statuses, err)
 	}
-	logs, failed, err := harness.ReadLogs(kvdtest.Deadline(t, 20*time.Second), c, s)
+	logs, failed, err := polling.ReadLogs(kvdtest.Deadline(t, 20*time.Second), c, s)
 	if err != nil || len(failed) > 0 || len(logs) != 3 || len(logs[0].Entries) != 4 { // two puts, a successful cas and a delete
 		t.Fatalf("ReadLogs returned %+v, the failures %v and the error %v; want three logs with four entries", logs, failed, err)
 	}
@@ -76,7 +78,7 @@ func TestAdapterAgainstTheRealEtcd(t *testing.T) {
 // An isolated node answers a serializable read from its own state.
 func TestASerializableReadIsStaleOnAnIsolatedNode(t *testing.T) {
 	s, c := start(t, Options{Serializable: true})
-	leader, _, err := harness.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
+	leader, _, err := polling.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,10 +87,10 @@ func TestASerializableReadIsStaleOnAnIsolatedNode(t *testing.T) {
 	if got := dial(t, s, c, lonely).Do(kvdtest.Deadline(t, 5*time.Second), put); got.Outcome != linearizability.OK {
 		t.Fatalf("a put before the cut returned %+v, want the outcome ok", got)
 	}
-	var links []harness.Link
-	for _, node := range harness.Names(c) {
+	var links []control.Link
+	for _, node := range control.Names(c) {
 		if node != lonely {
-			links = append(links, harness.Link{From: node, To: lonely}, harness.Link{From: lonely, To: node})
+			links = append(links, control.Link{From: node, To: lonely}, control.Link{From: lonely, To: node})
 		}
 	}
 	if _, err := c.Cut(t.Context(), links); err != nil {
@@ -105,7 +107,7 @@ func TestASerializableReadIsStaleOnAnIsolatedNode(t *testing.T) {
 }
 
 func other(c harness.Cluster, than string) string {
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		if node != than {
 			return node
 		}
@@ -222,7 +224,7 @@ func TestClientsReachEtcdThroughTheClientProxy(t *testing.T) {
 
 func TestTheExampleClientForEtcdReportsLostAnswersAndTheLeader(t *testing.T) {
 	s, c := start(t, Options{})
-	node, _, err := harness.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
+	node, _, err := polling.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"raftlab/harness"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/kvdtest"
 	"raftlab/linearizability"
 )
 

@@ -12,10 +12,11 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/pyraft"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 	"raftlab/linearizability"
 )
 
@@ -33,7 +34,7 @@ func TestEveryFunctionWorksOnEachNodeOfRaftd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		client, err := s.Dial(node, func(ctx context.Context) (string, error) { return c.Endpoint(ctx, node) })
 		if err != nil {
 			t.Fatal(err)

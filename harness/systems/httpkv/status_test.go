@@ -9,6 +9,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/httpkv"
+	"raftlab/internal/harness/polling"
 )
 
 // inspect returns what a store makes of a node that answers with this body.
@@ -36,7 +37,7 @@ func TestNodesAreComparedOnlyIfTheirStatusHasAState(t *testing.T) {
 	for body, hasState := range map[string]bool{`{"role":"Leader","term":7,"leader":2}`: false, `{"role":"leader","term":7,"applied":3}`: true} {
 		store := &httpkv.System{}
 		status, err := inspect(t, store, body)
-		isCompared := harness.ReportsState(store) == nil
+		isCompared := polling.ReportsState(store) == nil
 		if err != nil || status.Role != "leader" || status.Term != 7 || isCompared != hasState {
 			t.Errorf("%s: got %+v and the error %v; compared: %v", body, status, err, isCompared)
 		}

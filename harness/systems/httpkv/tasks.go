@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/polling"
 )
 
 // administrator is a store with Tasks.
@@ -134,7 +135,7 @@ func (s *System) perform(ctx context.Context, c harness.Cluster, t harness.Task,
 
 // leader returns the node with the highest term among those that claim to lead, or an empty string.
 func (s *System) leader(ctx context.Context, c harness.Cluster) (leader string) {
-	statuses, _, _ := harness.InspectAll(ctx, c, s) // empty without a StatusPath
+	statuses, _, _ := polling.InspectAll(ctx, c, s) // empty without a StatusPath
 	for _, node := range slices.Sorted(maps.Keys(statuses)) {
 		if statuses[node].Role == "leader" && statuses[node].Term >= statuses[leader].Term {
 			leader = node

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -23,7 +24,7 @@ const commandFunction linearizability.Kind = "command"
 // The commands transfer, remove, add, learner and member are tasks: see harness.Task.
 type Commands struct {
 	harness.System
-	InContainer map[string][]string // by name: the program and its arguments; the cluster must be a harness.Executor
+	InContainer map[string][]string // by name: the program and its arguments; the cluster must be a control.Executor
 	OfClient    []string            // names of the commands that the client program executes
 }
 
@@ -104,9 +105,9 @@ var shell = regexp.MustCompile(`^(\S*/)?(a|ba|da|k|z)?sh$`)
 // execute runs a program in the container of a node. The names of the nodes reach a shell only as variables, so they stay text. Any other
 // program cannot expand variables, so execute replaces them inside each argument.
 func execute(ctx context.Context, c harness.Cluster, args []string, node, other string) error {
-	executor, ok := c.(harness.Executor)
+	executor, ok := c.(control.Executor)
 	if !ok {
-		return harness.Cannot(c.Backend(), "run a command in a container")
+		return control.Cannot(c.Backend(), "run a command in a container")
 	}
 
 	var env, pairs []string
@@ -190,7 +191,7 @@ func (s *System) command(ctx context.Context, c harness.Cluster, name, node, oth
 
 	// The addresses of the clients may lead through a proxy that a fault cuts.
 	to := server{node: node, other: other, endpoint: s.ClientAddress(endpoint), endpoints: map[string]string{}}
-	for _, name := range harness.Names(c) {
+	for _, name := range control.Names(c) {
 		if endpoint, err := c.Endpoint(ctx, name); err == nil {
 			to.endpoints[name] = s.ClientAddress(endpoint)
 		}

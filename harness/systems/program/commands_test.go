@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/polling"
 )
 
 // containers is a cluster that records what it must execute. The name of its second node is code for a shell.
@@ -75,8 +76,8 @@ func TestTheStatesOfNodesAreComparedOnceAProgramReportsThem(t *testing.T) {
 	s, _ := dial(t, `read -r line; echo '{"id":1,"outcome":"ok","value":{"role":"leader","term":7,"applied":"12","hash":345}}'; cat`, nil)
 	system := &LeaderSystem{System: s}
 	status, err := system.Inspect(t.Context(), "127.0.0.1:5432")
-	if err != nil || status.Applied != 12 || status.Hash != "345" || harness.ReportsState(system) != nil {
-		t.Errorf("got %+v, %v and %v; want the hash 345 at the index 12, and a system that reports its state", status, err, harness.ReportsState(system))
+	if err != nil || status.Applied != 12 || status.Hash != "345" || polling.ReportsState(system) != nil {
+		t.Errorf("got %+v, %v and %v; want the hash 345 at the index 12, and a system that reports its state", status, err, polling.ReportsState(system))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/polling"
 	"raftlab/linearizability"
 )
 
@@ -57,7 +58,7 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 	asking := &LeaderSystem{System: separate}
 	why := errors.New("no answer in time")
 	for tries := 0; tries < findTries && ctx.Err() == nil; {
-		statuses, failed, err := harness.InspectAll(ctx, c, asking)
+		statuses, failed, err := polling.InspectAll(ctx, c, asking)
 		if err != nil {
 			return nil, err
 		}
@@ -65,7 +66,7 @@ func (s *System) FindLeader(ctx context.Context, c harness.Cluster) (harness.Sys
 			if err := asking.CheckStatus(caller, c); err != nil {
 				return nil, err
 			}
-			statuses, failed, _ = harness.InspectAll(caller, c, asking) // the error is the same as above
+			statuses, failed, _ = polling.InspectAll(caller, c, asking) // the error is the same as above
 		}
 		if len(statuses) > 0 {
 			s.mu.Lock()

@@ -17,6 +17,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -352,7 +353,7 @@ func TestIfAQueueIsStoredInARegisterAHangingNodeDelaysOnlyItsOwnClients(t *testi
 	s, _ := dial(t, `while read -r line; do
 case "$line" in *'"node":"db2"'*) echo hangs >&2; sleep 1000;; esac
 echo '{"id":1,"outcome":"ok","value":"1.0 ","swapped":true}'; done`, stderr)
-	queues, err := harness.Prepare(s, workload.Queues, 1)
+	queues, err := loadgen.Prepare(s, workload.Queues, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/sleep"
 )
 
@@ -40,7 +42,7 @@ func (s *statusSettings) note(role string, missing []string, reply string) {
 	}
 }
 
-// err wraps harness.ErrOption. A cluster that has only followers and candidates lacks a leader, and not a setting.
+// err wraps control.ErrOption. A cluster that has only followers and candidates lacks a leader, and not a setting.
 func (s *statusSettings) err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +51,7 @@ func (s *statusSettings) err() error {
 	}
 	if len(s.missing) > 0 {
 		return fmt.Errorf("%w: the client looks for %s in the status, but no node has reported it; correct its settings for the status, "+
-			"or write ? after a field that may be absent; a node replied: %s", harness.ErrOption, strings.Join(s.missing, ", "), s.reply)
+			"or write ? after a field that may be absent; a node replied: %s", control.ErrOption, strings.Join(s.missing, ", "), s.reply)
 	}
 
 	roles := slices.Sorted(maps.Keys(s.roles))
@@ -58,17 +60,17 @@ func (s *statusSettings) err() error {
 	}
 	if !s.roles["leader"] && slices.ContainsFunc(roles, isUnknown) {
 		return fmt.Errorf("%w: the status has the roles %q, but never \"leader\"; let the client report leader, follower or candidate",
-			harness.ErrOption, roles)
+			control.ErrOption, roles)
 	}
 	return nil
 }
 
-// CheckStatus returns an error that wraps harness.ErrOption if a field that the program looks for never comes, or if the lab does not know
+// CheckStatus returns an error that wraps control.ErrOption if a field that the program looks for never comes, or if the lab does not know
 // its roles. The nodes must already serve clients.
 func (s *LeaderSystem) CheckStatus(ctx context.Context, c harness.Cluster) error {
 	for began := time.Now(); s.settings.err() != nil && time.Since(began) < findMax && ctx.Err() == nil; {
 		sleep.For(ctx, findInterval)
-		_, _, _ = harness.InspectAll(ctx, c, s) // Inspect notes the answers
+		_, _, _ = polling.InspectAll(ctx, c, s) // Inspect notes the answers
 	}
 
 	if ctx.Err() != nil {

@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestAFieldIsMissingOnlyIfNoAnswerHasIt(t *testing.T) {
 	var s statusSettings
 	s.note("leader", []string{"vote", "hash=hsh"}, "")
 	s.note("follower", []string{"hash=hsh"}, "")
-	if err := s.err(); !errors.Is(err, harness.ErrOption) || !strings.Contains(err.Error(), "looks for hash=hsh in") {
+	if err := s.err(); !errors.Is(err, control.ErrOption) || !strings.Contains(err.Error(), "looks for hash=hsh in") {
 		t.Errorf("got %v, want an error about the hash alone", err)
 	}
 

@@ -8,8 +8,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/harness/polling"
 	"raftlab/linearizability"
 )
 
@@ -28,12 +30,12 @@ func TestAdapterAgainstTheRealNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	leader, status, err := harness.AwaitLeader(kvdtest.Deadline(t, 10*time.Second), c, s)
+	leader, status, err := polling.AwaitLeader(kvdtest.Deadline(t, 10*time.Second), c, s)
 	if err != nil || status.Term == 0 || len(status.Voters) != 3 || status.ID == "" || status.Hash == "" {
 		t.Fatalf("AwaitLeader returned %q with the status %+v and the error %v; want a leader with a term, an id, a hash and three voters", leader, status, err)
 	}
 	var follower string
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		if node != leader {
 			follower = node
 		}
@@ -75,10 +77,10 @@ func TestAdapterAgainstTheRealNode(t *testing.T) {
 		before = got.Index
 	}
 
-	if _, err := harness.AwaitConverged(kvdtest.Deadline(t, 10*time.Second), c, s); err != nil {
+	if _, err := polling.AwaitConverged(kvdtest.Deadline(t, 10*time.Second), c, s); err != nil {
 		t.Fatal(err)
 	}
-	logs, failed, err := harness.ReadLogs(kvdtest.Deadline(t, 5*time.Second), c, s)
+	logs, failed, err := polling.ReadLogs(kvdtest.Deadline(t, 5*time.Second), c, s)
 	if err != nil || len(failed) > 0 || len(logs) != 3 {
 		t.Fatalf("ReadLogs returned %v, the failures %v and the error %v, want three logs", logs, failed, err)
 	}
@@ -94,7 +96,7 @@ func TestAdapterAgainstTheRealNode(t *testing.T) {
 	}
 
 	cutOff(t, c, client, follower)
-	statuses, err := harness.AwaitConverged(kvdtest.Deadline(t, 10*time.Second), c, s)
+	statuses, err := polling.AwaitConverged(kvdtest.Deadline(t, 10*time.Second), c, s)
 	if err != nil || statuses["n1"].Applied < before {
 		t.Fatalf("after the isolated follower was connected again, AwaitConverged returned %+v and the error %v; want n1 to have applied entry %d", statuses, err, before)
 	}
@@ -103,10 +105,10 @@ func TestAdapterAgainstTheRealNode(t *testing.T) {
 // cutOff isolates a node, checks that operations on it do not succeed, and connects it again.
 func cutOff(t *testing.T, c *process.Cluster, client harness.Client, node string) {
 	t.Helper()
-	var links []harness.Link
-	for _, other := range harness.Names(c) {
+	var links []control.Link
+	for _, other := range control.Names(c) {
 		if other != node {
-			links = append(links, harness.Link{From: node, To: other}, harness.Link{From: other, To: node})
+			links = append(links, control.Link{From: node, To: other}, control.Link{From: other, To: node})
 		}
 	}
 	cut, err := c.Cut(t.Context(), links)

@@ -11,8 +11,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/internal/kvdtest"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/harness/polling"
 )
 
 // Every link carries 256 KiB/s, so a value of 512 KiB needs two seconds, or four election timeouts, to reach a follower.
@@ -31,15 +33,15 @@ func TestALargeValueOnSlowLinksDoesNotCauseAnElection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close(context.Background())
-	var links []harness.Link
-	for _, from := range harness.Names(c) {
-		for _, to := range harness.Names(c) {
+	var links []control.Link
+	for _, from := range control.Names(c) {
+		for _, to := range control.Names(c) {
 			if from != to {
-				links = append(links, harness.Link{From: from, To: to})
+				links = append(links, control.Link{From: from, To: to})
 			}
 		}
 	}
-	slow, err := c.Shape(t.Context(), links, harness.Shape{Rate: 256 << 10})
+	slow, err := c.Shape(t.Context(), links, control.Shape{Rate: 256 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +63,7 @@ func TestALargeValueOnSlowLinksDoesNotCauseAnElection(t *testing.T) {
 // putLarge writes a large value, and returns a message if this write failed or the leader has changed meanwhile.
 func putLarge(t *testing.T, c harness.Cluster, s *System) string {
 	t.Helper()
-	leader, before, err := harness.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
+	leader, before, err := polling.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +84,7 @@ func putLarge(t *testing.T, c harness.Cluster, s *System) string {
 	}
 	body, _ := io.ReadAll(response.Body)
 	_ = response.Body.Close()
-	now, after, err := harness.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
+	now, after, err := polling.AwaitLeader(kvdtest.Deadline(t, 20*time.Second), c, s)
 	if err != nil || now != leader || after.Term != before.Term {
 		return fmt.Sprintf("during the put, the leader changed from %s in term %d to %s in term %d; want no election (error of AwaitLeader: %v)",
 			leader, before.Term, now, after.Term, err)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Apart delays a goroutine of the lab by up to 0.1 ms, if the cluster is a harness.Exact. The delay depends only on the name of the goroutine.
+// Apart delays a goroutine of the lab by up to 0.1 ms, if the cluster is a control.Exact. The delay depends only on the name of the goroutine.
 //
 // Call Apart where several goroutines begin at the same virtual time, and then use the same node or the same counter. Go would order them at
 // random, and a seed would not repeat the run.

@@ -79,7 +79,7 @@ func TestOnlyAServiceWithASignOfWorkIsObserved(t *testing.T) {
 	for want, p := range map[string]*project{
 		"db worker":     {},
 		"api db worker": {state: noCheck, answer: func(time.Duration) application.Answer { return 404 }},
-		"":              {sockets: polling(time.Second, never, never)},
+		"":              {sockets: pollingEvery(time.Second, never, never)},
 	} {
 		if got := strings.Join(expect(t, p).NotObserved(), " "); got != want {
 			t.Errorf("the lab has not observed %q, want %q", got, want)
@@ -206,7 +206,7 @@ func TestATotalOrAStateInALineIsNoError(t *testing.T) {
 
 func TestAControlTellsWhetherAWeakSignNeedsTheFault(t *testing.T) {
 	late := func() *project { return &project{log: every(2*time.Second, 0, never, "WARN failed to export spans")} }
-	idleTimeout := func() *project { return &project{sockets: polling(time.Second, 0, never)} }
+	idleTimeout := func() *project { return &project{sockets: pollingEvery(time.Second, 0, never)} }
 	recycling := func() *project { return &project{state: restarting(0, 10*time.Second)} }
 
 	for name, c := range map[string]struct {
@@ -216,7 +216,7 @@ func TestAControlTellsWhetherAWeakSignNeedsTheFault(t *testing.T) {
 		"an error that comes anyway":      {late(), late(), true},
 		"an error of the fault":           {late(), new(project), false},
 		"a connection that ends anyway":   {idleTimeout(), idleTimeout(), true},
-		"a connection that the fault cut": {idleTimeout(), &project{sockets: polling(time.Second, never, never)}, false},
+		"a connection that the fault cut": {idleTimeout(), &project{sockets: pollingEvery(time.Second, never, never)}, false},
 		"restarts that come anyway":       {recycling(), recycling(), true},
 		"restarts after the fault":        {recycling(), new(project), false},
 	} {

@@ -63,7 +63,7 @@ func TestNoFaultFollowsOneAfterWhichAnInvariantGivesNoAnswer(t *testing.T) {
 }
 
 func TestAViolationInTheMiddleOfSomeFaultsHidesNoTroubleOfAService(t *testing.T) {
-	p := &project{check: during(never, containers.Output{Stdout: "order-4711"}, fine), sockets: polling(time.Second, struck, never)}
+	p := &project{check: during(never, containers.Output{Stdout: "order-4711"}, fine), sockets: pollingEvery(time.Second, struck, never)}
 	r, _ := p.through(t, application.System{Load: buying.Load, Rules: rules[:1]}, func(_ context.Context, w *Watch) {
 		time.Sleep(faultAt - time.Since(p.began) - time.Millisecond)
 		w.Strike([]string{"worker"}, false)
@@ -107,7 +107,7 @@ func TestATroubleQuotesAnotherServiceOnlyIfItNeedsItAndTheErrorIsNewAndLasts(t *
 
 func TestATroubleQuotesNoErrorAfterWhichItsServiceWasConnectedAgain(t *testing.T) {
 	for next, isQuoted := range map[string]bool{"Connected to redis://db:6379": false, "Trying again": true} {
-		p := &project{sockets: polling(time.Second, struck, never), log: func(since time.Duration) string {
+		p := &project{sockets: pollingEvery(time.Second, struck, never), log: func(since time.Duration) string {
 			return map[time.Duration]string{-time.Second: "ERROR Name or service not known", time.Second: next}[since]
 		}}
 		if got := expect(t, p, "worker: connection missing").Troubles()[0].Logged; (got != nil) != isQuoted {
@@ -119,7 +119,7 @@ func TestATroubleQuotesNoErrorAfterWhichItsServiceWasConnectedAgain(t *testing.T
 func TestAServerIsNotBlamedForTheEchoOfAClientThatHasStoppedCallingIt(t *testing.T) {
 	for lost, want := range map[time.Duration]int{struck: 1, never: 2} {
 		p := &project{answer: during[application.Answer](never, 502, 200), sockets: func(name string, since time.Duration) []containers.Connection {
-			return append(apiNeedsWorker(name, min(since, lost)), polling(time.Second, struck, never)(name, since)...)
+			return append(apiNeedsWorker(name, min(since, lost)), pollingEvery(time.Second, struck, never)(name, since)...)
 		}}
 		r := expect(t, p, "api: wrong answer", "worker: connection missing")
 		if len(r.FailedChecks()) != want {

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )
 
@@ -28,7 +29,7 @@ const idsMax = 1e6
 
 // StartLoad prepares the load, which begins in WarmUp, and starts the invariants. Without a load, the clients do nothing. The caller sets the
 // rate, the seed and the recorder.
-func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness.LoadConfig) (*harness.Load, error) {
+func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config loadgen.LoadConfig) (*loadgen.Load, error) {
 	w.mu.Lock()
 	w.single = true
 	w.loadPaused = true
@@ -64,7 +65,7 @@ func (w *Watch) StartLoad(ctx context.Context, c harness.Cluster, config harness
 	d := &driver{System: w.system, w: w}
 	config.Clients = max(config.Clients, 2*len(w.loads)-1) // each load needs a client that stays with it
 	config.Generator, config.Timeout = d, 24*time.Hour
-	return harness.StartLoad(context.WithoutCancel(ctx), places, d, config)
+	return loadgen.StartLoad(context.WithoutCancel(ctx), places, d, config)
 }
 
 // addLoad starts the twin of a service for its commands.

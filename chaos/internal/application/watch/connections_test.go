@@ -20,7 +20,7 @@ func toDB(period, since time.Duration) containers.Connection {
 }
 
 // polling returns a worker that uses a connection to db at a period. It has none between two times after the heal.
-func polling(period, lost, back time.Duration) sockets {
+func pollingEvery(period, lost, back time.Duration) sockets {
 	return func(name string, since time.Duration) []containers.Connection {
 		if name != "worker" || (since >= lost && since < back) {
 			return nil
@@ -54,23 +54,23 @@ func TestLinksComeFromEitherEndOfAConnection(t *testing.T) {
 
 func TestAConnectionThatAServiceUsedByItselfMustComeAgain(t *testing.T) {
 	for about, sockets := range map[string]sockets{
-		"polls":      polling(time.Second, struck, never),
-		"heartbeats": polling(25*time.Second, struck, never),
+		"polls":      pollingEvery(time.Second, struck, never),
+		"heartbeats": pollingEvery(25*time.Second, struck, never),
 		"a timer":    onTimer(20*time.Second, struck),
 		"it stays open, but nothing crosses it": func(name string, since time.Duration) []containers.Connection {
-			return polling(time.Second, never, never)(name, min(since, struck))
+			return pollingEvery(time.Second, never, never)(name, min(since, struck))
 		},
 		"only its health check connects": func(name string, since time.Duration) []containers.Connection {
-			return append(polling(time.Second, struck, never)(name, since), onTimer(2*time.Second, never)(name, since)...)
+			return append(pollingEvery(time.Second, struck, never)(name, since), onTimer(2*time.Second, never)(name, since)...)
 		},
-		"only an old answer arrives": polling(time.Second, time.Second, never),
+		"only an old answer arrives": pollingEvery(time.Second, time.Second, never),
 	} {
 		t.Run(about, func(t *testing.T) { expect(t, &project{sockets: sockets}, "worker: connection missing") })
 	}
 }
 
 func TestAConnectionThatComesAgainIsNoTrouble(t *testing.T) {
-	r := expect(t, &project{sockets: polling(time.Second, struck, 12*time.Second)})
+	r := expect(t, &project{sockets: pollingEvery(time.Second, struck, 12*time.Second)})
 	if took := r.Recoveries[0].Took; (took - 12*time.Second).Abs() > time.Second {
 		t.Errorf("the recovery took %v, want 12s", took)
 	}
@@ -84,7 +84,7 @@ func TestAConnectionOfTheStartNeedNotComeAgain(t *testing.T) {
 
 func TestAnIdleConnectionThatDoesNotComeAgainIsOnlyASuspicion(t *testing.T) {
 	for back, suspected := range map[time.Duration]bool{never: true, 10 * time.Second: false} {
-		r := expect(t, &project{sockets: polling(never, struck, back)})
+		r := expect(t, &project{sockets: pollingEvery(never, struck, back)})
 		named := len(r.Suspicions) == 1 && strings.Contains(r.Suspicions[0].Text, "a load that makes worker use db would decide")
 		if named != suspected {
 			t.Errorf("if it is back after %v, the suspicions are %v", back, r.Suspicions)
@@ -114,7 +114,7 @@ func TestALoadDecidesWhetherAnIdleConnectionIsAlive(t *testing.T) {
 	for back, want := range map[time.Duration]int{never: 1, time.Second: 0} {
 		p := new(project)
 		p.sockets = func(name string, since time.Duration) []containers.Connection {
-			all := polling(never, struck, back)(name, since)
+			all := pollingEvery(never, struck, back)(name, since)
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			for i := range all {
@@ -151,7 +151,7 @@ func TestAStandbyMayTakeOverAConnectionButAnActiveReplicaMayNot(t *testing.T) {
 			if name == "worker-2" && (!standby || since > 0) {
 				return []containers.Connection{toDB(time.Second, since)}
 			}
-			return polling(time.Second, struck, never)(name, since)
+			return pollingEvery(time.Second, struck, never)(name, since)
 		}}, want...)
 	}
 }
@@ -162,7 +162,7 @@ func TestASlowConsumerGetsTheTimeThatItsFirstStartTook(t *testing.T) {
 		if since+healAt < start {
 			return nil
 		}
-		return polling(time.Second, struck, start+10*time.Second)(name, since)
+		return pollingEvery(time.Second, struck, start+10*time.Second)(name, since)
 	}})
 	if usual, _ := r.Baseline.Of("worker"); usual.Habits[0] != (application.Habit{Server: "db", Port: 5432, Held: true, Standing: true, Every: time.Second}) {
 		t.Errorf("the baseline of the worker is %+v", usual)
@@ -177,7 +177,7 @@ func TestAHuntLearnsATimerOfOneMinute(t *testing.T) {
 }
 
 func TestACopyThatStartsWithoutItsConsumerIsSuspectedAndKeepsTheBaseline(t *testing.T) {
-	first := expect(t, &project{sockets: polling(time.Second, never, never)})
+	first := expect(t, &project{sockets: pollingEvery(time.Second, never, never)})
 	r, err := new(project).run(t, application.System{Baseline: first.Baseline})
 
 	usual, _ := r.Baseline.Of("worker")
@@ -191,7 +191,7 @@ func TestAConnectionThatACacheMakesIdleIsNoTroubleAfterAControl(t *testing.T) {
 	cached := func() *project {
 		p := new(project)
 		p.sockets = func(name string, since time.Duration) []containers.Connection {
-			all := polling(never, never, never)(name, since)
+			all := pollingEvery(never, never, never)(name, since)
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			for i := range all {
@@ -217,8 +217,8 @@ func TestAConnectionThatACacheMakesIdleIsNoTroubleAfterAControl(t *testing.T) {
 	}
 
 	system.Baseline = r.Baseline
-	control, _ := cached().through(t, system, func(context.Context, *Watch) { time.Sleep(r.ControlAge()) })
-	system.Baseline = control.Baseline
+	calm, _ := cached().through(t, system, func(context.Context, *Watch) { time.Sleep(r.ControlAge()) })
+	system.Baseline = calm.Baseline
 	if r, err := cached().through(t, system, quickFault); err != nil || len(r.Troubles()) > 0 {
 		t.Errorf("the second run has the troubles %v, and the error %v", r.Troubles(), err)
 	}

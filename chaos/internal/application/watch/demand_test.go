@@ -39,7 +39,7 @@ func TestChecksOnDemandStillFindWhatShowsLate(t *testing.T) {
 		"nothing":                {&project{}, ""},
 		"a health check":         {&project{health: from(late, failed, fine)}, "api works again"},
 		"a slow error":           {&project{log: every(late/2, struck, never, "error: no connection")}, "worker works again"},
-		"a dead consumer":        {&project{sockets: polling(time.Second, late, never)}, "worker works again"},
+		"a dead consumer":        {&project{sockets: pollingEvery(time.Second, late, never)}, "worker works again"},
 		"wrong data":             {&project{check: from(late, violated, fine)}, "paid once"},
 		"wrong data for a while": {&project{check: during(4*time.Second, violated, fine)}, "paid once"},
 		"a crash loop": {&project{state: atWorker(func(since time.Duration, s *containers.State) {
@@ -61,7 +61,7 @@ func programsDuring(t *testing.T, victim string) (requests, checks int64) {
 		checked.Add(1)
 		return fine
 	}
-	p := &project{calm: 2, health: check, check: check, sockets: polling(time.Second, never, never)}
+	p := &project{calm: 2, health: check, check: check, sockets: pollingEvery(time.Second, never, never)}
 	p.load = func(context.Context, time.Duration) containers.Output {
 		requested.Add(1)
 		return fine
@@ -140,7 +140,7 @@ func TestALongFaultAtAWorkerStillBuildsABacklog(t *testing.T) {
 func TestAnEarlyFailureDoesNotHideASlowOneOfAnotherService(t *testing.T) {
 	ends := func(name string, since time.Duration, s *containers.State) { s.Running = name != "api" || since < 0 }
 	for about, p := range map[string]*project{"ended": {state: ends}, "unhealthy": {health: during(never, failed, fine)}} {
-		p.sockets = polling(15*time.Second, struck, never)
+		p.sockets = pollingEvery(15*time.Second, struck, never)
 		r, _ := p.run(t, buying)
 		if got := r.FailedChecks(); !slices.Equal(got, []string{"api works again", "worker works again"}) {
 			t.Errorf("%s: %q have failed", about, got)
@@ -149,7 +149,7 @@ func TestAnEarlyFailureDoesNotHideASlowOneOfAnotherService(t *testing.T) {
 }
 
 func TestAMissingConnectionDoesNotWaitForTheSlowestStartOfTheProject(t *testing.T) {
-	p := &project{health: from(50*time.Second-healAt, fine, failed), sockets: polling(5*time.Second, struck+time.Minute, never)}
+	p := &project{health: from(50*time.Second-healAt, fine, failed), sockets: pollingEvery(5*time.Second, struck+time.Minute, never)}
 	r, _ := p.through(t, application.System{}, func(ctx context.Context, w *Watch) {
 		time.Sleep(struck + time.Minute - p.since()) // in the bubble
 		w.Strike([]string{"db"}, false)

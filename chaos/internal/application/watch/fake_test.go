@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/wire/tap"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -239,7 +240,7 @@ func (p *project) through(t *testing.T, s application.System, faults func(contex
 		}
 
 		recorder, _ := linearizability.NewRecorder(io.Discard, linearizability.Header{})
-		load, failed := w.StartLoad(ctx, oneNode{}, harness.LoadConfig{Clients: cmp.Or(p.clients, 4), Rate: 10, Calm: p.calm, Recorder: recorder})
+		load, failed := w.StartLoad(ctx, oneNode{}, loadgen.LoadConfig{Clients: cmp.Or(p.clients, 4), Rate: 10, Calm: p.calm, Recorder: recorder})
 		if failed != nil {
 			t.Fatal(failed)
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // fleet is all containers of a project. It answers the questions that concern more than one. All its methods need Watch.mu.
@@ -47,7 +47,7 @@ func (f fleet) containersOf(command application.Command) ([]*container, error) {
 		}
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("%w: x-raftlab has a command for the service %q, which has no container", harness.ErrOption, command.Service)
+		return nil, fmt.Errorf("%w: x-raftlab has a command for the service %q, which has no container", control.ErrOption, command.Service)
 	}
 	return found, nil
 }

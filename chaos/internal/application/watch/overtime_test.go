@@ -17,7 +17,7 @@ func TestAnOvertimeTellsASlowRecoveryFromNone(t *testing.T) {
 		"log": func(until time.Duration) *project {
 			return &project{log: every(time.Second, struck, until, "error: refused")}
 		},
-		"link": func(until time.Duration) *project { return &project{sockets: polling(time.Second, struck, until)} },
+		"link": func(until time.Duration) *project { return &project{sockets: pollingEvery(time.Second, struck, until)} },
 		"load": func(until time.Duration) *project {
 			return &project{load: func(_ context.Context, since time.Duration) containers.Output {
 				return during(until, failed, fine)(since)

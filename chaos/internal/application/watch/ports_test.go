@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // redirecting returns a project whose port 80 only redirects to its port 443, which has these answers with TLS.
@@ -252,7 +252,7 @@ func TestTheLabWaitsForAServerThatOpensItsPortBeforeItHasStarted(t *testing.T) {
 func TestAProbeThatNoPortWouldGetIsRefused(t *testing.T) {
 	for _, probe := range []application.Probe{{Service: "api", Port: 9999, Path: "/health"}, {Service: "worker", Path: "/health"}} {
 		_, err := new(project).run(t, application.System{Probes: []application.Probe{probe}})
-		if !errors.Is(err, harness.ErrOption) {
+		if !errors.Is(err, control.ErrOption) {
 			t.Errorf("the probe %+v gives the error %v", probe, err)
 		}
 	}

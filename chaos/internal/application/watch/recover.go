@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/tap"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // The next fault may repair what this one has broken, so each one is judged by itself. With a load, this has three parts. First the services
@@ -290,7 +290,7 @@ func (w *Watch) revive(ctx context.Context, start Starter) (works bool) {
 		}
 	}
 	w.mu.Unlock()
-	if len(ended) == 0 || harness.Parallel(ended, func(name string) error { return start(ctx, name) }) != nil {
+	if len(ended) == 0 || control.Parallel(ended, func(name string) error { return start(ctx, name) }) != nil {
 		return false
 	}
 

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -57,13 +57,13 @@ func (w *Watch) checkProbes() error {
 		}
 		if !slices.ContainsFunc(w.containers, publishes) {
 			return fmt.Errorf("%w: the probe %s fits no published port of %s; name a port as the container sees it",
-				harness.ErrOption, probe.Path, probe.Service)
+				control.ErrOption, probe.Path, probe.Service)
 		}
 	}
 	return nil
 }
 
-var errAllEnded = fmt.Errorf("%w: all containers of the project have ended, so there is nothing to test", harness.ErrOption)
+var errAllEnded = fmt.Errorf("%w: all containers of the project have ended, so there is nothing to test", control.ErrOption)
 
 // baselineBounds limits the watch of a project that always shows something new, such as random words in its log.
 const baselineBounds = 4

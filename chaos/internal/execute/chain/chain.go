@@ -12,6 +12,9 @@ import (
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -20,7 +23,7 @@ import (
 type Config struct {
 	Cluster harness.Cluster
 	System  harness.System
-	Load    *harness.Load
+	Load    *loadgen.Load
 	Nodes   []string
 	Random  *rand.Rand
 	Zero    time.Time // of the history
@@ -34,7 +37,7 @@ type Config struct {
 	// IsOverdue reports whether a wait has used up a bound, in time or in messages. If it is nil, only the time counts.
 	IsOverdue func(pending.Wait, time.Duration) bool
 	// Monitor may be nil. The chain takes its samples where they are as good as own requests.
-	Monitor *harness.Monitor
+	Monitor *monitoring.Monitor
 	// ReplacesRemoved lets an empty node take the place of a removed one. Otherwise, the same node returns with its data.
 	ReplacesRemoved bool
 	// MixedClients lets a third of the clients go on with their own operations, so that the plan does not alone decide what the logs contain.
@@ -70,8 +73,8 @@ type Chain struct {
 	removeGate       func()
 	inForce          []*Injection   // the oldest first
 	cuts             []cut          // of steps
-	linked           []harness.Link // open despite these cuts
-	held             []harness.Link // closed at the gate, without a fault
+	linked           []control.Link // open despite these cuts
+	held             []control.Link // closed at the gate, without a fault
 	cutSince, resent time.Time      // of partitions
 	clients          clients
 	members          members

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -43,7 +43,7 @@ func (c *Chain) applyCuts(ctx context.Context) {
 			continue
 		}
 
-		isApart := func(peer string) bool { return !slices.Contains(c.linked, harness.Link{From: cut.node, To: peer}) }
+		isApart := func(peer string) bool { return !slices.Contains(c.linked, control.Link{From: cut.node, To: peer}) }
 		peers := sets.Filter(without(c.Nodes, cut.node), isApart)
 		if cut.peer != "" {
 			peers = sets.Intersect(peers, []string{cut.peer})
@@ -51,7 +51,7 @@ func (c *Chain) applyCuts(ctx context.Context) {
 		wanted = append(wanted, Order{Step: Step{Does: cut.word}, Nodes: []string{cut.node}, Peers: peers})
 	}
 
-	c.divide(ctx, wanted, func(l harness.Link) bool { return touching(held...)(l) && !slices.Contains(c.linked, l) })
+	c.divide(ctx, wanted, func(l control.Link) bool { return touching(held...)(l) && !slices.Contains(c.linked, l) })
 }
 
 // connect divides the nodes into a group and the rest. Both parts can talk among themselves.
@@ -70,7 +70,7 @@ func (c *Chain) around(group []string) []Order {
 }
 
 // divide injects the wanted partitions before it heals the others, so that two majorities are never connected.
-func (c *Chain) divide(ctx context.Context, wanted []Order, held func(harness.Link) bool) {
+func (c *Chain) divide(ctx context.Context, wanted []Order, held func(control.Link) bool) {
 	obsolete := sets.Filter(c.inForce, func(f *Injection) bool { return cutWords.Has(f.Word) })
 	c.holdAll(ctx) // so that the messages of several healed partitions keep their order
 
@@ -97,16 +97,16 @@ func (c *Chain) orderCut(ctx context.Context, o Order) {
 }
 
 // hold closes these links at the gate, and opens the others unless they are cut.
-func (c *Chain) hold(ctx context.Context, links func(harness.Link) bool) {
+func (c *Chain) hold(ctx context.Context, links func(control.Link) bool) {
 	if c.gate != nil {
 		held := sets.Filter(c.links(), links)
 		c.held = held
-		c.fail(c.gate.openOnly(ctx, func(l harness.Link) bool { return !slices.Contains(held, l) }))
+		c.fail(c.gate.openOnly(ctx, func(l control.Link) bool { return !slices.Contains(held, l) }))
 	}
 }
 
 // closed returns the links that carry no message now.
-func (c *Chain) closed() []harness.Link {
+func (c *Chain) closed() []control.Link {
 	closed := slices.Clone(c.held)
 	for _, f := range c.inForce {
 		closed = append(closed, f.Cut...)
@@ -114,10 +114,10 @@ func (c *Chain) closed() []harness.Link {
 	return sets.Intersect(c.links(), closed)
 }
 
-func (c *Chain) links() (all []harness.Link) {
+func (c *Chain) links() (all []control.Link) {
 	for _, from := range c.Nodes {
 		for _, to := range without(c.Nodes, from) {
-			all = append(all, harness.Link{From: from, To: to})
+			all = append(all, control.Link{From: from, To: to})
 		}
 	}
 	return all
@@ -134,7 +134,7 @@ func (c *Chain) link(ctx context.Context, node, peer string) {
 
 // openLink reports whether the link was closed.
 func (c *Chain) openLink(ctx context.Context, node, peer string) bool {
-	both := []harness.Link{{From: node, To: peer}, {From: peer, To: node}}
+	both := []control.Link{{From: node, To: peer}, {From: peer, To: node}}
 	if len(sets.Intersect(both, c.closed())) == 0 {
 		return false
 	}

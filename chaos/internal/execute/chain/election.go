@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -144,7 +145,7 @@ func (c *Chain) keepFailover(took time.Duration) {
 func (c *Chain) isPlainFailover(group []string) bool {
 	closed := c.closed()
 	isLinked := func(node string) bool {
-		return !slices.Contains(closed, harness.Link{From: c.leader, To: node}) || !slices.Contains(closed, harness.Link{From: node, To: c.leader})
+		return !slices.Contains(closed, control.Link{From: c.leader, To: node}) || !slices.Contains(closed, control.Link{From: node, To: c.leader})
 	}
 	isGone := slices.Contains(c.nodesIn(Ended, Paused, Isolated), c.leader) || !slices.ContainsFunc(group, isLinked)
 

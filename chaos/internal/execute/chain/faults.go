@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -86,7 +86,7 @@ func (c *Chain) hitWithType(ctx context.Context, o Order) {
 
 // followCluster follows a fault that may have replaced a node. The new node gets the letter of the old one.
 func (c *Chain) followCluster(ctx context.Context) {
-	now := harness.Names(c.Cluster)
+	now := control.Names(c.Cluster)
 	newcomers := without(now, c.Nodes...)
 	if len(newcomers) == 0 {
 		return

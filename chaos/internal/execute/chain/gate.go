@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -17,7 +17,7 @@ type gate struct {
 
 	mu      sync.Mutex // never held during a call of the tap
 	nodes   []string
-	open    func(harness.Link) bool
+	open    func(control.Link) bool
 	cuts    []*gateCut // they close links, whatever `open` says
 	queues  []*queue   // the oldest first
 	usesTCP bool       // one node has sent another something over TCP
@@ -26,7 +26,7 @@ type gate struct {
 
 // queue is what waits in one direction of one connection.
 type queue struct {
-	harness.Link
+	control.Link
 	conn       uint64
 	fromClient bool
 	datagram   bool
@@ -47,9 +47,9 @@ func ofRaft(messages []message) []message {
 	return sets.Filter(messages, func(m message) bool { return !m.gossip })
 }
 
-func anyLink(harness.Link) bool { return true }
+func anyLink(control.Link) bool { return true }
 
-func noLink(harness.Link) bool { return false }
+func noLink(control.Link) bool { return false }
 
 // Tapped implements containers.Listener.
 func (g *gate) Tapped(tap containers.Tap, _ error) { g.tap = tap }
@@ -63,7 +63,7 @@ func (g *gate) SeeDatagram(p containers.Piece) bool { return g.holds(p, true) }
 func (g *gate) holds(p containers.Piece, datagram bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	link := harness.Link{From: p.Sender, To: p.Receiver}
+	link := control.Link{From: p.Sender, To: p.Receiver}
 	if len(p.Data) == 0 || !within(g.nodes)(link) {
 		return false
 	}
@@ -80,7 +80,7 @@ func (g *gate) holds(p containers.Piece, datagram bool) bool {
 }
 
 // enqueue reports whether the piece must wait. The caller holds g.mu.
-func (g *gate) enqueue(p containers.Piece, link harness.Link, datagram bool) bool {
+func (g *gate) enqueue(p containers.Piece, link control.Link, datagram bool) bool {
 	for _, q := range g.queues {
 		if q.conn == p.Conn && q.fromClient == p.FromClient {
 			q.data = append(q.data, p.Data...)
@@ -96,7 +96,7 @@ func (g *gate) enqueue(p containers.Piece, link harness.Link, datagram bool) boo
 }
 
 // passes reports whether a link is open and not cut. The caller holds g.mu.
-func (g *gate) passes(link harness.Link) bool {
+func (g *gate) passes(link control.Link) bool {
 	return g.open(link) && !slices.ContainsFunc(g.cuts, func(c *gateCut) bool { return c.closes(link) })
 }
 
@@ -114,7 +114,7 @@ func (g *gate) admit(node string) {
 }
 
 // openOnly opens these links, delivers what waits on them, and closes all others.
-func (g *gate) openOnly(ctx context.Context, links func(harness.Link) bool) error {
+func (g *gate) openOnly(ctx context.Context, links func(control.Link) bool) error {
 	g.mu.Lock()
 	g.open = links
 	g.mu.Unlock()
@@ -135,7 +135,7 @@ func (g *gate) flush(ctx context.Context) error {
 }
 
 // waiting returns the messages on some links, except the late ones.
-func (g *gate) waiting(on func(harness.Link) bool) (messages []message) {
+func (g *gate) waiting(on func(control.Link) bool) (messages []message) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, q := range g.queues {
@@ -184,7 +184,7 @@ func (g *gate) release(ctx context.Context, q *queue) error {
 }
 
 // reset ends the connections whose data waits on some links, unless a late message needs them.
-func (g *gate) reset(ctx context.Context, on func(harness.Link) bool) error {
+func (g *gate) reset(ctx context.Context, on func(control.Link) bool) error {
 	for _, m := range g.waiting(on) {
 		isOfConn := func(q *queue) bool { return q.conn == m.conn }
 

@@ -5,17 +5,17 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
-// gateCut is a harness.Cut whose messages wait at the gate. A held message is its evidence.
+// gateCut is a control.Cut whose messages wait at the gate. A held message is its evidence.
 type gateCut struct {
 	gate *gate
-	held map[harness.Link]uint64 // has a key for each link that is cut; guarded by gate.mu
+	held map[control.Link]uint64 // has a key for each link that is cut; guarded by gate.mu
 }
 
-func (g *gate) cut(_ context.Context, links []harness.Link) (harness.Cut, error) {
-	c := &gateCut{gate: g, held: map[harness.Link]uint64{}}
+func (g *gate) cut(_ context.Context, links []control.Link) (control.Cut, error) {
+	c := &gateCut{gate: g, held: map[control.Link]uint64{}}
 	for _, link := range links {
 		c.held[link] = 0
 	}
@@ -29,18 +29,18 @@ func (g *gate) cut(_ context.Context, links []harness.Link) (harness.Cut, error)
 	return c, nil
 }
 
-func (c *gateCut) closes(link harness.Link) bool {
+func (c *gateCut) closes(link control.Link) bool {
 	_, isCut := c.held[link]
 	return isCut
 }
 
-func (c *gateCut) count(link harness.Link) {
+func (c *gateCut) count(link control.Link) {
 	if c.closes(link) {
 		c.held[link]++
 	}
 }
 
-func (c *gateCut) Dropped(context.Context) (map[harness.Link]uint64, error) {
+func (c *gateCut) Dropped(context.Context) (map[control.Link]uint64, error) {
 	c.gate.mu.Lock()
 	defer c.gate.mu.Unlock()
 	return maps.Clone(c.held), nil

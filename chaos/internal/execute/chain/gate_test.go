@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // wire is a tap between n1 and n2 that keeps what has arrived on each connection.
@@ -168,9 +168,9 @@ func TestGossipPassesButIsNoRoundOfMessages(t *testing.T) {
 func TestALinkOpensWithTheHealOfItsLastCut(t *testing.T) {
 	w := closedWire()
 	must(t, w.gate.openOnly(t.Context(), anyLink))
-	link := harness.Link{From: "n1", To: "n2"}
-	first, _ := w.gate.cut(t.Context(), []harness.Link{link})
-	second, _ := w.gate.cut(t.Context(), []harness.Link{link})
+	link := control.Link{From: "n1", To: "n2"}
+	first, _ := w.gate.cut(t.Context(), []control.Link{link})
+	second, _ := w.gate.cut(t.Context(), []control.Link{link})
 
 	w.send(0, "A")
 	must(t, first.Heal(t.Context()))

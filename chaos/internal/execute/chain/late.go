@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -22,7 +22,7 @@ func (c *Chain) delay(word Word, messages []message) {
 	}
 }
 
-func (c *Chain) toShared() func(harness.Link) bool {
+func (c *Chain) toShared() func(control.Link) bool {
 	return between([]string{c.reign().Leader}, c.reign().Shared)
 }
 
@@ -88,7 +88,7 @@ func (c *Chain) releaseDue(ctx context.Context, wrote bool) bool {
 
 // releaseLate reports whether a message was due.
 func (c *Chain) releaseLate(ctx context.Context, due func(lateMessage) bool) bool {
-	var links []harness.Link
+	var links []control.Link
 	for _, m := range c.late {
 		if !due(m) {
 			continue

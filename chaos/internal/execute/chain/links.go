@@ -4,16 +4,16 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
-func within(nodes []string) func(harness.Link) bool { return between(nodes, nodes) }
+func within(nodes []string) func(control.Link) bool { return between(nodes, nodes) }
 
-func between(senders, receivers []string) func(harness.Link) bool {
-	return func(l harness.Link) bool { return slices.Contains(senders, l.From) && slices.Contains(receivers, l.To) }
+func between(senders, receivers []string) func(control.Link) bool {
+	return func(l control.Link) bool { return slices.Contains(senders, l.From) && slices.Contains(receivers, l.To) }
 }
 
 func without(nodes []string, some ...string) []string {
@@ -34,12 +34,12 @@ func (c *Chain) installGate(ctx context.Context) {
 	c.fail(c.gate.tap.Intercept(ctx, true))
 }
 
-func touching(nodes ...string) func(harness.Link) bool {
-	return func(l harness.Link) bool { return slices.Contains(nodes, l.From) || slices.Contains(nodes, l.To) }
+func touching(nodes ...string) func(control.Link) bool {
+	return func(l control.Link) bool { return slices.Contains(nodes, l.From) || slices.Contains(nodes, l.To) }
 }
 
 // pass delivers what waits on some links, gives the receivers a moment, and reports whether anything of Raft waited.
-func (c *Chain) pass(ctx context.Context, links func(harness.Link) bool) bool {
+func (c *Chain) pass(ctx context.Context, links func(control.Link) bool) bool {
 	if c.gate == nil {
 		return false
 	}

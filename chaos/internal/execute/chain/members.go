@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -209,7 +210,7 @@ func (c *Chain) startEmpty(ctx context.Context) bool {
 func (c *Chain) addNode(ctx context.Context) (string, error) {
 	ctx, cancel := uninterrupted(ctx)
 	defer cancel()
-	node, err := c.Cluster.(harness.ResizableCluster).Add(ctx)
+	node, err := c.Cluster.(control.ResizableCluster).Add(ctx)
 	if node.Name == "" {
 		return "", err
 	}
@@ -231,7 +232,7 @@ func (c *Chain) dropNode(ctx context.Context, node string) error {
 	delete(c.members.changes, node)
 
 	defer c.exits().Begin(exits.Cause{Kind: exits.Kill, Node: node})()
-	return c.Cluster.(harness.ResizableCluster).Drop(ctx, node)
+	return c.Cluster.(control.ResizableCluster).Drop(ctx, node)
 }
 
 // restoreMax is the time that the fault leave also gives a change.
@@ -256,7 +257,7 @@ func (c *Chain) restoreMembers(ctx context.Context) bool {
 	}
 
 	span := c.newSpan(ctx, c.Nodes)
-	span.Interval = harness.Interval{From: refused.since, To: c.now()}
+	span.Interval = control.Interval{From: refused.since, To: c.now()}
 	span.Refused = refused.command
 	c.record.Spans = append(c.record.Spans, span)
 	c.members.refused = ctx.Err() == nil // otherwise, Heal tries again

@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
 
@@ -147,7 +147,7 @@ func (c *Chain) injectInData(ctx context.Context, s Step, node string) {
 		for _, m := range c.gate.waiting(inward) {
 			received += m.size
 		}
-		if c.pass(ctx, func(l harness.Link) bool { return inward(l) || outward(l) }) {
+		if c.pass(ctx, func(l control.Link) bool { return inward(l) || outward(l) }) {
 			now := c.status(ctx, node)
 			isBehind = pending.IsBehind(now, goal)
 			if now.Term > term { // the next leader begins its transfer anew

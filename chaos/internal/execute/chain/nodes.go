@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -77,7 +78,7 @@ func (c *Chain) requireRunning(ctx context.Context, nodes []string) bool {
 
 // isHalted reports whether the lab has killed all nodes, as it does to end a run in virtual time early.
 func (c *Chain) isHalted() bool {
-	exact, ok := c.Cluster.(harness.Exact)
+	exact, ok := c.Cluster.(control.Exact)
 	return ok && exact.Broken() != nil
 }
 

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // allEnded is a cluster in which no node runs.
 type allEnded struct {
 	harness.Cluster
-	harness.Exact
+	control.Exact
 	halt error
 }
 

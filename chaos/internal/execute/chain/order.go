@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // This file has all that passes between a chain and package fault.
@@ -17,7 +17,7 @@ type Order struct {
 
 	Peers []string      // of a cut: the nodes from which it separates Nodes
 	Call  int           // of Tear, Rename and Interrupt: at which call, from 1
-	Hold  time.Duration // of a power cut: see harness.PowerCut
+	Hold  time.Duration // of a power cut: see control.PowerCut
 	Seed  uint64
 	When  string // see Event.When
 	// Meanwhile brings about the moment for which the fault waits. It may be nil.
@@ -27,7 +27,7 @@ type Order struct {
 	Members []string
 	Leader  string
 	// Gate holds the messages of a cut, so that the chain can deliver them singly. It is nil if the backend must drop them.
-	Gate func(context.Context, []harness.Link) (harness.Cut, error)
+	Gate func(context.Context, []control.Link) (control.Cut, error)
 }
 
 // Injection is the answer to an Order.
@@ -37,7 +37,7 @@ type Injection struct {
 	Nodes []string
 	Peers []string // as in the Order
 	State State
-	Cut   []harness.Link
+	Cut   []control.Link
 	// Restarts is true if the heal starts a node that has ended.
 	Restarts bool
 	// Outlasts is true if the fault holds for the next process of its node too.

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/observe/liveness/pending"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -24,7 +25,7 @@ func (c *Chain) patience() time.Duration {
 // backOff returns how much longer TCP may wait before it sends again what a partition or a power cut has dropped.
 func (c *Chain) backOff() time.Duration {
 	resent := c.resent
-	if backend, ok := c.Cluster.(harness.Retransmitter); ok {
+	if backend, ok := c.Cluster.(control.Retransmitter); ok {
 		resent = backend.Retransmitted()
 	}
 	return max(0, time.Until(resent))
@@ -118,7 +119,7 @@ func (c *Chain) awaitService(ctx context.Context, group []string, services ...pe
 	limit := c.patience()
 	if c.hasQuorum(group) {
 		from := c.now()
-		defer func() { c.noteService(harness.Interval{From: from, To: c.now()}, served) }()
+		defer func() { c.noteService(control.Interval{From: from, To: c.now()}, served) }()
 	} else {
 		limit = min(limit, c.elections(4))
 	}
@@ -188,7 +189,7 @@ func (c *Chain) awaitFollowers(ctx context.Context, nodes []string, bound time.D
 		seen := c.statuses(ctx, asked)
 		tracker.SampleAll(c.now(), seen, nil)
 		for _, node := range without(asked, slices.Collect(maps.Keys(seen))...) {
-			tracker.Sample(harness.Sample{At: c.now(), Node: node})
+			tracker.Sample(monitoring.Sample{At: c.now(), Node: node})
 		}
 
 		long := sets.Filter(waits, func(w pending.Wait) bool { return w.To-w.From > pending.UnseenMax })

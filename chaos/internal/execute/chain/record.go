@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // Record is what a chain has done and seen. Its times are on the clock of the history.
@@ -29,7 +29,7 @@ type Record struct {
 	Broken bool `json:"broken,omitempty"`
 	// Stall is a time in which a majority ran and was connected, and elected nobody, although the store holds elections.
 	// Only the records of earlier releases have it, in place of Spans.
-	Stall *harness.Interval `json:"stall,omitempty"`
+	Stall *control.Interval `json:"stall,omitempty"`
 	// Spans tell the rule of progress who was connected. They are in order and apart. Between them, the chain passed single messages
 	// or changed the cluster, so that it may itself have kept the store from serving.
 	Spans []Span `json:"spans,omitempty"`
@@ -39,12 +39,12 @@ type Record struct {
 
 // Span is a time in which the chain left all nodes and links as they were.
 type Span struct {
-	harness.Interval
+	control.Interval
 	Voters   []string       `json:"voters"`
 	Learners []string       `json:"learners,omitempty"`
 	Removed  []string       `json:"removed,omitempty"` // nodes that run, but are no members
 	Down     []string       `json:"down,omitempty"`    // killed or paused
-	Cut      []harness.Link `json:"cut,omitempty"`     // by direction
+	Cut      []control.Link `json:"cut,omitempty"`     // by direction
 	Fast     []string       `json:"fast,omitempty"`    // nodes whose clocks run fast
 	BadDisks []string       `json:"bad_disks,omitempty"`
 	// Refused is a command, such as "add n3", that the chain repeated throughout the span, and that never succeeded.
@@ -64,7 +64,7 @@ type Round struct {
 	// Steps has the events outside of the reigns.
 	Steps []Event `json:"steps,omitempty"`
 	// Storms has the time of each row of timed steps.
-	Storms []harness.Interval `json:"storms,omitempty"`
+	Storms []control.Interval `json:"storms,omitempty"`
 	// Openings has the situation in which each of them began.
 	Openings []Opening `json:"openings,omitempty"`
 	// Hit has, by the position of an action in a storm, the letter of the node that its role stood for.
@@ -123,7 +123,7 @@ func (r *Record) BrokeOff() bool {
 }
 
 // Leaderless returns the times in which a majority ran and had not elected its leader yet. The record may be nil.
-func (r *Record) Leaderless() (gaps []harness.Interval) {
+func (r *Record) Leaderless() (gaps []control.Interval) {
 	if r == nil {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (r *Record) Leaderless() (gaps []harness.Interval) {
 	for _, round := range r.Rounds {
 		for n, reign := range round.Reigns {
 			if n > 0 && reign.Term > round.Reigns[n-1].Term && reign.Elected > reign.From {
-				gaps = append(gaps, harness.Interval{From: reign.From, To: reign.Elected})
+				gaps = append(gaps, control.Interval{From: reign.From, To: reign.Elected})
 			}
 		}
 	}

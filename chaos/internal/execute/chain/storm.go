@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/execute/operator"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -60,7 +60,7 @@ func (c *Chain) runStorm(ctx context.Context, steps []Step) {
 	if c.clients.dismissed {
 		c.directClients(ctx)
 	}
-	c.round().Storms = append(c.round().Storms, harness.Interval{From: began, To: c.now()})
+	c.round().Storms = append(c.round().Storms, control.Interval{From: began, To: c.now()})
 }
 
 func (c *Chain) opening() (o Opening) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // A change between two voters and one needs both nodes until both know its outcome. If a fault meets it, one node may go on alone or
@@ -15,7 +15,7 @@ import (
 
 // Deadlock is a stall during such a change.
 type Deadlock struct {
-	harness.Interval        // To is zero if the cluster has not served again
+	control.Interval        // To is zero if the cluster has not served again
 	Command          string `json:"command"` // such as "remove n2"
 }
 
@@ -36,7 +36,7 @@ func (c *Chain) needsBothNodes(word Word, node string) bool {
 }
 
 // noteService follows a wait for a majority, which has begun at the given time. Only a change that is not settled explains a stall.
-func (c *Chain) noteService(wait harness.Interval, served bool) {
+func (c *Chain) noteService(wait control.Interval, served bool) {
 	deadlocks := c.record.Deadlocks
 	if n := len(deadlocks); n > 0 && deadlocks[n-1].To == 0 {
 		if served {
@@ -48,7 +48,7 @@ func (c *Chain) noteService(wait harness.Interval, served bool) {
 	open := slices.IndexFunc(c.members.commands, func(cmd *command) bool { return cmd.needsBothNodes })
 	if !served && open >= 0 {
 		cmd := c.members.commands[open]
-		deadlock := Deadlock{Interval: harness.Interval{From: wait.From}, Command: fmt.Sprintf("%s %s", cmd.task, cmd.node)}
+		deadlock := Deadlock{Interval: control.Interval{From: wait.From}, Command: fmt.Sprintf("%s %s", cmd.task, cmd.node)}
 		c.record.Deadlocks = append(deadlocks, deadlock)
 	}
 }

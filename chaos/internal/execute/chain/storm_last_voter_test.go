@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestOnlyAChangeBetweenTwoVotersAndOneNeedsBothNodes(t *testing.T) {
@@ -36,18 +37,18 @@ func TestOnlyAChangeBetweenTwoVotersAndOneNeedsBothNodes(t *testing.T) {
 func TestADeadlockLastsFromAStallBesideAnOpenChangeUntilTheNextService(t *testing.T) {
 	var c Chain
 	c.members.commands = []*command{{task: harness.RemoveTask, node: "n3"}}
-	c.noteService(harness.Interval{From: 1, To: 2}, false)
+	c.noteService(control.Interval{From: 1, To: 2}, false)
 
 	c.members.commands = []*command{{task: harness.RemoveTask, node: "n2", needsBothNodes: true}}
-	c.noteService(harness.Interval{From: 3, To: 4}, true)
-	c.noteService(harness.Interval{From: 5, To: 6}, false)
-	c.noteService(harness.Interval{From: 7, To: 8}, false)
-	c.noteService(harness.Interval{From: 9, To: 10}, true)
+	c.noteService(control.Interval{From: 3, To: 4}, true)
+	c.noteService(control.Interval{From: 5, To: 6}, false)
+	c.noteService(control.Interval{From: 7, To: 8}, false)
+	c.noteService(control.Interval{From: 9, To: 10}, true)
 
 	c.members.commands = nil // settled
-	c.noteService(harness.Interval{From: 11, To: 12}, false)
+	c.noteService(control.Interval{From: 11, To: 12}, false)
 
-	want := []Deadlock{{Interval: harness.Interval{From: 5, To: 10}, Command: "remove n2"}}
+	want := []Deadlock{{Interval: control.Interval{From: 5, To: 10}, Command: "remove n2"}}
 	if !slices.Equal(c.record.Deadlocks, want) {
 		t.Errorf("got %v, want %v", c.record.Deadlocks, want)
 	}

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestAPostponedStormKeepsItsSteadyLoadOnTime(t *testing.T) {
@@ -27,7 +27,7 @@ func TestTCPMayBackOffAsLongAsAnyFaultHasCutALink(t *testing.T) {
 		c := &Chain{}
 		for _, word := range []Word{"bridge", Cut} {
 			c.noteOpenLinks()
-			c.inForce = append(c.inForce, &Injection{Word: word, Cut: []harness.Link{{From: "n1", To: "n2"}}})
+			c.inForce = append(c.inForce, &Injection{Word: word, Cut: []control.Link{{From: "n1", To: "n2"}}})
 			time.Sleep(time.Second)
 		}
 

@@ -6,7 +6,7 @@ import (
 	"raftlab/harness"
 )
 
-// Recorded returns the system for harness.Grow, harness.Shrink and their like, so that the log gets the commands that they send.
+// Recorded returns the system for membership.Grow, membership.Shrink and their like, so that the log gets the commands that they send.
 func (o Operator) Recorded() harness.System {
 	membership, ok := harness.Capability[harness.Membership](o.System)
 	if !ok {

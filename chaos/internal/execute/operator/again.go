@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -81,7 +82,7 @@ func (o Operator) AuditTransfers(ctx context.Context, serves func(context.Contex
 	}
 
 	o.TryMax = questionMax
-	for _, node := range harness.Names(o.Cluster) {
+	for _, node := range control.Names(o.Cluster) {
 		mayLead := o.Log.roster.Record().Last(node).Standing == roster.Voter
 		if !mayLead || !o.Log.Record().endedInVain(harness.TransferTask, node) {
 			continue

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/observe/liveness/pending"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -14,7 +15,7 @@ import (
 // the commands, nodes with the same log have the same configuration (thesis §4.1). Like Audit, it needs clients that write, and a status.
 func (o Operator) AuditAgreement(ctx context.Context) {
 	record := o.Log.Record()
-	nodes := sets.Filter(harness.Names(o.Cluster), func(node string) bool {
+	nodes := sets.Filter(control.Names(o.Cluster), func(node string) bool {
 		isChanged := slices.ContainsFunc(record.Commands, func(c Command) bool { return c.Other == node && changesMembers(c.Name) })
 		isDisputed := slices.ContainsFunc(record.Views, func(v View) bool { return v.Node == node && v.Against != "" })
 		return isChanged && !isDisputed
@@ -54,19 +55,19 @@ func (o Operator) compare(ctx context.Context, views []View, leader string) (ope
 	}
 
 	for _, v := range views {
-		control := v.Witness
+		voter := v.Witness
 		if v.Node == v.Witness {
-			control = leader
+			voter = leader
 		}
 
 		asked := o.Log.now()
-		votes, err := o.isVoterLike(ctx, v.Witness, v.Node, control)
+		votes, err := o.isVoterLike(ctx, v.Witness, v.Node, voter)
 		dissents := err == nil && leaderSays(v.Node, !votes) && leaderSays(v.Witness, true) // a removed node need not learn of its removal
 		if !dissents {
 			continue
 		}
 
-		v.extend(votes, harness.Interval{From: asked, To: o.Log.now()})
+		v.extend(votes, control.Interval{From: asked, To: o.Log.now()})
 		if asked-v.From < StaleMax {
 			open = append(open, v)
 		} else {

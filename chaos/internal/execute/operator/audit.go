@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -20,12 +21,12 @@ const (
 // Audit asks the leader and its followers whether each of the nodes votes, if an acknowledged command decides that. It repeats the
 // question while an answer contradicts the command, for at most StaleMax or promotionMax. It needs clients that write, and a status.
 func (o Operator) Audit(ctx context.Context, nodes ...string) {
-	if _, restarts := o.Cluster.(harness.Restarter); restarts { // a removed pod joins again under its name
+	if _, restarts := o.Cluster.(control.Restarter); restarts { // a removed pod joins again under its name
 		return
 	}
 
 	o.TryMax = questionMax
-	for _, node := range sets.Intersect(nodes, harness.Names(o.Cluster)) {
+	for _, node := range sets.Intersect(nodes, control.Names(o.Cluster)) {
 		o.audit(ctx, node)
 	}
 }
@@ -33,7 +34,7 @@ func (o Operator) Audit(ctx context.Context, nodes ...string) {
 func (o Operator) audit(ctx context.Context, node string) {
 	record := o.Log.Record()
 	now := o.Log.now()
-	command, isDecided := record.Decisive(node, harness.Interval{From: now, To: now})
+	command, isDecided := record.Decisive(node, control.Interval{From: now, To: now})
 	isLoss := func(v View) bool { return v.Node == node && v.From >= command.To && v.Contradicts(command) }
 	if !isDecided || slices.ContainsFunc(record.Views, isLoss) {
 		return
@@ -64,7 +65,7 @@ func (o Operator) question(ctx context.Context, views []View, command Command) (
 			continue
 		}
 
-		v.extend(votes, harness.Interval{From: asked, To: o.Log.now()})
+		v.extend(votes, control.Interval{From: asked, To: o.Log.now()})
 		switch {
 		case !v.Contradicts(command):
 			o.Log.addView(v)

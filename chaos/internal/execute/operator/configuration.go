@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/membership"
 	"raftlab/internal/sleep"
 )
 
@@ -73,7 +75,7 @@ func (o Operator) CheckAdapter(ctx context.Context, wipes bool) error {
 
 // checkMemberTask needs only one witness, because in some stores only the leader answers.
 func (o Operator) checkMemberTask(ctx context.Context) (first error) {
-	for _, node := range harness.Names(o.Cluster) {
+	for _, node := range control.Names(o.Cluster) {
 		err := o.perform(ctx, Request{Name: harness.MemberTask, At: node, Other: node})
 		if err == nil || errors.Is(err, harness.ErrUnsupported) {
 			return err
@@ -84,7 +86,7 @@ func (o Operator) checkMemberTask(ctx context.Context) (first error) {
 }
 
 func (o Operator) checkConfiguration(ctx context.Context, wipes bool) error {
-	reported, failed, err := harness.Configurations(ctx, o.Cluster, o.System)
+	reported, failed, err := membership.Configurations(ctx, o.Cluster, o.System)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // This file asks the store which nodes take part in it, and tells the roster.
@@ -26,7 +27,7 @@ func (l *Log) Roster() *roster.Roster {
 }
 
 // noteAnswer takes an answer to the command member. It may show the effect of the last change of its node.
-func (l *Log) noteAnswer(witness, node string, votes bool, asked harness.Interval) {
+func (l *Log) noteAnswer(witness, node string, votes bool, asked control.Interval) {
 	l.roster.NoteAnswer(witness, node, votes, asked)
 
 	l.mu.Lock()
@@ -53,7 +54,7 @@ func (o Operator) AskForVoters(ctx context.Context) {
 	}
 
 	o.TryMax = questionMax
-	for _, node := range harness.Names(o.Cluster) {
+	for _, node := range control.Names(o.Cluster) {
 		leader := o.Log.roster.NextQuestion(node, o.Log.now())
 		if leader == "" {
 			continue

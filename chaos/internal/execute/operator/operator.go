@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/polling"
 )
 
 // Snapshot is the one command with a meaning that concerns no other node.
@@ -96,13 +98,13 @@ func (o Operator) IsVoter(ctx context.Context, witness, node string) (bool, erro
 	asked := o.Log.now()
 	votes, err := o.isVoterLike(ctx, witness, node, witness)
 	if err == nil {
-		o.Log.noteAnswer(witness, node, votes, harness.Interval{From: asked, To: o.Log.now()})
+		o.Log.noteAnswer(witness, node, votes, control.Interval{From: asked, To: o.Log.now()})
 	}
 	return votes, err
 }
 
 // isVoterLike tests the command with a node that the witness should know as a voter.
-func (o Operator) isVoterLike(ctx context.Context, witness, node, control string) (bool, error) {
+func (o Operator) isVoterLike(ctx context.Context, witness, node, voter string) (bool, error) {
 	ask := func(about string) error {
 		return o.perform(ctx, Request{Name: harness.MemberTask, At: witness, Other: about})
 	}
@@ -111,8 +113,8 @@ func (o Operator) isVoterLike(ctx context.Context, witness, node, control string
 		if ask(node) == nil {
 			return true, nil
 		}
-		if err := ask(control); err != nil {
-			return false, fmt.Errorf("the command member failed at %s for %s itself: %w", witness, control, err)
+		if err := ask(voter); err != nil {
+			return false, fmt.Errorf("the command member failed at %s for %s itself: %w", witness, voter, err)
 		}
 	}
 	return false, nil
@@ -127,7 +129,7 @@ func (o Operator) statuses(ctx context.Context) map[string]harness.Status {
 		return nil
 	}
 
-	seen, _, _ := harness.InspectAll(ctx, o.Cluster, o.System)
+	seen, _, _ := polling.InspectAll(ctx, o.Cluster, o.System)
 	return seen
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -31,7 +32,7 @@ func (r Request) String() string { return strings.TrimSpace(string(r.Name) + " "
 // Command is a request with its answer.
 type Command struct {
 	Request
-	harness.Interval
+	control.Interval
 	Fault int `json:"fault"`
 	// Outcome is Failed only if the client program has said so. After any other error, the command may take effect at any time.
 	Outcome linearizability.Outcome `json:"outcome"`
@@ -81,7 +82,7 @@ func (r Record) WorkedBefore(c Command) bool {
 // View is what a witness has said about the vote of a node, again and again. Throughout the interval, it led the term or kept up with
 // the leader.
 type View struct {
-	harness.Interval
+	control.Interval
 	Witness string `json:"witness"`
 	Leads   bool   `json:"leads,omitempty"`
 	Term    uint64 `json:"term"`
@@ -96,7 +97,7 @@ type View struct {
 }
 
 // extend adds an answer. If it differs from the last one, the view begins anew.
-func (v *View) extend(votes bool, asked harness.Interval) {
+func (v *View) extend(votes bool, asked control.Interval) {
 	if v.To == 0 || v.Votes != votes {
 		v.From = asked.From
 	}
@@ -109,7 +110,7 @@ func (v View) Contradicts(c Command) bool { return v.Votes != (c.Name == harness
 
 // Decisive returns the acknowledged command that decides whether a node votes during a time. There is none if another command may have
 // taken effect after it, with a different result.
-func (r Record) Decisive(node string, during harness.Interval) (Command, bool) {
+func (r Record) Decisive(node string, during control.Interval) (Command, bool) {
 	var changes []Command
 	for _, c := range r.Commands {
 		if c.Other == node && changesMembers(c.Name) && c.From <= during.To {

@@ -4,10 +4,10 @@ package checklist
 
 import (
 	"raftlab/chaos/internal/explain/diagnosis"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
-// The names of the checks, besides those of harness.Rule. They appear in users' known.yml, so they must not change.
+// The names of the checks, besides those of monitoring.Rule. They appear in users' known.yml, so they must not change.
 const (
 	LogOrder      = "log order"
 	Majority      = "a majority holds each committed index"
@@ -83,21 +83,21 @@ var all = []Check{
 	{Name: LogOrder, Class: Safety, Excuse: Wrong,
 		Headline: "A reply contradicts the order of the log.",
 		FailsIf:  "the log positions that the system reports contradict what clients saw"},
-	{Name: string(harness.OneLeaderPerTerm), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoLeaders,
+	{Name: string(monitoring.OneLeaderPerTerm), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoLeaders,
 		Headline: "Two nodes led in one term.",
 		FailsIf:  "two nodes lead in one term: a split brain"},
-	{Name: string(harness.CommitMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.CommitFell,
+	{Name: string(monitoring.CommitMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.CommitFell,
 		Headline: "The commit index of a node went back.",
 		FailsIf:  "the commit index of a node decreases without a restart"},
-	{Name: string(harness.TermMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TermFell,
+	{Name: string(monitoring.TermMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TermFell,
 		Headline: "The term of a node went back.",
 		FailsIf: "a node reports a lower term than before, twice in a row. A restart, a failed status request or the fault `leave` in " +
 			"between excuses this"},
-	{Name: string(harness.VotePersistent), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoVotes,
+	{Name: string(monitoring.VotePersistent), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoVotes,
 		Headline: "A node forgot its vote.",
 		FailsIf: "a node has voted for the leader of a term, and later has no vote or another one in this term. Needs `vote` in the " +
 			"status"},
-	{Name: string(harness.CommittedKept), Class: Safety, Excuse: Wrong, Symptom: diagnosis.LostEntry,
+	{Name: string(monitoring.CommittedKept), Class: Safety, Excuse: Wrong, Symptom: diagnosis.LostEntry,
 		Headline: "A log lacks committed entries.",
 		FailsIf: "a process truncates entries that it had committed, or the log of a leader ends before an index that was committed in " +
 			"an earlier term. Needs `commit` and `last_index`"},
@@ -105,7 +105,7 @@ var all = []Check{
 		Headline: "A leader committed an entry without a majority.",
 		FailsIf: "the commit index of a leader grows to an index that the logs of half of its voters, or more, still lack a moment later. " +
 			"Needs `commit` and `last_index`"},
-	{Name: string(harness.EqualStateHash), Class: Safety, Excuse: Wrong, Symptom: diagnosis.Diverged,
+	{Name: string(monitoring.EqualStateHash), Class: Safety, Excuse: Wrong, Symptom: diagnosis.Diverged,
 		Headline: "Two replicas have different data at one position.",
 		FailsIf:  "two nodes have different states at one index"},
 	{Name: Copies, Class: Safety, Excuse: Converges, Symptom: diagnosis.Diverged,

@@ -12,6 +12,8 @@ import (
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // This file has what the record of a chain adds to its injections: the leaders, the late messages, and the work of its clients.
@@ -71,11 +73,11 @@ func (t *timeline) addReigns() {
 		if !hasLeader(r) || t.Samples == nil {
 			continue
 		}
-		t.noteLeader(harness.Election{At: r.Elected, Term: r.Term, Node: r.Leader})
+		t.noteLeader(monitoring.Election{At: r.Elected, Term: r.Term, Node: r.Leader})
 
-		seen := harness.Sample{At: r.Elected, Node: r.Leader, Status: &harness.Status{Role: leaderRole, Term: r.Term}}
+		seen := monitoring.Sample{At: r.Elected, Node: r.Leader, Status: &harness.Status{Role: leaderRole, Term: r.Term}}
 		before, after := t.samplesAround(r.Leader, r.Elected)
-		t.Samples[r.Leader] = slices.Concat(before, []harness.Sample{seen}, after)
+		t.Samples[r.Leader] = slices.Concat(before, []monitoring.Sample{seen}, after)
 	}
 }
 
@@ -90,7 +92,7 @@ func notesOf(f fault.Record, sent []operator.Command) (all []event) {
 			continue
 		}
 
-		e := event{Interval: harness.Interval{From: seen.At, To: seen.At}, nodes: []string{seen.Node}, name: command, text: seen.String()}
+		e := event{Interval: control.Interval{From: seen.At, To: seen.At}, nodes: []string{seen.Node}, name: command, text: seen.String()}
 		e.clues |= changedMembers.given(command != "" && !chain.Item{chain.Transfer, chain.Start, chain.Snapshot}.Has(seen.What))
 		e.clues |= lateRequest.given(seen.What == chain.LateRequest || seen.What == chain.LateSnapshot)
 		if slices.Contains(lateMessages, seen.What) {
@@ -140,7 +142,7 @@ func (t *timeline) reignEvents(until time.Duration) (all []event) {
 			} else if r.Leader != "" {
 				e.partition = partition
 			}
-			e.Interval = harness.Interval{From: from, To: max(from, r.To)}
+			e.Interval = control.Interval{From: from, To: max(from, r.To)}
 			all = append(all, e)
 		}
 	}

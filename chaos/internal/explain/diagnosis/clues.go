@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // clue is a set of things that the record shows in the time of a story.
@@ -59,7 +60,7 @@ var raftWords = regexp.MustCompile(`(?i)\braft\b|append_?entries|request_?vote|\
 // usesRaft reports whether the name of the system, its status or its logs have words of Raft. A role and a term alone do not count, because
 // the client of any database with a primary reports them.
 func (r Run) usesRaft() bool {
-	ofRaft := func(s harness.Sample) bool { return s.Status != nil && strings.Contains(s.Status.Role, "candidate") }
+	ofRaft := func(s monitoring.Sample) bool { return s.Status != nil && strings.Contains(s.Status.Role, "candidate") }
 	for _, samples := range r.Samples {
 		if slices.ContainsFunc(samples, ofRaft) {
 			return true
@@ -103,9 +104,9 @@ func (c *incident) cluesOfFaults() (all clue) {
 const sampleLag = 150 * time.Millisecond
 
 // leaders returns the leader at the start of the story, and the later ones.
-func (c *incident) leaders() []harness.Election {
+func (c *incident) leaders() []monitoring.Election {
 	first := c.leaderAt(c.window.From)
-	return slices.DeleteFunc(slices.Clone(c.elections), func(e harness.Election) bool {
+	return slices.DeleteFunc(slices.Clone(c.elections), func(e monitoring.Election) bool {
 		return e.At < first.At || e.At > c.window.To+sampleLag
 	})
 }
@@ -118,7 +119,7 @@ func (c *incident) cluesOfLeaders() (all clue) {
 }
 
 func (c *incident) cluesOfStates() (all clue) {
-	last := map[string]harness.Sample{}
+	last := map[string]monitoring.Sample{}
 	for _, s := range c.reports {
 		before, known := last[s.Node]
 		last[s.Node] = s

@@ -26,7 +26,8 @@ import (
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/wire/traffic"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -36,19 +37,19 @@ type operation = linearizability.Operation
 type Run struct {
 	System     string
 	Operations []operation // ServedBy counts only if it is the name of a node
-	Samples    map[string][]harness.Sample
+	Samples    map[string][]monitoring.Sample
 	Faults     []fault.Record
 	Commands   []operator.Command
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
 	Exceptions []Exception
 	Traffic    traffic.Record
-	Exits      []exits.Judged    // of all processes of the nodes
-	Findings   []harness.Finding // the breaches of Raft's rules, by time
+	Exits      []exits.Judged       // of all processes of the nodes
+	Findings   []monitoring.Finding // the breaches of Raft's rules, by time
 	Roster     roster.Record
 	// Output has the logs as they were written, and Waits what each node has printed when a repetition was stopped during the stall.
 	Output, Waits map[string]string
 	// Inferred has the samples of a store without a status. They tell which nodes ran and which seemed to lead, and prove nothing.
-	Inferred map[string][]harness.Sample
+	Inferred map[string][]monitoring.Sample
 }
 
 // Symptom is a kind of violation. Those of a history appear in users' known.yml, so their names must not change.
@@ -123,7 +124,7 @@ type Violation struct {
 // Diagnosis explains a violation.
 type Diagnosis struct {
 	Title  string           `json:"title,omitempty"` // empty if the record shows no more than the check says
-	Window harness.Interval `json:"window"`          // the time of the story
+	Window control.Interval `json:"window"`          // the time of the story
 	Story  []Line           `json:"story,omitempty"`
 	Places []string         `json:"places,omitempty"` // the first lines of the story that say where the victim has crashed or waits
 	Log    []Line           `json:"log,omitempty"`    // the most telling line first

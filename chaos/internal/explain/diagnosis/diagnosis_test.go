@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -54,7 +55,7 @@ func elsewhere(op operation) operation {
 
 // failover returns a run in which n1 leads term 1, writes "a", and is cut off from 1 s to 4 s. From 2 s on, n2 leads term 2.
 func failover(ops ...operation) Run {
-	run := Run{System: "a raft store", Samples: map[string][]harness.Sample{}, Operations: append(ops, put("n1", "a", 200))}
+	run := Run{System: "a raft store", Samples: map[string][]monitoring.Sample{}, Operations: append(ops, put("n1", "a", 200))}
 	slices.SortFunc(run.Operations, func(a, b operation) int { return cmp.Compare(a.Call, b.Call) })
 	for i := range run.Operations {
 		run.Operations[i].ID = int64(i + 1)
@@ -70,7 +71,7 @@ func failover(ops ...operation) Run {
 			if node == members[status.Term-1] {
 				status.Role = leaderRole
 			}
-			run.Samples[node] = append(run.Samples[node], harness.Sample{At: at, Node: node, Status: &status})
+			run.Samples[node] = append(run.Samples[node], monitoring.Sample{At: at, Node: node, Status: &status})
 		}
 	}
 

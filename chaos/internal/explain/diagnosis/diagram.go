@@ -5,7 +5,7 @@ import (
 
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/explain/sequence"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // campaignMax is the time before the first sight of a leader in which it has probably asked for its votes.
@@ -18,7 +18,7 @@ func (c *incident) diagram() *sequence.Cluster {
 	}
 
 	scene := sequence.Scene{Traffic: c.Traffic, Samples: c.Samples, Elections: c.elections}
-	scene.Interval = harness.Interval{From: c.prelude(), To: c.window.To}
+	scene.Interval = control.Interval{From: c.prelude(), To: c.window.To}
 	note := func(kind sequence.Kind, at time.Duration, text string, nodes ...string) {
 		scene.Notes = append(scene.Notes, sequence.Note{Kind: kind, At: at, Text: text, Nodes: nodes})
 	}

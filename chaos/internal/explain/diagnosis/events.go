@@ -13,14 +13,14 @@ import (
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
 // event is something that a fault did to some nodes.
 type event struct {
-	harness.Interval
+	control.Interval
 	nodes []string
 	clues clue
 	text  string

@@ -5,12 +5,13 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // hints says what would decide between the possible causes, and which correct stores show the same.
 func (c *incident) hints(hasCause bool) (hints []string) {
 	lacks := func(has func(harness.Status) bool) bool {
-		return !slices.ContainsFunc(c.reports, func(s harness.Sample) bool { return has(*s.Status) })
+		return !slices.ContainsFunc(c.reports, func(s monitoring.Sample) bool { return has(*s.Status) })
 	}
 
 	switch {

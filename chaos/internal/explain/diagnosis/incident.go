@@ -9,6 +9,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -25,7 +27,7 @@ type incident struct {
 	Violation
 
 	title  string
-	window harness.Interval
+	window control.Interval
 	nodes  []string // that the violation names
 	proofs []Line   // the lines of the story that show the violation
 
@@ -33,8 +35,8 @@ type incident struct {
 
 	places map[Line]string // the node of a proof
 
-	missed *miss              // nil unless a reply has missed a write
-	states *[2]harness.Sample // nil unless replicas differ; the earlier sample comes first
+	missed *miss                 // nil unless a reply has missed a write
+	states *[2]monitoring.Sample // nil unless replicas differ; the earlier sample comes first
 }
 
 func newIncident(t *timeline, v Violation) *incident {
@@ -243,8 +245,8 @@ func (c *incident) describeRivals() {
 }
 
 // divergence returns the first two samples with one applied index and different hashes, or nil.
-func (t *timeline) divergence() *[2]harness.Sample {
-	firsts := map[uint64]harness.Sample{}
+func (t *timeline) divergence() *[2]monitoring.Sample {
+	firsts := map[uint64]monitoring.Sample{}
 	for _, s := range t.reports {
 		first, known := firsts[s.Status.Applied]
 		switch {
@@ -252,7 +254,7 @@ func (t *timeline) divergence() *[2]harness.Sample {
 		case !known:
 			firsts[s.Status.Applied] = s
 		case first.Status.Hash != s.Status.Hash:
-			return &[2]harness.Sample{first, s}
+			return &[2]monitoring.Sample{first, s}
 		}
 	}
 	return nil
@@ -289,8 +291,8 @@ func (c *incident) describeStates() {
 
 // lastAgreement returns the first sample with the last state that both replicas have had, or zero. A restarted node passes through its
 // states again, so only the first report of each counts.
-func (c *incident) lastAgreement() (agreed harness.Sample) {
-	firsts := map[uint64]harness.Sample{}
+func (c *incident) lastAgreement() (agreed monitoring.Sample) {
+	firsts := map[uint64]monitoring.Sample{}
 	for _, s := range c.reports {
 		if s.At >= c.states[1].At || s.Status.Applied >= c.states[1].Status.Applied || !slices.Contains(c.nodes, s.Node) {
 			continue

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // This file tells what the nodes did: their exits, restarts and snapshots, each with the status before and after it.
@@ -44,7 +45,7 @@ func changesOf(before, after harness.Status, indexes ...index) string {
 }
 
 // reportsAround returns the last status of a node until one time, and its first one after another. Each may be nil.
-func (t *timeline) reportsAround(node string, from, to time.Duration) (before, after *harness.Sample) {
+func (t *timeline) reportsAround(node string, from, to time.Duration) (before, after *monitoring.Sample) {
 	for i, s := range t.reports {
 		switch {
 		case s.Node != node:
@@ -66,7 +67,7 @@ type restart struct {
 
 // restarts returns those with a status on both sides, by time. Of several between the same two statuses, it returns the last.
 func (t *timeline) restarts() (all []restart) {
-	seen := map[*harness.Sample]int{}
+	seen := map[*monitoring.Sample]int{}
 	add := func(node string, ended, started time.Duration) {
 		before, after := t.reportsAround(node, ended, max(ended, started))
 		if before == nil || after == nil {

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/traffic"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // This file tells what the victims of a stall have sent and received during it.
@@ -17,7 +17,7 @@ const linksToldMax = 3
 
 // exchange is the requests on one link, with their replies. In an unknown protocol, each write counts as a request.
 type exchange struct {
-	harness.Link
+	control.Link
 	requests, undelivered, errors, largest int
 
 	last, lastAnswered, lastReply traffic.Message
@@ -25,9 +25,9 @@ type exchange struct {
 
 // exchanges returns those of the stall, the busiest first.
 func (c *incident) exchanges() (all []*exchange) {
-	byLink := map[harness.Link]*exchange{}
+	byLink := map[control.Link]*exchange{}
 	on := func(from, to string) *exchange {
-		link := harness.Link{From: from, To: to}
+		link := control.Link{From: from, To: to}
 		if byLink[link] == nil {
 			byLink[link] = &exchange{Link: link}
 			all = append(all, byLink[link])

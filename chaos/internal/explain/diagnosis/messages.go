@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/wire/traffic"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // This file finds clues in the messages between the nodes. It needs the fields of Figure 2 of the paper, under their usual names.
@@ -181,7 +181,7 @@ func (c *incident) findUnmatchedCommit(appends []appendRequest, lines map[clue]L
 		}
 		delete(led, r.To)
 
-		exposed := harness.Interval{From: r.Arrived, To: c.window.To}
+		exposed := control.Interval{From: r.Arrived, To: c.window.To}
 		replacement := slices.IndexFunc(appends[i:], replaces)
 		if replacement >= 0 {
 			exposed.To = appends[i+replacement].Arrived
@@ -201,7 +201,7 @@ func (t *timeline) leftWrites(node string, term uint64) bool {
 }
 
 // pointsTo reports whether the violation would follow if a node had applied its uncommitted entries in this time.
-func (c *incident) pointsTo(node string, exposed harness.Interval) bool {
+func (c *incident) pointsTo(node string, exposed control.Interval) bool {
 	if c.missed == nil {
 		return slices.Contains(c.nodes, node) && exposed.From >= c.window.From
 	}

@@ -5,6 +5,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -86,7 +87,7 @@ func (t *timeline) comeback(m miss) (back operation, cameBack bool) {
 // contested reports whether the term of an operation had two leaders. Their replies differ whatever their reads do.
 func (t *timeline) contested(op operation) bool {
 	first := t.leaderOf(t.after(op).Term)
-	return slices.ContainsFunc(t.elections, func(e harness.Election) bool { return e.Term == first.Term && e != first })
+	return slices.ContainsFunc(t.elections, func(e monitoring.Election) bool { return e.Term == first.Term && e != first })
 }
 
 // readAtDeposedLeader reports whether a leader missed a write of a later term. If it still acknowledges writes too, its reads are not the bug.

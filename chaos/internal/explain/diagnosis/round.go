@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // A run has many generated rounds, and the cluster recovers after each. This file finds the one that matters for a violation.
@@ -37,7 +37,7 @@ func WithoutOtherRounds(faults []fault.Record, at time.Duration) []fault.Record 
 }
 
 // roundAt returns the time of the round that ran at a time, or from which the cluster had not recovered by then.
-func (t *timeline) roundAt(at time.Duration) (during harness.Interval, found bool) {
+func (t *timeline) roundAt(at time.Duration) (during control.Interval, found bool) {
 	for _, f := range t.Faults {
 		if f.Chain == nil || !f.Chain.Broken && at > max(f.To, f.HealedAt) {
 			continue

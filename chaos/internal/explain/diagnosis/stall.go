@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -170,7 +171,7 @@ func (c *incident) proveLastStatuses() {
 
 // campaignsOf returns the end of a node's last status in a stall without a leader, or nothing.
 func (c *incident) campaignsOf(node string) string {
-	during := sets.Filter(c.reports, func(s harness.Sample) bool {
+	during := sets.Filter(c.reports, func(s monitoring.Sample) bool {
 		return s.Node == node && c.Stall.From <= s.At && s.At <= c.stalledUntil()
 	})
 	if len(during) == 0 {
@@ -178,7 +179,7 @@ func (c *incident) campaignsOf(node string) string {
 	}
 
 	text := fmt.Sprintf("; began the stall in term %d", during[0].Status.Term)
-	if !slices.ContainsFunc(during, func(s harness.Sample) bool { return s.Status.Role != "follower" }) {
+	if !slices.ContainsFunc(during, func(s monitoring.Sample) bool { return s.Status.Role != "follower" }) {
 		text += ", and was a follower in each status"
 	}
 	return text

@@ -11,6 +11,8 @@ import (
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -25,9 +27,9 @@ type stalledRun struct {
 }
 
 func (s stalledRun) explain() Diagnosis {
-	s.Interval = harness.Interval{From: 10 * time.Second, To: 30 * time.Second}
+	s.Interval = control.Interval{From: 10 * time.Second, To: 30 * time.Second}
 	s.Connected = []string{"n1", "n2"}
-	run := Run{System: "raft", Samples: map[string][]harness.Sample{}, Logs: map[string][]records.LogLine{}}
+	run := Run{System: "raft", Samples: map[string][]monitoring.Sample{}, Logs: map[string][]records.LogLine{}}
 
 	for second := range uint64(30) {
 		at := time.Duration(second+1) * time.Second
@@ -36,7 +38,7 @@ func (s stalledRun) explain() Diagnosis {
 			if status.Term == 0 {
 				status.Term = 1 + second*s.termsPerSecond
 			}
-			run.Samples[node] = append(run.Samples[node], harness.Sample{At: at, Node: node, Status: &status})
+			run.Samples[node] = append(run.Samples[node], monitoring.Sample{At: at, Node: node, Status: &status})
 		}
 		run.Logs["n2"] = append(run.Logs["n2"], records.LogLine{At: at, Text: s.logged})
 		message := traffic.Message{From: "n1", To: "n2", Sent: at, Arrived: at, Name: s.sent}
@@ -131,12 +133,12 @@ func TestWithoutAStatusTheTitleOfAStallClaimsNoLeader(t *testing.T) {
 
 func TestOnlyANodeThatIsSilentSinceItsRestartMayStartSlowly(t *testing.T) {
 	stall := liveness.Stall{Symptom: liveness.NoLeader, Connected: []string{"n1"}}
-	stall.Interval = harness.Interval{From: 10 * time.Second, To: 30 * time.Second}
+	stall.Interval = control.Interval{From: 10 * time.Second, To: 30 * time.Second}
 	crash := fault.Record{Fault: fault.Fault{Kind: fault.Crash}, Nodes: []string{"n1"}, From: 5 * time.Second, To: 6 * time.Second}
 
 	for lastStatus, want := range map[time.Duration]bool{4 * time.Second: true, 8 * time.Second: false} {
-		sample := harness.Sample{At: lastStatus, Node: "n1", Status: &harness.Status{Role: "follower"}}
-		run := Run{System: "raft", Faults: []fault.Record{crash}, Samples: map[string][]harness.Sample{"n1": {sample}}}
+		sample := monitoring.Sample{At: lastStatus, Node: "n1", Status: &harness.Status{Role: "follower"}}
+		run := Run{System: "raft", Faults: []fault.Record{crash}, Samples: map[string][]monitoring.Sample{"n1": {sample}}}
 
 		hints := Explain(run, Violation{Symptom: Stalled, Stall: &stall}).Hints
 		if strings.Contains(fmt.Sprint(hints), "--recovery") != want {

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/execute/operator"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -17,7 +18,7 @@ import (
 func pausedUnderTransfers(count int) Run {
 	f := roundAt(time.Second, append([]chain.Word{chain.Pause}, slices.Repeat([]chain.Word{chain.Transfer}, count)...)...)
 	round := &f.Chain.Rounds[0]
-	round.Storms = []harness.Interval{{From: f.From, To: f.To}}
+	round.Storms = []control.Interval{{From: f.From, To: f.To}}
 	for _, e := range round.Steps {
 		round.Began = append(round.Began, e.At)
 	}
@@ -28,7 +29,7 @@ func TestTheStoryOfAStormHasEndsAndAnswers(t *testing.T) {
 	run := pausedUnderTransfers(1)
 	run.Commands = []operator.Command{{
 		Request:  operator.Request{Name: harness.TransferTask, At: "n1"},
-		Interval: harness.Interval{From: 2 * time.Second, To: 2500 * time.Millisecond},
+		Interval: control.Interval{From: 2 * time.Second, To: 2500 * time.Millisecond},
 		Outcome:  linearizability.Failed, Error: "busy",
 	}}
 
@@ -51,7 +52,7 @@ func TestTheStoryOfALongStormHasAnEarlyAcceptedCommandAndTheLastRestart(t *testi
 	for _, asked := range run.Faults[0].Chain.Rounds[0].Steps[1:] {
 		run.Commands = append(run.Commands, operator.Command{
 			Request:  operator.Request{Name: harness.TransferTask, At: "n1"},
-			Interval: harness.Interval{From: asked.At, To: asked.At + ms},
+			Interval: control.Interval{From: asked.At, To: asked.At + ms},
 			Outcome:  linearizability.Failed,
 		})
 	}

@@ -10,7 +10,8 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -159,7 +160,7 @@ func omission(omitted []weighedLine) (lines []Line) {
 // too many actions.
 func (c *incident) circumstances(victims []string) []weighedLine {
 	whole := *c
-	var rounds []harness.Interval
+	var rounds []control.Interval
 	for _, proof := range c.proofs {
 		round, found := c.roundAt(proof.At)
 		if found {
@@ -171,7 +172,7 @@ func (c *incident) circumstances(victims []string) []weighedLine {
 	lives := whole.lifeLines(victims)
 	lines := slices.Concat(whole.faultLines(victims, lives), whole.electionLines())
 	for i, line := range lines {
-		hasLine := func(round harness.Interval) bool { return round.From <= line.At && line.At < round.To }
+		hasLine := func(round control.Interval) bool { return round.From <= line.At && line.At < round.To }
 		if slices.ContainsFunc(rounds, hasLine) && !c.isCrowded() {
 			lines[i].weight = decisive
 		}
@@ -230,7 +231,7 @@ func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []we
 
 // electionLines begins with the leader at the start of the story. It leaves out the leaders that the line of a reign names.
 func (c *incident) electionLines() (lines []weighedLine) {
-	add := func(e harness.Election, text string) {
+	add := func(e monitoring.Election, text string) {
 		namesIt := func(r chain.Reign) bool { return r.Leader == e.Node && r.Term == e.Term && r.From <= c.window.To }
 		if !slices.ContainsFunc(c.reigns, namesIt) {
 			lines = append(lines, weighedLine{Line: Line{e.At, text}, weight: turning, series: "leader " + e.Node})

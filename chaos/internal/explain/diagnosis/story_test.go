@@ -8,7 +8,7 @@ import (
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func requireTold(t *testing.T, d Diagnosis, parts ...string) {
@@ -35,7 +35,7 @@ func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
 	run.Faults = []fault.Record{chainOf(reign("n1", 1, 100), reign("n2", 2, 2000))}
 	requireTold(t, Explain(run, staleRead), "n1 leads with n3, and is cut off at 0.900 s", "n2 leads with n3")
 
-	stall := liveness.Stall{Symptom: liveness.NoCommit, Interval: harness.Interval{From: 3000 * ms, To: 5000 * ms}}
+	stall := liveness.Stall{Symptom: liveness.NoCommit, Interval: control.Interval{From: 3000 * ms, To: 5000 * ms}}
 	requireTold(t, Explain(run, Violation{Symptom: Stalled, Stall: &stall}), "is cut off at")
 }
 

@@ -7,18 +7,20 @@ import (
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/internal/observe/records"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // stuckRun has a follower n2 that applies nothing from 10 s on, and a stall from 12 s to 30 s.
 func stuckRun(role string, log ...records.LogLine) (Run, liveness.Stall) {
-	run := Run{Samples: map[string][]harness.Sample{}, Logs: map[string][]records.LogLine{"n2": log}}
+	run := Run{Samples: map[string][]monitoring.Sample{}, Logs: map[string][]records.LogLine{"n2": log}}
 	for second := range 31 {
 		status := &harness.Status{Role: role, Applied: uint64(min(second, 10))}
-		run.Samples["n2"] = append(run.Samples["n2"], harness.Sample{Node: "n2", At: time.Duration(second) * time.Second, Status: status})
+		run.Samples["n2"] = append(run.Samples["n2"], monitoring.Sample{Node: "n2", At: time.Duration(second) * time.Second, Status: status})
 	}
 
 	stall := liveness.Stall{Symptom: liveness.StuckFollower, Follower: "n2", Connected: []string{"n1", "n2", "n3"}}
-	stall.Interval = harness.Interval{From: 12 * time.Second, To: 30 * time.Second}
+	stall.Interval = control.Interval{From: 12 * time.Second, To: 30 * time.Second}
 	return run, stall
 }
 

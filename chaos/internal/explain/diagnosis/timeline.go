@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -18,9 +19,9 @@ const leaderRole = "leader"
 // timeline knows who led when, and what the faults did.
 type timeline struct {
 	Run
-	reports   []harness.Sample   // the samples of all nodes that have a status, by time
-	elections []harness.Election // by time; a term has two if it had two leaders
-	events    []event            // by time
+	reports   []monitoring.Sample   // the samples of all nodes that have a status, by time
+	elections []monitoring.Election // by time; a term has two if it had two leaders
+	events    []event               // by time
 	reigns    []chain.Reign
 	byID      map[int64]operation
 	byKey     map[string][]operation
@@ -42,26 +43,26 @@ func newTimeline(run Run) *timeline {
 	for _, node := range slices.Sorted(maps.Keys(run.Samples)) {
 		t.reports = append(t.reports, run.Samples[node]...)
 	}
-	t.reports = slices.DeleteFunc(t.reports, func(s harness.Sample) bool { return s.Status == nil })
-	slices.SortStableFunc(t.reports, func(a, b harness.Sample) int { return cmp.Compare(a.At, b.At) })
+	t.reports = slices.DeleteFunc(t.reports, func(s monitoring.Sample) bool { return s.Status == nil })
+	slices.SortStableFunc(t.reports, func(a, b monitoring.Sample) int { return cmp.Compare(a.At, b.At) })
 
 	for _, s := range t.reports {
 		if s.Status.Role == leaderRole {
-			t.noteLeader(harness.Election{At: s.At, Term: s.Status.Term, Node: s.Node})
+			t.noteLeader(monitoring.Election{At: s.At, Term: s.Status.Term, Node: s.Node})
 		}
 	}
 	t.addReigns()
 	for _, op := range run.Operations { // a leader may acknowledge a write before its first sample
 		if status := t.after(op); wrote(op) && status.Role == leaderRole {
-			t.noteLeader(harness.Election{At: op.Return, Term: status.Term, Node: t.server(op)})
+			t.noteLeader(monitoring.Election{At: op.Return, Term: status.Term, Node: t.server(op)})
 		}
 	}
-	slices.SortStableFunc(t.elections, func(a, b harness.Election) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(t.elections, func(a, b monitoring.Election) int { return cmp.Compare(a.At, b.At) })
 	return t
 }
 
-func (t *timeline) noteLeader(e harness.Election) {
-	i := slices.IndexFunc(t.elections, func(known harness.Election) bool { return known.Node == e.Node && known.Term == e.Term })
+func (t *timeline) noteLeader(e monitoring.Election) {
+	i := slices.IndexFunc(t.elections, func(known monitoring.Election) bool { return known.Node == e.Node && known.Term == e.Term })
 	if i < 0 {
 		t.elections = append(t.elections, e)
 	} else {
@@ -70,17 +71,17 @@ func (t *timeline) noteLeader(e harness.Election) {
 }
 
 // leaderOf returns the first election of a term, or the zero value.
-func (t *timeline) leaderOf(term uint64) harness.Election {
+func (t *timeline) leaderOf(term uint64) monitoring.Election {
 	for _, e := range t.elections {
 		if e.Term == term {
 			return e
 		}
 	}
-	return harness.Election{}
+	return monitoring.Election{}
 }
 
 // leaderAt returns the election with the highest term until a time, or the zero value.
-func (t *timeline) leaderAt(at time.Duration) (latest harness.Election) {
+func (t *timeline) leaderAt(at time.Duration) (latest monitoring.Election) {
 	for _, e := range t.elections {
 		if e.At <= at && e.Term >= latest.Term {
 			latest = e
@@ -90,7 +91,7 @@ func (t *timeline) leaderAt(at time.Duration) (latest harness.Election) {
 }
 
 // rivals returns the last two leaders of one term until a time.
-func (t *timeline) rivals(until time.Duration) (first, second harness.Election, found bool) {
+func (t *timeline) rivals(until time.Duration) (first, second monitoring.Election, found bool) {
 	for _, e := range slices.Backward(t.elections) {
 		first = t.leaderOf(e.Term)
 		if e.At <= until && e.Term > 0 && first != e {
@@ -109,7 +110,7 @@ func (t *timeline) server(op operation) string {
 }
 
 // samplesAround divides the samples of a node at a time.
-func (t *timeline) samplesAround(node string, at time.Duration) (before, after []harness.Sample) {
+func (t *timeline) samplesAround(node string, at time.Duration) (before, after []monitoring.Sample) {
 	all := t.Samples[node]
 	i := sort.Search(len(all), func(i int) bool { return all[i].At > at })
 	return all[:i], all[i:]

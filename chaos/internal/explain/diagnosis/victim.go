@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -59,7 +59,7 @@ func (c *incident) beginAtFirstWrong() {
 	until := cmp.Or(c.At, c.window.To)
 
 	for _, f := range c.Findings {
-		isTold := f.Rule == harness.EqualStateHash || f.Text == c.Sentence
+		isTold := f.Rule == monitoring.EqualStateHash || f.Text == c.Sentence
 		if f.At < until && !isTold {
 			c.proofs = append(c.proofs, Line{At: f.At, Text: f.Text})
 			c.suspect(f.Node, f.At)
@@ -108,7 +108,7 @@ func (c *incident) positionLines() []weighedLine {
 	text := c.commitAround(write)
 	if write.Index > 0 {
 		text = fmt.Sprintf("this write has index %d", write.Index)
-		commits := func(s harness.Sample) bool { return s.At >= write.Call && s.Status.Commit >= write.Index }
+		commits := func(s monitoring.Sample) bool { return s.At >= write.Call && s.Status.Commit >= write.Index }
 		if i := slices.IndexFunc(c.reports, commits); i >= 0 {
 			text += fmt.Sprintf(", which %s is the first to show as committed", withRole(c.reports[i].Node, *c.reports[i].Status))
 		}

@@ -11,6 +11,8 @@ import (
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/stacks"
 )
 
@@ -31,7 +33,7 @@ func requireUntold(t *testing.T, d Diagnosis, part string) {
 }
 
 func stuckFollower() Violation {
-	during := harness.Interval{From: 4200 * ms, To: 5900 * ms}
+	during := control.Interval{From: 4200 * ms, To: 5900 * ms}
 	return Violation{Symptom: Stalled, Stall: &liveness.Stall{Symptom: liveness.StuckFollower, Interval: during, Connected: members, Follower: "n3"}}
 }
 
@@ -49,7 +51,7 @@ func TestAStoryHasTheIndexesOfAVictimBeforeAndAfterItsRestart(t *testing.T) {
 
 func TestAStoryBeginsAtAnEarlierBreachOfARule(t *testing.T) {
 	run := failover(put("n2", "b", 4500), final("a"))
-	run.Findings = []harness.Finding{{At: 700 * ms, Rule: harness.VotePersistent, Node: "n3", Text: "n3 voted twice"}}
+	run.Findings = []monitoring.Finding{{At: 700 * ms, Rule: monitoring.VotePersistent, Node: "n3", Text: "n3 voted twice"}}
 	requireTold(t, explained(t, run), "0.700 s  n3 voted twice", "a partition cuts off n1")
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/traffic"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // This file folds the messages of a phase into few rows. A message has its arrow at the time of its arrival, and never before.
@@ -42,7 +42,7 @@ type bundler struct {
 	folded  int
 }
 
-func newBundler(record []traffic.Message, phase harness.Interval) *bundler {
+func newBundler(record []traffic.Message, phase control.Interval) *bundler {
 	b := &bundler{record: record, replies: map[int]int{}, shown: map[likeness]*bundle{}}
 	for i, m := range record {
 		if during(phase, m.Sent) || arrives(m, phase) {
@@ -53,7 +53,7 @@ func newBundler(record []traffic.Message, phase harness.Interval) *bundler {
 	return b
 }
 
-func arrives(m traffic.Message, in harness.Interval) bool {
+func arrives(m traffic.Message, in control.Interval) bool {
 	return m.Arrived != 0 && during(in, m.Arrived)
 }
 
@@ -63,7 +63,7 @@ func isLate(m traffic.Message) bool { return m.Arrived-m.Sent >= pause }
 func (b *bundler) showAgain() { clear(b.shown) }
 
 // add bundles the messages of a time without notes.
-func (b *bundler) add(part harness.Interval) {
+func (b *bundler) add(part control.Interval) {
 	own := map[likeness]*bundle{}
 	joined := map[int]bool{} // replies in the row of their request
 

@@ -11,7 +11,8 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/traffic"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // This file chooses the rows of the diagram of a cluster.
@@ -21,10 +22,10 @@ const clusterRowsMax = 64
 
 // Scene is what a run has recorded about a cluster, and the time to draw.
 type Scene struct {
-	harness.Interval
+	control.Interval
 	Traffic   traffic.Record
-	Samples   map[string][]harness.Sample
-	Elections []harness.Election // by time
+	Samples   map[string][]monitoring.Sample
+	Elections []monitoring.Election // by time
 	Notes     []Note
 }
 
@@ -85,11 +86,11 @@ type State struct {
 
 // phase is the time from the campaign of one leader to that of the next.
 type phase struct {
-	harness.Interval // without its end
+	control.Interval // without its end
 	title            string
 }
 
-func during(i harness.Interval, at time.Duration) bool { return i.From <= at && at < i.To }
+func during(i control.Interval, at time.Duration) bool { return i.From <= at && at < i.To }
 
 // Diagram returns nil if the run has recorded no messages.
 func (s Scene) Diagram() *Cluster {
@@ -163,7 +164,7 @@ func (s Scene) stateOf(node string, at time.Duration) State {
 // phases have letters, as the figures of the Raft paper do.
 func (s Scene) phases() []phase {
 	end := s.To + 1
-	all := []phase{{Interval: harness.Interval{From: s.From, To: end}, title: "no leader is known"}}
+	all := []phase{{Interval: control.Interval{From: s.From, To: end}, title: "no leader is known"}}
 	for _, e := range s.Elections {
 		last := &all[len(all)-1]
 		from := s.campaignOf(e)
@@ -180,7 +181,7 @@ func (s Scene) phases() []phase {
 			last.title = title
 		case from < end:
 			last.To = from
-			all = append(all, phase{Interval: harness.Interval{From: from, To: end}, title: title})
+			all = append(all, phase{Interval: control.Interval{From: from, To: end}, title: title})
 		}
 	}
 
@@ -191,7 +192,7 @@ func (s Scene) phases() []phase {
 }
 
 // campaignOf returns when a leader first named its term in a message, or else when the lab saw it lead.
-func (s Scene) campaignOf(e harness.Election) time.Duration {
+func (s Scene) campaignOf(e monitoring.Election) time.Duration {
 	term := strconv.FormatUint(e.Term, 10)
 	for _, m := range s.Traffic.Messages {
 		if m.Sent > e.At || e.At <= s.From || e.Term == 0 {
@@ -220,14 +221,14 @@ func (s Scene) rowsOf(p phase, terse bool) []Row {
 	rows := []Row{{Kind: heading, At: p.From, Text: p.title}}
 	from := p.From
 	for _, n := range notes {
-		b.add(harness.Interval{From: from, To: n.At})
+		b.add(control.Interval{From: from, To: n.At})
 		if n.Kind == Fault {
 			b.showAgain()
 		}
 		rows = append(rows, Row{Kind: n.Kind, At: n.At, To: n.Nodes, Text: n.Text})
 		from = n.At
 	}
-	b.add(harness.Interval{From: from, To: p.To})
+	b.add(control.Interval{From: from, To: p.To})
 
 	bundles, inVain := b.rows(terse)
 	rows = slices.Concat(rows, bundles, s.acknowledgements(p))

@@ -10,6 +10,8 @@ import (
 
 	"raftlab/chaos/internal/wire/traffic"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // play builds a scene. Its times are milliseconds.
@@ -18,13 +20,13 @@ type play struct{ Scene }
 func millis(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 
 func newPlay() *play {
-	p := &play{Scene{Interval: harness.Interval{To: time.Minute}, Samples: map[string][]harness.Sample{}}}
+	p := &play{Scene{Interval: control.Interval{To: time.Minute}, Samples: map[string][]monitoring.Sample{}}}
 	p.elect(0, "n1", 2)
 	return p
 }
 
 func (p *play) elect(at int, node string, term uint64) {
-	p.Elections = append(p.Elections, harness.Election{At: millis(at), Node: node, Term: term})
+	p.Elections = append(p.Elections, monitoring.Election{At: millis(at), Node: node, Term: term})
 }
 
 func (p *play) note(at int, kind Kind, text string) {
@@ -118,7 +120,7 @@ func figure8() *play {
 	p.elect(2050, "n1", 4)
 	p.request(2000, 2001, "n1", "n2", 4, 1, 2)
 	p.reply(2002, true)
-	p.Samples["n1"] = []harness.Sample{{At: millis(2100), Status: &harness.Status{Role: "leader", Term: 4, Commit: 2}}}
+	p.Samples["n1"] = []monitoring.Sample{{At: millis(2100), Status: &harness.Status{Role: "leader", Term: 4, Commit: 2}}}
 	p.elect(3050, "n3", 5)
 	return p
 }

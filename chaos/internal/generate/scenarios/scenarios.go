@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -172,7 +173,7 @@ func (s Scenario) Load() schedule.Load {
 const roundsInRealTime = 2
 
 // ScheduleOn returns one run of any scenario. `cannot` names the random faults that the backend or the system does not support.
-func (s Scenario) ScheduleOn(b harness.Able, system harness.System, seed uint64, c Cluster) (run schedule.Schedule, cannot []string) {
+func (s Scenario) ScheduleOn(b control.Able, system harness.System, seed uint64, c Cluster) (run schedule.Schedule, cannot []string) {
 	if s.template != nil {
 		return s.template.ScheduleOn(context.Background(), b, system, seed)
 	}

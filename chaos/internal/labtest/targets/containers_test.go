@@ -18,6 +18,7 @@ import (
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
 )
 
 const project = `
@@ -85,7 +86,7 @@ func (k kept) Start(context.Context, harness.System, int, *harness.RunDir) (harn
 	return &open{k.cluster}, nil
 }
 
-func (k kept) Can(ctx context.Context, a harness.Ability) error {
+func (k kept) Can(ctx context.Context, a control.Ability) error {
 	return k.cluster.Abilities().Can(ctx, a)
 }
 

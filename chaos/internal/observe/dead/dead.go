@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
+	"raftlab/internal/harness/control"
 )
 
 // ErrMajority ends a wait for a cluster that cannot serve.
@@ -20,7 +21,7 @@ var ErrMajority = errors.New("no majority of the nodes runs, so the lab waits no
 
 // exitCodes returns the exit code of each node that has ended. A node that the backend cannot ask does not count.
 func exitCodes(ctx context.Context, c harness.Cluster) map[string]int {
-	found, _ := fault.Probe(ctx, c, harness.Names(c))
+	found, _ := fault.Probe(ctx, c, control.Names(c))
 	codes := map[string]int{}
 	for node, probe := range found {
 		if probe.State == harness.Exited {
@@ -52,7 +53,7 @@ func Before(ctx context.Context, c harness.Cluster, failed error) error {
 	var ends []string
 	nodesOf := map[string][]string{} // by their end
 	codes := exitCodes(ctx, c)
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		if code, hasEnded := codes[node]; hasEnded {
 			end := fmt.Sprintf("ended with code %d%s", code, lastWords(ctx, c, node))
 			ends = fault.Union(ends, []string{end})
@@ -66,7 +67,7 @@ func Before(ctx context.Context, c harness.Cluster, failed error) error {
 	for i, end := range ends {
 		ends[i] = humanize.List(nodesOf[end]) + " " + end
 	}
-	if errors.Is(failed, harness.ErrOption) { // the option may be right, and the run must keep the logs
+	if errors.Is(failed, control.ErrOption) { // the option may be right, and the run must keep the logs
 		return fmt.Errorf("%s; then: %v", strings.Join(ends, "; "), failed)
 	}
 	return fmt.Errorf("%s; then: %w", strings.Join(ends, "; "), failed)

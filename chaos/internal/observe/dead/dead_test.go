@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // threeNodes is a cluster in which some nodes have panicked.
@@ -36,15 +37,15 @@ func (threeNodes) Log(_ context.Context, _ string, w io.Writer) error {
 
 func TestAnErrorBeginsWithTheDeadNodesAndBlamesNoOption(t *testing.T) {
 	t.Parallel()
-	err := Before(t.Context(), threeNodes{panicked: []string{"n1", "n3"}}, fmt.Errorf("%w: no members", harness.ErrOption))
-	if !strings.HasPrefix(err.Error(), "n1, n3 ended with code 2: panic: cannot join") || errors.Is(err, harness.ErrOption) {
+	err := Before(t.Context(), threeNodes{panicked: []string{"n1", "n3"}}, fmt.Errorf("%w: no members", control.ErrOption))
+	if !strings.HasPrefix(err.Error(), "n1, n3 ended with code 2: panic: cannot join") || errors.Is(err, control.ErrOption) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestAnErrorStaysAsItIsWhileAllNodesRun(t *testing.T) {
 	t.Parallel()
-	if err := Before(t.Context(), threeNodes{}, harness.ErrOption); err != harness.ErrOption {
+	if err := Before(t.Context(), threeNodes{}, control.ErrOption); err != control.ErrOption {
 		t.Errorf("got %v", err)
 	}
 }

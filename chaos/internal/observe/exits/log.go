@@ -11,6 +11,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/stacks"
 )
 
@@ -263,7 +264,7 @@ func (l *Log) collect(ctx context.Context) {
 }
 
 func (l *Log) addExit(seen containers.Exit) {
-	isOfNode := slices.Contains(harness.NamesWithDropped(l.config.Cluster), seen.Node)
+	isOfNode := slices.Contains(control.NamesWithDropped(l.config.Cluster), seen.Node)
 	if !isOfNode || seen.At.Before(l.config.Began) {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // prober finds the exits in a user's own backend, which records none. It misses a node that is restarted between two probes.
@@ -16,7 +17,7 @@ type prober struct {
 }
 
 func (p *prober) TakeExits(ctx context.Context) (exits []containers.Exit, _ error) {
-	for _, node := range harness.Names(p.cluster) {
+	for _, node := range control.Names(p.cluster) {
 		process, err := p.cluster.Probe(ctx, node)
 		if err != nil { // the last look at the nodes reports an error that stays
 			continue

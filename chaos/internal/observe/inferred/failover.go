@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -16,18 +16,18 @@ var ErrNoWrite = errors.New("no write succeeded")
 
 // Failover is a change of the leader that the writes of the clients confirm.
 type Failover struct {
-	harness.Election
+	monitoring.Election
 	Took time.Duration // from the fault until the first write under the new leader had succeeded
 }
 
 // FailoverDuring returns the first failover during a fault at the leader.
-func FailoverDuring(f fault.Record, elections []harness.Election, ops []linearizability.Operation) (Failover, error) {
+func FailoverDuring(f fault.Record, elections []monitoring.Election, ops []linearizability.Operation) (Failover, error) {
 	if !f.HitLeader {
 		return Failover{}, errors.New("no leader was isolated")
 	}
 
-	var successor harness.Election
-	first := slices.IndexFunc(elections, func(e harness.Election) bool { return f.From < e.At && e.At < f.To && e.Node != f.Leader })
+	var successor monitoring.Election
+	first := slices.IndexFunc(elections, func(e monitoring.Election) bool { return f.From < e.At && e.At < f.To && e.Node != f.Leader })
 	if first >= 0 {
 		successor = elections[first]
 	}

@@ -13,6 +13,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -44,11 +45,11 @@ func (f Finder) Dial(node string, lookup func(context.Context) (string, error)) 
 	return notingClient{Client: client, node: node, answers: f.answers}, nil
 }
 
-// FindLeader implements harness.LeaderFinder. A LeaderLog without an effect is a harness.ErrOption.
+// FindLeader implements harness.LeaderFinder. A LeaderLog without an effect is a control.ErrOption.
 func (f Finder) FindLeader(ctx context.Context, c harness.Cluster) (harness.System, error) {
 	reporting, noStatus := f.System.FindLeader(ctx, c)
 	if noStatus == nil && f.LeaderLog != nil {
-		return nil, fmt.Errorf("%w: leader-log has no effect, because the client reports a status; delete it", harness.ErrOption)
+		return nil, fmt.Errorf("%w: leader-log has no effect, because the client reports a status; delete it", control.ErrOption)
 	}
 	if !errors.Is(noStatus, harness.ErrUnsupported) {
 		return reporting, noStatus
@@ -72,7 +73,7 @@ func (f Finder) FindLeader(ctx context.Context, c harness.Cluster) (harness.Syst
 		logged.writes = written
 		return f.following(c, logged, logged.elected), nil
 	case f.LeaderLog != nil:
-		return nil, fmt.Errorf("%w: leader-log '%s': %w", harness.ErrOption, f.LeaderLog, err)
+		return nil, fmt.Errorf("%w: leader-log '%s': %w", control.ErrOption, f.LeaderLog, err)
 	case written != nil:
 		return f.following(c, written, nil), nil
 	case errors.Is(err, errEmptyLogs):
@@ -132,7 +133,7 @@ func (s *system) Inspect(ctx context.Context, endpoint string) (harness.Status, 
 }
 
 func (s *system) nodeAt(ctx context.Context, endpoint string) (string, error) {
-	for _, node := range harness.Names(s.cluster) {
+	for _, node := range control.Names(s.cluster) {
 		own, err := s.cluster.Endpoint(ctx, node)
 		if err == nil && own == endpoint {
 			return node, nil

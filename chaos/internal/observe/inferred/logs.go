@@ -12,6 +12,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -46,7 +47,7 @@ func findInLogs(ctx context.Context, c harness.Cluster, answered *answers, patte
 	}
 
 	var all []line
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		lines, err := read(ctx, host.Inside(), node, time.Time{})
 		if err != nil {
 			return nil, err
@@ -187,7 +188,7 @@ func (l *logs) isRefuted(ctx context.Context, node string, written time.Time) (b
 }
 
 func (l *logs) followAll(ctx context.Context) error {
-	for _, node := range harness.Names(l.cluster) {
+	for _, node := range control.Names(l.cluster) {
 		process, err := l.cluster.Probe(ctx, node)
 		if err != nil {
 			return err

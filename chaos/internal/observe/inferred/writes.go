@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/refusal"
 	"raftlab/linearizability"
 )
@@ -42,11 +43,11 @@ func (*writes) String() string { return "which node takes writes" }
 // findByWrites returns nil unless one node acknowledges a write, and each other node says that it does not lead.
 func findByWrites(ctx context.Context, c harness.Cluster, client asker) *writes {
 	w := &writes{cluster: c, client: client, patience: refusalMax, takes: map[string]bool{}}
-	if _, virtual := c.(harness.Exact); virtual {
+	if _, virtual := c.(control.Exact); virtual {
 		w.patience = virtualRefusalMax
 	}
 
-	for _, node := range harness.Names(c) {
+	for _, node := range control.Names(c) {
 		result, took := w.write(ctx, node, firstAnswerMax)
 		switch {
 		case result.Outcome == linearizability.OK && w.latest.node == "":
@@ -71,7 +72,7 @@ func (w *writes) resume(latest reign) {
 	defer w.mu.Unlock()
 
 	w.latest = latest
-	for _, node := range harness.Names(w.cluster) {
+	for _, node := range control.Names(w.cluster) {
 		w.takes[node] = true
 	}
 }

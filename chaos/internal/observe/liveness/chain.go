@@ -6,7 +6,8 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/execute/chain"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // Parts divides the record of a chain into one record for each span, with the effect of that span, and one without an effect for each time
@@ -58,26 +59,26 @@ func SpanOf(part fault.Record) (s chain.Span, isSpan bool) {
 
 // Leaderless returns the times in which the majority of a record of Parts had no leader. They may overlap. The monitor alone misses some,
 // because a leader that is cut off still reports that it leads.
-func Leaderless(part fault.Record, seen harness.Observed) (gaps []harness.Interval) {
+func Leaderless(part fault.Record, seen monitoring.Observed) (gaps []control.Interval) {
 	span, isSpan := SpanOf(part)
 	if !isSpan || !part.Effect.Quorum(span.Voters) {
 		return nil
 	}
 
 	for _, gap := range seen.Leaderless {
-		gaps = append(gaps, harness.Interval{From: max(gap.From, span.From), To: min(cmp.Or(gap.To, span.To), span.To)})
+		gaps = append(gaps, control.Interval{From: max(gap.From, span.From), To: min(cmp.Or(gap.To, span.To), span.To)})
 	}
 
 	leader, untilNext := LeaderAt(seen.Elections, span.Interval)
 	if leader != "" && part.Effect.Loses(leader, span.Voters) {
 		gaps = append(gaps, untilNext)
 	}
-	return slices.DeleteFunc(gaps, func(gap harness.Interval) bool { return gap.To <= gap.From })
+	return slices.DeleteFunc(gaps, func(gap control.Interval) bool { return gap.To <= gap.From })
 }
 
 // LeaderAt returns the latest leader at the start of a time, if there is one, and the part of this time before the next election.
-func LeaderAt(elections []harness.Election, during harness.Interval) (leader string, untilNext harness.Interval) {
-	var last harness.Election
+func LeaderAt(elections []monitoring.Election, during control.Interval) (leader string, untilNext control.Interval) {
+	var last monitoring.Election
 	for _, e := range elections {
 		switch {
 		case e.Term <= last.Term:
@@ -92,7 +93,7 @@ func LeaderAt(elections []harness.Election, during harness.Interval) (leader str
 
 // Campaigns counts how often the monitor saw a majority enter a new term. The difference of two terms says less, because a node that was
 // cut off brings many terms at once.
-func Campaigns(seen harness.Observed, during harness.Interval) (n int) {
+func Campaigns(seen monitoring.Observed, during control.Interval) (n int) {
 	for _, t := range seen.Terms {
 		if during.From < t.At && t.At <= during.To {
 			n++

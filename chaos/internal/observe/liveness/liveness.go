@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -43,7 +43,7 @@ func IsStorm(terms uint64, within time.Duration) bool { return terms > uint64(wi
 
 // Stall is a violation of the rule of progress.
 type Stall struct {
-	harness.Interval
+	control.Interval
 	Check     string   `json:"check"` // that has failed because of it
 	Symptom   Symptom  `json:"symptom"`
 	Sentence  string   `json:"sentence"`

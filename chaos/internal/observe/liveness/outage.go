@@ -6,8 +6,10 @@ import (
 	"sort"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -15,7 +17,7 @@ import (
 // no operation at all succeeds, or when the leader is lost. It ends with the next acknowledged write, or when the clients stop trying.
 //
 // An outage is a measurement, so it counts with or without a majority. The rule of progress decides whether it is a Stall.
-type Outages []harness.Interval
+type Outages []control.Interval
 
 const (
 	// retryPauseMax is the longest time without any operation between two failures of one outage, unless the load is slower.
@@ -27,12 +29,12 @@ const (
 
 // attempt is an operation, or a time without a leader, in which each write would have failed.
 type attempt struct {
-	harness.Interval
+	control.Interval
 	isWrite, succeeded bool
 }
 
 // OutagesOf measures from the first success of the load to its end. If nothing succeeded, it measures the whole load.
-func OutagesOf(history []linearizability.Operation, leaderless []harness.Interval) (outages Outages) {
+func OutagesOf(history []linearizability.Operation, leaderless []control.Interval) (outages Outages) {
 	attempts := attemptsOf(history)
 	if len(attempts) == 0 {
 		return nil
@@ -57,7 +59,7 @@ func OutagesOf(history []linearizability.Operation, leaderless []harness.Interva
 	slices.SortStableFunc(attempts, func(a, b attempt) int { return cmp.Compare(a.From, b.From) })
 
 	waits := slices.Concat(waitsFor(attempts, isWrite, written), waitsFor(attempts, isAny, answered))
-	slices.SortFunc(waits, func(a, b harness.Interval) int { return cmp.Compare(a.From, b.From) })
+	slices.SortFunc(waits, func(a, b control.Interval) int { return cmp.Compare(a.From, b.From) })
 	for _, w := range waits {
 		last := len(outages) - 1
 		if last >= 0 && w.From < outages[last].To {
@@ -70,7 +72,7 @@ func OutagesOf(history []linearizability.Operation, leaderless []harness.Interva
 }
 
 // Reported returns the times without a leader for OutagesOf: none, if the lab has only inferred who leads.
-func Reported(leaderless []harness.Interval, seen harness.Observed) []harness.Interval {
+func Reported(leaderless []control.Interval, seen monitoring.Observed) []control.Interval {
 	if seen.Inferred {
 		return nil
 	}
@@ -79,7 +81,7 @@ func Reported(leaderless []harness.Interval, seen harness.Observed) []harness.In
 
 // attemptsOf returns the load in the order of its ends. In a workload without plain writes, each function that is no read is a write.
 func attemptsOf(history []linearizability.Operation) (attempts []attempt) {
-	ops := harness.LoadByReturn(history)
+	ops := loadgen.LoadByReturn(history)
 	hasPlainWrites := slices.ContainsFunc(ops, func(op linearizability.Operation) bool { return IsWrite(&op) })
 
 	for _, op := range ops {
@@ -87,7 +89,7 @@ func attemptsOf(history []linearizability.Operation) (attempts []attempt) {
 			continue
 		}
 		attempts = append(attempts, attempt{
-			Interval:  harness.Interval{From: op.Call, To: max(op.Call, op.Return)},
+			Interval:  control.Interval{From: op.Call, To: max(op.Call, op.Return)},
 			isWrite:   IsWrite(&op) || !hasPlainWrites && !IsRead(&op),
 			succeeded: op.Outcome == linearizability.OK,
 		})
@@ -105,7 +107,7 @@ func successes(attempts []attempt, wanted func(attempt) bool) (times []time.Dura
 }
 
 // waitsFor returns the times from a wanted attempt to the next success. The attempts are in the order of their starts.
-func waitsFor(attempts []attempt, wanted func(attempt) bool, succeeded []time.Duration) (waits []harness.Interval) {
+func waitsFor(attempts []attempt, wanted func(attempt) bool, succeeded []time.Duration) (waits []control.Interval) {
 	pauseMax := max(retryPauseMax, 10*usualSpacing(attempts))
 	var busyUntil time.Duration
 	isOpen := false

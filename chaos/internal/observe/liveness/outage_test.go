@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -53,7 +53,7 @@ func TestASlowLoadDoesNotDivideAnOutage(t *testing.T) {
 }
 
 func TestATimeWithoutAReportedLeaderIsNoOutageIfWritesSucceed(t *testing.T) {
-	got, _ := OutagesOf(historyOf("WWWWWWWWWW", 100*time.Millisecond), []harness.Interval{{To: time.Second}}).Longest()
+	got, _ := OutagesOf(historyOf("WWWWWWWWWW", 100*time.Millisecond), []control.Interval{{To: time.Second}}).Longest()
 	if got > 100*time.Millisecond {
 		t.Errorf("got %v, but a write succeeded every 100 ms", got)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/observe/promise"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Promise names a situation in which the plain Raft of the paper need not serve, although a majority is connected.
@@ -91,13 +91,13 @@ func withNames(promises []Promise, names []string) []Promise {
 }
 
 // ofLinks returns nothing if the cuts divide the running nodes into groups that hear nothing of each other.
-func ofLinks(cut []harness.Link, running []string) (promises []Promise) {
+func ofLinks(cut []control.Link, running []string) (promises []Promise) {
 	links := fault.Effect{Cut: cut}
 	for _, l := range cut {
 		bridges := func(node string) bool { return Connects(links, l.From, node) && Connects(links, node, l.To) }
 		switch {
 		case !slices.Contains(running, l.From) || !slices.Contains(running, l.To):
-		case !slices.Contains(cut, harness.Link{From: l.To, To: l.From}):
+		case !slices.Contains(cut, control.Link{From: l.To, To: l.From}):
 			promises = fault.Union(promises, []Promise{AsymmetricPartitions})
 		case slices.ContainsFunc(running, bridges):
 			promises = fault.Union(promises, []Promise{PartialPartitions})

@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // A livelock can keep the machine so busy that virtual time hardly passes. So a wait also exceeds its bound when one node has sent
@@ -59,7 +59,7 @@ type Flood struct {
 
 // Flood returns the busiest link of a wait, and reports whether it has exceeded the bound. If a node is named, only its links count.
 // What the store sent steadily before the faults raises the bound.
-func (w Work) Flood(wait harness.Interval, bound time.Duration, node string, faults ...fault.Record) (flood Flood, exceeds bool) {
+func (w Work) Flood(wait control.Interval, bound time.Duration, node string, faults ...fault.Record) (flood Flood, exceeds bool) {
 	if len(w.Bursts) == 0 || wait.To-wait.From < floodMin {
 		return flood, false
 	}
@@ -84,7 +84,7 @@ func (w Work) Flood(wait harness.Interval, bound time.Duration, node string, fau
 }
 
 // calmUntil returns the end of the time in which the store was undisturbed: the first fault, or else a while before the wait.
-func calmUntil(wait harness.Interval, faults []fault.Record) time.Duration {
+func calmUntil(wait control.Interval, faults []fault.Record) time.Duration {
 	first := wait.To
 	for _, f := range faults {
 		hasBegun := f.From > 0

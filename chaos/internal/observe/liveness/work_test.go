@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"raftlab/chaos/fault"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestAFloodIsMeasuredAgainstTheSteadyRate(t *testing.T) {
-	wait := harness.Interval{From: time.Second, To: 4 * time.Second}
+	wait := control.Interval{From: time.Second, To: 4 * time.Second}
 	for name, c := range map[string]struct {
 		before, during int // messages in a burst
 		sender         string

@@ -2,13 +2,14 @@ package roster
 
 import (
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
-// VotersOf returns a view of a cluster that has only its present voters. It is for harness.AwaitLeader, which counts a majority.
+// VotersOf returns a view of a cluster that has only its present voters. It is for polling.AwaitLeader, which counts a majority.
 func (r *Roster) VotersOf(c harness.Cluster) harness.Cluster {
 	view := voters{Cluster: c, roster: r}
-	exact, isExact := c.(harness.Exact)
+	exact, isExact := c.(control.Exact)
 	if isExact {
 		return exactVoters{voters: view, Exact: exact}
 	}
@@ -28,5 +29,5 @@ func (v voters) Nodes() []harness.Node {
 // exactVoters keeps the order of concurrent requests in virtual time: see bubble.Apart.
 type exactVoters struct {
 	voters
-	harness.Exact
+	control.Exact
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // askEvery is the shortest time between two questions about a node in doubt.
@@ -127,7 +128,7 @@ func (r *Roster) NoteCommand(witness, name string, standing Standing, at time.Du
 }
 
 // NoteAnswer takes an answer to the command member. Only the latest leader counts, because any other node may have an old configuration.
-func (r *Roster) NoteAnswer(witness, name string, votes bool, asked harness.Interval) {
+func (r *Roster) NoteAnswer(witness, name string, votes bool, asked control.Interval) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := r.node(name)

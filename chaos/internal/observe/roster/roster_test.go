@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // event says something about n3.
@@ -18,7 +19,7 @@ func status(role string, applied uint64) event {
 
 func answer(witness string, votes bool) event {
 	return func(r *Roster, at time.Duration) {
-		r.NoteAnswer(witness, "n3", votes, harness.Interval{From: at, To: at})
+		r.NoteAnswer(witness, "n3", votes, control.Interval{From: at, To: at})
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // inThirdRun changes the result of one run among twelve in virtual time.
@@ -50,8 +51,8 @@ func TestOneRunWithoutAVerdictPreventsAPassOnlyIfANodeIsTheCause(t *testing.T) {
 		"n1 did not answer": func(r *verdict.Result) {
 			r.Verdict = verdict.Environment
 			r.Faults = nil
-			r.Speed = &harness.Speed{}
-			r.Observed = harness.Observed{Samples: 9, Failed: 3, Last: map[string]harness.Sample{"n1": {}}}
+			r.Speed = &control.Speed{}
+			r.Observed = monitoring.Observed{Samples: 9, Failed: 3, Last: map[string]monitoring.Sample{"n1": {}}}
 		},
 	} {
 		s, _, _ := hunted(t, healthy, inThirdRun(edit))

@@ -22,6 +22,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 // changingRuns changes the result of each run that has ended.
@@ -217,7 +218,7 @@ func TestLargeValuesExcuseAFailedWarmUpOnlyIfNoNodeIsSilent(t *testing.T) {
 		padding := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Load.ValueSize = 1000 }
 		s, _, _ := hunted(t, healthy, fiveRuns, padding, neverReady, inSecondRun(func(r *verdict.Result) error {
 			r.Digest = "of a history"
-			r.Observed.Last = map[string]harness.Sample{"n1": {Status: status}}
+			r.Observed.Last = map[string]monitoring.Sample{"n1": {Status: status}}
 			return nil
 		}))
 		if s.Verdict != want {

@@ -12,7 +12,7 @@ import (
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 func TestADelayThatLastedForAWholeRunIsReachedButIsNoProvenFault(t *testing.T) {
@@ -38,7 +38,7 @@ func TestAHuntThatJudgesFewRunsSaysWhy(t *testing.T) {
 		h.Deadline, subject.Virtual = time.Now().Add(4*time.Second), true
 		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
 			r, err := system(healthy).execute(ctx, file, out, 0)
-			r.Speed = &harness.Speed{Virtual: 11 * time.Second, CPU: 10 * time.Second, Busiest: "n1", MessagesPerSecond: 30}
+			r.Speed = &control.Speed{Virtual: 11 * time.Second, CPU: 10 * time.Second, Busiest: "n1", MessagesPerSecond: 30}
 			if r.Interrupted {
 				r.Speed.Busiest, r.Speed.MessagesPerSecond = "n2", 9000
 			}

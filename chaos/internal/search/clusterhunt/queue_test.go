@@ -13,8 +13,8 @@ import (
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/schedule"
-	"raftlab/harness"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/monitoring"
 )
 
 func isStormy(run schedule.Schedule) bool {
@@ -93,7 +93,7 @@ func TestTheFailoverIsATypicalOne(t *testing.T) {
 	} {
 		var o hunt.Outcome
 		o.Faults = []fault.Record{f}
-		o.Observed.Elections = []harness.Election{{Term: 1}, {At: 2000 * ms, Term: 2}}
+		o.Observed.Elections = []monitoring.Election{{Term: 1}, {At: 2000 * ms, Term: 2}}
 		s.measure(&o)
 	}
 	if s.Space.Failover != 400*ms {

@@ -12,8 +12,8 @@ import (
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
 	"raftlab/harness/testenv"
+	"raftlab/internal/harness/control"
 )
 
 // withRounds lets a hunt go on for so many runs, in which each item of each chain meets its condition.
@@ -40,7 +40,7 @@ func withRounds(runs int) func(*hunt.Hunt, *swarm.Subject, context.CancelFunc) {
 func asPlanned(f fault.Record) fault.Record {
 	round := chain.Round{Met: slices.Repeat([]bool{true}, len(f.Fault.Plan()))}
 	if f.Fault.Plan().HasStorm() {
-		round.Storms = []harness.Interval{{}}
+		round.Storms = []control.Interval{{}}
 	}
 	f.Chain = &chain.Record{Rounds: []chain.Round{round}}
 

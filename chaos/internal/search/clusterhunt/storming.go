@@ -7,7 +7,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/search/hunt"
 	"raftlab/chaos/internal/search/summary"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -71,9 +71,9 @@ func (s *storming) measure(o *hunt.Outcome) {
 }
 
 // failoverIn returns the time in which a majority has replaced the first leader that a fault has taken from it, or zero.
-func failoverIn(f fault.Record, elections []harness.Election) time.Duration {
+func failoverIn(f fault.Record, elections []monitoring.Election) time.Duration {
 	if f.Chain == nil {
-		next := slices.IndexFunc(elections, func(e harness.Election) bool { return e.Term > f.Term && e.At > f.InForce })
+		next := slices.IndexFunc(elections, func(e monitoring.Election) bool { return e.Term > f.Term && e.At > f.InForce })
 		if !f.HitLeader || !f.Quorum || next < 0 {
 			return 0
 		}

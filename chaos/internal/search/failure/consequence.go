@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/internal/explain/checklist"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -23,9 +23,9 @@ const settling = 5 * time.Second
 
 var (
 	// replicaChecks compare the data of the nodes.
-	replicaChecks = []string{string(harness.EqualStateHash), checklist.Copies}
+	replicaChecks = []string{string(monitoring.EqualStateHash), checklist.Copies}
 	// logRules are the rules of Raft without which replicas differ, and writes are lost.
-	logRules = []string{string(harness.OneLeaderPerTerm), string(harness.VotePersistent), string(harness.CommittedKept), checklist.Majority}
+	logRules = []string{string(monitoring.OneLeaderPerTerm), string(monitoring.VotePersistent), string(monitoring.CommittedKept), checklist.Majority}
 )
 
 // IsWait reports whether the symptom only says that the cluster or a node has not worked for some time.

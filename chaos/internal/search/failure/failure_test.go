@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -78,7 +78,7 @@ func TestAcceptedStaleReadsLeaveEachLossOfTheSameRun(t *testing.T) {
 
 func TestTheTimeOfAStallIsItsMiddle(t *testing.T) {
 	r := failing("availability")
-	r.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoLeader, Interval: harness.Interval{From: 10, To: 30}}}
+	r.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoLeader, Interval: control.Interval{From: 10, To: 30}}}
 
 	got := Of(r).TimeIn(r)
 	if got != 20 {

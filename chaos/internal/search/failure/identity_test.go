@@ -9,12 +9,13 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/observe/liveness"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 func stall(kind liveness.Symptom, from, to time.Duration, state string, errors ...string) liveness.Stall {
 	s := liveness.Stall{Check: "availability", Symptom: kind, State: state, Errors: errors}
-	s.Interval = harness.Interval{From: from * time.Second, To: to * time.Second}
+	s.Interval = control.Interval{From: from * time.Second, To: to * time.Second}
 	if len(errors) > 0 {
 		s.Error = errors[0]
 	}
@@ -94,7 +95,7 @@ func TestAnAcceptedStallThatHasEndedExplainsNoLaterOne(t *testing.T) {
 }
 
 func TestAnAcceptedLossExplainsDifferentReplicasButNoStaleRead(t *testing.T) {
-	r := failing("linearizable", string(harness.EqualStateHash), "converged")
+	r := failing("linearizable", string(monitoring.EqualStateHash), "converged")
 	r.Moments = []verdict.Moment{{Check: "linearizable", Kind: "lost-write"}, {Check: "linearizable", Kind: "stale-read-at-deposed-leader"}}
 
 	all := Of(r)

@@ -6,7 +6,7 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
 )
 
@@ -22,7 +22,7 @@ const (
 	healed     = verdict.HealedCheck // fails if a node has ended by itself, or does not start again
 )
 
-var replicaChecks = []string{string(harness.EqualStateHash), verdict.CopiesCheck, converged}
+var replicaChecks = []string{string(monitoring.EqualStateHash), verdict.CopiesCheck, converged}
 
 // damage is what a run shows about the data: an acknowledged write is lost, or else the replicas differ. A client can get any wrong answer
 // from such data, so the kinds of these answers tell no bugs apart. The zero value means that the run shows no damage.

@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
 )
 
 type run struct{ traits Traits }
@@ -21,7 +21,7 @@ func under(status Status, faults ...string) *run {
 }
 
 const (
-	hash   = string(harness.EqualStateHash)
+	hash   = string(monitoring.EqualStateHash)
 	panics = verdict.PanicsCheck
 	panicA = panics + ": a"
 	panicB = panics + ": b"

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/verdict"
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // A signal is something that a run has reached or declared.
@@ -38,7 +38,7 @@ func readSignals(run verdict.Result) signals {
 
 	nodes, _ := filepath.Glob(filepath.Join(run.Dir, "nodes", "*"))
 	for _, node := range nodes {
-		eachLine(filepath.Join(node, harness.AssertionsFile), s.addAssertion)
+		eachLine(filepath.Join(node, control.AssertionsFile), s.addAssertion)
 	}
 
 	eachLine(filepath.Join(run.Dir, CoverageFile), func(line []byte) {

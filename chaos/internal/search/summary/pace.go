@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // fewRuns is the number of judged runs below which a hunt says where the time has gone.
@@ -17,7 +17,7 @@ type Pace struct {
 	First     time.Duration `json:"first_run_ns"`          // with the builds
 	Longest   time.Duration `json:"longest_run_ns"`        // of the further runs of the search, in real time
 	// Virtual has the times of all runs of the search, and the node that was busiest in any of them. It is zero in real time.
-	Virtual harness.Speed `json:"virtual,omitzero"`
+	Virtual control.Speed `json:"virtual,omitzero"`
 	// Judged and Unjudged are what the further runs of the search have cost, with and without a verdict: CPU time in virtual time, and
 	// otherwise real time.
 	Judged   time.Duration `json:"judged_ns,omitempty"`

@@ -57,7 +57,7 @@ type Summary struct {
 	Functions   []string    `json:"functions,omitempty"` // of the client program, if the user has listed them
 	NotChecked  []string    `json:"not_checked,omitempty"`
 	Uncompared  bool        `json:"replicas_not_compared,omitempty"`
-	Limits      []string    `json:"limits,omitempty"`    // see harness.Lenient
+	Limits      []string    `json:"limits,omitempty"`    // see control.Lenient
 	Unreached   []string    `json:"unreached,omitempty"` // assertions
 	Code        *Code       `json:"code,omitempty"`
 	Table       *Table      `json:"application,omitempty"`

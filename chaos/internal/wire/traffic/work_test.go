@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 func TestOnlyALongFloodOnALinkOfTheWaitExceedsTheBound(t *testing.T) {
@@ -41,7 +41,7 @@ func TestOnlyALongFloodOnALinkOfTheWaitExceedsTheBound(t *testing.T) {
 				time.Sleep(second / time.Duration(row.perSecond))
 			}
 
-			flood, exceeds := r.Work(zero).Flood(harness.Interval{From: row.from, To: row.to}, 10*second, row.node)
+			flood, exceeds := r.Work(zero).Flood(control.Interval{From: row.from, To: row.to}, 10*second, row.node)
 			if exceeds != row.exceeds || exceeds && flood.Messages != 3*row.perSecond {
 				t.Errorf("%s: got %t, want %t: %v", name, exceeds, row.exceeds, flood)
 			}

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // Lack is something that a cluster can owe.
@@ -47,7 +47,7 @@ type Demand struct {
 
 // Wait lasts from the last progress to the last try or sample that has shown none.
 type Wait struct {
-	harness.Interval
+	control.Interval
 	Lack     Lack
 	Previous time.Duration // of a service: its last success before the wait; zero if there was none
 
@@ -83,7 +83,7 @@ func (t *Tracker) owedBy(name string, d Demand) (waits []Wait) {
 	leader, goal := t.goalOf(name, n.asked)
 	owes := func(lack Lack, from, to time.Duration) {
 		waits = append(waits, Wait{
-			Interval: harness.Interval{From: from, To: to}, Lack: lack,
+			Interval: control.Interval{From: from, To: to}, Lack: lack,
 			Node: name, Leader: leader, Index: Index(n.status, goal), Goal: Index(goal, goal), Error: n.err,
 		})
 	}

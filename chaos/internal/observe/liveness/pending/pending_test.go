@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 func TestANodeOwesWhatItLacksOfTheGoal(t *testing.T) {
@@ -18,7 +20,7 @@ func TestANodeOwesWhatItLacksOfTheGoal(t *testing.T) {
 		"[n2 has another state hash at applied index 9]": {Applied: 9, Commit: 9, Hash: "b"},
 	} {
 		tracker := Tracker{Goal: &goal}
-		tracker.Sample(harness.Sample{Node: "n2", Status: status, Error: "timeout"})
+		tracker.Sample(monitoring.Sample{Node: "n2", Status: status, Error: "timeout"})
 
 		got := fmt.Sprint(tracker.Pending(Demand{Nodes: []string{"n2"}, SameHash: true, AppliesCommit: true}))
 		if got != want {
@@ -30,11 +32,11 @@ func TestANodeOwesWhatItLacksOfTheGoal(t *testing.T) {
 func TestAWaitForEntriesBeginsWithTheLastAdvanceAndOutlastsALostStatus(t *testing.T) {
 	tracker := Tracker{Goal: &harness.Status{Commit: 9}}
 	for i, status := range []*harness.Status{{Commit: 1}, {Commit: 2}, nil, {Commit: 2}} {
-		tracker.Sample(harness.Sample{At: time.Duration(i) * time.Second, Node: "n2", Status: status})
+		tracker.Sample(monitoring.Sample{At: time.Duration(i) * time.Second, Node: "n2", Status: status})
 	}
 
 	got := tracker.Pending(Demand{Nodes: []string{"n2"}})
-	if len(got) != 1 || got[0].Interval != (harness.Interval{From: time.Second, To: 3 * time.Second}) {
+	if len(got) != 1 || got[0].Interval != (control.Interval{From: time.Second, To: 3 * time.Second}) {
 		t.Errorf("got %#v, want a wait from 1s to 3s", got)
 	}
 }

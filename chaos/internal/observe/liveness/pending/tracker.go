@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
 )
 
 // UnseenMax is the longest time for which a status stands for a node that gives no other.
@@ -19,14 +21,14 @@ type Tracker struct {
 	mu              sync.Mutex
 	services        map[Lack]service
 	nodes           map[string]node
-	leader          harness.Sample
+	leader          monitoring.Sample
 	followersAnswer bool
 }
 
 type service struct {
 	works     bool // the latest try has succeeded
 	succeeded time.Duration
-	failing   harness.Interval // begins at zero if no try has succeeded
+	failing   control.Interval // begins at zero if no try has succeeded
 }
 
 type node struct {
@@ -77,7 +79,7 @@ func (t *Tracker) Try(lack Lack, try Try) Wait {
 }
 
 // Sample takes the status of a node, or the error of the request.
-func (t *Tracker) Sample(s harness.Sample) {
+func (t *Tracker) Sample(s monitoring.Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -109,17 +111,17 @@ func (t *Tracker) Sample(s harness.Sample) {
 	t.nodes[s.Node] = n
 }
 
-// SampleAll takes the results of harness.InspectAll. It needs a Goal, because they have no order.
+// SampleAll takes the results of polling.InspectAll. It needs a Goal, because they have no order.
 func (t *Tracker) SampleAll(at time.Duration, statuses map[string]harness.Status, failed map[string]error) {
 	for name, status := range statuses {
-		t.Sample(harness.Sample{At: at, Node: name, Status: &status})
+		t.Sample(monitoring.Sample{At: at, Node: name, Status: &status})
 	}
 	for name, err := range failed {
-		t.Sample(harness.Sample{At: at, Node: name, Error: err.Error()})
+		t.Sample(monitoring.Sample{At: at, Node: name, Error: err.Error()})
 	}
 }
 
-func (t *Tracker) noteRole(s harness.Sample) {
+func (t *Tracker) noteRole(s monitoring.Sample) {
 	switch {
 	case s.Status.Role != "leader":
 		t.followersAnswer = true

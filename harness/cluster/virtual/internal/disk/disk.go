@@ -13,6 +13,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/spread"
 	"raftlab/internal/undone"
 	"raftlab/node/storage/vfs"
@@ -26,8 +27,8 @@ type Disk struct {
 	random  *rand.Rand
 	limits  *limit.Set
 	owner   *Mount // of the only process that may use the disk
-	faults  harness.Disk
-	counts  harness.DiskCounters
+	faults  control.Disk
+	counts  control.DiskCounters
 	armed   *powerCut
 	kill    *pendingKill
 	traps   []*trap
@@ -47,7 +48,7 @@ type Disk struct {
 // data returns before the power cut, so that the node can still send what it wants to send before the data is durable. Otherwise, the node
 // loses its power at the start of the fsync.
 type powerCut struct {
-	harness.PowerCut
+	control.PowerCut
 	slow    bool          // fsyncs can take time
 	holds   time.Time     // with slow fsyncs: when the disk begins to hold them back; before, it delays each by half of Gather
 	sectors int           // unsynced sectors that the fsync must at least have
@@ -72,7 +73,7 @@ func (d *Disk) Mount(o Owner) *Mount {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.faults = harness.Disk{}
+	d.faults = control.Disk{}
 	d.rest = nil
 	d.mem.Resize(0)
 	d.repairIfMarked()
@@ -129,7 +130,7 @@ func (d *Disk) cut() {
 	}
 	for _, flip := range lost.Flips {
 		d.counts.Flipped++
-		d.counts.Flips = append(d.counts.Flips, harness.Flip(flip))
+		d.counts.Flips = append(d.counts.Flips, control.Flip(flip))
 	}
 
 	close(cut.ended)
@@ -147,7 +148,7 @@ func (p *powerCut) patience() time.Duration {
 }
 
 // Set replaces the faults of the disk.
-func (d *Disk) Set(faults harness.Disk) error {
+func (d *Disk) Set(faults control.Disk) error {
 	for _, name := range []string{faults.SyncError, faults.WriteError} {
 		if name != "" && errnos[name] == nil {
 			return fmt.Errorf("virtual: the disk error %s is unknown; use EIO or ENOSPC", name)
@@ -177,7 +178,7 @@ func (d *Disk) Use() (hit, written bool) {
 }
 
 // Counters returns what the disk has done so far.
-func (d *Disk) Counters() harness.DiskCounters {
+func (d *Disk) Counters() control.DiskCounters {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -192,7 +193,7 @@ func (d *Disk) Counters() harness.DiskCounters {
 
 // CutPower cuts the power at the next fsync, or after the time that the lab allows if the process calls none. With slow, fsyncs can take
 // time.
-func (d *Disk) CutPower(ctx context.Context, cut harness.PowerCut, slow bool) error {
+func (d *Disk) CutPower(ctx context.Context, cut control.PowerCut, slow bool) error {
 	armed := &powerCut{PowerCut: cut, slow: slow, holds: time.Now().Add(cut.Gather), sectors: 1, ended: make(chan struct{})}
 	if cut.Keep == "some" {
 		armed.sectors = 2 // one that is lost, and one that survives
@@ -224,7 +225,7 @@ func (d *Disk) arm(cut *powerCut) {
 }
 
 // writeBack makes everything durable if the power cut spares older writes. The caller holds d.mu.
-func (d *Disk) writeBack(cut harness.PowerCut) {
+func (d *Disk) writeBack(cut control.PowerCut) {
 	if cut.WriteBack {
 		d.counts.WrittenBack += uint64(d.mem.Unsynced())
 		d.mem.WriteBack()

@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"testing"
 
-	"raftlab/harness"
 	"raftlab/internal/blocks"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/wire"
 )
 
@@ -52,7 +52,7 @@ func TestAFullDiskAcceptsWritesExactlyWhereSpaceIsReserved(t *testing.T) {
 		tree.End(func() {})
 
 		tree = start(0)
-		must(t, d.Set(harness.Disk{Full: true}))
+		must(t, d.Set(control.Disk{Full: true}))
 		got := ""
 		for n := range int64(len(c.want)) {
 			switch err := tree.Call(wire.Message{Op: wire.Write, A: n * block, Data: make([]byte, block)}, 1, nil); {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/diskfault"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // trap is a fault that waits for a file system call of a program.
@@ -56,9 +56,9 @@ func (d *Disk) Arm(wanted containers.Trap) containers.ArmedTrap {
 
 	switch t.Fault {
 	case containers.KillAfter:
-		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "all"}, ended: make(chan struct{})}
+		t.cut = &powerCut{PowerCut: control.PowerCut{Keep: "all"}, ended: make(chan struct{})}
 	case containers.CutPowerAfter:
-		t.cut = &powerCut{PowerCut: harness.PowerCut{Keep: "none", Journal: t.Journal}, ended: make(chan struct{})}
+		t.cut = &powerCut{PowerCut: control.PowerCut{Keep: "none", Journal: t.Journal}, ended: make(chan struct{})}
 		if t.Staged || t.AnyCall && t.random.IntN(2) == 0 {
 			t.cut.Keep = "some"
 		}
@@ -102,7 +102,7 @@ func (d *Disk) remove(t *trap) bool {
 }
 
 // StopAtCall ends the process at a call of its Tree, or after call.Within.
-func (d *Disk) StopAtCall(ctx context.Context, call diskfault.Call, cut harness.PowerCut) error {
+func (d *Disk) StopAtCall(ctx context.Context, call diskfault.Call, cut control.PowerCut) error {
 	t := &trap{
 		Trap: containers.Trap{Nth: call.Nth}, disk: d, names: []string{call.Name}, files: call.File,
 		cut: &powerCut{PowerCut: cut, ended: make(chan struct{})}, before: !call.After,

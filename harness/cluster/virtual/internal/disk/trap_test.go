@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/wire"
 )
 
@@ -143,7 +143,7 @@ func TestTheSeedChoosesWhetherAPowerCutTearsTheLastWrite(t *testing.T) {
 func TestADiskStaysSlowBesideAFailingFsync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProgram(t)
-		must(t, p.disk.Set(harness.Disk{SyncDelay: time.Second}))
+		must(t, p.disk.Set(control.Disk{SyncDelay: time.Second}))
 		p.disk.Arm(nextCall(containers.ReturnError, 1))
 
 		for _, want := range []error{syscall.EIO, nil} {
@@ -159,7 +159,7 @@ func TestATrapThatIsDisarmedInASlowFsyncDoesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, fault := range []containers.TrapFault{containers.KillAfter, containers.ReturnError} {
 			p := newProgram(t)
-			must(t, p.disk.Set(harness.Disk{SyncDelay: time.Second}))
+			must(t, p.disk.Set(control.Disk{SyncDelay: time.Second}))
 			trap := p.disk.Arm(nextCall(fault, 1))
 			time.AfterFunc(time.Millisecond, func() { trap.Disarm() })
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // send sends data or the end of the data to the peer.
@@ -181,7 +181,7 @@ func (c *Conn) resume() {
 		for wait := c.timeout; past(at); wait = min(2*wait, retransmissionMax) {
 			at = at.Add(wait)
 		}
-		if c.host.Name != harness.ClientSide && c.peer.host.Name != harness.ClientSide {
+		if c.host.Name != control.ClientSide && c.peer.host.Name != control.ClientSide {
 			n.resendsBy(at)
 		}
 	}

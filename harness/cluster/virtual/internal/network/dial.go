@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // request is a dial in progress. It has its own condition, because thousands of dials may wait for their next try in a long partition.
@@ -41,7 +41,7 @@ func (h *Host) DialFrom(ctx context.Context, network, address string, from Place
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	if h.Name != harness.ClientSide {
+	if h.Name != control.ClientSide {
 		n.dials++
 	}
 

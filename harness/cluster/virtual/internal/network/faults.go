@@ -7,26 +7,26 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/spread"
 )
 
 // Cut stops the packets on some links.
 type Cut struct {
 	net    *Network
-	before map[harness.Link]uint64 // link.held when the cut began
+	before map[control.Link]uint64 // link.held when the cut began
 	drops  int                     // 1 for a partition, which drops packets; 0 for a pause, which only holds them
 }
 
-func (n *Network) Cut(_ context.Context, links []harness.Link) (harness.Cut, error) {
+func (n *Network) Cut(_ context.Context, links []control.Link) (control.Cut, error) {
 	return n.cut(links, 1), nil
 }
 
 // Hold stops the links without a loss, as the pause of a process does.
-func (n *Network) Hold(links []harness.Link) *Cut { return n.cut(links, 0) }
+func (n *Network) Hold(links []control.Link) *Cut { return n.cut(links, 0) }
 
-func (n *Network) cut(links []harness.Link, drops int) *Cut {
-	c := &Cut{n, map[harness.Link]uint64{}, drops}
+func (n *Network) cut(links []control.Link, drops int) *Cut {
+	c := &Cut{n, map[control.Link]uint64{}, drops}
 	c.Add(links)
 
 	n.mu.Lock()
@@ -36,7 +36,7 @@ func (n *Network) cut(links []harness.Link, drops int) *Cut {
 }
 
 // Add extends the cut to further links.
-func (c *Cut) Add(links []harness.Link) {
+func (c *Cut) Add(links []control.Link) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 
@@ -60,13 +60,13 @@ func (c *Cut) Add(links []harness.Link) {
 }
 
 // Both returns the two links between two hosts.
-func Both(a, b string) []harness.Link { return []harness.Link{{From: a, To: b}, {From: b, To: a}} }
+func Both(a, b string) []control.Link { return []control.Link{{From: a, To: b}, {From: b, To: a}} }
 
 // CutClients cuts the links between the clients and these nodes, in both directions.
-func (n *Network) CutClients(ctx context.Context, nodes []string) (harness.Cut, error) {
-	var links []harness.Link
+func (n *Network) CutClients(ctx context.Context, nodes []string) (control.Cut, error) {
+	var links []control.Link
 	for _, node := range nodes {
-		links = append(links, Both(harness.ClientSide, node)...)
+		links = append(links, Both(control.ClientSide, node)...)
 	}
 	return n.Cut(ctx, links)
 }
@@ -84,10 +84,10 @@ func (n *Network) Restore(ctx context.Context) error {
 	return nil
 }
 
-func (c *Cut) Dropped(context.Context) (map[harness.Link]uint64, error) {
+func (c *Cut) Dropped(context.Context) (map[control.Link]uint64, error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
-	dropped := map[harness.Link]uint64{}
+	dropped := map[control.Link]uint64{}
 	for l, before := range c.before {
 		dropped[l] = c.net.link(l.From, l.To).held - before
 	}
@@ -122,7 +122,7 @@ func (n *Network) Retransmitted() time.Time {
 
 	for _, h := range n.hosts {
 		for _, r := range h.requests {
-			if h.Name != harness.ClientSide && r.there.drops+r.back.drops == 0 {
+			if h.Name != control.ClientSide && r.there.drops+r.back.drops == 0 {
 				n.resendsBy(r.at)
 			}
 		}
@@ -141,9 +141,9 @@ func (n *Network) resendsBy(at time.Time) {
 // shaping delays the chunks on some links. As with real TCP, a lost packet only delays the data.
 type shaping struct {
 	net    *Network
-	shape  harness.Shape
-	links  []harness.Link
-	passed map[*link]*harness.Passed
+	shape  control.Shape
+	links  []control.Link
+	passed map[*link]*control.Passed
 	began  time.Time
 
 	carried map[uint64]uint64 // bytes that each connection has sent, for Shape.EndAfter
@@ -194,35 +194,35 @@ func (s *shaping) draw(l *link, random *rand.Rand, bytes int) (d time.Duration, 
 // holding is a cut that drops nothing, so that the data arrives at the heal, without a retransmission.
 type holding struct{ *Cut }
 
-func (h holding) Passed(ctx context.Context) (map[harness.Link]harness.Passed, error) {
+func (h holding) Passed(ctx context.Context) (map[control.Link]control.Passed, error) {
 	held, err := h.Dropped(ctx)
-	all := map[harness.Link]harness.Passed{}
+	all := map[control.Link]control.Passed{}
 	for l, chunks := range held {
-		all[l] = harness.Passed{Packets: chunks}
+		all[l] = control.Passed{Packets: chunks}
 	}
 	return all, err
 }
 
-func (n *Network) Shape(_ context.Context, links []harness.Link, shape harness.Shape) (harness.Shaping, error) {
+func (n *Network) Shape(_ context.Context, links []control.Link, shape control.Shape) (control.Shaping, error) {
 	if shape.Hold {
 		return holding{n.Hold(links)}, nil
 	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := &shaping{n, shape, links, map[*link]*harness.Passed{}, time.Now(), map[uint64]uint64{}}
+	s := &shaping{n, shape, links, map[*link]*control.Passed{}, time.Now(), map[uint64]uint64{}}
 	for _, l := range links {
 		link := n.link(l.From, l.To)
-		s.passed[link] = &harness.Passed{}
+		s.passed[link] = &control.Passed{}
 		link.shapes = append(link.shapes, s)
 	}
 	return s, nil
 }
 
-func (s *shaping) Passed(context.Context) (map[harness.Link]harness.Passed, error) {
+func (s *shaping) Passed(context.Context) (map[control.Link]control.Passed, error) {
 	s.net.mu.Lock()
 	defer s.net.mu.Unlock()
-	all := map[harness.Link]harness.Passed{}
+	all := map[control.Link]control.Passed{}
 	for _, l := range s.links {
 		all[l] = *s.passed[s.net.link(l.From, l.To)]
 	}

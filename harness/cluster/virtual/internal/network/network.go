@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/internal/harness/control"
 )
 
 // Network connects hosts in memory. Its mutex is never held during a wait: goroutines wait for a sync.Cond, so that the clock of the
@@ -31,7 +31,7 @@ type Network struct {
 	hosts  map[string]*Host
 	ips    map[string]string // name of each host by its IP address
 	chosen netip.Addr        // the last address that the network has chosen
-	links  map[harness.Link]*link
+	links  map[control.Link]*link
 	cuts   []*Cut
 	opened uint64     // number of connections so far
 	dials  int        // number of calls of Node.DialContext
@@ -50,7 +50,7 @@ func New(seed uint64, latency time.Duration, buffer int, limits *limit.Set) *Net
 	n := &Network{seed: seed, latency: latency, buffer: buffer, limits: limits, chosen: netip.AddrFrom4([4]byte{10})}
 	n.hosts = map[string]*Host{}
 	n.ips = map[string]string{}
-	n.links = map[harness.Link]*link{}
+	n.links = map[control.Link]*link{}
 	n.dialed = sync.NewCond(&n.mu)
 	return n
 }
@@ -188,10 +188,10 @@ type link struct {
 }
 
 func (n *Network) link(from, to string) *link {
-	l := n.links[harness.Link{From: from, To: to}]
+	l := n.links[control.Link{From: from, To: to}]
 	if l == nil {
 		l = &link{}
-		n.links[harness.Link{From: from, To: to}] = l
+		n.links[control.Link{From: from, To: to}] = l
 	}
 	return l
 }

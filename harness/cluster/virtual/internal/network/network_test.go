@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/net/nettest"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/internal/harness/control"
 )
 
 // The test runs in real time, because nettest starts subtests, which a bubble does not allow.
@@ -45,8 +45,8 @@ func TestACutHoldsDataBackUntilTheFirstRetransmissionAfterItsHeal(t *testing.T) 
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1, time.Millisecond, Window, &limit.Set{})
 		client, server := pair(t, n)
-		link := harness.Link{From: "a", To: "b"}
-		cut, _ := n.Cut(t.Context(), []harness.Link{link})
+		link := control.Link{From: "a", To: "b"}
+		cut, _ := n.Cut(t.Context(), []control.Link{link})
 		began := time.Now()
 		time.AfterFunc(time.Minute, func() { cut.Heal(context.Background()) })
 		if _, err := client.Write([]byte("hello")); err != nil {
@@ -74,7 +74,7 @@ func TestConnectWaitsDuringACutAndIsRefusedWithoutAListener(t *testing.T) {
 		n := New(1, time.Millisecond, Window, &limit.Set{})
 		a := n.Start("a")
 		n.Start("b")
-		cut, _ := n.Cut(t.Context(), []harness.Link{{From: "b", To: "a"}})
+		cut, _ := n.Cut(t.Context(), []control.Link{{From: "b", To: "a"}})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := a.Dial(ctx, "tcp", "b:80"); !errors.Is(err, context.DeadlineExceeded) {
@@ -135,8 +135,8 @@ func TestAKilledProcessGivesNoEvidenceOfACut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1, time.Millisecond, Window, &limit.Set{})
 		a, _ := n.Start("a"), n.Start("b")
-		link := harness.Link{From: "a", To: "b"}
-		cut, _ := n.Cut(t.Context(), []harness.Link{link})
+		link := control.Link{From: "a", To: "b"}
+		cut, _ := n.Cut(t.Context(), []control.Link{link})
 		a.Kill()
 		if _, err := a.Dial(t.Context(), "tcp", "b:80"); err == nil {
 			t.Error("a killed process has opened a connection")
@@ -148,12 +148,12 @@ func TestAKilledProcessGivesNoEvidenceOfACut(t *testing.T) {
 }
 
 func TestASlowLinkIsFastAgainAfterItsHeal(t *testing.T) {
-	for name, shape := range map[string]harness.Shape{"delay": {Delay: time.Minute}, "loss": {Loss: 0.999}, "bandwidth": {Rate: 1}} {
+	for name, shape := range map[string]control.Shape{"delay": {Delay: time.Minute}, "loss": {Loss: 0.999}, "bandwidth": {Rate: 1}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := New(1, time.Millisecond, Window, &limit.Set{})
 				client, server := pair(t, n)
-				shaping, _ := n.Shape(t.Context(), []harness.Link{{From: "a", To: "b"}}, shape)
+				shaping, _ := n.Shape(t.Context(), []control.Link{{From: "a", To: "b"}}, shape)
 				began := time.Now()
 				time.AfterFunc(time.Second, func() { shaping.Heal(context.Background()) })
 				client.Write(make([]byte, 100))

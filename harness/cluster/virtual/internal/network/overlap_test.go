@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/internal/harness/control"
 )
 
 func TestOverlappingFaultsDeliverABeginningOfTheStreamAndThenItsEnd(t *testing.T) {
@@ -49,7 +49,7 @@ func sendThroughFaults(t *testing.T, n *Network, client net.Conn) (sent []byte) 
 	ctx := t.Context()
 	random := n.Random("test", "faults", 0)
 	tap := n.Tap(&holder{})
-	shapes := []harness.Shape{
+	shapes := []control.Shape{
 		{Delay: 20 * time.Millisecond, Jitter: 20 * time.Millisecond}, {Delay: 5 * time.Millisecond, Spread: true},
 		{Loss: 0.3}, {Hold: true}, {Reset: 0.01}, {EndAfter: 200, Spread: true},
 	}

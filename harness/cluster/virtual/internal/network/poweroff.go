@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/harness"
+	"raftlab/internal/harness/control"
 )
 
 // orphan is the state of a connection whose peer has lost its power, or has given up the connection. Nobody tells this end. It learns of
@@ -123,7 +123,7 @@ func (n *Network) awaitResets() {
 	for _, h := range n.hosts {
 		for _, c := range h.conns {
 			resends := c.orphan != nil && c.orphan.resends
-			if resends && h.Name != harness.ClientSide && c.peerAnswers() {
+			if resends && h.Name != control.ClientSide && c.peerAnswers() {
 				n.resendsBy(c.orphan.at)
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/internal/harness/control"
 )
 
 func TestThePeerOfAMachineWithoutPowerLearnsItOnlyByAResetOrATimeout(t *testing.T) {
@@ -47,14 +47,14 @@ func TestThePeerOfAMachineWithoutPowerLearnsItOnlyByAResetOrATimeout(t *testing.
 
 func TestTheEndOfAContainerBehindACutNeverReachesItsPeer(t *testing.T) {
 	for name, c := range map[string]struct {
-		cut                     []harness.Link
+		cut                     []control.Link
 		process, closes, writes bool
 		want                    error
 	}{
 		"a kill":                        {cut: Both("a", "b"), want: os.ErrDeadlineExceeded},
 		"a stop":                        {cut: Both("a", "b"), closes: true, want: os.ErrDeadlineExceeded},
 		"the peer writes":               {cut: Both("a", "b"), writes: true, want: syscall.ECONNRESET},
-		"a cut of the other direction":  {cut: []harness.Link{{From: "a", To: "b"}}, want: io.EOF},
+		"a cut of the other direction":  {cut: []control.Link{{From: "a", To: "b"}}, want: io.EOF},
 		"no cut":                        {want: io.EOF},
 		"a process, whose kernel stays": {cut: Both("a", "b"), process: true, want: io.EOF},
 	} {

@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 func TestBothEndsListAConnectionUntilAMinuteAfterItsEnd(t *testing.T) {
@@ -45,7 +45,7 @@ func TestBothEndsListAConnectionUntilAMinuteAfterItsEnd(t *testing.T) {
 func TestWritesThatDoNotArriveCountNoBytes(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(*Network){
-		"cut":       func(n *Network) { n.Cut(t.Context(), []harness.Link{{From: "a", To: "b"}}) },
+		"cut":       func(n *Network) { n.Cut(t.Context(), []control.Link{{From: "a", To: "b"}}) },
 		"power cut": func(n *Network) { n.hosts["b"].PowerOff() },
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/harness"
 	"raftlab/internal/containers"
+	"raftlab/internal/harness/control"
 )
 
 // Tap implements containers.Tap. Network.mu guards its fields.
@@ -56,7 +56,7 @@ func addrPort(a *net.TCPAddr) netip.AddrPort {
 func (c *Conn) betweenContainers() bool { return areTwoContainers(c.host.Name, c.peer.host.Name) }
 
 func areTwoContainers(own, other string) bool {
-	return own != other && own != harness.ClientSide && other != harness.ClientSide
+	return own != other && own != control.ClientSide && other != control.ClientSide
 }
 
 // showArrival tells the witnesses how much an end has received.

@@ -1,0 +1,2 @@
+// Package membership adds and removes the members of a system that is a harness.Membership.
+package membership
