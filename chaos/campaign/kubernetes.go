@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/kubernetes"
 )
 
@@ -127,7 +127,7 @@ func (c *Campaign) jobSpec(parts []int) kubernetes.Object {
 		"backoffLimitPerIndex": 3,
 		"podFailurePolicy": kubernetes.Object{"rules": kubernetes.List{
 			kubernetes.Object{"action": "Ignore", "onPodConditions": kubernetes.List{kubernetes.Object{"type": "DisruptionTarget", "status": "True"}}},
-			kubernetes.Object{"action": "FailJob", "onExitCodes": kubernetes.Object{"operator": "In", "values": kubernetes.List{chaos.ExitUsage}}},
+			kubernetes.Object{"action": "FailJob", "onExitCodes": kubernetes.Object{"operator": "In", "values": kubernetes.List{verdict.ExitUsage}}},
 		}},
 		"template": kubernetes.Object{"spec": pod},
 	}

@@ -239,7 +239,7 @@ func run(t *testing.T, test chaos.Test, want chaos.Verdict, reviews ...func(chao
 		result.Reason = fmt.Sprintf("no violation under the drawn faults, but %s; the report says %s: %s",
 			why, result.Verdict, result.Reason)
 		result.Verdict = chaos.Pass
-		result.ExitCode = chaos.ExitPass
+		result.ExitCode = verdict.ExitPass
 	}
 	for _, review := range reviews {
 		review(result)

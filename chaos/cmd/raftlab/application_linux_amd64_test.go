@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
@@ -20,7 +19,7 @@ func TestTheCorrectExamplePassesInVirtualTime(t *testing.T) {
 
 	dir := exampleProject(t, "", true)
 	got, r := runProject(t, dir, "at 1s new-address store for 1s\nend 3s\n", inVirtualTime...)
-	if got.code != chaos.ExitPass || !strings.Contains(r.Reason, "3 services worked again after 1 fault; 2 invariants held") {
+	if got.code != verdict.ExitPass || !strings.Contains(r.Reason, "3 services worked again after 1 fault; 2 invariants held") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }
@@ -36,7 +35,7 @@ func TestALostJobIsFoundWithItsLogLines(t *testing.T) {
 
 	page, _ := os.ReadFile(filepath.Join(r.Dir, "report.html"))
 	hasTitle := strings.Contains(string(page), "<h1>The invariant &#34;all orders ship&#34; is violated.")
-	if got.code != chaos.ExitFail || !hasTitle || !strings.Contains(got.stdout, "working on order") {
+	if got.code != verdict.ExitFail || !hasTitle || !strings.Contains(got.stdout, "working on order") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }
@@ -48,7 +47,7 @@ func TestAHuntFindsADeadConnectionWithNothingWrittenAndAReplayRepeatsIt(t *testi
 	dir := exampleProject(t, "dead-connection", false)
 	out := filepath.Join(dir, "runs")
 	got := invoke(t, nil, append([]string{"hunt", dir, "--count", "1", "--parallel", "1", "--converge-within", "5s", "--out", out}, inVirtualTime...)...)
-	if got.code != chaos.ExitFail || !strings.Contains(got.stdout, "worker does not work again") {
+	if got.code != verdict.ExitFail || !strings.Contains(got.stdout, "worker does not work again") {
 		t.Fatalf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/verdict"
@@ -138,7 +137,7 @@ func TestWhatOnlyAClusterHasIsRefusedForAnApplication(t *testing.T) {
 		"has neither a leader":               {"--system", dir, "kill-leader"},
 		"not in the project; did you mean a": {"--system", dir + ":typo"},
 	} {
-		if got := call(t, append([]string{"run", "--dry-run"}, args...)...); got.code != chaos.ExitUsage ||
+		if got := call(t, append([]string{"run", "--dry-run"}, args...)...); got.code != verdict.ExitUsage ||
 			!strings.Contains(got.stderr, want) {
 			t.Errorf("%q: exit code %d and %q, want %q", args, got.code, got.stderr, want)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -19,21 +20,21 @@ func huntWithLoop(t *testing.T, flags ...string) (int, string) {
 
 func TestTheBudgetEndsABusyLoopAndNamesItsFunction(t *testing.T) {
 	code, said := huntWithLoop(t)
-	if code != chaos.ExitUnknown || !strings.Contains(said, "it was in main.Node.follow") {
+	if code != verdict.ExitUnknown || !strings.Contains(said, "it was in main.Node.follow") {
 		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the loop: %s", code, said)
 	}
 }
 
 func TestAnEndlessLoopIsAFindingThatItsFunctionNames(t *testing.T) {
 	code, said := huntWithLoop(t, "--cpu", "9s", "--count", "1")
-	if code != chaos.ExitFail || !strings.Contains(said, "endless loop") || !strings.Contains(said, "it was in main.Node.follow") {
+	if code != verdict.ExitFail || !strings.Contains(said, "endless loop") || !strings.Contains(said, "it was in main.Node.follow") {
 		t.Errorf("seed 1: got the exit code %d, want FAIL and the loop: %s", code, said)
 	}
 }
 
 func TestAStaleReadBeforeABusyLoopIsAFinding(t *testing.T) {
 	code, said := huntWithLoop(t, "--node-env", "MISTAKE=local-read")
-	if code != chaos.ExitFail || !strings.Contains(said, "stale data") {
+	if code != verdict.ExitFail || !strings.Contains(said, "stale data") {
 		t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
 	}
 }

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
+	"raftlab/chaos/verdict"
 )
 
 type bugsOptions struct {
@@ -152,7 +152,7 @@ func (o *bugsOptions) show(ctx context.Context, stdout io.Writer, m *mutants.Sui
 	for _, mutant := range all {
 		findings, err := m.Show(ctx, mutant, o.layersFor(mutant))
 		if ctx.Err() != nil {
-			return exit{code: chaos.ExitInterrupted}
+			return exit{code: verdict.ExitInterrupted}
 		}
 		if err != nil {
 			return err
@@ -168,7 +168,7 @@ func (o *bugsOptions) show(ctx context.Context, stdout io.Writer, m *mutants.Sui
 	fmt.Fprintf(stdout, "\n%d of %d planted bugs had the expected result\n", count["found"]+count["no alarm"], len(all))
 	switch {
 	case count["NOT FOUND"]+count["FALSE ALARM"] > 0:
-		return exit{code: chaos.ExitFail}
+		return exit{code: verdict.ExitFail}
 	case count["INCONCLUSIVE"] > 0:
 		return fmt.Errorf("%d planted bugs are inconclusive, because a layer could not run", count["INCONCLUSIVE"])
 	}

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/mutants"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -57,8 +57,8 @@ func TestInterruptedMutationSuiteLeavesNoFiles(t *testing.T) {
 			await(t, "the child processes of the killed command have ended", func() bool { return len(processesOf(temp)) == 0 })
 			continue
 		}
-		if code != chaos.ExitInterrupted || len(left()) > 0 {
-			t.Errorf("after the signal %v: exit code %d, want %d; remaining files %v, want none", sig, code, chaos.ExitInterrupted, left())
+		if code != verdict.ExitInterrupted || len(left()) > 0 {
+			t.Errorf("after the signal %v: exit code %d, want %d; remaining files %v, want none", sig, code, verdict.ExitInterrupted, left())
 		}
 	}
 	// The explorer does not run the code that this mutant changes, so the command ends at once.
@@ -85,12 +85,12 @@ func TestLayerThatCannotRunGivesNoResult(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"no-log-check", "--layers", ""}, chaos.ExitUsage, "--layers is empty"},
-		{[]string{"no-log-check", "--explore", "-members 99"}, chaos.ExitEnvironment, "members 99 must be between 1 and 5"},
-		{[]string{"no-log-check", "--explore", "-slow-disk -1"}, chaos.ExitEnvironment, "slow-disk -1 must be between 0 and 100"},
-		{[]string{"no-log-check", "--explore", "-frob 3"}, chaos.ExitEnvironment, "flag provided but not defined: -frob"},
-		{[]string{"duplicate-vote-skips-check", "--explore", "-frob 3"}, chaos.ExitEnvironment, "INCONCLUSIVE"}, // a harmless change of raftd
-		{[]string{"checker-unknown-is-pass", "--layers", "explorer"}, chaos.ExitEnvironment, "none of these layers runs the changed code"},
+		{[]string{"no-log-check", "--layers", ""}, verdict.ExitUsage, "--layers is empty"},
+		{[]string{"no-log-check", "--explore", "-members 99"}, verdict.ExitEnvironment, "members 99 must be between 1 and 5"},
+		{[]string{"no-log-check", "--explore", "-slow-disk -1"}, verdict.ExitEnvironment, "slow-disk -1 must be between 0 and 100"},
+		{[]string{"no-log-check", "--explore", "-frob 3"}, verdict.ExitEnvironment, "flag provided but not defined: -frob"},
+		{[]string{"duplicate-vote-skips-check", "--explore", "-frob 3"}, verdict.ExitEnvironment, "INCONCLUSIVE"}, // a harmless change of raftd
+		{[]string{"checker-unknown-is-pass", "--layers", "explorer"}, verdict.ExitEnvironment, "none of these layers runs the changed code"},
 	} {
 		cmd := exec.CommandContext(t.Context(), lab, append([]string{"bugs"}, c.args...)...)
 		cmd.Dir = root

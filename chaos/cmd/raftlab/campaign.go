@@ -17,10 +17,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos"
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/report"
+	"raftlab/chaos/verdict"
 )
 
 // campaignOptions are the flags of `raftlab campaign`. The lab itself sets the hidden flags --part, --only and --result when it
@@ -225,8 +225,8 @@ func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
 	if end.Backend != "process" { // only the backend `process` measures the CPU time of the nodes
 		r.Uncounted = end.Backend
 	}
-	if end.ExitCode == chaos.ExitInterrupted {
-		return r, exit{chaos.ExitInterrupted, errors.New("interrupted")}
+	if end.ExitCode == verdict.ExitInterrupted {
+		return r, exit{verdict.ExitInterrupted, errors.New("interrupted")}
 	}
 
 	_, repeat, _ := strings.Cut(p.Command(), " run ")

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/campaign"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/internal/programfile"
 )
@@ -17,7 +17,7 @@ func TestACampaignRunsEverySeedOnce(t *testing.T) {
 	t.Parallel()
 	ran := invoke(t, nil, "campaign", "sim", "--seeds", "19", "--seed", "7", "--parallel", "1") // each part runs 2 seeds, except the last one, which runs 1
 	for _, says := range []string{"the simulator  19    0", "seeds       from 7", "never seen: ", "core hours", "PASS"} {
-		if ran.code != chaos.ExitPass || !strings.Contains(ran.stdout, says) {
+		if ran.code != verdict.ExitPass || !strings.Contains(ran.stdout, says) {
 			t.Fatalf("exit code %d, want 0 and %q:\n%s%s", ran.code, says, ran.stdout, ran.stderr)
 		}
 	}
@@ -45,7 +45,7 @@ func TestACampaignRepeatsAPartThatFinishedInADeletedPod(t *testing.T) {
 		t.Fatal(err)
 	}
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "campaign", "sim", "--seeds", "16", "--seed", "1", "--parallel", "1", "--kubernetes", "image")
-	if ran.code != chaos.ExitPass || !strings.Contains(ran.stdout, "the simulator  16    0") {
+	if ran.code != verdict.ExitPass || !strings.Contains(ran.stdout, "the simulator  16    0") {
 		t.Errorf("exit code %d, want 0 and 16 runs:\n%s%s", ran.code, ran.stdout, ran.stderr)
 	}
 	jobs, err := os.ReadFile(filepath.Join(dir, "jobs"))
@@ -73,8 +73,8 @@ func TestAnInterruptedCampaignWithAFailedRunExitsWithFail(t *testing.T) {
 		t.Fatal(err)
 	}
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "campaign", "sim", "--seeds", "16", "--seed", "1", "--parallel", "1", "--kubernetes", "image")
-	if ran.code != chaos.ExitFail || !strings.Contains(ran.stdout, "7 parts without a result") {
-		t.Errorf("exit code %d, want %d and 7 parts without a result:\n%s%s", ran.code, chaos.ExitFail, ran.stdout, ran.stderr)
+	if ran.code != verdict.ExitFail || !strings.Contains(ran.stdout, "7 parts without a result") {
+		t.Errorf("exit code %d, want %d and 7 parts without a result:\n%s%s", ran.code, verdict.ExitFail, ran.stdout, ran.stderr)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestACampaignRefusesFlagsThatReplaceItsScenarioOrSeeds(t *testing.T) {
 	} {
 		c := campaignOptions{Campaign: campaign.Campaign{Scenarios: []string{"kill-leader"}, Runs: 2, First: 7}, runFlags: strings.Fields(flags)}
 		o, err := c.plan(1)
-		if want != "" && (exitFor(err).code != chaos.ExitUsage || !strings.Contains(err.Error(), want)) {
+		if want != "" && (exitFor(err).code != verdict.ExitUsage || !strings.Contains(err.Error(), want)) {
 			t.Errorf("raftlab campaign run kill-leader -- %s: got the error %v, want %q", flags, err, want)
 		}
 		if want == "" && (err != nil || o.Schedule.Seed != 8 || o.Nodes != 3) {
@@ -99,7 +99,7 @@ func TestAJobOfMissingPartsRunsTheirSeeds(t *testing.T) {
 	ran := invoke(t, nil, "campaign", "sim", "--seeds", "17", "--seed", "1", "--parallel", "1", "--only", "3,8", "--part", "1", "--result", result)
 	// With --only, --part is an index that starts at 0, so `--part 1` selects part 8. This last part has only one seed.
 	text, err := os.ReadFile(result)
-	if ran.code != chaos.ExitPass || err != nil || !strings.Contains(string(text), `"runs":1,`) {
+	if ran.code != verdict.ExitPass || err != nil || !strings.Contains(string(text), `"runs":1,`) {
 		t.Errorf("exit code %d, want 0 and a result file with one run; reading the file: %v, %s; stderr: %s", ran.code, err, text, ran.stderr)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/verdict"
 	"raftlab/internal/advice"
 	"raftlab/internal/mask"
 	"raftlab/linearizability"
@@ -18,7 +19,7 @@ import (
 
 // print shows how the history was read, each check, and last the verdict.
 func (f *checkFlags) print(stdout io.Writer, result judgement, paths []string) error {
-	end := exit{code: chaos.ExitCode(result.Verdict)}
+	end := exit{code: verdict.ExitCode(result.Verdict)}
 	if f.json {
 		return printJSON(stdout, result, end)
 	}

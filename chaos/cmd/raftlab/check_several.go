@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/verdict"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -81,7 +82,7 @@ func isSummary(path string) bool {
 }
 
 // exitsBySeverity has the exit code that counts most at its end.
-var exitsBySeverity = []int{chaos.ExitPass, chaos.ExitUnknown, chaos.ExitEnvironment, chaos.ExitUsage, chaos.ExitFail}
+var exitsBySeverity = []int{verdict.ExitPass, verdict.ExitUnknown, verdict.ExitEnvironment, verdict.ExitUsage, verdict.ExitFail}
 
 // checkEach gives each path its own verdict, and exits with the worst.
 func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []string, o judge.Options) error {
@@ -90,7 +91,7 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 		console = io.Discard
 	}
 	all := checkedSeveral{Verdict: chaos.Pass}
-	worst := exit{code: chaos.ExitPass}
+	worst := exit{code: verdict.ExitPass}
 	hasRuns := slices.ContainsFunc(paths, isRunOrHunt)
 
 	for _, path := range withoutRepeats(paths) {
@@ -148,5 +149,5 @@ func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (resul
 	if err != nil {
 		return judgement{Result: judge.Result{Verdict: chaos.Unknown, Reason: oneLine(err)}}, exitFor(err)
 	}
-	return result, exit{code: chaos.ExitCode(result.Verdict)}
+	return result, exit{code: verdict.ExitCode(result.Verdict)}
 }

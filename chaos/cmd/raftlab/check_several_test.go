@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -47,14 +48,14 @@ func TestCheckGivesEachRunOfAFolderItsVerdict(t *testing.T) {
 		var all checkedSeveral
 		err := json.Unmarshal([]byte(got.stdout), &all)
 		isRight := len(all.Histories) == 2 && all.Histories[0].Verdict == chaos.Fail && all.Histories[1].Verdict == chaos.Pass
-		if err != nil || got.code != chaos.ExitFail || !isRight || len(all.LeftOut) != 1 {
+		if err != nil || got.code != verdict.ExitFail || !isRight || len(all.LeftOut) != 1 {
 			t.Errorf("check %v: exit code %d, want a FAIL, a PASS and the page left out:\n%s%s", paths, got.code, got.stdout, got.stderr)
 		}
 	}
 
 	got := invoke(t, nil, "check", filepath.Join(runs, "2"), savedHistory(t, "{", runs, "damaged.jsonl"))
-	if got.code != chaos.ExitUsage {
-		t.Errorf("beside a correct run, a damaged history gives the exit code %d, want %d:\n%s", got.code, chaos.ExitUsage, got.stdout)
+	if got.code != verdict.ExitUsage {
+		t.Errorf("beside a correct run, a damaged history gives the exit code %d, want %d:\n%s", got.code, verdict.ExitUsage, got.stdout)
 	}
 }
 
@@ -109,8 +110,8 @@ func TestARefusalHasItsLineAndTheMeaningsBelowIt(t *testing.T) {
 	const line = `{"op":"put","value":"a\u001b","call":1,"return":2,"InDoubt":true}`
 	got := invoke(t, nil, "check", savedHistory(t, line, t.TempDir(), "history.jsonl"))
 	for _, want := range []string{"--map InDoubt=MEANING\n", "this line      " + line + "\n", "accepted line  {", "true makes the outcome unknown"} {
-		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) {
-			t.Errorf("exit code %d, want %d with %q:\n%s", got.code, chaos.ExitUsage, want, got.stderr)
+		if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, want) {
+			t.Errorf("exit code %d, want %d with %q:\n%s", got.code, verdict.ExitUsage, want, got.stderr)
 		}
 	}
 }
@@ -118,8 +119,8 @@ func TestARefusalHasItsLineAndTheMeaningsBelowIt(t *testing.T) {
 func TestTheFlagMemoryAlsoLimitsTheReading(t *testing.T) {
 	path := savedHistory(t, strings.Repeat(`{"op":"get","value":"a","call":1,"return":2}`+"\n", 500_000), t.TempDir(), "large.jsonl")
 	got := invoke(t, nil, "check", path, "--memory", "16MiB")
-	if got.code != chaos.ExitUsage || strings.Count(got.stderr, "\n") != 1 || !strings.Contains(got.stderr, "but --memory leaves") {
-		t.Errorf("exit code %d with %.500q, want %d and one line about --memory", got.code, got.stderr, chaos.ExitUsage)
+	if got.code != verdict.ExitUsage || strings.Count(got.stderr, "\n") != 1 || !strings.Contains(got.stderr, "but --memory leaves") {
+		t.Errorf("exit code %d with %.500q, want %d and one line about --memory", got.code, got.stderr, verdict.ExitUsage)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/mutants"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/testenv"
 )
@@ -34,8 +35,8 @@ func TestTheCommandCheckJudgesARecordedHistoryAgain(t *testing.T) {
 		code int
 		says string
 	}{
-		"stale-read": {chaos.ExitFail, "k: get (#5 at n3) returned v12 although put v13 (#3 at n1) was acknowledged 84 ms before it began"},
-		"honest":     {chaos.ExitPass, "not checked: no reply contains a log index\nPASS\n"},
+		"stale-read": {verdict.ExitFail, "k: get (#5 at n3) returned v12 although put v13 (#3 at n1) was acknowledged 84 ms before it began"},
+		"honest":     {verdict.ExitPass, "not checked: no reply contains a log index\nPASS\n"},
 	} {
 		got := invoke(t, nil, "check", planted(t, name))
 		if got.code != want.code || !strings.Contains(got.stdout, want.says) || got.stderr != "" {
@@ -58,9 +59,9 @@ func TestAnIncompleteHistoryDoesNotPass(t *testing.T) {
 		code             int
 		says             string
 	}{
-		"complete and unchanged": {string(text), `{"verdict":"PASS","history_sha256":"` + sum + `"}`, chaos.ExitPass, "the history matches its checksum in run.json"},
-		"cut off in a line":      {string(text[:len(text)-9]), "", chaos.ExitUnknown, "the history is cut off: line "},
-		"cut off after a line":   {strings.Join(lines[:len(lines)-2], ""), `{"verdict":"PASS","history_sha256":"` + sum + `"}`, chaos.ExitUnknown, "it was changed after the run"},
+		"complete and unchanged": {string(text), `{"verdict":"PASS","history_sha256":"` + sum + `"}`, verdict.ExitPass, "the history matches its checksum in run.json"},
+		"cut off in a line":      {string(text[:len(text)-9]), "", verdict.ExitUnknown, "the history is cut off: line "},
+		"cut off after a line":   {strings.Join(lines[:len(lines)-2], ""), `{"verdict":"PASS","history_sha256":"` + sum + `"}`, verdict.ExitUnknown, "it was changed after the run"},
 	} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "history.jsonl"), []byte(c.history), 0o644); err != nil {
@@ -82,8 +83,8 @@ func TestAnIncompleteHistoryDoesNotPass(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "history.jsonl"), []byte(lines[0]+lines[1]+lines[1]+lines[2]), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if got := invoke(t, nil, "check", dir); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "is called a second time") {
-		t.Errorf("for a history with a repeated line, raftlab check ended with exit code %d, want %d:\n%s%s", got.code, chaos.ExitUsage, got.stdout, got.stderr)
+	if got := invoke(t, nil, "check", dir); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "is called a second time") {
+		t.Errorf("for a history with a repeated line, raftlab check ended with exit code %d, want %d:\n%s%s", got.code, verdict.ExitUsage, got.stdout, got.stderr)
 	}
 }
 
@@ -107,8 +108,8 @@ func TestAHistoryIsExportedForOtherCheckers(t *testing.T) {
 		}
 
 		got := invoke(t, nil, words...)
-		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
-			t.Errorf("raftlab %s: exit code %d, %q; want %d and one line with %q", args, got.code, got.stderr, chaos.ExitUsage, want)
+		if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
+			t.Errorf("raftlab %s: exit code %d, %q; want %d and one line with %q", args, got.code, got.stderr, verdict.ExitUsage, want)
 		}
 	}
 }
@@ -206,7 +207,7 @@ func TestCommandsRefuseNamedPipesAndLinksInARunDirectory(t *testing.T) {
 						}
 						said = string(page)
 					}
-					if !strings.Contains(said, kind.says) || got.code == chaos.ExitPass && command != "report" || strings.Contains(said, "a secret") {
+					if !strings.Contains(said, kind.says) || got.code == verdict.ExitPass && command != "report" || strings.Contains(said, "a secret") {
 						t.Errorf("raftlab %s: exit code %d; want an error that says %q, without the text of the linked file; got %.2000s", command, got.code, kind.says, said)
 					}
 				}
@@ -226,10 +227,10 @@ func TestExportingAnIncompleteHistoryReportsAnError(t *testing.T) {
 		code   int
 		says   string
 	}{
-		"complete and unchanged": {func(h string) string { return h }, chaos.ExitPass, ""},
-		"cut off in a line":      {func(h string) string { return h[:len(h)-9] }, chaos.ExitUnknown, "the history is cut off: line "},
-		"cut off after a line":   {func(h string) string { return h[:strings.LastIndex(h[:len(h)-1], "\n")+1] }, chaos.ExitUnknown, "its SHA-256 differs from the one in run.json"},
-		"another value":          {func(h string) string { return strings.Replace(h, `"n1"`, `"n2"`, 1) }, chaos.ExitUnknown, "its SHA-256 differs from the one in run.json"},
+		"complete and unchanged": {func(h string) string { return h }, verdict.ExitPass, ""},
+		"cut off in a line":      {func(h string) string { return h[:len(h)-9] }, verdict.ExitUnknown, "the history is cut off: line "},
+		"cut off after a line":   {func(h string) string { return h[:strings.LastIndex(h[:len(h)-1], "\n")+1] }, verdict.ExitUnknown, "its SHA-256 differs from the one in run.json"},
+		"another value":          {func(h string) string { return strings.Replace(h, `"n1"`, `"n2"`, 1) }, verdict.ExitUnknown, "its SHA-256 differs from the one in run.json"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := aRun(t)
@@ -255,10 +256,10 @@ func TestAClientIsNotApprovedIfLostAnswersCouldNotBeTested(t *testing.T) {
 		claim program.Claim
 		code  int
 	}{
-		{program.Claim{Text: "reports unknown if there is no answer in time", Required: true}, chaos.ExitPass},
-		{program.Claim{Text: "reports errors of the server", Untested: untested}, chaos.ExitPass},
-		{program.Claim{Text: "reports unknown if there is no answer in time", Untested: untested, Required: true}, chaos.ExitUnknown},
-		{program.Claim{Text: "deletes a key", Wrong: "the outcome was failed"}, chaos.ExitFail},
+		{program.Claim{Text: "reports unknown if there is no answer in time", Required: true}, verdict.ExitPass},
+		{program.Claim{Text: "reports errors of the server", Untested: untested}, verdict.ExitPass},
+		{program.Claim{Text: "reports unknown if there is no answer in time", Untested: untested, Required: true}, verdict.ExitUnknown},
+		{program.Claim{Text: "deletes a key", Wrong: "the outcome was failed"}, verdict.ExitFail},
 	} {
 		if got := exitFor(printClaims(t.Output(), []program.Claim{row.claim})); got.code != row.code {
 			t.Errorf("the exit code for %+v is %d (%v), want %d", row.claim, got.code, got.err, row.code)

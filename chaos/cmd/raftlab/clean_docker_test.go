@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
 	"raftlab/harness/testenv"
@@ -80,7 +80,7 @@ func TestCleanContinuesAfterAManualFaultThatItCannotHeal(t *testing.T) {
 			"State": {"Running": true, "Paused": true, "StartedAt": "2026-01-01T00:00:00Z"}}`,
 	})
 	got := invoke(t, docker, "clean", "--out", out)
-	if got.code == chaos.ExitPass || !strings.Contains(got.stderr, "busy: docker: resume n1") || !strings.Contains(got.stdout, "demo: healed 1 fault") {
+	if got.code == verdict.ExitPass || !strings.Contains(got.stderr, "busy: docker: resume n1") || !strings.Contains(got.stdout, "demo: healed 1 fault") {
 		t.Errorf("raftlab clean: exit code %d, want an error for the project busy, and the project demo healed:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 	wantOpen(t, removed, 0)
@@ -101,7 +101,7 @@ func TestCleanOfOneRunResumesNodesThatWerePausedByHand(t *testing.T) {
 	})
 	clean := func(run string, open int) {
 		t.Helper()
-		if got := invoke(t, docker, "clean", "--out", out, "--run", run); got.code != chaos.ExitPass {
+		if got := invoke(t, docker, "clean", "--out", out, "--run", run); got.code != verdict.ExitPass {
 			t.Errorf("raftlab clean: exit code %d, want 0:\n%s%s", got.code, got.stdout, got.stderr)
 		}
 		wantOpen(t, paused, 0)
@@ -119,11 +119,11 @@ func TestCleanRefusesARunThatDoesNotExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	for run, want := range map[string]int{
-		dir: chaos.ExitPass, name: chaos.ExitPass, harness.RunID(dir): chaos.ExitPass, "latest": chaos.ExitPass,
-		"nope": chaos.ExitUsage, table: chaos.ExitUsage, out: chaos.ExitUsage,
+		dir: verdict.ExitPass, name: verdict.ExitPass, harness.RunID(dir): verdict.ExitPass, "latest": verdict.ExitPass,
+		"nope": verdict.ExitUsage, table: verdict.ExitUsage, out: verdict.ExitUsage,
 	} {
 		got := invoke(t, docker, "clean", "--out", out, "--run", run)
-		if got.code != want || strings.Contains(got.stderr, "--run "+run+": there is no such run") != (want == chaos.ExitUsage) {
+		if got.code != want || strings.Contains(got.stderr, "--run "+run+": there is no such run") != (want == verdict.ExitUsage) {
 			t.Errorf("raftlab clean --run %s: exit code %d, want %d:\n%s%s", run, got.code, want, got.stdout, got.stderr)
 		}
 	}
@@ -142,8 +142,8 @@ func TestCleanOfAnActiveRunIsRefused(t *testing.T) {
 	})
 	want := fmt.Sprintf("run busy is active (process %d); wait for its end\n", os.Getpid())
 	got := invoke(t, docker, "clean", "--out", t.TempDir(), "--run", "busy")
-	if got.code != chaos.ExitEnvironment || got.stderr != "raftlab: "+want || strings.Contains(got.stdout, "removed") {
-		t.Errorf("raftlab clean --run busy: exit code %d, want %d, nothing removed and the error %q:\n%s%s", got.code, chaos.ExitEnvironment, want, got.stdout, got.stderr)
+	if got.code != verdict.ExitEnvironment || got.stderr != "raftlab: "+want || strings.Contains(got.stdout, "removed") {
+		t.Errorf("raftlab clean --run busy: exit code %d, want %d, nothing removed and the error %q:\n%s%s", got.code, verdict.ExitEnvironment, want, got.stdout, got.stderr)
 	}
 	if got := invoke(t, docker, "clean", "--out", t.TempDir()); !strings.HasSuffix(got.stdout, want) {
 		t.Errorf("raftlab clean: want the line %q:\n%s%s", want, got.stdout, got.stderr)
@@ -154,12 +154,12 @@ func TestCleanFailsIfItCannotReachTheProjectOfAManualFault(t *testing.T) {
 	out := t.TempDir()
 	journal := noteFault(t, "docker", fault.Partition, "n1", out, "by-hand", "demo.jsonl")
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "clean", "--out", out)
-	if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, "demo: 1 fault not healed: docker: no Docker engine answered") {
-		t.Errorf("raftlab clean without Docker: exit code %d, want %d and an error that names the project:\n%s%s", got.code, chaos.ExitEnvironment, got.stdout, got.stderr)
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "demo: 1 fault not healed: docker: no Docker engine answered") {
+		t.Errorf("raftlab clean without Docker: exit code %d, want %d and an error that names the project:\n%s%s", got.code, verdict.ExitEnvironment, got.stdout, got.stderr)
 	}
 	wantOpen(t, journal, 1)
 	image := map[string]string{"/images/raftlab/node:lab/json": `{"Id": "image"}`}
-	if got = invoke(t, fakeDocker(t, image), "clean", "--out", out); got.code != chaos.ExitPass || !strings.Contains(got.stdout, "demo: the project no longer exists") {
+	if got = invoke(t, fakeDocker(t, image), "clean", "--out", out); got.code != verdict.ExitPass || !strings.Contains(got.stdout, "demo: the project no longer exists") {
 		t.Errorf("raftlab clean after the removal of the project: exit code %d, want 0:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 	wantOpen(t, journal, 0)
@@ -181,7 +181,7 @@ func TestCleanLeavesFaultsOpenIfTheAgentImageIsMissing(t *testing.T) {
 		"/volumes/raftlab-" + harness.RunID(dir) + "-project": record,
 	})
 	got := invoke(t, docker, "clean", "--out", out)
-	if got.code == chaos.ExitPass || !strings.Contains(got.stderr, "missing") || strings.Contains(got.stdout, "no longer exist") {
+	if got.code == verdict.ExitPass || !strings.Contains(got.stderr, "missing") || strings.Contains(got.stdout, "no longer exist") {
 		t.Errorf("raftlab clean: exit code %d, want an error that names the missing image:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 	wantOpen(t, journal, 1)
@@ -208,13 +208,13 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 		args, want string
 		code       int
 	}{
-		{"--project shop", "it neither publishes nor exposes a port; select the port for clients with --port; if web is not a node, list the nodes with --nodes", chaos.ExitUsage},
-		{"--project shop --nodes db1,db1,db2", "--nodes db1,db1,db2 names db1 twice", chaos.ExitUsage},
-		{"--project shop --nodes db1,db2 --port 9999", "db1: wrong option: --port 9999 is none of its ports [7000]", chaos.ExitUsage},
-		{"--project shop --nodes db1,db9", `service "db9" is not in the compose project shop`, chaos.ExitUsage},
-		{"--project shp", `the compose project "shp" has no containers`, chaos.ExitUsage},
-		{"--project busy", fmt.Sprintf("another run uses these nodes: run other-run is active (process %d); wait for its end\n", os.Getpid()), chaos.ExitEnvironment},
-		{"--project cut", "faults by hand are still in force in the project cut; end them first: raftlab fault heal --project cut", chaos.ExitEnvironment},
+		{"--project shop", "it neither publishes nor exposes a port; select the port for clients with --port; if web is not a node, list the nodes with --nodes", verdict.ExitUsage},
+		{"--project shop --nodes db1,db1,db2", "--nodes db1,db1,db2 names db1 twice", verdict.ExitUsage},
+		{"--project shop --nodes db1,db2 --port 9999", "db1: wrong option: --port 9999 is none of its ports [7000]", verdict.ExitUsage},
+		{"--project shop --nodes db1,db9", `service "db9" is not in the compose project shop`, verdict.ExitUsage},
+		{"--project shp", `the compose project "shp" has no containers`, verdict.ExitUsage},
+		{"--project busy", fmt.Sprintf("another run uses these nodes: run other-run is active (process %d); wait for its end\n", os.Getpid()), verdict.ExitEnvironment},
+		{"--project cut", "faults by hand are still in force in the project cut; end them first: raftlab fault heal --project cut", verdict.ExitEnvironment},
 	} {
 		out := t.TempDir()
 		got := invoke(t, docker, append([]string{"run", "kill-leader", "--client", "cat", "--out", out}, strings.Fields(c.args)...)...)
@@ -229,10 +229,10 @@ func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
 	if !strings.Contains(got.stdout, "kill-leader on busy: ENVIRONMENT") {
 		t.Errorf("the table of the results does not contain the project busy:\n%s%s", got.stdout, got.stderr)
 	}
-	if got := invoke(t, docker, "fault", "pause", "db1", "--project", "busy"); got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, "other-run") {
-		t.Errorf("raftlab fault pause: exit code %d, want %d and an error that names the run of this project:\n%s%s", got.code, chaos.ExitEnvironment, got.stdout, got.stderr)
+	if got := invoke(t, docker, "fault", "pause", "db1", "--project", "busy"); got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "other-run") {
+		t.Errorf("raftlab fault pause: exit code %d, want %d and an error that names the run of this project:\n%s%s", got.code, verdict.ExitEnvironment, got.stdout, got.stderr)
 	}
-	if got := invoke(t, docker, "fault", "status", "--project", "shop"); got.code != chaos.ExitPass || !strings.Contains(got.stdout, "web   running") {
-		t.Errorf("raftlab fault status: exit code %d, want %d and a row for web, although web has no port:\n%s%s", got.code, chaos.ExitPass, got.stdout, got.stderr)
+	if got := invoke(t, docker, "fault", "status", "--project", "shop"); got.code != verdict.ExitPass || !strings.Contains(got.stdout, "web   running") {
+		t.Errorf("raftlab fault status: exit code %d, want %d and a row for web, although web has no port:\n%s%s", got.code, verdict.ExitPass, got.stdout, got.stderr)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
@@ -59,8 +59,8 @@ func TestCleanLeavesFaultsOpenIfDockerDoesNotAnswer(t *testing.T) {
 	}
 	noDocker := []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}
 	got := invoke(t, noDocker, "clean", "--out", out)
-	if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, "1 fault in containers could not be healed, because Docker does not answer; start Docker and run raftlab clean again") {
-		t.Errorf("raftlab clean without Docker: exit code %d, want %d and a message about the open fault; stderr: %q", got.code, chaos.ExitEnvironment, got.stderr)
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "1 fault in containers could not be healed, because Docker does not answer; start Docker and run raftlab clean again") {
+		t.Errorf("raftlab clean without Docker: exit code %d, want %d and a message about the open fault; stderr: %q", got.code, verdict.ExitEnvironment, got.stderr)
 	}
 	for _, want := range []string{
 		"fault #2 pause leader on n3 (docker) was not healed by the run; Docker does not answer; start Docker and run raftlab clean again",
@@ -75,7 +75,7 @@ func TestCleanLeavesFaultsOpenIfDockerDoesNotAnswer(t *testing.T) {
 	if err := os.Remove(journals["docker"]); err != nil {
 		t.Fatal(err)
 	}
-	if got := invoke(t, noDocker, "clean", "--out", out); got.code != chaos.ExitPass {
+	if got := invoke(t, noDocker, "clean", "--out", out); got.code != verdict.ExitPass {
 		t.Errorf("without a journal of faults in containers, the exit code is %d, want 0: %s", got.code, got.stderr)
 	}
 }
@@ -99,7 +99,7 @@ func TestCleanLeavesFaultsOfAnActiveRunOpen(t *testing.T) {
 	}
 	env := []string{"DOCKER_HOST=unix:///nonexistent/docker.sock", "TMPDIR=" + temp}
 	for _, want := range []int{1, 0} { // one open fault while the run is active, and none after the run has ended
-		if got := invoke(t, env, "clean", "--out", out); got.code != chaos.ExitPass {
+		if got := invoke(t, env, "clean", "--out", out); got.code != verdict.ExitPass {
 			t.Errorf("raftlab clean: exit code %d, want 0:\n%s%s", got.code, got.stdout, got.stderr)
 		}
 		if open, err := fault.Unfinished(journal); err != nil || len(open) != want {
@@ -161,7 +161,7 @@ func TestCleanRemovesEverythingThatAKilledLabHasLeft(t *testing.T) {
 			}
 			// Disable Docker, so that clean does not remove containers of other runs on this machine.
 			got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "clean", "--out", out)
-			if got.code != chaos.ExitPass {
+			if got.code != verdict.ExitPass {
 				t.Fatalf("raftlab was killed after %v; raftlab clean then ended with exit code %d, want 0:\n%s%s", after, got.code, got.stdout, got.stderr)
 			}
 			journals, _ := filepath.Glob(filepath.Join(out, "2*", "faults.jsonl"))
@@ -229,8 +229,8 @@ func TestTheNextRunCleansUpAfterAKilledLab(t *testing.T) {
 			temp, out := t.TempDir(), filepath.Join(t.TempDir(), "runs")
 			journal := killMidFault(t, backend, temp, out)
 			next := invoke(t, []string{"TMPDIR=" + temp}, "run", "--backend", backend, program, "/no/such:thing", "--out", out)
-			if next.code != chaos.ExitEnvironment && next.code != chaos.ExitUsage {
-				t.Errorf("a run without an existing program or image: exit code %d, want %d or %d:\n%s%s", next.code, chaos.ExitEnvironment, chaos.ExitUsage, next.stdout, next.stderr)
+			if next.code != verdict.ExitEnvironment && next.code != verdict.ExitUsage {
+				t.Errorf("a run without an existing program or image: exit code %d, want %d or %d:\n%s%s", next.code, verdict.ExitEnvironment, verdict.ExitUsage, next.stdout, next.stderr)
 			}
 			if left, err := os.ReadDir(temp); err != nil || len(left) > 0 {
 				t.Errorf("temporary files of the killed lab remain: %v, %v\n%s", left, err, next.stdout)
@@ -337,8 +337,8 @@ func testInterrupt(t *testing.T, interrupt syscall.Signal) {
 	}
 	said.Write(rest)
 	cmd.Wait()
-	if code := cmd.ProcessState.ExitCode(); code != chaos.ExitInterrupted || stderr.Len() > 0 {
-		t.Errorf("the interrupted run: exit code %d, want %d; stderr %q, want none\n%s", code, chaos.ExitInterrupted, stderr.String(), said.String())
+	if code := cmd.ProcessState.ExitCode(); code != verdict.ExitInterrupted || stderr.Len() > 0 {
+		t.Errorf("the interrupted run: exit code %d, want %d; stderr %q, want none\n%s", code, verdict.ExitInterrupted, stderr.String(), said.String())
 	}
 	if took := time.Since(interrupted); took > 20*time.Second {
 		t.Errorf("after the interrupt, the run needed %v to heal and to write the report, want at most 20 s", took)

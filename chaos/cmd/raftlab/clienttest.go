@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
@@ -68,7 +68,7 @@ was not possible, 3 the program does not work at all.`,
 
 			claims, err := test.Test(ctx)
 			if ctx.Err() != nil {
-				return exit{code: chaos.ExitInterrupted}
+				return exit{code: verdict.ExitInterrupted}
 			}
 			if err != nil {
 				return err
@@ -101,11 +101,11 @@ func printClaims(stdout io.Writer, claims []program.Claim) error {
 	}
 
 	if wrong > 0 {
-		return exit{chaos.ExitFail,
+		return exit{verdict.ExitFail,
 			errors.New("do not rely on this client: a run could report FAIL for a correct system, or PASS for a faulty system")}
 	}
 	if unknown > 0 {
-		return exit{chaos.ExitUnknown, fmt.Errorf("it is not known whether this client reports lost answers correctly: %s not possible",
+		return exit{verdict.ExitUnknown, fmt.Errorf("it is not known whether this client reports lost answers correctly: %s not possible",
 			humanize.Count(unknown, "test"))}
 	}
 	return nil

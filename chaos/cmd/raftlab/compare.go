@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )
 
@@ -136,7 +137,7 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 			"raftlab hunt tries more")
 	}
 	if changedInPlace || ctx.Err() != nil || untilFail && failed > 0 {
-		return ended(ctx, chaos.Worst(slices.Collect(maps.Keys(counts[1]))...))
+		return ended(ctx, verdict.Worst(slices.Collect(maps.Keys(counts[1]))...))
 	}
 
 	fmt.Fprintln(stdout, "the original system follows, to show how often these faults make it fail; Ctrl-C skips this")
@@ -152,14 +153,14 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 	}
 	fmt.Fprint(stdout, humanize.Table(rows))
 
-	worst := chaos.Worst(slices.Collect(maps.Keys(counts[1]))...)
+	worst := verdict.Worst(slices.Collect(maps.Keys(counts[1]))...)
 	if worst != chaos.Fail && counts[0][chaos.Fail] == 0 && ctx.Err() == nil {
 		advice := "; give a larger --count"
 		if original.Virtual() {
 			advice = "; a seed repeats only with the programs of the run"
 		}
 		fmt.Fprintln(stdout, "the original system never failed, so these tries do not show whether the other one is better"+advice)
-		worst = chaos.Worst(worst, chaos.Unknown)
+		worst = verdict.Worst(worst, chaos.Unknown)
 	} else if worst == chaos.Unknown && partly == counts[1][chaos.Unknown] {
 		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault is not verified. "+
 			"A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. raftlab hunt tries more")

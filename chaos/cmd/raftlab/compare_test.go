@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 )
 
 func TestAComparisonAnswersForTheOtherSystemBeforeItTriesTheOriginal(t *testing.T) {
@@ -15,12 +16,12 @@ func TestAComparisonAnswersForTheOtherSystemBeforeItTriesTheOriginal(t *testing.
 		order, said string
 		code        int
 	}{
-		{chaos.Fail, chaos.Pass, false, "fixed fixed old old", "--system fixed failed 0 of 2 tries", chaos.ExitPass},
-		{chaos.Pass, chaos.Pass, false, "fixed fixed old old", "the original system never failed", chaos.ExitUnknown},
-		{chaos.Fail, chaos.Fail, false, "fixed fixed old old", "--system fixed failed 2 of 2 tries", chaos.ExitFail},
-		{chaos.Fail, chaos.Fail, true, "fixed", "--system fixed failed 1 of 1 try", chaos.ExitFail},
-		{chaos.Fail, chaos.Unknown, false, "fixed fixed old old", "failed 0 of 2 tries, and passed 0", chaos.ExitUnknown},
-		{chaos.Fail, chaos.Environment, false, "fixed fixed", "could not be executed", chaos.ExitEnvironment},
+		{chaos.Fail, chaos.Pass, false, "fixed fixed old old", "--system fixed failed 0 of 2 tries", verdict.ExitPass},
+		{chaos.Pass, chaos.Pass, false, "fixed fixed old old", "the original system never failed", verdict.ExitUnknown},
+		{chaos.Fail, chaos.Fail, false, "fixed fixed old old", "--system fixed failed 2 of 2 tries", verdict.ExitFail},
+		{chaos.Fail, chaos.Fail, true, "fixed", "--system fixed failed 1 of 1 try", verdict.ExitFail},
+		{chaos.Fail, chaos.Unknown, false, "fixed fixed old old", "failed 0 of 2 tries, and passed 0", verdict.ExitUnknown},
+		{chaos.Fail, chaos.Environment, false, "fixed fixed", "could not be executed", verdict.ExitEnvironment},
 	} {
 		var old, fixed launch.Plan
 		old.System, fixed.System = "old", "fixed"

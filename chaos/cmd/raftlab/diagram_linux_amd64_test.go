@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -19,7 +19,7 @@ func TestTheReportOfFigure8ShowsTheElectionsAndTheOverwrittenEntries(t *testing.
 	code := run([]string{"run", "figure-8", "--system", "../../../harness/examples/raft", "--backend", "virtual",
 		"--node-env", "MISTAKE=figure-8", "--seed", "2", "--out", out}, &said, &said)
 	page, err := os.ReadFile(filepath.Join(out, "latest", "report.html"))
-	if code != chaos.ExitFail || err != nil {
+	if code != verdict.ExitFail || err != nil {
 		t.Fatalf("seed 2: got the exit code %d and %v, want FAIL:\n%s", code, err, &said)
 	}
 

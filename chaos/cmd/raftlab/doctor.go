@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos"
 	"raftlab/chaos/doctor"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 )
 
 func doctorCommand(stdout io.Writer) *cobra.Command {
@@ -37,7 +37,7 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 			fmt.Fprint(stdout, humanize.Table(rows))
 			if fatal {
 				fmt.Fprintln(stdout, "Nodes cannot run in containers.", withoutContainers())
-				return exit{code: chaos.ExitEnvironment}
+				return exit{code: verdict.ExitEnvironment}
 			}
 			return nil
 		},

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/doctor"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/carried"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
@@ -43,7 +43,7 @@ func TestOnAMacWithoutDockerTheLabDoesNotChooseLocalProcesses(t *testing.T) {
 		got := call(t, command)
 		said := got.stdout + got.stderr
 		advises := regexp.MustCompile(`using local processes|only as|--backend process|modprobe`).MatchString(said)
-		if got.code != chaos.ExitEnvironment || advises || !strings.Contains(said, "no Docker engine") {
+		if got.code != verdict.ExitEnvironment || advises || !strings.Contains(said, "no Docker engine") {
 			t.Errorf("raftlab %s: exit code %d, want 3 and the error of Docker:\n%s", command, got.code, said)
 		}
 	}

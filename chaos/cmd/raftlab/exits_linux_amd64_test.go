@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
 func TestAnExitAfterADiskErrorIsAWarning(t *testing.T) {
-	requireEachFault(t, "log.Fatal(err)", `log.Fatal("no offsets")`, chaos.ExitPass,
+	requireEachFault(t, "log.Fatal(err)", `log.Fatal("no offsets")`, verdict.ExitPass,
 		"has exited after an error of its disk, with code 1; its last line: no offsets",
 		"disk-error follower", "chain all plan=cut:b,write:leader,fail:b@catch-up-1")
 }
@@ -28,7 +28,7 @@ func TestOnlyADeclarationLetsANodeExitBesideASlowDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for pattern, want := range map[string]int{"too slow": chaos.ExitPass, "isolated": chaos.ExitFail} {
+	for pattern, want := range map[string]int{"too slow": verdict.ExitPass, "isolated": verdict.ExitFail} {
 		code, said := runPlan(t, "disk-slow:b+delay=200ms+at=0s+for=1s,write:leader+at=100ms,serve:all", "--system", store, "--exits", pattern)
 		if code != want || strings.Contains(said, " warning ") {
 			t.Errorf("seed 1, %q: got the exit code %d, want %d without a warning: %s", pattern, code, want, said)
@@ -48,7 +48,7 @@ func TestAChangeOfTheMembersExplainsNoKillOfABystander(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	wantSaid(t, "run --system . --schedule leave.txt --seed 1 --rate 10", chaos.ExitFail, "n2 ended by itself, with exit code 137")
+	wantSaid(t, "run --system . --schedule leave.txt --seed 1 --rate 10", verdict.ExitFail, "n2 ended by itself, with exit code 137")
 }
 
 // A new node exits once after it has joined, and so do n1 and n2 after a restart. No majority is left until the lab starts them.
@@ -68,7 +68,7 @@ func TestTheLabStartsANodeAfterADeclaredExitBesideAFaultThatWouldNot(t *testing.
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --rate 10 --exits retires", chaos.ExitPass, "the lab starts it again")
+		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --rate 10 --exits retires", verdict.ExitPass, "the lab starts it again")
 	}
 }
 
@@ -84,7 +84,7 @@ func TestCheckShowsTheWarningsOfARun(t *testing.T) {
 		"run --system . --schedule faults.txt --seed 1 --rate 10 --out runs", "check runs/latest", "check runs/latest --json",
 		"check runs/latest runs/latest",
 	} {
-		wantSaid(t, line, chaos.ExitPass, "its last line: no offsets")
+		wantSaid(t, line, verdict.ExitPass, "its last line: no offsets")
 	}
 }
 
@@ -96,6 +96,6 @@ func TestAnExitAtTheFirstStartFails(t *testing.T) {
 	n.servePeers()`
 	enterEditedExample(t, [3]string{"server/main.go", "n.servePeers()", dies})
 
-	wantSaid(t, "run deposed-leader --system .", chaos.ExitFail, "n2 ended by itself while the cluster started")
-	wantSaid(t, "run deposed-leader --system . --exits ^starting,.*no.port", chaos.ExitPass, "starts it again")
+	wantSaid(t, "run deposed-leader --system .", verdict.ExitFail, "n2 ended by itself while the cluster started")
+	wantSaid(t, "run deposed-leader --system . --exits ^starting,.*no.port", verdict.ExitPass, "starts it again")
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos"
 	"raftlab/chaos/report"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
@@ -104,7 +104,7 @@ func exported(args []string, key string, o judge.Options, stdout io.Writer) (run
 var errTransactions = errors.New("transactions use several keys, so --key cannot select them")
 
 func incomplete(why string) error {
-	return exit{chaos.ExitUnknown, fmt.Errorf("do not rely on the exported history: %s", why)}
+	return exit{verdict.ExitUnknown, fmt.Errorf("do not rely on the exported history: %s", why)}
 }
 
 // writeEDN writes transactions for Elle, and other operations for Knossos.

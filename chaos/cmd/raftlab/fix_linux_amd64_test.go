@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
@@ -20,7 +19,7 @@ func failedRun(t *testing.T, store string) (verdict.Result, string) {
 	code := run(append(args, "--system", store, "--out", out), &said, &said)
 
 	result, err := verdict.ReadResult(filepath.Join(out, "latest"))
-	if err != nil || code != chaos.ExitFail {
+	if err != nil || code != verdict.ExitFail {
 		t.Fatalf("seed 1: got the exit code %d and %v, want FAIL:\n%s", code, err, &said)
 	}
 	return result, said.String()
@@ -57,10 +56,10 @@ func TestOnlyATrueFixPassesItsTest(t *testing.T) {
 		change, count, says string
 		code                int
 	}{
-		{"time.Sleep(time.Millisecond)\n" + bug, "100", "is still there", chaos.ExitFail},
-		{"if false {", "100", "is gone", chaos.ExitPass},
-		{"if false {", "1", "may still be there", chaos.ExitUnknown},
-		{`defer func() { if n.term > 2 { panic("new") } }(); if false {`, "1", "another symptom", chaos.ExitFail},
+		{"time.Sleep(time.Millisecond)\n" + bug, "100", "is still there", verdict.ExitFail},
+		{"if false {", "100", "is gone", verdict.ExitPass},
+		{"if false {", "1", "may still be there", verdict.ExitUnknown},
+		{`defer func() { if n.term > 2 { panic("new") } }(); if false {`, "1", "another symptom", verdict.ExitFail},
 	} {
 		var said strings.Builder
 		args := []string{"replay", failed.Dir, "--system", changedStore(t, bug, c.change), "--count", c.count, "--out", t.TempDir()}
@@ -77,7 +76,7 @@ func TestANodeThatDiesBeforeItsFirstStatusFailsWithItsReason(t *testing.T) {
 	store := changedStore(t, place, `if n.id == "n2" { go panic("no table"); select {} }; `+place)
 
 	code, said := withSeedOne(t, "run", "no-faults", "--system", store)
-	if code != chaos.ExitFail || !strings.Contains(said, "no table") {
+	if code != verdict.ExitFail || !strings.Contains(said, "no table") {
 		t.Errorf("seed 1: got the exit code %d, want FAIL and the panic: %s", code, said)
 	}
 }
@@ -94,7 +93,7 @@ func TestTheTestOfAFixInPlaceFindsABugThatTwoFsyncsHaveMoved(t *testing.T) {
 		"round.txt":       "at 100ms chain all plan=cut:c,write:leader,kill:b@snapshot-3,cut:a,lose:all,heal:c,heal:b,serve:all for 100ms\nend 1s\n",
 	})
 	got := typed("run --system . --backend virtual --schedule round.txt --seed 1 --rate 20 --out found")
-	if got.code != chaos.ExitFail {
+	if got.code != verdict.ExitFail {
 		t.Fatalf("seed 1: got %+v, want FAIL", got)
 	}
 
@@ -118,7 +117,7 @@ func TestTheSavedScheduleOfAFindingPassesOnlyAfterItsFixAndOnlyIfItComesAsFar(t 
 	t.Chdir(copyOfRaftExample(t))
 	const bug = " --node-env MISTAKE=local-read"
 	hunt := typed("hunt . --backend virtual --faults chain --count 8 --for 20m --until-fail --parallel 1 --seed 1" + bug)
-	if hunt.code != chaos.ExitFail {
+	if hunt.code != verdict.ExitFail {
 		t.Fatalf("seed 1: got %+v, want a finding", hunt)
 	}
 	writeFiles(t, ".", map[string]string{
@@ -130,10 +129,10 @@ func TestTheSavedScheduleOfAFindingPassesOnlyAfterItsFixAndOnlyIfItComesAsFar(t 
 		arguments, says string
 		code            int
 	}{
-		{"runs/latest-hunt/findings" + bug, "A deposed leader", chaos.ExitFail},
-		{"runs/latest-hunt/findings", "PASS    10 of", chaos.ExitPass},
-		{"far.txt", "0 of 4 seeds", chaos.ExitUnknown},
-		{"weak.txt", "under the model eventual-registers", chaos.ExitPass},
+		{"runs/latest-hunt/findings" + bug, "A deposed leader", verdict.ExitFail},
+		{"runs/latest-hunt/findings", "PASS    10 of", verdict.ExitPass},
+		{"far.txt", "0 of 4 seeds", verdict.ExitUnknown},
+		{"weak.txt", "under the model eventual-registers", verdict.ExitPass},
 	} {
 		got := typed("run --system . --backend virtual --schedule " + c.arguments)
 		if got.code != c.code || !strings.Contains(got.stdout, c.says) {
@@ -150,5 +149,5 @@ func TestAnUnmetNeedIsNamedAlsoWithoutTheLineSeeds(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	wantSaid(t, "run --system . --schedule needs.txt --rate 10", chaos.ExitUnknown, "not met: `needs pause`")
+	wantSaid(t, "run --system . --schedule needs.txt --rate 10", verdict.ExitUnknown, "not met: `needs pause`")
 }

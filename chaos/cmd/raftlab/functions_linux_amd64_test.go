@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -16,7 +16,7 @@ func TestACASThatHangsAfterARestartFails(t *testing.T) {
 
 	for _, target := range []string{"all", "leader"} {
 		writeFiles(t, ".", map[string]string{"faults.txt": "at 1s crash " + target + " for 1s\nend 5s\n"})
-		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --rate 30", chaos.ExitFail, "the function cas keeps working")
+		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --rate 30", verdict.ExitFail, "the function cas keeps working")
 	}
 }
 
@@ -29,11 +29,11 @@ func TestASlowFailoverPassesWhateverTakesTheLeader(t *testing.T) {
 
 	for _, fault := range []string{"kill leader signal=KILL", "kill leader signal=TERM", "leave leader"} {
 		writeFiles(t, ".", map[string]string{"faults.txt": "at 1s " + fault + " for 40s\nend 45s\n"})
-		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --clients 3 --rate 10", chaos.ExitPass, "")
+		wantSaid(t, "run --system . --schedule faults.txt --seed 1 --clients 3 --rate 10", verdict.ExitPass, "")
 	}
 
 	writeFiles(t, ".", map[string]string{"faults.txt": "at 1s kill all for 1s\nend 45s\n"})
 	run := "run --system . --schedule faults.txt --seed 1 --clients 3 --rate 10"
-	wantSaid(t, run, chaos.ExitUnknown, "election:")
-	wantSaid(t, run+" --election 12s", chaos.ExitPass, "")
+	wantSaid(t, run, verdict.ExitUnknown, "election:")
+	wantSaid(t, run+" --election 12s", verdict.ExitPass, "")
 }

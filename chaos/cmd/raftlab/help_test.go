@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 )
 
 func outputOf(t *testing.T, args ...string) string {
@@ -177,8 +177,8 @@ func TestHelpApplicationsShowsALoadAndInvariants(t *testing.T) {
 
 func TestHelpSaysThatATopicIsNotKnown(t *testing.T) {
 	for topic, want := range map[string]string{"virtual": `there is no help on "virtual"; raftlab help lists`, "clint": "did you mean client?"} {
-		if got := call(t, "help", topic); got.code != chaos.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
-			t.Errorf("raftlab help %s: exit code %d, want %d and %q: %s%.100s", topic, got.code, chaos.ExitUsage, want, got.stderr, got.stdout)
+		if got := call(t, "help", topic); got.code != verdict.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
+			t.Errorf("raftlab help %s: exit code %d, want %d and %q: %s%.100s", topic, got.code, verdict.ExitUsage, want, got.stderr, got.stdout)
 		}
 	}
 }

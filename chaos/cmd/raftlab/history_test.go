@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/linearizability/judge"
 )
@@ -26,8 +27,8 @@ func TestCheckPrintsItsVerdictForPrograms(t *testing.T) {
 	}
 	got := invoke(t, nil, "check", "--json", path)
 	var r judge.Result
-	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil || got.code != chaos.ExitFail {
-		t.Fatalf("exit code %d, want %d and JSON (error %v):\n%s%s", got.code, chaos.ExitFail, err, got.stdout, got.stderr)
+	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil || got.code != verdict.ExitFail {
+		t.Fatalf("exit code %d, want %d and JSON (error %v):\n%s%s", got.code, verdict.ExitFail, err, got.stdout, got.stderr)
 	}
 	if r.Verdict != chaos.Fail || r.Model != "registers" || r.Counts.Operations != 2 || r.Violation == nil || len(r.Violation.Operations) != 1 || r.Violation.Operations[0].Line != 3 {
 		t.Errorf("the result is %+v, want FAIL with the read in line 3", r)
@@ -36,14 +37,14 @@ func TestCheckPrintsItsVerdictForPrograms(t *testing.T) {
 		code int
 		says string
 	}{
-		"check --initial 2 " + path:      {chaos.ExitFail, "although write 1 (line 1) was acknowledged"},
-		"check --memory much " + path:    {chaos.ExitUsage, "is not a size such as 4GiB"},
-		"check --memory 4 " + path:       {chaos.ExitUsage, "give it with its unit, such as 4GiB"},
-		"check --model lists " + path:    {chaos.ExitUsage, "the function write of the history does not fit the model lists"},
-		"check missing.edn":              {chaos.ExitUsage, "missing.edn does not exist"},
-		"report missing.edn":             {chaos.ExitUsage, "no run in missing.edn: it does not exist"},
-		"check --model triangle " + path: {chaos.ExitUsage, `the model "triangle" is not known`},
-		"report " + path:                 {chaos.ExitPass, path + ".html"},
+		"check --initial 2 " + path:      {verdict.ExitFail, "although write 1 (line 1) was acknowledged"},
+		"check --memory much " + path:    {verdict.ExitUsage, "is not a size such as 4GiB"},
+		"check --memory 4 " + path:       {verdict.ExitUsage, "give it with its unit, such as 4GiB"},
+		"check --model lists " + path:    {verdict.ExitUsage, "the function write of the history does not fit the model lists"},
+		"check missing.edn":              {verdict.ExitUsage, "missing.edn does not exist"},
+		"report missing.edn":             {verdict.ExitUsage, "no run in missing.edn: it does not exist"},
+		"check --model triangle " + path: {verdict.ExitUsage, `the model "triangle" is not known`},
+		"report " + path:                 {verdict.ExitPass, path + ".html"},
 	} {
 		if got := invoke(t, nil, strings.Fields(args)...); got.code != want.code || !strings.Contains(got.stdout+got.stderr, want.says) {
 			t.Errorf("raftlab %s: exit code %d, want %d and %q:\n%s%s", args, got.code, want.code, want.says, got.stdout, got.stderr)
@@ -66,16 +67,16 @@ func TestADrawingReplacesOnlyPages(t *testing.T) {
 	}
 	for _, path := range []string{history, notes} {
 		got := invoke(t, nil, "report", history, "--out", path)
-		if left, err := os.ReadFile(path); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, path+" exists and is not a web page") || string(left) != text {
-			t.Errorf("--out %s: exit code %d, want %d and the unchanged file (error %v):\n%s%.80s", path, got.code, chaos.ExitUsage, err, got.stderr, left)
+		if left, err := os.ReadFile(path); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, path+" exists and is not a web page") || string(left) != text {
+			t.Errorf("--out %s: exit code %d, want %d and the unchanged file (error %v):\n%s%.80s", path, got.code, verdict.ExitUsage, err, got.stderr, left)
 		}
 	}
 	for range 2 { // the second drawing replaces the first
-		if got := invoke(t, nil, "report", history, "--out", page); got.code != chaos.ExitPass || got.stdout != page+"\n" {
+		if got := invoke(t, nil, "report", history, "--out", page); got.code != verdict.ExitPass || got.stdout != page+"\n" {
 			t.Errorf("exit code %d and the output %q, want 0 and %s: %s", got.code, got.stdout, page, got.stderr)
 		}
 	}
-	if got := invoke(t, nil, "report", dir+"/."); got.code != chaos.ExitPass || got.stdout != dir+".html\n" {
+	if got := invoke(t, nil, "report", dir+"/."); got.code != verdict.ExitPass || got.stdout != dir+".html\n" {
 		t.Errorf("report .: exit code %d and the output %q, want %s.html: %s", got.code, got.stdout, dir, got.stderr)
 	}
 }
@@ -93,11 +94,11 @@ func TestAHistoryCanComeFromAPipe(t *testing.T) {
 		code        int
 		says        string
 	}{
-		{"check -", string(foreign), chaos.ExitPass, "2 operations on 1 key"},
-		{"check -", string(own), chaos.ExitFail, "log order"},
-		{"check -", "hello", chaos.ExitUsage, "standard input: it has no operation"},
-		{"export --edn -", string(foreign), chaos.ExitPass, "{:index 1, :process 0, :type :ok, :f :write, :value 1}"},
-		{"report -", string(foreign), chaos.ExitUsage, "--out FILE"},
+		{"check -", string(foreign), verdict.ExitPass, "2 operations on 1 key"},
+		{"check -", string(own), verdict.ExitFail, "log order"},
+		{"check -", "hello", verdict.ExitUsage, "standard input: it has no operation"},
+		{"export --edn -", string(foreign), verdict.ExitPass, "{:index 1, :process 0, :type :ok, :f :write, :value 1}"},
+		{"report -", string(foreign), verdict.ExitUsage, "--out FILE"},
 	} {
 		cmd := exec.CommandContext(t.Context(), lab, strings.Fields(c.args)...)
 		cmd.Stdin = strings.NewReader(c.input)

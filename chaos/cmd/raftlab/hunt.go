@@ -240,7 +240,7 @@ func (h *huntOptions) do(stdout io.Writer, p *launch.Plan) error {
 		hunted, err = h.here(ctx, stdout, p)
 	}
 	if hunted.Verdict == "" && ctx.Err() != nil {
-		return exit{chaos.ExitInterrupted, errors.New("interrupted before the first result")}
+		return exit{verdict.ExitInterrupted, errors.New("interrupted before the first result")}
 	} else if hunted.Verdict == "" {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/launch"
@@ -81,8 +80,8 @@ func inChild(ctx context.Context, r launch.Request, run childRunner) (verdict.Re
 	if err := readJSON(filepath.Join(r.Out, refusalFile), &refused); err != nil {
 		return verdict.Result{}, fmt.Errorf("the run ended without a verdict (%v): %s", ended, last)
 	}
-	if refused.ExitCode != chaos.ExitUsage {
-		refused.ExitCode = chaos.ExitEnvironment
+	if refused.ExitCode != verdict.ExitUsage {
+		refused.ExitCode = verdict.ExitEnvironment
 	}
 	return verdict.Result{}, exit{refused.ExitCode, errors.New(refused.Error)}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -65,7 +65,7 @@ func TestAHuntRefusesAnArgumentThatIsNotOneFolder(t *testing.T) {
 		". -f compose.yaml": `the folder "." and --compose both say what to test`,
 	} {
 		got := typed("hunt --dry-run " + args)
-		if got.code != chaos.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
+		if got.code != verdict.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, want) {
 			t.Errorf("hunt %s: got %+v, want the exit code 64 and %q", args, got, want)
 		}
 	}
@@ -89,7 +89,7 @@ func TestAHuntOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
 			got := typed(hunt + c.flags)
 			first, _, _ := strings.Cut(got.stdout, "\n")
 			warned := strings.HasPrefix(first, "# This hunt tests raftd")
-			if got.code != chaos.ExitPass || warned != (c.other != "") || !strings.HasSuffix(first, c.other) {
+			if got.code != verdict.ExitPass || warned != (c.other != "") || !strings.HasSuffix(first, c.other) {
 				t.Errorf("exit code %d, and the first line %q; want the other command %q: %s", got.code, first, c.other, got.stderr)
 			}
 		})
@@ -102,7 +102,7 @@ func TestTheErrorForAFolderNamesItsComposeFilesWithOtherNames(t *testing.T) {
 		"hunt .": "-f FILE", "hunt --system .": "-f FILE", "run --system .:variant": "-f FILE", "init": "-f FILE",
 	} {
 		got := typed(line)
-		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "it has docker-compose.local.yml, stack.yaml;") || !strings.Contains(got.stderr, advice) {
+		if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "it has docker-compose.local.yml, stack.yaml;") || !strings.Contains(got.stderr, advice) {
 			t.Errorf("%s: got %+v, want both files and %q", line, got, advice)
 		}
 	}
@@ -120,7 +120,7 @@ func TestBackendAutoRunsAComposeProjectInContainersAndCanBeRepeated(t *testing.T
 		_, command, _ := strings.Cut(got.stdout, " run no-faults")
 		command, _, _ = strings.Cut(command, "\n")
 		again := typed("run no-faults --dry-run" + command)
-		if got.code != chaos.ExitPass || again != got || !strings.HasSuffix(command, c.repeated) {
+		if got.code != verdict.ExitPass || again != got || !strings.HasSuffix(command, c.repeated) {
 			t.Errorf("%s with the fields %q: got %+v, and from its command %+v", c.flags, c.fields, got, again)
 		}
 	}
@@ -133,7 +133,7 @@ func TestARunOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
 		"--backend process": true, "--backend process --system raftd": false, "--system .": false, "-f compose.yaml": false,
 	} {
 		got := typed("run no-faults --dry-run " + flags)
-		if got.code != chaos.ExitPass || strings.HasPrefix(got.stdout, line) != warns {
+		if got.code != verdict.ExitPass || strings.HasPrefix(got.stdout, line) != warns {
 			t.Errorf("%s: got %+v, want the warning: %t", flags, got, warns)
 		}
 	}
@@ -155,7 +155,7 @@ func TestAnErrorNamesTheFieldOnlyIfTheValueComesFromIt(t *testing.T) {
 		dir, _ := os.Getwd() // a mistake shows as a path that does not match
 		message := strings.ReplaceAll(got.stderr, dir+"/", "")
 		namesField := strings.Contains(message, "comes from the field")
-		if got.code != chaos.ExitUsage || namesField != (want != "") || !strings.Contains(message, want) {
+		if got.code != verdict.ExitUsage || namesField != (want != "") || !strings.Contains(message, want) {
 			t.Errorf("%s: got %+v, want the exit code 64 and %q", line, got, want)
 		}
 	}
@@ -167,7 +167,7 @@ func TestEachWrongBackendOfAnApplicationGetsTheSameAdvice(t *testing.T) {
 	for _, command := range []string{"run --system .", "run -f compose.yaml", "hunt ."} {
 		for _, backend := range []string{"docker", "process", "kubernetes", "compose", "podman"} {
 			got := typed(command + " --dry-run --backend " + backend)
-			if got.code != chaos.ExitUsage || !strings.HasSuffix(got.stderr, advice) {
+			if got.code != verdict.ExitUsage || !strings.HasSuffix(got.stderr, advice) {
 				t.Errorf("%s --backend %s: got %+v, want %q", command, backend, got, advice)
 			}
 		}
@@ -216,7 +216,7 @@ func TestAFolderDoesNotHideTheScenarioWithItsName(t *testing.T) {
 func TestTheCommandLineCanTakeBackAPromiseOfTheProject(t *testing.T) {
 	enterFiles(t, map[string]string{"compose.yaml": twoServices + "\nx-raftlab: {promised: bad-disks}"})
 
-	for flags, want := range map[string]int{"": chaos.ExitUsage, "--promised none": chaos.ExitPass} {
+	for flags, want := range map[string]int{"": verdict.ExitUsage, "--promised none": verdict.ExitPass} {
 		ran := typed("run . no-faults --dry-run --not-promised bad-disks " + flags)
 		if ran.code != want {
 			t.Errorf("with %q, the exit code is %d, not %d: %s", flags, ran.code, want, ran.stderr)

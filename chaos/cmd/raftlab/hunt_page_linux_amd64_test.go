@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/report"
@@ -24,7 +23,7 @@ func TestAFindingEndsWithItsFirstViolationAndHasTheWordsOfItsReport(t *testing.T
 	code := run(append(strings.Fields(words), "--nodes", "3", "--parallel", "1", "--count", "5", "--out", out), &said, &said)
 	var s summary.Summary
 	err := readJSON(filepath.Join(out, "latest-hunt", summary.DataFile), &s)
-	if err != nil || code != chaos.ExitFail || s.CPU.Search == 0 || s.CPU.Examining == 0 || s.Shrinks.Finished == 0 {
+	if err != nil || code != verdict.ExitFail || s.CPU.Search == 0 || s.CPU.Examining == 0 || s.Shrinks.Finished == 0 {
 		t.Fatalf("want FAIL, CPU times and a finished shrink; got %d, %+v, %+v (%v):\n%s", code, s.CPU, s.Shrinks, err, &said)
 	}
 	f := slices.MinFunc(s.Findings, func(a, b *summary.Finding) int { return a.Number - b.Number })

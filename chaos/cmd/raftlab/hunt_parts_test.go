@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/internal/programfile"
 )
@@ -32,7 +32,7 @@ func huntInPods(t *testing.T, job, pods string, findings []*summary.Finding, fla
 
 func TestAHuntSaysThatTheRunsOfALostPodAreNotCounted(t *testing.T) {
 	code, said := huntInPods(t, "echo 'Complete: done'", `printf '0 pod a\n1 pod b\n1 pod c\n0 %s\n1 %s\n' $(cat part) $(cat part)`, nil)
-	if code != chaos.ExitPass || !strings.Contains(said, "no finding in 6 runs") || !strings.Contains(said, "not counted: the runs and any findings of 1 lost pod") {
+	if code != verdict.ExitPass || !strings.Contains(said, "no finding in 6 runs") || !strings.Contains(said, "not counted: the runs and any findings of 1 lost pod") {
 		t.Errorf("exit code %d: %s", code, said)
 	}
 }
@@ -41,14 +41,14 @@ func TestAHuntUntilFailWaitsForNoOtherPodAfterAFinding(t *testing.T) {
 	// The Job ends only at the second query, and only then has part 1 a result.
 	code, said := huntInPods(t, "[ ! -e asked ] || { echo 'Complete: done'; touch ended; }; touch asked", `echo "0 $(cat part)"; [ ! -e ended ] || echo "1 $(cat part)"`,
 		[]*summary.Finding{{Repeated: 1, Tries: 1}}, "--until-fail")
-	if code != chaos.ExitFail || !strings.Contains(said, "not counted: 1 part without a result") {
+	if code != verdict.ExitFail || !strings.Contains(said, "not counted: 1 part without a result") {
 		t.Errorf("exit code %d: %s", code, said)
 	}
 }
 
 func TestAHuntWhosePodsFailPrintsTheirError(t *testing.T) {
 	code, said := huntInPods(t, "echo 'Failed: Job has failed indexes'", `case "$*" in *Failed*) printf 'progress\nraftlab: no such program\n';; esac`, nil)
-	if code != chaos.ExitEnvironment || !strings.Contains(said, "a pod has failed: no such program") {
+	if code != verdict.ExitEnvironment || !strings.Contains(said, "a pod has failed: no such program") {
 		t.Errorf("exit code %d: %s", code, said)
 	}
 }

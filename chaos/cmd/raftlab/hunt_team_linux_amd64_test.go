@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -41,7 +41,7 @@ func TestATeamAcceptsAFindingMeetsANewOneAndMendsBoth(t *testing.T) {
 		}
 	}
 
-	expect("dead-connection", hunt, chaos.ExitFail, "worker does not work again after kill at store")
+	expect("dead-connection", hunt, verdict.ExitFail, "worker does not work again after kill at store")
 	for _, name := range []string{"known.yml", "findings"} {
 		if err := os.Rename(filepath.Join(out, "latest-hunt", name), filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
@@ -49,11 +49,11 @@ func TestATeamAcceptsAFindingMeetsANewOneAndMendsBoth(t *testing.T) {
 	}
 	appendToSection(t, dir, "known: known.yml")
 
-	expect("dead-connection", hunt, chaos.ExitPass, "no new finding, 2 known")
-	expect("dead-connection", regression, chaos.ExitFail, "worker-works-again")
-	expect("dead-connection,ships-twice", hunt, chaos.ExitFail, "1 new finding, 2 known")
-	expect("", hunt, chaos.ExitPass, `"worker works again" no longer occurs`)
-	expect("", regression, chaos.ExitPass, "worker-works-again")
+	expect("dead-connection", hunt, verdict.ExitPass, "no new finding, 2 known")
+	expect("dead-connection", regression, verdict.ExitFail, "worker-works-again")
+	expect("dead-connection,ships-twice", hunt, verdict.ExitFail, "1 new finding, 2 known")
+	expect("", hunt, verdict.ExitPass, `"worker works again" no longer occurs`)
+	expect("", regression, verdict.ExitPass, "worker-works-again")
 }
 
 func TestAReportOfShardsExitsLikeAHunt(t *testing.T) {
@@ -62,7 +62,7 @@ func TestAReportOfShardsExitsLikeAHunt(t *testing.T) {
 
 	dir := exampleProject(t, "", false)
 	report := []string{"report", "--out", filepath.Join(dir, "merged")}
-	for i, want := range []int{chaos.ExitUnknown, chaos.ExitPass} {
+	for i, want := range []int{verdict.ExitUnknown, verdict.ExitPass} {
 		out := t.TempDir()
 		shard := invoke(t, nil, append([]string{"hunt", dir, "--faults", "kill", "--shard", fmt.Sprint(i+1, "/2"), "--out", out}, inVirtualTime...)...)
 
@@ -80,7 +80,7 @@ func TestASetupThatFailsEndsTheRunWithItsOutput(t *testing.T) {
 	dir := exampleProject(t, "", true)
 	appendToSection(t, dir, "setup: {store: [/orders, ask, ping], api: [/orders, nonsense]}")
 	got := invoke(t, nil, append([]string{"run", "--system", dir, "--out", t.TempDir()}, inVirtualTime...)...)
-	if got.code != chaos.ExitEnvironment || !regexp.MustCompile("the setup in api fails with .*usage").MatchString(got.stderr) {
+	if got.code != verdict.ExitEnvironment || !regexp.MustCompile("the setup in api fails with .*usage").MatchString(got.stderr) {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }

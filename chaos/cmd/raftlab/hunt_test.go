@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/internal/programfile"
 )
@@ -41,7 +41,7 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--faults pause --dry-run --out /dev/null/runs": "/dev/null is not a directory",
 	} {
 		ran := call(t, append([]string{"hunt", "--backend", "process"}, strings.Fields(args)...)...)
-		if _, err := os.Stat("runs"); ran.code != chaos.ExitUsage || !strings.Contains(ran.stderr, want) || strings.Count(ran.stderr, "\n") != 1 || err == nil {
+		if _, err := os.Stat("runs"); ran.code != verdict.ExitUsage || !strings.Contains(ran.stderr, want) || strings.Count(ran.stderr, "\n") != 1 || err == nil {
 			t.Errorf("hunt %s: exit code %d and %q, want 64 and %q, and no directory", args, ran.code, ran.stderr, want)
 		}
 	}
@@ -53,7 +53,7 @@ func TestTheDryRunOfAHuntPrintsAScheduleThatRunAccepts(t *testing.T) {
 		t.Fatalf("%v: %s%s", err, ran.stdout, ran.stderr)
 	}
 	file, _ := filepath.Abs("drawn.txt")
-	if again := call(t, "run", "--backend", "process", "--schedule", file, "--dry-run"); again.code != chaos.ExitPass {
+	if again := call(t, "run", "--backend", "process", "--schedule", file, "--dry-run"); again.code != verdict.ExitPass {
 		t.Errorf("%s\n%s", again.stderr, ran.stdout)
 	}
 }
@@ -169,12 +169,12 @@ func TestAHuntInPodsAddsUpItsPartsAndRepeatsALostOne(t *testing.T) {
 	dir := t.TempDir()
 	flags := []string{"hunt", "--backend", "process", "--nodes", "3", "--workload", "registers", "--rate", "50", "--faults", "pause follower", "--seed", "1"}
 	part := invoke(t, nil, append(flags, "--part", "0", "--count", "1", "--until", "4000000000", "--result", filepath.Join(dir, "part"))...)
-	if err := programfile.Write(filepath.Join(dir, "kubectl"), losesAHunt); err != nil || part.code != chaos.ExitPass {
+	if err := programfile.Write(filepath.Join(dir, "kubectl"), losesAHunt); err != nil || part.code != verdict.ExitPass {
 		t.Fatalf("%v: %s", err, part.stderr)
 	}
 	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, append(flags, "--kubernetes", "image", "--parallel", "2", "--out", dir)...)
 	page, err := os.ReadFile(filepath.Join(dir, "latest-hunt", "summary.md"))
-	if err != nil || ran.code != chaos.ExitPass || !strings.Contains(string(page), "no finding in 4 runs") || strings.Count(ran.stdout, "started job") != 2 {
+	if err != nil || ran.code != verdict.ExitPass || !strings.Contains(string(page), "no finding in 4 runs") || strings.Count(ran.stdout, "started job") != 2 {
 		t.Errorf("%v: exit code %d, want two Jobs, and twice the two runs of a part:\n%s%s\n%s", err, ran.code, ran.stdout, ran.stderr, part.stderr)
 	}
 }

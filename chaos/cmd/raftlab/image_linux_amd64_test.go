@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
@@ -92,10 +91,10 @@ func TestAnImageKeepsInAPowerCutWhatItHasSyncedAndItsSeedRepeats(t *testing.T) {
 		}
 		return result.Fingerprint
 	}
-	first := expect(chaos.ExitPass, "1 invariant held")
-	again := expect(chaos.ExitPass, "1 invariant held")
+	first := expect(verdict.ExitPass, "1 invariant held")
+	again := expect(verdict.ExitPass, "1 invariant held")
 	if first == "" || first != again {
 		t.Errorf("seed 1 has the fingerprints %q and %q", first, again)
 	}
-	expect(chaos.ExitFail, "the entry is lost", "--ignore-fsync", "--converge-within", "5s")
+	expect(verdict.ExitFail, "the entry is lost", "--ignore-fsync", "--converge-within", "5s")
 }

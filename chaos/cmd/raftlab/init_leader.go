@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
 	"raftlab/chaos/internal/observe/inferred"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
 	"raftlab/internal/harness/control"
@@ -72,7 +73,7 @@ func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.
 		err = i.requireLine(result.Dir, failover.Node)
 	}
 	if err != nil {
-		return exit{chaos.ExitUnknown, fmt.Errorf("the pattern '%s' has shown no failover: %w; see %s/nodes/*/log, and write the line "+
+		return exit{verdict.ExitUnknown, fmt.Errorf("the pattern '%s' has shown no failover: %w; see %s/nodes/*/log, and write the line "+
 			"of a new leader into the field leader-log, or %s", i.pattern, err, result.Dir, inferred.Off)}
 	}
 	fmt.Fprintf(stdout, "        it does: %s took over, and writes succeeded again after %v\n", failover.Node, humanize.Duration(failover.Took))
@@ -110,7 +111,7 @@ func isolateLeader(ctx context.Context, flags *launch.Flags) (p *launch.Plan, re
 
 	result, err = execute(ctx, io.Discard, p)
 	if err == nil && len(result.Faults) == 0 {
-		err = exit{chaos.ExitUnknown, fmt.Errorf("the run %s ended before the partition: %s", result.Dir, result.Reason)}
+		err = exit{verdict.ExitUnknown, fmt.Errorf("the run %s ended before the partition: %s", result.Dir, result.Reason)}
 	}
 	return p, result, errors.Join(err, context.Cause(ctx))
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/systems/program"
 	"raftlab/linearizability"
 )
@@ -33,7 +33,7 @@ func TestInitTakesTheGoPackageFromTheDockerfile(t *testing.T) {
 		text, _ := os.ReadFile("compose.yaml")
 		_, rest, _ := strings.Cut(string(text), "\n  go: ")
 		pkg, _, _ := strings.Cut(rest, "\n")
-		if got.code != chaos.ExitPass || pkg != want {
+		if got.code != verdict.ExitPass || pkg != want {
 			t.Errorf("%s\ninit wrote the package %q, want %q: %+v", steps, pkg, want, got)
 		}
 	}
@@ -46,7 +46,7 @@ func TestWithoutAComposeFileInitShowsAnExampleAndTheFilesOfSubfolders(t *testing
 	})
 	got := typed("init")
 	for _, want := range []string{exampleCluster, "raftlab init -f deploy/three.yml\n", "raftlab init -f ops/docker/compose.yaml\n"} {
-		if got.code != chaos.ExitUsage || !strings.Contains(got.stdout, want) || strings.Count(got.stdout, " -f ") != 2 {
+		if got.code != verdict.ExitUsage || !strings.Contains(got.stdout, want) || strings.Count(got.stdout, " -f ") != 2 {
 			t.Errorf("got %+v, want two files, and %q", got, want)
 		}
 	}
@@ -61,7 +61,7 @@ func TestATestOfEqualNodesAsAnApplicationPointsToInit(t *testing.T) {
 		enterFiles(t, map[string]string{"compose.yaml": project, "Dockerfile": "FROM scratch"})
 		for _, line := range []string{"hunt .", "hunt -f compose.yaml", "run no-faults --system ."} {
 			got := typed(line + " --dry-run")
-			if got.code != chaos.ExitPass || strings.Contains(got.stdout, "first run: raftlab init .") != points {
+			if got.code != verdict.ExitPass || strings.Contains(got.stdout, "first run: raftlab init .") != points {
 				t.Errorf("%s in\n%s\ngot %+v, want a pointer to init: %t", line, project, got, points)
 			}
 		}
@@ -98,7 +98,7 @@ func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testi
 		code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
 
 		file, _ := os.ReadFile("docker-compose.yml")
-		if code != chaos.ExitPass || !strings.Contains(string(file), "\n  go: ./cmd/kv\n") || strings.Contains(said.String(), "refuse") {
+		if code != verdict.ExitPass || !strings.Contains(string(file), "\n  go: ./cmd/kv\n") || strings.Contains(said.String(), "refuse") {
 			t.Fatalf("got the exit code %d and the file\n%s\n%s", code, file, &said)
 		}
 		client, _ := os.ReadFile("raftlab-client.go")
@@ -115,14 +115,14 @@ func TestCommandsGetAFileOfTheirOwnBesideAnotherComposeFile(t *testing.T) {
 		enterFiles(t, map[string]string{"go.mod": "module kv\n", "main.go": "package main\n", "compose.yaml": twoServices})
 		got := typed("init --command ." + flags)
 		written, _ := os.ReadFile(name)
-		if got.code != chaos.ExitPass || !strings.Contains(string(written), "x-raftlab") || !strings.Contains(got.stdout, "init ./"+name) {
+		if got.code != verdict.ExitPass || !strings.Contains(string(written), "x-raftlab") || !strings.Contains(got.stdout, "init ./"+name) {
 			t.Errorf("got %+v, and in %s:\n%s", got, name, written)
 		}
 
 		for _, again := range []string{flags, " -f compose.yaml"} {
 			got = typed("init --command ." + again)
 			kept, _ := os.ReadFile("compose.yaml")
-			if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "would replace") || string(kept) != twoServices {
+			if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "would replace") || string(kept) != twoServices {
 				t.Errorf("with %q again, got %+v, and in compose.yaml:\n%s", again, got, kept)
 			}
 		}
@@ -143,7 +143,7 @@ func TestAWrongCommandOrProtocolNamesItsCauseAndWritesNothing(t *testing.T) {
 	} {
 		got := typed("init --write-only " + flags)
 		files, _ := os.ReadDir(".")
-		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) || len(files) != 2 {
+		if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, want) || len(files) != 2 {
 			t.Fatalf("%s: got %+v and the files %v, want %q", flags, got, files, want)
 		}
 	}
@@ -168,7 +168,7 @@ func TestInitKeepsAnEditedDockerfile(t *testing.T) {
 	code := run([]string{"init", "--command", "./cmd/kv -port 81", "--command", "./cmd/kv -port 82 -join :81"}, &said, &said)
 
 	file, _ := os.ReadFile("raftlab.Dockerfile")
-	if code == chaos.ExitPass || string(file) != edited || !strings.Contains(said.String(), "would replace your") {
+	if code == verdict.ExitPass || string(file) != edited || !strings.Contains(said.String(), "would replace your") {
 		t.Errorf("got the exit code %d and the file\n%s\n%s", code, file, &said)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/systems/raftkv"
@@ -45,7 +45,7 @@ func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
 	before, _ := os.ReadFile(file)
 	got := invoke(t, nil, "init", dir, "--write-only")
 	first, err := os.ReadFile(file)
-	if got.code != chaos.ExitPass || err != nil || !strings.HasPrefix(string(first), string(before)) || !strings.Contains(string(first), "\n  nodes: db1,db2,db3\n") {
+	if got.code != verdict.ExitPass || err != nil || !strings.HasPrefix(string(first), string(before)) || !strings.Contains(string(first), "\n  nodes: db1,db2,db3\n") {
 		t.Fatalf("exit code %d (error %v), want the old text and the section x-raftlab in\n%s\n%s%s", got.code, err, first, got.stdout, got.stderr)
 	}
 	client := filepath.Join(dir, "raftlab-client.py")
@@ -55,14 +55,14 @@ func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
 	got = invoke(t, nil, "init", dir, "--write-only")
 	second, _ := os.ReadFile(file)
 	program, _ := os.ReadFile(client)
-	if got.code != chaos.ExitPass || string(second) != string(first) || !strings.Contains(string(program), "changed by the user") {
+	if got.code != verdict.ExitPass || string(second) != string(first) || !strings.Contains(string(program), "changed by the user") {
 		t.Errorf("the second call changed a file (exit code %d): %s%s", got.code, got.stdout, got.stderr)
 	}
-	if got = invoke(t, nil, "init", dir, "--write-only", "--language", "pyhton"); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "use python, go or sh") {
-		t.Errorf("exit code %d, want %d for a wrong language also in a prepared folder: %s", got.code, chaos.ExitUsage, got.stderr)
+	if got = invoke(t, nil, "init", dir, "--write-only", "--language", "pyhton"); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "use python, go or sh") {
+		t.Errorf("exit code %d, want %d for a wrong language also in a prepared folder: %s", got.code, verdict.ExitUsage, got.stderr)
 	}
 	got = invoke(t, nil, "run", "no-faults", "--system", dir, "--seed", "1", "--dry-run")
-	if got.code != chaos.ExitPass || !strings.Contains(got.stdout, "\nend 15s\n") {
+	if got.code != verdict.ExitPass || !strings.Contains(got.stdout, "\nend 15s\n") {
 		t.Errorf("exit code %d, want a schedule without faults:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }
@@ -78,7 +78,7 @@ func TestInitWritesAClientInGoBesideAPackageOfTheUser(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := invoke(t, nil, "init", dir, "--write-only", "--language", "go"); got.code != chaos.ExitPass {
+	if got := invoke(t, nil, "init", dir, "--write-only", "--language", "go"); got.code != verdict.ExitPass {
 		t.Fatalf("exit code %d: %s%s", got.code, got.stdout, got.stderr)
 	}
 	build := exec.Command("go", "build", ".")
@@ -86,7 +86,7 @@ func TestInitWritesAClientInGoBesideAPackageOfTheUser(t *testing.T) {
 	if said, err := build.CombinedOutput(); err != nil {
 		t.Errorf("the package of the user no longer compiles: %v: %s", err, said)
 	}
-	if got := invoke(t, nil, "run", "no-faults", "--system", dir, "--dry-run"); got.code != chaos.ExitPass {
+	if got := invoke(t, nil, "run", "no-faults", "--system", dir, "--dry-run"); got.code != verdict.ExitPass {
 		t.Errorf("exit code %d, want a client that compiles: %s", got.code, got.stderr)
 	}
 }
@@ -94,8 +94,8 @@ func TestInitWritesAClientInGoBesideAPackageOfTheUser(t *testing.T) {
 func TestInitSaysWhyItCannotPrepareAFolder(t *testing.T) {
 	empty := t.TempDir()
 	for dir, name := range map[string]string{empty: empty, "nats": "./nats"} { // nats is also a system of the gallery
-		if got := invoke(t, nil, "init", dir); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, name+" has no compose file") {
-			t.Errorf("exit code %d, want %d and an error that names the folder %s: %s", got.code, chaos.ExitUsage, name, got.stderr)
+		if got := invoke(t, nil, "init", dir); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, name+" has no compose file") {
+			t.Errorf("exit code %d, want %d and an error that names the folder %s: %s", got.code, verdict.ExitUsage, name, got.stderr)
 		}
 	}
 }
@@ -126,8 +126,8 @@ func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := invoke(t, nil, "run", "no-faults", "--dry-run", "--system", dir, "--nodes", "db1,db7")
-	if want := `raftlab: --nodes: service "db7" is not in the compose project; did you mean db1`; got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) {
-		t.Errorf("exit code %d, want %d and %q: %s", got.code, chaos.ExitUsage, want, got.stderr)
+	if want := `raftlab: --nodes: service "db7" is not in the compose project; did you mean db1`; got.code != verdict.ExitUsage || !strings.Contains(got.stderr, want) {
+		t.Errorf("exit code %d, want %d and %q: %s", got.code, verdict.ExitUsage, want, got.stderr)
 	}
 	t.Chdir(t.TempDir())
 	if err := os.Mkdir("empty", 0o700); err != nil {
@@ -180,7 +180,7 @@ func TestInitPrintsTheSectionThatItCannotAdd(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := invoke(t, nil, "init", dir, "--write-only"); got.code == chaos.ExitPass || !strings.Contains(got.stdout, want) || !strings.Contains(got.stderr, "add it yourself") {
+		if got := invoke(t, nil, "init", dir, "--write-only"); got.code == verdict.ExitPass || !strings.Contains(got.stdout, want) || !strings.Contains(got.stderr, "add it yourself") {
 			t.Errorf("for %q, exit code %d; want an error, and the text %q in\n%s%s", text, got.code, want, got.stdout, got.stderr)
 		}
 	}
@@ -204,7 +204,7 @@ func TestInitLeadsToAVerdictWithFaults(t *testing.T) {
 		t.Errorf("want the nodes and ports of the running project in\n%s\n%s%s", text, got.stdout, got.stderr)
 	}
 	next := regexp.MustCompile(`\nnext    raftlab (run .*)\n`).FindStringSubmatch(got.stdout)
-	if got.code != chaos.ExitPass || next == nil || !strings.Contains(got.stdout, "no faults yet") {
+	if got.code != verdict.ExitPass || next == nil || !strings.Contains(got.stdout, "no faults yet") {
 		t.Fatalf("exit code %d, want a PASS that says that no fault was injected, and the next command:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 	got = invoke(t, nil, strings.Fields(next[1])...)

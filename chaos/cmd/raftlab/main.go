@@ -21,10 +21,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos"
 	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 	"raftlab/internal/containers"
 	"raftlab/internal/harness/control"
 )
@@ -37,7 +37,7 @@ func main() {
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// exit is an error that sets the exit code of raftlab. For all other errors, the exit code is chaos.ExitEnvironment.
+// exit is an error that sets the exit code of raftlab. For all other errors, the exit code is verdict.ExitEnvironment.
 type exit struct {
 	code int
 	err  error // nil if the exit code needs no message
@@ -47,17 +47,17 @@ func (e exit) Error() string { return e.err.Error() }
 func (e exit) Unwrap() error { return e.err }
 
 func usage(format string, args ...any) error {
-	return exit{chaos.ExitUsage, fmt.Errorf(format, args...)}
+	return exit{verdict.ExitUsage, fmt.Errorf(format, args...)}
 }
 
 // exitFor returns the exit code for an error, and the error to print.
 func exitFor(err error) exit {
 	if err == nil {
-		return exit{code: chaos.ExitPass}
+		return exit{code: verdict.ExitPass}
 	}
-	e := exit{chaos.ExitEnvironment, err}
+	e := exit{verdict.ExitEnvironment, err}
 	if errors.Is(err, control.ErrOption) {
-		e.code = chaos.ExitUsage
+		e.code = verdict.ExitUsage
 	}
 	errors.As(err, &e)
 	return e

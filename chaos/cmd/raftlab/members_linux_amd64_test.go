@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -53,7 +53,7 @@ func TestAStoreThatChoosesItsOwnMembersPassesAndEachExcuseIsShown(t *testing.T) 
 			code, said, _ := runWithHabits(t, store, c.habit, c.faults, "--seed", "1", "--rate", "20", "--converge-within", "10s", "--autopilot")
 
 			warnsRightly := strings.Contains(said, c.warning) && strings.Contains(said, " warning ") == (c.warning != "")
-			if code != chaos.ExitPass || !warnsRightly {
+			if code != verdict.ExitPass || !warnsRightly {
 				t.Errorf("seed 1: got the exit code %d, want PASS and the warning %q: %s", code, c.warning, said)
 			}
 		})
@@ -66,8 +66,8 @@ func TestAStoreThatForgetsItsMembersFailsUnlessTheRemovedNodeMayHaveJoinedAgain(
 
 	const removed = "remove:b,serve:leader,load:all+every=10ms+at=0s+for=2s,"
 	for restarts, want := range map[string]int{
-		"kill:a+at=2s+for=200ms,kill:c+at=2s+for=200ms": chaos.ExitFail,
-		"kill:all+at=2s+for=200ms":                      chaos.ExitPass,
+		"kill:a+at=2s+for=200ms,kill:c+at=2s+for=200ms": verdict.ExitFail,
+		"kill:all+at=2s+for=200ms":                      verdict.ExitPass,
 	} {
 		code, said := runPlan(t, removed+restarts+",serve:all", "--system", store, "--node-args", "-snapshot-every 20", "--autopilot")
 		if code != want || !strings.Contains(said, "acknowledged the command remove") {

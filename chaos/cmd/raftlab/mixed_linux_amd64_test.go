@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos"
 	"raftlab/chaos/report"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 )
@@ -20,7 +20,7 @@ func TestClientsKeepWorkingWhileTheLeaderIsReplaced(t *testing.T) {
 		out := t.TempDir()
 		got := callInClone("run", scenario, "--backend", "virtual", "--seed", "1", "--out", out)
 		r, err := report.Read(filepath.Join(out, "latest"))
-		if got.code != chaos.ExitPass || err != nil {
+		if got.code != verdict.ExitPass || err != nil {
 			t.Fatalf("%s with the seed 1: %v\n%s%s", scenario, err, got.stdout, got.stderr)
 		}
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 )
 
 func TestASettingThatWouldHaveNoEffectIsRefused(t *testing.T) {
@@ -21,7 +21,7 @@ func TestASettingThatWouldHaveNoEffectIsRefused(t *testing.T) {
 		"init --protocol soap":                                  "is not known",
 		"init --command .":                                      "has the section x-raftlab already",
 	} {
-		if got := typed(line); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) {
+		if got := typed(line); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, want) {
 			t.Errorf("%s: got %+v, want %q", line, got, want)
 		}
 	}
@@ -29,7 +29,7 @@ func TestASettingThatWouldHaveNoEffectIsRefused(t *testing.T) {
 
 func TestTheLastValueOfAFlagWinsWithAWarning(t *testing.T) {
 	got := typed("run no-faults --dry-run --backend process --seed 1 --seed=2")
-	if got.code != chaos.ExitPass || !strings.Contains(got.stdout, "seed 2\n") || !strings.Contains(got.stderr, "warning: --seed is given twice") {
+	if got.code != verdict.ExitPass || !strings.Contains(got.stdout, "seed 2\n") || !strings.Contains(got.stderr, "warning: --seed is given twice") {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -38,7 +38,7 @@ func TestAScenarioToleratesNoOutageIfTheUserHasSetALimit(t *testing.T) {
 	for _, scenario := range []string{"bridge", "one-way"} {
 		for _, limit := range []string{"", "--terms-max 5", "--leader-within 3s", "--served-within 1m"} {
 			got := typed("run " + scenario + " --dry-run --backend process " + limit)
-			if got.code != chaos.ExitPass || strings.Contains(got.stdout, "\ntolerate ") != (limit == "") {
+			if got.code != verdict.ExitPass || strings.Contains(got.stdout, "\ntolerate ") != (limit == "") {
 				t.Errorf("%s %s: got %+v", scenario, limit, got)
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -50,8 +50,8 @@ func TestAChainOfLeadersNeedsNoStatus(t *testing.T) {
 	for source, logged := range map[string]string{"log lines": "leader in term", "which node takes writes": "round"} {
 		t.Run(source, func(t *testing.T) {
 			enterEditedExample(t, undeclaredStatus, noStatus, [3]string{"server/leader.go", `"leader in term`, `"` + logged})
-			wantSaid(t, "run deposed-leader --system .", chaos.ExitPass, "inferred from "+source)
-			wantSaid(t, "run deposed-leader --system . --node-env MISTAKE=local-read", chaos.ExitFail, "the seed repeats this run exactly")
+			wantSaid(t, "run deposed-leader --system .", verdict.ExitPass, "inferred from "+source)
+			wantSaid(t, "run deposed-leader --system . --node-env MISTAKE=local-read", verdict.ExitFail, "the seed repeats this run exactly")
 		})
 	}
 }
@@ -60,7 +60,7 @@ func TestLogsThatLieCauseNoFailure(t *testing.T) {
 	testenv.Long(t)
 	enterEditedExample(t, undeclaredStatus, noStatus, [3]string{"server/leader.go", `commit %d", n.term,`, `commit %d", 1000,`})
 	for _, faults := range []string{"deposed-leader", "kill-leader"} {
-		wantSaid(t, "run --system . --rate 10 "+faults, chaos.ExitUnknown, "inferred from log lines")
+		wantSaid(t, "run --system . --rate 10 "+faults, verdict.ExitUnknown, "inferred from log lines")
 	}
 }
 
@@ -69,29 +69,29 @@ func TestWritesShowTheLeadersThatTheLogsOmit(t *testing.T) {
 	onlyFirst := [3]string{"server/leader.go", `log.Printf("leader in`, `log.Printf(map[bool]string{true: "leader"}[n.commit == 0] + " in`}
 	enterEditedExample(t, undeclaredStatus, noStatus, onlyFirst, withField("rate: 20"))
 	for _, faults := range []string{"deposed-leader", "kill-leader"} {
-		wantSaid(t, "run --system . "+faults, chaos.ExitPass, "inferred from log lines")
+		wantSaid(t, "run --system . "+faults, verdict.ExitPass, "inferred from log lines")
 	}
-	wantSaid(t, "init", chaos.ExitUnknown, "took over without such a line")
+	wantSaid(t, "init", verdict.ExitUnknown, "took over without such a line")
 }
 
 func TestInitProposesAPatternThatHasShownAFailover(t *testing.T) {
 	testenv.Long(t)
 	enterEditedExample(t, undeclaredStatus, noStatus, withField("rate: 20"))
-	wantSaid(t, "init", chaos.ExitPass, "changed leader-log: ")
+	wantSaid(t, "init", verdict.ExitPass, "changed leader-log: ")
 	section, _ := os.ReadFile("docker-compose.yml")
 	executed, _ := os.ReadFile("runs/latest/executed.txt")
 	if !strings.Contains(string(section), "\n  election: ") || strings.Count(string(executed), "\nat ") != 1 {
 		t.Errorf("want the field election after one fault, got:\n%s\n%s", section, executed)
 	}
-	wantSaid(t, "run deposed-leader --system .", chaos.ExitPass, "inferred from log lines")
-	wantSaid(t, "run deposed-leader --system . --leader-log crowned", chaos.ExitUsage, "no node has logged such a line")
+	wantSaid(t, "run deposed-leader --system .", verdict.ExitPass, "inferred from log lines")
+	wantSaid(t, "run deposed-leader --system . --leader-log crowned", verdict.ExitUsage, "no node has logged such a line")
 }
 
 func TestAStatusFieldThatNeverComesEndsTheRun(t *testing.T) {
 	testenv.Long(t)
 	enterEditedExample(t, [3]string{"server/api.go", `"role":`, `"missing_fields": []string{"hash=hsh"}, "role":`})
 	for _, functions := range []string{"get,put", "get,put,status"} {
-		wantSaid(t, "run no-faults --system . --functions "+functions, chaos.ExitUsage, "looks for hash=hsh")
+		wantSaid(t, "run no-faults --system . --functions "+functions, verdict.ExitUsage, "looks for hash=hsh")
 	}
 }
 
@@ -99,12 +99,12 @@ func TestTheSeedRepeatsAFailedRunOfInit(t *testing.T) {
 	testenv.Long(t)
 	wrongReads := [3]string{"server/api.go", "value = found\n", "value = found\nif n.applied > 100 { value = `c0-1` }\n"}
 	enterEditedExample(t, wrongReads, withField("rate: 20"))
-	wantSaid(t, "init", chaos.ExitFail, "the seed repeats this run exactly")
+	wantSaid(t, "init", verdict.ExitFail, "the seed repeats this run exactly")
 }
 
 func TestTheVariablesOfTheNodesAddUp(t *testing.T) {
 	enterEditedExample(t, withField("node-env: A=1 B=1"))
-	wantSaid(t, "run no-faults --system . --dry-run --node-env B=2 --node-env C=3", chaos.ExitPass, "A=1 B=2 C=3")
+	wantSaid(t, "run no-faults --system . --dry-run --node-env B=2 --node-env C=3", verdict.ExitPass, "A=1 B=2 C=3")
 }
 
 func TestANodeThatMissedWritesIsBehindWithoutAStatus(t *testing.T) {
@@ -116,9 +116,9 @@ func TestANodeThatMissedWritesIsBehindWithoutAStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 		if isBehind {
-			wantSaid(t, "run --system . --schedule schedule.txt", chaos.ExitPass, "inferred from")
+			wantSaid(t, "run --system . --schedule schedule.txt", verdict.ExitPass, "inferred from")
 		} else {
-			wantSaid(t, "run --system . --schedule schedule.txt", chaos.ExitUnknown, "the state behind")
+			wantSaid(t, "run --system . --schedule schedule.txt", verdict.ExitUnknown, "the state behind")
 		}
 	}
 }
@@ -138,7 +138,7 @@ func TestNodesThatPanicUntilTheyCanJoinNeedADeclaration(t *testing.T) {
 	enterEditedExample(t, [3]string{"server/main.go", "n.servePeers()", joins})
 	for _, when := range []string{"before-it-listens", "later"} {
 		run := "run deposed-leader --system . --node-env JOINS=" + when
-		wantSaid(t, run, chaos.ExitFail, "no panic in any log")
-		wantSaid(t, run+" --exits cannot.join", chaos.ExitPass, "starts it again: panic: cannot join")
+		wantSaid(t, run, verdict.ExitFail, "no panic in any log")
+		wantSaid(t, run+" --exits cannot.join", verdict.ExitPass, "starts it again: panic: cannot join")
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -40,36 +40,36 @@ func requireEachFault(t *testing.T, old, changed string, want int, words string,
 }
 
 func TestARemovalThatIsAcknowledgedAndLostFails(t *testing.T) {
-	requireEachFault(t, "if add {", "if true {", chaos.ExitFail, "acknowledged the command remove",
+	requireEachFault(t, "if add {", "if true {", verdict.ExitFail, "acknowledged the command remove",
 		"chain all plan=remove:b,serve:all", "leave follower")
 }
 
 func TestAPromotionThatIsAcknowledgedAndLostFails(t *testing.T) {
-	requireEachFault(t, "if add {", "if add && isSettled() {", chaos.ExitFail, "acknowledged the command add",
+	requireEachFault(t, "if add {", "if add && isSettled() {", verdict.ExitFail, "acknowledged the command add",
 		"chain all plan=remove:b,serve:all", "leave follower")
 }
 
 func TestALeaderNeedNotRemoveItself(t *testing.T) {
-	requireEachFault(t, "&& len(members) > 0", "&& id != n.id", chaos.ExitPass, "", "chain all plan=remove:a,serve:all")
+	requireEachFault(t, "&& len(members) > 0", "&& id != n.id", verdict.ExitPass, "", "chain all plan=remove:a,serve:all")
 }
 
 func TestACautiousStoreGetsItsChangesOfTheMembers(t *testing.T) {
-	requireEachFault(t, "&& len(members) > 0", "&& isSettled()", chaos.ExitPass, "",
+	requireEachFault(t, "&& len(members) > 0", "&& isSettled()", verdict.ExitPass, "",
 		"chain all plan=remove:b,serve:all", "chain all plan=write+remove,write")
 }
 
 func TestAnExitAfterARemovalFailsWithTheLineThatDeclaresIt(t *testing.T) {
-	requireEachFault(t, "allowed :=", "if !add && id == n.id { exitSoon() }; allowed :=", chaos.ExitFail, "|^removal, code 0:'",
+	requireEachFault(t, "allowed :=", "if !add && id == n.id { exitSoon() }; allowed :=", verdict.ExitFail, "|^removal, code 0:'",
 		"chain all plan=remove:a,serve:all", "leave leader")
 }
 
 func TestANodeThatHangsAfterADiskErrorLeavesTheRunUnknown(t *testing.T) {
-	requireEachFault(t, "log.Fatal(err)", "log.Print(err); select {}", chaos.ExitUnknown, "^killed: did not show that it works",
+	requireEachFault(t, "log.Fatal(err)", "log.Print(err); select {}", verdict.ExitUnknown, "^killed: did not show that it works",
 		"disk-error follower", "chain all plan=cut:b,write:leader,fail:b@catch-up-1")
 }
 
 func TestRoundsFindADeletedKeyThatReturns(t *testing.T) {
 	const reset = "n.data, n.hash = map[string]string{}, 0"
-	requireEachFault(t, reset, "if n.data == nil { "+reset+" }", chaos.ExitFail, "",
+	requireEachFault(t, reset, "if n.data == nil { "+reset+" }", verdict.ExitFail, "",
 		"chain all plan=cut:b,write:leader,compact:leader,far-behind:b,lose:all,lead:b rounds=6")
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -50,7 +50,7 @@ func TestAnUpgradeWithoutAnOldBuildIsRefusedBeforeTheClusterStarts(t *testing.T)
 		"need a schedule with the fault upgrade": {"default", "--binary-old", lab},
 	} {
 		got := invoke(t, nil, append([]string{"run", "--backend", "process", "--out", out}, args...)...)
-		if got.code != chaos.ExitUsage && got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, name) || strings.Count(got.stderr, "\n") != 1 {
+		if got.code != verdict.ExitUsage && got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, name) || strings.Count(got.stderr, "\n") != 1 {
 			t.Errorf("%q: exit %d, %q; want one line with %q", args, got.code, got.stderr, name)
 		}
 	}
@@ -62,8 +62,8 @@ func TestAnUpgradeWithoutAnOldBuildIsRefusedBeforeTheClusterStarts(t *testing.T)
 // A local process shares its disk with other programs, so raftlab must refuse to fill this disk.
 func TestDiskFilledIsRefusedForLocalProcesses(t *testing.T) {
 	got := invoke(t, nil, "run", "disk-filled", "--backend", "process")
-	if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, "backend process cannot fill disks") {
-		t.Errorf("exit code %d, want %d and an error about disk-filled:\n%s%s", got.code, chaos.ExitEnvironment, got.stdout, got.stderr)
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "backend process cannot fill disks") {
+		t.Errorf("exit code %d, want %d and an error about disk-filled:\n%s%s", got.code, verdict.ExitEnvironment, got.stdout, got.stderr)
 	}
 }
 
@@ -74,8 +74,8 @@ func TestAScheduleThatTheSystemCannotExecuteIsRefusedBeforeItStarts(t *testing.T
 		t.Fatal(err)
 	}
 	got := invoke(t, nil, "run", "--schedule", file, "--system", "etcd", "--backend", "process", "--binary", os.Args[0], "--out", filepath.Join(dir, "runs"))
-	if _, err := os.Stat(filepath.Join(dir, "runs")); err == nil || got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, "etcd has no clock that the lab can change") {
-		t.Errorf("exit code %d, want %d and an error before the run starts:\n%s%s", got.code, chaos.ExitEnvironment, got.stdout, got.stderr)
+	if _, err := os.Stat(filepath.Join(dir, "runs")); err == nil || got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "etcd has no clock that the lab can change") {
+		t.Errorf("exit code %d, want %d and an error before the run starts:\n%s%s", got.code, verdict.ExitEnvironment, got.stdout, got.stderr)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/search/summary"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
@@ -30,7 +29,7 @@ func TestTheFolderOfAFindingRepeatsItsRunInAFreshClone(t *testing.T) {
 	hunt := invoke(t, nil, "hunt", store, "--backend", "virtual", "--faults", "chain", "--count", "8", "--for", "20m", "--until-fail",
 		"--parallel", "1", "--seed", "1", "--node-env", "DB_PASSWORD=made-up-4711", "--out", filepath.Join(store, "runs"))
 	hunted, err := summary.Read("runs/latest-hunt")
-	if err != nil || hunt.code != chaos.ExitFail {
+	if err != nil || hunt.code != verdict.ExitFail {
 		t.Fatalf("seed 1: got %v and %+v, want a finding", err, hunt)
 	}
 	finding := hunted.Findings[0]
@@ -45,7 +44,7 @@ func TestTheFolderOfAFindingRepeatsItsRunInAFreshClone(t *testing.T) {
 	got := typed(shell(`git clone -q "$1" .; cp -r "$2" sent; RAFTLAB=echo sh sent/repeat.sh`, store, finding.Send))
 	first, _ := verdict.ReadResult(finding.Dir)
 	second, _ := verdict.ReadResult("runs/latest")
-	if got.code != chaos.ExitFail || second.Fingerprint != first.Fingerprint {
+	if got.code != verdict.ExitFail || second.Fingerprint != first.Fingerprint {
 		t.Errorf("seed 1: the clone has the fingerprint %s, want FAIL and %s: %+v", second.Fingerprint, first.Fingerprint, got)
 	}
 }

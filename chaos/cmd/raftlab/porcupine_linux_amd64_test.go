@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -28,7 +28,7 @@ func TestPorcupineChecksAllKeysInEachScenarioOfMakeChaos(t *testing.T) {
 			complete++
 		}
 	}
-	if code != chaos.ExitPass || complete != len(scenarios) {
+	if code != verdict.ExitPass || complete != len(scenarios) {
 		t.Errorf("seed 1: exit code %d, and porcupine checked all keys in %d of %d scenarios:\n%s", code, complete, len(scenarios), &said)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -60,7 +60,7 @@ func joiningProject(t *testing.T, fields string) (dir, said string) {
 		}
 	}
 	got := invoke(t, nil, "init", dir, "--write-only", "--language", "go", "--nodes", "first, copy")
-	if got.code != chaos.ExitPass {
+	if got.code != verdict.ExitPass {
 		t.Fatalf("init has the exit code %d: %s%s", got.code, got.stdout, got.stderr)
 	}
 	return dir, got.stdout
@@ -82,9 +82,9 @@ func TestReplicasInVirtualTimeWaitOnlyIfTheyDependOnAHealthyNode(t *testing.T) {
 		code int
 		want string
 	}{
-		"depends_on: {first: {condition: service_healthy}}": {chaos.ExitPass, "no nodes: grafana"},
-		"":                        {chaos.ExitFail, "copy-2 runs: ./store -join first"},
-		"command: [./store, -no]": {chaos.ExitEnvironment, "copy-2 runs: ./store -no"},
+		"depends_on: {first: {condition: service_healthy}}": {verdict.ExitPass, "no nodes: grafana"},
+		"":                        {verdict.ExitFail, "copy-2 runs: ./store -join first"},
+		"command: [./store, -no]": {verdict.ExitEnvironment, "copy-2 runs: ./store -no"},
 	} {
 		dir, _ := joiningProject(t, fields)
 		got := invoke(t, nil, "run", "--system", dir, "--backend", "virtual", "--seed", "1", "--functions", "get,put", "--rate", "30",

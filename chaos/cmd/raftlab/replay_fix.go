@@ -20,6 +20,7 @@ import (
 	"raftlab/chaos/internal/search/known"
 	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
 )
@@ -124,7 +125,7 @@ func (x *fixTest) judge(ctx context.Context, original *launch.Plan) error {
 
 			v, reason := x.conclusion(&test, ctx.Err() != nil)
 			newConsole(x.stdout).result(v, reason)
-			worst = chaos.Worst(worst, v)
+			worst = verdict.Worst(worst, v)
 		}
 		printRemarks(x.stdout, x.remarks)
 		return ended(ctx, worst)

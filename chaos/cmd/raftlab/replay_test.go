@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/internal/virtual/overlay"
 )
@@ -46,12 +47,12 @@ func TestAFailedRunCanBeReplayedAndShrunk(t *testing.T) {
 		}
 		return said.String()
 	}
-	run(chaos.ExitFail, "run", "--schedule", schedule, "--backend", "virtual", "--mutant", "forgets-on-restart", "--out", out)
+	run(verdict.ExitFail, "run", "--schedule", schedule, "--backend", "virtual", "--mutant", "forgets-on-restart", "--out", out)
 	first, err := filepath.EvalSymlinks(filepath.Join(out, "latest"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text := run(chaos.ExitFail, "replay", first, "--out", out); !strings.Contains(text, "the same run, with the fingerprint") {
+	if text := run(verdict.ExitFail, "replay", first, "--out", out); !strings.Contains(text, "the same run, with the fingerprint") {
 		t.Errorf("raftlab replay does not report that the run failed again:\n%s", text)
 	}
 
@@ -60,7 +61,7 @@ func TestAFailedRunCanBeReplayedAndShrunk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text2 := run(chaos.ExitPass, "shrink", link, "--tries", "1", "--rate", "1", "--out", out)
+	text2 := run(verdict.ExitPass, "shrink", link, "--tries", "1", "--rate", "1", "--out", out)
 	shrunk, err := os.ReadFile(filepath.Join(replayed, "shrunk.txt"))
 	if err != nil || !strings.Contains(string(shrunk), "crash") || strings.Contains(string(shrunk), "pause") {
 		t.Errorf("the shrunk schedule must contain the crash, but not the pause: %v\n%s\noutput:\n%s", err, shrunk, text2)
@@ -100,7 +101,7 @@ func TestReplayNeedsAVerdictAndShrinkNeedsAFailure(t *testing.T) {
 		{"shrink " + t.TempDir(), "is not the directory of a finished run"},
 		{"run --count 0", "--count 0 must be from 1"},
 	} {
-		if got := call(t, strings.Fields(c.args)...); got.code != chaos.ExitUsage || !strings.Contains(got.stderr, c.want) {
+		if got := call(t, strings.Fields(c.args)...); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, c.want) {
 			t.Errorf("%s: exit %d, %q; want %q", c.args, got.code, got.stderr, c.want)
 		}
 	}
@@ -176,8 +177,8 @@ func TestAnInterruptedShrinkKeepsTheResultOfAnEarlierOne(t *testing.T) {
 	interrupt()
 	var said strings.Builder
 	err = shrink(ctx, &said, former{dir: dir, failure: failure.Failure{{Check: chaos.Check{Name: "linearizable"}}}, schedule: s, settings: launch.Settings{Nodes: 3, Clients: 5}}, shrinkOptions{tries: 1, rate: 1, out: dir})
-	if text, unread := os.ReadFile(file); exitFor(err).code != chaos.ExitInterrupted || string(text) != "earlier" {
-		t.Errorf("shrink returned the exit code %d, want %d; shrunk.txt contains %q, want the earlier text; %v", exitFor(err).code, chaos.ExitInterrupted, text, unread)
+	if text, unread := os.ReadFile(file); exitFor(err).code != verdict.ExitInterrupted || string(text) != "earlier" {
+		t.Errorf("shrink returned the exit code %d, want %d; shrunk.txt contains %q, want the earlier text; %v", exitFor(err).code, verdict.ExitInterrupted, text, unread)
 	}
 	if strings.Contains(said.String(), "no smaller schedule") {
 		t.Errorf("shrink was interrupted before it tried a smaller schedule, but printed\n%s", said.String())

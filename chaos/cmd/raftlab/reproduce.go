@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/scratch"
 	"raftlab/harness/suggest"
 )
@@ -93,8 +93,8 @@ func reproduce(stdout io.Writer, dir string, count int) error {
 		var ended *exec.ExitError
 		switch {
 		case ctx.Err() != nil:
-			return exit{code: chaos.ExitInterrupted}
-		case errors.As(err, &ended) && ended.ExitCode() == chaos.ExitFail:
+			return exit{code: verdict.ExitInterrupted}
+		case errors.As(err, &ended) && ended.ExitCode() == verdict.ExitFail:
 			shown++
 		case err != nil:
 			return fmt.Errorf("the program of the finding failed: %w", err)
@@ -103,7 +103,7 @@ func reproduce(stdout io.Writer, dir string, count int) error {
 
 	fmt.Fprintf(stdout, "violation shown in %d of %s\n", shown, humanize.Count(count, "try"))
 	if shown > 0 {
-		return exit{code: chaos.ExitFail}
+		return exit{code: verdict.ExitFail}
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -19,9 +19,9 @@ func TestReproduceCountsTheTriesThatShowAViolation(t *testing.T) {
 		said string
 		code int
 	}{
-		0: {"shown in 0 of 2 tries", chaos.ExitPass},
-		1: {"shown in 2 of 2 tries", chaos.ExitFail},
-		2: {"", chaos.ExitEnvironment}, // a Go program exits with 2 after a panic
+		0: {"shown in 0 of 2 tries", verdict.ExitPass},
+		1: {"shown in 2 of 2 tries", verdict.ExitFail},
+		2: {"", verdict.ExitEnvironment}, // a Go program exits with 2 after a panic
 	} {
 		dir := findingWith(t, fmt.Sprintf("os.Exit(%d)", ended))
 		var stdout bytes.Buffer

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -42,7 +42,7 @@ func TestACorrectStorePassesEachKindOfStepWithEvidence(t *testing.T) {
 		"throttle:all,cut:b,compact:leader,far-behind:b,lose:all,kill:b@receive-1,need:b": "was killed after the first",
 	} {
 		code, said := runPlan(t, plan, "--system", storeWithClassicBugs)
-		if code != chaos.ExitPass || !strings.Contains(said, evidence) {
+		if code != verdict.ExitPass || !strings.Contains(said, evidence) {
 			t.Errorf("seed 1, %s: got the exit code %d, want PASS and %q: %s", plan, code, evidence, said)
 		}
 	}
@@ -51,7 +51,7 @@ func TestACorrectStorePassesEachKindOfStepWithEvidence(t *testing.T) {
 func TestAStepWhoseConditionDoesNotComeTrueDoesNotPass(t *testing.T) {
 	testenv.Long(t)
 	code, said := runPlan(t, "kill:b@vote-50", "--system", storeWithClassicBugs)
-	if code != chaos.ExitUnknown || !strings.Contains(said, "disk calls for its vote") {
+	if code != verdict.ExitUnknown || !strings.Contains(said, "disk calls for its vote") {
 		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the cause: %s", code, said)
 	}
 }
@@ -60,7 +60,7 @@ func TestASpareNodeReplacesARemovedOne(t *testing.T) {
 	testenv.Long(t)
 	code, said := runPlan(t, "cut:b,remove:b,serve:all removed=replaced",
 		"-f", storeWithClassicBugs+"/docker-compose.yml", "-f", storeWithClassicBugs+"/spares.yml")
-	if code != chaos.ExitPass || !strings.Contains(said, "s1 replaced n") {
+	if code != verdict.ExitPass || !strings.Contains(said, "s1 replaced n") {
 		t.Errorf("seed 1: got the exit code %d, want PASS and a new node: %s", code, said)
 	}
 }
@@ -70,7 +70,7 @@ func TestAnAddThatNeverSucceedsFails(t *testing.T) {
 	store := changedStore(t, "&& len(members) > 0", "&& !add")
 
 	code, said := runPlan(t, "remove:b,serve:all", "--system", store)
-	if code != chaos.ExitFail || !strings.Contains(said, "the command add n") {
+	if code != verdict.ExitFail || !strings.Contains(said, "the command add n") {
 		t.Errorf("seed 1: got the exit code %d, want FAIL and the command: %s", code, said)
 	}
 }
@@ -87,7 +87,7 @@ func TestANodeMayExitWhenItsDiskHangs(t *testing.T) {
 	}
 
 	code, said := runPlan(t, "cut:b,write:leader,hang:b@catch-up-1,wait:b,need:b", "--system", store)
-	if code != chaos.ExitPass {
+	if code != verdict.ExitPass {
 		t.Errorf("seed 1: got the exit code %d, want PASS: %s", code, said)
 	}
 }
@@ -99,7 +99,7 @@ func TestRoundsOrStormsFindABugForWhichNoScenarioIsWritten(t *testing.T) {
 
 	code, said := withSeedOne(t, "hunt", "--system", store, "--faults", "partition,leave", "--until-fail", "--count", "60", "--for", "1h", "--parallel", "1")
 	isGenerated := regexp.MustCompile(`FAIL +random faults, (one after another|overlapping)`).MatchString(said)
-	if code != chaos.ExitFail || !strings.Contains(said, "the leader removes itself") || !isGenerated {
+	if code != verdict.ExitFail || !strings.Contains(said, "the leader removes itself") || !isGenerated {
 		t.Errorf("seed 1: got the exit code %d, want FAIL and the panic: %s", code, said)
 	}
 }
@@ -110,7 +110,7 @@ func TestASlowStaleReadAtADeposedLeaderFails(t *testing.T) {
 	store := changedStore(t, read, read+" time.Sleep(20 * time.Millisecond)")
 
 	code, said := withSeedOne(t, "run", "deposed-leader", "--system", store, "--node-env", "MISTAKE=local-read")
-	if code != chaos.ExitFail {
+	if code != verdict.ExitFail {
 		t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
 	}
 }

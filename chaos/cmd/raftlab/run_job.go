@@ -30,7 +30,7 @@ const (
 // directory to this machine.
 func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result chaos.Result, err error) {
 	result.Verdict = chaos.Environment
-	result.ExitCode = chaos.ExitEnvironment
+	result.ExitCode = verdict.ExitEnvironment
 	j, err := kubernetes.CreateJob(ctx, p.Namespace, "raftlab-run-", p.JobSpec())
 	if err != nil {
 		return result, err
@@ -55,10 +55,10 @@ func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result
 	})
 
 	if errors.Is(err, kubernetes.ErrPodDeleted) {
-		code = chaos.ExitInterrupted
+		code = verdict.ExitInterrupted
 		err = nil
 	} else if err != nil {
-		code = chaos.ExitEnvironment
+		code = verdict.ExitEnvironment
 	}
 	failed = errors.Join(failed, err)
 

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/retest"
+	"raftlab/chaos/verdict"
 )
 
 // triesPerSeed limits the tries of a saved schedule, some of which may not come as far as its failed run.
@@ -75,7 +76,7 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 	if passed < wanted {
 		shown.Verdict = chaos.Unknown
 	}
-	shown.ExitCode = chaos.ExitCode(shown.Verdict)
+	shown.ExitCode = verdict.ExitCode(shown.Verdict)
 
 	newConsole(stdout).result(shown.Verdict, shown.Reason)
 	printRemarks(stdout, shown.Remarks())

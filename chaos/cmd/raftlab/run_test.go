@@ -74,7 +74,7 @@ func TestAShortScheduleRunsInContainers(t *testing.T) {
 	got := invoke(t, nil, "run", "--schedule", briefSchedule(t), "--nodes", "3", "--backend", "docker")
 	switch {
 	case missing != nil:
-		if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, missing.Error()) {
+		if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, missing.Error()) {
 			t.Errorf("exit %d: %q, want %q", got.code, got.stderr, missing)
 		}
 	case !strings.Contains(got.stdout, " packets dropped by 4 rules"):
@@ -93,8 +93,8 @@ func TestIfTheClusterDoesNotStartTheRunStillHasAReportAndLogs(t *testing.T) {
 	}
 	got := invoke(t, []string{"GITHUB_ACTIONS=true"}, "run", "--backend", "process", "--nodes", "3", "--binary", broken, "--out", out)
 	const why = "n1 ended with code 7: the disk is on fire"
-	if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, "the test could not begin: process: "+why) || !strings.Contains(got.stderr, why) || strings.Count(got.stderr, "\n") != 1 {
-		t.Errorf("exit code %d, stderr %q; want %d and one line with %q", got.code, got.stderr, chaos.ExitEnvironment, why)
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, "the test could not begin: process: "+why) || !strings.Contains(got.stderr, why) || strings.Count(got.stderr, "\n") != 1 {
+		t.Errorf("exit code %d, stderr %q; want %d and one line with %q", got.code, got.stderr, verdict.ExitEnvironment, why)
 	}
 	if !strings.Contains(got.stdout, "\n::error title=ENVIRONMENT%3A default seed ") || !strings.Contains(got.stdout, "::run: the test could not begin: process: "+why) {
 		t.Errorf("the annotations for GitHub are missing:\n%s", got.stdout)
@@ -121,7 +121,7 @@ func TestIfTheClusterDoesNotStartTheRunStillHasAReportAndLogs(t *testing.T) {
 	if err := json.Unmarshal(raw, &report); err != nil {
 		t.Fatal(err)
 	}
-	if report.Verdict != "ENVIRONMENT" || report.ExitCode != chaos.ExitEnvironment || !strings.Contains(report.Reason, why) {
+	if report.Verdict != "ENVIRONMENT" || report.ExitCode != verdict.ExitEnvironment || !strings.Contains(report.Reason, why) {
 		t.Errorf("run.json contains %+v; want the verdict ENVIRONMENT and the reason %q", report, why)
 	}
 	for file, want := range map[string]string{"summary.md": why, "report.html": "The run could not be judged.", "junit.xml": `errors="1"`, "nodes/n1/log": "the disk is on fire", "nodes/n3/log": ""} {
@@ -158,7 +158,7 @@ func TestTheErrorForAMissingImageSaysHowToGetIt(t *testing.T) {
 		want = "no Docker engine answered"
 	}
 	got := invoke(t, nil, "run", "--backend", "docker", "--image", "raftlab/node:no-such-tag")
-	if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
 		t.Errorf("exit %d: %q, want %q", got.code, got.stderr, want)
 	}
 }
@@ -166,8 +166,8 @@ func TestTheErrorForAMissingImageSaysHowToGetIt(t *testing.T) {
 func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
 	testenv.Slow(t)
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "doctor")
-	if got.code != chaos.ExitEnvironment || got.stderr != "" {
-		t.Errorf("raftlab doctor without Docker: exit code %d, want %d; stderr %q, want none", got.code, chaos.ExitEnvironment, got.stderr)
+	if got.code != verdict.ExitEnvironment || got.stderr != "" {
+		t.Errorf("raftlab doctor without Docker: exit code %d, want %d; stderr %q, want none", got.code, verdict.ExitEnvironment, got.stderr)
 	}
 	for line := range strings.Lines(got.stdout) {
 		if width := utf8.RuneCountInString(strings.TrimSpace(line)); width >= 120 {
@@ -184,8 +184,8 @@ func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
 	}
 	got = invoke(t, nil, "doctor", "--image", "raftlab/node:no-such-tag")
 	for _, want := range []string{"API 1.", "cgroup", "disks were not", "make image"} {
-		if got.code != chaos.ExitEnvironment || !strings.Contains(got.stdout, want) {
-			t.Errorf("raftlab doctor with a missing image: exit code %d, want %d and %q in\n%s", got.code, chaos.ExitEnvironment, want, got.stdout)
+		if got.code != verdict.ExitEnvironment || !strings.Contains(got.stdout, want) {
+			t.Errorf("raftlab doctor with a missing image: exit code %d, want %d and %q in\n%s", got.code, verdict.ExitEnvironment, want, got.stdout)
 		}
 	}
 }
@@ -208,8 +208,8 @@ func TestTheErrorBlamesABrokenClientProgramNotTheSystem(t *testing.T) {
 	t.Parallel()
 	got := invoke(t, nil, "run", "--schedule", briefSchedule(t), "--nodes", "3", "--backend", "process", "--client", "sh -c 'exit 3'")
 	want := "the client program does not work: the client program ended with exit status "
-	if got.code != chaos.ExitEnvironment || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
-		t.Errorf("exit code %d, want %d and one line with %q:\n%s%s", got.code, chaos.ExitEnvironment, want, got.stdout, got.stderr)
+	if got.code != verdict.ExitEnvironment || !strings.Contains(got.stderr, want) || strings.Count(got.stderr, "\n") != 1 {
+		t.Errorf("exit code %d, want %d and one line with %q:\n%s%s", got.code, verdict.ExitEnvironment, want, got.stdout, got.stderr)
 	}
 }
 

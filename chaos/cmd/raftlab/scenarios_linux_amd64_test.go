@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -57,7 +57,7 @@ func TestEachClassicBugFailsItsScenario(t *testing.T) {
 	} {
 		t.Run(c.bug, func(t *testing.T) {
 			code, said := withSeedOne(t, "run", c.scenario, "--system", storeWithClassicBugs+c.variant, "--node-env", "MISTAKE="+c.bug)
-			if code != chaos.ExitFail {
+			if code != verdict.ExitFail {
 				t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
 			}
 
@@ -78,7 +78,7 @@ func TestCorrectStoresPassTheListAndReachFourInFiveScenarios(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			code, said := withSeedOne(t, "hunt", "--system", system, "--until", "list", "--for", "1h", "--parallel", "1")
 			counts := regexp.MustCompile(`(\d+) of (\d+) scenarios passed`).FindStringSubmatch(said)
-			if code != chaos.ExitPass || counts == nil {
+			if code != verdict.ExitPass || counts == nil {
 				t.Fatalf("seed 1: got the exit code %d, want PASS and the list: %s", code, said)
 			}
 
@@ -125,7 +125,7 @@ func TestTheScenariosFindBugsForWhichTheExampleHasNoSwitch(t *testing.T) {
 	} {
 		t.Run(c.bug, func(t *testing.T) {
 			code, said := withSeedOne(t, "run", c.scenario, "--system", changedStore(t, c.old, c.changed))
-			if code != chaos.ExitFail {
+			if code != verdict.ExitFail {
 				t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
 			}
 		})
@@ -137,7 +137,7 @@ func TestAScenarioWhoseSituationDoesNotAriseDoesNotPass(t *testing.T) {
 	store := changedStore(t, `"snapshot-every", 200`, `"snapshot-every", 100000`)
 
 	code, said := withSeedOne(t, "run", "late-snapshot", "--system", store)
-	if code != chaos.ExitUnknown || !strings.Contains(said, "no snapshot was seen") {
+	if code != verdict.ExitUnknown || !strings.Contains(said, "no snapshot was seen") {
 		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the cause: %s", code, said)
 	}
 }
@@ -147,7 +147,7 @@ func TestABareMajorityThatElectsNobodyFails(t *testing.T) {
 	store := changedStore(t, "n.votes[id] = true", "n.votes[id] = true\nif len(n.votes) < len(n.members) { return }")
 
 	code, said := withSeedOne(t, "run", "deposed-leader", "--system", store)
-	if code != chaos.ExitFail || !strings.Contains(said, "although a majority of the nodes could reach each other") {
+	if code != verdict.ExitFail || !strings.Contains(said, "although a majority of the nodes could reach each other") {
 		t.Errorf("seed 1: got the exit code %d, want FAIL for availability: %s", code, said)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -20,9 +20,9 @@ func TestASecondWorkerShipsTwiceUnlessTheStoreDecides(t *testing.T) {
 		code              int
 		says              string
 	}{
-		"correct":       {"", "yes", inVirtualTime, chaos.ExitPass, "2 invariants held"},
-		"not promised":  {"ships-twice", "no", inVirtualTime, chaos.ExitPass, `does not bear a second copy: the invariant "shipped once"`},
-		"in containers": {"ships-twice", "yes", nil, chaos.ExitFail, "broken shipped once"},
+		"correct":       {"", "yes", inVirtualTime, verdict.ExitPass, "2 invariants held"},
+		"not promised":  {"ships-twice", "no", inVirtualTime, verdict.ExitPass, `does not bear a second copy: the invariant "shipped once"`},
+		"in containers": {"ships-twice", "yes", nil, verdict.ExitFail, "broken shipped once"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
 	"raftlab/internal/virtual/machine"
@@ -103,7 +103,7 @@ func TestNoResultContainsAPlantedPassword(t *testing.T) {
 			env := []string{"SHELL_TOKEN=hushed-in-shell", "XDG_CACHE_HOME=" + t.TempDir()}
 			args := []string{"run", "--system", dir, "--schedule", filepath.Join(dir, "schedule"), "--out", out}
 			got := invoke(t, env, append(args, flags...)...)
-			if got.code != chaos.ExitFail {
+			if got.code != verdict.ExitFail {
 				t.Fatalf("seed 1: exit code %d, want a violation:\n%s%s", got.code, got.stdout, got.stderr)
 			}
 

@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/search/failure"
+	"raftlab/chaos/verdict"
 )
 
 // planMatrix returns a plan for each scenario on each system. All have the seed of the first.
@@ -141,7 +142,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 			}
 			p.Listed = true
 			result, err := executeSeeds(ctx, out, p)
-			if exitFor(err).code == chaos.ExitUsage {
+			if exitFor(err).code == verdict.ExitUsage {
 				end()
 				return err
 			}
@@ -170,7 +171,7 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 
 	worst := chaos.Nothing
 	for _, o := range all {
-		worst = chaos.Worst(worst, o.Verdict)
+		worst = verdict.Worst(worst, o.Verdict)
 	}
 	if err := printMatrix(stdout, runs[0].Out, all); err != nil {
 		return err
@@ -180,18 +181,18 @@ func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, paral
 	}
 
 	if wrong != nil && worst == chaos.Fail {
-		return exit{chaos.ExitFail, wrong}
+		return exit{verdict.ExitFail, wrong}
 	}
 	return cmp.Or(wrong, ended(ctx, worst))
 }
 
 // ended returns the exit code of several runs. The parameter `worst` is their worst verdict. After an interrupt, the exit code is
-// chaos.ExitInterrupted, unless a run failed.
+// verdict.ExitInterrupted, unless a run failed.
 func ended(ctx context.Context, worst chaos.Verdict) error {
 	if ctx.Err() != nil && worst != chaos.Fail {
-		return exit{code: chaos.ExitInterrupted}
+		return exit{code: verdict.ExitInterrupted}
 	}
-	return exit{code: chaos.ExitCode(worst)}
+	return exit{code: verdict.ExitCode(worst)}
 }
 
 // repeat executes a plan up to `count` times, and prints to `stdout` how many of them failed. The output of each run goes to `report`.
@@ -222,7 +223,7 @@ func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, c
 		if result.Verdict == chaos.Fail {
 			failed++
 		}
-		worst = chaos.Worst(worst, result.Verdict)
+		worst = verdict.Worst(worst, result.Verdict)
 		fmt.Fprintf(stdout, "try %d of %d: %s  %s   %s\n", tried, count, result.Verdict, result.Reason, result.Dir)
 		if p.Reused && failed == 1 {
 			printStory(stdout, result.Dir, failure.Of(result))
@@ -234,7 +235,7 @@ func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, c
 	}
 	fmt.Fprintf(stdout, "failed %d of %s\n", failed, humanize.Count(tried, "try"))
 	if notStarted != nil {
-		return exit{exitFor(ended(ctx, chaos.Worst(worst, chaos.Environment))).code, notStarted}
+		return exit{exitFor(ended(ctx, verdict.Worst(worst, chaos.Environment))).code, notStarted}
 	}
 	return ended(ctx, worst)
 }

@@ -14,6 +14,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/node/sim"
 )
@@ -74,7 +75,7 @@ func TestASeedThatHangsIsNamedAndUnknown(t *testing.T) {
 		t.Errorf("got %s, want UNKNOWN with the seed 41:\n%s", row.Verdict, said.String())
 	}
 	alone := call(t, "sim", "--seed", "41")
-	if alone.code != chaos.ExitUnknown {
+	if alone.code != verdict.ExitUnknown {
 		t.Errorf("raftlab sim --seed 41: exit code %d, want 2:\n%s%s", alone.code, alone.stdout, alone.stderr)
 	}
 }
@@ -87,7 +88,7 @@ func TestABugOutsideOfTheTestedCodeGetsNoPass(t *testing.T) {
 
 	for _, typed := range []string{"sim --mutant local-read", "run --dry-run --mutant checker-unknown-is-pass"} {
 		got := call(t, strings.Fields(typed)...)
-		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "run raftlab bugs ") {
+		if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "run raftlab bugs ") {
 			t.Errorf("raftlab %s: exit code %d, want 64: %s", typed, got.code, got.stderr)
 		}
 	}
@@ -145,7 +146,7 @@ func TestABugThatOnlyTheSimulatorFindsFailsThePageAndTheLastLine(t *testing.T) {
 
 	got := callInClone("run", "leader-chain", "--sim-seeds", "200", "--mutant", "reply-before-fsync", "--backend", "process", "--seed", "1", "--out", out)
 	want := regexp.MustCompile(`(?s)\ntitle .*\nstory .*violation: .*sim --mutant reply-before-fsync --seed .*\nFAIL +[12] of 2 runs failed\n$`)
-	if got.code != chaos.ExitFail || !want.MatchString(got.stdout) {
+	if got.code != verdict.ExitFail || !want.MatchString(got.stdout) {
 		t.Errorf("with the seed 1, exit code %d:\n%s%s", got.code, got.stdout, got.stderr)
 	}
 	if !strings.Contains(wantPage(t, out, chaos.Fail), simulatorHTML) {
@@ -166,7 +167,7 @@ func TestCheckOfTheRunsCountsTheVerdictOfTheSimulator(t *testing.T) {
 		row.Verdict = v
 		err := printMatrix(io.Discard, out, []outcome{row})
 		got := call(t, "check", out)
-		if err != nil || got.code != chaos.ExitCode(v) || !strings.Contains(got.stdout, "verdict of the simulator") {
+		if err != nil || got.code != verdict.ExitCode(v) || !strings.Contains(got.stdout, "verdict of the simulator") {
 			t.Errorf("after a simulator with %s (error %v), the exit code is %d:\n%s%s", v, err, got.code, got.stdout, got.stderr)
 		}
 	}
@@ -179,7 +180,7 @@ func TestRunsThatAnInterruptPreventsAreUnknownOnThePage(t *testing.T) {
 
 	err := runMatrix(ctx, io.Discard, []*launch.Plan{parsed(t, "", "--out", out)}, 1, 1)
 	rows := strings.Count(wantPage(t, out, chaos.Unknown), "<td>not run</td>")
-	if exitFor(err).code != chaos.ExitInterrupted || rows != 2 {
+	if exitFor(err).code != verdict.ExitInterrupted || rows != 2 {
 		t.Errorf("got the exit code %d and %d rows that were not run, want 130 and 2", exitFor(err).code, rows)
 	}
 }
@@ -187,7 +188,7 @@ func TestRunsThatAnInterruptPreventsAreUnknownOnThePage(t *testing.T) {
 func TestTheSimulatorDoesNotVouchForAnotherBuild(t *testing.T) {
 	for _, other := range []string{"--system=etcd", "--binary=/usr/bin/false", "--image=other"} {
 		got := call(t, "run", "--sim-seeds=1", "--dry-run", other)
-		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, "--sim-seeds") {
+		if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "--sim-seeds") {
 			t.Errorf("%s: exit code %d: %s", other, got.code, got.stderr)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/mutants"
+	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -39,7 +40,7 @@ func printMatrix(stdout io.Writer, out string, all []outcome) error {
 			run.Figures = figuresOf(rows[i+1])
 		}
 		page.Runs = append(page.Runs, run)
-		page.Verdict = chaos.Worst(cmp.Or(page.Verdict, chaos.Nothing), o.Verdict)
+		page.Verdict = verdict.Worst(cmp.Or(page.Verdict, chaos.Nothing), o.Verdict)
 		if o.Verdict != chaos.Pass {
 			line := fmt.Sprintf("%s: %s  %s   %s", run.Name, o.Verdict, run.Title, o.Dir)
 			fmt.Fprintln(stdout, strings.TrimRight(line, " ")) // a run that could not start has no directory

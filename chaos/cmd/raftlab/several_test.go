@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/report"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 	"raftlab/linearizability"
 )
@@ -61,8 +62,8 @@ func TestNoFurtherRunStartsAfterAnInterrupt(t *testing.T) {
 	o := parsed(t, "default", "--backend", "process", "--binary", "/usr/bin/false", "--out", t.TempDir())
 	var said strings.Builder
 	err := repeat(ctx, &said, writer(interrupt), o, 2, false) // the first line of output interrupts the first run
-	if exitFor(err).code != chaos.ExitInterrupted || strings.Count(said.String(), "try 1 of 2") != 1 || strings.Contains(said.String(), "try 2 of 2") {
-		t.Errorf("repeat returned the exit code %d, want %d after one try:\n%s", exitFor(err).code, chaos.ExitInterrupted, said.String())
+	if exitFor(err).code != verdict.ExitInterrupted || strings.Count(said.String(), "try 1 of 2") != 1 || strings.Contains(said.String(), "try 2 of 2") {
+		t.Errorf("repeat returned the exit code %d, want %d after one try:\n%s", exitFor(err).code, verdict.ExitInterrupted, said.String())
 	}
 }
 
@@ -74,8 +75,8 @@ func TestSeveralRunsEndWithATableAndTheWorstVerdict(t *testing.T) {
 	testenv.Linux(t)
 	out := filepath.Join(t.TempDir(), "runs")
 	got := invoke(t, nil, "run", "default", "kill-leader", "--seed", "4", "--backend", "process", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out)
-	if got.code != chaos.ExitEnvironment {
-		t.Fatalf("exit code %d, want %d:\n%s%s", got.code, chaos.ExitEnvironment, got.stdout, got.stderr)
+	if got.code != verdict.ExitEnvironment {
+		t.Fatalf("exit code %d, want %d:\n%s%s", got.code, verdict.ExitEnvironment, got.stdout, got.stderr)
 	}
 	_, table, found := strings.Cut(got.stdout, "RESULT\n")
 	if !found || !unstartedRows.MatchString(table) || strings.Count(table, "ended with code 1") != 2 {
@@ -90,8 +91,8 @@ func TestSeveralRunsEndWithATableAndTheWorstVerdict(t *testing.T) {
 // The system pyraft needs the flag --binary.
 func TestSeveralRunsEndAtTheFirstWrongOption(t *testing.T) {
 	got := invoke(t, nil, "run", "default", "kill-leader", "--system", "pyraft", "--backend", "process", "--out", t.TempDir())
-	if got.code != chaos.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, "--system pyraft needs --image or --binary") {
-		t.Errorf("exit code %d, want %d and only the error:\n%s%s", got.code, chaos.ExitUsage, got.stdout, got.stderr)
+	if got.code != verdict.ExitUsage || got.stdout != "" || !strings.Contains(got.stderr, "--system pyraft needs --image or --binary") {
+		t.Errorf("exit code %d, want %d and only the error:\n%s%s", got.code, verdict.ExitUsage, got.stdout, got.stderr)
 	}
 }
 
@@ -104,7 +105,7 @@ func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 	}
 	var said strings.Builder
 	err := runMatrix(t.Context(), &said, runs, 1, 0)
-	if exitFor(err).code != chaos.ExitEnvironment || !unstartedRows.MatchString(said.String()) || !strings.Contains(said.String(), "default on raftd: ENVIRONMENT  ") {
+	if exitFor(err).code != verdict.ExitEnvironment || !unstartedRows.MatchString(said.String()) || !strings.Contains(said.String(), "default on raftd: ENVIRONMENT  ") {
 		t.Errorf("runMatrix returned %v; want a table with ENVIRONMENT for both scenarios:\n%s", err, said.String())
 	}
 }
@@ -125,8 +126,8 @@ func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
 		}
 	})
 	err := repeat(t.Context(), io.MultiWriter(&said, deletes), io.Discard, o, 3, false)
-	if e := exitFor(err); e.code != chaos.ExitFail || e.err == nil || !strings.Contains(said.String(), "failed 1 of 1 try") {
-		t.Errorf("repeat returned %v with exit code %d; want the error of the second try, and exit code %d:\n%s", e.err, e.code, chaos.ExitFail, said.String())
+	if e := exitFor(err); e.code != verdict.ExitFail || e.err == nil || !strings.Contains(said.String(), "failed 1 of 1 try") {
+		t.Errorf("repeat returned %v with exit code %d; want the error of the second try, and exit code %d:\n%s", e.err, e.code, verdict.ExitFail, said.String())
 	}
 }
 

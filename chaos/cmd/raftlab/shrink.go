@@ -20,6 +20,7 @@ import (
 	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/internal/search/shrinking"
 	"raftlab/chaos/schedule"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/scratch"
 )
@@ -124,9 +125,9 @@ func shrink(ctx context.Context, stdout io.Writer, f former, o shrinkOptions) er
 	err = search.Shrink(ctx)
 	switch {
 	case ctx.Err() != nil:
-		err = exit{code: chaos.ExitInterrupted}
+		err = exit{code: verdict.ExitInterrupted}
 	case errors.Is(err, schedule.ErrNotReproduced):
-		return exit{chaos.ExitUnknown, fmt.Errorf("%w: less than %.0f%% of %s failed", err, 100*o.rate, humanize.Count(o.tries, "try"))}
+		return exit{verdict.ExitUnknown, fmt.Errorf("%w: less than %.0f%% of %s failed", err, 100*o.rate, humanize.Count(o.tries, "try"))}
 	case errors.Is(err, shrinking.ErrSpent):
 		fmt.Fprintln(stdout, "stopped at the limit of --runs or --cpu")
 		err = nil
@@ -216,8 +217,8 @@ func (j *shrinkJob) try(ctx context.Context, c schedule.Candidate) (shrinking.Ru
 
 	j.executed++
 	result, err := execute(ctx, io.Discard, p)
-	if result.ExitCode == chaos.ExitInterrupted {
-		err = exit{code: chaos.ExitInterrupted}
+	if result.ExitCode == verdict.ExitInterrupted {
+		err = exit{code: verdict.ExitInterrupted}
 	} else if result.Dir != "" {
 		err = nil // the run has a directory, so the cluster did not start; then this schedule counts as not failed
 	}

@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/verdict"
 	"raftlab/internal/plaintext"
 	"raftlab/node/sim"
 )
@@ -197,7 +198,7 @@ func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wr
 		}
 		fmt.Fprintf(stdout, "FAIL the run is not deterministic: first %v, trace hash %016x, then %s\nrepeat (the result may differ): %s\n",
 			first.Failure, first.TraceHash, again, repeat)
-		return exit{chaos.ExitFail, nil}
+		return exit{verdict.ExitFail, nil}
 	case r.Failure == nil && o.shrink && undrawn == nil:
 		return usage("--shrink needs a failing run, and this run passes")
 	case r.Failure == nil:
@@ -218,7 +219,7 @@ func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wr
 		}
 		fmt.Fprint(plan, small.String())
 	}
-	return exit{chaos.ExitFail, undrawn}
+	return exit{verdict.ExitFail, undrawn}
 }
 
 // simCommandWith returns the command that the user types for these flags.
@@ -235,7 +236,7 @@ func (o *simOptions) unfinished(err error, how string, stdout io.Writer) error {
 	o.result.Reason = err.Error()
 	o.result.Repeat = simCommandWith(how + " --trace")
 	fmt.Fprintf(stdout, "UNKNOWN %s\nrepeat: %s\n", o.result.Reason, o.result.Repeat)
-	return exit{chaos.ExitUnknown, nil}
+	return exit{verdict.ExitUnknown, nil}
 }
 
 func (o *simOptions) many(ctx context.Context, stdout, progress io.Writer) error {
@@ -293,7 +294,7 @@ func (o *simOptions) many(ctx context.Context, stdout, progress io.Writer) error
 	t.line(statistics)
 	fmt.Fprintf(statistics, "faults: %v\n", t.faults)
 	if ctx.Err() != nil {
-		return exit{chaos.ExitInterrupted, errors.New("interrupted; all completed seeds passed")}
+		return exit{verdict.ExitInterrupted, errors.New("interrupted; all completed seeds passed")}
 	}
 	return t.judgeMarks(o, stdout)
 }
@@ -343,7 +344,7 @@ func (t *simTotals) judgeMarks(o *simOptions, stdout io.Writer) error {
 		fmt.Fprintf(stdout, "never seen: %s\n", strings.Join(never, ", "))
 		if o.marks {
 			fmt.Fprintln(stdout, "UNKNOWN: some rare events never occurred, so the simulator did not test them")
-			return exit{chaos.ExitUnknown, nil}
+			return exit{verdict.ExitUnknown, nil}
 		}
 	}
 

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/campaign"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/mutants"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/scratch"
 	"raftlab/node/sim"
 )
@@ -75,7 +76,7 @@ func (o *simOptions) simulateMutant(flags *pflag.FlagSet, stdout io.Writer) erro
 	var ended *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return exit{code: chaos.ExitInterrupted}
+		return exit{code: verdict.ExitInterrupted}
 	case errors.As(err, &ended) && ended.Exited():
 		return exit{code: ended.ExitCode()}
 	case err != nil || unread != nil:
@@ -90,7 +91,7 @@ func (o *simOptions) confirmPass(ctx context.Context, stdout io.Writer) error {
 	if err != nil {
 		o.result = simResult{}
 		if ctx.Err() != nil {
-			return exit{code: chaos.ExitInterrupted}
+			return exit{code: verdict.ExitInterrupted}
 		}
 		return fmt.Errorf("without the bug: %w", err)
 	}
@@ -102,7 +103,7 @@ func (o *simOptions) confirmPass(ctx context.Context, stdout io.Writer) error {
 	o.result.Verdict = chaos.Nothing
 	o.result.Reason = "the bug has changed no event in " + humanize.Count(o.result.Seeds, "simulated cluster")
 	newConsole(stdout).result(o.result.Verdict, o.result.Reason)
-	return exit{code: chaos.ExitUnknown}
+	return exit{code: verdict.ExitUnknown}
 }
 
 // tracesWithoutBug repeats the runs of the result in this program, and returns the sum of their trace hashes.

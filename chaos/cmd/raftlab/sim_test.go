@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/node/sim"
 )
 
@@ -76,7 +76,7 @@ func TestASimulatorRunThatIsNotDeterministicIsAFailure(t *testing.T) {
 	var said strings.Builder
 	before := sim.Result{Failure: &sim.Failure{Check: "planted", Message: "once"}}
 	err := (&simOptions{html: "none"}).one(sim.Draw(3), "--seed 3", &before, &said)
-	if exitFor(err).code != chaos.ExitFail || !strings.Contains(said.String(), "FAIL the run is not deterministic") {
+	if exitFor(err).code != verdict.ExitFail || !strings.Contains(said.String(), "FAIL the run is not deterministic") {
 		t.Errorf("got the error %v, want exit code 1; output:\n%s", err, said.String())
 	}
 }
@@ -110,7 +110,7 @@ func TestAPlantedBugPassesOnlyIfItHasChangedAnEvent(t *testing.T) {
 		codes := []int{exitFor(o.confirmPass(t.Context(), &said)).code, exitFor(changed.confirmPass(t.Context(), &said)).code}
 
 		want := regexp.MustCompile(`^NOTHING the bug has changed no event in .*\nPASS\n$`)
-		if !slices.Equal(codes, []int{chaos.ExitUnknown, 0}) || !want.MatchString(said.String()) {
+		if !slices.Equal(codes, []int{verdict.ExitUnknown, 0}) || !want.MatchString(said.String()) {
 			t.Errorf("%s: got the exit codes %v, want 2 for the same events and 0 for others:\n%s", flags, codes, said.String())
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -30,7 +30,7 @@ end 14s
 		"--backend", "virtual", "--schedule", file, "--out", t.TempDir()}, &said, &said)
 
 	for _, want := range []string{"s2 left", "s3 joined", "s4 joined", "unsupported: at 12s add all", "all 3 nodes have applied index"} {
-		if code != chaos.ExitPass || !strings.Contains(said.String(), want) {
+		if code != verdict.ExitPass || !strings.Contains(said.String(), want) {
 			t.Fatalf("seed 1: got the exit code %d, want PASS and %q:\n%s", code, want, &said)
 		}
 	}

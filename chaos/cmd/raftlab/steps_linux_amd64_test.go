@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
@@ -20,7 +19,7 @@ func TestAFaultAtAStepRepeatsExactlyAndAReplayTriesAllStepsOfAFix(t *testing.T) 
 	dir := exampleProject(t, "lost-job", true)
 	got, r := runProject(t, dir, lostReply, append(inVirtualTime, "--converge-within", "8s", "--rate", "2")...)
 	namesStep := strings.Contains(r.Reason, "if the empty reply to remove ID from store to worker is lost with a reset")
-	if got.code != chaos.ExitFail || !namesStep || !strings.Contains(got.stdout, "✗ lost with a reset") {
+	if got.code != verdict.ExitFail || !namesStep || !strings.Contains(got.stdout, "✗ lost with a reset") {
 		t.Fatalf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 
@@ -31,7 +30,7 @@ func TestAFaultAtAStepRepeatsExactlyAndAReplayTriesAllStepsOfAFix(t *testing.T) 
 
 	// This "fix" has other steps, and a mistake at one of them.
 	got = invoke(t, nil, "replay", r.Dir, "--system", exampleProject(t, "ships-twice", true), "--until-fail", "--out", out)
-	if got.code != chaos.ExitFail || !strings.Contains(got.stdout, "shipped once") {
+	if got.code != verdict.ExitFail || !strings.Contains(got.stdout, "shipped once") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 
@@ -40,11 +39,11 @@ func TestAFaultAtAStepRepeatsExactlyAndAReplayTriesAllStepsOfAFix(t *testing.T) 
 	if r, _ := verdict.ReadResult(wrongFix); !strings.HasSuffix(r.Again, " replay "+wrongFix) {
 		t.Errorf("seed 1: the command %q does not repeat the run", r.Again)
 	}
-	if got = invoke(t, nil, "shrink", wrongFix, "--runs", "1", "--out", out); got.code != chaos.ExitPass {
+	if got = invoke(t, nil, "shrink", wrongFix, "--runs", "1", "--out", out); got.code != verdict.ExitPass {
 		t.Errorf("seed 1, shrink: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 	got = invoke(t, nil, "replay", wrongFix, "--system", exampleProject(t, "", true), "--out", out)
-	if got.code != chaos.ExitPass || !strings.Contains(got.stdout, "the steps have changed") {
+	if got.code != verdict.ExitPass || !strings.Contains(got.stdout, "the steps have changed") {
 		t.Errorf("seed 1, with the true fix: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }
@@ -55,13 +54,13 @@ func TestAReplayTriesAFixInTheFolderOfTheRunAndDoesNotTakeItForTheOriginal(t *te
 
 	dir := exampleProject(t, "lost-job", true)
 	got, r := runProject(t, dir, lostReply, append(inVirtualTime, "--converge-within", "8s", "--rate", "2")...)
-	if got.code != chaos.ExitFail {
+	if got.code != verdict.ExitFail {
 		t.Fatalf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 
 	writeFiles(t, dir, map[string]string{".env": "MISTAKE="})
 	got = invoke(t, nil, "replay", r.Dir, "--system", dir+"/.", "--out", filepath.Join(dir, "runs"))
-	if got.code != chaos.ExitPass || !strings.Contains(got.stdout, "no original to compare with") {
+	if got.code != verdict.ExitPass || !strings.Contains(got.stdout, "no original to compare with") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }
@@ -77,7 +76,7 @@ func TestEachNamedRequestHasItsOwnSteps(t *testing.T) {
 
 	const schedule = "at 1s step fault=close request=buy+again sender=api receiver=store message=place+ID for 100ms\nend 2s\n"
 	got, r := runProject(t, dir, schedule, append(inVirtualTime, "--converge-within", "8s", "--rate", "4")...)
-	if got.code != chaos.ExitPass || len(r.Application.Baseline.Steps.Requests) != 2 || r.Application.Trials[0].Struck != 1 {
+	if got.code != verdict.ExitPass || len(r.Application.Baseline.Steps.Requests) != 2 || r.Application.Trials[0].Struck != 1 {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.code, got.stdout, got.stderr)
 	}
 }

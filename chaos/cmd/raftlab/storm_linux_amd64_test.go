@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -31,7 +32,7 @@ func TestAStormReadsAnAcknowledgedWriteAtTheDeposedLeader(t *testing.T) {
 		"write:leader+at=3.4s,write:leader+at=3.5s,write:leader+at=3.6s,write:leader+at=3.7s"
 
 	code, said := runPlan(t, onlyWrites, "--system", storeWithClassicBugs, "--node-env", "MISTAKE=local-read")
-	if code != chaos.ExitFail {
+	if code != verdict.ExitFail {
 		t.Errorf("seed 1: got the exit code %d, want FAIL: %s", code, said)
 	}
 }
@@ -39,7 +40,7 @@ func TestAStormReadsAnAcknowledgedWriteAtTheDeposedLeader(t *testing.T) {
 func TestAStormWhoseFaultsMetNothingDoesNotPass(t *testing.T) {
 	testenv.Long(t)
 	code, said := runPlan(t, "kill:b@call-500+at=0s+for=100ms", "--system", storeWithClassicBugs)
-	if code != chaos.ExitUnknown || !strings.Contains(said, "none of the random faults") {
+	if code != verdict.ExitUnknown || !strings.Contains(said, "none of the random faults") {
 		t.Errorf("seed 1: got the exit code %d, want UNKNOWN and the cause: %s", code, said)
 	}
 }

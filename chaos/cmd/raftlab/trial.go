@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
 	"raftlab/chaos/internal/observe/dead"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
@@ -196,7 +197,7 @@ func (t trial) report(node string, claims []program.Claim) error {
 		t.say("        " + strings.TrimRight(line, "\n"))
 	}
 
-	if e := (exit{}); errors.As(err, &e) && e.code == chaos.ExitUnknown {
+	if e := (exit{}); errors.As(err, &e) && e.code == verdict.ExitUnknown {
 		return nil // the run without faults can still show whether the client works
 	}
 	return err

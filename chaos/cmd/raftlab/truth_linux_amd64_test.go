@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/observe/exits"
@@ -104,11 +103,11 @@ func compareWithTruth(t *testing.T, store string, seed uint64, seen map[string]i
 	seen["drop noticed"] += len(sets.Filter(record.Members, func(c roster.Change) bool { return c.Standing == roster.Outside }))
 
 	hasCrashed := slices.ContainsFunc(judged, func(e exits.Judged) bool { return e.Verdict == exits.Crashed })
-	isUnblamed := code == chaos.ExitPass || code == chaos.ExitUnknown
-	if hasCrashed && code != chaos.ExitFail || !hasCrashed && !isUnblamed {
+	isUnblamed := code == verdict.ExitPass || code == verdict.ExitUnknown
+	if hasCrashed && code != verdict.ExitFail || !hasCrashed && !isUnblamed {
 		t.Errorf("got the exit code %d; a node has crashed: %v", code, hasCrashed)
 	}
-	if code == chaos.ExitUnknown {
+	if code == verdict.ExitUnknown {
 		t.Log(result.Reason)
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/testenv"
 )
@@ -95,7 +95,7 @@ func TestTheApplicationTutorialFindsRepeatsAndFixesItsBug(t *testing.T) {
 	t.Parallel()
 
 	codes := followTutorial(t, "../../../harness/docs/tutorials/application.md", tutorialFolder(t), "", lastingLine)
-	if want := []int{chaos.ExitFail, 0, chaos.ExitFail, 0, chaos.ExitPass}; !slices.Equal(codes, want) {
+	if want := []int{verdict.ExitFail, 0, verdict.ExitFail, 0, verdict.ExitPass}; !slices.Equal(codes, want) {
 		t.Errorf("the hunt, the copy, the run, the fix and the second run exit with %v, want %v", codes, want)
 	}
 }
@@ -139,7 +139,7 @@ func TestTheRaftdTutorialPassesTwoRunsAndFindsThePlantedBug(t *testing.T) {
 	// These are the lines that the page explains. Which node wins an election does not matter.
 	lasting := regexp.MustCompile(`(?m)^((run|clients|history|checks|PASS|title|likely|report|repeat) .*|FAIL)|(fault|healed) #\d \w+`)
 	codes := followTutorial(t, path, dir, withoutEngine, lasting)
-	if want := []int{chaos.ExitPass, chaos.ExitPass, chaos.ExitFail}; !slices.Equal(codes, want) {
+	if want := []int{verdict.ExitPass, verdict.ExitPass, verdict.ExitFail}; !slices.Equal(codes, want) {
 		t.Errorf("the scenario, the schedule and the planted bug exit with %v, want %v", codes, want)
 	}
 }
@@ -165,7 +165,7 @@ func TestTheRaftTutorialFindsAndFixesBothBugsWithoutDocker(t *testing.T) {
 	codes := followTutorial(t, "../../../harness/docs/tutorials/raft.md", copyOfRaftExample(t), withoutEngine, lasting)
 
 	failures := slices.DeleteFunc(slices.Clone(codes), func(code int) bool { return code == 0 })
-	if !slices.Equal(failures, []int{chaos.ExitFail, chaos.ExitFail}) {
+	if !slices.Equal(failures, []int{verdict.ExitFail, verdict.ExitFail}) {
 		t.Errorf("the commands exit with %v, want that only the two hunts fail", codes)
 	}
 }

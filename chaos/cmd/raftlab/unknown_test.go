@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 )
 
 func TestAnUnknownNameGetsTheNearestOne(t *testing.T) {
@@ -27,7 +27,7 @@ func TestAnUnknownNameGetsTheNearestOne(t *testing.T) {
 		"run --mutant figure-8":   "did you mean commit-older-term?",
 	} {
 		got := call(t, strings.Fields(typed)...)
-		if got.code != chaos.ExitUsage || !strings.Contains(got.stderr, want) {
+		if got.code != verdict.ExitUsage || !strings.Contains(got.stderr, want) {
 			t.Errorf("raftlab %s: exit code %d, want 64 and %q: %s", typed, got.code, want, got.stderr)
 		}
 	}
@@ -35,7 +35,7 @@ func TestAnUnknownNameGetsTheNearestOne(t *testing.T) {
 
 func TestTheValueOfAFlagMayLookLikeAFlag(t *testing.T) {
 	got := call(t, "run", "--dry-run", "--out", "-nodes")
-	if got.code != chaos.ExitPass {
+	if got.code != verdict.ExitPass {
 		t.Errorf("exit code %d: %s", got.code, got.stderr)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos"
+	"raftlab/chaos/verdict"
 	"raftlab/harness/testenv"
 )
 
@@ -17,7 +17,7 @@ func TestARunThatPassesSaysSoAndExits0(t *testing.T) {
 	code := run([]string{"run", "--schedule", briefSchedule(t), "--backend", "virtual", "--nodes", "3", "--at-leader", "3", "--out", t.TempDir()}, &said, &said)
 
 	for _, want := range []string{"leaders 2 elections; ", "\nPASS    ", " and 1 fault\n"} {
-		if code != chaos.ExitPass || !strings.Contains(said.String(), want) {
+		if code != verdict.ExitPass || !strings.Contains(said.String(), want) {
 			t.Errorf("want exit code 0 and %q, got %d:\n%s", want, code, &said)
 		}
 	}
@@ -38,14 +38,14 @@ func TestAFailureInVirtualTimeRepeatsExactly(t *testing.T) {
 		{[]string{"replay", filepath.Join(out, "latest")}, "the same run"},
 	} {
 		var said strings.Builder
-		if code := run(append(step.args, "--out", out), &said, &said); code != chaos.ExitFail || !strings.Contains(said.String(), step.want) {
+		if code := run(append(step.args, "--out", out), &said, &said); code != verdict.ExitFail || !strings.Contains(said.String(), step.want) {
 			t.Fatalf("%s: want exit code 1 and %q, got %d:\n%s", step.args[0], step.want, code, &said)
 		}
 	}
 	var said strings.Builder
 	failed, compared := filepath.Join(out, "latest"), filepath.Join(dir, "compared")
 	code := run([]string{"replay", failed, "--system", "raftd", "--out", compared}, &said, &said)
-	if code != chaos.ExitPass || !strings.Contains(said.String(), "before  seed") {
+	if code != verdict.ExitPass || !strings.Contains(said.String(), "before  seed") {
 		t.Errorf("seed 1: want tries of the original, and PASS for the fix, got the exit code %d:\n%s", code, &said)
 	}
 }
@@ -59,7 +59,7 @@ func TestAReplayStopsWithTheStacksOfTheNodes(t *testing.T) {
 	}
 	var said strings.Builder
 	run([]string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "1", "--out", dir}, &said, &said)
-	if code := run([]string{"replay", latest, "--stop-at", "1s", "--system", "raftd", "--out", dir}, &said, &said); code != chaos.ExitUsage {
+	if code := run([]string{"replay", latest, "--stop-at", "1s", "--system", "raftd", "--out", dir}, &said, &said); code != verdict.ExitUsage {
 		t.Errorf("a comparison of stopped runs has the exit code %d:\n%s", code, &said)
 	}
 	run([]string{"replay", latest, "--stop-at", "1s", "--out", dir}, &said, &said)
@@ -79,7 +79,7 @@ func TestAReplayGivesTheNodesFurtherArgumentsAndVariables(t *testing.T) {
 	var said strings.Builder
 	run([]string{"run", "--schedule", schedule, "--backend", "virtual", "--nodes", "1", "--out", dir}, &said, &said)
 	code := run([]string{"replay", latest, "--node-args", "--log-level debug", "--node-env", "RAFTD_LOG=text", "--out", dir}, &said, &said)
-	if code != chaos.ExitPass || !strings.Contains(said.String(), "the further arguments") {
+	if code != verdict.ExitPass || !strings.Contains(said.String(), "the further arguments") {
 		t.Fatalf("exit code %d:\n%s", code, &said)
 	}
 	log, err := os.ReadFile(filepath.Join(latest, "nodes", "n1", "log"))

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/wire/steps"
@@ -135,11 +134,11 @@ func outcomeOf(t *testing.T, client, behaviour, strike string) string {
 	got, r := runProject(t, witnessProject(t, client, behaviour), "at 1s step "+strike+" for 100ms\nend 2s\n", flags...)
 
 	switch {
-	case got.code == chaos.ExitFail:
+	case got.code == verdict.ExitFail:
 		return "finding"
-	case got.code == chaos.ExitPass && len(r.Application.Suspicions) == 1:
+	case got.code == verdict.ExitPass && len(r.Application.Suspicions) == 1:
 		return "suspicion"
-	case got.code == chaos.ExitPass && len(r.Application.Suspicions) == 0:
+	case got.code == verdict.ExitPass && len(r.Application.Suspicions) == 0:
 		return "pass"
 	}
 	return got.stdout + got.stderr

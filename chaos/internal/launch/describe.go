@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/run"
 	"raftlab/harness"
 	"raftlab/internal/mask"
 )
@@ -68,7 +68,7 @@ func (p *Plan) Print(stdout io.Writer) {
 	if f := p.adapter.folder; p.unprepared {
 		fmt.Fprintf(stdout, "# a run first executes %q in %s\n", f.Prepare, f.Dir)
 	}
-	if longer := chaos.Extension(pace); longer > 0 {
+	if longer := run.Extension(pace); longer > 0 {
 		fmt.Fprintf(stdout, "# partitions, pauses and other faults at the leader last %v longer, because an election takes %v\n",
 			longer, pace.Election)
 	}

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos"
 	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/promise"
+	"raftlab/chaos/internal/run"
 	"raftlab/chaos/schedule"
 	"raftlab/chaos/verdict"
 	"raftlab/harness"
@@ -151,7 +151,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	space.Bound = max(bounds.Leader, bounds.Client)
 	space.Brief = p.Virtual() && len(p.imaged) == 0 // the start of an image would outweigh a brief run
 	if !p.Virtual() {
-		space.Extension = chaos.Extension(p.Pace)
+		space.Extension = run.Extension(p.Pace)
 	}
 	if _, local := p.backend.(processBackend); !local && !p.Virtual() {
 		space.Restart = containerRestart

@@ -30,16 +30,16 @@ func (p *Plan) Run(ctx context.Context, test chaos.Test) (chaos.Result, error) {
 
 	recorded, err := p.record(ctx, test)
 	if recorded == nil {
-		result := chaos.Result{Summary: verdict.Summary{Verdict: chaos.Environment, ExitCode: chaos.ExitEnvironment}}
+		result := chaos.Result{Summary: verdict.Summary{Verdict: chaos.Environment, ExitCode: verdict.ExitEnvironment}}
 		if errors.Is(err, control.ErrOption) {
-			result.ExitCode = chaos.ExitUsage
+			result.ExitCode = verdict.ExitUsage
 		}
 		return result, p.withMachines(err)
 	}
 
 	result, unjudged := recorded.Judge(ctx)
 	if errors.Is(err, control.ErrOption) {
-		result.ExitCode = chaos.ExitUsage
+		result.ExitCode = verdict.ExitUsage
 	} else if result.Verdict == chaos.Environment && err != nil {
 		err = p.withMachines(err)
 	} else if result.Verdict != chaos.Pass && len(result.Faults) == 0 && !result.Interrupted && test.Say != nil {

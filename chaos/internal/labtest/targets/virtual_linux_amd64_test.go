@@ -13,6 +13,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/fault"
+	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/testenv"
@@ -81,8 +82,8 @@ func refusalAtService(t *testing.T, raftlab, text string) error {
 	run := exec.CommandContext(t.Context(), raftlab, "run", "--system", ".", "--backend", "virtual", "--schedule", "schedule")
 	run.Dir = dir
 	said, _ := run.CombinedOutput()
-	if run.ProcessState.ExitCode() != chaos.ExitUsage {
-		t.Errorf("%s has the exit code %d, want %d", text, run.ProcessState.ExitCode(), chaos.ExitUsage)
+	if run.ProcessState.ExitCode() != verdict.ExitUsage {
+		t.Errorf("%s has the exit code %d, want %d", text, run.ProcessState.ExitCode(), verdict.ExitUsage)
 	}
 	return errors.New(string(said))
 }

@@ -100,7 +100,7 @@ func TestAPlantedBugFailsATestThatHasPassed(t *testing.T) {
 		{"compiled program", "node", "go run ./cmd", "node/cmd/main.go", "package main\nfunc main() {}", "package main\nfunc main() { panic(1) }"},
 		{"script of the lab", "chaos", "sh ./script", "chaos/script", "true", "false"},
 		{"script of the lab for the node", "node", "sh ../harness/script", "harness/script", "true", "false"},
-		{"data", "chaos", "grep -r good testdata", "chaos/testdata/a/b.md", "good", "bad"},
+		{"data", "chaos", "grep -r good testdata", "chaos/internal/run/testdata/a/b.md", "good", "bad"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newModule(t)

@@ -1,0 +1,29 @@
+package run
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/internal/harness/control"
+)
+
+// backOff returns how much longer connections between nodes stand still because of cuts of links or of power that are healed.
+func (p *run) backOff() time.Duration {
+	if c, ok := p.Cluster.(control.Retransmitter); ok {
+		return max(0, time.Until(c.Retransmitted()))
+	}
+	return 0
+}
+
+// resentAt returns fault.Record.ResentAt for a fault that has just been healed.
+func (p *run) resentAt(healed fault.Record) time.Duration {
+	dropsPackets := slices.ContainsFunc(fault.Injections(healed), func(f fault.Record) bool {
+		kind := f.Fault.Kind
+		return kind.Type().Impact.Cut != nil || kind == fault.PowerCut || kind == fault.BitFlip
+	})
+	if left := p.backOff(); left > 0 && dropsPackets {
+		return p.recorder.Now() + left
+	}
+	return 0
+}

@@ -1,0 +1,98 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"io"
+	"testing"
+	"time"
+
+	"raftlab/chaos/verdict"
+	"raftlab/harness"
+	"raftlab/harness/workload"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/linearizability"
+)
+
+type oneNode struct{ sweeping }
+
+func (oneNode) Backend() string                              { return "process" }
+func (oneNode) Log(context.Context, string, io.Writer) error { return nil }
+
+type unanswered struct{ harness.System }
+
+func (unanswered) Dial(string, func(context.Context) (string, error)) (harness.Client, error) {
+	return unanswered{}, nil
+}
+func (unanswered) Close() error { return nil }
+func (unanswered) Do(context.Context, linearizability.Operation) linearizability.Result {
+	return linearizability.Result{Outcome: linearizability.Unknown}
+}
+
+// fullDisk is a recorder that cannot write, because its disk is full.
+type fullDisk struct {
+	loadgen.Recorder
+	asked chan struct{}
+}
+
+func (f fullDisk) Invoke(op linearizability.Operation) (linearizability.Operation, error) {
+	close(f.asked)
+	return op, errors.New("no space left on device")
+}
+
+func TestAViolationIsAFailureEvenIfTheLoadEndedWithAnError(t *testing.T) {
+	for name, c := range map[string]struct {
+		got  string
+		want verdict.Verdict
+	}{"stale read": {"old", verdict.Fail}, "correct read": {"new", verdict.Unknown}} {
+		t.Run(name, func(t *testing.T) {
+			dir, err := harness.CreateRunDir(t.TempDir(), "test", 1, time.Now())
+			if err != nil {
+				t.Fatal(err)
+			}
+			p := &run{began: time.Now(), Test: Test{System: store{}, Cluster: oneNode{}, Dir: dir, Clients: 1}, pace: newPace(harness.Pace{}, store{})}
+			p.subject = equalNodes{p}
+			p.Workload = workload.Registers
+			if p.clients.Generator, err = p.Workload.New(workload.Config{}); err != nil {
+				t.Fatal(err)
+			}
+			if p.recorder, err = linearizability.Create(dir.Path("history.jsonl"), linearizability.Header{}); err != nil {
+				t.Fatal(err)
+			}
+			for _, op := range []linearizability.Operation{
+				{Kind: linearizability.Put, Key: "k", Value: "old"}, {Kind: linearizability.Put, Key: "k", Value: "new"},
+				{Kind: linearizability.Get, Key: "k", Result: linearizability.Result{Got: &c.got}},
+			} {
+				result := op.Result
+				result.Outcome = linearizability.OK
+				if op, err = p.recorder.Invoke(op); err == nil {
+					_, err = p.recorder.Return(op.ID, result)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			disk := fullDisk{asked: make(chan struct{})}
+			p.load, err = loadgen.StartLoad(t.Context(), oneNode{}, unanswered{}, loadgen.LoadConfig{Clients: 1, Generator: p.clients.Generator, Recorder: disk})
+			if err != nil {
+				t.Fatal(err)
+			}
+			<-disk.asked
+			err = p.finish(t.Context(), nil)
+			p.record.ReadFiles(dir.Dir())
+			result := verdict.Judge(t.Context(), p.record)
+			if err != nil || result.Verdict != c.want {
+				t.Errorf("the run returned the verdict %s and the error %v, want %s; reason: %s", result.Verdict, err, c.want, result.Reason)
+			}
+			reports := 0
+			for _, check := range result.Checks {
+				if check.Name == "load" && check.Verdict == verdict.Unknown {
+					reports++
+				}
+			}
+			if reports != 1 {
+				t.Errorf("want one check that reports the early end of the load, got %d: %+v", reports, result.Checks)
+			}
+		})
+	}
+}

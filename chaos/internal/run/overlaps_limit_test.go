@@ -1,0 +1,36 @@
+package run
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
+)
+
+func TestAnOuterFaultWaitsForAnInnerOneOnlyUpToALimit(t *testing.T) {
+	for begins, want := range map[bool]time.Duration{false: innerBeginMax, true: fault.ProbeTimeout / 2} {
+		synctest.Test(t, func(t *testing.T) {
+			pauseAt := func(when time.Duration) *scheduledFault {
+				event := schedule.Event{When: schedule.At(when), For: 2 * time.Second, Fault: fault.Fault{Kind: fault.Pause}}
+				planned := &scheduledFault{event: event, begun: make(chan struct{}), effective: make(chan struct{})}
+				planned.Fault = event.Fault
+				return planned
+			}
+			outer := pauseAt(0)
+			inner := pauseAt(time.Second)
+			outer.after = []*scheduledFault{inner}
+
+			began := time.Now()
+			if begins {
+				inner.begin(moment{at: began})
+			}
+			new(run).awaitInner(t.Context(), outer)
+
+			if took := time.Since(began); took != want {
+				t.Errorf("the inner fault never takes effect (it begins: %v), and the outer one waited %v, want %v", begins, took, want)
+			}
+		})
+	}
+}

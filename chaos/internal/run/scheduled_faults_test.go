@@ -1,0 +1,256 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftlab/chaos/fault"
+	"raftlab/chaos/schedule"
+	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
+)
+
+var five = []string{"n1", "n2", "n3", "n4", "n5"}
+
+func placed(t *testing.T, b *activeFaults, text, leader string, members ...string) (fault.Record, error) {
+	t.Helper()
+	f, err := fault.ParseFault(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := fault.Injection{Record: fault.Record{Number: len(b.inForce) + 1, Fault: f, Leader: leader}, Random: schedule.Random(1, schedule.TargetStream)}
+	err = b.activate(fault.View{Members: members, Leader: leader}, &i)
+	return i.Record, err
+}
+
+func TestAFaultWaitsWhileOtherFaultsLeaveItNoTarget(t *testing.T) {
+	six := append(slices.Clone(five), "n6")
+	for name, c := range map[string]struct {
+		first, second, leader string // faults `first` and `second`, and the node that leads when `second` begins; n1 leads when `first` begins
+		members               []string
+		waits                 string // part of the error if the fault `second` must wait; empty if it can begin at once
+	}{
+		"the leader is stopped":                                  {"pause n1", "crash leader", "n1", five, "would have no effect there"},
+		"another node leads already":                             {"pause n1", "crash leader", "n2", five, ""},
+		"two of five nodes are down":                             {"crash n2,n3", "pause minority", "n1", five, "selects no node"},
+		"one of five nodes is down":                              {"crash n2", "pause minority", "n1", five, ""},
+		"no node leads":                                          {"crash n1", "pause follower", "", five, "there is no leader"},
+		"a membership change without a majority":                 {"partition n2,n3", "wipe follower", "n1", five, "no majority could commit"},
+		"a membership change with a majority":                    {"partition n2", "wipe follower", "n1", five, ""},
+		"a membership change that only adds nodes":               {"partition n2,n3", "add all", "n1", five, ""},
+		"the leader is a node that the first fault added":        {"add all", "crash leader", "n6", six, "at n6"},
+		"a follower beside a node that the first fault added":    {"add all", "crash follower", "n1", six, ""},
+		"all nodes, one of them added by the first fault":        {"add all", "crash all", "n1", six, ""},
+		"a delay for a leader that is being replaced":            {"replace n1", "delay leader", "n1", five, "at n1"},
+		"duplicates on all links while a node is being replaced": {"replace n5", "duplicate all", "n1", five, ""},
+		"a partition of a leader that clients cannot reach":      {"client-cut n1", "partition leader", "n1", five, "would have no effect there"},
+		"clients cut off from a paused leader":                   {"pause n1", "client-cut leader", "n1", five, "would have no effect there"},
+		"clients cut off from the new leader":                    {"partition n1", "client-cut leader", "n2", five, ""},
+		"a power cut while lossy links prevent most disk writes": {"loss all", "power-cut all", "n1", five, "would have no effect there"},
+		"clients cut off from a leader with a majority":          {"ring all", "client-cut leader", "n1", five, ""},
+	} {
+		for seed := range uint64(20) {
+			var b activeFaults
+			if _, err := placed(t, &b, c.first, "n1", five...); err != nil {
+				t.Fatalf("%s: the first fault cannot begin: %v", name, err)
+			}
+			w, err := placed(t, &b, c.second, c.leader, c.members...)
+			if c.waits != "" && (!errors.Is(err, errNotNow) || !strings.Contains(err.Error(), c.waits)) {
+				t.Errorf("%s, seed %d: want an error that contains %q, because the second fault must wait; got the nodes %v and the error %v", name, seed, c.waits, w.Nodes, err)
+			}
+			if leaves := strings.HasPrefix(c.first, "replace"); leaves && c.waits == "" && (slices.Contains(w.Members, "n5") || slices.Contains(w.Nodes, "n5")) {
+				t.Errorf("%s: n5 is being replaced, so %q must ignore n5, but its members are %v and its targets are %v", name, c.second, w.Members, w.Nodes)
+			}
+			if c.waits == "" && (err != nil || slices.Contains(w.Nodes, "n6") || len(b.inForce) != 2) {
+				t.Errorf("%s, seed %d: the second fault must begin at once; error %v, nodes %v", name, seed, err, w.Nodes)
+			}
+		}
+	}
+	var alone activeFaults
+	if _, err := placed(t, &alone, "crash leader", "", five...); err == nil || errors.Is(err, errNotNow) {
+		t.Errorf("without a leader and without other faults, `crash leader` must fail at once instead of waiting; got the error %v", err)
+	}
+	if len(alone.inForce) != 0 {
+		t.Error("the fault found no target, but is listed as in force")
+	}
+}
+
+func TestFaultsAtAnUnknownLeaderHitAllNodesInTurn(t *testing.T) {
+	for seed := range uint64(20) {
+		var b activeFaults
+		var hit []string
+		for number := range len(five) {
+			i := fault.Injection{Record: fault.Record{Number: number, Fault: fault.Fault{Kind: fault.Partition, Target: fault.Leader}}, Random: schedule.Random(seed+uint64(number), schedule.TargetStream)}
+			if err := b.activate(fault.View{Members: five, LeaderHidden: true}, &i); err != nil {
+				t.Fatal(err)
+			}
+			hit = fault.Union(hit, i.Nodes)
+			b.end(i.Record)
+		}
+		if len(hit) != len(five) {
+			t.Errorf("seed %d: five faults with the target leader hit only %v, want all five nodes", seed, hit)
+		}
+	}
+}
+
+func TestAWaitingFaultIsWokenWhenAnActiveFaultEnds(t *testing.T) {
+	b := activeFaults{inForce: []fault.Record{{Number: 1}, {Number: 2}}}
+	end := b.nextEnd()
+	select {
+	case <-end:
+		t.Fatal("the channel was closed before a fault ended")
+	default:
+	}
+	b.end(fault.Record{Number: 2})
+	<-end
+	if next := b.nextEnd(); next == end {
+		t.Error("nextEnd returned the closed channel of a fault that has ended")
+	}
+}
+
+func TestADelayedInjectionAlsoDelaysAnOverlappingInjection(t *testing.T) {
+	at := func(when, lasts time.Duration) *scheduledFault {
+		event := schedule.Event{When: schedule.At(when), For: lasts}
+		return &scheduledFault{event: event, begun: make(chan struct{}), effective: make(chan struct{}), done: make(chan struct{})}
+	}
+	const later = 50 * time.Millisecond
+	first, second := at(time.Second, time.Second), at(time.Second+later, time.Second)
+	p := &run{start: time.Now().Add(-time.Minute)}
+	came := make(chan time.Time, 1)
+	go func() {
+		if p.awaitTrigger(context.WithoutCancel(t.Context()), []*scheduledFault{first}, second) {
+			came <- time.Now()
+		}
+	}()
+	first.begin(moment{at: time.Now()})
+	first.takeEffect()
+	if got := (<-came).Sub(first.effectiveAt); got < later {
+		t.Errorf("the second fault began %v after the first, want at least %v", got, later)
+	}
+	third := at(3*time.Second, time.Second) // planned for 1 s after the end of the first fault
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if p.awaitTrigger(ctx, []*scheduledFault{first}, third) {
+		t.Error("the third fault began while the first one was in force")
+	}
+	close(first.done)
+	if !p.awaitTrigger(t.Context(), []*scheduledFault{first}, third) {
+		t.Error("the third fault did not begin, although the first fault had ended")
+	}
+}
+
+func TestTheLabWaitsForAnElectionOnlyIfAnotherNodeCanWin(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, second string // two faults that begin one after the other while n1 leads
+		ends          bool   // the fault `first` has ended before electionDue is called
+		want          bool
+	}{
+		"the leader is isolated":              {"delay all", "partition n1", false, true},
+		"a follower is isolated":              {"delay all", "partition n2", false, false},
+		"two faults leave no node a majority": {"crash n2,n3", "partition n4", false, false},
+		"no group of nodes keeps a majority":  {"partition n1,n2", "crash n3", false, false},
+		"the leader reaches one node only":    {"ring all", "pause n2", false, true},
+		"the leader reaches all nodes again":  {"ring all", "pause n2", true, false},
+	} {
+		var b activeFaults
+		if _, err := placed(t, &b, c.first, "n1", five...); err != nil {
+			t.Fatal(err)
+		}
+		w, err := placed(t, &b, c.second, "n1", five...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.ends {
+			b.end(fault.Record{Number: 1})
+		}
+		if got := b.electionDue(w); got != c.want {
+			t.Errorf("%s: electionDue returned %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// stuckNode is a cluster of one node that never becomes ready.
+type stuckNode struct{ oneNode }
+
+func (stuckNode) Endpoint(context.Context, string) (string, error) {
+	return "", errors.New("no answer")
+}
+
+func TestAWaitForAnElectionThatEndsEarlyIsNotAMissedElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &run{Test: Test{Cluster: oneNode{}}, monitor: &monitoring.Monitor{}, pace: newPace(harness.Pace{}, unanswered{})}
+		if _, err := placed(t, &p.active, "ring all", "n1", five...); err != nil {
+			t.Fatal(err)
+		}
+		paused, err := placed(t, &p.active, "pause n2", "n1", five...) // now the leader n1 reaches only n5
+		if err != nil {
+			t.Fatal(err)
+		}
+		paused.Term = 1
+		time.AfterFunc(time.Second, func() { p.active.end(fault.Record{Number: 1}) }) // n1 has a majority again
+		if p.awaitElection(t.Context(), paused) {
+			t.Error("awaitElection reported an election, but no node was elected")
+		}
+		if got := p.electionMax(); got != measureMax {
+			t.Errorf("no election was due, so the wait must not change the timeout for elections; got the timeout %v, want %v", got, measureMax)
+		}
+		p.active.end(paused)
+		isolated, err := placed(t, &p.active, "partition leader", "n1", five...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		isolated.Term = 1
+		p.awaitElection(t.Context(), isolated)
+		if got := p.electionMax(); got >= measureMax {
+			t.Errorf("no node was elected within %v, so the lab must use a shorter timeout for the next election, but the timeout is %v", measureMax, got)
+		}
+	})
+}
+
+func TestOnlyTheFirstFailedRecoveryDelaysTheRunForLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &run{Test: Test{Cluster: stuckNode{}}, pace: newPace(harness.Pace{}, unanswered{})}
+		for _, want := range []time.Duration{measureMax, usualElection, usualElection} {
+			began := time.Now()
+			p.awaitRecovery(t.Context(), 0)
+			if took := time.Since(began); took != want {
+				t.Errorf("the lab waited %v for the node, want %v", took, want)
+			}
+		}
+	})
+}
+
+// The kernel may kill a node long after the fault `memory` has begun.
+func TestALeaderThatTheKernelKillsLaterCountsAsDown(t *testing.T) {
+	for _, noFailover := range []bool{false, true} {
+		b := activeFaults{noFailover: noFailover}
+		w, err := placed(t, &b, "memory leader", "n1", five...)
+		if err != nil || w.HitLeader || !w.Quorum {
+			t.Fatalf("want HitLeader=false and Quorum=true until the kernel kills a node; got %+v (error %v)", w, err)
+		}
+		w.Effect.Down = []string{"n1"}
+		b.combine(&fault.Injection{Record: w}, false)
+		if now := b.now()[0]; !now.HitLeader || now.Quorum == noFailover || now.Effect.Quorum(five) == noFailover {
+			t.Errorf("with noFailover=%v, the record of the killed leader is %+v; want HitLeader=true and Quorum=%v", noFailover, now, !noFailover)
+		}
+	}
+}
+
+func TestAnotherFaultExcusesMissingTrafficOnlyIfItLeftNoTime(t *testing.T) {
+	const s = time.Second
+	partition := fault.Record{From: 10 * s, InForce: 10 * s, To: 20 * s}
+	for _, c := range []struct {
+		from, healed time.Duration // zero while the other fault is in force
+		want         bool
+	}{{9 * s, 21 * s, true}, {12 * s, 0, true}, {13 * s, 17 * s, true}, {9 * s, 11 * s, false}, {19 * s, 0, false}} {
+		idle := fault.Record{Fault: fault.Fault{Kind: fault.Idle}, From: c.from, HealedAt: c.healed}
+		if got := hushed(partition, []fault.Record{idle}); got != c.want {
+			t.Errorf("a fault from 10s to 20s, and idle clients from %v to %v: got %v", c.from, c.healed, got)
+		}
+	}
+}
