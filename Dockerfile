@@ -11,17 +11,16 @@ COPY go.mod go.sum ./
 COPY raft raft
 COPY node node
 COPY chaos/agent chaos/agent
-COPY harness/diskfault harness/diskfault
-COPY internal/plaintext internal/plaintext
-COPY internal/containers internal/containers
-COPY internal/mask internal/mask
+COPY internal/disk internal/disk
+COPY internal/text/plaintext internal/text/plaintext
+COPY internal/backend/containers internal/backend/containers
+COPY internal/text/mask internal/text/mask
+COPY internal/live internal/live
 COPY internal/sleep internal/sleep
-COPY internal/blocks internal/blocks
-COPY internal/tapwire internal/tapwire
-COPY internal/version internal/version
-COPY internal/undone internal/undone
-COPY harness/wallclock harness/wallclock
-COPY harness/cluster/links/rules harness/cluster/links/rules
+COPY internal/backend/tapwire internal/backend/tapwire
+COPY internal/host/version internal/host/version
+COPY internal/backend/wallclock internal/backend/wallclock
+COPY internal/backend/rules internal/backend/rules
 # `go build` downloads only the modules that these two programs import.
 RUN mkdir -p /out/data \
  && CGO_ENABLED=0 go build -tags "$TAGS" -trimpath -ldflags=-s -o /out/raftd ./node/cmd/raftd \

@@ -6,7 +6,7 @@ BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
 S       ?= default pause-leader member-churn partition-minority kill-all leader-chain churn-under-faults
-GOTEST  ?= go run ./harness/testenv/internal/gotest
+GOTEST  ?= go run ./internal/testenv/internal/gotest
 TESTFLAGS ?=
 GOBUILD := go build -ldflags=-s
 # Only the lab decides whether there is a container engine, and which one. GOOS and GOARCH may be those of an image.
@@ -45,7 +45,7 @@ PREFIX  ?= /usr/local
 DESTDIR ?=
 # The recipes quote this path, so no shell expands the ~ that zsh and dash leave in PREFIX=~/.local.
 TARGET  := $(patsubst ~/%,$(HOME)/%,$(DESTDIR)$(PREFIX))
-CARRIED := harness/carried/linux
+CARRIED := internal/host/carried/linux
 # An installation needs the programs for this machine and for its Docker engine. A package can meet any engine.
 ENGINE_ARCH = $(filter amd64 arm64,$(shell $(ENGINE) arch 2>/dev/null))
 PROCESSORS  = $(if $(filter package,$(MAKECMDGOALS)),amd64 arm64,$(sort $(shell go env GOARCH) $(ENGINE_ARCH)))
@@ -74,7 +74,7 @@ carried: $(if $(filter install,$(MAKECMDGOALS)),writable-prefix)
 	  [ $$arch != amd64 ] || go run ./internal/virtual/overlay/build "$(CARRIED)/$$arch/raftd-virtual" ./node/cmd/raftd -tags lab || \
 	    echo "this raftlab will run raftd in virtual time only in a clone"; \
 	done; \
-	go run ./harness/carried/internal/pack "$(CARRIED)" $$processors
+	go run ./internal/host/carried/internal/pack "$(CARRIED)" $$processors
 
 # With a strict umask, only root could use what `sudo make install` has written.
 install: carried ## install raftlab and raftd, with the manual, man pages and shell completion, in PREFIX=/usr/local
@@ -82,11 +82,11 @@ install: carried ## install raftlab and raftd, with the manual, man pages and sh
 	umask 022; $(GOBUILD) -tags carry -o "$(TARGET)/bin/raftlab" ./chaos/cmd/raftlab
 	umask 022; $(GOBUILD) -o "$(TARGET)/bin/raftd" ./node/cmd/raftd
 	@umask 022; "$(TARGET)/bin/raftlab" man "$(TARGET)/share" "$(TARGET)/bin/raftd"
-	@umask 022; go run ./harness/carried/internal/manual "$(TARGET)/share/doc/raftlab"
+	@umask 022; go run ./internal/host/carried/internal/manual "$(TARGET)/share/doc/raftlab"
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 package: carried ## make archives, .deb and .rpm packages and checksums in bin/package: PLATFORMS="linux/amd64 ..." VERSION=0.1.0
-	@harness/carried/package $(PLATFORMS)
+	@internal/host/carried/package $(PLATFORMS)
 
 # The local Go compiles the programs for the platform of the Docker engine. Docker then builds only the last stage of the
 # Dockerfile, which copies the programs into an empty image. This takes seconds, and Docker pulls no base image.
@@ -122,7 +122,7 @@ lint: ## check the format, and run go vet and staticcheck
 test: ## run the short tests that a change can reach; after `go clean -testcache`, all of them
 	@echo "The short tests take 3 to 4 minutes on two cores. Later runs repeat only those that a change can reach."
 	@echo "Left out: tests of half a CPU second or more, most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	GOGC=400 $(GOTEST) -short -vet=off -timeout 20m -p 6 -parallel 8 $(TESTFLAGS) -- ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/server ./...
+	GOGC=400 $(GOTEST) -short -vet=off -timeout 20m -p 6 -parallel 8 $(TESTFLAGS) -- ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/internal/server ./...
 	@echo "PASS    the short tests"
 
 test-all: lint build image-if-docker ## run every test, then the short and the slow ones with the race detector

@@ -1,8 +1,8 @@
 package chaos
 
 import (
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/run"
-	"raftlab/chaos/verdict"
 )
 
 type (

@@ -4,28 +4,34 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 )
 
-// stages has the folders of chaos/internal from the top to the bottom, as README.md describes them.
-var stages = []string{"launch", "search", "generate", "explain", "application", "execute", "wire", "observe"}
+// stages has all folders of chaos from the top to the bottom, in the order of the table in README.md. "." is package chaos itself.
+var stages = []string{
+	"cmd", "internal/reference", "internal/labtest", "internal/commands", "internal/launch", "chaostest", "mutants",
+	"internal/hunt", "internal/generate", ".", "internal/run", "internal/page", "internal/judge", "internal/story",
+	"internal/application", "schedule", "internal/record", "internal/fault", "internal/wire", "internal/observe",
+	"agent", "internal/child", "internal/humanize",
+}
 
-// besideTheStages has the folders that belong to no stage.
-var besideTheStages = []string{"child", "humanize", "labtest", "reference"}
+// stageOf returns the position of a package in stages, or -1.
+func stageOf(dir string) int {
+	return slices.IndexFunc(stages, func(stage string) bool { return dir == stage || strings.HasPrefix(dir, stage+"/") })
+}
 
-// upwardImport is the one exception: the rule of progress reads the spans in the record of a chain.
-var upwardImport = [2]string{"observe/liveness", "execute/chain"}
-
-// internalImports returns each pair of a package below chaos/internal and one that its source imports from there.
-func internalImports(t *testing.T) (pairs [][2]string) {
+// importsInChaos returns for each package of chaos those that its source imports from there.
+func importsInChaos(t *testing.T) map[string][]string {
 	t.Helper()
-	err := filepath.WalkDir("internal", func(name string, _ fs.DirEntry, err error) error {
-		isSource := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go")
+	imports := map[string][]string{}
+	err := fs.WalkDir(os.DirFS("."), ".", func(name string, _ fs.DirEntry, err error) error {
+		isSource := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") && !strings.Contains(name, "testdata/")
 		if err != nil || !isSource {
 			return err
 		}
@@ -35,48 +41,47 @@ func internalImports(t *testing.T) (pairs [][2]string) {
 			return err
 		}
 
-		importer := strings.TrimPrefix(path.Dir(filepath.ToSlash(name)), "internal/")
+		imported := imports[path.Dir(name)]
 		for _, spec := range file.Imports {
 			full, _ := strconv.Unquote(spec.Path.Value)
-			_, imported, isInternal := strings.Cut(full, "/chaos/internal/")
-			if isInternal {
-				pairs = append(pairs, [2]string{importer, imported})
+			_, below, isInChaos := strings.Cut(full+"/", "/chaos/")
+			if isInChaos {
+				imported = append(imported, path.Clean(below))
 			}
 		}
+		imports[path.Dir(name)] = imported
 		return nil
 	})
-	if err != nil || !slices.Contains(pairs, upwardImport) {
-		t.Fatalf("the %d imports below internal lack the exception %v: %v", len(pairs), upwardImport, err)
+	if err != nil || !slices.Contains(imports["."], "internal/run") {
+		t.Fatalf("package chaos imports only %v: %v", imports["."], err)
 	}
-	return pairs
+	return imports
 }
 
-func topFolder(pkg string) string {
-	folder, _, _ := strings.Cut(pkg, "/")
-	return folder
-}
-
-func TestAStageImportsOnlyTheStagesBelowIt(t *testing.T) {
-	for _, pair := range internalImports(t) {
-		importer := slices.Index(stages, topFolder(pair[0]))
-		imported := slices.Index(stages, topFolder(pair[1]))
-		pointsUp := imported >= 0 && imported < importer
-		if pointsUp && pair != upwardImport {
-			t.Errorf("%s imports %s, which is in a higher stage; move what both need down", pair[0], pair[1])
+func TestEachPackageIsInAStageAndImportsOnlyTheStagesBelowIt(t *testing.T) {
+	for importer, all := range importsInChaos(t) {
+		if stageOf(importer) < 0 {
+			t.Errorf("%s belongs to no stage; move it into one of %v", importer, stages)
+		}
+		for _, imported := range all {
+			if stageOf(imported) < stageOf(importer) {
+				t.Errorf("%s imports %s, which is in a higher stage; move what both need down", importer, imported)
+			}
 		}
 	}
 }
 
-func TestEachInternalFolderIsAStageOrNamedBesideThem(t *testing.T) {
-	folders, err := filepath.Glob("internal/*")
-	if err != nil || len(folders) == 0 {
-		t.Fatalf("internal has the folders %v: %v", folders, err)
+func TestTheReadmeShowsTheStagesInTheirOrder(t *testing.T) {
+	readme, err := os.ReadFile("README.md")
+	if err != nil {
+		t.Fatal(err)
 	}
 
-	for _, folder := range folders {
-		name := filepath.Base(folder)
-		if !slices.Contains(stages, name) && !slices.Contains(besideTheStages, name) {
-			t.Errorf("%s belongs to no stage; move it into one of %v", folder, stages)
-		}
+	var shown []int
+	for _, row := range regexp.MustCompile(`(?m)^\| \[\w+\]\(([a-z/]+)\) \|`).FindAllSubmatch(readme, -1) {
+		shown = append(shown, stageOf(string(row[1])))
+	}
+	if len(shown) < 10 || shown[0] < 0 || !slices.IsSorted(shown) {
+		t.Errorf("the rows of the table have the positions %v in %v", shown, stages)
 	}
 }

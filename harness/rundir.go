@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/internal/outdir"
+	"raftlab/internal/host/outdir"
 	"raftlab/linearizability"
 )
 

@@ -62,9 +62,8 @@ func TestRunDirectoriesHaveUniqueNamesAndLinksToTheLatest(t *testing.T) {
 
 // Package harness must not import a Docker client, so that programs that use package harness do not depend on Docker.
 // Package harness must not import raftd either, because it tests any store. The agent, which injects faults in containers,
-// may import only the packages of harness that describe faults.
+// must not import package harness.
 func TestHarnessImportsNeitherDockerNorRaftd(t *testing.T) {
-	faultPackages := []string{"raftlab/harness/diskfault", "raftlab/harness/cluster/links/rules", "raftlab/harness/wallclock"}
 	for _, c := range []struct {
 		packages  []string
 		forbidden []string
@@ -80,9 +79,6 @@ func TestHarnessImportsNeitherDockerNorRaftd(t *testing.T) {
 		}
 		for _, dependency := range strings.Fields(string(out)) {
 			for _, forbidden := range c.forbidden {
-				if c.packages[0] == "raftlab/chaos/agent" && slices.Contains(faultPackages, dependency) {
-					continue
-				}
 				isOfClient := slices.Contains([]string{"raftlab/node/client", "raftlab/node/internal/lockqueue", "raftlab/node/internal/timeout"}, dependency)
 				if c.packages[0] == "raftlab/harness" && isOfClient { // raftkv tests the client, which imports nothing of the server
 					continue
@@ -104,7 +100,7 @@ func TestDockerBuildsTheImageWithEveryPackageOfItsPrograms(t *testing.T) {
 	dockerfile, ignored := readFile(t, "../Dockerfile"), readFile(t, "../.dockerignore")
 	for _, dependency := range strings.Fields(string(out)) {
 		folder := strings.TrimPrefix(dependency, "raftlab/")
-		if strings.HasPrefix(folder, "chaos/agent/") || strings.HasPrefix(folder, "node/") {
+		if strings.HasPrefix(folder, "internal/disk/") || strings.HasPrefix(folder, "node/") {
 			continue // copied with its parent
 		}
 		if !strings.Contains(dockerfile, "\nCOPY "+folder+" "+folder+"\n") || !strings.Contains(ignored, "\n!"+folder+"\n") {

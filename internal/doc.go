@@ -1,3 +1,3 @@
-// Package internal has no code. The packages below it are shared by the checkers, the lab and raftd, and import none of
-// them. Its tests keep all imports in one direction.
+// Package internal has no code. The packages below it are shared by the checkers, the lab and raftd. Its tests keep all imports in one
+// direction, and the list of the public names.
 package internal

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/memory"
+	"raftlab/internal/history/memory"
 )
 
 // Verdict is PASS, FAIL or UNKNOWN.

@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -382,8 +382,8 @@ func TestPackageImportsOnlyPorcupineAndTheReadersOfFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			standard := !strings.Contains(strings.Split(name, "/")[0], ".") && name != "raftlab" && !strings.HasPrefix(name, "raftlab/")
-			allowed := []string{"github.com/anishathalye/porcupine", "raftlab/linearizability/jepsen", "raftlab/linearizability/internal/source", "raftlab/internal/plaintext",
-				"raftlab/linearizability/internal/jit", "raftlab/internal/advice", "raftlab/internal/memory"}
+			allowed := []string{"github.com/anishathalye/porcupine", "raftlab/linearizability/internal/jepsen", "raftlab/linearizability/internal/source", "raftlab/internal/text/plaintext",
+				"raftlab/linearizability/internal/jit", "raftlab/internal/history/advice", "raftlab/internal/history/memory"}
 			if !standard && !slices.Contains(allowed, name) {
 				t.Errorf("%s imports %s, but may import only the standard library and %v", path, name, allowed)
 			}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"raftlab/internal/memory"
+	"raftlab/internal/history/memory"
 	"raftlab/linearizability/internal/jit"
 )
 

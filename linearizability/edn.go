@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // WriteEDN writes a history in the format of Jepsen's history.edn, one map per line, so that Knossos or jepsen.checker can

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/internal/advice"
-	"raftlab/internal/memory"
-	"raftlab/linearizability/jepsen"
+	"raftlab/internal/history/advice"
+	"raftlab/internal/history/memory"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // FromJepsen converts a history of another tool. It supports the functions of registers (read, write, cas, delete; also get, put),

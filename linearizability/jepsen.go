@@ -7,9 +7,9 @@ import (
 	"os"
 	"strings"
 
-	"raftlab/internal/plaintext"
+	"raftlab/internal/text/plaintext"
+	"raftlab/linearizability/internal/jepsen"
 	"raftlab/linearizability/internal/source"
-	"raftlab/linearizability/jepsen"
 )
 
 // Formats describes the files that ReadAny accepts. Error messages contain this text.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // The source of porcupine contains 102 etcd histories that Jepsen recorded in 2014, with the correct verdicts.

@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"raftlab/internal/memory"
-	"raftlab/internal/plaintext"
+	"raftlab/internal/history/memory"
+	"raftlab/internal/text/plaintext"
 	"raftlab/linearizability/internal/source"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/internal/advice"
-	"raftlab/linearizability/jepsen"
+	"raftlab/internal/history/advice"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // call is a call with the values of its two events.

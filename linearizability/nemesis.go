@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // faults returns the periods in which the nemesis of Jepsen worked. Each of its operations has two events with the same function. A

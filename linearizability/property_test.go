@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func TestTheCheckersAgreeWithABruteForceSearch(t *testing.T) {

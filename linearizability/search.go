@@ -15,7 +15,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"raftlab/internal/memory"
+	"raftlab/internal/history/memory"
 )
 
 // errMemory means that a search reached its memory limit.

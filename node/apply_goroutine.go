@@ -3,7 +3,7 @@ package node
 import (
 	"errors"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 )
 
 func (n *Node) giveWork(w driver.Work) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/node/internal/nodetest"
 	"raftlab/raft"
 )

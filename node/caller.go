@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/raft"
 )
 

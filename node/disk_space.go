@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/snapshot"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage"
-	"raftlab/node/storage/lineage"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

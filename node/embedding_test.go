@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/ports"
+	"raftlab/internal/backend/ports"
 	"raftlab/node"
 	"raftlab/node/storage"
 	"raftlab/node/transport"

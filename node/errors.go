@@ -3,7 +3,9 @@ package node
 import (
 	"errors"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 )
 
 // ErrUnknown means that the command may still be committed. Possible causes: the leader stepped down, the caller's context
@@ -34,3 +36,11 @@ var (
 
 // ErrTransferFailed means that the chosen voter did not become leader within an election timeout.
 var ErrTransferFailed = driver.ErrTransferFailed
+
+// A Storage of your own returns these errors, or wraps them.
+var (
+	// ErrLogFull means that Log.Sync has found the disk full and has written nothing. The node calls Sync again.
+	ErrLogFull = wal.ErrFull
+	// ErrNoSnapshot means that the SnapshotStore lacks the snapshot, for example because a newer one has replaced it.
+	ErrNoSnapshot = snapshot.ErrNotExist
+)

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"raftlab/node/driver"
-	"raftlab/node/format"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
 

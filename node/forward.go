@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/raft"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"io"
 
-	"raftlab/node/driver"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/storage/wal"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/wal"
 	"raftlab/raft"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/storage/wal"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/wal"
 )
 
 // Writes to an open file succeed after the file was deleted (unlink(2)), so a node must look for its files. A node without its log leaves

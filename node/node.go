@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/founding"
 	"raftlab/node/internal/clock"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

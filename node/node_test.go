@@ -13,9 +13,9 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/node/internal/nodetest"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 	"raftlab/raft/rafttest"
 )

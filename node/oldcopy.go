@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

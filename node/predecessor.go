@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/node/founding"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/node/founding"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

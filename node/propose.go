@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/raft"
 )
 

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/snapshot"
 	"raftlab/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/snapshot"
 	"raftlab/node/storage/vfs"
 )
 

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/snapshot"
 	"raftlab/raft"
 )
 

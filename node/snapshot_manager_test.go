@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/snapshot"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 	"raftlab/raft/rafttest"

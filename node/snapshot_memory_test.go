@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/snapshot"
 	"raftlab/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/raft"
 )
 

@@ -22,7 +22,7 @@ type cluster struct {
 	batch   func() bool // if batch returns true, the node gets another input before the next call of Ready
 
 	appendBytes int // raft.Config.MaxAppendBytes
-	// explored is true for a script that raft/modelcheck generated. As in the model checker, all voters grant every pre-vote,
+	// explored is true for a script that raft/internal/modelcheck generated. As in the model checker, all voters grant every pre-vote,
 	// and an election timeout expires only at the script commands `campaign` and `unheard`.
 	explored bool
 

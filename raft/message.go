@@ -54,7 +54,7 @@ func (t MessageType) String() string {
 //	pre-vote, vote         Index, LogTerm: the candidate's last entry. Transfer: the leader requested this election.
 //	pre-vote, vote reply   Reject. Unconfirmed: the voter may have forgotten votes and entries.
 //	append                 Index, LogTerm: the entry before Entries. Commit: leaderCommit. Round: number of the latest read round.
-//	                       Package node/driver uses Hint, HintTerm and Context to compare the states of nodes.
+//	                       Package node/internal/driver uses Hint, HintTerm and Context to compare the states of nodes.
 //	append reply           Index: the logs match up to this entry. Round: copied from the request. Context: 1 if the sender's disk is full.
 //	                       With Reject, Index is copied from the request, and the logs may match up to entry Hint of term HintTerm.
 //	                       Without Reject, Hint and HintTerm are free for the caller.

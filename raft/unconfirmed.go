@@ -35,7 +35,7 @@ package raft
 // linearizable read that began after the voter's start. The voter now has every entry that was committed before the read.
 // Its old acknowledgements cannot commit later entries, because the leader has discarded them (MemberRestarted).
 //
-// Package node/storage/lineage finds out whether a data directory is an older copy. If other members refuse it, the caller
+// Package node/internal/lineage finds out whether a data directory is an older copy. If other members refuse it, the caller
 // passes Exclude to Step.
 
 // ForgottenTermsMax is above the number of elections that can take place between the copy of a data directory and the start on it.

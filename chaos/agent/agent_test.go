@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 func TestInvalidArgumentsAreUsageErrors(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"runtime"
 	"time"
 
-	"raftlab/harness/wallclock"
+	"raftlab/internal/backend/wallclock"
 )
 
 // diskAgents are the paths of the program that simulates the disk of a node, in our containers and in those of a compose project. It runs

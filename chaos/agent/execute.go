@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // runExecute executes each containers.Request on stdin, and prints its containers.Output. A start through the container engine

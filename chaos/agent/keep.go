@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/nftables"
 
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 // socketPrefix begins the names of the abstract Unix sockets at which kept commands answer. An abstract socket belongs to the network

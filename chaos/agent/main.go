@@ -46,8 +46,8 @@ import (
 
 	"github.com/google/nftables"
 
-	"raftlab/chaos/agent/disk"
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
+	"raftlab/internal/disk"
 )
 
 // Exit codes: 0 success, 1 kernel error, 3 fault not supported by this machine, 64 wrong usage.

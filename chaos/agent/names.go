@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 // resolver selects the answers of name servers about some names, and can change them. The name server of Docker is inside of the network

@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // runPorts prints the TCP ports that accept connections from other hosts.

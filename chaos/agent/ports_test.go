@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestPortsAreThoseThatAcceptConnectionsFromOtherHosts(t *testing.T) {

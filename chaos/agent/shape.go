@@ -22,7 +22,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 // Shape contains the options of `agent shape`. Delayed packets keep their order. Reordered packets are sent without a delay, so they

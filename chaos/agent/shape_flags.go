@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 func parseShape(args []string) (Shape, error) {

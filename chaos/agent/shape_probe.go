@@ -18,7 +18,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 // Since Linux commit 968cc2c96390, the queue of a user namespace drops each packet that a verdict changes, and reports no error. So a

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/tapwire"
+	"raftlab/internal/backend/tapwire"
 )
 
 // runTap shows the TCP connections between the ports of some bridges to the lab, and carries out its verdicts, until stdin ends. Both

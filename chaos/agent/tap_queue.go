@@ -14,7 +14,7 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 // bridgeQueue gets the packets of the tap from the kernel, and sends those of the agent. It speaks nfnetlink_queue itself, because

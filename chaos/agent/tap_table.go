@@ -17,7 +17,7 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 // tapTablePrefix and the name of its first bridge name the table of a tap.

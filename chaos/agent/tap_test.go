@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/tapwire"
+	"raftlab/internal/backend/tapwire"
 )
 
 // bench gives made-up packets of one pair of ports to a tracker, and is its network and its lab.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/internal/tapwire"
+	"raftlab/internal/backend/tapwire"
 )
 
 // tracker turns packets into pieces, so that the lab sees each byte once and in order. It also decides which bytes the receivers get.

@@ -5,7 +5,7 @@ package main
 import (
 	"slices"
 
-	"raftlab/internal/tapwire"
+	"raftlab/internal/backend/tapwire"
 )
 
 // This file carries out what the lab decides about pieces and connections.

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/chaos/agent/disk"
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk"
+	"raftlab/internal/disk/diskfault"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 )
 
 // syncsTo is an environment variable with the path of a file. A process with this variable writes the file and makes it durable in

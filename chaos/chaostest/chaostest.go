@@ -92,13 +92,13 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/agent/disk"
-	"raftlab/chaos/internal/execute/backends"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/run/backends"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/process"
+	"raftlab/internal/disk"
 	"raftlab/internal/virtual/bubble"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/virtual/bubble"
 )
 

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/workload"

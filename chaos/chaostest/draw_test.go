@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/httpkv"
 )

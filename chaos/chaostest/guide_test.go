@@ -13,7 +13,7 @@ import (
 	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/bubble"
 	"raftlab/linearizability"
 )

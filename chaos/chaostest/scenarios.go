@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/generate/swarm"
-	"raftlab/harness/suggest"
+	"raftlab/internal/text/suggest"
 )
 
 // Scenarios runs the scenarios with which a hunt begins, each as a subtest with its name. With `names`, it runs only those. newTest must

@@ -21,7 +21,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/shrinking"
+	"raftlab/chaos/internal/hunt/shrinking"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/virtual/bubble"
 )

@@ -23,7 +23,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/httpkv"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // mistake selects what the store of TestStore does wrong. The other tests run this test program again with a mistake.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness/scratch"
+	"raftlab/internal/host/scratch"
 )
 
 // Finding is the result of one layer for one mutant.
@@ -127,7 +127,7 @@ func (m Mutant) inCore() bool { return m.Kind != Checker && slices.Contains(m.Pa
 func (m Mutant) InSimulator() bool {
 	return m.Kind != Checker && slices.ContainsFunc(m.Patch, func(f FilePatch) bool {
 		return slices.Contains([]string{
-			"raft", "node/driver", "node/storage/wal", "node/storage/snapshot", "node/storage/lineage", "node/kv", "node/internal/upkeep", "node/internal/watch",
+			"raft", "node/internal/driver", "node/internal/wal", "node/internal/snapshot", "node/internal/lineage", "node/internal/kv", "node/internal/upkeep", "node/internal/watch",
 		}, path.Dir(f.Path))
 	})
 }
@@ -262,8 +262,8 @@ func (m *Suite) scripts(ctx context.Context, mutant Mutant, overlay, dir string)
 // users lists pairs of a package and a package that imports it. The tests of the importing package can find bugs in the imported
 // package.
 var users = [][2]string{
-	{"./raft", "./node/driver"}, {"./node/driver", "./node"}, {"./node/storage/wal", "./node"}, {"./node/storage/snapshot", "./node"},
-	{"./node/kv", "./node/server"}, {"./node", "./node/server"}, {"./node/transport", "./node/server"},
+	{"./raft", "./node/internal/driver"}, {"./node/internal/driver", "./node"}, {"./node/internal/wal", "./node"}, {"./node/internal/snapshot", "./node"},
+	{"./node/internal/kv", "./node/internal/server"}, {"./node", "./node/internal/server"}, {"./node/transport", "./node/internal/server"},
 }
 
 // tests runs the tests of the changed packages, and of the packages that use them, until a test fails.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/scratch"
-	"raftlab/harness/testenv"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/testenv"
 )
 
 // Each layer must find a mutant, and must report no finding for a patch that only adds a comment.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/report"
+	"raftlab/chaos/internal/page/report"
 )
 
 // exploreTimeout ends a search that is too large because of the flag --explore. Searches with the default bounds end after a
@@ -64,7 +64,7 @@ func (m *Suite) walks(ctx context.Context, mutant Mutant, overlay, dir string) F
 // exploreAll runs the explorer with each of the bounds in the list, until it finds a violation.
 func (m *Suite) exploreAll(ctx context.Context, mutant Mutant, overlay, dir string, list []string) (f Finding) {
 	binary := filepath.Join(dir, "explorer")
-	if err := m.goTest(ctx, overlay, "./raft/modelcheck", binary); err != nil {
+	if err := m.goTest(ctx, overlay, "./raft/internal/modelcheck", binary); err != nil {
 		f.Trouble = err.Error()
 		return f
 	}
@@ -113,7 +113,7 @@ var (
 
 func (m *Suite) explore(ctx context.Context, binary, bound string) (f Finding) {
 	args := append([]string{"-test.v", "-test.run=^TestTheBound$"}, strings.Fields(bound)...)
-	output, took, err := m.run(ctx, "./raft/modelcheck", binary, exploreTimeout, args...)
+	output, took, err := m.run(ctx, "./raft/internal/modelcheck", binary, exploreTimeout, args...)
 	f.Seconds = took.Seconds()
 	for _, line := range explored.FindAllStringSubmatch(output, -1) {
 		f.States, _ = strconv.Atoi(line[2])

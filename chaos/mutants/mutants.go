@@ -23,8 +23,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness/scratch"
-	"raftlab/harness/suggest"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/text/suggest"
 )
 
 //go:embed *.patch

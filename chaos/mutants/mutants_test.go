@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // Every patch must apply to the current source, and the result must compile. The test only checks the types, because this is much

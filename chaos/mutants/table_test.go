@@ -48,8 +48,8 @@ func TestEveryMutantHasSavedResults(t *testing.T) {
 }
 
 func TestAQuickCheckBeginsWithTheTestThatHasFoundTheBug(t *testing.T) {
-	m := &Suite{UntilFound: true, Root: saved(t, `{"bug": [{"layer": "tests", "found": true, "check": "node/kv TestHash/empty: timeout"}]}`)}
-	if pkg, test := m.savedTest(Mutant{ID: "bug"}); pkg != "./node/kv" || test != "TestHash" {
+	m := &Suite{UntilFound: true, Root: saved(t, `{"bug": [{"layer": "tests", "found": true, "check": "node/internal/kv TestHash/empty: timeout"}]}`)}
+	if pkg, test := m.savedTest(Mutant{ID: "bug"}); pkg != "./node/internal/kv" || test != "TestHash" {
 		t.Errorf("the first test is %q in %q", test, pkg)
 	}
 }

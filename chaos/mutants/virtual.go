@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/virtual/bubble"
 	"raftlab/internal/virtual/overlay"
 )

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
 )
 
 // This file makes a chain of leaders smaller.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
 )
 
 func TestACutChainEndsWithTheRoundOfTheFailure(t *testing.T) {

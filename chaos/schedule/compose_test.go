@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/harness/systems/etcd"
 )
 

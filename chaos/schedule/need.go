@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 // Need is something that the failed run of a saved schedule had achieved. A run without it says nothing about that bug.

@@ -53,7 +53,7 @@ func firstColumn(t *testing.T, page []byte, head string) (cells string) {
 func checkNames(t *testing.T) (names []string) {
 	t.Helper()
 	name := regexp.MustCompile(`(?:\.(?:add|violation)\(|Check += |Rule += )"([^"]+)"`)
-	for _, pattern := range []string{"../verdict/*.go", "../../internal/harness/monitoring/*.go"} {
+	for _, pattern := range []string{"../internal/judge/verdict/*.go", "../../internal/harness/monitoring/*.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/harness"
-	"raftlab/harness/suggest"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/text/suggest"
 )
 
 // Scenario is a named template for schedules. The method Schedule chooses the times and durations at random, from a seed.

@@ -15,11 +15,11 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/harness/workload"
+	"raftlab/internal/compose/setting"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/plaintext"
-	"raftlab/internal/setting"
+	"raftlab/internal/text/plaintext"
 )
 
 // Schedule is a list of faults with their triggers. String formats a schedule as text, and ParseSchedule parses this text.

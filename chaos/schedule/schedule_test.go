@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/internal/harness/control"

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 )
 

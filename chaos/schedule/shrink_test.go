@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 func candidate(t *testing.T, text string, nodes, clients int) Candidate {

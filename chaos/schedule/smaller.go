@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 // This file makes the smaller candidates that a Shrinker tries.

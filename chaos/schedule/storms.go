@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault/chain"
 )
 
 // This file makes a run with storms smaller. It has hundreds of actions, of which a handful matter. Any deletion changes the timing of all

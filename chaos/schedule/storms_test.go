@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
 )
 
 func scheduleOfPlans(t *testing.T, seed int, plans ...string) Schedule {

@@ -3,9 +3,9 @@ package schedule
 import (
 	"fmt"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/record/liveness"
 )
 
 // Tolerant returns the schedule as one whose faults the lab has chosen, except for those that the user has named: see Schedule.Tolerated.

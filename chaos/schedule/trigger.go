@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 // Trigger is the condition for the start of an event: a time, or a state of the cluster or of the clients.

@@ -14,7 +14,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // Grace is the default of Options.Grace in the backends: the longest time that StartAll waits for the first node before it

@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"raftlab/internal/setting"
+	"raftlab/internal/compose/setting"
 )
 
 func TestTheSectionHasTheLimitsThatWouldReachTheNodes(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode"
 
-	"raftlab/harness/suggest"
+	"raftlab/internal/text/suggest"
 )
 
 func namesOf(services []Service) (names []string) {

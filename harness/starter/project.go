@@ -18,7 +18,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness/cluster/compose"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
 )
 
 // Service is a service of a compose project.

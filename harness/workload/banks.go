@@ -3,7 +3,7 @@ package workload
 import (
 	"math/rand/v2"
 
-	"raftlab/internal/bank"
+	"raftlab/internal/history/bank"
 	"raftlab/linearizability"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/models"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"sync"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

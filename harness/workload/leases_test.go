@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )

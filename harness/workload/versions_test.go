@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

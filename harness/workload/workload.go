@@ -20,7 +20,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"raftlab/internal/models"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 	"raftlab/linearizability/transactions"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"raftlab/internal/bank"
+	"raftlab/internal/history/bank"
 	"raftlab/linearizability"
 	"raftlab/linearizability/transactions"
 )

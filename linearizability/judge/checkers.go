@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 
-	"raftlab/internal/calls"
-	"raftlab/internal/models"
+	"raftlab/internal/history/calls"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
 )
 

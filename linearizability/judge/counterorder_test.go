@@ -11,7 +11,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"raftlab/internal/shorttest"
+	"raftlab/internal/testenv/shorttest"
 	"raftlab/linearizability"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

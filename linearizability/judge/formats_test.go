@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"raftlab/linearizability"
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // step is an event in all its spellings. The value is JSON, which is also EDN if the colons are removed.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"raftlab/internal/shorttest"
+	"raftlab/internal/testenv/shorttest"
 )
 
 // storedKey is a key of the store whose histories this test writes. An absent key is the zero value.

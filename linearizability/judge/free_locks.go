@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/internal/advice"
+	"raftlab/internal/history/advice"
 	"raftlab/linearizability"
 )
 

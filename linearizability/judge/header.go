@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"raftlab/internal/models"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
 )
 

@@ -15,7 +15,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/internal/models"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"raftlab/linearizability"
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // judgeText writes a file and judges it.

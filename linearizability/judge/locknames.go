@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"raftlab/linearizability"
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // byLockName returns the operations on a mutex with one key for each value of the calls. It returns nil unless the history has a single

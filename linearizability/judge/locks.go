@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

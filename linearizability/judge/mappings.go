@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/memory"
+	"raftlab/internal/history/memory"
 	"raftlab/linearizability"
+	"raftlab/linearizability/internal/jepsen"
 	"raftlab/linearizability/internal/mapping"
-	"raftlab/linearizability/jepsen"
 )
 
 // Mapping says how the file of another tool was read. Its rules have the form of Options.Map.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/calls"
-	"raftlab/internal/models"
+	"raftlab/internal/history/calls"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
 )
 

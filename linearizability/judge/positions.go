@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 )
 
 // Positions grow with time. So each position in an answer is also a claim about time, which the other operations can refute: the feed

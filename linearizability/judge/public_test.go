@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // TestPublicHistoriesGetTheVerdictOfTheirSource judges the histories in the directory RAFTLAB_HISTORIES, which has a subdirectory for

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"raftlab/linearizability"
+	"raftlab/linearizability/internal/jepsen"
 	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/source"
 	"raftlab/linearizability/internal/store"
-	"raftlab/linearizability/jepsen"
 	"raftlab/linearizability/transactions"
 )
 

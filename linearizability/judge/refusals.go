@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/internal/advice"
+	"raftlab/internal/history/advice"
 	"raftlab/linearizability"
+	"raftlab/linearizability/internal/jepsen"
 	"raftlab/linearizability/internal/mapping"
 	"raftlab/linearizability/internal/source"
-	"raftlab/linearizability/jepsen"
 )
 
 // A refusal lists the meanings that the user can declare. It names a whole option only after the file has passed with it, so this option

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/internal/advice"
-	"raftlab/internal/shorttest"
+	"raftlab/internal/history/advice"
+	"raftlab/internal/testenv/shorttest"
 )
 
 func TestARefusalShowsItsLineAndLeadsToTheVerdict(t *testing.T) {

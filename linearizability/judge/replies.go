@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/internal/memory"
-	"raftlab/internal/models"
+	"raftlab/internal/history/memory"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
+	"raftlab/linearizability/internal/jepsen"
 	"raftlab/linearizability/internal/mapping"
-	"raftlab/linearizability/jepsen"
 )
 
 // The record of another tool can prove more than an Operation holds: the value that a write has replaced, whether a delete has found its

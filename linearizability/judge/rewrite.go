@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"raftlab/linearizability"
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // leaveOut removes the calls of the listed functions, and says how many they were.

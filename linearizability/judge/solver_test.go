@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // solverFinds asks the solver z3 whether the transactions of a register test have an order that explains every read and respects real time.

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/models"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
+	"raftlab/linearizability/internal/jepsen"
 	"raftlab/linearizability/internal/store"
-	"raftlab/linearizability/jepsen"
 )
 
 // The other files of a store directory answer questions that its history leaves open. Options win over them.

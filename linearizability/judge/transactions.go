@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"raftlab/linearizability"
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 	"raftlab/linearizability/transactions"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"raftlab/linearizability"
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 // skew is a history in which a reader sees one of two appends of the same transaction.

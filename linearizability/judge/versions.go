@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

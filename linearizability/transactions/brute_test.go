@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/internal/shorttest"
+	"raftlab/internal/testenv/shorttest"
 )
 
 // brute decides a level by trying every outcome of the unknown transactions and every order of the writes to each key, and by

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/internal/memory"
+	"raftlab/internal/history/memory"
 )
 
 // Report says which isolation levels a history keeps.

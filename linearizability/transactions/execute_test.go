@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/internal/shorttest"
+	"raftlab/internal/testenv/shorttest"
 )
 
 // execution decides snapshot isolation and serializability for registers without any graph: it tries to execute the transactions as a

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/internal/memory"
+	"raftlab/internal/history/memory"
 )
 
 // Limits bounds the work of a check. With the zero value, each level gets the whole budget of steps.

@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"testing"
 
-	"raftlab/internal/memory"
+	"raftlab/internal/history/memory"
 )
 
 var onlyStrict = Limits{Needed: []Level{StrictSerializable}}

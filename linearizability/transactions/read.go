@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/advice"
-	"raftlab/internal/memory"
-	"raftlab/linearizability/jepsen"
+	"raftlab/internal/history/advice"
+	"raftlab/internal/history/memory"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/internal/memory"
+	"raftlab/internal/history/memory"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/linearizability/jepsen"
+	"raftlab/linearizability/internal/jepsen"
 )
 
 func TestAnExportedHistoryIsReadBackUnchanged(t *testing.T) {

@@ -46,7 +46,7 @@ func (w *call) checkConditions() error {
 	return nil
 }
 
-// These are the levels of package node/format that have added parameters or fields.
+// These are the levels of package node/internal/format that have added parameters or fields.
 const (
 	levelExpiry   = 4 // ttl, add, and values in lists
 	levelRenewals = 5 // renew, keep_ttl

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
-	"raftlab/internal/ports"
+	"raftlab/internal/backend/ports"
+	"raftlab/internal/testenv"
 	"raftlab/node/client"
 )
 

@@ -203,7 +203,7 @@ func (c *Client) followReplacement(s survey, own string) {
 	c.cluster.Store(&names[next])
 }
 
-// familyOf returns the part of a name that raftd restore and raftd recover keep; see SuccessorID in package node/storage/lineage.
+// familyOf returns the part of a name that raftd restore and raftd recover keep; see SuccessorID in package node/internal/lineage.
 func familyOf(cluster string) string { return cluster[:len(cluster)/2] }
 
 // avoidOthers makes calls and watches begin at nodes that have answered, and that are not in another cluster.

@@ -28,12 +28,12 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

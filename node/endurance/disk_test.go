@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 )
 
 // Another program fills the disk of a follower, then the disk of the leader. Each disk is a small tmpfs. While a disk is

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

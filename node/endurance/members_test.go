@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"raftlab/harness"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/membership"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 )
 
 // grow adds nodes until the cluster has n nodes.

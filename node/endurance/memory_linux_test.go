@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
-	"raftlab/internal/ports"
+	"raftlab/internal/backend/ports"
+	"raftlab/internal/testenv"
 )
 
 const memoryFull = `"error":"memory_full"`

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/node/storage/wal"
+	"raftlab/node/internal/wal"
 	"raftlab/raft"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/linearizability"
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

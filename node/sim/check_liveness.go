@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/format"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"raftlab/linearizability"
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/raft"
 )
 

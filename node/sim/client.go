@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"raftlab/linearizability"
-	"raftlab/node/driver"
-	"raftlab/node/kv"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

@@ -49,7 +49,7 @@ func packagesOfSimulator(t *testing.T) (all []sourcePackage) {
 // files. These files must therefore not contain methods of the types in usedBySimulator.
 var notSimulated = []string{
 	"node/storage/vfs/os.go", "node/storage/vfs/space_linux.go", "node/storage/vfs/shortage.go",
-	"internal/plaintext/plaintext.go", "linearizability/jepsen/file.go", "linearizability/internal/source/source.go", "internal/memory/memory.go",
+	"internal/text/plaintext/plaintext.go", "linearizability/internal/jepsen/file.go", "linearizability/internal/source/source.go", "internal/history/memory/memory.go",
 }
 
 var usedBySimulator = []string{"Mem", "Checker"}
@@ -57,28 +57,28 @@ var usedBySimulator = []string{"Mem", "Checker"}
 // harmless lists code that may use random numbers or iterate over a map, because it cannot change a run. The values are the
 // reasons.
 var harmless = map[string]string{
-	"node/storage/directory.go: calls math/rand/v2.Uint64":                         "the call is in Open, which the simulator does not use",
-	"node/storage/wal/wal.go: calls crypto/rand.Read":                              "the log draws a random salt only if it gets none, and the simulator sets a salt",
-	"node/storage/vfs/mem.go: iterates in random order over the map m.dirs":        "the function sorts the names after the loop",
-	"node/storage/vfs/memfile.go: iterates in random order over the map n.dirty":   "the loop copies sectors that do not overlap",
-	"node/storage/vfs/space.go: iterates in random order over the map m.dirs":      "the loop only computes a sum",
-	"node/storage/vfs/space.go: iterates in random order over the map d.names":     "the loop only computes a sum",
-	"node/storage/vfs/powercut.go: iterates in random order over the map m.dirs":   "the loops treat each directory and file independently of the others",
-	"node/storage/vfs/fork.go: iterates in random order over the map c.dirty":      "the loop only copies the map",
-	"node/storage/vfs/fork.go: iterates in random order over the map m.dirs":       "the loop only copies the map",
-	"node/storage/vfs/fork.go: iterates in random order over the map d.names":      "the loop only copies the map",
-	"node/storage/vfs/fork.go: iterates in random order over the map d.synced":     "the loop only copies the map",
-	"node/storage/restore.go: calls time.Now":                                      "the call is for restore and recover, which the simulator does not use",
-	"raft/clone.go: iterates in random order over the map r.lead.progress":         "the order of the elements does not matter",
-	"raft/invariants.go: iterates in random order over the map r.lead.progress":    "the loop only checks each element, and a violation ends the run",
-	"raft/replication.go: iterates in random order over the map r.lead.progress":   "the order of the elements does not matter",
-	"node/internal/watch/hub.go: iterates in random order over the map h.watchers": "the loop is in End, which treats each watcher independently of the others",
-	"node/internal/watch/hub.go: iterates in random order over the map h.holders":  "the loop treats each watcher independently of the others",
-	"node/internal/watch/hub.go: iterates in random order over the map h.groups":   "the loop treats each group independently of the others",
-	"node/driver/propose.go: iterates in random order over the map d.proposed":     "the loop only finds out whether the map has an element",
+	"node/storage/directory.go: calls math/rand/v2.Uint64":                              "the call is in Open, which the simulator does not use",
+	"node/internal/wal/wal.go: calls crypto/rand.Read":                                  "the log draws a random salt only if it gets none, and the simulator sets a salt",
+	"node/storage/vfs/mem.go: iterates in random order over the map m.dirs":             "the function sorts the names after the loop",
+	"node/storage/vfs/memfile.go: iterates in random order over the map n.dirty":        "the loop copies sectors that do not overlap",
+	"node/storage/vfs/space.go: iterates in random order over the map m.dirs":           "the loop only computes a sum",
+	"node/storage/vfs/space.go: iterates in random order over the map d.names":          "the loop only computes a sum",
+	"node/storage/vfs/powercut.go: iterates in random order over the map m.dirs":        "the loops treat each directory and file independently of the others",
+	"node/storage/vfs/fork.go: iterates in random order over the map c.dirty":           "the loop only copies the map",
+	"node/storage/vfs/fork.go: iterates in random order over the map m.dirs":            "the loop only copies the map",
+	"node/storage/vfs/fork.go: iterates in random order over the map d.names":           "the loop only copies the map",
+	"node/storage/vfs/fork.go: iterates in random order over the map d.synced":          "the loop only copies the map",
+	"node/storage/restore.go: calls time.Now":                                           "the call is for restore and recover, which the simulator does not use",
+	"raft/clone.go: iterates in random order over the map r.lead.progress":              "the order of the elements does not matter",
+	"raft/invariants.go: iterates in random order over the map r.lead.progress":         "the loop only checks each element, and a violation ends the run",
+	"raft/replication.go: iterates in random order over the map r.lead.progress":        "the order of the elements does not matter",
+	"node/internal/watch/hub.go: iterates in random order over the map h.watchers":      "the loop is in End, which treats each watcher independently of the others",
+	"node/internal/watch/hub.go: iterates in random order over the map h.holders":       "the loop treats each watcher independently of the others",
+	"node/internal/watch/hub.go: iterates in random order over the map h.groups":        "the loop treats each group independently of the others",
+	"node/internal/driver/propose.go: iterates in random order over the map d.proposed": "the loop only finds out whether the map has an element",
 
-	"linearizability/jepsen/further.go: iterates in random order over the map s.counts":    "the loop only computes sums",
-	"linearizability/jepsen/mapping.go: iterates in random order over the map eventFields": "the loop only inverts the map",
+	"linearizability/internal/jepsen/further.go: iterates in random order over the map s.counts":    "the loop only computes sums",
+	"linearizability/internal/jepsen/mapping.go: iterates in random order over the map eventFields": "the loop only inverts the map",
 }
 
 // TestSimulatedCodeIsDeterministic checks the source of every package that the simulator runs. This code must not use a clock,

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"raftlab/linearizability"
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/kv"
 	"raftlab/node/internal/upkeep"
-	"raftlab/node/kv"
 	"raftlab/raft"
 )
 

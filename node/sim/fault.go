@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/kv"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

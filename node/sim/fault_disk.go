@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

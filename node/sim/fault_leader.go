@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/kv"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

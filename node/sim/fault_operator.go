@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/format"
-	"raftlab/node/kv"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/snapshot"
 	"raftlab/raft"
 )
 

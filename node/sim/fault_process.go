@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/raft"
 )
 

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/internal/watch"
-	"raftlab/node/kv"
 	"raftlab/node/storage"
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/snapshot"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

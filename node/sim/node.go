@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/node/driver"
-	"raftlab/node/format"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/internal/watch"
-	"raftlab/node/kv"
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/node/driver"
+	"raftlab/node/internal/driver"
 	"raftlab/raft"
 )
 

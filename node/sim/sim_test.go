@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
-	"raftlab/node/format"
+	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

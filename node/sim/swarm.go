@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node/format"
+	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"raftlab/linearizability"
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/linearizability"
 	"raftlab/linearizability/transactions"
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/wal"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/wal"
 	"raftlab/raft"
 )
 

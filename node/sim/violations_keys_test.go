@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/node/internal/kv"
 	"raftlab/node/internal/watch"
-	"raftlab/node/kv"
 	"raftlab/raft"
 )
 

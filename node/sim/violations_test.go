@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
-	"raftlab/node/driver"
-	"raftlab/node/format"
-	"raftlab/node/kv"
+	"raftlab/node/internal/driver"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

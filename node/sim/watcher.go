@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/node/internal/kv"
 	"raftlab/node/internal/watch"
-	"raftlab/node/kv"
 	"raftlab/raft"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node/format"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 	"raftlab/raft/rafttest"
 )

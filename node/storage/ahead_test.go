@@ -9,11 +9,11 @@ import (
 	"testing/iotest"
 	"time"
 
-	"raftlab/node/format"
-	"raftlab/node/kv"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

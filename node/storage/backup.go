@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/snapshot"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )

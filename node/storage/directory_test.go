@@ -3,9 +3,9 @@ package storage
 import (
 	"testing"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

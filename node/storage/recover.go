@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"raftlab/node/format"
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

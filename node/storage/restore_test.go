@@ -11,10 +11,10 @@ import (
 	"sync"
 	"testing"
 
-	"raftlab/node/kv"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

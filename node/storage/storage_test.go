@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/node/kv"
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

@@ -5,10 +5,10 @@ import (
 	"io"
 	"path/filepath"
 
-	"raftlab/node/storage/lineage"
-	"raftlab/node/storage/snapshot"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 )
 
 // Verify checks the log with wal.Verify, and then prints the last entry of the directory. The log may lack this entry, because a

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

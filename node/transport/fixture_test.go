@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/node"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"raftlab/node/format"
+	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"raftlab/node/format"
+	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"raftlab/node/founding"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

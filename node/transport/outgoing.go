@@ -1,7 +1,7 @@
 package transport
 
 import (
-	"raftlab/node/transport/wire"
+	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
 

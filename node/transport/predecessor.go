@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/node/founding"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

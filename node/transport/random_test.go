@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
 

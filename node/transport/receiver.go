@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/node/format"
-	"raftlab/node/storage/lineage"
-	"raftlab/node/transport/wire"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
 

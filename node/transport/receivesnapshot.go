@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/node/transport/wire"
+	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
 

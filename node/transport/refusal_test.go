@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/format"
+	"raftlab/node/internal/format"
 	"raftlab/raft"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/node/transport/wire"
+	"raftlab/node/internal/wire"
 )
 
 // frame carries a request or a reply. A reply has the same number as its request. A frame is encoded as number (8 bytes), length of the

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/node/format"
-	"raftlab/node/founding"
-	"raftlab/node/storage/lineage"
-	"raftlab/node/transport/wire"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
 

@@ -12,7 +12,7 @@ import (
 	"os"
 	"time"
 
-	"raftlab/node/transport/wire"
+	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
 

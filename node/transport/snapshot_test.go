@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/transport/wire"
+	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
 

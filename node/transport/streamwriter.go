@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"raftlab/node/transport/wire"
+	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
 

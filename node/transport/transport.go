@@ -42,9 +42,9 @@ import (
 	"time"
 
 	"raftlab/node"
-	"raftlab/node/format"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/lineage"
 	"raftlab/node/internal/loglimit"
-	"raftlab/node/storage/lineage"
 	"raftlab/raft"
 )
 

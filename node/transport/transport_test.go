@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/ports"
-	"raftlab/node/format"
-	"raftlab/node/transport/wire"
+	"raftlab/internal/backend/ports"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/wire"
 	"raftlab/raft"
 )
 

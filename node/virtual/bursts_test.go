@@ -10,14 +10,14 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/chaostest"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/testdata/faults"
 	"raftlab/harness"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/linearizability"
 )
 
 // passes runs a schedule that raftd must pass, and returns its faults and its directory.
-func passes(t *testing.T, system harness.System, lines string) ([]fault.Record, string) {
+func passes(t *testing.T, system harness.System, lines string) ([]faults.Record, string) {
 	t.Helper()
 	result := chaostest.Virtual(t, chaos.Test{System: system, Backend: raftd(t), Schedule: chaostest.Schedule(t, "seed 1\nnodes 3\n"+lines), Out: t.TempDir()})
 	if t.Failed() {
@@ -67,7 +67,7 @@ func TestIdleClientsSendNothingOrOnlyReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	during := func(f fault.Record) (reads, writes int) {
+	during := func(f faults.Record) (reads, writes int) {
 		for _, op := range history.Operations {
 			if op.Call < f.InForce+100*time.Millisecond || op.Call >= f.To { // an operation that has begun may send a second request
 				continue

@@ -15,8 +15,8 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness/cluster/virtual"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/overlay"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 func TestLeaderCannotReceiveFindsAMissingCheckQuorum(t *testing.T) {
@@ -31,7 +31,7 @@ func TestLeaderCannotReceiveFindsAMissingCheckQuorum(t *testing.T) {
 // The example store has neither PreVote nor CheckQuorum, so some of these runs fail.
 func TestAFaultHasOneVerdictAsALineAndAsAnActionOrPackageChainSaysWhyNot(t *testing.T) {
 	testenv.Long(t)
-	comment, err := os.ReadFile("../../internal/execute/chain/doc.go")
+	comment, err := os.ReadFile("../../internal/fault/chain/doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,13 +13,13 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/chaostest"
-	"raftlab/chaos/report"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
-	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )

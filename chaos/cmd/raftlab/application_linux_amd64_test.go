@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 var inVirtualTime = []string{"--backend", "virtual", "--seed", "1"}

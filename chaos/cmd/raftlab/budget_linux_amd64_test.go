@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 // huntWithLoop hunts in a store whose nodes compute for ever from the fourth term on. Its first scenario is deposed-leader.

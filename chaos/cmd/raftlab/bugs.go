@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/verdict"
 )
 
 type bugsOptions struct {
@@ -50,7 +50,7 @@ func bugsCommand(stdout io.Writer) *cobra.Command {
 	f.IntVar(&o.tries, "tries", 5,
 		"how many times to run the simulator and the random walks of the model checker; each run uses new seeds")
 	f.StringVar(&o.explore, "explore", "",
-		"run only the model checker (the layer explorer), and pass these flags to go test ./raft/modelcheck")
+		"run only the model checker (the layer explorer), and pass these flags to go test ./raft/internal/modelcheck")
 	f.BoolVar(&o.canaries, "canaries", false, "run what CI runs: ten bugs and two harmless changes, each with one layer")
 	f.BoolVar(&o.cheapest, "cheapest", false, "run each bug with only the cheapest layer that has found it, according to the saved results")
 	f.BoolVar(&o.write, "write", false, "save the results in chaos/mutants/findings.json")

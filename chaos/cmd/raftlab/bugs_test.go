@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"testing"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // The builds of a mutant need several hundred megabytes. An interrupted or killed mutation suite must not leave its builds on the

@@ -17,10 +17,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/campaign"
+	"raftlab/chaos/internal/commands/campaign"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/report"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/page/report"
 )
 
 // campaignOptions are the flags of `raftlab campaign`. The lab itself sets the hidden flags --part, --only and --result when it

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/campaign"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
-	"raftlab/internal/programfile"
+	"raftlab/chaos/internal/commands/campaign"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/host/programfile"
+	"raftlab/internal/testenv"
 )
 
 func TestACampaignRunsEverySeedOnce(t *testing.T) {

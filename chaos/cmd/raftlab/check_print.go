@@ -10,9 +10,9 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/verdict"
-	"raftlab/internal/advice"
-	"raftlab/internal/mask"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/history/advice"
+	"raftlab/internal/text/mask"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )

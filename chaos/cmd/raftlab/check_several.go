@@ -10,8 +10,8 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )

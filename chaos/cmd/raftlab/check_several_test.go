@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 // savedHistory writes a file, and the folders above it.

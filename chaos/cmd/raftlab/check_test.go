@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/verdict"
 	"raftlab/harness/systems/program"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func planted(t *testing.T, name string) string {

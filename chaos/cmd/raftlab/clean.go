@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/commands/manual"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/manual"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 )

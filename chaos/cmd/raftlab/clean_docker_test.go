@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
-	"raftlab/harness/scratch"
-	"raftlab/harness/testenv"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/testenv"
 )
 
 // fakeDocker returns the environment for a Docker engine that sends fixed replies. The keys of the map are the ends of request

@@ -18,14 +18,14 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/scratch"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/testenv"
 )
 
 // If Docker does not answer, `raftlab clean` cannot know whether faults in containers are healed, so it must not mark them as

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
 	"raftlab/linearizability"
 )
 

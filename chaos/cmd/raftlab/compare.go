@@ -12,14 +12,14 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )
 

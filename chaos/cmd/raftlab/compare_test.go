@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
 )
 
 func TestAComparisonAnswersForTheOtherSystemBeforeItTriesTheOriginal(t *testing.T) {

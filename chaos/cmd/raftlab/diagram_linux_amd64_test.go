@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 // With this seed, the first round fails. A diagram of several rounds only counts the undelivered messages.

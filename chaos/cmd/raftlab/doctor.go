@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos/doctor"
+	"raftlab/chaos/internal/commands/doctor"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
 )
 
 func doctorCommand(stdout io.Writer) *cobra.Command {

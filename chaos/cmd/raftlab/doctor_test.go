@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/doctor"
+	"raftlab/chaos/internal/commands/doctor"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/carried"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
+	"raftlab/internal/host/carried"
+	"raftlab/internal/testenv"
 )
 
 // This program only claims to carry an image, so the build fails at its Dockerfile. .ci/install tests a build that succeeds.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos/report"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"

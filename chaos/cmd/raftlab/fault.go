@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/commands/manual"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/manual"
 	"raftlab/harness/cluster/docker"
 )
 

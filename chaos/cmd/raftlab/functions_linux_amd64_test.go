@@ -3,8 +3,8 @@ package main
 import (
 	"testing"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 // The schedules end long before the bound, so the run has to wait by itself.

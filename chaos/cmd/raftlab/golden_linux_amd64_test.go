@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // A fingerprint covers all that the nodes have done, so it changes with the order of the lab's calls, and with the store or its compiler.

@@ -13,12 +13,12 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/report"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/harness"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // The files in testdata/golden pin what the lab says about saved runs and hunts. A page is pinned by its digest, so to see how it has
@@ -102,7 +102,7 @@ func finishedRun(t *testing.T, archive string) verdict.Result {
 
 func TestSavedRunsKeepTheirGoldenIdentitiesStoriesAndPages(t *testing.T) {
 	testenv.Slow(t)
-	for _, archive := range archivesOf(t, "../../verdict/testdata/saved/*.tar.gz") {
+	for _, archive := range archivesOf(t, "../../internal/judge/verdict/testdata/saved/*.tar.gz") {
 		name := strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
 			result := finishedRun(t, archive)

@@ -15,7 +15,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
-	"raftlab/harness/suggest"
+	"raftlab/internal/text/suggest"
 )
 
 // commandGroups is the order of the commands in the help. A command that is not listed is a tool.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability/judge"
 )
 

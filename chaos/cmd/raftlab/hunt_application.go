@@ -8,8 +8,8 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
+	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/summary"
 	"raftlab/harness"
 )
 

@@ -14,10 +14,10 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/child"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
-	"raftlab/internal/composefile"
-	"raftlab/internal/hugeheap"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/host/hugeheap"
 )
 
 // A hunt executes each run in another process. The hunt writes a launch.Request into the directory Request.Out, and reads the run

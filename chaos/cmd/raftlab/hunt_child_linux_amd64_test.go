@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/launch"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func TestARunInAUsedChildIsTheSameAsInAFreshOne(t *testing.T) {

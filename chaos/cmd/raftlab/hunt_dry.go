@@ -10,8 +10,8 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/apphunt"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/apphunt"
 )
 
 // drawnShown is the number of drawn runs that a dry run prints without --count.

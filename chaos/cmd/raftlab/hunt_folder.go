@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/harness/starter"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
 )
 
 // systemFlags are the flags that say which system a hunt or a run tests.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 const twoServices = "services: {api: {image: x}, db: {image: x}}\n"

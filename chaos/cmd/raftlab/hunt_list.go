@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/summary"
 )
 
 // longest is the length of a hunt with --until and without --for.

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/report"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/report"
+	"raftlab/internal/testenv"
 )
 
 func TestAFindingEndsWithItsFirstViolationAndHasTheWordsOfItsReport(t *testing.T) {

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
-	"raftlab/chaos/campaign"
+	"raftlab/chaos/internal/commands/campaign"
+	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/harness/scratch"
+	"raftlab/internal/host/scratch"
 )
 
 // huntParts are the flags of a hunt on Kubernetes. Such a hunt is a campaign whose parts are hunts. The lab itself sets the hidden flags.

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/campaign"
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
-	"raftlab/internal/programfile"
+	"raftlab/chaos/internal/commands/campaign"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/host/programfile"
+	"raftlab/internal/testenv"
 )
 
 // huntInPods runs a hunt with two parts, and returns its exit code and its output in one line. A script replaces kubectl: `job` and `pods`

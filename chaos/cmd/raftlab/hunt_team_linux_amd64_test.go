@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 func appendToSection(t *testing.T, dir, line string) {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
-	"raftlab/internal/programfile"
+	"raftlab/internal/host/programfile"
+	"raftlab/internal/testenv"
 )
 
 func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {

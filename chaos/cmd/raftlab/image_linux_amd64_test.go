@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/machine"
 )
 

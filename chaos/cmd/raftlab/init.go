@@ -22,8 +22,8 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/examples/clients"
 	"raftlab/harness/starter"
-	"raftlab/harness/systems/folder"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/folder"
 	"raftlab/internal/virtual/overlay"
 )
 

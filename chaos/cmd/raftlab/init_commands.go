@@ -10,8 +10,8 @@ import (
 
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/commandlines"
-	"raftlab/harness/systems/folder"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/folder"
 )
 
 // ownComposeFile is for a folder whose compose file starts something else, such as a dashboard.

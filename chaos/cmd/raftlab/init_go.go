@@ -14,8 +14,8 @@ import (
 
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness/starter"
-	"raftlab/harness/systems/folder"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/folder"
 )
 
 // anyGo is an example for the field `go` if init finds no source.

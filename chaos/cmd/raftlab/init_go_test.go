@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"raftlab/harness/starter"
-	"raftlab/harness/systems/folder"
+	"raftlab/internal/compose/folder"
 )
 
 func TestInitNamesTheGoPackageOfTheNodesOnlyIfTheFilesShowIt(t *testing.T) {

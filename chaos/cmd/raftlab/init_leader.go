@@ -14,13 +14,13 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
-	"raftlab/chaos/internal/observe/inferred"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/record/inferred"
 	"raftlab/harness"
-	"raftlab/harness/scratch"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/scratch"
 )
 
 // inference is what init learns about a store without a status.

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/harness/systems/folder"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/folder"
 )
 
 // exampleCluster is a compose file for three equal nodes.

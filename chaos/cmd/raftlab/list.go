@@ -11,17 +11,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/harness"
-	"raftlab/harness/suggest"
 	"raftlab/harness/workload"
+	ownversion "raftlab/internal/host/version"
 	"raftlab/internal/sets"
-	ownversion "raftlab/internal/version"
+	"raftlab/internal/text/suggest"
 )
 
 const namesMax = 60 // of a longer list, only the number of names is printed

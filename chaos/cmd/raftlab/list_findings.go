@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
-	"raftlab/chaos/internal/explain/checklist"
-	"raftlab/chaos/internal/observe/promise"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record/promise"
 	"raftlab/linearizability/transactions"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // listed returns the output of `raftlab list` in one line, with single spaces.

@@ -21,11 +21,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/disk"
 	"raftlab/internal/harness/control"
 )
 

@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/agent/disk"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/internal/disk"
+	"raftlab/internal/testenv"
 )
 
 // lab is the path of the program raftlab, which is this test under another name, so that nothing is compiled and linked twice.

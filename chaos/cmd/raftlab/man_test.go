@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func TestTheManPageAndTheCompletionOfTheNodeHaveEachFlagOfEachCommand(t *testing.T) {

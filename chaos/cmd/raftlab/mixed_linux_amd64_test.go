@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/report"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/report"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 // enterEditedExample works in a copy of the example store in virtual time. Each edit is a file, an old text and a new one.

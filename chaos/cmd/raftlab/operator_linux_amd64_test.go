@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 // withDesigns has the helpers of the changes below.

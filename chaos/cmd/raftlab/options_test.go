@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func TestTheReportSaysWhichProgramWasTested(t *testing.T) {

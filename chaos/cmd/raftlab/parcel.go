@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/explain/parcel"
+	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/hunt"
-	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/page/parcel"
 )
 
 // keepFailure adds to a failed run what its fix and its report to others need.

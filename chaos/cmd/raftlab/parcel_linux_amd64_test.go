@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 func TestTheFolderOfAFindingRepeatsItsRunInAFreshClone(t *testing.T) {

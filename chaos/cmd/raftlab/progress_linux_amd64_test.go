@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 // exampleWith returns a copy of the example store in which one text of a file is replaced.

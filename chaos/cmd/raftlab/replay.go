@@ -13,10 +13,10 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
 )
 

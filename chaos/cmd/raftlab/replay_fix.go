@@ -13,16 +13,16 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/hunt/retest"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/known"
-	"raftlab/chaos/internal/search/retest"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
-	"raftlab/harness/scratch"
+	"raftlab/internal/host/scratch"
 )
 
 // fixTriesMax is the default of --count for the test of a fix.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/explain/diagnosis"
-	"raftlab/chaos/internal/search/retest"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/hunt/retest"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/story/diagnosis"
 )
 
 func TestTheTestOfAFixNamesAVagueSymptomThatCountsForTheFinding(t *testing.T) {

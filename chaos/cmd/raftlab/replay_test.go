@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/failure"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/overlay"
 )
 

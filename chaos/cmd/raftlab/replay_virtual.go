@@ -10,8 +10,8 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/failure"
 	"raftlab/harness"
 )
 

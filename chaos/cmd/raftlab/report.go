@@ -17,9 +17,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/report"
-	"raftlab/internal/memory"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/page/report"
+	"raftlab/internal/history/memory"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )

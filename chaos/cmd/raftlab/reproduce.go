@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/scratch"
-	"raftlab/harness/suggest"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/text/suggest"
 )
 
 func reproduceCommand(stdout io.Writer) *cobra.Command {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 func TestReproduceCountsTheTriesThatShowAViolation(t *testing.T) {

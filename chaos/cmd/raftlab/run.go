@@ -19,12 +19,12 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/retest"
+	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/observe/overload"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/retest"
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/report"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/harness"
 )
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/kubernetes"
 )

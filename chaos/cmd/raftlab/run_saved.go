@@ -7,12 +7,12 @@ import (
 	"io"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/retest"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/retest"
-	"raftlab/chaos/verdict"
 )
 
 // triesPerSeed limits the tries of a saved schedule, some of which may not come as far as its failed run.

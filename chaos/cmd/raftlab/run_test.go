@@ -10,12 +10,12 @@ import (
 	"unicode/utf8"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/labtest/effects"
-	"raftlab/chaos/report"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

@@ -15,13 +15,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"raftlab/chaos/internal/commands/serve"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/serve"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/scratch"
 	"raftlab/harness/systems/raftkv"
+	"raftlab/internal/host/scratch"
 )
 
 const (

@@ -17,9 +17,9 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/verdict"
 )
 
 // planMatrix returns a plan for each scenario on each system. All have the seed of the first.

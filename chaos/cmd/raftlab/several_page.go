@@ -16,10 +16,10 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/summary"
-	"raftlab/chaos/report"
-	"raftlab/internal/outdir"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/page/report"
+	"raftlab/internal/host/outdir"
 )
 
 // The pages about several runs lie beside the directories of these runs.

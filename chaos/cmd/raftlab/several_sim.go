@@ -14,8 +14,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
-	"raftlab/harness/scratch"
-	"raftlab/internal/outdir"
+	"raftlab/internal/host/outdir"
+	"raftlab/internal/host/scratch"
 )
 
 // This file makes the simulator the last of several runs.

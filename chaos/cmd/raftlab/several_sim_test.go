@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/node/sim"
 )
 

@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/explain/flat"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/verdict"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )

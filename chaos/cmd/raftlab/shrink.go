@@ -16,13 +16,13 @@ import (
 	"raftlab/chaos"
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/shrinking"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/shrinking"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
-	"raftlab/harness/scratch"
+	"raftlab/internal/host/scratch"
 )
 
 // shrinkOptions are the flags of the command.

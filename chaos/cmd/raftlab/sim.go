@@ -16,11 +16,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
-	"raftlab/chaos/campaign"
+	"raftlab/chaos/internal/commands/campaign"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/verdict"
-	"raftlab/internal/plaintext"
+	"raftlab/internal/text/plaintext"
 	"raftlab/node/sim"
 )
 

@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
-	"raftlab/chaos/campaign"
+	"raftlab/chaos/internal/commands/campaign"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/scratch"
+	"raftlab/internal/host/scratch"
 	"raftlab/node/sim"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/node/sim"
 )
 

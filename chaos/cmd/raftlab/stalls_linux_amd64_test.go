@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/explain/checklist"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/testenv"
 )
 
 // runOfLines executes a schedule in virtual time, with the seed 1.

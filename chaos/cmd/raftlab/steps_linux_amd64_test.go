@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 const lostReply = "at 1s step fault=reset sender=store receiver=worker message=empty+reply+to+remove+ID for 100ms\nend 2s\n"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/testenv"
 )
 
 const overlappingFaults = "load:all+every=20ms+at=0s+for=3s,delay:all+delay=5ms+spread=random+at=0s+for=3s,disk-slow:all+delay=5ms+at=0s+for=3s," +

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 
-	"raftlab/chaos/internal/search/failure"
-	"raftlab/chaos/internal/search/summary"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/summary"
 )
 
 // printStory prints the title, the story and the causes of the first symptom of a cluster's run, as its report has them.

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func TestTheStoryAndTheVerdictAreAboutTheSameKey(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/launch/survey"
-	"raftlab/chaos/internal/observe/dead"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/run/dead"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"

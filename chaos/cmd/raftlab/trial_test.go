@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/internal/observe/dead"
+	"raftlab/chaos/internal/run/dead"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // oneServer is a backend, and its cluster of one node.

@@ -12,14 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
-	"raftlab/harness/testenv"
 	"raftlab/internal/sets"
+	"raftlab/internal/testenv"
 )
 
 // Under drawn storms, the nodes of a store exit and change their members at random moments, and log what they do. With each third seed,

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 var (

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/launch"
-	"raftlab/harness/suggest"
 	"raftlab/internal/sets"
+	"raftlab/internal/text/suggest"
 )
 
 // This file suggests a command or a flag in place of an unknown one.

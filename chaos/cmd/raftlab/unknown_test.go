@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 )
 
 func TestAnUnknownNameGetsTheNearestOne(t *testing.T) {

@@ -10,12 +10,12 @@ import (
 	"sync"
 	"testing"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/chaos/verdict"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 const witnessImage = "raftlab/witness:test"

@@ -18,13 +18,13 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
-	"raftlab/harness/suggest"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/text/suggest"
 )
 
 // System describes an application. A run recognises it with harness.Capability.

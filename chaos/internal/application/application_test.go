@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 func TestACommandBringsOnlyTheFilesThatItNamesInItsFolder(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/linearizability"
 )

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // Record is what the lab has seen of an application. Its times have the same zero point as those of the history.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestTheLinesOfACutOutputAreNotCounted(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 )
 

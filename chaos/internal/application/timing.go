@@ -3,7 +3,7 @@ package application
 import (
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 )

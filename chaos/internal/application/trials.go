@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
-	"raftlab/harness/suggest"
+	"raftlab/internal/text/suggest"
 )
 
 // StrikeOf returns the strike of a fault, if that is one at a step.

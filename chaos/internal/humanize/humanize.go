@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // Thousands formats 12345 as 12,345.

@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // screen is the writer that Screen returns.

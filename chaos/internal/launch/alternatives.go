@@ -10,8 +10,8 @@ import (
 
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/harness/cluster/compose"
-	"raftlab/internal/composefile"
-	"raftlab/internal/setting"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/setting"
 )
 
 // alternatives returns the groups of settings from which a hunt draws, or says why it cannot use those of x-raftlab.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // A schedule stands in many files, so its lines `setting` have stars for a secret. The alternatives of x-raftlab give it back.

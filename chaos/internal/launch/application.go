@@ -8,16 +8,16 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
-	"raftlab/harness/systems/folder"
-	"raftlab/internal/composefile"
-	"raftlab/internal/containers"
-	"raftlab/internal/mask"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/folder"
+	"raftlab/internal/text/mask"
 )
 
 // Application reports whether the plan tests the services of a folder, and no cluster with a client.

@@ -16,13 +16,13 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/scratch"
 	"raftlab/harness/systems/program"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/mask"
-	"raftlab/internal/projectcopy"
-	"raftlab/internal/usercache"
-	"raftlab/internal/version"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/host/usercache"
+	"raftlab/internal/host/version"
+	"raftlab/internal/text/mask"
 )
 
 // setup is what a backend builds for one run.

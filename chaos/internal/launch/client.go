@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/observe/inferred"
+	"raftlab/chaos/internal/record/inferred"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
-	"raftlab/internal/setting"
+	"raftlab/internal/compose/setting"
 	"raftlab/linearizability"
 )
 

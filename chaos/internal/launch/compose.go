@@ -18,9 +18,9 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/suggest"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/text/suggest"
 )
 
 // composeBackend tests the services of a compose project of the user.

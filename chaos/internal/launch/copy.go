@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"raftlab/harness/cluster/compose"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/fault"
-	"raftlab/internal/mask"
-	"raftlab/internal/setting"
+	"raftlab/chaos/internal/fault"
+	"raftlab/internal/compose/setting"
+	"raftlab/internal/text/mask"
 )
 
 // A run records where each setting came from. So the test of a fix can take x-raftlab as it is today, and keep the flags of the run.

@@ -14,7 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/run"
 	"raftlab/harness"
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // Title returns the first line that a run prints.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/scratch"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/scratch"
 )
 
 // dockerBackend runs the nodes in new containers.

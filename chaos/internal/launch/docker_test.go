@@ -16,8 +16,8 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/testenv"
 )
 
 // lacking prepares a run in containers, and simulates a machine without /dev/fuse.

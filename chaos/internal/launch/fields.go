@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/setting"
+	"raftlab/internal/compose/xraftlab"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/setting"
-	"raftlab/internal/xraftlab"
 )
 
 // A field of x-raftlab is the default of the flag with its name. It takes effect, or it is refused, and the command line wins.

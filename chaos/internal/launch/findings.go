@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"raftlab/chaos/internal/search/known"
+	"raftlab/chaos/internal/hunt/known"
 )
 
 // This file has what the further tries of a finding must know about its project.

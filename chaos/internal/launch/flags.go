@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/chaos/internal/observe/promise"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/promise"
 	"raftlab/harness/workload"
 )
 

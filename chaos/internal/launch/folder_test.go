@@ -14,10 +14,10 @@ import (
 	"raftlab/chaos"
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/systems/folder"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
+	"raftlab/internal/compose/folder"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/testenv"
 )
 
 // writeFolder creates a folder that describes a system for the flag --system. The command `prepare` in the description creates

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"raftlab/chaos/mutants"
-	"raftlab/harness/carried"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/internal/ownsource"
+	"raftlab/internal/host/carried"
+	"raftlab/internal/host/ownsource"
 )
 
 // NodeImage is the image of raftd and of the agent. An installed or fetched raftlab has one of its own, so that its agent never comes from

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/kubernetes"
-	"raftlab/harness/scratch"
-	"raftlab/internal/projectcopy"
-	"raftlab/internal/usercache"
+	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/host/usercache"
 )
 
 // RemovalTimeout limits the removal of what killed runs have left.

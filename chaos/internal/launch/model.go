@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/harness/suggest"
 	"raftlab/harness/workload"
-	"raftlab/internal/models"
+	"raftlab/internal/history/models"
+	"raftlab/internal/text/suggest"
 	"raftlab/linearizability/judge"
 )
 

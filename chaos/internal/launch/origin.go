@@ -11,9 +11,9 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/chaos/internal/explain/parcel"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/internal/mask"
+	"raftlab/chaos/internal/page/parcel"
+	"raftlab/internal/text/mask"
 )
 
 // This file says what the run of a folder has tested, for a reader on another machine.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/mutants"
-	"raftlab/harness/carried"
 	"raftlab/harness/cluster/process"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/carried"
 )
 
 // HasProcesses reports whether this machine can run nodes as local processes. Only tests change it.

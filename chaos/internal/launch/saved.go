@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/generate/swarm"
-	"raftlab/chaos/internal/search/retest"
+	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/schedule"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // A flag or a field with free text can bring a secret into the settings, which a hunt and a run write to files. These files get stars.

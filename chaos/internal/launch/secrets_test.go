@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
-	"raftlab/internal/mask"
+	"raftlab/internal/testenv"
+	"raftlab/internal/text/mask"
 )
 
 func folderWith(t *testing.T, files map[string]string) string {

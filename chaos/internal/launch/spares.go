@@ -10,9 +10,9 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/launch/machines"
 	"raftlab/chaos/schedule"
-	"raftlab/harness/systems/folder"
-	"raftlab/internal/composefile"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/folder"
 )
 
 // spares are the services of a folder that can join its cluster as new nodes.

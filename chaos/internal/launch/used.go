@@ -11,10 +11,10 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/chaos/internal/explain/parcel"
 	"raftlab/chaos/internal/launch/dockerfile"
-	"raftlab/internal/composefile"
-	"raftlab/internal/projectcopy"
+	"raftlab/chaos/internal/page/parcel"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/virtual/overlay"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"raftlab/chaos/internal/explain/parcel"
+	"raftlab/chaos/internal/page/parcel"
 )
 
 const uncommitted = `
@@ -48,7 +48,7 @@ func TestTheFolderToSendHasTheFilesThatTheProjectUses(t *testing.T) {
 	}
 	sources, err := p.Sources(t.Context(), "runs")
 	if err == nil {
-		err = sources.Write(sent, parcel.Finding{Run: "../../report/testdata"})
+		err = sources.Write(sent, parcel.Finding{Run: "../page/report/testdata"})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -15,8 +15,8 @@ import (
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
-	"raftlab/harness/scratch"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/scratch"
 	"raftlab/internal/virtual/machine"
 )
 

@@ -14,11 +14,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
-	"raftlab/harness/testenv"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/machine"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/harness/cluster/docker"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
 

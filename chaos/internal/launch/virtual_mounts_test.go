@@ -10,7 +10,7 @@ import (
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/machine"
 )
 

@@ -21,13 +21,13 @@ import (
 	"raftlab/chaos/internal/launch/images"
 	"raftlab/chaos/internal/launch/machines"
 	"raftlab/harness/cluster/compose"
-	"raftlab/harness/suggest"
-	"raftlab/harness/systems/folder"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/folder"
+	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/compose/setting"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/mask"
-	"raftlab/internal/projectcopy"
-	"raftlab/internal/setting"
+	"raftlab/internal/text/mask"
+	"raftlab/internal/text/suggest"
 )
 
 // readProject reads a compose project, without Docker.

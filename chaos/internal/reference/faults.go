@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/launch"
-	"raftlab/internal/xraftlab"
+	"raftlab/internal/compose/xraftlab"
 )
 
 func ownFields() []xraftlab.Field { return append(slices.Clone(xraftlab.Own), xraftlab.Known) }

@@ -1,6 +1,6 @@
 package reference
 
-import "raftlab/chaos/internal/execute/chain"
+import "raftlab/chaos/internal/fault/chain"
 
 // wordTables has the words of a plan.
 func wordTables() string {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/launch"
-	"raftlab/internal/xraftlab"
+	"raftlab/internal/compose/xraftlab"
 )
 
 // schema is a part of a JSON Schema of draft 7.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/operator"
-	"raftlab/chaos/internal/observe/liveness/pending"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/observe/pending"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )

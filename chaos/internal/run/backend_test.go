@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/httpkv"

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/harness/control"
 )
 

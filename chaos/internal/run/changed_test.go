@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/harness"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/internal/harness/control"

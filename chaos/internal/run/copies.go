@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
-	"raftlab/internal/models"
+	"raftlab/internal/history/models"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 )

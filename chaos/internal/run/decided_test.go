@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/linearizability"

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
-	"raftlab/internal/models"
+	"raftlab/internal/history/models"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )

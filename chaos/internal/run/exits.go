@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/explain/diagnosis"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"

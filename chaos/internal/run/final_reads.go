@@ -7,14 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/polling"
-	"raftlab/internal/models"
-	"raftlab/internal/refusal"
+	"raftlab/internal/history/models"
+	"raftlab/internal/history/refusal"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )

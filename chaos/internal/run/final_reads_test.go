@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"

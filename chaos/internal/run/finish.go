@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/dead"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/run/dead"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"

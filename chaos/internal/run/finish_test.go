@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"

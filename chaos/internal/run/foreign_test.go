@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/kvd"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // buildImage builds an image with the test store kvd and the agent of the lab. Containers start the program at the path

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/internal/harness/control"

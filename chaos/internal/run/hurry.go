@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sleep"

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/child"
-	"raftlab/chaos/internal/explain/flat"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/wire/traffic"
-	"raftlab/chaos/report"
-	"raftlab/chaos/verdict"
-	"raftlab/harness/scratch"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record/flat"
+	"raftlab/chaos/internal/record/traffic"
+	"raftlab/internal/host/scratch"
 	"raftlab/linearizability"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/observe/panics"
-	"raftlab/chaos/internal/observe/records"
+	"raftlab/chaos/internal/record/records"
 	"raftlab/internal/harness/control"
 )
 

@@ -12,10 +12,10 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/chaos"
-	"raftlab/chaos/agent/disk"
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/schedule"
-	"raftlab/harness/testenv"
+	"raftlab/internal/disk"
+	"raftlab/internal/testenv"
 )
 
 // programDir contains the programs that the tests have compiled.

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/operator"
-	"raftlab/chaos/internal/observe/liveness/pending"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/observe/pending"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"

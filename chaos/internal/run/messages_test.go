@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/wire/traffic"
+	"raftlab/chaos/internal/record/traffic"
 	"raftlab/harness"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 const isolatedLeader = "seed 1\nat 100ms partition leader for 4s\nend 5s"

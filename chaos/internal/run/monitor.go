@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/explain/flat"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/inferred"
+	"raftlab/chaos/internal/record/flat"
+	"raftlab/chaos/internal/record/inferred"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

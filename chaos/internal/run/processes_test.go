@@ -13,7 +13,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/raftkv"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // A test with real processes or containers asserts effects, and never PASS: see package effects. Such tests mostly wait, so they are parallel.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 func TestARestartThatWouldRepairANodeIsSkippedOnlyIfThatHasNotRecovered(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
-	"raftlab/chaos/report"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"

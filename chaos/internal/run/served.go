@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/explain/diagnosis"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/liveness"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/harness/control"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/report"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )

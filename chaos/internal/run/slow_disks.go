@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/internal/harness/control"
 )
 

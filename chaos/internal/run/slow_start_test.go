@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/linearizability"

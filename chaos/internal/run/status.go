@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/exits"
-	"raftlab/chaos/internal/observe/liveness/pending"
+	"raftlab/chaos/internal/observe/pending"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"

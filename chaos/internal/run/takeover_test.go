@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"

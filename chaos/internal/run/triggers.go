@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/harness/monitoring"
 )

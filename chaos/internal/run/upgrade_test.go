@@ -45,13 +45,13 @@ end 4s`))
 
 // The patched build writes snapshots of version 99, which the old build cannot read. The patched build reads both versions. It does not
 // tell the other nodes that its snapshots need a newer build.
-const newSnapshots = `--- a/node/kv/freeze.go
-+++ b/node/kv/freeze.go
+const newSnapshots = `--- a/node/internal/kv/freeze.go
++++ b/node/internal/kv/freeze.go
 @@ -71 +71 @@
 -	b = append(b, byte(f.level()))
 +	b = append(b, 98+byte(f.level()))
---- a/node/kv/restore.go
-+++ b/node/kv/restore.go
+--- a/node/internal/kv/restore.go
++++ b/node/internal/kv/restore.go
 @@ -117 +117 @@
 -	level := format.Level(head[len(snapshotMagic)])
 +	level := format.Level(head[len(snapshotMagic)] % 98)

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"raftlab/chaos/internal/observe/liveness"
-	"raftlab/internal/containers"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // The run reports a wait after silenceFirst, and then again after each silenceMax.

@@ -8,7 +8,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // movedLimit explains why a system that stores the IP addresses of its members may not recover.

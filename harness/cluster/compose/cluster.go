@@ -19,10 +19,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/scratch"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/host/scratch"
 )
 
 // Options select the project and its nodes. Either File, Files or Project is required.

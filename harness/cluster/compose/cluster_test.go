@@ -19,10 +19,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 )
 
 // project has three nodes on two networks, and a service that is not a node. db1 stores the data; db2 and db3 forward

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/kvdtest"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/testenv"
 )
 
 // succeeds is a script for an image without a shell.

@@ -10,8 +10,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/projectcopy"
 )
 
 // This file decides whether a copy can run beside its project, and beside other copies.

@@ -13,8 +13,8 @@ import (
 
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/docker"
-	"raftlab/internal/containers"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // keepImages changes a service so that neither a build nor a pull moves a name of the user's images, and so that its build begins with

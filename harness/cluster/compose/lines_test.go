@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/kvdtest"
 )
 

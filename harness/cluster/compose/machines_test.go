@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/scratch"
-	"raftlab/harness/testenv"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/kvdtest"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/testenv"
 )
 
 // againEnv is set in a copy of this program that runs one test on another kind of machine. Its value is for this test.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/manual"
+	"raftlab/chaos/testdata/byhand"
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
@@ -46,10 +46,10 @@ func upByHand(t *testing.T) byHand {
 }
 
 // do gives each step a connection of its own, like each command of the user. It returns what the step has printed.
-func (b byHand) do(step func(*manual.Project, context.Context) error) string {
+func (b byHand) do(step func(*byhand.Project, context.Context) error) string {
 	b.t.Helper()
 	var said strings.Builder
-	p, err := manual.Open(b.t.Context(), &said, b.name, b.out, compose.Image)
+	p, err := byhand.Open(b.t.Context(), &said, b.name, b.out, compose.Image)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func (b byHand) do(step func(*manual.Project, context.Context) error) string {
 func (b byHand) inject(fault string) {
 	b.t.Helper()
 	words := strings.Fields(fault)
-	b.do(func(p *manual.Project, ctx context.Context) error { return p.Inject(ctx, words[0], words[1:]) })
+	b.do(func(p *byhand.Project, ctx context.Context) error { return p.Inject(ctx, words[0], words[1:]) })
 }
 
 // put returns an error text if the put fails.
@@ -99,11 +99,11 @@ func TestFaultsByHandLastUntilTheyAreHealed(t *testing.T) {
 				t.Errorf("during %s, a put through %s returned %q, want %q", c.fault, node, got, want)
 			}
 		}
-		status, words := b.do((*manual.Project).Status), strings.Fields(c.fault)
+		status, words := b.do((*byhand.Project).Status), strings.Fields(c.fault)
 		if !strings.Contains(status, c.effect) || !strings.Contains(status, ": "+words[0]+" "+words[1]) {
 			t.Errorf("during %s, the status is\n%swant the fault and %q", c.fault, status, c.effect)
 		}
-		b.do((*manual.Project).Heal)
+		b.do((*byhand.Project).Heal)
 		for _, node := range []string{"db2", "db3"} {
 			got := b.put(node)
 			if got != "" {
@@ -128,11 +128,11 @@ func TestSeveralFaultsByHandCanBeInForce(t *testing.T) {
 	if !strings.Contains(got, "connection reset") || took < 300*time.Millisecond {
 		t.Errorf("a put through db2 returned %q after %v, want a reset after a late answer of the name server", got, took)
 	}
-	status := b.do((*manual.Project).Status)
+	status := b.do((*byhand.Project).Status)
 	if !strings.Contains(status, "disturbed name servers → db2: ") || !regexp.MustCompile(` [1-9]\d* connections? reset`).MatchString(status) {
 		t.Errorf("the status is\n%swant reset connections, and disturbed answers of name servers", status)
 	}
-	b.do((*manual.Project).Heal)
+	b.do((*byhand.Project).Heal)
 	got = b.put("db2")
 	if got != "" {
 		t.Errorf("after the heal, a put through db2 returned %q, want no error", got)
@@ -168,7 +168,7 @@ func upAsRaftd(t *testing.T) (name, nodeImage string) {
 func TestNodesOfRaftdSupplyTheAgentIfItsImageIsMissing(t *testing.T) {
 	name, _ := upAsRaftd(t)
 
-	p, err := manual.Open(t.Context(), io.Discard, name, t.TempDir(), "raftlab/node:missing")
+	p, err := byhand.Open(t.Context(), io.Discard, name, t.TempDir(), "raftlab/node:missing")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/internal/containers"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // This file replaces the mounts through which a copy could change the files of the user.

@@ -12,11 +12,11 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/scratch"
-	"raftlab/internal/composefile"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/host/scratch"
 )
 
 // privateCopy makes a compose file from a project that shares nothing with it: no name, no port of the machine, and no file that a

@@ -12,9 +12,9 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/internal/composefile"
-	"raftlab/internal/containers"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/projectcopy"
 )
 
 const ordinary = `

@@ -19,10 +19,10 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/docker"
-	"raftlab/internal/composefile"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/projectcopy"
 )
 
 // command runs docker compose on the files of the user. It names each file, so that compose runs the project that package

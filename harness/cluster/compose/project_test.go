@@ -12,9 +12,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 )
 
 // write writes the files of a project into a new directory. Each file is a line in `files`, as NAME: CONTENT.

@@ -13,9 +13,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 )
 
 // A health check that fails: kvd does not know this flag.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 )
 
 // checkedProject has services that run testdata/check, and differ in one setting each.

@@ -10,9 +10,9 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
-	"raftlab/internal/composefile"
-	"raftlab/internal/containers"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // object is a mapping of a compose file.

@@ -3,51 +3,18 @@ package compose
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/testdata/faults"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 )
-
-// inject injects a fault, and returns a function that heals it and checks its evidence.
-func inject(t *testing.T, c *Cluster, text string) (heal func()) {
-	t.Helper()
-	f, err := fault.ParseFault(text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	i := fault.Injection{Record: fault.Record{Fault: f, Services: control.Services(c)}, Cluster: c, System: kvdtest.New(image, "")}
-	i.Nodes, err = f.Target.Resolve(fault.View{Members: control.Names(c), Services: i.Services}, rand.New(rand.NewPCG(1, 1)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	i.SetEffects(control.Names(c), fault.Effect{})
-	for _, step := range []func() error{func() error { return i.Prepare(t.Context()) }, func() error { return i.Inject(t.Context()) }} {
-		if err := step(); err != nil {
-			t.Fatalf("%s: %v", text, err)
-		}
-	}
-	return func() {
-		t.Helper()
-		if err := i.Observe(t.Context()); err != nil {
-			t.Errorf("observe %s: %v", text, err)
-		}
-		if err := i.Heal(t.Context()); err != nil {
-			t.Errorf("heal %s: %v", text, err)
-		}
-		if e := i.Verify(); e.Outcome != fault.Verified {
-			t.Errorf("the outcome of %s is %s (%s), want %s", text, e.Outcome, e.Says, fault.Verified)
-		}
-	}
-}
 
 // db2 and db3 are the nodes. They store the data in db1, which is a service here, like a separate etcd.
 func TestAnIsolatedNodeCannotContinueThroughAServiceThatIsNoNode(t *testing.T) {
@@ -122,4 +89,10 @@ func TestTheLimitsSayIfARestartHasChangedTheAddressOfANode(t *testing.T) {
 			t.Fatalf("db3 had the addresses %s, and has %v, but the limits are %q", before, c.Addresses("db3"), c.Limits())
 		}
 	}
+}
+
+// inject injects a fault, and returns a function that heals it and checks its evidence.
+func inject(t *testing.T, c *Cluster, text string) (heal func()) {
+	t.Helper()
+	return faults.Inject(t, c, kvdtest.New(image, ""), text)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // This file keeps the addresses of a private copy. By itself, the engine gives a container the lowest free address at each start, also at

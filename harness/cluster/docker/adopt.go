@@ -17,8 +17,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"raftlab/harness"
-	"raftlab/harness/suggest"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/text/suggest"
 )
 
 // Docker compose sets these labels on the containers that it creates. All versions of docker compose use the same labels.

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/ownsource"
+	"raftlab/internal/host/ownsource"
 )
 
 // This file finds an image with the agent if the caller has none.

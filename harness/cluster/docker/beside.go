@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"raftlab/harness/cluster/links"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // This file has the containers that the lab starts beside the services of an application.

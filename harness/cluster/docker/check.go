@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"raftlab/harness"
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 )
 
 // CheckNetwork returns nil if the lab can cut links between containers of this engine. In `o`, only RunID, AgentImage and

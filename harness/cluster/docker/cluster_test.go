@@ -23,9 +23,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 )
 
 func TestContainersPassTheConformanceTest(t *testing.T) {

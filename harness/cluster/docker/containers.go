@@ -21,10 +21,10 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/links"
-	"raftlab/harness/diskfault"
-	"raftlab/harness/scratch"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/mask"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/text/mask"
 )
 
 // Containers injects faults into nodes that are containers. Cluster creates its own containers, and package compose adopts

@@ -21,7 +21,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 )
 

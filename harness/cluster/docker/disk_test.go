@@ -15,10 +15,10 @@ import (
 	"github.com/moby/moby/client"
 
 	"raftlab/harness"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 )
 
 func needDisks(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"path"
 
 	"raftlab/harness/cluster/links"
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 )
 

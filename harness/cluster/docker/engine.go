@@ -25,7 +25,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 var _ control.Executor = (*Containers)(nil)

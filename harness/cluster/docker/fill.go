@@ -14,9 +14,9 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/projectcopy"
 )
 
 // FillVolumes copies directories into the volumes of a project that has not started. The engine reads them, because the user may not be

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // Health is the result of the health check that the image or the compose file gives to a container.

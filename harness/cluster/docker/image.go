@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/moby/moby/client/pkg/jsonmessage"
 
-	"raftlab/harness/scratch"
+	"raftlab/internal/host/scratch"
 )
 
 type ImageMissing struct{ Image string }

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // Inside is for the lab's own tests of applications.

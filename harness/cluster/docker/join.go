@@ -12,8 +12,8 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
-	"raftlab/harness/scratch"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/host/scratch"
 )
 
 // A lab in a container reaches neither the loopback of the engine's machine nor another bridge. So its container joins the networks of the

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // logTails are the numbers of lines at the end of a log that Lines tries first. For the option Since, the engine decodes the log from its

@@ -19,8 +19,8 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/containers"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // This file copies the files that the commands of the user name into containers.

@@ -20,8 +20,8 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/testcontainers/testcontainers-go"
 
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 )
 
 // serveKVD starts a registry on loopback that has kvd as the image store:1, for the user ann with the password secret. It returns its

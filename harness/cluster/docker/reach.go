@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // CheckReach returns nil if a new container has answered the lab, on the way that clients take to a node. In `o`, only RunID, AgentImage

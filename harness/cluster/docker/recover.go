@@ -13,8 +13,8 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
-	"raftlab/harness/scratch"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/scratch"
 )
 
 // Recover removes every packet filter rule and every limit of the lab, and resumes nodes and services that are paused. It starts those

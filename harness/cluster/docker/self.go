@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // This file finds the container in which the lab itself runs, as in a dev container or a CI job with the socket of the engine.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestTheLabFindsItsOwnContainer(t *testing.T) {

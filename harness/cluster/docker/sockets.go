@@ -10,7 +10,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // observer is the agent that lists the sockets of one container. The lab asks it every second, so its session lasts until the container

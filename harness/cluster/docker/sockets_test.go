@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/kvdtest"
 )
 

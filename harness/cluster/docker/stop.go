@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 )
 

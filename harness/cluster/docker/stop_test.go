@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestEachFormOfAStopSignalIsRead(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 
-	"raftlab/harness/scratch"
+	"raftlab/internal/host/scratch"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"raftlab/internal/containers"
-	"raftlab/internal/tapwire"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/tapwire"
 )
 
 // StartTap is for the lab's own tests of applications. It starts `agent tap` for the networks of a project, and gives the tap to the

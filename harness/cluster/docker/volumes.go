@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"raftlab/harness"
-	"raftlab/harness/diskfault"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/disk/diskfault"
 )
 
 const (

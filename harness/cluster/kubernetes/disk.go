@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"raftlab/harness/cluster/links"
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 )
 

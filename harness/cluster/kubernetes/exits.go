@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // termination is a ContainerStateTerminated of the API. A status has the latest one in its state, and after a restart in its lastState.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/scratch"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/testenv"
 )
 
 // fake is a shell script that replaces kubectl. fake prints the files that a test has prepared. It appends its arguments to the

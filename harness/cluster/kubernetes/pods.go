@@ -15,7 +15,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // pod is the part of a Pod that the lab reads.

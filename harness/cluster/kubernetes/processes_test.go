@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/testenv"
 )
 
 // restart restarts the node db-0. Its pod has the state `after` once the lab has killed the node. The fake never replaces or starts a

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/harness/scratch"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/scratch"
 )
 
 // label marks the ConfigMap that records which pods a run uses.

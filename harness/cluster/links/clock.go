@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/harness/wallclock"
+	"raftlab/internal/backend/wallclock"
 )
 
 // Clock is the wall clock of a node. The zero Clock is right. The command `agent clock` changes the clock of the node's processes,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/wallclock"
+	"raftlab/internal/backend/wallclock"
 	"raftlab/internal/harness/control"
 )
 

@@ -22,10 +22,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster"
-	"raftlab/harness/scratch"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/backend/ports"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/ports"
+	"raftlab/internal/host/scratch"
 )
 
 // Options configure a cluster. A field that is zero has its default value.

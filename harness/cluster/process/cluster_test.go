@@ -14,10 +14,10 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/harness"
-	"raftlab/harness/testenv"
+	"raftlab/internal/backend/ports"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
-	"raftlab/internal/ports"
+	"raftlab/internal/testenv"
 )
 
 var kvd, agent string

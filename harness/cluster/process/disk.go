@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/diskfault"
-	"raftlab/harness/scratch"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/scratch"
 )
 
 var (

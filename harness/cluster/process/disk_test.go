@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"raftlab/harness"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 )
 
 func TestDisksOfProcessesPassTheConformanceTest(t *testing.T) {

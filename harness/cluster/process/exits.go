@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // TakeExits is for the lab's own record of exits.

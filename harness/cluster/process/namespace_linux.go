@@ -19,7 +19,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
-	"raftlab/harness/cluster/links/rules"
+	"raftlab/internal/backend/rules"
 )
 
 // namespaces gives each node a network namespace with an address of its own, so that the lab can cut the links of nodes that do

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 )
 
 const labDirectory = "RAFTLAB_TEST_LAB_DIRECTORY"

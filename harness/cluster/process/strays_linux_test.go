@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"raftlab/harness"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // If a node starts a daemon, the daemon survives the kill of the node. Probe must then not return the state exited, and

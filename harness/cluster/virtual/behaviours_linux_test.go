@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/harness/testenv"
-	"raftlab/internal/shorttest"
+	"raftlab/internal/testenv"
+	"raftlab/internal/testenv/shorttest"
 )
 
 // behaviours is what programs see on Linux. Each row runs on the real thing and in virtual time, so the table cannot be wrong about

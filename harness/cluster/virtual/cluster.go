@@ -18,9 +18,9 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 	"raftlab/internal/virtual/bubble"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/harness/scratch"
+	"raftlab/internal/host/scratch"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/disk"
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 )
 

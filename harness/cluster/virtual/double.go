@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // TakeExits is for the lab's own record of exits.

@@ -17,7 +17,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/harness/cluster/virtual/internal/supervisor"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/sleep"
 	"raftlab/internal/virtual/machine"
 )

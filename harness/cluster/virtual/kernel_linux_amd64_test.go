@@ -15,9 +15,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
-	"raftlab/harness/testenv"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/machine"
 )
 

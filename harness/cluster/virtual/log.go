@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness/cluster"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // nodeLog contains what all processes of a node have written.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestAnEndlessLogKeepsItsStartAndItsEnd(t *testing.T) {

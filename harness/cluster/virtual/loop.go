@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/internal/stacks"
+	"raftlab/internal/text/stacks"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )

@@ -16,13 +16,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	agent "raftlab/chaos/agent/disk"
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/harness/diskfault"
-	"raftlab/harness/testenv"
+	agent "raftlab/internal/disk"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/testenv"
 	"raftlab/node/storage/vfs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"raftlab/harness/cluster/virtual/internal/disk"
 	"raftlab/harness/cluster/virtual/internal/limit"
 	"raftlab/harness/cluster/virtual/internal/network"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 )
 

@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"raftlab/harness"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"

@@ -3,7 +3,7 @@ package virtual
 import (
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 var _ containers.Simulated = (*programs)(nil)

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"raftlab/harness"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/testenv"
 )
 
 func TestAnImageCanWriteToTheSpaceThatItHasReservedOnAFullDisk(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"raftlab/harness"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/virtual/machine"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func failCall(node string, nth int) func(context.Context, harness.Cluster) error {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness/systems/program"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // freeAddress returns an address on which a server of this test can listen.

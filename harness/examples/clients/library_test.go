@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // filledIn completes the templates for a protocol whose reply is a line: VALUE|ERROR. It also gives a refusal a minute.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // driver stands in for psycopg2. Each query finds the value 3. The key of a transaction can name a step that fails, and its SQLSTATE.

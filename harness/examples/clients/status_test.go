@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // sqlDriver stands in for pymysql and psycopg2. The host of the endpoint says which server it imitates.

@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // exchange is one operation at the node n1. The node n2 confirms each request.

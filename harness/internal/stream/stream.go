@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/harness/attempt"
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

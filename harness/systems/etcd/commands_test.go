@@ -10,9 +10,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

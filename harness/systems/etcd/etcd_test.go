@@ -16,10 +16,10 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/systems/program"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 )
 
 // lease is the reply to a grant or a renewal. The TTL is in seconds; it is zero if the lease no longer exists.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 )
 
 // change returns the revision of a transaction, unless it has only deleted missing keys.

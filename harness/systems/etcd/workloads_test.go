@@ -7,9 +7,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
-	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

@@ -30,7 +30,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/attempt"
-	"raftlab/harness/suggest"
+	"raftlab/internal/text/suggest"
 	"raftlab/linearizability"
 )
 

@@ -14,9 +14,9 @@ import (
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/pyraft"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

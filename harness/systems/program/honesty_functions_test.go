@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
-	"raftlab/internal/programfile"
+	"raftlab/internal/host/programfile"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

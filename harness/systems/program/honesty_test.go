@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

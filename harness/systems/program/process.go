@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 	"raftlab/linearizability"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 

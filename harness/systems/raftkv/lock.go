@@ -11,7 +11,7 @@ import (
 
 	"raftlab/harness/attempt"
 	"raftlab/harness/workload"
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 	raftd "raftlab/node/client"
 )

@@ -8,10 +8,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

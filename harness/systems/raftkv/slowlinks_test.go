@@ -11,10 +11,10 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 )
 
 // Every link carries 256 KiB/s, so a value of 512 KiB needs two seconds, or four election timeouts, to reach a follower.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness/attempt"
-	"raftlab/internal/calls"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 	raftd "raftlab/node/client"
 )

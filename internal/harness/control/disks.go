@@ -3,7 +3,7 @@ package control
 import (
 	"context"
 
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 )
 
 const (

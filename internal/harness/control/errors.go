@@ -3,7 +3,7 @@ package control
 import (
 	"errors"
 
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 )
 
 // ErrOption means that the user has set an option to a wrong value, such as the name of a node that does not exist.

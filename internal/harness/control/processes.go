@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/wallclock"
+	"raftlab/internal/backend/wallclock"
 )
 
 type Killer interface {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
 )

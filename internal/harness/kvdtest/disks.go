@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/systems/kvd"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"raftlab/harness/workload"
-	"raftlab/internal/errands"
+	"raftlab/internal/backend/errands"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/internal/errands"
+	"raftlab/internal/backend/errands"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )

@@ -11,9 +11,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
-	"raftlab/internal/frequent"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/history/frequent"
 	"raftlab/internal/virtual/bubble"
 	"raftlab/linearizability"
 )

@@ -19,13 +19,13 @@ import (
 	"raftlab/harness/systems/etcd"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/program"
-	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/harness/testenv"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
 

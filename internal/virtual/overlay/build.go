@@ -38,7 +38,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/internal/usercache"
+	"raftlab/internal/host/usercache"
 )
 
 const guestPackage, guestFile = "labguest", "raftlab_guest.go"

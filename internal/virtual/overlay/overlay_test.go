@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func stdSource(t *testing.T) string {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/internal/advice"
+	"raftlab/internal/history/advice"
 )
 
 // Rule gives a meaning to a field, as in Input.Bucket=key, or to a word in it, as in status:stored=ok. With a function, as in

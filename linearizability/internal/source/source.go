@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/advice"
-	"raftlab/internal/memory"
-	"raftlab/internal/plaintext"
+	"raftlab/internal/history/advice"
+	"raftlab/internal/history/memory"
+	"raftlab/internal/text/plaintext"
 )
 
 var reader = plaintext.Reader{Admit: memory.Room}

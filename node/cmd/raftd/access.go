@@ -5,9 +5,9 @@ import (
 	"net"
 	"path/filepath"
 
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/lineage"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 )
 
 func (o *options) hasToken() bool { return len(o.tokenSources.lists[0].tokens) > 0 }

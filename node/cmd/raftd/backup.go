@@ -10,10 +10,10 @@ import (
 	"net/http"
 	"time"
 
+	"raftlab/node/internal/snapshot"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage"
-	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

@@ -12,8 +12,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"raftlab/node/internal/snapshot"
 	"raftlab/node/storage"
-	"raftlab/node/storage/snapshot"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )

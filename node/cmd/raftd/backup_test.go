@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
+	"raftlab/node/internal/lineage"
 	"raftlab/node/internal/testca"
-	"raftlab/node/storage/lineage"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 )
 
 func mustRun(t *testing.T, args ...string) string {

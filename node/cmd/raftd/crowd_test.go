@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // runWithFiles starts a node that may open only `files` files.

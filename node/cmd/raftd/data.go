@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"raftlab/node/client"
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 )
 
 // This file has the commands get, put and watch, and the output that all commands for keys share.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"raftlab/node/client"
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 )
 
 // listKeys prints one state of a tree. It reads all of it first, so a slow reader of the output cannot make the pages differ, and a failure

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // asClient returns a command of raftd that finds the nodes in a variable.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/node/server"
+	"raftlab/node/internal/server"
 )
 
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/raft"
 )
 

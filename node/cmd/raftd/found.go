@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 )
 
 // readFound returns the nodes that this node had found before it restarted without a log. It must reach them again before it helps to start a

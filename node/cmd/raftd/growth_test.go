@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func TestTheLogMayGrowWithTheDataUnlessAFlagLimitsIt(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"raftlab/node"
-	"raftlab/node/founding"
-	"raftlab/node/server"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/server"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

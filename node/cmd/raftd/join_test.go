@@ -20,8 +20,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
-	"raftlab/node/server"
+	"raftlab/internal/testenv"
+	"raftlab/node/internal/server"
 )
 
 // The transfer of the snapshot to the new node takes longer than --join-timeout.

@@ -5,7 +5,7 @@ package main
 import (
 	"log/slog"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 )
 
 // labBuild is true in builds with the tag lab, which support the flag --lab. In other builds, options.validate refuses --lab,

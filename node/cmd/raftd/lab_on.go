@@ -5,8 +5,8 @@ package main
 import (
 	"log/slog"
 
+	"raftlab/node/internal/kv"
 	"raftlab/node/internal/lab"
-	"raftlab/node/kv"
 )
 
 const labBuild = true

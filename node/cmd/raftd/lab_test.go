@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // dependencies lists the packages in a build of raftd with the given flags.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // The second node never sees the transaction, because it joins after a snapshot has replaced the entry.

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"raftlab/node"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 )
 
 // limits has sizes in bytes that depend on the size of the disk and of the memory.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"raftlab/node/client"
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 )
 
 // The command of raftd lock gets these variables.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // step prints its process id, and runs until it gets a signal.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // atTerminal runs a script of sh in a session with a new terminal (pts(4)), and returns its keyboard. In the script, $0 is raftd. Its

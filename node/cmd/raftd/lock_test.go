@@ -16,8 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/harness/testenv"
-	"raftlab/internal/programfile"
+	"raftlab/internal/host/programfile"
+	"raftlab/internal/testenv"
 )
 
 // holding starts raftd lock with a script, and returns when the script runs.

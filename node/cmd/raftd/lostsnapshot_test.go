@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // The leader still has the state in memory, so it must take the snapshot again. A new node needs the snapshot, because the log of the

@@ -19,10 +19,10 @@ import (
 	"strings"
 	"syscall"
 
-	ownversion "raftlab/internal/version"
+	ownversion "raftlab/internal/host/version"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // program is the path of the raftd binary that the tests run.

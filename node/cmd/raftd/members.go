@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/node/internal/server"
 	"raftlab/node/internal/timeout"
-	"raftlab/node/server"
 )
 
 // members executes raftd members. Without a verb, it lists them.

@@ -14,7 +14,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"raftlab/node"
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 )
 
 const (

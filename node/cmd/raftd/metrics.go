@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"raftlab/node"
-	"raftlab/node/server"
+	"raftlab/node/internal/server"
 	"raftlab/node/transport"
 	"raftlab/raft"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"regexp"
 	"strings"
 	"syscall"

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"raftlab/node/internal/loglimit"
-	"raftlab/node/server"
+	"raftlab/node/internal/server"
 )
 
 type options struct {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // restored stops the nodes, restores their backup at the address of the first one, and returns the new data directory.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // Each proxy must pass the largest value, survive the loss of a node, never send a write to a second node, and keep an EventSource trying.

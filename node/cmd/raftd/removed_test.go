@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // A removed node restarts with the same command line, including --join.

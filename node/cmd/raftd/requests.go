@@ -18,9 +18,9 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/node/founding"
 	"raftlab/node/internal/authorized"
-	"raftlab/node/server"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/server"
 	"raftlab/raft"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/plaintext"
-	"raftlab/node/server"
+	"raftlab/internal/text/plaintext"
+	"raftlab/node/internal/server"
 )
 
 // The file of --rights-file is JSON, because no part of a JSON list is valid. A file of lines that is cut off within a prefix would give

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 
 	"raftlab/node/internal/loglimit"
-	"raftlab/node/server"
+	"raftlab/node/internal/server"
 )
 
 const shopRights = `[{"name": "shop", "token": "s3cret", "write": ["shop/"], "read": ["*"]}]`

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/node/internal/testca"
 )
 

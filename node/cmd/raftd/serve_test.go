@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/server"
+	"raftlab/node/internal/server"
 )
 
 // The test copies the data directory of a new node as soon as its log exists. A crash at this moment would leave the same files.

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
-	"raftlab/node/founding"
-	"raftlab/node/server"
-	"raftlab/node/storage/wal"
+	"raftlab/internal/testenv"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/server"
+	"raftlab/node/internal/wal"
 	"raftlab/raft"
 )
 

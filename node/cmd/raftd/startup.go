@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/node/format"
-	"raftlab/node/founding"
-	"raftlab/node/server"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/server"
 )
 
 // startupServer answers HTTP requests while the node searches for a cluster. From these answers, the nodes decide which of them starts

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"raftlab/node"
-	"raftlab/node/founding"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

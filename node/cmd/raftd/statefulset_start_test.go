@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/harness/testenv"
-	"raftlab/node/founding"
+	"raftlab/internal/testenv"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 )
 
 // emptyPod0 starts a cluster of three pods and stops them. Then it deletes the data of pod 0.

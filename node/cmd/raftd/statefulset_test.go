@@ -17,9 +17,9 @@ import (
 	"sync"
 	"testing"
 
-	"raftlab/harness/testenv"
-	"raftlab/node/founding"
-	"raftlab/node/server"
+	"raftlab/internal/testenv"
+	"raftlab/node/internal/founding"
+	"raftlab/node/internal/server"
 	"raftlab/node/storage/vfs"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // A proxy gives up on a node that hangs, and repeats the request at another node. The client goes on with newer writes. When the first

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/harness/testenv"
-	"raftlab/internal/shorttest"
+	"raftlab/internal/testenv"
+	"raftlab/internal/testenv/shorttest"
 	"raftlab/node/internal/testca"
 )
 

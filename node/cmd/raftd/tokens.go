@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"raftlab/internal/plaintext"
-	"raftlab/node/server"
+	"raftlab/internal/text/plaintext"
+	"raftlab/node/internal/server"
 )
 
 // tokenSource is a place from which raftd takes tokens with the same rights. A file or variable has one token in each line.

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"raftlab/node/internal/reload"
-	"raftlab/node/server"
+	"raftlab/node/internal/server"
 )
 
 // graceTime is how long an invalid file keeps its old tokens. An editor or a deployment may remove a file for a moment. After that time, a

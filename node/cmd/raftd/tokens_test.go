@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/node/client"
 )
 

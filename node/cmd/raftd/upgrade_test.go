@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/node/format"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/wal"
 	"raftlab/node/storage/vfs"
-	"raftlab/node/storage/wal"
 	"raftlab/raft"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 )
 
 func ask(t *testing.T, h http.Handler, method, target string, want int) string {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

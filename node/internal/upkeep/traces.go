@@ -3,7 +3,7 @@ package upkeep
 import (
 	"time"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

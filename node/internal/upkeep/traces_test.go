@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 )
 
 func TestTracesGoOnlyAfterTheRetryWindowWithALeader(t *testing.T) {

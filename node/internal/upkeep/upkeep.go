@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/format"
-	"raftlab/node/kv"
+	"raftlab/node/internal/format"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

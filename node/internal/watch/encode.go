@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

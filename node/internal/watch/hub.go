@@ -11,7 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

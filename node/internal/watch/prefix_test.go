@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 )
 
 func (f fixture) fill(prefix string, keys int) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

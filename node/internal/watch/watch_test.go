@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/node/kv"
+	"raftlab/node/internal/kv"
 	"raftlab/raft"
 )
 

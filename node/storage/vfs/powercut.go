@@ -158,7 +158,7 @@ type onPurpose struct {
 	pending []dirStep // those that are not decided yet
 }
 
-// tear keeps at least one of the sectors, and loses at least one, as the disk of package chaos/agent/disk does. A single sector is lost.
+// tear keeps at least one of the sectors, and loses at least one, as the disk of package internal/disk does. A single sector is lost.
 func (c *onPurpose) tear(sectors []sector) {
 	if len(sectors) < 2 {
 		return

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // scheme says how the lab asks a port.

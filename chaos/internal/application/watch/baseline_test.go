@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/sleep"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/application/burst"
+	"raftlab/chaos/internal/wire/burst"
 )
 
 // This file gives package burst the project, and records what it has found.

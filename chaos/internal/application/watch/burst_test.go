@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/application/burst"
-	"raftlab/internal/containers"
+	"raftlab/chaos/internal/wire/burst"
+	"raftlab/internal/backend/containers"
 )
 
 // afterOverload runs a burst at a project that refuses its load from the moment at which ten requests come at once. It serves again when

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestEachNamedLoadIsACheckThatTheNameOfItsServiceCovers(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
 )

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/chaos/internal/fault"
+	"raftlab/internal/backend/containers"
 )
 
 // traffic is what the lab knows about the connections of a container.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestAVerdictAfterALongCutWaitsForTheRetransmission(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/tap"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // lossy is a project whose invariant prints the ids of the requests that it has lost.

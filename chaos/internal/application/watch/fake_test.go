@@ -17,7 +17,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/tap"
 	"raftlab/harness"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"

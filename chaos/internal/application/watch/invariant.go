@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // invariant is a Rule during a run. Watch.mu guards its fields.

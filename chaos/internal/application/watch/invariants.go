@@ -12,7 +12,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/sleep"
 )
 

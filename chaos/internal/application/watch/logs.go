@@ -13,7 +13,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // A log is compared with itself, phrase by phrase. A phrase is two words that follow each other. An error is new if it has a phrase that the

@@ -10,7 +10,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/tap"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // redis is a connection of a client to db.

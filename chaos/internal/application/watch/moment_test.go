@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestTheCheckOfALogNeedsOnlyItsLinesAndAMoment(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/internal/wire/tap"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestAClientThatHangsUnderMuteDoesNotGetItsSixMinutesTwice(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )

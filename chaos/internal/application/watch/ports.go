@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"slices"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 )
 
 // portBook is what the lab knows about the ports of a container.

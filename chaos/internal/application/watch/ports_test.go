@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 )
 

@@ -13,8 +13,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/internal/wire/tap"
-	"raftlab/harness/suggest"
 	"raftlab/internal/sleep"
+	"raftlab/internal/text/suggest"
 )
 
 // This file gives package tap the project for its single requests. Trials that follow each other at once share one wait for a recovery,

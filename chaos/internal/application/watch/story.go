@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // This file finds the log lines that explain a failure.

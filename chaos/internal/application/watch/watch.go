@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/internal/wire/tap"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )

@@ -9,7 +9,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/wire/tap"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // shipping returns a project whose worker takes the job of each request with a command. `work` decides when it ships.

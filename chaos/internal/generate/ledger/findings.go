@@ -3,7 +3,7 @@ package ledger
 import (
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/internal/sets"
 )
 

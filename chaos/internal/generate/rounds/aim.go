@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"raftlab/chaos/internal/execute/chain"
-	"raftlab/internal/containers"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/sets"
 )
 

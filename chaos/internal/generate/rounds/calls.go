@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"strings"
 
-	"raftlab/chaos/internal/execute/chain"
-	"raftlab/internal/containers"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/internal/backend/containers"
 )
 
 // This file tells the disk calls of a store apart.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/sets"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/sets"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/schedule"
 )
 

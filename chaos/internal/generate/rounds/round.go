@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault/chain"
 )
 
 // Round is a generated plan.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault/chain"
 	"raftlab/internal/sets"
 )
 

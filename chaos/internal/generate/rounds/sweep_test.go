@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/execute/chain"
-	"raftlab/internal/containers"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/internal/backend/containers"
 )
 
 // model stands for a store that replaces a numbered file in each phase.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
 )
 

@@ -3,8 +3,8 @@ package swarm
 import (
 	"slices"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/operator"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/operator"
 )
 
 // This file divides the random search between storms and timed runs, and aims both at the types of faults without proof.

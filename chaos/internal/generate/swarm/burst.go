@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/application/burst"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/wire/burst"
 	"raftlab/chaos/internal/wire/steps"
 )
 

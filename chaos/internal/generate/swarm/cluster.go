@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 // cluster contains what is possible with one number of nodes.

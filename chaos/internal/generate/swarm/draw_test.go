@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // briefSpace is that of a hunt in virtual time. Most of its runs have one or two attempts.

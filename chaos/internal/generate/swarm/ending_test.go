@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func firstRuns(s *Space, count uint64) (runs []Run) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/schedule"
 )

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
-	"raftlab/chaos/internal/observe/promise"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/record/promise"
 )
 
 // Exceptions lists what a system does not promise. Each word is the name of a promise, a type of faults, or a ListedFault.

@@ -3,8 +3,8 @@ package swarm
 import (
 	"testing"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/observe/promise"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record/promise"
 )
 
 func TestTheWordNonePromisesEverything(t *testing.T) {

@@ -1,6 +1,6 @@
 package swarm
 
-import "raftlab/chaos/fault"
+import "raftlab/chaos/internal/fault"
 
 // Named returns the faults that the user has asked for in Subject.Only.
 func (s *Space) Named() (named []fault.Fault) {

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 )
 
 // Partly reports whether a run is UNKNOWN only because some fault has no evidence, or has met no client. A drawn run has many short

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/harness/testenv"
+	"raftlab/chaos/internal/fault"
+	"raftlab/internal/testenv"
 )
 
 // turnsOf takes so many turns, and counts those of each source.

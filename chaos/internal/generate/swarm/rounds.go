@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/generate/rounds"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/schedule"

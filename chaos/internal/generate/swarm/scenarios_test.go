@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/schedule"
 )

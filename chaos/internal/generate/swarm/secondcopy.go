@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // This file decides which services a hunt runs twice, and whether a failure is then a finding.

@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 func TestASecondCopyIsPromisedOnlyByTheFileOrByName(t *testing.T) {

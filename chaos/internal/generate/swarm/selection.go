@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/harness/suggest"
+	"raftlab/internal/text/suggest"
 )
 
 // This file applies --faults, --not-promised and --outside to the list of an application.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/observe/calls"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"

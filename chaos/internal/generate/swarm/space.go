@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/sets"
 )
 

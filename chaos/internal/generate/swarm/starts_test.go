@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 )
 

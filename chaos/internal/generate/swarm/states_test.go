@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // drawn returns the runs of the first seeds for a system that has everything.

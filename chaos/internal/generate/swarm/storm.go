@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault/chain"
 )
 
 // storm is one storm while it is drawn. Faults, commands and bursts of operations arrive independently, each at a drawn rate.

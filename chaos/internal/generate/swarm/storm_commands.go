@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault/chain"
 )
 
 // This file draws the commands of a storm.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault/chain"
 )
 
 // This file draws the rounds for the extremes: conditions that real clusters meet, but that independent faults hardly ever produce.

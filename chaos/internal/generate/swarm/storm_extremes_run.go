@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/observe/promise"
+	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/schedule"
 )
 

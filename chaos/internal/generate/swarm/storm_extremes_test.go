@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
-	"raftlab/chaos/internal/observe/promise"
+	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/schedule"
 )
 

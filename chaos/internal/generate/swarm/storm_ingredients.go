@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/schedule"
 )

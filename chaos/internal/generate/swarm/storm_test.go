@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
-	"raftlab/chaos/internal/execute/chain"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/schedule"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func stormSpace(t *testing.T, subject Subject) *Space {

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 func anything(fault.Fault) error { return nil }

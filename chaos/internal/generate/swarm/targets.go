@@ -3,7 +3,7 @@ package swarm
 import (
 	"maps"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 // targeting says which nodes the strikes of an attempt hit.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 // typeRule says how the search uses a type of faults.

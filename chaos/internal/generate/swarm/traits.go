@@ -3,7 +3,7 @@ package swarm
 import (
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
 )
 

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/fault"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/harness/testenv"
 	"raftlab/internal/sets"
+	"raftlab/internal/testenv"
 )
 
 func stepOf(sender, receiver, message string, durable bool) steps.Listed {

@@ -3,7 +3,7 @@ package swarm
 import (
 	"slices"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 // chooseWorkload mostly returns one that the state or the faults disturb most. Otherwise, the usual one has two of three runs, and the

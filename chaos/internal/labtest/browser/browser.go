@@ -20,7 +20,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 const timeout = 60 * time.Second

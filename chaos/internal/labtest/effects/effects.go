@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/report"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/schedule"
-	"raftlab/chaos/verdict"
 )
 
 // timed contains the checks that measure rates and waiting times.

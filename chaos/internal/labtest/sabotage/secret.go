@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 )
 
 // This file learns of each harm behind the back of the lab. The node writes to one named pipe, and waits at another. Meanwhile, the

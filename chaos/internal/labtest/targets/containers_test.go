@@ -17,8 +17,8 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/testenv"
 )
 
 const project = `

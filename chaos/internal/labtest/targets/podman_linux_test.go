@@ -14,7 +14,7 @@ import (
 	"raftlab/chaos/internal/labtest/effects"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 )
 
 // usePodman starts a Podman with its own storage, and makes it the engine of the test. It returns a function that runs its commands.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
+	"raftlab/chaos/internal/fault"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
 )

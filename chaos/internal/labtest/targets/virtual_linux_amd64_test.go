@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/fault"
-	"raftlab/chaos/verdict"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/bubble/enter"
 	"raftlab/internal/virtual/machine"
 )

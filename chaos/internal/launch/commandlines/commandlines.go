@@ -17,7 +17,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"raftlab/chaos/internal/humanize"
-	"raftlab/internal/setting"
+	"raftlab/internal/compose/setting"
 )
 
 const (

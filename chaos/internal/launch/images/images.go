@@ -15,7 +15,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/harness/cluster"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // Image is an unpacked image. Its other fields have the names that `docker image inspect` prints.

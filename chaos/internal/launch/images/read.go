@@ -6,7 +6,7 @@ import (
 	"path"
 	"strings"
 
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // ReadName is the name that Read gives to its copy.

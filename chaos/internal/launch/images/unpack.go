@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster"
-	"raftlab/internal/usercache"
+	"raftlab/internal/host/usercache"
 )
 
 // unpacked returns the directory with the files of an image. Only the first call for an id on this machine asks Docker for them.

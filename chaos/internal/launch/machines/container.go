@@ -15,7 +15,7 @@ import (
 
 	"raftlab/chaos/internal/launch/dockerfile"
 	"raftlab/chaos/internal/launch/images"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"raftlab/chaos/internal/launch/dockerfile"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/compose/projectcopy"
 )
 
 // build returns how the project builds the image of the node, or nil. One service may build the image for the others.

@@ -20,9 +20,9 @@ import (
 
 	"raftlab/chaos/internal/launch/dockerfile"
 	"raftlab/chaos/internal/launch/images"
-	"raftlab/internal/composefile"
-	"raftlab/internal/containers"
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/compose/composefile"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"raftlab/chaos/internal/launch/dockerfile"
-	"raftlab/internal/composefile"
+	"raftlab/internal/compose/composefile"
 )
 
 // read returns a project whose nodes are the services that begin with n. Each file is NAME: CONTENT.

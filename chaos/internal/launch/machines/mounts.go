@@ -13,7 +13,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"raftlab/internal/projectcopy"
+	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/virtual/machine"
 )
 

@@ -14,7 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
-	"raftlab/internal/refusal"
+	"raftlab/internal/history/refusal"
 	"raftlab/linearizability"
 )
 

@@ -10,9 +10,9 @@ import (
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/harness"
 	"raftlab/harness/cluster"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/stacks"
+	"raftlab/internal/text/stacks"
 )
 
 // Config is what a Log needs.

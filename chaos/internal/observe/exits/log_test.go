@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 type recordingCluster struct {

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"raftlab/internal/stacks"
+	"raftlab/internal/text/stacks"
 )
 
 // Record has the exits of a run in their order, and all that can explain them. Its times are on the clock of the history.

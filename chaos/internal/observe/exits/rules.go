@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // rule says which exits one kind of cause explains.

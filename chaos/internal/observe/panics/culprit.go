@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/mask"
-	"raftlab/internal/stacks"
+	"raftlab/internal/text/mask"
+	"raftlab/internal/text/stacks"
 )
 
 // This file says which exception and which function tell a bug from others.

@@ -12,7 +12,7 @@ import (
 
 // printed returns what a real runtime has printed, between other lines of a log.
 func printed(t *testing.T, name string) string {
-	text, err := os.ReadFile(filepath.Join("../../../../internal/stacks/testdata", name+".txt"))
+	text, err := os.ReadFile(filepath.Join("../../../../internal/text/stacks/testdata", name+".txt"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/stacks"
+	"raftlab/internal/text/stacks"
 )
 
 // This file says what an error is about. It knows whole words, and the names of types, whose parts begin with capitals. So "electionTimeout"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"raftlab/internal/sets"
-	"raftlab/internal/stacks"
+	"raftlab/internal/text/stacks"
 )
 
 // Report is one report of a bug in a log.

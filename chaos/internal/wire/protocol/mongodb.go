@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // This file names the commands of MongoDB and their replies, by "Database Commands" in its manual. A name is the command and its

@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/chaos/internal/wire/protocol/transcript"
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // recorded returns the transcripts of real clients and servers, by their files. The tests in the folder live write them.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/internal/mask"
+	"raftlab/internal/text/mask"
 )
 
 // This file finds the verb and the main table of a statement. The parsers of SQL for Go are large, know one dialect each, and refuse a

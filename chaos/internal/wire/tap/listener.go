@@ -24,7 +24,7 @@ import (
 
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // Listener implements containers.Listener. A backend calls See with its own lock held, so no method calls the Tap while it holds mu.

@@ -6,7 +6,7 @@ import (
 
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // This file answers requests with errors, in the name of their server. The message of the step gets the first one. Equal messages get the

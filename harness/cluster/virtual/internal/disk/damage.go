@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/virtual/wire"
 	"raftlab/node/storage/vfs"
 )

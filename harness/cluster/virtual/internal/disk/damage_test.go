@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"raftlab/harness/diskfault"
+	"raftlab/internal/disk/diskfault"
 )
 
 // The heal may ask twice before it starts the node. To put back all files would take from the node what it has written since the damage.

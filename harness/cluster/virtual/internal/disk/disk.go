@@ -13,9 +13,9 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/internal/disk/spread"
+	"raftlab/internal/disk/undone"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/spread"
-	"raftlab/internal/undone"
 	"raftlab/node/storage/vfs"
 )
 

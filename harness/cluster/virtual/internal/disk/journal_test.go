@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"raftlab/internal/blocks"
+	"raftlab/internal/disk/blocks"
 	"raftlab/internal/virtual/wire"
 	"raftlab/node/storage/vfs"
 )

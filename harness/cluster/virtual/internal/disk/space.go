@@ -3,7 +3,7 @@ package disk
 import (
 	"syscall"
 
-	"raftlab/internal/blocks"
+	"raftlab/internal/disk/blocks"
 	"raftlab/internal/virtual/wire"
 )
 

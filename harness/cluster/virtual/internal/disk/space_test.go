@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"raftlab/internal/blocks"
+	"raftlab/internal/disk/blocks"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/wire"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/harness/diskfault"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
+	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/virtual/wire"
 )

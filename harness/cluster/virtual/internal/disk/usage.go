@@ -1,6 +1,6 @@
 package disk
 
-import "raftlab/internal/containers"
+import "raftlab/internal/backend/containers"
 
 // Usage counts a directory as a file.
 func (m *Mount) Usage() (usage containers.Usage) {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/internal/disk/spread"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/spread"
 )
 
 // Cut stops the packets on some links.

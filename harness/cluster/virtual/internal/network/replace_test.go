@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/limit"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // holder holds the pieces that say "held".

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // This file lists the sockets of a host, as ss(8) does.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/limit"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 )
 

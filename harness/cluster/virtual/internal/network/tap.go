@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 )
 

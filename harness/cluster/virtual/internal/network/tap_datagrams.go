@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // firstDatagram is above the number of any connection.

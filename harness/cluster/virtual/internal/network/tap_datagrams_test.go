@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/limit"
-	"raftlab/internal/containers"
+	"raftlab/internal/backend/containers"
 )
 
 // datagramHolder holds each datagram, and keeps its number by its text.

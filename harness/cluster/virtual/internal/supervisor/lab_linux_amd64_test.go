@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
-	"raftlab/harness/scratch"
-	"raftlab/harness/testenv"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
 )

@@ -18,7 +18,7 @@ import (
 	"syscall"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
-	"raftlab/internal/hugeheap"
+	"raftlab/internal/host/hugeheap"
 	"raftlab/internal/virtual/overlay"
 	"raftlab/internal/virtual/wire"
 )

@@ -20,7 +20,7 @@ import (
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/kernel"
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
-	"raftlab/harness/testenv"
+	"raftlab/internal/testenv"
 	"raftlab/internal/virtual/wire"
 )
 

@@ -1,0 +1,70 @@
+package fault
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/harness"
+	"raftlab/internal/harness/polling"
+)
+
+// operator sends the commands of the fault.
+func (i *Injection) operator() operator.Operator {
+	if i.Commands == nil {
+		i.Commands = operator.NewLog(time.Now().Add(-i.From))
+	}
+	return operator.Operator{Cluster: i.Cluster, System: i.System, Log: i.Commands, Fault: i.Number, TryMax: taskMax, Patience: i.Patience}
+}
+
+// completeChange adds or removes one node with the user's commands.
+func completeChange(ctx context.Context, i *Injection, c *operator.Change, witnesses []string) error {
+	if len(witnesses) == 0 {
+		return fmt.Errorf("no other node can confirm the change: %w", harness.ErrUnsupported)
+	}
+
+	// A store may have a smallest size, and the rule of progress judges an add that the heal needs.
+	c.Routine = c.Task == harness.RemoveTask && slices.Equal(i.Nodes, []string{c.Node}) && i.Fault.Kind != Replace
+	err := i.operator().Complete(ctx, c, witnesses)
+	if err == nil && c.Task == harness.AddTask {
+		i.exits().NoteMember(c.Node)
+	}
+
+	if err == nil && c.Task == harness.RemoveTask && c.Tries == 0 { // a new node may join by itself, but none leaves by itself
+		err = fmt.Errorf("the command member at %s failed for %s before the fault", c.Witness, c.Node)
+		c.Witness = ""
+	}
+	return err
+}
+
+func sayDissent(f *Findings, c *operator.Change) {
+	if len(c.Dissent) == 0 {
+		return
+	}
+
+	view := "did not list"
+	if c.Task == harness.AddTask {
+		view = "still listed"
+	}
+	f.Say("the nodes disagreed about the members: %s %s %s before the command %s", humanize.List(c.Dissent), view, c.Node, c.Task)
+}
+
+// awaitAdded waits until an added node is ready. It starts the node again, because some systems end a node that is no member.
+func awaitAdded(ctx context.Context, i *Injection, node string) error {
+	return repeat(ctx, func(ctx context.Context, _ int) error {
+		if i.exits().Last(ctx, node).Verdict == exits.Crashed { // the run has failed, and the node may never be ready
+			return nil
+		}
+		if err := startIfEnded(ctx, i, node); err != nil {
+			return err
+		}
+
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		return polling.AwaitReady(ctx, i.Cluster, i.System, node)
+	})
+}

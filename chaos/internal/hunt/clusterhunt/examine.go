@@ -1,0 +1,164 @@
+package clusterhunt
+
+import (
+	"context"
+	"slices"
+
+	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/judge/verdict"
+)
+
+// stage is the next step in the examination of a variant. A worker does one stage, and then looks for the most urgent work again.
+type stage int
+
+const (
+	cheapTries stage = iota // a repetition, a cut at the violation, and a run without faults
+	longShrink
+	lastTries // only for an example: a repetition in virtual time, and other seeds
+	ordinaryTries
+	complete
+)
+
+// variants returns those of all findings.
+func (s *searcher) variants() (all []*Variant) {
+	for _, group := range s.found.Findings {
+		all = append(all, group.Variants...)
+	}
+	return all
+}
+
+// nextToExamine returns the most urgent variant, or nil. While the search goes on, the cheap tries and the other stages each get at most
+// half of the workers. The caller holds the lock.
+func (s *searcher) nextToExamine(searchEnded bool) *Variant {
+	idle := slices.DeleteFunc(s.variants(), func(v *Variant) bool { return slices.Contains(s.examining, v) })
+	trying := slices.DeleteFunc(slices.Clone(s.examining), func(v *Variant) bool { return v.stage != cheapTries })
+	hasRoom := func(busy []*Variant) bool { return searchEnded || len(busy) < max(1, s.Workers/2) }
+
+	if i := slices.IndexFunc(idle, s.isUrgent); i >= 0 {
+		if !hasRoom(trying) {
+			return nil
+		}
+		return idle[i]
+	}
+	if !hasRoom(s.examining) {
+		return nil
+	}
+
+	slices.SortStableFunc(idle, longestFirst)
+	unfinishedExample := func(v *Variant) bool { return v.stage < complete && s.isExample(v) && !s.awaitsSearch(v, searchEnded) }
+	affordedVariant := func(v *Variant) bool { return v.stage < lastTries && s.affordsVariant(costOf(v.shown), searchEnded) }
+	for _, wanted := range []func(*Variant) bool{unfinishedExample, affordedVariant} {
+		if i := slices.IndexFunc(idle, wanted); i >= 0 {
+			return idle[i]
+		}
+	}
+	return nil
+}
+
+// longestFirst gives the time for shrinking to the schedules that explain least as they are.
+func longestFirst(a, b *Variant) int {
+	size := func(v *Variant) int { return len(v.shown.Run.Events) + v.shown.Run.StormActions() }
+	return size(b) - size(a)
+}
+
+// isUrgent reports whether a variant gets its cheap tries whatever they cost.
+func (s *searcher) isUrgent(v *Variant) bool { return v.stage == cheapTries && s.mayDecide(v) }
+
+// mayDecide reports whether the verdict or the title of a finding can depend on this variant.
+func (s *searcher) mayDecide(v *Variant) bool {
+	return !v.merged && (s.isExample(v) || !s.groupOf(v).Example().Confirmed())
+}
+
+// examine does the next stage of a variant.
+func (s *searcher) examine(ctx context.Context, v *Variant) {
+	var next stage
+	switch v.stage {
+	case cheapTries:
+		next = s.tryCheaply(ctx, v)
+	case longShrink:
+		v.search.shrink(ctx)
+		next = lastTries
+	case lastTries:
+		s.tryLast(ctx, v)
+		next = ordinaryTries
+	default:
+		s.tryOrdinary(ctx, v)
+		next = complete
+	}
+	s.addWaits(ctx, v)
+
+	s.Lock()
+	defer s.Unlock()
+	v.stage = next
+	s.examining = slices.DeleteFunc(s.examining, func(other *Variant) bool { return other == v })
+	s.merge()
+	s.saveRates(v)
+	s.save()
+
+	if next == complete && s.UntilFail && v.Confirmed() {
+		s.End()
+	}
+}
+
+// tryCheaply finds out whether a variant repeats, and whether it needs its faults at all. It returns the next stage.
+func (s *searcher) tryCheaply(ctx context.Context, v *Variant) stage {
+	s.Lock()
+	v.search = s.newReduction(v)
+	decides := s.mayDecide(v)
+	if s.isExample(v) {
+		s.Tell(s.nameOf(v) + " is now repeated and shrunk; after Ctrl-C, the summary still has it")
+	}
+	s.Unlock()
+
+	proven := s.provesRepeat(v)
+	stopsOthers := v.needsQuietMachine() && !s.Space.Virtual
+	if !proven && (decides || !stopsOthers && s.affords(costOf(v.first))) {
+		s.repeat(ctx, v)
+	}
+
+	s.Lock()
+	repeats := proven || v.Repeated > 0
+	canShrink := len(v.first.Run.Events) > 0 || len(v.first.Run.Settings) > 0 || v.first.Run.Load.ValueSize > 0
+	shrinks := v.Confirmed() && canShrink && !v.OnlyOrdinary && !v.merged
+	s.Unlock()
+	if !shrinks {
+		return lastTries
+	}
+	return v.search.begin(ctx, repeats)
+}
+
+// provesRepeat reports whether a variant needs no repetition before shrinking. The record of a run proves a wrong answer or a livelock,
+// and in virtual time the first smaller run proves that it repeats.
+func (s *searcher) provesRepeat(v *Variant) bool {
+	return s.Space.Virtual && (v.Safety || v.Livelock) && !v.OnlyOrdinary
+}
+
+func (s *searcher) tryLast(ctx context.Context, v *Variant) {
+	if s.provesRepeat(v) && s.affords(costOf(v.first)) {
+		s.repeat(ctx, v)
+	}
+
+	s.Lock()
+	s.Tell(s.nameOf(v) + " " + v.Repetitions())
+	s.Unlock()
+
+	s.measure(ctx, v)
+}
+
+// examined files a run that has examined the variant, which may be nil. The caller holds the lock.
+func (s *searcher) examined(o *hunt.Outcome, v *Variant) {
+	if v != nil && isCrowded(o.Run) {
+		s.crowdedRuns++
+	}
+	if v != nil && len(failure.Excused(o.Result).Of(verdict.Safety)) > 0 {
+		s.Summary.Examining++
+		s.Summary.Excused++
+		s.AddUndecided(string(verdict.Unknown), o)
+	} else {
+		s.AddExamining(o)
+	}
+
+	s.Tell(s.file(o, o.Symptoms, v)...)
+	s.Release(o)
+}

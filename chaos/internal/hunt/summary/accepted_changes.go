@@ -1,0 +1,80 @@
+package summary
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/observe/panics"
+	"raftlab/internal/sets"
+)
+
+// This file says how the known.yml of a team must change to accept the new findings of a cluster.
+
+// loggedErrors returns those of all variants.
+func (f *Finding) loggedErrors() (errors []string) {
+	for _, v := range f.AllVariants() {
+		errors = fault.Union(errors, v.Errors)
+	}
+	slices.Sort(errors)
+	return errors
+}
+
+// withErrors returns what a file lacks to accept a symptom with these errors: nothing, a longer form of a line that it has for the
+// symptom, or else the new line.
+func withErrors(line known.Finding, present []known.Finding, errors []string) []known.Finding {
+	listsAll := func(k known.Finding) bool { return len(k.Unlisted(errors)) == 0 }
+	if slices.ContainsFunc(present, listsAll) {
+		return nil
+	}
+
+	if len(present) > 0 {
+		line = present[len(present)-1]
+	}
+	line.Errors = slices.Concat(line.Errors, line.Unlisted(errors))
+	return []known.Finding{line}
+}
+
+// printKnownChanges prints the lines that the file of the team lacks. A team without a file takes the whole one.
+func (s *Summary) printKnownChanges(stdout io.Writer) {
+	if s.Scenarios == nil || len(s.Scenarios.Known) == 0 {
+		return
+	}
+
+	listed := s.knownFindings()
+	var needed []known.Finding
+	for _, f := range sets.Filter(s.Findings, (*Finding).isAcceptable) {
+		needed = append(needed, f.accepting(slices.Concat(listed, needed))...)
+	}
+
+	for _, line := range known.Merged(needed) {
+		paragraph(stdout, "accept", adviceFor(line, listed))
+		fmt.Fprintf(stdout, "%s  %s\n", Indent, known.Line(line))
+	}
+}
+
+// adviceFor says how a needed line differs from the listed one that it resembles.
+func adviceFor(line known.Finding, listed []known.Finding) string {
+	message, function := panics.Unnamed(line.Check)
+
+	for _, old := range listed {
+		if old.IsLike(line) && len(old.Unlisted(line.Errors)) > 0 {
+			return fmt.Sprintf("%q does not list the error %q. If that belongs to the bug that you have accepted, or is harmless, "+
+				"replace it with:", old.Check, old.Unlisted(line.Errors)[0])
+		}
+	}
+
+	for _, old := range listed {
+		oldMessage, _ := panics.Unnamed(old.Check)
+		isRenamed := function != "" && old.Check != line.Check && strings.HasPrefix(message, oldMessage)
+		if isRenamed {
+			return fmt.Sprintf("%q does not name the function in which the store has failed. If this is the bug that you have accepted, "+
+				"replace it with:", old.Check)
+		}
+	}
+
+	return "or add this to the findings in your file:"
+}

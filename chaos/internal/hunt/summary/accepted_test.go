@@ -1,0 +1,29 @@
+package summary
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/hunt/known"
+)
+
+func TestOnlyAKnownStallSaysThatItMayHideAnotherStall(t *testing.T) {
+	for check, want := range map[string]bool{"availability: stuck-follower: cannot apply": true, "linearizable: stale-read": false} {
+		limit := KnownFinding{Finding: known.Finding{Check: check}}.limit()
+		if strings.Contains(limit, "another stall") != want {
+			t.Errorf("the limit of %q is %q", check, limit)
+		}
+	}
+}
+
+func TestALineWithAForeignFrameOrWithoutOneGetsItsReplacement(t *testing.T) {
+	const message = "no panic in any log: panic runtime error nil"
+	needed := known.Finding{Check: message + " (in main.query)"}
+
+	for old, isReplaced := range map[string]bool{message + " (in sql.DB.conn)": true, message: true, "converged": false} {
+		advice := adviceFor(needed, []known.Finding{{Check: old}})
+		if strings.Contains(advice, "replace") != isReplaced {
+			t.Errorf("%s: got %s", old, advice)
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package summary
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/sets"
+)
+
+// This file reads the table of an application by its checks: which have held, and which were not judged.
+
+// AcceptedUnder implements ledger.Ledger.Known.
+func (t *Table) AcceptedUnder(entry string) (all []ledger.Acceptance) {
+	for _, f := range t.Known {
+		if !f.Accepts(entry) {
+			continue
+		}
+
+		isOfData := application.IsWorkCheck(f.Check) || slices.Contains(t.Invariants, f.Check)
+		isCommon := isOfData && slices.Contains(f.Entries, known.All)
+		for _, check := range application.CoveredBy(f.Check, t.Load) {
+			all = append(all, ledger.Acceptance{Check: check, OnlyHit: f.OnlyHit(), Common: isCommon})
+		}
+	}
+	return all
+}
+
+// AcceptsAnywhere reports whether the team knows that a check fails, under whichever entry. `isHit` is ledger.Failure.Hit.
+func (t *Table) AcceptsAnywhere(check string, isHit bool) bool {
+	return slices.ContainsFunc(t.Known, func(f KnownFinding) bool { return !f.Expired && f.Check == check && (isHit || !f.OnlyHit()) })
+}
+
+// unanswered returns the cells that keep a hunt from passing, each with only those invariants that lack both a result and an excuse.
+func (t *Table) unanswered() (cells []Cell) {
+	for _, c := range t.Cells {
+		c.NotJudged = sets.Filter(c.NotJudged, func(open ledger.OpenCheck) bool {
+			needsResult := open.Cause != ledger.Ignored && slices.Contains(t.Invariants, open.Check)
+			excuses := func(a ledger.Acceptance) bool { return a.Check == open.Check && !a.OnlyHit }
+			return needsResult && !slices.ContainsFunc(t.AcceptedUnder(c.Name()), excuses)
+		})
+		if len(c.NotJudged) > 0 {
+			cells = append(cells, c)
+		}
+	}
+	return cells
+}
+
+// acceptingShadowed returns the known findings for the invariants that nobody can judge until a finding is mended.
+func (t *Table) acceptingShadowed(listed []known.Finding) (added []known.Finding) {
+	cells := sets.Filter(t.Cells, func(c Cell) bool { return c.Status == ledger.Failed || c.Status == ledger.Known })
+
+	for _, name := range t.Invariants {
+		f := known.Finding{Check: name, Reason: "it cannot be judged while another check fails"}
+		isShadowed := func(open ledger.OpenCheck) bool { return open.Check == name && open.Cause == ledger.Shadowed }
+		for _, c := range cells {
+			lists := func(other known.Finding) bool {
+				return other.Check == name && !other.OnlyHit() && other.Lists(c.Name())
+			}
+			if slices.ContainsFunc(c.NotJudged, isShadowed) && !slices.ContainsFunc(listed, lists) {
+				f.Entries = append(f.Entries, known.Pattern(c.Name()))
+			}
+		}
+		if len(f.Entries) > 0 {
+			added = append(added, f)
+		}
+	}
+	return added
+}
+
+// notJudgedLines returns a sentence for each check that one of the cells lacks.
+func notJudgedLines(cells []Cell) (lines []string) {
+	var first []ledger.OpenCheck
+	entries := map[string][]string{}
+	for _, c := range cells {
+		for _, open := range c.NotJudged {
+			if entries[open.Check] == nil {
+				first = append(first, open)
+			}
+			entries[open.Check] = slices.Compact(append(entries[open.Check], c.Name()))
+		}
+	}
+
+	for _, open := range first {
+		names := entries[open.Check]
+		after := names[0]
+		if len(names) > 1 {
+			after += fmt.Sprintf(" (and %d more)", len(names)-1)
+		}
+		lines = append(lines, fmt.Sprintf("%q was not judged after %s: %s", open.Check, after, humanize.Printable(open.Why)))
+	}
+	return lines
+}
+
+// hasHeld reports whether some entry has judged a check, and none has failed it or left it open.
+func (s *Summary) hasHeld(check string) bool {
+	isOpen := func(open ledger.OpenCheck) bool { return open.Check == check }
+	lacks := func(c Cell) bool { return slices.Contains(c.Known, check) || slices.ContainsFunc(c.NotJudged, isOpen) }
+	isJudged := func(c Cell) bool { return c.Proven > 0 || c.Status == ledger.Known }
+	hasFailed := slices.ContainsFunc(s.Findings, func(f *Finding) bool { return slices.Contains(f.Checks, check) })
+
+	return !hasFailed && slices.ContainsFunc(s.Table.Cells, isJudged) && !slices.ContainsFunc(s.Table.Cells, lacks)
+}
+
+// dataChecked returns Table.Data.
+func (s *Summary) dataChecked() string {
+	t := s.Table
+	if s.Verdict == verdict.Fail || s.Verdict == verdict.Environment {
+		return ""
+	}
+
+	held := application.HeldText(len(sets.Filter(t.Invariants, s.hasHeld)), len(t.Invariants))
+	if len(t.Invariants) == 0 {
+		held = application.WithoutInvariants(t.Steps.HasEffects())
+	}
+	return strings.Join(append([]string{held}, t.Reservations...), "; ")
+}

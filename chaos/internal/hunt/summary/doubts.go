@@ -1,0 +1,212 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/known"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record/calls"
+	"raftlab/harness"
+	"raftlab/internal/sets"
+)
+
+// The lab excuses only what it did itself. This file lists what the system has done, or left undone, in a hunt that cannot prove a bug in
+// it. Each such doubt keeps the hunt from passing until the team accepts it with one line. A hunt prints the lines of all its doubts.
+
+// doubt is accepted by known findings, by a field of x-raftlab, or by further words in the field not-promised.
+type doubt struct {
+	text        string
+	known       []known.Finding
+	field       string
+	notPromised []string
+}
+
+// doubts returns those that the team has not accepted.
+func (s *Summary) doubts() []doubt {
+	open := sets.Filter(s.namedDoubts(), func(d doubt) bool { return !s.accepts(d) })
+
+	// A project has this field only once, so the line of each doubt has the words of all.
+	notPromised := s.NotPromised
+	for _, d := range open {
+		notPromised = fault.Union(notPromised, d.notPromised)
+	}
+	for i, d := range open {
+		if len(d.notPromised) > 0 {
+			open[i].field = "not-promised: " + strings.Join(notPromised, ",")
+		}
+	}
+	return append(s.unrepeatedDoubts(), open...)
+}
+
+// unrepeatedDoubts needs no test for acceptance, because a known symptom never becomes a finding.
+func (s *Summary) unrepeatedDoubts() (doubts []doubt) {
+	for _, f := range sets.Filter(s.Findings, (*Finding).isUnexplained) {
+		doubts = append(doubts, doubt{text: f.openText(), known: f.accepting(s.knownFindings())})
+	}
+	return doubts
+}
+
+// namedDoubts returns those that have no finding.
+func (s *Summary) namedDoubts() []doubt {
+	doubts := s.callDoubts()
+	for _, missing := range s.Undeclared {
+		switch {
+		case missing.Why != "":
+			doubts = append(doubts, doubt{text: missing.Why, field: missing.Line()})
+		case len(missing.Failing) > 1: // a single one has its line in its finding
+			doubts = append(doubts, doubt{text: "the findings have several exits, and one line declares them all", field: missing.Line()})
+		}
+	}
+
+	keepsMembers := s.neverSucceeds(calls.Command(harness.RemoveTask)) || s.neverSucceeds(calls.Command(harness.AddTask))
+	for _, u := range sets.Filter(s.Undecided, Undecided.isUnexcused) {
+		followsFromCommand := keepsMembers && u.Check == verdict.HealedCheck // the lab cannot undo a change that was never confirmed
+		if !followsFromCommand && !s.neverSucceeds(u.Check) {
+			doubts = append(doubts, doubtOf(u))
+		}
+	}
+
+	if s.Scenarios == nil {
+		return doubts
+	}
+	for _, c := range sets.Filter(s.Scenarios.Cells, func(c Cell) bool { return c.Unjudged }) {
+		text := "no run of the scenario " + c.Name() + " had a verdict: " + c.Evidence
+		doubts = append(doubts, doubt{text: text, known: acceptingName("the scenario has no verdict", c.Name())})
+	}
+	return doubts
+}
+
+func (s *Summary) neverSucceeds(name string) bool {
+	return s.Calls[name].OK == 0 && s.Calls[name].Owed > 0
+}
+
+// callDoubts prefers a field that takes the calls out of the hunt, because each run with them would wait in vain.
+func (s *Summary) callDoubts() (doubts []doubt) {
+	for _, name := range sets.Filter(slices.Sorted(maps.Keys(s.Calls)), s.neverSucceeds) {
+		count := s.Calls[name]
+		d := doubt{text: fmt.Sprintf("%s has not succeeded in %s; the last error: %s", name, humanize.Count(count.Failed, "call"),
+			humanize.Shorten(cmp.Or(count.Error, "no answer"), LineMax))}
+
+		works := func(function string) bool { return !s.neverSucceeds(calls.Function(function)) }
+		switch {
+		case slices.ContainsFunc(s.Functions, func(function string) bool { return calls.Function(function) == name }):
+			d.field = "functions: " + strings.Join(sets.Filter(s.Functions, works), ",")
+		case name == calls.Command(harness.RemoveTask), name == calls.Command(harness.AddTask):
+			d.notPromised = humanize.Strings([]fault.Kind{fault.Leave, fault.Add, fault.Remove, fault.Replace})
+		case name == calls.Command(harness.TransferTask):
+			d.notPromised = []string{string(fault.Transfer)}
+		default:
+			d.known = acceptingName(name+" never succeeds", known.All)
+		}
+		doubts = append(doubts, d)
+	}
+	return doubts
+}
+
+func doubtOf(u Undecided) doubt {
+	d := doubt{text: "a run has no verdict, because " + u.Reason}
+	switch u.Check {
+	case PosixDisk:
+		d.text = u.Reason
+		d.notPromised = []string{PosixDisk}
+	case Livelock:
+		d.text = u.Reason
+		fallthrough
+	default:
+		d.known = acceptingName("no verdict: "+u.Check, known.All)
+	}
+
+	if u.Dir != "" {
+		d.text += "; see " + u.Dir
+	}
+	return d
+}
+
+func acceptingName(check, entry string) []known.Finding {
+	return []known.Finding{{Check: check, Entries: []string{entry}, Complete: true}}
+}
+
+// accepts reports whether a known finding stands for a named doubt.
+func (s *Summary) accepts(d doubt) bool {
+	return s.list() != nil && slices.ContainsFunc(s.list().Known, d.isAcceptedBy)
+}
+
+func (d doubt) isAcceptedBy(f KnownFinding) bool {
+	return slices.ContainsFunc(d.known, func(needed known.Finding) bool { return f.Check == needed.Check && f.Accepts(needed.Entries[0]) })
+}
+
+// acceptsDoubt reports whether the hunt has a doubt for which a known finding stands.
+func (s *Summary) acceptsDoubt(f KnownFinding) bool {
+	return slices.ContainsFunc(s.namedDoubts(), func(d doubt) bool { return d.isAcceptedBy(f) })
+}
+
+// knownFindings returns them as the team has written them.
+func (s *Summary) knownFindings() (all []known.Finding) {
+	if s.list() == nil {
+		return nil
+	}
+	for _, f := range s.list().Known {
+		all = append(all, f.Finding)
+	}
+	return all
+}
+
+// doubtsText is the reason of a hunt with doubts. Otherwise it is empty.
+func (s *Summary) doubtsText() string {
+	doubts := s.doubts()
+	switch len(doubts) {
+	case 0:
+		return ""
+	case 1:
+		return doubts[0].text
+	}
+	return doubts[0].text + "; and " + humanize.Count(len(doubts)-1, "more doubt")
+}
+
+// lines returns what a team adds to accept a doubt, and says where. No line accepts an application that fails without a fault.
+func (d doubt) lines() (advice string, lines []string) {
+	switch {
+	case d.field != "":
+		return "If that is no bug, set this in x-raftlab:", []string{d.field}
+	case len(d.known) == 0:
+		return "", nil
+	}
+
+	for _, f := range d.known {
+		lines = append(lines, known.Line(f))
+	}
+	return "To accept that for now, add this to the findings in your " + known.FileName + ":", lines
+}
+
+func (s *Summary) printDoubts(stdout io.Writer) {
+	for _, d := range s.doubts() {
+		paragraph(stdout, "doubt", d.text)
+		advice, lines := d.lines()
+		if advice != "" {
+			paragraph(stdout, "", advice)
+		}
+		for _, line := range lines {
+			fmt.Fprintf(stdout, "%s  %s\n", Indent, line)
+		}
+	}
+}
+
+// doubtsSection returns their part of summary.md.
+func (s *Summary) doubtsSection() string {
+	var b strings.Builder
+	for _, d := range s.doubts() {
+		advice, lines := d.lines()
+		fmt.Fprintf(&b, "\n**Doubt:** %s. %s\n\n", markdown(d.text), advice)
+		for _, line := range lines {
+			fmt.Fprintf(&b, "    %s\n", line)
+		}
+	}
+	return b.String()
+}

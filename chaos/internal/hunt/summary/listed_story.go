@@ -1,0 +1,146 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/page/report"
+)
+
+// This file has the words for the findings of an application, and the end of its hunt in a terminal.
+
+func (f *Finding) ofLedger() bool { return f.Standing != "" }
+
+// namesStep reports whether the title has the step of the diagram. It has not if a more ordinary fault shows the finding too.
+func (f *Finding) namesStep() bool {
+	return f.Step != nil && slices.Contains(f.Faults, string(fault.AtStep))
+}
+
+// ownStep returns the story of the run that the title and the reason describe, or nil. The step of another run may be another bug.
+func (f *Finding) ownStep() *StepStory {
+	if !f.ofLedger() || f.namesStep() || slices.Contains(f.Faults, string(fault.SecondCopy)) {
+		return f.Step
+	}
+	return nil
+}
+
+// hint returns the usual fix with the place that explains it, or an empty string.
+func (f *Finding) hint() string {
+	if f.Fix.Name == "" {
+		return ""
+	}
+	return f.Fix.Advice + " See " + f.Fix.Link()
+}
+
+// followersText names what has failed behind the finding. It is empty if nothing has.
+func (f *Finding) followersText() string {
+	var sentences []string
+	if len(f.Consequences) > 0 {
+		var quoted []string
+		for _, check := range f.Consequences {
+			quoted = append(quoted, `"`+check+`"`)
+		}
+		sentences = append(sentences, "These checks fail only as a consequence: "+humanize.List(quoted)+".")
+	}
+	for _, follower := range f.Followers {
+		sentences = append(sentences, "Probably for the same cause, "+follower.Title+".")
+	}
+	return strings.Join(sentences, " ")
+}
+
+// cause continues the title.
+func (f *Finding) cause() string {
+	switch {
+	case f.namesStep():
+		return " if " + f.Step.Condition
+	case f.Alone:
+		return " after " + f.Entries[0]
+	}
+	return " " + AfterEntries(f.Entries)
+}
+
+// entriesShown limits the further entries in a sentence. The table and known.yml have all.
+const entriesShown = 4
+
+func (f *Finding) listedEvidence() string {
+	var sentences []string
+	switch {
+	case f.ofVirtualTime() || f.AwaitsContainers():
+		sentences = append(sentences, f.standing())
+	case f.Faultless && f.Confirmed():
+		sentences = append(sentences, "Each copy would fail in this way, so the hunt has ended.")
+	case f.Alone:
+		sentences = append(sentences, "This fault alone shows it in a fresh copy, and a copy without faults does not.")
+	case f.Confirmed():
+		sentences = append(sentences, "No single fault has shown it in a fresh copy, so it may need luck, or the earlier faults of its run.")
+	case f.IsDismissed():
+		sentences = append(sentences, "It did not come again in "+humanize.Count(f.Tries, "fresh copy")+", so this is no finding.")
+	case f.isUnexplained():
+		sentences = append(sentences, "It did not come again in "+humanize.Count(f.Tries, "fresh copy")+". It may be a rare race, so it prevents a PASS.")
+	default:
+		why := cmp.Or(Excuses[f.Excuse], "no fresh copy has confirmed or dismissed it")
+		sentences = append(sentences, "It is no finding yet, but it prevents a PASS: "+why+".")
+	}
+
+	if f.Alone && len(f.Entries) > 1 {
+		others := f.Entries[1:]
+		text := strings.Join(others[:min(len(others), entriesShown)], "; ")
+		if len(others) > entriesShown {
+			text += fmt.Sprintf("; and %d more", len(others)-entriesShown)
+		}
+		sentences = append(sentences, "It also fails after "+text+".")
+	}
+	if f.ownStep() != nil && !f.namesStep() {
+		sentences = append(sentences, "In the diagram, "+f.Step.Condition+".")
+	} else if f.Step != nil && !f.namesStep() {
+		sentences = append(sentences, "Another run fails if "+f.Step.Condition+", which may be another bug.")
+	}
+
+	sentences = slices.Concat(sentences, []string{f.followersText()}, f.advice())
+	return strings.Join(fault.Except(sentences, []string{""}), " ")
+}
+
+// printApplication is the part of Print before the names of the pages.
+func (s *Summary) printApplicationFindings(stdout io.Writer) {
+	for i, f := range s.Findings {
+		if i > 0 {
+			fmt.Fprintln(stdout)
+		}
+		fmt.Fprintf(stdout, "%s\n", humanize.Printable(f.Heading()))
+		fmt.Fprint(stdout, f.ownStep().diagram(Indent))
+		paragraph(stdout, "", humanize.Shorten(f.Reason, 3*LineMax))
+		paragraph(stdout, "", f.Evidence())
+		if f.hint() != "" {
+			paragraph(stdout, "hint", f.hint())
+		}
+		fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
+		if f.Send != "" {
+			fmt.Fprintln(stdout, f.sendLine())
+		}
+		fmt.Fprintf(stdout, "try fix %s\n", f.fixCommand(f.Dir))
+	}
+
+	for _, suspicion := range s.Table.Suspicions {
+		paragraph(stdout, "suspect", suspicion.String())
+		if suspicion.Dir != "" {
+			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(suspicion.Dir, report.FileName))
+		}
+	}
+}
+
+// AfterEntries ends a sentence about a failure.
+func AfterEntries(blamed []string) string {
+	switch len(blamed) {
+	case 0:
+		return "without any fault"
+	case 1:
+		return "after " + blamed[0]
+	}
+	return fmt.Sprintf("after one of %d entries", len(blamed))
+}

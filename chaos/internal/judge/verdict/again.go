@@ -1,0 +1,70 @@
+package verdict
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/harness/workload"
+	"raftlab/linearizability"
+	judging "raftlab/linearizability/judge"
+)
+
+// JudgeAgain judges the record of the run in dir with o.Level and o.Limits. Without o.Level, the level of the run counts, and
+// its model always does.
+//
+// A test in Go can have checkers of its own, which only that test can execute. Their results in check.json stay in the verdict, and no other
+// checker takes their place.
+func JudgeAgain(ctx context.Context, r Record, dir string, o judging.Options) (Result, error) {
+	if r.Application != nil {
+		return Judge(ctx, r), nil
+	}
+
+	stored, _ := ReadResult(dir) // without check.json, the functions of the history choose the checkers
+	firstOther := slices.IndexFunc(stored.Checks, func(c Check) bool { return c.Name == checklist.LogOrder })
+	ran := stored.Checks[:max(0, firstOther)] // the checkers of the history
+
+	w, err := workload.Find(r.WorkloadName)
+	if err != nil {
+		w, err = workload.Of(r.History.Operations)
+	}
+	if err == nil {
+		w, err = w.JudgedBy(judging.Options{Model: r.Model, Level: r.Level, Limits: o.Limits})
+	}
+	needsWorkload := len(ran) == 0 || o.Level != ""
+	if err != nil && needsWorkload && r.Failed.Run == "" {
+		return Result{}, err
+	}
+
+	var own []workload.Checker
+	for _, c := range ran {
+		if !slices.ContainsFunc(w.Checkers, func(known workload.Checker) bool { return known.Name == c.Name }) {
+			own = append(own, storedChecker(c))
+		}
+	}
+
+	if o.Level != "" {
+		w, err = w.JudgedBy(o)
+		if err != nil {
+			return Result{}, err
+		}
+	} else if len(ran) > 0 {
+		w.Checkers = slices.DeleteFunc(w.Checkers, func(known workload.Checker) bool {
+			return !slices.ContainsFunc(ran, func(c Check) bool { return c.Name == known.Name })
+		})
+	}
+	w.Checkers = append(w.Checkers, own...)
+
+	r.Workload = w
+	r.Level = w.Level
+	return Judge(ctx, r), nil
+}
+
+// storedChecker returns a checker that only repeats a result.
+func storedChecker(c Check) workload.Checker {
+	examined := cmp.Or(c.Looked, "the history") + " (not repeated: the checker belongs to the test)"
+	return workload.Checker{Name: c.Name, Check: func(context.Context, []linearizability.Operation) linearizability.Finding {
+		return linearizability.Finding{Verdict: c.Verdict, Reason: c.Reason, Examined: examined}
+	}}
+}

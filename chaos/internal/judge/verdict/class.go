@@ -1,0 +1,48 @@
+package verdict
+
+import (
+	"cmp"
+	"strings"
+
+	"raftlab/chaos/internal/judge/checklist"
+)
+
+// Class says what a check asks.
+type Class string
+
+const (
+	// Safety asks whether answers, states and processes were right. The record of one run proves a failure.
+	Safety Class = checklist.Safety
+	// Waiting asks whether clients were served in time during the faults.
+	Waiting Class = checklist.Waiting
+	// Recovery asks whether the healed nodes agreed and answered the final reads in time. Without these reads, a lost write can stay unseen.
+	Recovery Class = checklist.Recovery
+	// Testing asks whether the faults have tested anything, and not whether the system is correct.
+	Testing Class = checklist.Testing
+)
+
+func classOf(check string) Class { return Class(checklist.Named(check).Class) }
+
+// Is reports whether the check has one of the classes.
+func (c Check) Is(wanted ...Class) bool {
+	for _, class := range wanted {
+		if class == cmp.Or(c.Class, classOf(c.Name)) { // runs of db393ea3 and earlier have only names
+			return true
+		}
+	}
+	return false
+}
+
+// WhyUnchecked returns why a check with the verdict Nothing does not apply.
+func (c Check) WhyUnchecked() string {
+	return strings.TrimPrefix(cmp.Or(c.Reason, c.Looked), notChecked(""))
+}
+
+// Obstacle is the cause of a run without a verdict, for programs.
+type Obstacle string
+
+// ClientProgram means that the client program gave no valid answers in time.
+const ClientProgram Obstacle = "client-program"
+
+// LostNode means that virtual time could not continue a node, as after a loop that hardly lets the clock advance, or that its status hangs.
+const LostNode Obstacle = "lost-node"

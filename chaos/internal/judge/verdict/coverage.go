@@ -1,0 +1,456 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record/flat"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/history/frequent"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
+
+// coverage collects what a run lacks to find a violation.
+type coverage struct {
+	*judge
+	load    []linearizability.Operation // in the order of loadgen.LoadByReturn
+	calm    calm
+	reads   map[string][]time.Duration // by node: when clients sent reads to it
+	inForce []span                     // the timeline of this phase
+	missing []string
+
+	exempt    []string // faults during which no node could lead
+	cutOff    []string // faults during which clients could not reach the leader
+	tolerated []string // faults during which the store need not serve
+	tooBrief  []string // faults that gave the store no time
+
+	// The next fields count faults that were not exempt, successful operations and elections during them, and reads from old leaders.
+	faults, served, stale int
+	elected               []monitoring.Election
+	ofChains              int  // verified faults, which the field faults leaves out
+	fixed                 bool // the leader of the system may be fixed
+}
+
+// checkCoverage checks that the run could have found a violation. During each fault, clients must have completed an operation of
+// each kind. If the fault stopped or isolated the leader, another node must have been elected. If the old leader was isolated or
+// paused, a client must have sent a read to the old leader, because the old leader can return stale data.
+//
+// If the system does not report its leader, the faults that target the leader must have hit every node.
+//
+// Faults that left no majority are exempt, because no store can serve clients then. So are faults during which clients could not reach
+// the leader, and no other node served them, and faults that gave the store no time. If all faults are exempt, clients must have
+// completed operations of each kind before the first fault and after the last one.
+func (j *judge) checkCoverage() Check {
+	load := loadgen.LoadByReturn(j.History.Operations)
+	v := &coverage{judge: j, load: load, calm: withoutFault(j.Faults, load), reads: j.readTimes(load), inForce: timeline(j.Faults, inForce)}
+	v.missing = append(neverInjected(j.Planned, j.Faults), missedLeader(j.Faults)...)
+	v.examineFaults()
+
+	c := Check{Verdict: Pass, Looked: v.looked()}
+	if v.faults == 0 && len(j.Faults) > 0 {
+		looked, absent := aroundFaults(j.Functions, j.Faults, load)
+		c.Looked += looked
+		v.missing = append(v.missing, absent...)
+	}
+
+	if j.calmRun() {
+		ok, absent := okBetween(j.Functions, 0, math.MaxInt64, load)
+		c.Looked = fmt.Sprintf("%s; the schedule has no faults", humanize.Count(ok, "successful operation"))
+		if len(absent) > 0 {
+			v.missing = append(v.missing, "no successful "+humanize.List(absent))
+		}
+	} else if len(j.Faults) == 0 {
+		v.missing = append(v.missing, "no fault was injected")
+	}
+
+	reasons := slices.Concat(v.missing, j.leftOutByStore(), j.droppedByStore(), j.neverSucceeded())
+	if len(reasons) > 0 {
+		c = c.with(Unknown, strings.Join(reasons, "; "))
+	}
+	if v.fixed && !j.NoFailover && !j.holdsElections() {
+		c.Reason += "; if the system has a fixed leader, use --no-failover, " +
+			"or in Go the field Pace: harness.Pace{NoFailover: true} of the test"
+	}
+	return c
+}
+
+// examineFaults notes for each fault why it is exempt, or what is missing during it.
+func (v *coverage) examineFaults() {
+	spans := timeline(v.Faults, injected)
+	reached := timeline(v.Faults, unreached)
+	resent := timeline(v.Faults, backingOff)
+	worst := timeline(v.Faults, atWorst)
+	unpromised := v.unpromised()
+	shortOfVoters := v.shortOfVoters()
+
+	for _, f := range v.Faults {
+		name := fmt.Sprintf("#%d (%s)", f.Number, flat.Name(f))
+		switch {
+		case f.Fault.Directs():
+			v.countChain(f)
+		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
+		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
+			v.exempt = append(v.exempt, name)
+		case !couldServe(f, reached) && v.unserved(f) != "":
+			v.cutOff = append(v.cutOff, name)
+		default:
+			tried := *v // so that an exempt fault changes no count
+			isLacking := len(tried.lacks(f)) > 0
+			meets := func(i control.Interval) bool { return overlap(i, control.Interval{From: f.From, To: f.To}) }
+			if isLacking && slices.ContainsFunc(shortOfVoters, meets) {
+				v.exempt = append(v.exempt, name)
+				continue
+			}
+			if isLacking && slices.ContainsFunc(unpromised, meets) {
+				v.tolerated = append(v.tolerated, name)
+				continue
+			}
+			if isLacking && v.hurried(f, worst) {
+				v.tooBrief = append(v.tooBrief, fmt.Sprintf("#%d", f.Number))
+				continue
+			}
+			for _, text := range v.lacks(f) {
+				v.missing = append(v.missing, text+" during fault "+name)
+			}
+		}
+	}
+}
+
+// countChain demands nothing, because a chain sends its own operations, and its evidence says whether its situation arose.
+func (v *coverage) countChain(f fault.Record) {
+	verified, _ := flat.Count([]fault.Record{f})
+	v.ofChains += verified
+
+	ok, _ := okBetween(v.Functions, f.From, f.To, v.load)
+	v.served += ok
+}
+
+// looked describes what examineFaults has found.
+func (v *coverage) looked() string {
+	verified, _ := flat.Count(v.Faults)
+	examined := v.faults + v.ofChains
+	faults := humanize.Count(verified, "fault")
+	if examined < verified {
+		faults = fmt.Sprintf("%d of %s", examined, faults)
+	}
+
+	text := fmt.Sprintf("%s, with %s", faults, humanize.Count(v.served, "successful operation"))
+	if examined == 0 && verified > 0 {
+		text = "no operation had to succeed during " + humanize.Count(verified, "fault")
+	}
+
+	switch {
+	case v.NoMonitor != "":
+		text += "; elections are not known"
+	case len(v.elected) > 0:
+		text += fmt.Sprintf(" and %d of the run's %s", len(v.elected), humanize.Count(len(v.Observed.Elections), "election"))
+	}
+	if v.stale > 0 {
+		text += fmt.Sprintf(", and %s from isolated, paused or removed leaders", humanize.Count(v.stale, "read"))
+	}
+
+	if len(v.exempt) > 0 {
+		text += "; exempt because no node could lead: " + strings.Join(v.exempt, ", ")
+	}
+	if len(v.cutOff) > 0 {
+		text += "; exempt because clients could not reach the leader: " + strings.Join(v.cutOff, ", ")
+	}
+	if len(v.tolerated) > 0 {
+		text += "; exempt because the store does not promise to serve then: " + strings.Join(v.tolerated, ", ")
+	}
+	if len(v.tooBrief) > 0 {
+		text += "; exempt because they were brief, or other faults interfered: " + strings.Join(v.tooBrief, ", ")
+	}
+	return text
+}
+
+// calmRun reports whether the schedule has no faults, for example because the user tries a new client. The run then shows only how the
+// system works without faults.
+func (j *judge) calmRun() bool { return len(j.Planned) == 0 && len(j.Faults) == 0 }
+
+// unserved says which operations did not succeed often enough during a fault. It returns an empty string if clients were served.
+func (v *coverage) unserved(f fault.Record) string {
+	ok, absent := okBetween(v.Functions, max(f.From, f.InForce), f.To, v.load)
+	if len(absent) > 0 {
+		return "no successful " + humanize.List(absent)
+	}
+	return starved(f, v.Faults, ok, v.calm)
+}
+
+// lacks counts what happened during a fault, and returns what is missing.
+func (v *coverage) lacks(f fault.Record) (lacks []string) {
+	v.faults++
+	began := max(f.From, f.InForce)
+	ok, _ := okBetween(v.Functions, began, f.To, v.load)
+	v.served += ok
+	v.fixed = v.fixed || ok == 0
+	if text := v.unserved(f); text != "" {
+		lacks = append(lacks, text)
+	}
+
+	if !expectsElection(f, v.inForce) {
+		return lacks
+	}
+	elections := electionsIn(f, v.Observed.Elections)
+	v.elected = fault.Union(v.elected, elections)
+	if len(elections) == 0 {
+		v.fixed = true
+		lacks = append(lacks, "no election")
+	}
+
+	if impact := f.Fault.Kind.Type().Impact; impact.StaleLeader() {
+		reads := countBetween(v.reads[f.Leader], began, f.To)
+		v.stale += reads
+		if reads == 0 {
+			lacks = append(lacks, fmt.Sprintf("no client read from the %s node %s", impact.Nodes, f.Leader))
+		}
+	}
+	return lacks
+}
+
+// neverSucceeded returns a text for each function that never succeeded during the run. The text contains its most frequent error.
+func (j *judge) neverSucceeded() (texts []string) {
+	working := j.Declared
+	for _, kind := range j.Functions {
+		var errs frequent.Errors
+		ok := false
+		for _, op := range j.History.Operations {
+			if op.Kind == kind {
+				errs.Add(op.Error)
+				ok = ok || op.Outcome == linearizability.OK
+			}
+		}
+		if ok {
+			continue
+		}
+
+		working = fault.Except(working, []string{string(kind)})
+		text := fmt.Sprintf("no %s succeeded in the whole run", kind)
+		if errs.String() != "" {
+			text += fmt.Sprintf("; the most frequent error was: %s", &errs)
+		}
+		texts = append(texts, text)
+	}
+
+	if len(working) < len(j.Declared) && len(texts) < len(j.Functions) {
+		texts[len(texts)-1] += toAccept("the store lacks this", "functions: "+strings.Join(working, ","))
+	}
+	return texts
+}
+
+// During a fault that leaves a majority, the rate of successful operations must be at least 1/starvedShare of the rate without a
+// fault. This limit is low: in 286 measured faults, the rate was always at least a tenth.
+const starvedShare = 50
+
+// Starved reports whether the check "coverage" needs more than `ok` successful operations during a fault that has lasted so long, and
+// that overlaps no other. `usual` is the number of successful operations per second without a fault.
+func Starved(ok int, lasted time.Duration, usual float64) bool {
+	return lasted >= serviceMin && float64(ok) < usual*lasted.Seconds()/starvedShare
+}
+
+// calm describes the parts of the load during which no fault was in force.
+type calm struct {
+	lasted time.Duration
+	ok     int // successful operations
+}
+
+// withoutFault returns how long no fault was in force, and how many operations succeeded in this time. The operations must be in the
+// order of loadgen.LoadByReturn.
+func withoutFault(faults []fault.Record, load []linearizability.Operation) (c calm) {
+	var inForce []control.Interval
+	for _, f := range faults {
+		inForce = append(inForce, control.Interval{From: f.From, To: f.To})
+	}
+	inForce = merged(inForce)
+
+	var last, end time.Duration // end of the previous fault, end of the last operation
+	for _, i := range inForce {
+		c.lasted += max(i.From-last, 0)
+		last = i.To
+	}
+
+	for i := range load {
+		op := &load[i]
+		end = max(end, op.Call, op.Return)
+		next, _ := slices.BinarySearchFunc(inForce, op.Call, func(i control.Interval, call time.Duration) int {
+			return cmp.Compare(i.To, call)
+		})
+		betweenFaults := next == len(inForce) || op.Return < inForce[next].From
+		if op.Outcome == linearizability.OK && betweenFaults {
+			c.ok++
+		}
+	}
+	c.lasted += max(end-last, 0)
+	return c
+}
+
+// starved returns an error text if too few operations succeeded during the fault, and otherwise an empty string.
+func starved(f fault.Record, faults []fault.Record, ok int, c calm) string {
+	lasted := f.To - max(f.From, f.InForce)
+	if c.lasted == 0 || overlapped(f, faults) {
+		return ""
+	}
+	if Starved(ok, lasted, float64(c.ok)/c.lasted.Seconds()) {
+		return fmt.Sprintf("only %s in %v, less than a %dth of the rate without a fault,",
+			humanize.Count(ok, "successful operation"), humanize.Duration(lasted), starvedShare)
+	}
+	return ""
+}
+
+func aroundFaults(kinds []linearizability.Kind, faults []fault.Record, load []linearizability.Operation) (looked string, missing []string) {
+	first := faults[0].From
+	last := faults[0].To
+	for _, f := range faults {
+		first = min(first, f.From)
+		last = max(last, f.To)
+	}
+
+	before, absent := okBetween(kinds, 0, first, load)
+	if len(absent) > 0 {
+		missing = append(missing, fmt.Sprintf("no successful %s before the first fault", humanize.List(absent)))
+	}
+
+	after, absent := okBetween(kinds, last, math.MaxInt64, load)
+	if len(absent) > 0 {
+		missing = append(missing, fmt.Sprintf("no successful %s after the last fault", humanize.List(absent)))
+	}
+
+	looked = fmt.Sprintf("; %s before the faults and %s after them",
+		humanize.Count(before, "successful operation"), humanize.Thousands(after))
+	return looked, missing
+}
+
+// okBetween returns the number of operations that began after `from` and succeeded before `to`, and the kinds without such an
+// operation. The operations must be in the order of loadgen.LoadByReturn.
+func okBetween(kinds []linearizability.Kind, from, to time.Duration,
+	load []linearizability.Operation) (ok int, absent []linearizability.Kind) {
+	seen := make(map[linearizability.Kind]bool)
+	for _, op := range loadgen.EndedSince(load, from) {
+		if op.Return > to {
+			break
+		}
+		if op.Outcome == linearizability.OK && op.Call >= from {
+			ok++
+			seen[op.Kind] = true
+		}
+	}
+	return ok, slices.DeleteFunc(slices.Clone(kinds), func(kind linearizability.Kind) bool { return seen[kind] })
+}
+
+// readTimes returns the times at which clients sent reads to each node, in order. If another node has answered a read, the read does not
+// count.
+func (r Record) readTimes(load []linearizability.Operation) map[string][]time.Duration {
+	reads := r.Workload.Reads
+	for i := range load {
+		if op := &load[i]; r.Workload.Reads == nil && op.Got != nil && !slices.Contains(reads, op.Kind) {
+			reads = append(reads, op.Kind)
+		}
+	}
+
+	sent := make(map[string][]time.Duration)
+	for i := range load {
+		if op := &load[i]; slices.Contains(reads, op.Kind) && r.answeredBy(*op) == op.Node {
+			sent[op.Node] = append(sent[op.Node], op.Call)
+		}
+	}
+	for _, times := range sent {
+		slices.Sort(times)
+	}
+	return sent
+}
+
+// countBetween counts the sorted times that are not before `from` and not after `to`.
+func countBetween(times []time.Duration, from, to time.Duration) int {
+	first, _ := slices.BinarySearch(times, from)
+	after, _ := slices.BinarySearch(times, to+1)
+	return max(after-first, 0)
+}
+
+// electionsIn returns the elections that the fault may have caused. Their term is higher than the term before the fault, and they
+// ended before the fault did.
+func electionsIn(f fault.Record, elections []monitoring.Election) []monitoring.Election {
+	return sets.Filter(elections, func(e monitoring.Election) bool { return e.At <= f.To && e.Term > f.Term })
+}
+
+// faultsProven requires evidence for every fault, because a fault without an effect tests nothing.
+func faultsProven(faults []fault.Record) Check {
+	c := Check{Verdict: Pass, Looked: probed(faults)}
+	var missing []string
+	for _, f := range faults {
+		if f.Evidence.Outcome != fault.Verified && !f.MadeUpFor(faults) {
+			missing = append(missing, fmt.Sprintf("fault #%d (%s) %s: %s", f.Number, flat.Name(f), f.Evidence.Outcome.Word(), f.Evidence.Says))
+		}
+	}
+
+	if len(faults) == 0 {
+		missing = append(missing, "no fault was injected")
+	}
+	if len(missing) > 0 {
+		c = c.with(Unknown, strings.Join(missing, "; "))
+	}
+	return c
+}
+
+// probed counts the faults for the check "every fault proven".
+func probed(faults []fault.Record) string {
+	faults = flat.Faults(faults)
+	outcomes := map[fault.Outcome]int{}
+	for _, f := range faults {
+		outcomes[f.Evidence.Outcome]++
+	}
+	skipped := outcomes[fault.Skipped]
+	unmet := outcomes[fault.Unmet]
+
+	text := "probes before, during and after " + humanize.Count(len(faults)-skipped-unmet, "fault")
+	if skipped > 0 {
+		text += fmt.Sprintf(", %d skipped", skipped)
+	}
+	if unmet > 0 {
+		text += fmt.Sprintf("; no effect seen of %s more, which met no traffic in a short time or beside other faults",
+			humanize.Count(unmet, "fault"))
+	}
+	return text
+}
+
+// aimedAtUnknownLeader reports whether the fault targeted the leader of a system that does not report its leader.
+func aimedAtUnknownLeader(f fault.Record) bool {
+	return f.Leader == "" && (f.Fault.Target == fault.Leader || f.Fault.Target == fault.LeaderMinority)
+}
+
+// missedLeader returns a text if faults targeted an unknown leader, and did not hit every node. The leader may be a node that these
+// faults did not hit.
+func missedLeader(faults []fault.Record) []string {
+	var members, hit []string
+	for _, f := range faults {
+		if aimedAtUnknownLeader(f) && f.Evidence.Outcome == fault.Verified {
+			members = fault.Union(members, f.Members)
+			hit = fault.Union(hit, f.Nodes)
+		}
+	}
+
+	missed := fault.Except(members, hit)
+	if len(missed) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the leader is not known, and the faults that target the leader did not hit %s; "+
+		"add the function `status` to the client program, or in Go the method Inspect to the system",
+		humanize.List(missed))}
+}
+
+func neverInjected(planned []string, faults []fault.Record) (missing []string) {
+	for i, event := range planned {
+		if !slices.ContainsFunc(faults, func(f fault.Record) bool { return f.Number == i+1 }) {
+			missing = append(missing, fmt.Sprintf("fault #%d (%s) was never injected", i+1, event))
+		}
+	}
+	return missing
+}

@@ -1,0 +1,83 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
+)
+
+// This file excuses the stall that a correct store may have if a storm meets a change between two voters and one: see chain.Deadlock.
+
+func (j *judge) deadlocks() (all []chain.Deadlock) {
+	for _, f := range j.Faults {
+		if f.Chain != nil {
+			all = append(all, f.Chain.Deadlocks...)
+		}
+	}
+	return all
+}
+
+func timeOfDeadlock(d chain.Deadlock) control.Interval {
+	return control.Interval{From: d.From, To: cmp.Or(d.To, always.To/2)}
+}
+
+// deadlocked leaves out a stall under a leader. In the deadlock of a correct store, no node can get the votes that it needs.
+func (j *judge) deadlocked() (times []control.Interval) {
+	for _, d := range j.deadlocks() {
+		if !j.keptLeader(timeOfDeadlock(d)) {
+			times = append(times, timeOfDeadlock(d))
+		}
+	}
+	return times
+}
+
+// keptLeader reports whether one node has led the highest term, and could reach the others, in the whole second half of a time.
+func (j *judge) keptLeader(during control.Interval) bool {
+	var end time.Duration
+	for _, samples := range j.samples {
+		for _, s := range samples {
+			end = max(end, s.At)
+		}
+	}
+	during.To = min(during.To, end)
+	during.From = middle(during)
+
+	var highest uint64
+	for node := range j.samples {
+		for _, s := range j.answersIn(node, during) {
+			highest = max(highest, s.Status.Term)
+		}
+	}
+
+	spans := timeline(j.withExits(), possible)
+	for node, samples := range j.samples {
+		late := sets.Filter(samples, func(s monitoring.Sample) bool { return during.From <= s.At && s.At <= during.To })
+		doesNotLead := func(s monitoring.Sample) bool {
+			return s.Status == nil || s.Status.Role != "leader" || s.Status.Term != highest
+		}
+		cutsOff := func(s span) bool {
+			return overlap(s.Interval, during) && !s.isDirected && s.lost.Loses(node, s.members)
+		}
+		if len(late) > 1 && !slices.ContainsFunc(late, doesNotLead) && !slices.ContainsFunc(spans, cutsOff) {
+			return true
+		}
+	}
+	return false
+}
+
+func (j *judge) warnOfDeadlock(s sighting) warning {
+	for _, d := range j.deadlocks() {
+		if overlap(timeOfDeadlock(d), s.Interval) {
+			return warning{text: fmt.Sprintf("the stall from %v on does not count, because random faults met %s, a change between two voters and one; "+
+				"a correct store can then stop for good, so keep three voters", humanize.Duration(d.From), d.Command)}
+		}
+	}
+	return warning{}
+}

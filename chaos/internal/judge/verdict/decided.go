@@ -1,0 +1,39 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/checklist"
+)
+
+// Decision is the moment at which a run began to end early, because a check had failed.
+type Decision struct {
+	At    time.Duration `json:"at_ns"`
+	Check string        `json:"check"`
+}
+
+// checkEarlyEnd keeps a run from passing that has left out a part of its schedule for a failure which no check confirms.
+func (j *judge) checkEarlyEnd() {
+	hasFailed := slices.ContainsFunc(j.result.Checks, func(c Check) bool { return c.Verdict == Fail })
+	reason := j.earlyEnd()
+	if reason != "" && !hasFailed && !j.Interrupted && j.LimitReached == 0 {
+		j.add(checklist.WholeSchedule, func() Check { return Check{Verdict: Unknown, Reason: reason} })
+	}
+}
+
+func (j *judge) earlyEnd() string {
+	if d := j.Decided; d != nil {
+		return fmt.Sprintf("the run ended at %v because the check %q had failed, which the whole record does not confirm; use --keep-going",
+			humanize.Duration(d.At), d.Check)
+	}
+
+	for _, f := range j.Faults {
+		if f.Chain.BrokeOff() && !j.NoFailover {
+			return fmt.Sprintf("the cluster did not recover after fault #%d, but the record proves no stall", f.Number)
+		}
+	}
+	return ""
+}

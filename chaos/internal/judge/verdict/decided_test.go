@@ -1,0 +1,31 @@
+package verdict
+
+import (
+	"slices"
+	"testing"
+
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/judge/checklist"
+)
+
+func TestARunThatEndedEarlyWithoutAFailureIsUnknown(t *testing.T) {
+	begun := func(r *Record) { r.Faults[0].Chain.Rounds = []chain.Round{{Met: []bool{true}}} }
+	broken := func(r *Record) { r.Faults[0].Chain.Broken = true }
+	decided := func(r *Record) { r.Decided = &Decision{At: troubled.To, Check: checklist.Healed} }
+
+	for name, c := range map[string]struct {
+		run  *cluster
+		want bool
+	}{
+		"a decision that does not hold": {healthy(t).with(decided), true},
+		"no recovery after a round":     {healthy(t).chain().with(begun).with(broken), true},
+		"a proven stall":                {healthy(t).chain(chain.Span{}).with(begun).with(broken).freeze("n2"), false},
+		"no round could begin":          {healthy(t).chain(chain.Span{}).with(broken), false},
+	} {
+		r, _ := c.run.judged()
+		got := slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == checklist.WholeSchedule && c.Verdict == Unknown })
+		if got != c.want {
+			t.Errorf("%s: got %+v", name, r.Checks)
+		}
+	}
+}

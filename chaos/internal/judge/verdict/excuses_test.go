@@ -1,0 +1,168 @@
+package verdict
+
+import (
+	"cmp"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/linearizability"
+)
+
+// byFailure has a verdict for each column of the general excuses.
+type byFailure [checklist.FailureCount]Verdict
+
+// failures contains, for each kind of failure, the check that reports it, and a change that plants it into a correct run. The run has the
+// fault `pause n3` from 10 s to 30 s, and its load ends at 45 s.
+var failures = [checklist.FailureCount]struct {
+	name, check string
+	plant       func(*Record)
+}{
+	checklist.Wrong: {"wrong data", "server errors", func(r *Record) { r.History.Operations[5].Bug = true }},
+	checklist.Waits: {"availability", checklist.Availability, func(r *Record) {
+		r.Observed.Leaderless = []control.Interval{{From: 12 * time.Second, To: 28 * time.Second}}
+		silence(*r, r.History.Operations)
+	}},
+	checklist.Terms: {"new terms", checklist.Availability, func(r *Record) {
+		r.Observed.Terms = []monitoring.Term{{At: 0, Term: 1}, {At: 20 * time.Second, Term: 21}}
+	}},
+	checklist.Converges: {"converged", checklist.Converged, func(r *Record) { r.Converged.Error = "n1 has another state" }},
+	checklist.Finals:    {"final reads", checklist.FinalReads, func(r *Record) { r.Final.Late, r.Final.Error = true, "no answer" }},
+	checklist.Remains:   {"ended, left behind", "nothing left behind", func(r *Record) { r.Closed.Left = []string{"container n1"} }},
+}
+
+// correct returns the record of a run in which only the coverage check lacks evidence.
+func correct(t *testing.T) Record {
+	r, ops := lively()
+	f, err := fault.ParseFault("pause n3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := fault.Record{Number: 1, Fault: f, Nodes: []string{"n3"}, Leader: "n1", Term: 1, From: 10 * time.Second, To: 30 * time.Second, Evidence: fault.Evidence{Outcome: fault.Verified}}
+	w.SetEffects(five, fault.Effect{})
+	settled := control.Interval{From: 46 * time.Second, To: 50 * time.Second}
+	return Record{Summary: Summary{Faults: []fault.Record{w}}, History: linearizability.History{Operations: ops}, TryAll: []int{1}, Bounds: Bounds{}.Or(5, harness.Pace{}),
+		Healed: &Healed{}, Converged: &Converged{Interval: settled}, Final: &FinalReads{Interval: settled}, Closed: &Closed{}, Observed: r.Observed}
+}
+
+func verdictOf(r Result, check string) Check {
+	for _, c := range r.Checks {
+		if c.Name == check {
+			return c
+		}
+	}
+	return Check{}
+}
+
+// The rows repeat the table in excuses.go, so that nobody changes what excuses a failure by accident.
+func TestEachCauseExcusesOnlyTheFailuresThatItCanExplain(t *testing.T) {
+	during := func(r *Record, text string, waits bool, nodes ...string) {
+		f, err := fault.ParseFault(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := fault.Record{Number: 2, Fault: f, Nodes: nodes, From: 31 * time.Second, To: 31 * time.Second, Leader: "n1", Evidence: fault.Evidence{Outcome: fault.Verified, Waits: waits}}
+		if !waits {
+			w.From, w.To = 11*time.Second, 29*time.Second
+		} else {
+			w.From, w.To = 5*time.Second, 6*time.Second
+		}
+		w.SetEffects(five, fault.Effect{})
+		r.Faults = append(r.Faults, w)
+	}
+	for _, row := range []struct {
+		cause   string
+		present func(*Record)
+		want    byFailure
+	}{
+		{"nothing", func(*Record) {}, byFailure{Fail, Fail, Fail, Fail, Fail, Fail}},
+		{"three of five nodes were down", func(r *Record) { during(r, "crash n2,n4,n5", false, "n2", "n4", "n5") }, byFailure{Fail, Pass, Pass, Fail, Fail, Fail}},
+		{"the lab did not forward connections", func(r *Record) {
+			r.Interruptions = []control.Interval{{From: 11 * time.Second, To: 29 * time.Second}, {From: 45 * time.Second, To: 47 * time.Second}}
+		}, byFailure{Fail, Pass, Fail, Environment, Environment, Fail}},
+		{"one node at a time executes reads", func(r *Record) { r.Final.OneAtATime = true }, byFailure{Fail, Fail, Fail, Fail, Unknown, Fail}},
+		{"a power cut failed", func(r *Record) { r.Failed.Disk = "no answer" }, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		{"the repair of a flipped bit took writes from a node", func(r *Record) {
+			during(r, "bit-flip n3", true, "n3")
+			r.Faults[1].Refusals = []fault.Refusal{{Node: "n3", Undone: true}}
+		}, byFailure{Unknown, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		{"the platform was slow", func(r *Record) { r.Failed.Slow = "no answer" }, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Unknown}},
+		{"a heal failed", func(r *Record) { r.Healed.Problems = []string{"n3 is paused"} }, byFailure{Fail, Unknown, Unknown, Unknown, Unknown, Fail}},
+		{"all nodes were slow", func(r *Record) { during(r, "cpu all", false, five...) }, byFailure{Fail, Unknown, Pass, Fail, Fail, Fail}},
+		{"a changed clock disturbed timers", func(r *Record) { during(r, "clock-skew n3", true, "n3") }, byFailure{Fail, Unknown, Fail, Unknown, Unknown, Fail}},
+	} {
+		for k, planted := range failures {
+			r := correct(t)
+			planted.plant(&r)
+			row.present(&r)
+			if c := verdictOf(Judge(t.Context(), r), planted.check); c.Verdict != row.want[k] {
+				t.Errorf("%s, and the planted failure is %q: want %s, got %+v", row.cause, planted.name, row.want[k], c)
+			}
+		}
+	}
+}
+
+func TestTheREADMEShowsTheTableOfExcuses(t *testing.T) {
+	readme, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	words := map[Verdict]string{Fail: "FAIL", Pass: "not counted", Unknown: "UNKNOWN", Environment: "ENVIRONMENT", Nothing: "not checked"}
+	subjects := map[checklist.Failure]string{
+		checklist.Waits: "a wait of clients", checklist.Terms: "new terms", checklist.Converges: "converged", lag: "stuck-follower",
+		logged: "a line in a log", brokenRule: "a status", lostChange: "members", refusedTransfer: "transfer", failedCheck: "a whole check",
+	}
+	header := "| cause |"
+	for _, f := range failures {
+		header += " " + f.name + " |"
+	}
+	lines := []string{header, "|---" + strings.Repeat("|---", int(checklist.FailureCount)) + "|"}
+	narrow := []string{"| cause | of | result |", "|---|---|---|"}
+	for _, e := range excuses {
+		if e.during != nil && e.lacks == nil && e.verdicts[lag] != Pass {
+			line := "| " + e.cause + " |"
+			for kind := range checklist.FailureCount {
+				line += " " + words[cmp.Or(e.verdicts[kind], Fail)] + " |"
+			}
+			lines = append(lines, line)
+			continue
+		}
+
+		kinds := slices.Sorted(maps.Keys(e.verdicts))
+		of := humanize.Strings(e.lacks)
+		for _, kind := range kinds {
+			if e.lacks == nil {
+				of = append(of, subjects[kind])
+			}
+		}
+		result := words[e.verdicts[kinds[0]]]
+		if e.warn != nil {
+			result = "warning"
+		}
+		narrow = append(narrow, "| "+e.cause+" | "+strings.Join(of, ", ")+" | "+result+" |")
+	}
+
+	for _, table := range []string{strings.Join(lines, "\n"), strings.Join(narrow, "\n")} {
+		if !strings.Contains(string(readme), table) {
+			t.Errorf("chaos/README.md must contain this table:\n%s", table)
+		}
+	}
+}
+
+func TestACheckSaysThatItsFailureWasExcused(t *testing.T) {
+	for healed, want := range map[Verdict]bool{Pass: false, Unknown: true} {
+		j := &judge{healed: healed}
+		if c := j.excused(checklist.Finals, always, Check{Verdict: Fail}); c.Excused != want {
+			t.Errorf("the check of the heals is %s: got %+v", healed, c)
+		}
+	}
+}

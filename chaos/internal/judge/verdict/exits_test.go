@@ -1,0 +1,136 @@
+package verdict
+
+import (
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
+)
+
+// leaderlessWithout judges a run of three nodes that has no leader from 10 s on. Some nodes have then ended by themselves.
+func leaderlessWithout(t *testing.T, dead ...string) Result {
+	r, ops := lively()
+	r.Faults = nil
+	r.Observed.Leaderless[0].To = 45 * time.Second
+	silence(r, ops)
+
+	r.History.Operations = ops
+	r.Nodes = five[:3]
+	r.TryAll = []int{1}
+	r.Bounds = Bounds{}.Or(3, harness.Pace{})
+	r.Healed = &Healed{}
+	r.NodeLogs = []NodeLog{{Node: "n3", text: "KeyError: 'gone'\n"}}
+	r.samples = map[string][]monitoring.Sample{}
+
+	for _, node := range dead {
+		r.Healed.Nodes = append(r.Healed.Nodes, Survivor{Node: node, Process: harness.Probe{State: harness.Exited, Exit: 1}})
+		r.NodeLogs = append(r.NodeLogs, NodeLog{Node: node, text: "started\ncannot read the journal\n"})
+		r.samples[node] = []monitoring.Sample{{At: 10 * time.Second, Status: &harness.Status{}}}
+	}
+	return Judge(t.Context(), r)
+}
+
+func TestTheVerdictQuotesTheLastLineOfADeadNode(t *testing.T) {
+	r := leaderlessWithout(t, "n1")
+	if r.Verdict != Fail || !strings.Contains(r.Reason, "cannot read the journal") {
+		t.Errorf("got %s: %s", r.Verdict, r.Reason)
+	}
+}
+
+func TestDeadNodesAreNoMajority(t *testing.T) {
+	minority := verdictOf(leaderlessWithout(t, "n1"), checklist.Availability)
+	majority := verdictOf(leaderlessWithout(t, "n1", "n2"), checklist.Availability)
+	if minority.Verdict != Fail || majority.Verdict == Fail {
+		t.Errorf("one dead node gives %+v, and two give %+v; want only the first to fail", minority, majority)
+	}
+}
+
+func TestAnExceptionStandsBesideAFailureAndFailsNoCheck(t *testing.T) {
+	r := leaderlessWithout(t)
+	if !strings.Contains(r.Text(), "n3: KeyError: 'gone'") || verdictOf(r, PanicsCheck).Verdict != Pass {
+		t.Error(r.Text())
+	}
+}
+
+func TestARecordedCrashFailsAlthoughItsNodeRunsAgain(t *testing.T) {
+	r := Record{Healed: &Healed{Nodes: []Survivor{{Node: "n1", Process: harness.Probe{State: harness.Running}}}}}
+	r.Ends = &exits.Record{Exits: []exits.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}}
+
+	got := Judge(t.Context(), r)
+	want := []diagnosis.Exit{{Node: "n1", At: time.Second, Code: 1, Line: "no entry"}}
+	if verdictOf(got, HealedCheck).Verdict != Fail || !reflect.DeepEqual(got.Exits, want) {
+		t.Errorf("got %+v and %+v", verdictOf(got, HealedCheck), got.Exits)
+	}
+}
+
+func TestARunThatMayHaveMissedAnExitDoesNotPass(t *testing.T) {
+	r := Record{Healed: &Healed{}, Ends: &exits.Record{Incomplete: "the stream has ended"}}
+	got := verdictOf(Judge(t.Context(), r), HealedCheck)
+	if got.Verdict != Unknown {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAStackFailsUnlessANodeHasEndedWithItOnPurpose(t *testing.T) {
+	const stack = "\ngoroutine 20 [running, synctest bubble 1]:\nmain.work()\n\t/src/main.go:7 +0x5e\n"
+	diskError := []fault.Record{{Fault: fault.Fault{Kind: fault.DiskError}, Nodes: []string{"n1"}}}
+
+	for _, c := range []struct {
+		log  string
+		exit exits.Verdict
+		want Verdict
+	}{
+		{"recovered from a nil map" + stack, exits.Injected, Fail},
+		{"recovered from a nil map" + stack + "the disk has stalled\n", exits.Excused, Fail},
+		{"the disk has stalled" + stack, exits.Excused, Pass},
+		{"fatal: sync: input/output error" + stack, "", Pass},
+		{"panic: sync: Input/output error\n" + stack, exits.Excused, Pass},
+		{"panic: index out of range\n" + stack, exits.Excused, Fail},
+		{"panic: isolated\n" + stack, exits.Declared, Pass},
+	} {
+		dir := t.TempDir()
+		err := os.CopyFS(dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(c.log)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		end := exits.Judged{Exit: exits.Exit{Node: "n1"}, Verdict: c.exit}
+		end.Line, end.Reports = diagnosis.LastWords(c.log)
+		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, diskError, end).NodeLogs, "")
+		if got.Verdict != c.want {
+			t.Errorf("%q, %s: got %+v", c.log, c.exit, got)
+		}
+	}
+}
+
+func TestEachLastLineOfAnExcusedExitIsShownWithOneKindForEachReason(t *testing.T) {
+	r := Record{Ends: &exits.Record{Causes: []exits.Cause{{Kind: exits.NoRoom, To: time.Minute}}}}
+	for _, line := range []string{"write log: no space left on device", "open state: no space left on device", "wrong offset"} {
+		r.Ends.Exits = append(r.Ends.Exits, exits.Exit{Node: "n1", At: time.Second, Code: 1, Line: line})
+	}
+
+	result := Judge(t.Context(), r)
+	got := result.Warnings
+	kinds := result.WarningKinds
+	if len(got) != 3 || kinds[got[0]] != kinds[got[1]] || kinds[got[1]] == kinds[got[2]] {
+		t.Errorf("got %q, of the kinds %q", got, kinds)
+	}
+}
+
+func TestTwoCrashesOfANodeWithoutAWordDifferByTheirCodes(t *testing.T) {
+	r := Record{Healed: &Healed{}}
+	r.Ends = &exits.Record{Exits: []exits.Exit{{Node: "n1", At: time.Second, Code: 1}, {Node: "n1", At: time.Minute, Code: 139}}}
+
+	if got := Judge(t.Context(), r).Exits; len(got) != 2 {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -1,0 +1,122 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record/inferred"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/linearizability"
+)
+
+// holdsElections reports whether the system declares that it replaces its leader, or its nodes show this. A role and a term alone do
+// not, because any database with a primary reports them. A store with other services may leave its elections to them.
+func (j *judge) holdsElections() bool {
+	if j.HasFailover || j.NoFailover || len(j.Services) > 0 {
+		return j.HasFailover
+	}
+
+	seen := j.Observed
+	isSuccessor := func(e monitoring.Election) bool { return e.Node != seen.Elections[0].Node }
+	if seen.Votes > 0 || seen.Commit > 0 || slices.ContainsFunc(seen.Elections, isSuccessor) {
+		return true
+	}
+
+	campaigns := func(s monitoring.Sample) bool { return s.Status != nil && strings.Contains(s.Status.Role, "candidate") }
+	for _, samples := range j.samples {
+		if slices.ContainsFunc(samples, campaigns) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(j.NodeLogs, func(log NodeLog) bool { return inferred.ShowsElections(log.text) }) || j.hasFailedOver()
+}
+
+// hasFailedOver reports whether the run has shown what `raftlab init` takes as the proof of a failover without a status.
+func (j *judge) hasFailedOver() bool {
+	seen := j.result.Observed
+	return seen.Inferred && slices.ContainsFunc(j.result.Faults, func(f fault.Record) bool {
+		_, err := inferred.FailoverDuring(f, seen.Elections, j.History.Operations)
+		return err == nil
+	})
+}
+
+// withoutFailover returns the long times in which the leader was stopped or isolated, and no node began an election, in a store that may
+// have no failover. The check "coverage" reports the missing election.
+func (j *judge) withoutFailover() (times []control.Interval) {
+	if j.holdsElections() {
+		return nil
+	}
+
+	for _, f := range effects(j.Faults) {
+		for _, gap := range liveness.Leaderless(f, j.Observed) {
+			if liveness.Campaigns(j.Observed, gap) == 0 {
+				times = append(times, gap)
+			}
+		}
+
+		began := max(f.From, f.InForce)
+		if f.To-began < j.Bounds.Leader || f.Fault.Directs() {
+			continue
+		}
+
+		idle := f.HitLeader && j.termsDuring(f) == 0
+		if j.NoMonitor != "" { // the system reports no elections, but a successful operation shows that another node took over
+			idle = !slices.ContainsFunc(j.History.Operations, func(op operation) bool {
+				return op.Outcome == linearizability.OK && !listened(op) && op.Call >= began && op.Return <= f.To
+			})
+		}
+		if idle {
+			times = append(times, control.Interval{From: f.From, To: max(f.To, f.HealedAt)})
+		}
+	}
+	return times
+}
+
+// noTakeover returns Summary.NoTakeover: an outage that the rule of progress would report if the store were known to hold elections.
+func (p *progress) noTakeover() bool {
+	if p.NoFailover || p.holdsElections() {
+		return false
+	}
+
+	explained := slices.Concat(p.slowed(), p.bursts(), p.tolerated, p.provenStalls())
+	return p.withoutWrite(explained...) > p.Bounds.Client
+}
+
+// electionMax is the longest election that the lab waits for, unless the system declares more.
+const electionMax = 30 * time.Second
+
+// slowElection returns how long a wait was without a leader, if that time began when a majority returned, and one election ended it.
+// It is zero otherwise. After a failover of that length, the bound would have allowed the wait.
+func (j *judge) slowElection(w wait) time.Duration {
+	for _, gap := range j.Observed.Leaderless {
+		returned := slices.IndexFunc(j.measured.down, func(d control.Interval) bool {
+			return gap.From <= d.To+noticedWithin && (w.From-d.To).Abs() <= noticedWithin
+		})
+		endsWait := w.From < gap.To && w.To <= gap.To+2*noticedWithin
+		if returned < 0 || !endsWait {
+			continue
+		}
+
+		gap.From = j.measured.down[returned].To
+		isElected := slices.ContainsFunc(j.Observed.Elections, func(e monitoring.Election) bool { return e.At == gap.To })
+		isHelped := slices.ContainsFunc(j.measured.spans, func(s span) bool { return gap.From < s.To && s.To < gap.To || gap.From < s.From && s.From < gap.To })
+		if isElected && !isHelped && gap.To-gap.From <= electionMax && liveness.Campaigns(j.Observed, gap) <= j.Bounds.Terms {
+			return gap.To - gap.From
+		}
+	}
+	return 0
+}
+
+func (j *judge) awaitsSlowElection(s sighting) bool {
+	return j.Unmeasured && j.slowElection(*s.wait) > 0
+}
+
+func (j *judge) saySlowElection(s sighting, c Check) Check {
+	line := fmt.Sprintf("election: %v", j.slowElection(*s.wait).Round(time.Second))
+	return c.with(c.Verdict, c.Reason+toAccept("its elections take this long", line))
+}

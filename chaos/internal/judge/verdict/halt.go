@@ -1,0 +1,38 @@
+package verdict
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/judge/checklist"
+)
+
+// Halt is the early end of a run in virtual time, after an interrupt or an endless loop: the lab has killed all nodes and clients at once.
+type Halt struct {
+	At   time.Duration `json:"at_ns"`
+	Loop string        `json:"loop,omitempty"` // names the process that was computing without a wait, if any
+	// Computed is the CPU time of that loop. It is zero for an image, and in runs of 126c3f8e and earlier.
+	Computed  time.Duration `json:"computed_ns,omitempty"`
+	Endless   bool          `json:"endless,omitempty"`   // the loop has ended the run, and fails it
+	Functions string        `json:"functions,omitempty"` // on the stack of such a loop, the innermost first, with spaces between them
+}
+
+// dropAfterHalt removes the checks that say nothing about the system, because the lab has killed its nodes.
+func (j *judge) dropAfterHalt() {
+	j.result.Checks = slices.DeleteFunc(j.result.Checks, j.lacksNodes)
+}
+
+func (j *judge) followsFromHalt(s sighting) bool { return j.lacksNodes(*s.outcome) }
+
+// lacksNodes reports whether a check needs the nodes that a halt has killed. A wrong answer stays wrong.
+func (j *judge) lacksNodes(c Check) bool {
+	switch {
+	case j.Halt == nil:
+		return false
+	case c.Name == checklist.Availability: // its waits end at the halt
+		return c.Verdict != Fail
+	case c.Name == HealedCheck:
+		return len(j.crashes()) == 0
+	}
+	return !c.Is(Safety) || slices.Contains([]string{CopiesCheck, "load"}, c.Name)
+}

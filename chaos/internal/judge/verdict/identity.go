@@ -1,0 +1,41 @@
+package verdict
+
+import (
+	"strings"
+
+	"raftlab/chaos/internal/record/records"
+	"raftlab/chaos/internal/story/diagnosis"
+)
+
+// identify adds to a failed run what tells its bugs from others.
+func (j *judge) identify() {
+	var lastLines []string
+	for _, e := range j.ends {
+		lastLines = append(lastLines, e.Line)
+	}
+	j.result.Exits = diagnosis.WithRoutine(j.result.Exits, lastLines, j.logTexts())
+
+	run := j.diagnosed()
+	run.Logs = map[string][]records.LogLine{}
+	var reports []string
+	for _, log := range j.NodeLogs {
+		if log.found != nil {
+			for _, r := range *log.found {
+				reports = append(reports, r.Text)
+			}
+		}
+
+		lines := records.WithTimes([]byte(log.text), []byte(log.times), j.History.Header.Started)
+		if len(lines) == 0 {
+			for line := range strings.Lines(log.text) {
+				lines = append(lines, records.LogLine{Text: strings.TrimSpace(line)})
+			}
+		}
+		run.Logs[log.Node] = lines
+	}
+
+	j.result.LoggedErrors = diagnosis.ErrorsOf(run.Logs, j.result.Exits, reports)
+	for i, s := range j.result.Stalls {
+		j.result.Stalls[i] = diagnosis.Identify(run, s, j.result.Exits)
+	}
+}

@@ -1,0 +1,115 @@
+package verdict
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/panics"
+	"raftlab/internal/backend/containers"
+)
+
+// withFiles lets a record read the files of its node n1.
+func withFiles(t *testing.T, r Record, files fstest.MapFS) Record {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.CopyFS(filepath.Join(dir, "nodes", "n1"), files); err != nil {
+		t.Fatal(err)
+	}
+	r.Logged = []string{"n1"}
+	r.ReadFiles(dir)
+	return r
+}
+
+func withLog(t *testing.T, r Record, log string) Record {
+	t.Helper()
+	return withFiles(t, r, fstest.MapFS{"log": {Data: []byte(log)}})
+}
+
+func harmless(t *testing.T, text string) *regexp.Regexp {
+	t.Helper()
+	pattern, err := panics.Harmless(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pattern
+}
+
+// judgeOfLogs returns a judge that has read some logs, and excused their reports.
+func judgeOfLogs(dir string, nodes []string, faults []fault.Record, ends ...exits.Judged) *judge {
+	j := &judge{Record: Record{Summary: Summary{Faults: faults}, Logged: nodes}, ends: ends}
+	j.NodeLogs = j.readNodeLogs(dir)
+	j.excuseReports()
+	return j
+}
+
+// bugIn returns the first report without an excuse. The faults of n1 do not concern another node.
+func bugIn(t *testing.T, log, node string, faults []fault.Record) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"nodes/" + node + "/log": {Data: []byte(log)}}); err != nil {
+		t.Fatal(err)
+	}
+	return judgeOfLogs(dir, []string{node}, faults).NodeLogs[0].Bug
+}
+
+func TestAnExceptionInTheMainThreadIsLeftToItsExit(t *testing.T) {
+	const log = `Exception in thread "main" java.lang.IllegalStateException: no database` + "\n"
+	for want, ends := range map[Verdict][]exits.Exit{Pass: {{Node: "n1", Code: 1}}, Fail: nil} {
+		r := Judge(t.Context(), withLog(t, Record{Ends: &exits.Record{Exits: ends}}, log))
+		if got := verdictOf(r, PanicsCheck); got.Verdict != want || r.Verdict != Fail {
+			t.Errorf("with the exits %v: got %s with %+v", ends, r.Verdict, got)
+		}
+	}
+}
+
+func TestADeclarationExcusesOnlyItsLineAndTheStackBelow(t *testing.T) {
+	const stack = "\ngoroutine 7 [running]:\nmain.serve()\n"
+	for log, want := range map[string]Verdict{
+		"http: panic serving n2: client has gone" + stack:                               Pass,
+		"the client has gone" + stack:                                                   Pass,
+		"http: panic serving n2: client has gone" + stack + "panic: nil map\n":          Fail,
+		"http: panic serving n2: client has gone" + stack + "recovered nil map" + stack: Fail,
+	} {
+		r := Judge(t.Context(), withLog(t, Record{Harmless: harmless(t, "client has gone")}, log))
+		if got := verdictOf(r, PanicsCheck); got.Verdict != want || len(r.Excuses) == 0 || len(r.Warnings) > 0 {
+			t.Errorf("%q: got %+v, with %+v and the warnings %q", log, got, r.Excuses, r.Warnings)
+		}
+	}
+}
+
+func TestAReportThatRepeatsIsCountedInOneExcuse(t *testing.T) {
+	var log, times []byte
+	for n := range 1000 {
+		times = fmt.Appendf(times, "%d %d\n", len(log), n+1)
+		log = fmt.Appendf(log, "panic: off for shard %d\n", n)
+	}
+
+	r := withFiles(t, Record{Harmless: harmless(t, "panic: off")}, fstest.MapFS{"log": {Data: log}, "log-times": {Data: times}})
+	if got := Judge(t.Context(), r).Excuses; len(got) != 1 || got[0].More != 999 {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestALogBeyondTheLimitCannotPassButCanFail(t *testing.T) {
+	for start, want := range map[string]Verdict{"started\n": Unknown, "panic: nil map\n": Fail} {
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, fstest.MapFS{"nodes/n1/log": {Data: []byte(start)}}); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Truncate(filepath.Join(dir, "nodes/n1/log"), 8*containers.LogMax); err != nil { // the file is sparse
+			t.Fatal(err)
+		}
+
+		got := checkPanics(judgeOfLogs(dir, []string{"n1"}, nil).NodeLogs, "")
+		if got.Verdict != want || want == Unknown && !strings.Contains(got.Reason, "more than 64 MiB") {
+			t.Errorf("%q: got %+v", start, got)
+		}
+	}
+}

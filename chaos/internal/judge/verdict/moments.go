@@ -1,0 +1,131 @@
+package verdict
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+	judging "raftlab/linearizability/judge"
+)
+
+// Moment says from when on the record of a run proves a violation. A check has one for each kind of violation that it tells apart. A long
+// wait has none.
+type Moment struct {
+	Check string        `json:"check"`
+	Kind  string        `json:"kind,omitempty"` // a pattern such as missed-event; empty for the check as a whole
+	At    time.Duration `json:"at_ns"`
+	Key   string        `json:"key,omitempty"`
+	// Explanation has the operations that show the violation, if clients have seen it.
+	linearizability.Explanation
+}
+
+// noteFinding adds the moments of a checker of the history.
+func (j *judge) noteFinding(ctx context.Context, check string, f linearizability.Finding) {
+	evidence, _ := f.Evidence.(judging.Result)
+	switch {
+	case f.Verdict != Fail:
+	case f.Report != nil:
+		for _, k := range f.Report.Failing() {
+			if k.Explanation != nil {
+				j.noteShown(Moment{Check: check, Key: k.Key, Explanation: *k.Explanation})
+			}
+		}
+		for _, v := range diagnosis.Separate(ctx, j.diagnosed(), *f.Report) {
+			j.noteShown(Moment{Check: check, Kind: string(v.Symptom), Key: v.Key, Explanation: v.Explanation})
+		}
+	case len(evidence.Firsts) > 0:
+		for _, v := range evidence.Firsts {
+			j.noteShown(Moment{Check: check, Kind: string(v.Pattern), Key: v.Key, Explanation: *v.Report(nil).Explanation})
+		}
+	default:
+		j.noteShown(Moment{Check: check, Explanation: linearizability.Explanation{Sentence: f.Reason, Operations: f.Operations}})
+	}
+}
+
+// withExample chooses the one violation of registers that all output shows: the earliest lost write, or else the earliest violation that
+// package diagnosis could name. Without one, the checker's own order stays.
+func (j *judge) withExample(check string, f linearizability.Finding) linearizability.Finding {
+	named := sets.Filter(j.result.Moments, func(m Moment) bool { return m.Check == check && m.Kind != "" })
+	if f.Verdict != Fail || f.Report == nil || len(named) == 0 {
+		return f
+	}
+
+	losses := sets.Filter(named, func(m Moment) bool { return diagnosis.Symptom(m.Kind).Loses() })
+	if len(losses) > 0 {
+		named = losses
+	}
+	example := slices.MinFunc(named, func(a, b Moment) int { return cmp.Compare(a.At, b.At) })
+
+	report := *f.Report
+	report.Keys = slices.Clone(report.Keys)
+	for i, k := range report.Keys {
+		if k.Key == example.Key && k.Verdict == Fail {
+			report.Keys[i].Example = true
+			report.Keys[i].Message = example.Sentence
+			report.Keys[i].Explanation = &example.Explanation
+		}
+	}
+
+	shown := report.Finding()
+	f.Report = shown.Report
+	f.Reason = shown.Reason
+	f.Operations = shown.Operations
+	return f
+}
+
+// noteShown adds a violation at the time at which the last of its operations has ended.
+func (j *judge) noteShown(m Moment) {
+	for _, op := range j.History.Operations {
+		if slices.Contains(m.Operations, op.ID) {
+			m.At = max(m.At, op.Call, op.Return)
+		}
+	}
+	if m.At > 0 {
+		j.result.Moments = append(j.result.Moments, m)
+	}
+}
+
+// completeMoments adds the moments of the other checks, and keeps the earliest of each kind whose check has failed.
+func (j *judge) completeMoments() {
+	r := &j.result
+	for _, v := range r.LogOrder.Violations {
+		shown := linearizability.Explanation{Sentence: v.Sentence, Operations: v.Operations}
+		j.noteShown(Moment{Check: checklist.LogOrder, Key: v.Key, Explanation: shown})
+	}
+	for _, f := range j.Observed.Findings {
+		r.Moments = append(r.Moments, Moment{Check: string(f.Rule), At: f.At, Explanation: linearizability.Explanation{Sentence: f.Text}})
+	}
+	for _, log := range j.NodeLogs {
+		if log.bugAt > 0 {
+			shown := linearizability.Explanation{Sentence: log.Node + ": " + log.Bug}
+			r.Moments = append(r.Moments, Moment{Check: PanicsCheck, At: log.bugAt, Explanation: shown})
+		}
+	}
+
+	if j.Halt != nil && j.Halt.Endless {
+		shown := linearizability.Explanation{Sentence: j.Halt.Loop}
+		r.Moments = append(r.Moments, Moment{Check: checklist.Loops, At: j.Halt.At, Explanation: shown})
+	}
+
+	ops := j.History.Operations
+	if i := slices.IndexFunc(ops, func(op linearizability.Operation) bool { return op.Bug }); i >= 0 {
+		shown := linearizability.Explanation{Sentence: checkServerErrors(ops[i:i+1], j.answeredBy).Reason, Operations: []int64{ops[i].ID}}
+		j.noteShown(Moment{Check: ServerErrorsCheck, Key: ops[i].Key, Explanation: shown})
+	}
+
+	slices.SortStableFunc(r.Moments, func(a, b Moment) int { return cmp.Compare(a.At, b.At) })
+	var kept []Moment
+	for _, m := range r.Moments {
+		failed := slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == m.Check && c.Verdict == Fail })
+		known := slices.ContainsFunc(kept, func(other Moment) bool { return other.Check == m.Check && other.Kind == m.Kind })
+		if failed && !known {
+			kept = append(kept, m)
+		}
+	}
+	r.Moments = kept
+}

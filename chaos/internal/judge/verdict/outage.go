@@ -1,0 +1,29 @@
+package verdict
+
+import (
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/internal/harness/control"
+)
+
+// measureOutages sets the one figure for an outage. It has two names in run.json.
+func (j *judge) measureOutages() {
+	s := &j.result
+	j.outages = liveness.OutagesOf(j.History.Operations, liveness.Reported(s.Gaps, s.Observed))
+	s.Served.LongestGap, s.Served.GapFrom = j.outages.Longest()
+	if j.Application == nil {
+		s.WithoutWrite = s.Served.LongestGap
+	}
+}
+
+// withoutWrite returns the longest part of an outage in which a connected majority owed a write, outside of some further times.
+func (j *judge) withoutWrite(exempt ...control.Interval) (longest time.Duration) {
+	warmUp := []control.Interval{{To: j.ScheduleFrom}}
+	exempt = merged(slices.Concat(exempt, warmUp, withoutMajority(j.Faults, possible), j.directed(), j.idle(), j.interrupted()))
+	for _, outage := range j.outages {
+		longest = max(longest, longestOutside(outage, exempt))
+	}
+	return longest
+}

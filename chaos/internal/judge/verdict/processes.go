@@ -1,0 +1,35 @@
+package verdict
+
+import (
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/observe/exits"
+)
+
+// checkProcesses adds what a hunt must know of the processes: an endless loop, a signal from outside, and the ends of the client.
+func (j *judge) checkProcesses() {
+	if j.Halt != nil && j.Halt.Endless {
+		j.add(checklist.Loops, func() Check {
+			const doubt = "; if another goroutine would end this loop, add a wait to it, because virtual time runs only one at a time"
+			return Check{Verdict: Fail, Looked: "the CPU time of each node between two waits", Reason: j.Halt.Loop + doubt}
+		})
+	}
+
+	signalled := j.firstExits(exits.Signalled)
+	j.result.Signalled = ""
+	if len(signalled) > 0 {
+		j.result.Signalled = signalled[0].String()
+	}
+
+	if j.ClientEnds != "" && j.Failed.Load == "" { // otherwise the check has its reason already
+		j.add(checklist.Load, func() Check {
+			reason := "the client program ended by itself, so wrong replies may have counted as unknown: " + j.ClientEnds + "; see client.log"
+			return Check{Verdict: Unknown, Looked: "the processes of the client", Reason: reason}
+		})
+	}
+}
+
+// hasHungStatus reports whether a run lacks a verdict while a node gives no status. In virtual time, no busy machine can cause this.
+func (j *judge) hasHungStatus() bool {
+	isUndecided := j.result.Verdict == Unknown && !j.Interrupted
+	return isUndecided && j.Speed != nil && j.Converged != nil && j.Converged.Unreadable != ""
+}

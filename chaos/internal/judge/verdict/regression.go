@@ -1,0 +1,52 @@
+package verdict
+
+import (
+	"slices"
+
+	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/fault"
+	"raftlab/internal/sets"
+)
+
+// checkRegression applies the rules of a hunt to the run of a schedule that it has saved. A known finding excuses only its own check, and
+// neither an invariant nor the check of the schedule may lack a result.
+func (j *judge) checkRegression(a *application.Record) {
+	saved := a.Regression
+	if saved.Check == "" {
+		return
+	}
+
+	saved.Known = fault.Union(saved.Known, sets.Intersect(saved.KnownDamage, a.OnlyDamaged()))
+	failed := a.FailedChecks()
+	onlyKnown := len(failed) > 0 && len(fault.Except(failed, saved.Known)) == 0
+
+	for n, c := range j.result.Checks {
+		isOwn := c.Name == saved.Check
+		isKnown := slices.Contains(saved.Known, c.Name)
+		isOpenRule := slices.ContainsFunc(a.Invariants, func(i application.Invariant) bool { return i.Name == c.Name && !i.Final })
+		// Of a service without a sign of work, the hunt too has seen only that it runs and logs no errors.
+		isUnobserved := slices.ContainsFunc(a.NotObserved(), func(s string) bool { return application.Trouble{Service: s}.Check() == c.Name })
+
+		switch {
+		case isKnown && isOpenRule && !slices.Contains(a.Regression.Known, c.Name): // only its damage is known
+			c = Check{Name: c.Name, Class: c.Class, Verdict: Unknown, Reason: "it has failed as known, and then was inconclusive at the end"}
+		case isKnown && slices.Contains(failed, c.Name):
+			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: "a known finding: " + c.Reason}
+		case onlyKnown && a.IsShadowed(c.Name):
+			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: notChecked("it needs what has failed as known")}
+			isUnobserved = false
+		}
+
+		needsResult := isOwn && !isUnobserved || onlyKnown && isOpenRule && !isKnown
+		if needsResult && c.Verdict == Nothing {
+			c = c.with(Unknown, c.WhyUnchecked())
+		}
+		j.result.Checks[n] = c
+	}
+
+	if !slices.ContainsFunc(j.result.Checks, func(c Check) bool { return c.Name == saved.Check }) {
+		j.add(saved.Check, func() Check {
+			return Check{Verdict: Unknown, Reason: "the schedule names this check, but the run lacks it; if it has a new name, change the line check"}
+		})
+	}
+}

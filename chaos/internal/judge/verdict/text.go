@@ -1,0 +1,249 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record/flat"
+	"raftlab/chaos/internal/record/inferred"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
+)
+
+// failure returns "safety" if the system broke a guarantee about data, or "liveness" if clients only waited too long.
+func failure(checks []Check) (kind string) {
+	for _, c := range checks {
+		switch {
+		case c.Verdict != Fail:
+		case !c.Is(Waiting, Recovery):
+			return "safety"
+		default:
+			kind = "liveness"
+		}
+	}
+	return kind
+}
+
+// onlyStalled reports whether the only failure of the run is that a cluster made no progress in time.
+func (r Result) onlyStalled() bool {
+	ofCluster := func(c Check) bool {
+		return c.Verdict == Fail && classOf(c.Name) != Safety && c.Name != checklist.Commands
+	}
+	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, ofCluster)
+}
+
+// gravestFirst moves replicas that differ to the front. They differ for good, and often explain what the other checks found.
+func gravestFirst(checks []Check) []Check {
+	i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == string(monitoring.EqualStateHash) && c.Verdict == Fail })
+	if i < 0 {
+		return checks
+	}
+	return slices.Concat(checks[i:i+1], checks[:i], checks[i+1:])
+}
+
+// reason explains the verdict of the run. The parameter `intact` says whether the run has shown that no data was lost.
+func (r Result) reason(intact bool) string {
+	var why []string
+	if r.Interrupted {
+		why = append(why, "interrupted before the end")
+	}
+	if r.Halt != nil && r.Halt.Loop != "" && r.Interrupted && r.Verdict != Environment { // otherwise a check or the error of the run says it
+		why = append(why, r.Halt.Loop)
+	}
+	for _, c := range gravestFirst(r.Checks) {
+		if c.Verdict == Environment && r.Verdict == Environment {
+			why = append(why, c.Reason) // omit the name of the check, because this reason is a complete sentence
+		} else if c.Verdict == r.Verdict && c.Verdict != Pass {
+			if c.Verdict == Unknown {
+				c.Name = fmt.Sprintf("%q is unknown", c.Name)
+			} else if title := cmp.Or(r.Application, r.BesideCluster).Title(c.Name); title != "" {
+				c.Name = title
+			}
+			why = append(why, c.Name+": "+c.Reason)
+		}
+	}
+
+	switch {
+	case len(why) > 0 && !r.onlyStalled():
+		return strings.Join(why, " · ")
+	case len(why) > 0 && intact:
+		return "no data was lost, but the cluster stalled: " + strings.Join(why, " · ")
+	case len(why) > 0:
+		return "the cluster stalled, and the run does not show whether the data is intact: " + strings.Join(why, " · ")
+	case r.Verdict == Pass && r.Application != nil:
+		return r.applicationPassed()
+	case r.Verdict == Pass && len(r.Faults) == 0:
+		return fmt.Sprintf("the store and its client work: %s, no faults yet", humanize.Count(r.Counts.Operations, "operation"))
+	case r.Verdict == Pass:
+		verified, _ := flat.Count(r.Faults)
+		return fmt.Sprintf("no violation found in %s and %s", humanize.Count(r.Counts.Operations, "operation"),
+			humanize.Count(verified, "fault"))
+	}
+	return "no check applied to this run"
+}
+
+// Caveats returns a sentence for each limit of the verdict: what a PASS has not shown, and the Limits of the backend. These can hide a
+// violation, and they can cause one.
+func (r Result) Caveats() []string {
+	return slices.Concat(r.unshown(), r.missedOverlaps(), r.Limits)
+}
+
+// unshown says what the PASS of a cluster with faults does not cover.
+func (r Result) unshown() (sentences []string) {
+	if r.Verdict != Pass || r.Application != nil || len(r.Faults) == 0 {
+		return nil
+	}
+
+	verified, all := flat.Count(r.Faults)
+	if verified < all {
+		sentences = append(sentences, humanize.Count(all-verified, "further fault")+" had no visible effect")
+	}
+	unreached := sets.Filter(r.Faults, func(f fault.Record) bool { return f.Chain != nil && f.Evidence.Outcome != fault.Verified })
+	if len(unreached) > 0 {
+		sentences = append(sentences, "the intended situation did not arise in "+humanize.Count(len(unreached), "line")+" of the schedule")
+	}
+	if r.Observed.Inferred {
+		sentences = append(sentences, inferred.Caveat)
+	}
+	if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
+		sentences = append(sentences, "the leader was not known, so the faults that target the leader hit all nodes in turn")
+	}
+	if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == CopiesCheck && c.Verdict == Nothing }) {
+		sentences = append(sentences, "replicas were not compared")
+	}
+	return sentences
+}
+
+// Remarks returns the lines that follow the verdict in a terminal: its warnings and its caveats, each after its label.
+func (r Result) Remarks() (lines []string) {
+	for _, text := range r.Warnings {
+		lines = append(lines, "warning "+text)
+	}
+	for _, text := range r.Caveats() {
+		lines = append(lines, "not covered: "+text)
+	}
+	return lines
+}
+
+// Lines summarizes the run for a terminal: operations of clients, elections, and checks that did not pass.
+func (r Result) Lines() []string {
+	leaders := fmt.Sprintf("%s; %v without a leader in total", humanize.Count(r.Elections, "election"), humanize.Duration(r.Leaderless))
+	if r.LeaderHidden {
+		leaders = "unknown, because the system does not report its leader"
+		if r.Interrupted && len(r.Faults) == 0 {
+			leaders = "unknown"
+		}
+	}
+
+	passed := 0
+	applied := len(r.Checks)
+	others := []string{""}
+	for _, c := range r.Checks {
+		switch c.Verdict {
+		case Pass:
+			passed++
+		case Nothing:
+			applied--
+			others = append(others, "not checked: "+c.Name)
+		default:
+			others = append(others, fmt.Sprintf("%s: %s", c.Name, c.Verdict))
+		}
+	}
+	checked := fmt.Sprintf("checks  %d of %d passed%s", passed, applied, strings.Join(others, "; "))
+	if r.Application != nil {
+		return slices.Concat(r.applicationLines(), []string{checked}, r.excuseLines())
+	}
+
+	c := r.Counts
+	lines := []string{
+		fmt.Sprintf("clients %s: %s ok, %s failed, %s unknown; median %v, p99 %v", humanize.Count(c.Operations, "operation"),
+			humanize.Thousands(c.OK), humanize.Thousands(c.Failed), humanize.Thousands(c.Unknown),
+			humanize.Duration(r.Served.Median), humanize.Duration(r.Served.P99)),
+		"leaders " + leaders,
+	}
+	if r.Served.LongestGap > 0 && len(r.Faults) > 0 {
+		lines = append(lines, fmt.Sprintf("longest outage %v: no write succeeded from %.1fs to %.1fs",
+			humanize.Duration(r.Served.LongestGap), r.Served.GapFrom.Seconds(), (r.Served.GapFrom+r.Served.LongestGap).Seconds()))
+	}
+	for _, check := range r.Checks {
+		if check.CheckedBy == "" {
+			continue
+		}
+		name := check.Name
+		if check.Verdict != Pass {
+			name = fmt.Sprintf("%q is %s", name, check.Verdict)
+		}
+		lines = append(lines, fmt.Sprintf("history %s: %s", name, check.CheckedBy))
+	}
+
+	lines = append(lines, checked)
+	lines = append(lines, r.excuseLines()...)
+	for _, e := range r.Exceptions {
+		lines = append(lines, "logged  "+e.String())
+	}
+	if r.Speed != nil && r.Speed.Slow() {
+		lines = append(lines, "speed   "+r.Speed.String())
+	}
+	return lines
+}
+
+// checkLines returns what each check examined, and the paths of the drawings of violations.
+func (r Result) checkLines() []string {
+	var lines []string
+	width := 0
+	for _, c := range r.Checks {
+		width = max(width, len(c.Name))
+	}
+	for _, c := range r.Checks {
+		lines = append(lines, strings.TrimRight(fmt.Sprintf("check %-*s  %-7s  %s", width, c.Name, c.Verdict, c.Looked), " "))
+	}
+
+	for _, drawing := range r.Drawings {
+		lines = append(lines, "drawing "+drawing)
+	}
+	if r.Undrawn > 0 {
+		lines = append(lines, fmt.Sprintf("only the first %d failing keys have a drawing; check.json names %d more",
+			len(r.Drawings), r.Undrawn))
+	}
+	return lines
+}
+
+func (r Result) faultLines() []string {
+	var lines []string
+	for _, f := range r.Faults {
+		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.Began().Seconds(), f.Number, flat.Name(f))
+		if f.Evidence.Outcome != fault.Skipped {
+			line += fmt.Sprintf(": %s%s for %v", strings.Join(f.Nodes, " "), LeaderBefore(f), humanize.Duration(flat.End(f)-f.Began()))
+		}
+		lines = append(lines, fmt.Sprintf("%s; %s: %s", line, f.Evidence.Outcome.Word(), f.Evidence.Says))
+
+		for _, part := range sets.Filter(fault.Injections(f), fault.Record.IsPart) {
+			lines = append(lines, fmt.Sprintf("%6.1fs    %s for %v; %s: %s", part.Began().Seconds(), flat.Name(part),
+				humanize.Duration(flat.End(part)-part.Began()), part.Evidence.Outcome.Word(), part.Evidence.Says))
+		}
+	}
+	return lines
+}
+
+// Text returns the content of summary.md.
+func (r Result) Text() string {
+	lines := slices.Concat(r.faultLines(), r.Lines(), r.Remarks(), r.checkLines())
+	for i, line := range lines {
+		lines[i] = humanize.Printable(line) // a line break in a name could end the block of code
+	}
+	return fmt.Sprintf("# %s: %s, seed %d\n\n%s\n\n```\n%s\n```\n\nRun again with `%s`.\n", r.Verdict, humanize.Markdown(r.Scenario),
+		r.Seed, humanize.Markdown(r.Reason), strings.Join(lines, "\n"), r.Again)
+}
+
+// LeaderBefore says who led when the fault began, such as " (n1 led in term 2)". It returns an empty string if the leader is not known.
+func LeaderBefore(f fault.Record) string {
+	if f.Leader == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (%s %s in term %d)", f.Leader, map[bool]string{true: "led", false: "leads"}[f.HitLeader], f.Term)
+}

@@ -1,0 +1,164 @@
+package verdict
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/linearizability"
+)
+
+// warn adds the warnings that are no excuses.
+func (p *progress) warn() {
+	for _, text := range []string{p.raisedBound(), p.raisedCatchUp(), p.slowStart(), p.slowStatus(), p.electionStorm(), p.slowWrites()} {
+		if text != "" {
+			p.result.Warnings = append(p.result.Warnings, text)
+		}
+	}
+	p.result.Warnings = slices.Concat(p.result.Warnings, p.warningsOfMembers(), p.failingCommands(), p.abnormalities(), p.leaks())
+}
+
+// failuresMin is how often a command must fail. A single failure can follow from an election.
+const failuresMin = 3
+
+// failingCommands warns of each command that never worked in a chain. This is no violation, because the client may send it wrongly.
+func (j *judge) failingCommands() (warnings []string) {
+	errorsOf := map[chain.Word][]string{}
+	for _, f := range j.Faults {
+		if f.Chain == nil {
+			continue
+		}
+		for _, round := range f.Chain.Rounds {
+			for _, answer := range round.Answers {
+				errorsOf[answer.Command] = append(errorsOf[answer.Command], answer.Error)
+			}
+		}
+	}
+
+	for _, command := range slices.Sorted(maps.Keys(errorsOf)) {
+		errs := errorsOf[command]
+		hasWorked := slices.Contains(errs, "")
+		if !hasWorked && len(errs) >= failuresMin {
+			warnings = append(warnings, fmt.Sprintf("the command %s failed in all %d tries of this run that no fault could block; the last error: %s",
+				command, len(errs), humanize.Printable(errs[len(errs)-1])))
+		}
+	}
+	return warnings
+}
+
+// slowStatus warns if a chain could not steer an election, because it asks for the statuses before each message.
+func (j *judge) slowStatus() string {
+	for _, f := range j.Faults {
+		if f.Chain != nil && f.Chain.SlowStatus > 0 {
+			return fmt.Sprintf("a status took %v or more, which is too slow for the lab to steer an election; let the status answer without waiting for a peer",
+				humanize.Duration(f.Chain.SlowStatus.Truncate(10*time.Millisecond)))
+		}
+	}
+	return ""
+}
+
+// raisedBound warns if the store has set its own bound with a long election.
+func (j *judge) raisedBound() string {
+	usual := Bounds{}.Or(0, harness.Pace{}).Leader
+	raised := Bounds{}.Or(0, harness.Pace{Election: j.Election}).Leader
+	if j.HasFailover || raised < usual+time.Second || j.Bounds.Leader != raised {
+		return ""
+	}
+	return fmt.Sprintf("an election took %v, so the bound without a leader is %v, and not %v; to fix the bound, set --leader-within or --election",
+		humanize.Duration(j.Election), humanize.Duration(raised), usual)
+}
+
+// raisedCatchUp warns if the store has set its own bound with a long recovery.
+func (j *judge) raisedCatchUp() string {
+	usual := Bounds{}.Or(0, harness.Pace{}).Converge
+	raised := Bounds{}.Or(0, harness.Pace{Recovery: j.FirstRecovery}).Converge
+	if raised < usual+time.Second || j.Bounds.Converge != raised {
+		return ""
+	}
+	return fmt.Sprintf("a recovery took %v, so a follower has %v to catch up, and not %v; to fix the bound, set --recovery",
+		humanize.Duration(j.FirstRecovery), humanize.Duration(raised), usual)
+}
+
+// slowStart warns of a first start that would have failed the run as a restart. No check judges that time.
+func (j *judge) slowStart() string {
+	if j.FirstStart <= (Bounds{}).Or(0, harness.Pace{Recovery: j.Recovery}).Converge {
+		return ""
+	}
+	return fmt.Sprintf("the nodes needed %v for their first start; if this is normal, set --recovery", humanize.Duration(j.FirstStart))
+}
+
+// stormSightings is how many new terms the monitor must see in a storm, for which it needs about a second.
+const stormSightings = 15
+
+// electionStorm warns of terms that follow each other without an election timeout, even if a leader comes within the bound.
+func (p *progress) electionStorm() string {
+	for seen := range slices.Chunk(p.Observed.Terms, stormSightings) {
+		var jump uint64 // a node that returns brings many terms at once
+		for i := 1; i < len(seen); i++ {
+			jump = max(jump, seen[i].Term-seen[i-1].Term)
+		}
+
+		last := seen[len(seen)-1]
+		terms := last.Term - seen[0].Term
+		lasted := last.At - seen[0].At
+		isStorm := len(seen) == stormSightings && liveness.IsStorm(terms-jump, lasted)
+		if isStorm && !p.hadFastClock(last.At) {
+			return fmt.Sprintf("an election storm: %s terms in %v; a candidate should wait for its election timeout before it tries again",
+				humanize.Thousands(terms), humanize.Duration(lasted))
+		}
+	}
+	return ""
+}
+
+// hadFastClock counts the whole time of a chain that has a fast clock in some span or storm.
+func (p *progress) hadFastClock(at time.Duration) bool {
+	return slices.ContainsFunc(p.Faults, func(f fault.Record) bool {
+		return f.From <= at && at <= f.To && slices.Contains(liveness.Needed(append(liveness.Parts(f), f.Parts...)), liveness.FastClocks)
+	})
+}
+
+const (
+	slowdownFactor = 10
+	slowdownMin    = 50 * time.Millisecond // a busy machine can add less than this to each write
+	settlesWithin  = 2 * time.Second       // after a heal, nodes catch up
+	medianOfMin    = 5                     // writes
+)
+
+// slowWrites compares the writes before the first fault with those in the second half of the time after the last heal.
+func (p *progress) slowWrites() string {
+	if len(p.spans) == 0 || !p.Overload.IsZero() {
+		return ""
+	}
+
+	healed := control.Interval{From: p.spans[len(p.spans)-1].To, To: p.load.end()}
+	before, knowsBefore := p.writes.median(control.Interval{To: p.spans[0].From})
+	after, knowsAfter := p.writes.median(control.Interval{From: max(healed.From+settlesWithin, middle(healed)), To: healed.To})
+	if !knowsBefore || !knowsAfter || after < slowdownFactor*before || after < before+slowdownMin {
+		return ""
+	}
+	return fmt.Sprintf("writes were still slow %v after the last heal: their median was %v, and %v before the first fault",
+		humanize.Duration(healed.To-healed.From), humanize.Duration(after), humanize.Duration(before))
+}
+
+// median returns the median duration of the operations that succeeded within a time, if there are enough of them.
+func (l load) median(during control.Interval) (median time.Duration, known bool) {
+	var took []time.Duration
+	for _, op := range l {
+		if op.Outcome == linearizability.OK && op.Call >= during.From && op.Return <= during.To {
+			took = append(took, op.Return-op.Call)
+		}
+	}
+	if len(took) < medianOfMin {
+		return 0, false
+	}
+
+	slices.Sort(took)
+	return took[len(took)/2], true
+}

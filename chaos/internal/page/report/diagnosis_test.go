@@ -1,0 +1,29 @@
+package report
+
+import (
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
+)
+
+func TestAWrongLogOrderBesideTwoLeadersHasTheirTitleAndStory(t *testing.T) {
+	leads := &harness.Status{Role: "leader", Term: 4}
+	var r Run
+	r.Samples = map[string][]monitoring.Sample{
+		"n1": {{At: time.Second, Node: "n1", Status: leads}},
+		"n2": {{At: 2 * time.Second, Node: "n2", Status: leads}},
+	}
+	r.moments = []verdict.Moment{
+		{Check: string(monitoring.OneLeaderPerTerm), At: 2 * time.Second},
+		{Check: checklist.LogOrder, At: 3 * time.Second},
+	}
+
+	s := r.StoryOf(checklist.LogOrder, "")
+	if s.Headline != "Two leaders in term 4." || len(s.Diagnosis.Story) != 2 {
+		t.Errorf("got %q with %q", s.Headline, s.Diagnosis.StoryLines())
+	}
+}

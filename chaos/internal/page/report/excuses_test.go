@@ -1,0 +1,23 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/judge/verdict"
+)
+
+func TestTheStoryTellsEachExcuseOnce(t *testing.T) {
+	var r Run
+	r.Verdict = Pass
+	r.Warnings = []string{"a stall in a storm"}
+	r.Excuses = []verdict.Excuse{
+		{Cause: "no node could lead", Quote: "no leader for 22s", Verdict: Pass},
+		{Cause: "random faults followed each other without a pause", Quote: "no write for 20s", Verdict: Pass, Warning: r.Warnings[0]},
+	}
+
+	facts := r.Story().Facts
+	if len(facts) != 2 || facts[1].Label != "excused" || !strings.Contains(facts[1].Text, "because no node could lead") {
+		t.Errorf("got %+v", facts)
+	}
+}

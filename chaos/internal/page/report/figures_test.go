@@ -1,0 +1,97 @@
+package report
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/linearizability"
+)
+
+func TestATimeInWhichNoClientTriedIsNoOutage(t *testing.T) {
+	var ops []linearizability.Operation
+	for n, outcome := range []linearizability.Outcome{linearizability.OK, linearizability.OK, linearizability.Failed, linearizability.OK} {
+		op := linearizability.Operation{Call: time.Duration(n) * 10 * second}
+		op.Return = op.Call + time.Millisecond
+		op.Outcome = outcome
+		ops = append(ops, op)
+	}
+
+	if got := WholeRun(ops).LongestGap; got != time.Millisecond {
+		t.Errorf("got %v, want the length of one operation", got)
+	}
+}
+
+func TestTheTopTheChartAndTheTableHaveTheSameOutage(t *testing.T) {
+	r := passing(t)
+	r.Gaps = nil
+	r.Faults = []fault.Record{{Number: 1, Text: "crash all", From: second, InForce: second, To: 2 * second, HealedAt: 5 * second}}
+	r.History.Operations = nil
+	for at := time.Duration(0); at < 9*second; at += 100 * ms {
+		op := linearizability.Operation{Kind: linearizability.Put, Call: at, Return: at + 10*ms}
+		op.Outcome = linearizability.OK
+		if second <= at && at < 6*second {
+			op.Outcome = linearizability.Failed
+		}
+		r.History.Operations = append(r.History.Operations, op)
+	}
+	r.Served = WholeRun(r.History.Operations)
+
+	contains(t, rendered(t, r), "<dt>longest outage</dt><dd>5.01 s</dd>", "no write succeeded for 5.01 s", "kill all</th><td>5.01 s</td>",
+		fmt.Sprintf(`data-b="%v" class="shade"`, millis(5*second)))
+}
+
+func TestThePageShowsTheFaultsOfAChainAndNotItsPlan(t *testing.T) {
+	for _, count := range []int{2, faultsWithLabelMax + 1} {
+		kill := fault.Record{Text: "crash n5", Nodes: []string{"n5"}, From: 8900 * ms, To: 9900 * ms, Place: chain.Place{Round: 1}}
+		kill.Evidence.Outcome = fault.Verified
+		r := violating(t)
+		r.Faults = []fault.Record{{
+			Fault: fault.Fault{Kind: fault.Chain}, Nodes: r.Nodes, To: 11 * second,
+			Chain: &chain.Record{}, Parts: slices.Repeat([]fault.Record{kill}, count),
+		}}
+
+		contains(t, rendered(t, r), fmt.Sprintf("<dd>%d of %d</dd>", count, count), "n5 did not answer (kill)")
+		chart := string(r.Timeline())
+		if strings.Contains(chart, "chain") || strings.Count(chart, `class="fault"`) != count {
+			t.Errorf("the chart must have %d bars, and not name the chain", count)
+		}
+	}
+}
+
+func TestANodeThatIsDownHasOneBarHoweverSeldomItIsAsked(t *testing.T) {
+	follows := &harness.Status{Role: "follower"}
+	r := Run{Samples: map[string][]monitoring.Sample{"n1": {{Status: follows}, {At: 2 * second}, {At: 4 * second}, {At: 6 * second, Status: follows}}}}
+
+	lane := r.lane("n1")
+	if len(lane) != 3 || lane[1] != (Stretch{To: 6 * second}) {
+		t.Errorf("got %+v", lane)
+	}
+}
+
+func TestAFaultIsShadedFromTheTimeAtWhichItIsInForce(t *testing.T) {
+	r := passing(t)
+	r.Faults[0].InForce = r.Faults[0].From + second
+
+	shade := regexp.MustCompile(`data-a="([^"]*)" data-b="[^"]*" class="shade"`).FindStringSubmatch(string(r.Timeline()))
+	if shade == nil || shade[1] != fmt.Sprint(millis(r.Faults[0].InForce)) {
+		t.Errorf("got %q, want a shade from %v", shade, r.Faults[0].InForce)
+	}
+}
+
+func TestThePageCallsRaftdByItsName(t *testing.T) {
+	r := passing(t)
+	r.Options = map[string]any{"system": r.System}
+
+	page := rendered(t, r)
+	if strings.Contains(page, "raftkv") || !strings.Contains(page, "nodes of raftd") {
+		t.Error("the page must say raftd, and never raftkv")
+	}
+}

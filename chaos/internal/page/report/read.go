@@ -1,0 +1,241 @@
+package report
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record/traffic"
+	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/host/scratch"
+	"raftlab/linearizability"
+)
+
+// ErrNoRun is returned for a directory that contains no run.
+var ErrNoRun = errors.New("no run")
+
+// Read reads a run directory. Run.Missing lists the files that are missing or damaged. Read returns an error only if the
+// directory contains neither run.json nor history.jsonl.
+func Read(dir string) (Run, error) {
+	if real, err := filepath.EvalSymlinks(dir); err == nil { // dir may be the link runs/latest
+		dir = real
+	}
+	r := Run{Name: filepath.Base(dir)}
+	if abs, err := filepath.Abs(dir); err == nil {
+		r.Name = filepath.Base(abs)
+	}
+
+	info, err := os.Stat(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Run{}, fmt.Errorf("%w in %s: it does not exist; give a directory such as runs/latest", ErrNoRun, dir)
+	}
+	if err == nil && !info.IsDir() {
+		return Run{}, fmt.Errorf("%w in %s: it is not a directory; give a directory such as runs/latest", ErrNoRun, dir)
+	}
+
+	judged, unread := verdict.ReadResult(dir)
+	history, err := harness.ReadHistory(dir)
+	var damaged verdict.FileError
+	errors.As(unread, &damaged)
+	if damaged.Name == "run.json" && errors.Is(unread, fs.ErrNotExist) && errors.Is(err, fs.ErrNotExist) {
+		return Run{}, fmt.Errorf("%w in %s: it has neither run.json nor history.jsonl; give a directory such as runs/latest", ErrNoRun, dir)
+	}
+
+	r.Summary, r.History = judged.Summary, history
+	if err != nil && !(errors.Is(err, fs.ErrNotExist) && r.Verdict == Environment) {
+		r.missing("history.jsonl", err)
+	}
+	if history.Torn != "" {
+		r.Missing = append(r.Missing, "history.jsonl: "+history.Torn)
+	}
+	if unread != nil {
+		r.missing(damaged.Name, damaged.Err)
+	}
+
+	if damaged.Name == "run.json" {
+		r.unfinished(dir, damaged.Err)
+	} else {
+		r.judged(dir, judged)
+	}
+	if r.Served == (Served{}) { // the run ended before the checks
+		r.Served = WholeRun(history.Operations)
+	}
+	if len(history.Operations) > 0 { // earlier releases had another definition, which would contradict the chart
+		r.Served.LongestGap, r.Served.GapFrom = r.outages().Longest()
+	}
+
+	if r.Samples, err = monitoring.ReadSamples(dir); err != nil {
+		r.missing("node samples", err)
+	}
+	if r.traffic, err = traffic.Read(dir); err != nil {
+		r.missing(traffic.FileName, err)
+	}
+	r.Files = list(dir)
+	r.logs = readLogs(dir)
+	r.readTimedLogs(dir)
+	if r.Verdict == Fail {
+		r.record, _ = verdict.ReadRecord(dir) // without it, a story only lacks the answers, the exits and the voters
+	}
+	return r, nil
+}
+
+// ReadSummary reads run.json.
+func ReadSummary(dir string) (Summary, error) { return verdict.ReadSummary(dir) }
+
+func (r *Run) missing(file string, err error) {
+	if text := file + ": " + reason(err); !slices.Contains(r.Missing, text) {
+		r.Missing = append(r.Missing, text)
+	}
+}
+
+// judged sets the results of the checks. If check.json or the history is missing or damaged, or the history has changed since the
+// checks, the verdict PASS becomes UNKNOWN.
+func (r *Run) judged(dir string, result verdict.Result) {
+	r.Checks, r.Linearizable, r.Observed = result.Checks, result.Linearizable, result.Observed
+	r.violations, r.cause, r.moments = result.Evidence, result.Cause, result.Moments
+	r.stalls = result.Stalls
+	r.bugs = result.Bugs
+	r.exits, r.exceptions = result.Exits, result.Exceptions
+	if r.Gaps == nil {
+		r.Gaps = r.Observed.Leaderless
+	}
+	if changed := r.HistoryChanged(dir); changed != "" && !slices.Contains(r.Missing, changed) {
+		r.Missing = append(r.Missing, changed)
+	}
+	if r.Verdict == Pass && len(r.Missing) > 0 {
+		r.Verdict, r.ExitCode = Unknown, 2
+		r.Reason = "run.json says PASS, but the evidence is missing or has changed: " + strings.Join(r.Missing, "; ")
+	}
+}
+
+// HistoryChanged returns an empty string if the history is the same as during the checks, and otherwise a description of the
+// problem. If run.json contains no hash, the result is always empty.
+func (r Run) HistoryChanged(dir string) string { return verdict.HistoryChanged(dir, r.Digest) }
+
+// unfinished computes the summary from the other files of the run, because run.json cannot be read.
+func (r *Run) unfinished(dir string, unread error) {
+	begun(&r.Summary, dir, r.History.Header)
+	if !errors.Is(unread, fs.ErrNotExist) {
+		r.Damaged = reason(unread)
+		r.Reason = "run.json cannot be read: " + r.Damaged
+	}
+	faults, err := readJournal(dir, r.lastTime())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		r.missing("faults.jsonl", err)
+	}
+	r.Faults = faults
+	r.Took = r.lastTime()
+}
+
+// begun sets the fields that are known before the end of a run. It reports whether a lab still executes the run.
+func begun(s *Summary, dir string, h linearizability.Header) (running bool) {
+	lock, err := scratch.Hold(dir)
+	if err == nil {
+		lock.Release()
+	}
+
+	s.Verdict, s.ExitCode, s.Reason = Unknown, 2, "the lab was killed during the run; `raftlab check` judges the history"
+	if running = errors.Is(err, scratch.ErrInUse); running {
+		s.Reason = "the run is not finished"
+	}
+
+	s.Seed = uint64(h.Seed)
+	s.Started = h.Started
+	s.Scenario = h.Meta["scenario"]
+	s.System = h.Meta["system"]
+	s.Backend = cmp.Or(h.Meta["backend"], h.Meta["world"])
+	return running
+}
+
+// headerBytesMax is larger than the header of a history.
+const headerBytesMax = 64 << 10
+
+// Begun returns the summary of a run that has no run.json, and whether a lab still executes the run. Begun reads only the beginning of
+// the history.
+func Begun(dir string) (s Summary, running bool, err error) {
+	file, err := harness.OpenFile(dir, harness.HistoryFile)
+	if err != nil {
+		return s, false, err
+	}
+	defer file.Close()
+	// Ignore the error: a summary without seed and scenario is still useful.
+	history, _ := linearizability.Read(io.LimitReader(file, headerBytesMax))
+	running = begun(&s, dir, history.Header)
+	return s, running, nil
+}
+
+// readJournal reads the faults from faults.jsonl. A fault that the run did not heal gets the end time `end`. If `raftlab clean` has
+// closed such a fault later, its entry with the step Healed has the time of the intent.
+func readJournal(dir string, end time.Duration) ([]fault.Record, error) {
+	entries, err := fault.ReadJournal(filepath.Join(dir, "faults.jsonl"))
+	var faults []fault.Record
+	for _, e := range entries {
+		i := slices.IndexFunc(faults, func(f fault.Record) bool { return f.Number == e.Number })
+		if i < 0 {
+			i = len(faults)
+			faults = append(faults, e.Record)
+			faults[i].From = e.At
+			faults[i].InForce = e.At
+			faults[i].To = max(end, e.At)
+			faults[i].Quorum = true
+			faults[i].Evidence = fault.Evidence{Outcome: fault.Indeterminate,
+				Says: "the fault is still active, or the lab was killed before it healed the fault"}
+		}
+
+		f := &faults[i]
+		switch {
+		case e.Step == fault.Applied:
+			f.InForce = e.At
+		case e.Step == fault.Healed && e.At > f.From:
+			f.To, f.Evidence.Says = e.At, "the lab has not verified the fault"
+		case e.Step == fault.Observed && e.Evidence.Outcome != "":
+			f.Evidence = e.Evidence
+		}
+	}
+
+	slices.SortFunc(faults, func(a, b fault.Record) int { return a.Number - b.Number })
+	return faults, err
+}
+
+func reason(err error) string {
+	var path *fs.PathError
+	if errors.As(err, &path) {
+		return path.Err.Error()
+	}
+	return strings.ReplaceAll(err.Error(), "\n", "; ")
+}
+
+const filesMax = 200
+
+// list returns the files in the run directory, except the reports and the data of the nodes.
+func list(dir string) []File {
+	var files []File
+	filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		name, relErr := filepath.Rel(dir, path)
+		if err != nil || relErr != nil {
+			return nil
+		}
+		name = filepath.ToSlash(name)
+		switch {
+		case d.IsDir() && name == "data":
+			return fs.SkipDir
+		case d.IsDir() || name == FileName || name == suiteName || strings.HasSuffix(name, ".new") || len(files) == filesMax:
+			return nil
+		}
+		if info, err := d.Info(); err == nil {
+			files = append(files, File{name, info.Size()})
+		}
+		return nil
+	})
+	return files
+}

@@ -1,0 +1,132 @@
+// Package report creates report.html, junit.xml and CI annotations from a run directory.
+//
+// Read loads all files of a run, so a report can be created again without the cluster. New types of faults and checks need no
+// change here, because the report shows the names that the run directory contains.
+//
+// report.html is a single file that works offline and without JavaScript. harness/docs/reference/results.md explains the parts of report.html.
+package report
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record/flat"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/records"
+	"raftlab/chaos/internal/record/traffic"
+	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/linearizability"
+	"raftlab/linearizability/judge"
+)
+
+// Run is the content of a run directory.
+type Run struct {
+	Name string
+	Summary
+	Checks       []Check
+	Linearizable linearizability.Report
+	Observed     monitoring.Observed
+	History      linearizability.History
+	Samples      map[string][]monitoring.Sample // for each node, its samples in the order of their times
+	Files        []File
+	Missing      []string // a sentence for each file that is missing or damaged
+	Damaged      string   // why run.json cannot be read
+
+	violations judge.Result // what the checkers of the history found
+	cause      *judge.Cause
+	logs       []logEnd
+	moments    []verdict.Moment
+	stalls     []liveness.Stall
+	bugs       map[string]string // see verdict.Result
+	exits      []diagnosis.Exit
+	exceptions []diagnosis.Exception
+	timedLogs  map[string][]records.LogLine // only of a failed run
+	record     verdict.Record               // only of a failed run
+	output     map[string]string            // the logs of a failed run
+	waits      map[string]string            // see records.Waits
+	traffic    traffic.Record
+}
+
+// These types and constants are defined in package verdict.
+type (
+	Summary = verdict.Summary
+	About   = verdict.About
+	Served  = verdict.Served
+	Verdict = verdict.Verdict
+	Check   = verdict.Check
+)
+
+const (
+	Pass        = verdict.Pass
+	Fail        = verdict.Fail
+	Unknown     = verdict.Unknown
+	Environment = verdict.Environment
+	Nothing     = verdict.Nothing
+)
+
+type File struct {
+	Name  string // relative, with slashes
+	Bytes int64
+}
+
+// faultsDuring returns the faults that were in force at any moment between two times. A fault counts until its heal is complete.
+func (r Run) faultsDuring(from, to time.Duration) []fault.Record {
+	return slices.DeleteFunc(r.injected(), func(f fault.Record) bool {
+		return !f.Done() || max(f.To, f.HealedAt) < from || f.From > to
+	})
+}
+
+// injected returns the faults that the page counts and draws.
+func (r Run) injected() []fault.Record { return flat.Faults(r.Faults) }
+
+// node returns the name of the node with this address, or the address if the node is unknown.
+func (r Run) node(address string) string {
+	for name, of := range r.Addresses {
+		if of == address {
+			return name
+		}
+	}
+	return address
+}
+
+func (r Run) operation(id int64) (linearizability.Operation, bool) {
+	i := slices.IndexFunc(r.History.Operations, func(op linearizability.Operation) bool { return op.ID == id })
+	if i < 0 {
+		return linearizability.Operation{}, false
+	}
+	return r.History.Operations[i], true
+}
+
+// nodes returns the names of all nodes that existed at any time of the run.
+func (r Run) nodes() []string {
+	names := fault.Union(r.Nodes, slices.Collect(maps.Keys(r.Samples)))
+	slices.SortFunc(names, byNumber)
+	return names
+}
+
+// byNumber sorts n2 before n10.
+func byNumber(a, b string) int {
+	if len(a) != len(b) {
+		return len(a) - len(b)
+	}
+	return strings.Compare(a, b)
+}
+
+func (r Run) lastTime() time.Duration {
+	last := max(r.lastSample(), r.lastLook())
+	for _, op := range r.History.Operations {
+		last = max(last, op.Call, op.Return)
+	}
+	for _, f := range r.Faults {
+		last = max(last, flat.End(f))
+	}
+	return last
+}
+
+// ok reports whether the check does not prevent a PASS.
+func ok(c Check) bool { return c.Verdict == Pass || c.Verdict == Nothing }

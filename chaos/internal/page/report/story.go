@@ -1,0 +1,429 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record/flat"
+	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/internal/history/calls"
+	"raftlab/linearizability"
+)
+
+// Story explains the verdict in words, at the top of the report.
+type Story struct {
+	Headline string
+	Lead     string
+	Facts    []Fact
+	// Commands has a sentence for each of the last commands before the violation, and Log the lines of the nodes that matter most.
+	Commands, Log []string
+	// Diagnosis is zero unless a cluster has failed.
+	Diagnosis diagnosis.Diagnosis
+}
+
+// Fact is a line below the headline, such as "fault: #1 partition leader".
+type Fact struct {
+	Label, Text string
+	Key         string // the fact has a link to the drawing of this key; empty for no link
+}
+
+// FailureHint says how a wrong client can cause the violation linearizability.PhantomFailure.
+const FailureHint = "The client may be wrong: after a timeout or a lost connection, it must report unknown, not failed. " +
+	"To test a client program, use raftlab client-test."
+
+// BlamesFailure reports whether a wrong client can have caused all violations, by reporting successful operations as failed.
+func BlamesFailure(r linearizability.Report) bool {
+	blamed := false
+	for _, k := range r.Failing() {
+		switch {
+		case k.Explanation == nil:
+		case k.Explanation.Pattern == linearizability.PhantomFailure:
+			blamed = true
+		case k.Explanation.Pattern != linearizability.WrongRefusal && k.Explanation.Pattern != linearizability.Unordered:
+			return false // for example a lost write, which proves that the system is faulty
+		}
+	}
+	return blamed
+}
+
+const lostWrite = "An acknowledged write was lost."
+
+func (r Run) headline(e linearizability.Explanation) string {
+	ops := r.shown(e)
+	if e.Pattern == linearizability.PhantomFailure && len(ops) == 3 && r.allStopped(ops[2].Call, ops[0].Return) {
+		// A restart that loses data explains the missing value better than the failed delete ops[1] does.
+		e.Pattern, ops = linearizability.LostWrite, []linearizability.Operation{ops[0], ops[2]}
+	}
+	if e.Pattern == linearizability.LostWrite && len(ops) > 1 { // ops[1] is the write
+		switch {
+		case ops[1].Outcome != linearizability.OK:
+			return "A read missed a value that a client had already seen."
+		case verdict.Confirmed(diagnosis.Settled(r.History.Operations), ops[0]):
+			return lostWrite
+		}
+	}
+	return cmp.Or(checklist.Headlines[e.Pattern], checklist.Headlines[linearizability.Unordered])
+}
+
+// allStopped reports whether faults stopped all nodes at once between two times.
+func (r Run) allStopped(from, to time.Duration) bool {
+	return slices.ContainsFunc(r.faultsDuring(from, to), func(f fault.Record) bool {
+		var lost fault.Effect
+		for _, other := range r.faultsDuring(f.To, f.To) {
+			lost = lost.And(other.Effect)
+		}
+		return len(f.Effect.Down) > 0 && len(fault.Except(f.Members, lost.Down)) == 0
+	})
+}
+
+func (r Run) Story() Story {
+	var s Story
+	switch r.Verdict {
+	case Pass:
+		s.Headline = sentenced(r.Reason)
+	case Fail:
+		s = r.StoryOf(r.explained(), "")
+		s.Facts = slices.Concat(s.Facts, r.furtherSymptoms(), r.earlier())
+	case Environment:
+		s.Headline = "The run could not be judged."
+		s.Lead = sentenced(r.Reason)
+	default:
+		s.Headline = "The test is inconclusive, so the verdict is unknown."
+		s.Lead = sentenced(r.Reason)
+	}
+
+	for _, warning := range r.Warnings {
+		s.Facts = append(s.Facts, Fact{Label: "warning", Text: sentenced(warning)})
+	}
+	for _, e := range r.Excuses {
+		if e.Warning == "" {
+			s.Facts = append(s.Facts, Fact{Label: "excused", Text: sentenced(e.String())})
+		}
+	}
+	judged := verdict.Result{Summary: r.Summary, Checks: r.Checks}
+	for _, limit := range judged.Caveats() {
+		s.Facts = append(s.Facts, Fact{Label: "not covered", Text: sentenced(limit)})
+	}
+	if r.Interrupted {
+		ending := "healed all faults"
+		if r.Halt != nil {
+			ending = "killed all nodes,"
+		}
+		s.Facts = append(s.Facts, Fact{Label: "interrupted",
+			Text: "The run was stopped early. The lab " + ending + " and checked the recorded operations."})
+	}
+
+	explained := r.explained()
+	var unchecked []string
+	for _, c := range r.Checks {
+		switch {
+		case c.Verdict == Nothing:
+			unchecked = append(unchecked, "“"+c.Name+"”")
+		case c.Verdict != Pass && c.Reason != "" && c.Name != explained:
+			s.Facts = append(s.Facts, r.otherCheck(c))
+		}
+	}
+	if len(unchecked) > 0 {
+		s.Facts = append(s.Facts, Fact{Label: "not checked", Text: fmt.Sprintf(
+			"%s did not apply to this run, which is no finding: %s. The table of checks says why.",
+			humanize.Count(len(unchecked), "check"), strings.Join(unchecked, ", "))})
+	}
+	return s
+}
+
+// explained returns the name of the check that the headline is about. Story does not list the reason of this check again.
+func (r Run) explained() string {
+	if len(r.Linearizable.Failing()) > 0 && r.NotJudged() == "" {
+		return linearizableCheck
+	}
+
+	for _, c := range r.Checks {
+		decides := r.Verdict == Fail || r.Reason == c.Name+": "+c.Reason
+		if c.Verdict == r.Verdict && c.Verdict != Pass && decides {
+			return c.Name
+		}
+	}
+	return ""
+}
+
+const linearizableCheck = "linearizable"
+
+// NotJudged returns why the violations in r.Linearizable do not count, for example because the lab has failed. If they count,
+// NotJudged returns an empty string.
+func (r Run) NotJudged() string {
+	for _, c := range r.Checks {
+		if c.Name == linearizableCheck && c.Verdict != Fail {
+			return c.Reason
+		}
+	}
+	return ""
+}
+
+// violation returns the story of a wrong reply that the check "linearizable" has found.
+func (r Run) violation(m verdict.Moment) Story {
+	failing := r.Linearizable.Failing()
+	missed := verdict.MissedWrites(r.Linearizable, r.History.Operations)
+	s := Story{Headline: r.headline(m.Explanation), Lead: sentenced("Key " + m.Key + ": " + m.Sentence), Facts: r.facts(m.Key, m.Explanation)}
+
+	loses := func(m verdict.Moment) bool { return diagnosis.Symptom(m.Kind).Loses() }
+	if loses(m) || m.Pattern == linearizability.LostWrite && slices.Contains(missed.Lost, m.Key) {
+		s.Headline = lostWrite
+	}
+	if s.Headline != lostWrite && BlamesFailure(r.Linearizable) {
+		s.Facts = append(s.Facts, Fact{Label: "client", Text: FailureHint})
+	}
+
+	s.Facts = slices.Insert(s.Facts, 0, r.lostRegisters(missed, s.Headline == lostWrite || slices.ContainsFunc(r.symptoms(), loses)))
+	if more := len(failing) - 1; more > 0 {
+		s.Facts = append(s.Facts, Fact{Label: "more",
+			Text: fmt.Sprintf("%s failed too. The report has a drawing of each key.", humanize.Count(more, "other key"))})
+	}
+	return s
+}
+
+// failed returns the story of a failed check other than "linearizable", such as "one leader per term".
+func (r Run) failed(c Check) Story {
+	if s, ok := r.applicationStory(c); ok {
+		return s
+	}
+
+	s := Story{Headline: checkHeadline(c.Name), Lead: sentenced(c.Reason)}
+	if c == r.Checks[0] {
+		s.Headline = cmp.Or(anomalyHeadline(r.anomaly()), s.Headline)
+		s.Facts = r.lostObjects()
+		for _, k := range r.violatedObject() {
+			s.Headline = cmp.Or(checklist.Headlines[k.Explanation.Pattern], s.Headline)
+			s.Facts = append(s.Facts, r.facts(k.Key, *k.Explanation)...)
+		}
+	}
+
+	for _, f := range r.Observed.Findings {
+		if string(f.Rule) == c.Name {
+			s.Facts = append(s.Facts, Fact{Label: "seen at", Text: clock(f.At) + ": " + f.Text},
+				r.faultsBetween(f.At, f.At, f.At, "this was seen"), r.rolesAt(f.At))
+			break
+		}
+	}
+	return s
+}
+
+// shown returns the operations that show the violation, first the one with the wrong reply.
+func (r Run) shown(e linearizability.Explanation) []linearizability.Operation {
+	var ops []linearizability.Operation
+	for _, id := range e.Operations {
+		if op, ok := r.operation(id); ok {
+			ops = append(ops, op)
+		}
+	}
+	return ops
+}
+
+func (r Run) facts(key string, e linearizability.Explanation) []Fact {
+	ops := r.shown(e)
+	if len(ops) == 0 {
+		return nil
+	}
+
+	label := " contradicts"
+	if e.Pattern == linearizability.Unordered { // the other operations are only close in time
+		label = " nearby"
+	}
+
+	first := ops[0]
+	facts := []Fact{{Label: "① wrong reply", Text: sentenced(r.sentence(first)), Key: key}}
+	from := first.Call
+	to := max(first.Call, first.Return)
+	for i, op := range ops[1:] {
+		facts = append(facts, Fact{Label: circled(i+1) + label, Text: sentenced(r.sentence(op))})
+		from = min(from, op.Call)
+		to = max(to, op.Return)
+	}
+
+	if len(ops) > 1 && e.Pattern != linearizability.Unordered {
+		facts = append(facts, Fact{Label: "time between", Text: timeBetween(first, ops[1:])})
+	}
+	return append(facts, r.faultsBetween(from, to, first.Call, "① began"), r.rolesAt(first.Call))
+}
+
+// timeBetween describes the time from the end of the last successful operation in `others` to the start of `wrong`.
+func timeBetween(wrong linearizability.Operation, others []linearizability.Operation) string {
+	var last linearizability.Operation
+	for _, op := range others {
+		if op.Outcome == linearizability.OK && op.Return <= wrong.Call && op.Return > last.Return {
+			last = op
+		}
+	}
+	if last.ID == 0 {
+		return "No contradicting operation succeeded before the call with the wrong reply began."
+	}
+	return fmt.Sprintf("%s returned at %s, %s before %s began.",
+		upper(request(last)), clock(last.Return), Short(wrong.Call-last.Return), request(wrong))
+}
+
+// faultsBetween names the faults between two times. If there is none, it says how long the last one had ended before the event at `at`.
+func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
+	faults := r.faultsDuring(from, to)
+	if len(faults) == 0 {
+		text := "No fault was active."
+		var latest time.Duration
+		for _, f := range r.injected() {
+			if end := max(f.To, f.HealedAt); f.Done() && latest <= end && end < from {
+				latest = end
+				text = fmt.Sprintf("No fault was active; #%d %s had ended at %s, %s before %s.",
+					f.Number, flat.Name(f), clock(end), Short(at-end), event)
+			}
+		}
+		return Fact{Label: "fault", Text: text}
+	}
+
+	var words []string
+	if len(faults) > faultsShownMax {
+		words = append(words, humanize.Count(len(faults)-faultsShownMax, "earlier fault"))
+	}
+	for _, f := range last(faults, faultsShownMax) {
+		if f.IsPart() { // the table of faults has its evidence
+			words = append(words, fmt.Sprintf("%s from %s to %s, %s", flat.Name(f), clock(f.Began()), clock(flat.End(f)), f.Evidence.Outcome.Word()))
+			continue
+		}
+
+		where := strings.Join(f.Nodes, " ")
+		if f.Leader != "" && slices.Contains(f.Nodes, f.Leader) && !r.Observed.Inferred {
+			where += fmt.Sprintf(", the leader of term %d", f.Term)
+		}
+		times := clock(f.Began()) + " to " + clock(f.To)
+		if from > f.To {
+			times += ", completely healed at " + clock(f.HealedAt)
+		}
+		words = append(words, fmt.Sprintf("#%d %s (%s) from %s; %s: %s",
+			f.Number, flat.Name(f), where, times, f.Evidence.Outcome.Word(), f.Evidence.Says))
+	}
+	return Fact{Label: "fault", Text: sentenced(strings.Join(words, "; "))}
+}
+
+func (r Run) rolesAt(at time.Duration) Fact {
+	var words []string
+	for _, node := range r.nodes() {
+		if !r.sampled(node, at) || r.Observed.Inferred {
+			continue
+		}
+		role := "did not answer"
+		if s, ok := r.sampleAt(node, at); ok && s.Status != nil {
+			role = fmt.Sprintf("%s in term %d", s.Status.Role, s.Status.Term)
+		}
+		words = append(words, node+" "+role)
+	}
+	if len(words) == 0 {
+		return Fact{Label: "node roles", Text: "The system does not report node roles."}
+	}
+	return Fact{Label: "node roles", Text: strings.Join(words, ", ") + "."}
+}
+
+func circled(i int) string { return string(rune('①' + i)) }
+
+// sentenced returns s with a capital letter at the start and a full stop at the end.
+func sentenced(s string) string {
+	s = strings.TrimSpace(s)
+	if s == "" || strings.HasSuffix(s, ".") || strings.HasSuffix(s, ".)") {
+		return upper(s)
+	}
+	return upper(s) + "."
+}
+
+// upper changes the first letter to a capital letter, unless the first word is a node name such as n1.
+func upper(s string) string {
+	first, _, _ := strings.Cut(s, " ")
+	if s == "" || strings.ContainsAny(first, "0123456789") {
+		return s
+	}
+	return strings.ToUpper(s[:1]) + s[1:]
+}
+
+// Short prints a duration with at most three digits.
+func Short(d time.Duration) string {
+	switch {
+	case d >= 10*time.Minute:
+		return fmt.Sprintf("%.0f min", d.Minutes())
+	case d >= 10*time.Second:
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	case d >= time.Second:
+		return fmt.Sprintf("%.2f s", d.Seconds())
+	case d >= 100*time.Millisecond:
+		return fmt.Sprintf("%.0f ms", float64(d)/1e6)
+	case d >= time.Millisecond:
+		return fmt.Sprintf("%.1f ms", float64(d)/1e6)
+	}
+	return fmt.Sprintf("%d µs", d.Microseconds())
+}
+
+func clock(d time.Duration) string { return fmt.Sprintf("%.3f s", d.Seconds()) }
+
+// request describes a call, for example "put c3-4", "get", "cas c1-1 to c2-2" or "enqueue 7".
+func request(op linearizability.Operation) string {
+	kind := string(op.Kind)
+	if op.Origin != nil {
+		kind = op.Origin.Function
+	}
+	switch {
+	case op.Kind == linearizability.CAS && kind != "cas": // a mutex of Jepsen
+		return kind
+	case op.Kind == linearizability.CAS:
+		return "cas " + op.Expect + " to " + op.Value
+	case op.Value != "":
+		return cmp.Or(calls.Request(kind, op.Value), kind+" "+op.Value)
+	}
+	return kind
+}
+
+func reply(op linearizability.Operation) string {
+	switch {
+	case op.Outcome == linearizability.Failed:
+		return "failed"
+	case op.Outcome != linearizability.OK:
+		return "unknown"
+	case op.Got != nil:
+		return calls.Reply(string(op.Kind), *op.Got)
+	case op.Kind == linearizability.Get:
+		return "nothing"
+	case op.Kind == linearizability.CAS && op.Swapped:
+		return "swapped"
+	case op.Kind == linearizability.CAS:
+		return "refused"
+	}
+	return "ok"
+}
+
+// sentence describes an operation completely: the call, the client, the node, the times and the reply.
+func (r Run) sentence(op linearizability.Operation) string {
+	var b strings.Builder
+	b.WriteString(request(op))
+	if op.Key != "" {
+		b.WriteString(" on " + op.Key)
+	}
+	fmt.Fprintf(&b, " by client %d at %s, called at %s", op.Client, op.Node, clock(op.Call))
+	if op.Return > 0 {
+		fmt.Fprintf(&b, ", returned %q after %s", reply(op), Short(op.Return-op.Call))
+	} else {
+		b.WriteString(", never returned")
+	}
+
+	if op.Error != "" {
+		fmt.Fprintf(&b, " with the error %.200q", op.Error)
+	}
+	if op.Attempts > 1 {
+		fmt.Fprintf(&b, ", sent %d times with one idempotency key", op.Attempts)
+	}
+	if by := r.node(op.ServedBy); by != "" && by != op.Node {
+		fmt.Fprintf(&b, ", served by %s", by)
+	}
+	if op.Index != 0 {
+		fmt.Fprintf(&b, " (log index %s, term %d)", humanize.Thousands(op.Index), op.Term)
+	}
+	return b.String()
+}

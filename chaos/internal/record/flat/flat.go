@@ -1,0 +1,86 @@
+// Package flat lists the faults of a run as its reader sees them: one list, in which a chain is replaced by the faults that it has
+// injected. The counts of the console and of the page, and all charts, read this list.
+package flat
+
+import (
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/humanize"
+)
+
+// Faults is like fault.Injections, but keeps the order of the records, and the lines that the lab has skipped.
+func Faults(records []fault.Record) (all []fault.Record) {
+	for _, r := range records {
+		if r.Chain == nil && len(r.Parts) == 0 {
+			all = append(all, r)
+		} else {
+			all = append(all, fault.Injections(r)...)
+		}
+	}
+	return all
+}
+
+// Count returns how many faults have evidence, and how many there are.
+func Count(records []fault.Record) (verified, all int) {
+	faults := Faults(records)
+	for _, f := range faults {
+		if f.Evidence.Outcome == fault.Verified {
+			verified++
+		}
+	}
+	return verified, len(faults)
+}
+
+// End returns when the heal of a fault was complete. A killed node is down until then.
+func End(f fault.Record) time.Duration { return max(f.To, f.HealedAt) }
+
+// Name is like fault.Record.Name, but in the words of the reader. It calls the command of a plan by what it asks for, such as "remove n4".
+func Name(f fault.Record) string {
+	if f.Fault.Plan().HasStorm() {
+		return "random faults"
+	}
+
+	name := command(f.Place.Word)
+	if name == "" {
+		return humanize.Fault(f.Name())
+	}
+	return name + " " + strings.Join(f.Nodes, " ")
+}
+
+// command returns what a word of a plan asks for, or nothing if it does not change the members.
+func command(word chain.Word) string {
+	switch {
+	case chain.Removals.Has(word), word == chain.RemoveTwo:
+		return "remove"
+	case word == chain.Add, word == chain.Start, word == chain.Learner:
+		return string(word)
+	}
+	return ""
+}
+
+// Kind returns the first word of Name.
+func Kind(f fault.Record) string {
+	kind, _, _ := strings.Cut(Name(f), " ")
+	return kind
+}
+
+// PlannedKinds returns the kinds that the faults of a chain will have in the list.
+func PlannedKinds(f fault.Fault) (kinds []string) {
+	for _, part := range f.Planned() {
+		if part.Kind != fault.Leave && part.Kind != fault.Replace { // these stand for all commands
+			kinds = fault.Union(kinds, []string{humanize.Fault(string(part.Kind))})
+		}
+	}
+	for _, step := range f.Plan().Actions() {
+		switch {
+		case step.NamesType():
+			kinds = fault.Union(kinds, []string{humanize.Fault(string(step.Does))})
+		case command(step.Does) != "":
+			kinds = fault.Union(kinds, []string{command(step.Does)})
+		}
+	}
+	return kinds
+}

@@ -1,0 +1,113 @@
+package liveness
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record/promise"
+	"raftlab/internal/harness/control"
+)
+
+// Promise names a situation in which the plain Raft of the paper need not serve, although a majority is connected.
+type Promise string
+
+const (
+	PartialPartitions    Promise = promise.PartialPartitions
+	AsymmetricPartitions Promise = promise.AsymmetricPartitions
+	FastClocks           Promise = promise.FastClocks
+	BadDisks             Promise = promise.BadDisks
+	RemovedNodes         Promise = promise.RemovedNodes
+)
+
+// Promises lists all of them.
+var Promises = []Promise{PartialPartitions, AsymmetricPartitions, FastClocks, BadDisks, RemovedNodes}
+
+// The sections are those of Ongaro's thesis.
+var promiseTexts = map[Promise]struct{ situation, remedy string }{
+	PartialPartitions:    {"during a partial partition", "use PreVote and CheckQuorum (thesis §9.6, §6.2)"},
+	AsymmetricPartitions: {"during an asymmetric partition", "use PreVote and CheckQuorum (thesis §9.6, §6.2)"},
+	FastClocks:           {"beside a wrong clock", "use PreVote, and refuse votes while a leader is heard (thesis §9.6)"},
+	BadDisks:             {"beside a hung, full or failing disk", "let a node step down or exit if it cannot write"},
+	RemovedNodes:         {"beside a removed node that still ran", "refuse votes while a leader is heard (thesis §4.2.3)"},
+}
+
+// Situation is a phrase such as "during a partial partition".
+func (p Promise) Situation() string { return promiseTexts[p].situation }
+
+// Remedy says how a store can keep the promise.
+func (p Promise) Remedy() string { return promiseTexts[p].remedy }
+
+// Parse returns the promises in lists whose words are separated by commas or spaces. See promise.ExtrasNamed for the words.
+func Parse(lists ...string) (promises []Promise, err error) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(lists, " "), ",", " ")) {
+		err = promise.Check(word, "all", "none")
+		if err != nil {
+			return nil, err
+		}
+		promises = withNames(promises, promise.ExtrasNamed(word))
+	}
+	return promises, nil
+}
+
+// NamedBy returns the promises that a user asks for who names these faults. The steps of a chain name none.
+func NamedBy(faults ...fault.Fault) (promises []Promise) {
+	for _, f := range faults {
+		promises = withNames(promises, promise.ExtrasFor(f))
+	}
+	return promises
+}
+
+// Needed returns the promises without which a store need not serve while these faults are in force together.
+func Needed(faults []fault.Record) (promises []Promise) {
+	var lost fault.Effect
+	var members []string
+	for _, f := range faults {
+		lost = lost.And(f.Effect)
+		members = fault.Union(members, f.Members)
+		if f.Fault.Kind.Type().Impact.Cut == nil { // cuts count together
+			promises = withNames(promises, promise.ExtrasFor(f.Fault))
+		}
+
+		span, _ := SpanOf(f)
+		if len(span.Fast) > 0 {
+			promises = fault.Union(promises, []Promise{FastClocks})
+		}
+		if len(span.BadDisks) > 0 {
+			promises = fault.Union(promises, []Promise{BadDisks})
+		}
+		if len(span.Removed) > 0 {
+			promises = fault.Union(promises, []Promise{RemovedNodes})
+		}
+	}
+	return append(ofLinks(lost.Cut, fault.Except(members, lost.Down)), promises...)
+}
+
+func withNames(promises []Promise, names []string) []Promise {
+	for _, name := range names {
+		promises = fault.Union(promises, []Promise{Promise(name)})
+	}
+	return promises
+}
+
+// ofLinks returns nothing if the cuts divide the running nodes into groups that hear nothing of each other.
+func ofLinks(cut []control.Link, running []string) (promises []Promise) {
+	links := fault.Effect{Cut: cut}
+	for _, l := range cut {
+		bridges := func(node string) bool { return Connects(links, l.From, node) && Connects(links, node, l.To) }
+		switch {
+		case !slices.Contains(running, l.From) || !slices.Contains(running, l.To):
+		case !slices.Contains(cut, control.Link{From: l.To, To: l.From}):
+			promises = fault.Union(promises, []Promise{AsymmetricPartitions})
+		case slices.ContainsFunc(running, bridges):
+			promises = fault.Union(promises, []Promise{PartialPartitions})
+		}
+	}
+	return promises
+}
+
+// Connects reports whether two different nodes work, and hear each other.
+func Connects(lost fault.Effect, a, b string) bool {
+	pair := []string{a, b}
+	return !lost.Loses(a, pair) && !lost.Loses(b, pair)
+}

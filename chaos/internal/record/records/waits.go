@@ -1,0 +1,49 @@
+package records
+
+import (
+	"os"
+	"path/filepath"
+
+	"raftlab/harness"
+	"raftlab/internal/text/stacks"
+)
+
+// waitsFile has what a node has printed about its goroutines or threads, when a repetition of the run was stopped during its stall.
+const waitsFile = "waits"
+
+// Log returns the log of a node, as far as it is readable.
+func Log(run, node string) string {
+	log, _ := harness.ReadFile(run, filepath.Join("nodes", node, "log")) // the check of the logs reports an error
+	return string(log)
+}
+
+// Waits returns the files that WriteWaits has stored, by node.
+func Waits(run string) map[string]string {
+	all := map[string]string{}
+	for _, node := range nodesOf(run) {
+		text, err := harness.ReadFile(run, filepath.Join("nodes", node, waitsFile))
+		if err == nil {
+			all[node] = string(text)
+		}
+	}
+	return all
+}
+
+// WriteWaits stores in a run what the nodes have printed at the end of its stopped repetition.
+func WriteWaits(run, stopped string) error {
+	for _, node := range nodesOf(stopped) {
+		err := harness.ReplaceFile(filepath.Join(run, "nodes", node), waitsFile, []byte(stacks.AtQuit(Log(stopped, node))))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func nodesOf(run string) (nodes []string) {
+	entries, _ := os.ReadDir(filepath.Join(run, "nodes")) // a run that has not started has none
+	for _, entry := range entries {
+		nodes = append(nodes, entry.Name())
+	}
+	return nodes
+}

@@ -1,0 +1,203 @@
+// Package diagnosis explains the failed run of a cluster in the words of Raft. It reads no file and no clock, and changes no verdict.
+//
+//	for _, v := range diagnosis.Separate(ctx, run, report) {
+//		d := diagnosis.Explain(run, v)
+//	}
+//
+// Separate tells the violations of one history apart, so that a stale read hides no lost write. Explain returns a title, a story, the log
+// lines that matter, and the likely causes. The story follows the victim: it begins at the first moment at which the record shows
+// something wrong, and tells what that node did and suffered. The title and the story say only what the record shows. The causes come from one table,
+// which knows the usual bugs of Raft, and nothing about any store. Each rests on an observation of the store, because a wrong cause
+// is worse than none.
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/records"
+	"raftlab/chaos/internal/record/traffic"
+	"raftlab/chaos/internal/story/sequence"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/linearizability"
+)
+
+type operation = linearizability.Operation
+
+// Run is what a run has recorded. All times are on the clock of its history.
+type Run struct {
+	System     string
+	Operations []operation // ServedBy counts only if it is the name of a node
+	Samples    map[string][]monitoring.Sample
+	Faults     []fault.Record
+	Commands   []operator.Command
+	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
+	Exceptions []Exception
+	Traffic    traffic.Record
+	Exits      []exits.Judged       // of all processes of the nodes
+	Findings   []monitoring.Finding // the breaches of Raft's rules, by time
+	Roster     roster.Record
+	// Output has the logs as they were written, and Waits what each node has printed when a repetition was stopped during the stall.
+	Output, Waits map[string]string
+	// Inferred has the samples of a store without a status. They tell which nodes ran and which seemed to lead, and prove nothing.
+	Inferred map[string][]monitoring.Sample
+}
+
+// Symptom is a kind of violation. Those of a history appear in users' known.yml, so their names must not change.
+type Symptom string
+
+// The symptoms of a history. Separate also returns the patterns of values that no successful write explains.
+const (
+	StaleRead     Symptom = Symptom(linearizability.StaleRead) // the class of the next four
+	DeposedRead   Symptom = "stale-read-at-deposed-leader"
+	NewLeaderRead Symptom = "stale-read-at-new-leader"
+	LeaderRead    Symptom = "stale-read-at-leader"
+	FollowerRead  Symptom = "stale-read-at-follower"
+	DeposedWrite  Symptom = "lost-write-at-deposed-leader"
+	LostWrite     Symptom = Symptom(linearizability.LostWrite)
+	RefusedWrite  Symptom = Symptom(linearizability.PhantomFailure)
+	MissedWrite   Symptom = "missed-write"       // the record does not show whether the read was stale or the write is lost
+	Conflict      Symptom = "conflicting-writes" // no stale read explains it, but the record shows no single lost write
+	Unordered     Symptom = Symptom(linearizability.Unordered)
+)
+
+// The symptoms of other checks.
+const (
+	TwoLeaders Symptom = "two-leaders"
+	TwoVotes   Symptom = "two-votes"
+	Diverged   Symptom = "diverged-replicas"
+	LostEntry  Symptom = "lost-entry"
+	NoMajority Symptom = "commit-without-majority"
+	CommitFell Symptom = "commit-fell"
+	TermFell   Symptom = "term-fell"
+	Crashed    Symptom = "crashed"
+	Stalled    Symptom = "stalled"
+)
+
+// Class returns what the history proves. The rest of a symptom rests on sampled roles, which differ between the runs of one bug.
+func (s Symptom) Class() Symptom {
+	switch s {
+	case DeposedRead, NewLeaderRead, LeaderRead, FollowerRead:
+		return StaleRead
+	case DeposedWrite:
+		return LostWrite
+	}
+	return s
+}
+
+// Independent reports whether the symptom has a bug of its own, whatever else its run shows.
+func (s Symptom) Independent() bool { return s.Class() == StaleRead || s == DeposedWrite }
+
+// Loses reports whether a write is gone for good.
+func (s Symptom) Loses() bool { return s == LostWrite || s == DeposedWrite }
+
+// Vague reports whether the symptom says too little to tell bugs apart.
+func (s Symptom) Vague() bool { return s == MissedWrite || s == Unordered || s == Conflict }
+
+// Explains reports whether the bug behind a precise symptom of a history can cause a vague one too.
+func (s Symptom) Explains(vague Symptom) bool {
+	return s != "" && !s.Vague() && vague.Vague() && (vague != Conflict || s.Loses())
+}
+
+// Violation is one thing that went wrong.
+type Violation struct {
+	Symptom Symptom       // may be empty
+	At      time.Duration // from when on the record proves it; zero if unknown
+	Key     string
+	linearizability.Explanation
+	Exit  *Exit           // of the node, if the violation is that it ended by itself
+	Stall *liveness.Stall // nil unless the rule of progress has found the violation
+
+	Function string // tells a crash apart from others with the same message; may be empty
+	Reason   string // of the failed check; it ends a story whose events do not show the violation
+}
+
+// Diagnosis explains a violation.
+type Diagnosis struct {
+	Title  string           `json:"title,omitempty"` // empty if the record shows no more than the check says
+	Window control.Interval `json:"window"`          // the time of the story
+	Story  []Line           `json:"story,omitempty"`
+	Places []string         `json:"places,omitempty"` // the first lines of the story that say where the victim has crashed or waits
+	Log    []Line           `json:"log,omitempty"`    // the most telling line first
+	Causes []Cause          `json:"causes,omitempty"` // the likeliest first
+	Hints  []string         `json:"hints,omitempty"`
+
+	Diagram *sequence.Cluster `json:"diagram,omitempty"` // only in virtual time
+}
+
+// StoryLines returns the story as text.
+func (d Diagnosis) StoryLines() []string { return texts(d.Story) }
+
+// LogLines returns the log lines as text, in the order of their times.
+func (d Diagnosis) LogLines() []string {
+	return texts(slices.SortedStableFunc(slices.Values(d.Log), func(a, b Line) int { return cmp.Compare(a.At, b.At) }))
+}
+
+func texts(lines []Line) (all []string) {
+	for _, line := range lines {
+		all = append(all, line.String())
+	}
+	return all
+}
+
+// Line is a line of a story or of a log.
+type Line struct {
+	At   time.Duration `json:"at_ns,omitempty"` // zero if unknown
+	Text string        `json:"text"`
+}
+
+func (l Line) String() string {
+	if l.At == 0 {
+		return l.Text
+	}
+	return fmt.Sprintf("%.3f s  %s", l.At.Seconds(), l.Text)
+}
+
+// Explain returns the diagnosis of a violation.
+func Explain(run Run, v Violation) Diagnosis {
+	c := newIncident(newTimeline(run), v)
+	origin := c.origin()
+	if origin != c {
+		text := fmt.Sprintf("replicas already differ, at index %d", origin.states[1].Status.Applied)
+		c.proofs = append(c.proofs, Line{At: origin.At, Text: text})
+		c.suspects = origin.nodes
+	}
+
+	d := Diagnosis{Title: c.title, Window: c.window, Log: c.logLines(), Diagram: c.diagram()}
+	if run.usesRaft() {
+		causes, sightings := origin.likelyCauses()
+		if len(causes) == 0 {
+			causes = c.stallCauses()
+		}
+		c.proofs = append(c.proofs, sightings...)
+		d.Causes = causes
+		d.Hints = c.hints(len(causes) > 0)
+	}
+	if v.Exit != nil && v.Exit.mayBeDeliberate() && len(d.Causes) == 0 {
+		d.Hints = append(d.Hints, "If the node exits on purpose, declare its last line with --exits or the field exits of x-raftlab. "+
+			"A crash loop still fails.")
+	}
+	if v.Symptom == Crashed && v.Exit == nil {
+		d.Hints = append(d.Hints, "If the line reports no bug, declare it with --harmless or the field harmless of x-raftlab.")
+	}
+	if len(c.reports) == 0 && len(d.Hints) == 0 {
+		d.Hints = append(d.Hints, "The client has no function status, so the story lacks the roles, terms and indexes of the nodes.")
+	}
+
+	c.beginAtFirstWrong()
+	d.Story = c.story()
+	code := c.codeLines(c.victims())
+	for _, line := range code[:min(len(code), placesMax)] {
+		d.Places = append(d.Places, humanize.Printable(line))
+	}
+	return d
+}

@@ -1,0 +1,88 @@
+package diagnosis
+
+import (
+	"time"
+
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/story/sequence"
+	"raftlab/internal/harness/control"
+)
+
+// campaignMax is the time before the first sight of a leader in which it has probably asked for its votes.
+const campaignMax = 300 * time.Millisecond
+
+// diagram draws the messages in the time of the story. It returns nil without a story or without messages.
+func (c *incident) diagram() *sequence.Cluster {
+	if len(c.proofs) == 0 || len(c.Traffic.Messages) == 0 {
+		return nil
+	}
+
+	scene := sequence.Scene{Traffic: c.Traffic, Samples: c.Samples, Elections: c.elections}
+	scene.Interval = control.Interval{From: c.prelude(), To: c.window.To}
+	note := func(kind sequence.Kind, at time.Duration, text string, nodes ...string) {
+		scene.Notes = append(scene.Notes, sequence.Note{Kind: kind, At: at, Text: text, Nodes: nodes})
+	}
+
+	for _, e := range c.events {
+		note(sequence.Fault, e.toldAt(), e.text, e.nodes...)
+		if e.From < scene.From && scene.From < e.To {
+			note(sequence.Fault, scene.From, "since "+Line{At: e.toldAt(), Text: e.text}.String(), e.nodes...)
+		}
+		if e.heal != "" {
+			note(sequence.Fault, e.To, e.heal, e.nodes...)
+		}
+	}
+	for _, round := range c.rounds() {
+		for i, r := range round.Reigns {
+			if !hasLeader(r) {
+				note(sequence.Fault, max(r.From, r.Elected), c.reignText(r, false))
+			}
+
+			isLast := i == len(round.Reigns)-1 // the chain then connects all nodes
+			if hasLeader(r) && r.Item.CutsOffLeader() && !isLast {
+				note(sequence.Fault, r.To, r.Leader+" is cut off from the majority", r.Leader)
+			}
+		}
+	}
+	for _, op := range c.Run.Operations {
+		if wrote(op) {
+			note(sequence.Acknowledged, op.Return, "", c.server(op))
+		}
+	}
+	for _, line := range c.proofs {
+		note(sequence.Proof, line.At, line.Text, c.places[line])
+	}
+	return scene.Diagram()
+}
+
+// rounds returns those of all chains.
+func (t *timeline) rounds() (all []chain.Round) {
+	for _, f := range t.Faults {
+		if f.Chain != nil {
+			all = append(all, f.Chain.Rounds...)
+		}
+	}
+	return all
+}
+
+// prelude returns when the situation at the start of the story arose: with the round of a chain, or with a recent election and its fault.
+func (c *incident) prelude() time.Duration {
+	from := c.window.From
+	for _, round := range c.rounds() {
+		if n := len(round.Reigns); n > 0 && round.From <= from && from <= round.Reigns[n-1].To+sampleLag {
+			return round.From
+		}
+	}
+
+	elected := c.leaderAt(from + sampleLag).At
+	if elected == 0 || from-elected > lookBack {
+		return from
+	}
+	from = min(from, elected-campaignMax)
+	for _, e := range c.events {
+		if e.clues != 0 && e.overlaps(elected, elected) && elected-e.From <= lookBack {
+			from = min(from, e.From)
+		}
+	}
+	return max(0, from)
+}

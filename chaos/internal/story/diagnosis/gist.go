@@ -1,0 +1,71 @@
+package diagnosis
+
+import (
+	"regexp"
+	"strings"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/text/mask"
+)
+
+// A long message keeps both ends, because the reason of a wrapped error and the condition of an assertion come last.
+const (
+	gistHead = 40
+	gistTail = 80
+)
+
+var (
+	// stamp matches a word with which loggers begin their lines.
+	stamp = regexp.MustCompile(`^\W*(` + strings.Join([]string{
+		`[\d\WTZ]*`, // a date, a time, a process id, or a separator
+		`Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec|Mon|Tue|Wed|Thu|Fri|Sat|Sun|UTC|AM|PM`,
+		`[IWEF]\d{4,8}`,   // glog
+		`\d+:[MSCX]`,      // Redis
+		`[\w.-]+\[\d+\]:`, // syslog
+		`(?i:pid|tid)\W*\d*`,
+		`INFO|WARN|WARNING|ERROR|FATAL|CRITICAL`,
+	}, "|") + `)\W*$`)
+
+	// stampField matches the same anywhere in a line.
+	stampField = regexp.MustCompile(`\b(time|ts|timestamp|pid|tid)=("[^"]*"|\S+)|^==\d+==|\(\d+\) (panicked)|` +
+		`\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:\d\d:\d\d[\d.,:+Z-]*\]?`)
+
+	smallNumber = regexp.MustCompile(`^\d{1,3} [a-z]+ `)
+)
+
+// gist returns a line of a log for a title.
+func gist(line string) string {
+	text := []rune(withoutStamps(line))
+	if len(text) <= gistHead+gistTail {
+		return string(text)
+	}
+	return string(text[:gistHead]) + "…" + string(text[len(text)-gistTail:])
+}
+
+// withoutStamps returns the message of a line, without the times and process ids, which differ in each run.
+func withoutStamps(line string) string {
+	line = messageOf(strings.ToValidUTF8(mask.Plain(line), "\uFFFD"))
+	words := strings.Fields(stampField.ReplaceAllString(line, "$3"))
+	for len(words) > 1 && stamp.MatchString(words[0]) {
+		if smallNumber.MatchString(strings.Join(words, " ")) { // as in "3 entries are missing"
+			break
+		}
+		words = words[1:]
+	}
+	return humanize.Printable(strings.Join(words, " "))
+}
+
+// reasonWordsMax leaves room for the end of a wrapped error.
+const reasonWordsMax = 24
+
+// wordsOf returns the words of a node's line that are the same on each node, in each run, and after an edit of the program.
+func wordsOf(node, line string) string {
+	return firstWords(withoutName(node, withoutStamps(line)), reasonWordsMax)
+}
+
+func withoutName(node, line string) string {
+	if !strings.Contains(line, node) {
+		return line
+	}
+	return regexp.MustCompile(`\b`+regexp.QuoteMeta(node)+`\b`).ReplaceAllString(line, "")
+}

@@ -1,0 +1,310 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/harness"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/linearizability"
+)
+
+const (
+	lookBack      = 5 * time.Second // the length of a story whose beginning the record does not show
+	endlessMin    = 100             // so many exceptions of one kind belong into the title of a stall
+	operationsMax = 3
+	valueMax      = 16
+)
+
+// incident is a violation with what the record shows around it.
+type incident struct {
+	*timeline
+	Violation
+
+	title  string
+	window control.Interval
+	nodes  []string // that the violation names
+	proofs []Line   // the lines of the story that show the violation
+
+	suspects []string // the nodes at which something was wrong earlier
+
+	places map[Line]string // the node of a proof
+
+	missed *miss                 // nil unless a reply has missed a write
+	states *[2]monitoring.Sample // nil unless replicas differ; the earlier sample comes first
+}
+
+func newIncident(t *timeline, v Violation) *incident {
+	c := &incident{timeline: t, Violation: v, places: map[Line]string{}}
+	m, isMiss := t.missOf(v)
+	refused, isRefusal := t.refusalOf(v)
+
+	switch {
+	case isMiss:
+		c.describeMiss(m)
+	case isRefusal:
+		c.describeRefusal(refused)
+	case v.Symptom == TwoLeaders:
+		c.describeRivals()
+	case v.Symptom == Diverged:
+		c.describeStates()
+	case v.Exit != nil:
+		c.describeExit()
+	case v.Symptom == Stalled:
+		c.describeStall()
+	}
+
+	if _, report, isLogged := strings.Cut(v.Sentence, ": "); isLogged && v.Symptom == Crashed && v.Exit == nil {
+		c.title = "A node reported a bug in its log: " + gist(report)
+	}
+	if len(c.proofs) == 0 {
+		c.describeOther()
+	}
+	if slices.Contains(election, v.Symptom) {
+		c.includeFirstLeader()
+	}
+	return c
+}
+
+// describeOther tells a violation by its operations, or else by its sentence. Without a time, any fault of the run may have led to it.
+func (c *incident) describeOther() {
+	if c.At == 0 {
+		c.window.To = c.lastHeal()
+		return
+	}
+
+	for _, id := range c.Violation.Operations[:min(len(c.Violation.Operations), operationsMax)] {
+		op := c.byID[id]
+		if succeeded(op) && op.Index > 0 {
+			c.proveOperation(op, fmt.Sprintf(", at index %d", op.Index))
+		}
+	}
+	c.prove(c.At, "", "%s", humanize.Shorten(c.Sentence, fault.QuotedMax))
+	c.beginWithRound(c.At, c.At-lookBack)
+}
+
+func (t *timeline) lastHeal() (at time.Duration) {
+	for _, f := range t.Faults {
+		at = max(at, f.From, f.To, f.HealedAt)
+	}
+	return at
+}
+
+// includeFirstLeader begins the story earlier if the majority of its first leader is in doubt: its term had another leader, or it has changed
+// the members.
+func (c *incident) includeFirstLeader() {
+	leader := c.leaderAt(c.window.From)
+	if leader.Term == 0 {
+		return
+	}
+
+	if first := c.leaderOf(leader.Term); first != leader {
+		c.beginAt(first.At)
+	}
+	for _, e := range c.events {
+		if e.clues.has(changedMembers) && e.From >= leader.At {
+			c.beginAt(e.From)
+		}
+	}
+}
+
+// prove adds a line that the story must have.
+func (c *incident) prove(at time.Duration, node, format string, args ...any) {
+	if len(c.proofs) == 0 {
+		c.window.From = at
+	}
+	c.beginAt(at)
+	c.window.To = max(c.window.To, at)
+
+	line := Line{At: at, Text: fmt.Sprintf(format, args...)}
+	c.proofs = append(c.proofs, line)
+	c.places[line] = node
+	if node != "" {
+		c.nodes = append(c.nodes, node)
+	}
+}
+
+func (c *incident) beginAt(at time.Duration) { c.window.From = max(0, min(c.window.From, at)) }
+
+func (c *incident) describeMiss(m miss) {
+	c.missed = &m
+	c.title = c.titleOfMiss(m)
+
+	c.proveOperation(m.write, "")
+	if m.proof.ID != m.write.ID {
+		c.proveOperation(m.proof, "")
+	}
+	c.proveOperation(m.wrong, ": wrong")
+
+	if back, cameBack := c.comeback(m); cameBack && c.Symptom.Independent() {
+		c.proveOperation(back, "")
+	}
+	if c.Symptom == DeposedRead || c.Symptom == DeposedWrite {
+		c.beginAt(c.leaderAt(c.At).At - 1) // while the deposed leader was the latest
+		c.includeFirstLeader()
+	}
+}
+
+func (c *incident) titleOfMiss(m miss) string {
+	switch c.Symptom {
+	case DeposedRead:
+		return "A deposed leader answered a read with stale data"
+	case DeposedWrite:
+		return "A deposed leader acknowledged a write that never took effect"
+	case LeaderRead:
+		return "The leader acknowledged a write before its own reads showed it"
+	case FollowerRead:
+		return "A read at a follower returned stale data"
+	case NewLeaderRead:
+		if c.after(m.wrong).Role == leaderRole {
+			return "A new leader answered a read with stale data"
+		}
+		return "A read returned stale data right after an election"
+	case LostWrite:
+		if wrote(m.write) {
+			return "An acknowledged write was lost"
+		}
+		return "A write that a client had already read was lost"
+	}
+
+	laterLeader := c.after(m.wrong).Role == leaderRole && c.after(m.wrong).Term > c.before(m.proof).Term
+	if c.Symptom == MissedWrite && laterLeader && wrote(m.write) && !c.refusalExplains(m) {
+		return "A later leader missed an acknowledged write"
+	}
+	return ""
+}
+
+// proveOperation gives the call a line of its own if it has no reply, or if the term of its server changed before the reply.
+func (c *incident) proveOperation(op operation, remark string) {
+	node := c.server(op)
+	before, after := c.before(op), c.after(op)
+	_, sampled := c.lastReport(node, end(op))
+
+	switch {
+	case !succeeded(op):
+		c.prove(op.Call, node, "%s gets %s, whose outcome is unknown", withRole(node, before), request(op))
+	case before.Term == after.Term && before.Role == after.Role || c.calledLeader(op) && isRead(op):
+		c.prove(op.Return, node, "%s %s%s", withRole(node, before), answer(op), remark)
+	case sampled > op.Call+sampleLag || c.calledLeader(op):
+		c.prove(op.Call, node, "%s gets %s", withRole(node, before), request(op))
+		fallthrough
+	default: // the samples do not show the role at the reply
+		c.prove(op.Return, node, "%s %s%s", node, answer(op), remark)
+	}
+	c.beginAt(op.Call)
+}
+
+func withRole(node string, status harness.Status) string {
+	switch {
+	case status.Role == "":
+		return node
+	case status.Term == 0:
+		return fmt.Sprintf("%s (%s)", node, status.Role)
+	}
+	return fmt.Sprintf("%s (%s, term %d)", node, status.Role, status.Term)
+}
+
+func request(op operation) string {
+	value := humanize.Shorten(op.Value, valueMax)
+	switch op.Kind {
+	case linearizability.Put:
+		return fmt.Sprintf("put %s = %s", op.Key, value)
+	case linearizability.CAS:
+		return fmt.Sprintf("cas %s from %s to %s", op.Key, humanize.Shorten(op.Expect, valueMax), value)
+	}
+	return fmt.Sprintf("%s %s", op.Kind, op.Key)
+}
+
+func answer(op operation) string {
+	switch {
+	case isRead(op) && op.Got == nil:
+		return "answers " + request(op) + " with nothing"
+	case isRead(op):
+		return "answers " + request(op) + " with " + humanize.Shorten(*op.Got, valueMax)
+	case op.Kind == linearizability.CAS && !op.Swapped:
+		return "refuses " + request(op)
+	}
+	return "acknowledges " + request(op)
+}
+
+func (c *incident) describeRivals() {
+	first, second, found := c.rivals(c.At)
+	if !found {
+		return
+	}
+
+	c.title = fmt.Sprintf("Two leaders in term %d", first.Term)
+	c.prove(second.At, second.Node, "%s leads in term %d too", second.Node, second.Term)
+	c.nodes = append(c.nodes, first.Node)
+	c.beginAt(first.At - time.Second) // with its election
+}
+
+// divergence returns the first two samples with one applied index and different hashes, or nil.
+func (t *timeline) divergence() *[2]monitoring.Sample {
+	firsts := map[uint64]monitoring.Sample{}
+	for _, s := range t.reports {
+		first, known := firsts[s.Status.Applied]
+		switch {
+		case s.Status.Hash == "" || s.Status.Applied == 0:
+		case !known:
+			firsts[s.Status.Applied] = s
+		case first.Status.Hash != s.Status.Hash:
+			return &[2]monitoring.Sample{first, s}
+		}
+	}
+	return nil
+}
+
+// origin returns the first damage of the run. Once replicas differ, later leaders lose writes without any further bug.
+func (c *incident) origin() *incident {
+	states := c.divergence()
+	if c.missed == nil || !slices.Contains(damage, c.Symptom) || states == nil || states[1].At > c.At {
+		return c
+	}
+	return newIncident(c.timeline, Violation{Symptom: Diverged, At: states[1].At})
+}
+
+func (c *incident) describeStates() {
+	c.states = c.divergence()
+	if c.states == nil {
+		return
+	}
+
+	if c.states[0].Node == c.states[1].Node {
+		c.title = "A replica has other data than before at one position"
+	}
+	for _, s := range c.states {
+		c.prove(s.At, s.Node, "%s has the hash %.16s at index %d", withRole(s.Node, *s.Status), s.Status.Hash, s.Status.Applied)
+	}
+
+	agreed := c.lastAgreement()
+	c.beginAt(agreed.At)
+	if agreed.Status != nil {
+		c.prove(agreed.At, "", "the last index with equal hashes is %d", agreed.Status.Applied)
+	}
+}
+
+// lastAgreement returns the first sample with the last state that both replicas have had, or zero. A restarted node passes through its
+// states again, so only the first report of each counts.
+func (c *incident) lastAgreement() (agreed monitoring.Sample) {
+	firsts := map[uint64]monitoring.Sample{}
+	for _, s := range c.reports {
+		if s.At >= c.states[1].At || s.Status.Applied >= c.states[1].Status.Applied || !slices.Contains(c.nodes, s.Node) {
+			continue
+		}
+
+		first, known := firsts[s.Status.Applied]
+		isPair := first.Node != s.Node || c.nodes[0] == c.nodes[1]
+		if !known {
+			firsts[s.Status.Applied] = s
+		} else if isPair && first.At > agreed.At {
+			agreed = first
+		}
+	}
+	return agreed
+}

@@ -1,0 +1,231 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/panics"
+	"raftlab/chaos/internal/observe/pending"
+	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/records"
+	"raftlab/harness"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
+)
+
+// stallTitles have no node and no time, so that they are the same in each run.
+var stallTitles = map[liveness.Symptom]string{
+	liveness.NoLeader:         "A connected majority had no leader",
+	liveness.EndlessElections: "A connected majority held endless elections",
+	liveness.NoCommit:         "A leader with a majority committed no write",
+	liveness.NoRead:           "The cluster took writes, but answered no read",
+	liveness.UnservedClient:   "No node served a client",
+	liveness.RefusedCommand:   "A command never succeeded",
+	liveness.StuckFollower:    "A connected follower was stuck",
+}
+
+const (
+	// repeatedMin is how often a node must log a line during a stall, for the story to quote it.
+	repeatedMin = 3
+	// stallEdge is the time at each end of a stall in which a status may still, or already, show a cluster that works.
+	stallEdge = time.Second
+)
+
+// describeStall tells when a stall began, what the nodes kept logging, and the last status of each.
+func (c *incident) describeStall() {
+	if s := c.Stall; s != nil {
+		c.title = stallTitles[s.Symptom]
+		if s.Symptom == liveness.NoCommit && len(c.reports) == 0 {
+			c.title = "A connected majority acknowledged no write"
+		}
+		if s.Refused {
+			c.title = "A leader with a majority refused writes"
+		}
+		if name, _, _ := strings.Cut(s.Command, " "); name != "" {
+			c.title = fmt.Sprintf("The command %s never succeeded", name)
+		}
+
+		c.prove(s.From, s.Follower, "from now on: %s for %v", s.Symptom.Words(), humanize.Duration(s.To-s.From))
+		c.beginWithRound(c.stalledUntil(), s.From-lookBack/2)
+		if line, count := c.mostRepeated(); count >= repeatedMin {
+			c.prove(max(line.At, s.From), line.node, "%s logs %s times: %s", line.node, humanize.Thousands(count), gist(line.Text))
+		}
+		c.proveError()
+		if s.Symptom == liveness.NoCommit {
+			c.proveRefusal()
+		}
+		c.proveLastStatuses()
+	}
+
+	if e, stuck := c.stuckAt(); stuck {
+		c.prove(c.window.To, e.Node, "%s logs %s", e.Node, gist(e.Line))
+	}
+}
+
+// proveError tells the first error around the stall, unless the story has it as the most repeated line.
+func (c *incident) proveError() {
+	if c.Stall.Error == "" {
+		return
+	}
+	if repeated, _ := c.mostRepeated(); wordsOf(repeated.node, repeated.Text) == c.Stall.Error {
+		return
+	}
+
+	var last rareLine
+	for _, node := range slices.Sorted(maps.Keys(c.Logs)) {
+		for _, line := range c.Logs[node] {
+			if last.At < line.At && line.At <= c.Stall.To && c.isStalled(node) && errorIn(node, line) == c.Stall.Error {
+				last = rareLine{Line: Line(line), node: node}
+			}
+		}
+	}
+	if last.At > 0 {
+		c.prove(last.At, last.node, "%s logs: %s", last.node, gist(last.Text))
+	}
+}
+
+// proveRefusal tells how the leader has answered most writes.
+func (c *incident) proveRefusal() {
+	var commonest string
+	byError := map[string][]operation{}
+	for _, op := range c.Run.Operations {
+		during := c.Stall.From <= op.Call && op.Call < c.stalledUntil()
+		atLeader := c.isStalled(c.server(op)) && c.before(op).Role == leaderRole
+		words := shape(op.Error)
+		if !during || !atLeader || !liveness.IsWrite(&op) || words == "" {
+			continue
+		}
+
+		byError[words] = append(byError[words], op)
+		if len(byError[words]) > len(byError[commonest]) {
+			commonest = words
+		}
+	}
+
+	if writes := byError[commonest]; len(writes) > 0 {
+		node := c.server(writes[0])
+		c.prove(writes[0].Call, node, "the error of %s at the leader: %s", humanize.Count(len(writes), "write"), gist(writes[0].Error))
+	}
+}
+
+// stuckAt returns an exception that may have stalled the cluster.
+func (c *incident) stuckAt() (Exception, bool) {
+	for _, e := range c.Exceptions {
+		if e.MayStall() && !c.followsStall(e) {
+			return e, true
+		}
+	}
+	return Exception{}, false
+}
+
+// followsStall reports whether a node has logged an exception only after the stall.
+func (c *incident) followsStall(e Exception) bool {
+	first := slices.IndexFunc(c.Logs[e.Node], func(line records.LogLine) bool { return quote(line.Text) == e.Line })
+	return c.Stall != nil && first >= 0 && c.Logs[e.Node][first].At > c.stalledUntil()
+}
+
+// stalledUntil returns the last time at which a status surely belongs to the stall.
+func (c *incident) stalledUntil() time.Duration {
+	return max(c.Stall.To-stallEdge, (c.Stall.From+c.Stall.To)/2)
+}
+
+// lastStatus returns a status without a role if the node did not answer at the end of the stall.
+func (c *incident) lastStatus(node string) harness.Status {
+	status, at := c.lastReport(node, c.stalledUntil())
+	if at < c.stalledUntil()-pending.UnseenMax {
+		return harness.Status{}
+	}
+	return status
+}
+
+// proveLastStatuses gives nodes with the same status one line, so that the story of a large cluster keeps its faults.
+func (c *incident) proveLastStatuses() {
+	var texts []string
+	nodes := map[string][]string{}
+	for _, node := range slices.Sorted(maps.Keys(c.Samples)) {
+		text := statusText(c.lastStatus(node))
+		switch {
+		case c.Roster.Known(c.stalledUntil()).Last(node).Standing != roster.Voter:
+			text += "; no voter"
+		case !c.isStalled(node):
+			text += "; outside of the majority"
+		case c.Stall.Symptom == liveness.NoLeader || c.Stall.Symptom == liveness.EndlessElections:
+			text += c.campaignsOf(node)
+		}
+		if nodes[text] == nil {
+			texts = append(texts, text)
+		}
+		nodes[text] = append(nodes[text], node)
+	}
+
+	for _, text := range texts {
+		c.prove(c.stalledUntil(), nodes[text][0], "%s: %s", strings.Join(nodes[text], ", "), text)
+	}
+}
+
+// campaignsOf returns the end of a node's last status in a stall without a leader, or nothing.
+func (c *incident) campaignsOf(node string) string {
+	during := sets.Filter(c.reports, func(s monitoring.Sample) bool {
+		return s.Node == node && c.Stall.From <= s.At && s.At <= c.stalledUntil()
+	})
+	if len(during) == 0 {
+		return ""
+	}
+
+	text := fmt.Sprintf("; began the stall in term %d", during[0].Status.Term)
+	if !slices.ContainsFunc(during, func(s monitoring.Sample) bool { return s.Status.Role != "follower" }) {
+		text += ", and was a follower in each status"
+	}
+	return text
+}
+
+func (c *incident) isStalled(node string) bool {
+	return slices.Contains(c.Stall.Connected, node) || node == c.Stall.Follower
+}
+
+func statusText(s harness.Status) string {
+	if s.Role == "" {
+		return noStatus
+	}
+
+	indexes := changesOf(s, s, lastIndex, commitIndex, appliedIndex, snapshotIndex)
+	return strings.TrimSuffix(fmt.Sprintf("%s in term %d, %s", s.Role, s.Term, indexes), ", ")
+}
+
+// mostRepeated returns the first line of the shape that a connected node has logged most often during the stall. Errors of the network come
+// last, because a correct node logs them about each node that is down.
+func (c *incident) mostRepeated() (most rareLine, count int) {
+	var firsts []rareLine
+	counts := map[[2]string]int{}
+	countOf := func(l rareLine) int { return counts[[2]string{l.node, l.shape}] }
+
+	for _, node := range slices.Sorted(maps.Keys(c.Logs)) {
+		for _, line := range c.Logs[node] {
+			outside := line.At != 0 && (line.At < c.Stall.From || line.At > c.stalledUntil())
+			if outside || line.Text == "" || !c.isStalled(node) {
+				continue
+			}
+
+			l := rareLine{Line(line), node, shape(line.Text)}
+			if countOf(l) == 0 {
+				firsts = append(firsts, l)
+			}
+			counts[[2]string{node, l.shape}]++
+		}
+	}
+
+	firsts = slices.DeleteFunc(firsts, func(l rareLine) bool { return countOf(l) < repeatedMin })
+	if len(firsts) == 0 {
+		return most, 0
+	}
+	most = slices.MinFunc(firsts, func(a, b rareLine) int {
+		return cmp.Or(falseFirst(panics.OfNetwork(a.Text), panics.OfNetwork(b.Text)), countOf(b)-countOf(a))
+	})
+	return most, countOf(most)
+}

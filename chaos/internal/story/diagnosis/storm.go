@@ -1,0 +1,124 @@
+package diagnosis
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/fault/operator"
+	"raftlab/harness"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
+
+// This file tells faults and commands that overlap: each has one line, with its end or its answer.
+
+const (
+	commandsToldMax = 6 // of those that the store has not refused
+	// sendingMax is the longest time between the note of a command and its start.
+	sendingMax = 100 * time.Millisecond
+)
+
+func hasStorm(r chain.Round) bool { return len(r.Storms) > 0 }
+
+// isCrowded reports whether storms had too many actions before the violation to tell them all.
+func (c *incident) isCrowded() bool {
+	actions := 0
+	for _, round := range sets.Filter(c.rounds(), hasStorm) {
+		actions += len(sets.Filter(round.Began, func(at time.Duration) bool { return at <= c.window.To }))
+	}
+	return actions > chain.FewActions
+}
+
+// lasting returns the indexes of the events whose effect can outlast them: the latest commands that the store has not refused, and the
+// last restart and disk fault of each victim. The story of a storm has them, however many faults lie between them and the violation.
+func (c *incident) lasting(events []event, victims []string) (indexes []int) {
+	began := c.window.To
+	if c.Stall != nil {
+		began = c.Stall.From
+	}
+
+	commands := 0
+	unrestarted := victims
+	unharmed := victims
+	for i, e := range slices.Backward(events) {
+		mayHaveEffect := e.answer == linearizability.OK || e.answer == linearizability.Unknown
+		switch {
+		case e.From > began:
+		case mayHaveEffect && commands < commandsToldMax:
+			commands++
+			indexes = append(indexes, i)
+		case e.clues.has(restarted) && (len(victims) == 0 || len(sets.Intersect(e.nodes, unrestarted)) > 0):
+			unrestarted = fault.Except(unrestarted, e.nodes)
+			indexes = append(indexes, i)
+		case e.harms && len(sets.Intersect(e.nodes, unharmed)) > 0:
+			unharmed = fault.Except(unharmed, e.nodes)
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// joined makes one record of the parts that one action has at several nodes, unless a diagnosis depends on their exact times.
+func joined(injections []fault.Record) (all []fault.Record) {
+	const apartMax = 10 * time.Millisecond
+
+	for _, f := range injections {
+		twin := slices.IndexFunc(all, func(other fault.Record) bool {
+			coincides := f.From-other.From < apartMax && (f.To-other.To).Abs() < apartMax
+			isAlike := other.Place == f.Place && other.Evidence.Outcome == f.Evidence.Outcome
+			return coincides && isAlike && maps.Equal(other.Fault.Params, f.Fault.Params)
+		})
+		if twin < 0 || !f.IsPart() || cluesOfKind(f.Fault.Kind) != 0 {
+			all = append(all, f)
+			continue
+		}
+
+		first := &all[twin]
+		first.Nodes = slices.Sorted(slices.Values(fault.Union(first.Nodes, f.Nodes)))
+		first.Fault.Target = fault.Named(first.Nodes)
+		first.Text = first.Fault.String()
+	}
+	return all
+}
+
+// withEnd returns an event whose heal needs no line.
+func (e event) withEnd() event {
+	if e.heal != "" && e.To != never {
+		e.text += fmt.Sprintf(", until %.3f s", e.To.Seconds())
+		e.heal = ""
+	}
+	return e
+}
+
+// answerTo returns the outcome of the command of a chain, and the end of its sentence. Both are empty if the record lacks the command.
+func answerTo(asked chain.Event, sent []operator.Command) (outcome linearizability.Outcome, text string) {
+	task := harness.Task(commandNames[asked.What])
+	i := slices.IndexFunc(sent, func(c operator.Command) bool {
+		isOfPeer := c.Other == asked.Peer || task == harness.TransferTask // the leader may choose
+		return c.Name == task && c.At == asked.Node && isOfPeer && asked.At <= c.From && c.From <= asked.At+sendingMax
+	})
+	if i < 0 {
+		return outcome, ""
+	}
+
+	// A chain repeats a command that has failed at once.
+	c := sent[i]
+	for _, again := range sent[i+1:] {
+		if !c.Acknowledged() && again.Request == c.Request && again.From == c.To {
+			c = again
+		}
+	}
+
+	answer := "unknown outcome"
+	switch c.Outcome {
+	case linearizability.OK:
+		return c.Outcome, fmt.Sprintf(": ok at %.3f s", c.To.Seconds())
+	case linearizability.Failed:
+		answer = "refused"
+	}
+	return c.Outcome, fmt.Sprintf(": %s at %.3f s (%s)", answer, c.To.Seconds(), gist(c.Error))
+}

@@ -1,0 +1,257 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
+	"raftlab/linearizability"
+)
+
+const (
+	storyLinesMax    = 16 // without the starts of the partitions of reigns, and the lines that have no time
+	unprovenLinesMax = 12 // the same if none of the events shows the violation, so that most of them are harmless
+	decisiveLinesMax = 28 // to which it grows for the victim, and for the steps of a failed round
+	faultsToldMax    = 8  // a shrunk run has no more, and each of them gets its line
+	repeatsToldMax   = 3  // of one series: its first line, and the last ones
+	omissionWidthMax = 90
+)
+
+// weight decides which lines a long story keeps.
+type weight int
+
+const (
+	earlier  weight = iota // a fault that was healed before the story begins
+	healing                // or a refused command
+	turning                // an election, a fault, or what another node than a victim did
+	decisive               // what a victim did and suffered, a step of the failed round, or one of few faults
+	proving
+)
+
+type weighedLine struct {
+	Line
+	weight weight
+	fault  event  // zero unless the line is the start of one
+	node   string // of an exit, a restart or a snapshot
+	// series is equal for lines that differ only in their numbers. They are folded, unless each has its own news.
+	series   string
+	isUnique bool
+}
+
+// story returns what the victims did and suffered until the violation, with the elections and faults around them. After the lines
+// with times, it tells where the victims have crashed or wait, and what their links carry.
+func (c *incident) story() (lines []Line) {
+	victims := c.victims()
+	all := slices.Concat(folded(c.circumstances(victims)), c.voterLines(), c.positionLines())
+	for _, line := range c.proofs {
+		all = append(all, weighedLine{Line: line, weight: proving})
+	}
+
+	distance := func(l weighedLine) time.Duration { return c.distance(l.At, l.At) }
+	if c.isCrowded() {
+		distance = func(l weighedLine) time.Duration { return c.distance(l.At, max(l.At, l.fault.To)) }
+	}
+	slices.SortStableFunc(all, func(a, b weighedLine) int {
+		return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(distance(a), distance(b)))
+	})
+
+	count := func(least weight) int {
+		return len(sets.Filter(all, func(l weighedLine) bool { return l.weight >= least }))
+	}
+	length := min(max(storyLinesMax, count(decisive)), count(healing), decisiveLinesMax)
+	endsWithReason := len(c.proofs) == 0 && c.Reason != ""
+	if endsWithReason {
+		length = min(length, unprovenLinesMax)
+	}
+	told := append(partitionStarts(all[:length]), all[:length]...)
+	slices.SortStableFunc(told, func(a, b weighedLine) int {
+		return cmp.Or(cmp.Compare(a.At, b.At), falseFirst(a.weight == proving, b.weight == proving))
+	})
+
+	for _, line := range told {
+		lines = append(lines, Line{At: line.At, Text: humanize.Printable(line.Text)})
+	}
+
+	details := c.codeLines(victims)
+	if c.Stall != nil {
+		details = append(details, c.linkLines(victims)...)
+	}
+	for _, text := range details {
+		lines = append(lines, Line{Text: humanize.Printable(text)})
+	}
+	lines = append(lines, omission(all[length:])...)
+
+	if endsWithReason {
+		lines = append(lines, Line{Text: humanize.Printable("in the end: " + c.Reason)})
+	}
+	return lines
+}
+
+// folded keeps the first and the last lines of each long series. The lines of a series are in the order of their times.
+func folded(all []weighedLine) (kept []weighedLine) {
+	lengths := map[string]int{}
+	for _, line := range all {
+		lengths[line.series]++
+	}
+
+	seen := map[string]int{}
+	for _, line := range all {
+		seen[line.series]++
+		left := lengths[line.series] - repeatsToldMax
+		switch {
+		case line.series == "" || line.isUnique || left <= 0 || seen[line.series] > left+1:
+		case seen[line.series] == 1:
+			line.Text += fmt.Sprintf(" (and %d more like this)", left)
+		default:
+			continue
+		}
+		kept = append(kept, line)
+	}
+	return kept
+}
+
+// distance returns the time between an interval and the nearest proof.
+func (c *incident) distance(from, to time.Duration) time.Duration {
+	nearest := max(0, from-c.window.To, c.window.To-to)
+	for _, proof := range c.proofs {
+		nearest = min(nearest, max(0, from-proof.At, proof.At-to))
+	}
+	return nearest
+}
+
+// omission names the types of the faults that have no line, with their nodes.
+func omission(omitted []weighedLine) (lines []Line) {
+	if len(omitted) == 0 {
+		return nil
+	}
+
+	nodes := map[string][]string{}
+	for _, line := range omitted {
+		if line.fault.name != "" {
+			nodes[line.fault.name] = fault.Union(nodes[line.fault.name], line.fault.nodes)
+		}
+	}
+
+	text := "not shown: " + humanize.Count(len(omitted), "further event")
+	separator := ", among them "
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		text += separator + name
+		if len(nodes[name]) > 0 {
+			text += " at " + humanize.List(slices.Sorted(slices.Values(nodes[name])))
+		}
+		separator = "; "
+	}
+
+	for _, part := range humanize.Wrap(humanize.Printable("("+text+")"), omissionWidthMax) {
+		lines = append(lines, Line{Text: part})
+	}
+	return lines
+}
+
+// circumstances returns the faults, the elections and the lives of the nodes until the violation. A round with a proof is told from its start, unless it has
+// too many actions.
+func (c *incident) circumstances(victims []string) []weighedLine {
+	whole := *c
+	var rounds []control.Interval
+	for _, proof := range c.proofs {
+		round, found := c.roundAt(proof.At)
+		if found {
+			rounds = append(rounds, round)
+			whole.beginAt(round.From)
+		}
+	}
+
+	lives := whole.lifeLines(victims)
+	lines := slices.Concat(whole.faultLines(victims, lives), whole.electionLines())
+	for i, line := range lines {
+		hasLine := func(round control.Interval) bool { return round.From <= line.At && line.At < round.To }
+		if slices.ContainsFunc(rounds, hasLine) && !c.isCrowded() {
+			lines[i].weight = decisive
+		}
+	}
+	return append(lines, lives...)
+}
+
+// faultLines leaves out the faults without an effect, and the restarts that have a line among the lives.
+func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []weighedLine) {
+	events := sets.Filter(slices.Concat(c.reignEvents(c.window.To), c.events), func(e event) bool { return e.From <= c.window.To && !e.isIdle })
+	areFew := len(sets.Filter(events, func(e event) bool { return e.name != "" })) <= faultsToldMax
+	exposed := c.exposedSyncs()
+	overlap := slices.ContainsFunc(c.rounds(), hasStorm)
+	lasting := c.lasting(events, victims)
+
+	for i, e := range events {
+		tellsRestart := func(node string) bool {
+			return slices.ContainsFunc(lives, func(l weighedLine) bool { return l.isUnique && l.node == node && l.At == e.To })
+		}
+		if e.restarts && len(sets.Filter(e.nodes, tellsRestart)) == len(e.nodes) {
+			e.heal = ""
+		}
+		if overlap {
+			e = e.withEnd()
+		}
+
+		isExposed := slices.ContainsFunc(exposed, func(sync event) bool { return sync.Interval == e.Interval })
+		w := earlier
+		switch {
+		case isExposed, areFew && e.name != "", overlap && slices.Contains(lasting, i):
+			w = decisive
+		case e.To > c.window.From || e.From >= c.window.From:
+			w = turning
+		case e.name == "":
+			continue
+		}
+
+		if w == turning && e.answer == linearizability.Failed {
+			w = healing
+		}
+
+		line := weighedLine{Line: Line{e.toldAt(), e.text}, weight: w, fault: e}
+		if e.name == "" || e.answer == linearizability.Failed { // the work of clients, or a refused command
+			line.series = shape(e.text) + humanize.List(e.nodes)
+		}
+		lines = append(lines, line)
+		if w == turning {
+			w = healing
+		}
+		if e.heal != "" && e.To <= c.window.To && w != earlier {
+			lines = append(lines, weighedLine{Line: Line{e.To, e.heal}, weight: w})
+		}
+	}
+	return lines
+}
+
+// electionLines begins with the leader at the start of the story. It leaves out the leaders that the line of a reign names.
+func (c *incident) electionLines() (lines []weighedLine) {
+	add := func(e monitoring.Election, text string) {
+		namesIt := func(r chain.Reign) bool { return r.Leader == e.Node && r.Term == e.Term && r.From <= c.window.To }
+		if !slices.ContainsFunc(c.reigns, namesIt) {
+			lines = append(lines, weighedLine{Line: Line{e.At, text}, weight: turning, series: "leader " + e.Node})
+		}
+	}
+
+	for _, e := range c.leaders() {
+		isProof := c.Symptom == TwoLeaders && e.At == c.window.To
+		if e.Term > 0 && !isProof {
+			add(e, fmt.Sprintf("%s leads in term %d", e.Node, e.Term)+c.logBefore(e.Node, e.At))
+		}
+	}
+
+	inferred := incident{timeline: newTimeline(Run{Samples: c.Inferred}), window: c.window}
+	for _, e := range inferred.leaders() {
+		add(e, e.Node+" leads (inferred)")
+	}
+
+	if len(lines) > 0 && lines[0].At <= c.window.From && !c.isCrowded() {
+		lines[0].weight = decisive
+	}
+	return lines
+}

@@ -1,0 +1,120 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/chaos/internal/record/records"
+	"raftlab/internal/harness/control"
+)
+
+func requireTold(t *testing.T, d Diagnosis, parts ...string) {
+	t.Helper()
+	told := d.Title + "\n" + strings.Join(append(d.StoryLines(), d.Hints...), "\n")
+	for _, part := range parts {
+		if !strings.Contains(told, part) {
+			t.Errorf("%q is missing in:\n%s", part, told)
+		}
+	}
+}
+
+func withoutStatus(run Run) Run {
+	run.Inferred = run.Samples
+	run.Samples = nil
+	return run
+}
+
+func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
+	run := withoutStatus(failover(put("n2", "b", 2500), get("n1", "a", 2600)))
+	staleRead := newTimeline(run).check(t.Context(), run.Operations)[0]
+	requireTold(t, Explain(run, staleRead), "a partition cuts off n1", "n2 leads (inferred)")
+
+	run.Faults = []fault.Record{chainOf(reign("n1", 1, 100), reign("n2", 2, 2000))}
+	requireTold(t, Explain(run, staleRead), "n1 leads with n3, and is cut off at 0.900 s", "n2 leads with n3")
+
+	stall := liveness.Stall{Symptom: liveness.NoCommit, Interval: control.Interval{From: 3000 * ms, To: 5000 * ms}}
+	requireTold(t, Explain(run, Violation{Symptom: Stalled, Stall: &stall}), "is cut off at")
+}
+
+func TestAStoryHasAFaultThatWasHealedBeforeTheLostWrite(t *testing.T) {
+	run := failover(put("n2", "b", 4500), final("a"))
+	run.Faults = append(run.Faults, injected(fault.PowerCut, "n3", 300, 400))
+	requireTold(t, explained(t, run), "0.300 s  a power cut at n3", "0.400 s  the lab restarts n3")
+}
+
+func TestAViolationWithoutATimeHasAllFaultsInItsStory(t *testing.T) {
+	run := Run{Faults: []fault.Record{chainOf(reign("n1", 1, 100, chain.Power))}}
+	requireTold(t, Explain(run, Violation{Symptom: Stalled}), "a power cut at n3")
+}
+
+func TestTheStoryOfADeadFollowerWithoutAStatusHasTheFaultThatEndedIt(t *testing.T) {
+	run := Run{Faults: []fault.Record{injected(fault.PowerCut, "n3", 4000, 4500)}}
+	exit := Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "EOF"}}
+	requireTold(t, Explain(run, exit), "a power cut at n3", "the lab restarts n3")
+
+	run.Logs = map[string][]records.LogLine{"n3": {{At: 4510 * ms, Text: "EOF"}}}
+	requireTold(t, Explain(run, exit), "n3 does not restart: EOF", "a power cut at n3", "4.510 s  n3 ends by itself")
+}
+
+func TestATitleQuotesALineWithoutItsTimeAndProcessAndWithItsEnd(t *testing.T) {
+	const message = "3 entries are missing: EOF"
+	title := func(line string) string {
+		exit := ExitOf("n1", line)
+		run := Run{Logs: map[string][]records.LogLine{"n1": {{At: ms, Text: line}}}}
+		return Explain(run, Violation{Symptom: Crashed, Exit: &exit}).Title
+	}
+
+	for _, line := range []string{
+		"4711:M 02 Jan 2027 10:00:00.123 # " + message,
+		"[4711] 2027/01/02 10:00:00.123456 " + message,
+		"2027-01-02T10:00:00Z [pid 4711] [ERROR] " + message,
+		"Jan  2 10:00:00 store[4711]: " + message,
+		"F0102 10:00:00.123456    4711 " + message,
+		message + " pid=4711 ts=1798884000.1",
+		`{"ts":1798884000.1,"pid":4711,"msg":"3 entries are missing","error":"EOF"}`,
+	} {
+		if got := title(line); got != "n1 ended by itself: "+message {
+			t.Errorf("got %q from %q", got, line)
+		}
+	}
+
+	got := title(strings.Repeat("cannot open the log: ", 30) + message)
+	if !strings.HasSuffix(got, message) || len(got) > 160 {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestAStoryTellsEachPartitionOnceFromItsStart(t *testing.T) {
+	second := reign("n2", 2, 2000)
+	second.From = 900 * ms
+	f := chainOf(reign("n1", 1, 100), second)
+	f.Nodes = []string{"n1", "n2", "n3"}
+	run := Run{Faults: []fault.Record{f}}
+	requireTold(t, Explain(run, Violation{At: 1500 * ms}), "0.900 s  a partition cuts off n1")
+
+	whole := Explain(run, Violation{At: 3000 * ms})
+	requireTold(t, whole, "0.100 s  a partition cuts off n2\n0.100 s  n1 leads with n3, and is cut off at 0.900 s\n2.000 s  n2 leads")
+}
+
+func TestOnlyAnExitThatMayBeDeliberateGetsTheHintToDeclareIt(t *testing.T) {
+	for exit, want := range map[*Exit]bool{
+		{Node: "n1", Code: 3, Line: "lifetime is over"}:                         true,
+		{Node: "n1", Code: 139, Line: "elected"}:                                false,
+		{Node: "n1", Code: 2, Line: "panic: runtime error: index out of range"}: false,
+	} {
+		d := Explain(Run{}, Violation{Symptom: Crashed, Exit: exit})
+		if strings.Contains(strings.Join(d.Hints, " "), "--exits") != want {
+			t.Errorf("%+v gets the hints %q", exit, d.Hints)
+		}
+	}
+}
+
+func TestAStoryWhoseEventsDoNotShowTheViolationEndsWithItsReason(t *testing.T) {
+	story := Explain(Run{}, Violation{Symptom: Stalled, Reason: "get k0 on n2: quokka"}).StoryLines()
+	if len(story) == 0 || !strings.HasSuffix(story[len(story)-1], "quokka") {
+		t.Errorf("got %q", story)
+	}
+}

@@ -1,0 +1,58 @@
+package tapwire
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+
+	"raftlab/internal/backend/containers"
+)
+
+// failingAgent ends at its first command.
+type failingAgent struct {
+	says  string
+	asked chan struct{}
+}
+
+func (failingAgent) CloseWrite() error { return nil }
+func (failingAgent) Close()            {}
+
+func (a failingAgent) Write(frame []byte) (int, error) {
+	close(a.asked)
+	return len(frame), nil
+}
+
+func (a failingAgent) Copy(stdout, stderr io.Writer) error {
+	stdout.Write(Frame{Kind: Ready}.Append(nil))
+	<-a.asked
+	_, err := io.WriteString(stderr, a.says)
+	return err
+}
+
+type breakdownListener struct {
+	containers.Listener
+	err error
+}
+
+func (l *breakdownListener) Tapped(_ containers.Tap, err error) { l.err = err }
+
+func TestAnAgentThatLacksACommandIsOld(t *testing.T) {
+	for says, isOld := range map[string]bool{"agent: a frame has the unknown kind 8\n": true, "agent: no memory\n": false, "": false} {
+		synctest.Test(t, func(t *testing.T) {
+			var listener breakdownListener
+			tap, err := Start(t.Context(), failingAgent{says, make(chan struct{})}, &listener)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			err = tap.Replace(t.Context(), 1, true, 0, nil)
+			<-tap.ended
+			for _, err := range []error{err, listener.err} {
+				if err == nil || errors.Is(err, containers.ErrOldAgent) != isOld {
+					t.Errorf("the agent says %q, and the lab %v", says, err)
+				}
+			}
+		})
+	}
+}

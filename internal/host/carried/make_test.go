@@ -1,0 +1,123 @@
+package carried
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"raftlab/internal/testenv"
+)
+
+const clone = "../../.."
+
+// isOutput reports whether a folder at the top of the clone holds what commands have written there.
+func isOutput(name string) bool { return name == "bin" || name == "runs" || name == ".git" }
+
+// makeInCopy returns a make command whose bin and runs are not the user's. Its source consists of links to the clone. The programs in the
+// folder `first` hide those of PATH.
+func makeInCopy(t *testing.T, first string, args ...string) *exec.Cmd {
+	t.Helper()
+	_, err := exec.LookPath("make")
+	testenv.Require(t, err)
+	root, err := filepath.Abs(clone)
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, err := os.ReadDir(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	command := exec.CommandContext(t.Context(), "make", args...)
+	command.Dir = t.TempDir()
+	command.Env = append(command.Environ(), "PATH="+first+":"+os.Getenv("PATH"), "MAKEFLAGS=") // the variables of `make test` do not count
+	for _, entry := range entries {
+		if isOutput(entry.Name()) {
+			continue
+		}
+		err := os.Symlink(filepath.Join(root, entry.Name()), filepath.Join(command.Dir, entry.Name()))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return command
+}
+
+// script writes a shell script, and returns its folder.
+func script(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	err := os.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestMakeSaysThatGoIsTooOld(t *testing.T) {
+	oldGo := script(t, t.TempDir(), "go", "[ $1 = version ] && echo go version go1.19.8 linux/amd64")
+	for _, target := range []string{"chaos", "test"} {
+		said, err := makeInCopy(t, oldGo, target).CombinedOutput()
+		if err == nil || !strings.Contains(string(said), "or later, but PATH has Go 1.19") {
+			t.Errorf("make %s ends with the error %v, and says:\n%s", target, err, said)
+		}
+	}
+}
+
+// Podman's command docker answers, although it has no socket that the lab could use.
+func TestMakeChaosBuildsNoImageForAnEngineThatTheLabCannotReach(t *testing.T) {
+	testenv.Slow(t)
+	chaos := makeInCopy(t, script(t, t.TempDir(), "docker", "echo Podman"), "--old-file=build", "chaos")
+	chaos.Env = append(chaos.Env, "DOCKER_HOST=unix:///nonexistent/docker.sock")
+	bin := script(t, filepath.Join(chaos.Dir, "bin"), "raftlab", "echo the lab has started")
+
+	said, err := chaos.CombinedOutput()
+	_, noImage := os.Stat(filepath.Join(bin, "image"))
+	if err != nil || noImage == nil || !strings.Contains(string(said), "the lab has started") {
+		t.Errorf("make chaos ends with the error %v, and says:\n%s", err, said)
+	}
+}
+
+func TestMakeChaosGivesTheLabAMutantAndASeedOnlyIfTheUserDoes(t *testing.T) {
+	for variable, want := range map[string]string{"S=default": "", "MUTANT=no-log-check": "--mutant no-log-check", "SEED=1": "--seed 1"} {
+		said, err := makeInCopy(t, t.TempDir(), "--dry-run", "chaos", "BACKEND=process", variable).CombinedOutput()
+		got := regexp.MustCompile(`--(mutant|seed) \S+`).FindAllString(string(said), -1)
+		if err != nil || strings.Join(got, " ") != want || !strings.Contains(string(said), "--sim-seeds") {
+			t.Errorf("with %s, want the simulator and %q: %v\n%s", variable, want, err, said)
+		}
+	}
+}
+
+// An older Go fetches the toolchain that the line `go` names. 1.26 is a version of the language, and only 1.26.0 is a release:
+// https://go.dev/doc/toolchain#version.
+func TestEachGoModNamesARelease(t *testing.T) {
+	release := regexp.MustCompile(`(?m)^go 1\.\d+\.\d+$`)
+	source := os.DirFS(clone)
+	modules := 0
+	err := fs.WalkDir(source, ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && isOutput(entry.Name()):
+			return fs.SkipDir
+		case entry.Name() != "go.mod":
+			return nil
+		}
+
+		modules++
+		text, err := fs.ReadFile(source, path)
+		if !release.Match(text) {
+			t.Errorf("%s needs a line such as `go 1.26.0`, with three numbers", path)
+		}
+		return err
+	})
+	if err != nil || modules == 0 {
+		t.Errorf("found %d modules: %v", modules, err)
+	}
+}

@@ -1,0 +1,121 @@
+package server
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftlab/internal/testenv"
+	"raftlab/node/transport"
+)
+
+func apiPage(t *testing.T) string {
+	t.Helper()
+	page, err := os.ReadFile("../../API.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(page)
+}
+
+// The test runs each example of API.md with curl against three nodes, in the order of the page.
+func TestEveryExampleOfTheAPIPageWorks(t *testing.T) {
+	testenv.Slow(t)
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Fatal(err)
+	}
+	members, network := startThree(t, nil)
+	joiner := start(t, network, 4, 0, nil)
+	addresses := strings.NewReplacer("localhost:8000", members[0].address, "localhost:8001", members[1].address,
+		"127.0.0.1:8001", members[1].address, "127.0.0.1:8003", joiner.address)
+	line := regexp.MustCompile(`(?m)^curl (.*?) +# (\d{3})$`)
+	page := apiPage(t)
+	examples := line.FindAllStringSubmatch(page, -1)
+	if n := strings.Count(page, "\ncurl "); n == 0 || n != len(examples) {
+		t.Fatalf("only %d of %d examples end with a status code, want all", len(examples), n)
+	}
+	for _, example := range examples {
+		code, reply, err := runCurl(t, addresses.Replace(example[1]))
+		if code != example[2] {
+			t.Errorf("curl %s: got status %q, but API.md says %s; error %v\n%s", example[1], code, example[2], err, reply)
+		}
+	}
+}
+
+// runCurl returns the status and the body of the last reply. -N marks a stream, which does not end, so curl is stopped at status 200.
+func runCurl(t *testing.T, arguments string) (code string, reply []byte, err error) {
+	command := exec.Command("sh", "-c", "exec curl -sS -o reply -D - --max-time 60 "+arguments)
+	command.Dir = t.TempDir()
+	headers, err := command.StdoutPipe()
+	if err != nil {
+		return "", nil, err
+	}
+	err = command.Start()
+	if err != nil {
+		return "", nil, err
+	}
+	lines := bufio.NewScanner(headers)
+	for lines.Scan() {
+		if !strings.HasPrefix(lines.Text(), "HTTP/") {
+			continue
+		}
+		code = strings.Fields(lines.Text())[1]
+		if code == "200" && strings.HasPrefix(arguments, "-N ") {
+			_ = command.Process.Kill()
+		}
+	}
+	err = command.Wait()
+	reply, _ = os.ReadFile(filepath.Join(command.Dir, "reply"))
+	return code, reply, err
+}
+
+func TestTheAPIPageNamesEveryRouteParameterAndError(t *testing.T) {
+	page := apiPage(t)
+	m := startOne(t, nil)
+	routes := append([]string{"GET " + transport.Path, "POST " + transport.SnapshotPath}, m.server.routeNames...)
+	for _, route := range routes {
+		if !strings.Contains(page, "`"+route+"`") {
+			t.Errorf("API.md does not name the route %s", route)
+		}
+	}
+	if len(m.server.routeNames) < 20 {
+		t.Errorf("only %d routes are registered, want at least 20", len(m.server.routeNames))
+	}
+	for _, name := range slices.Concat(listParameters, putParameters, watchParameters, joinParameters, transferParameters, []string{"verbose"}) {
+		if !strings.Contains(page, "`"+name+"`") {
+			t.Errorf("API.md does not name the parameter %s", name)
+		}
+	}
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	code := regexp.MustCompile(`(?:refuse\((?:status|http\.Status\w+), |unavailable\(|pending\(|code: +|http\.Status\w+, |(?:noLeader|memberTooOld) += )"([a-z]+(?:_[a-z]+)*)"`)
+	found := map[string]bool{}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		for _, c := range code.FindAllSubmatch(source, -1) {
+			found[string(c[1])] = true
+		}
+	}
+	delete(found, "ready") // part of the reply of GET /readyz, not an error code
+	for c := range found {
+		if !strings.Contains(page, "`"+c+"`") {
+			t.Errorf("API.md does not name the error %s", c)
+		}
+	}
+	if len(found) < 40 {
+		t.Errorf("only %d error codes were found in the source, want at least 40", len(found))
+	}
+}

@@ -1,0 +1,357 @@
+package server
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"raftlab/node"
+	"raftlab/node/internal/kv"
+	"raftlab/node/internal/lockqueue"
+	"raftlab/raft"
+)
+
+// keyHandler serves clients that read and write keys.
+type keyHandler struct {
+	*shared
+	inFlight    atomic.Int64 // running requests
+	inFlightMax int64
+	largeValues *semaphore.Weighted // limits the bytes of large values that requests hold in memory
+	bodiesWait  atomic.Int64        // requests that wait for largeValues
+
+	waiting    atomic.Int64 // 1 for each watch, and readWeight for each read that waits for min_index
+	waitingMax int64
+	readWeight int64
+
+	watchPatience time.Duration       // how long a watcher may read nothing
+	largePieces   *semaphore.Weighted // limits the watches that write with a large buffer
+
+	values, lists, results *replyBudget // for GET, for lists, and for writes and transactions; see replies.go
+}
+
+// newKeyHandler divides the connections, so that no kind of request can take all of them. Three sixteenths always remain for the
+// requests that do not wait for long.
+func newKeyHandler(common *shared, c Config) keyHandler {
+	connections := cmp.Or(c.ConnectionsMax, 1<<16)
+	replies := func() *replyBudget { return newReplyBudget(c.LargeValuesMax, connections/8) }
+	return keyHandler{
+		shared: common, inFlightMax: int64(c.InFlightMax), largeValues: semaphore.NewWeighted(int64(c.LargeValuesMax)),
+		waitingMax: max(1, int64(connections)*7/16) * int64(c.WatchesPerConnection), readWeight: int64(c.WatchesPerConnection),
+		values: replies(), lists: replies(), results: replies(),
+		watchPatience: 30 * time.Second, largePieces: semaphore.NewWeighted(int64(max(1, connections/16))),
+	}
+}
+
+// beginWaiting adds to `waiting` if there is room.
+func (k *keyHandler) beginWaiting(weight int64) bool {
+	if k.waiting.Add(weight) > k.waitingMax {
+		k.waiting.Add(-weight)
+		return false
+	}
+	return true
+}
+
+// keyMethod serves one method of a key.
+type keyMethod func(x *exchange, key string) *failure
+
+// serve calls the method if the node has room for another request and the key is valid.
+func (k *keyHandler) serve(x *exchange, key string, method keyMethod) {
+	if !k.admit(x) {
+		return
+	}
+	defer k.release(x)
+	f := checkKey(key)
+	if f == nil {
+		f = method(x, key)
+	}
+	if f != nil {
+		k.fail(x, f)
+	}
+}
+
+// admit counts the request as running. If too many requests are running, or the node is shutting down, admit refuses the request.
+func (k *keyHandler) admit(x *exchange) bool {
+	if k.draining.Load() {
+		k.fail(x, refusal(node.ErrStopped))
+		return false
+	}
+	if k.inFlight.Add(1) > k.inFlightMax {
+		k.inFlight.Add(-1)
+		k.fail(x, tooMany("too many requests are under way at this node; slow down and try again"))
+		return false
+	}
+	return true
+}
+
+// release ends a request that admit has counted, and releases its memory.
+func (k *keyHandler) release(x *exchange) {
+	k.inFlight.Add(-1)
+	k.releaseBody(x)
+	x.reply.release()
+}
+
+func (k *keyHandler) releaseBody(x *exchange) {
+	if x.reserved > 0 {
+		k.largeValues.Release(x.reserved)
+		x.reserved = 0
+	}
+}
+
+// isLoading is the reply to a read while the store is empty, because it loads a snapshot.
+var isLoading = unavailable("behind", "this node is loading a snapshot from the leader; try again, or ask another node")
+
+// awaitRead waits until this node may serve a read. Unless consistency=stale is set, the read must be linearizable. This node must
+// also have applied the entry at min_index. If `answered` is true, awaitRead has already replied with a redirect.
+func (k *keyHandler) awaitRead(x *exchange, p parameters) (answered bool, f *failure) {
+	if p.stale {
+		f = k.admitStale(x, p)
+	}
+	if f != nil {
+		return false, f
+	}
+	if !p.stale && k.redirects(x, p) {
+		return true, k.sendToLeader(x, p)
+	}
+	if p.stale && p.minIndex == 0 {
+		return false, nil
+	}
+	ctx, cancel := k.deadline(x, p)
+	defer cancel()
+	if !p.stale {
+		if _, err := k.node.ReadIndex(ctx); err != nil {
+			return false, readFailed(err)
+		}
+	}
+	if p.minIndex > 0 {
+		if p.minIndex > k.store.Applied() { // the read must not keep out the write that it waits for
+			if !k.beginWaiting(k.readWeight) {
+				return false, turnAway(x, "too many reads wait for min_index at this node; ask another node, or try again")
+			}
+			defer k.waiting.Add(-k.readWeight)
+			k.inFlight.Add(-1)
+			defer k.inFlight.Add(1)
+		}
+		if err := k.node.WaitApplied(ctx, p.minIndex); err != nil {
+			f := readFailed(err)
+			if f.code == "timeout" {
+				f = unavailable("behind", "this node has applied only the entries up to index %d, but min_index is %d; try again, or ask another node", k.store.Applied(), p.minIndex)
+			}
+			return false, f
+		}
+		return false, k.tokens.recheckRead(x)
+	}
+	return false, nil
+}
+
+var (
+	linearizable = []string{"linearizable"}
+	stale        = []string{"stale"}
+)
+
+// readPosition sets the headers with the log position and the consistency of a read.
+func (k *keyHandler) readPosition(x *exchange, p parameters, at kv.Position) {
+	status := k.node.Status()
+	h := x.Header()
+	setPosition(x, at.Index, at.Term, status.LeaderAddress)
+	h["Raft-Consistency"] = linearizable
+	if p.stale {
+		h["Raft-Consistency"] = stale
+		h["Raft-Last-Contact-Ms"] = []string{strconv.FormatInt(leaderContactMs(status), 10)}
+	}
+}
+
+func (k *keyHandler) readKey(x *exchange, key string) *failure {
+	p, f := parseParameters(x.r, readParameters...)
+	if f == nil {
+		f = checkReadConditions(x.r.Header)
+	}
+	if f != nil {
+		return f
+	}
+	if answered, f := k.awaitRead(x, p); f != nil || answered {
+		return f
+	}
+	item, ok, at := k.store.Get(key)
+	if len(item.Value) >= largeValue && x.r.Method != http.MethodHead && !notModified(x.r.Header, item.ModIndex) {
+		if f := k.reserveReply(x, p, k.values, 0); f != nil { // the store shares the value, so the reply needs only a place
+			return f
+		}
+		item, ok, at = k.store.Get(key) // a waiting request must not keep an old value in memory
+	}
+	if k.store.Unloaded(at) {
+		return isLoading
+	}
+	k.readPosition(x, p, at)
+	if ok {
+		x.setHeader("Etag", etag(item.ModIndex))
+	}
+	setTimeLeft(x, k.store.TimeLeft(item))
+	switch {
+	case !ok: // conditions apply only to a request that would succeed without them (RFC 9110 §13.2.1)
+		return refuse(http.StatusNotFound, "key_not_found", "no such key")
+	case matchFails(x.r.Header, item.ModIndex):
+		return conditionFailed(ok, item.ModIndex)
+	case notModified(x.r.Header, item.ModIndex):
+		x.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	if x.reply.budget == nil {
+		k.sendBody(x, http.StatusOK, servedType(item), item.Value)
+	} else {
+		k.sendValue(x, key, item)
+	}
+	return nil
+}
+
+// sendValue sends a large value. Once the key has another value, only the reply keeps the old one in memory, and must pay for it.
+func (k *keyHandler) sendValue(x *exchange, key string, item kv.Item) {
+	k.sendReply(x, servedType(item), item.Value, func() bool {
+		now, _, _ := k.store.Get(key)
+		return now.ModIndex == item.ModIndex || x.reply.tryReserve(k.values, len(item.Value))
+	})
+}
+
+// conditionFailed returns the reply to a request if its If-Match or If-None-Match does not hold.
+func conditionFailed(exists bool, current raft.Index) *failure {
+	if !exists {
+		return refuse(http.StatusPreconditionFailed, "condition_failed", "the condition does not hold: the key does not exist")
+	}
+	return refuse(http.StatusPreconditionFailed, "condition_failed", "the condition does not hold: the ETag of the key is now \"%d\"", current)
+}
+
+type listReply struct {
+	Keys []listedKey `json:"keys"`
+	// Prefixes stand for the keys below this level; only with the parameter delimiter.
+	Prefixes []string `json:"prefixes,omitzero"`
+	// Next is the last key or prefix of this page. To get the next page, the client sends Next in the query parameter "after". Next is
+	// empty on the last page.
+	Next  string     `json:"next,omitempty"`
+	Index raft.Index `json:"index"`
+	Ahead int        `json:"ahead,omitempty"` // contenders before that of lockqueue.HeaderContender
+}
+
+type listedKey struct {
+	Key         string `json:"key"`
+	ETag        string `json:"etag"`
+	Size        int    `json:"size"`
+	ContentType string `json:"content_type"`
+	TTL         int64  `json:"ttl_ms,omitempty"`
+	ExpiresIn   int64  `json:"expires_in_ms,omitempty"`
+	jsonValue          // only with the parameter values
+}
+
+// list serves GET /v1/kv: sorted keys, in pages. Each page is consistent. The parameter `at` makes all pages consistent.
+func (k *keyHandler) list(x *exchange) *failure {
+	if !k.admit(x) {
+		return nil
+	}
+	defer k.release(x)
+	p, f := parseParameters(x.r, listParameters...)
+	if f == nil {
+		f = cmp.Or(checkCount(x.r, p), checkListCondition(x.r.Header))
+	}
+	if f != nil {
+		return f
+	}
+	p.minIndex = max(p.minIndex, p.at)
+
+	f = x.rights.permit(readKeys, p.prefix)
+	if f != nil && asksOnlyForIndex(x.r, p) {
+		return k.refuseWithIndex(x, p, f)
+	}
+	if f != nil {
+		return f
+	}
+
+	if answered, f := k.awaitRead(x, p); f != nil || answered {
+		return f
+	}
+	if p.count {
+		return k.countKeys(x, p)
+	}
+	if p.limit > limitDefault || p.values {
+		if f := k.lists.admitBuild(x); f != nil {
+			return f
+		}
+	}
+	contender := x.r.Header.Get(lockqueue.HeaderContender)
+	page, more, ahead, at := k.listPage(p, contender)
+	for size := listSize(page, p.values); !x.reply.covers(size); size = listSize(page, p.values) {
+		if f := k.reserveReply(x, p, k.lists, size); f != nil {
+			return f
+		}
+		page, more, ahead, at = k.listPage(p, contender) // a waiting request must not keep its page in memory
+	}
+	if k.store.Unloaded(at) {
+		return isLoading
+	}
+	reply := listReply{Keys: make([]listedKey, 0, len(page)), Index: cmp.Or(p.at, at.Index), Ahead: ahead}
+	if p.delimiter != "" {
+		reply.Prefixes = []string{}
+	}
+	for _, e := range page {
+		if e.Branch {
+			reply.Prefixes = append(reply.Prefixes, e.Key)
+			continue
+		}
+
+		listed := listedKey{Key: e.Key, ETag: etag(e.Item.ModIndex), Size: len(e.Item.Value), ContentType: e.Item.ContentType, TTL: e.Item.TTL().Milliseconds()}
+		listed.ExpiresIn = k.store.TimeLeft(e.Item).Milliseconds()
+		if p.values {
+			listed.jsonValue = inJSON(e.Item.Value)
+		}
+		reply.Keys = append(reply.Keys, listed)
+	}
+	if more {
+		reply.Next = page[len(page)-1].Key
+	}
+	if f := k.checkPage(x, p, &reply, at); f != nil {
+		return f
+	}
+	k.readPosition(x, p, at)
+	k.sendBuilt(x, k.lists, jsonLine(reply))
+	return nil
+}
+
+// listPage reads a page. With values, it ends before they exceed the size of the largest value, or one page could take a gigabyte.
+//
+// A contender gets only its part of the queue, if this is the whole list: the parts of two moments would not fit together.
+func (k *keyHandler) listPage(p parameters, contender string) (page []kv.Entry, more bool, ahead int, at kv.Position) {
+	if contender != "" && p.after == "" && p.delimiter == "" {
+		view := k.store.View()
+		page, ahead = queuePage(view, p.prefix, contender)
+		if len(page) <= p.limit && listSize(page, p.values) <= kv.ValueBytesMax {
+			return page, false, ahead, view.At
+		}
+	}
+
+	page, more, at = k.store.ListLevel(p.prefix, p.delimiter, p.after, p.limit)
+	for i, bytes := 0, 0; p.values && i < len(page); i++ {
+		if bytes += len(page[i].Item.Value); bytes > kv.ValueBytesMax {
+			clear(page[i:])
+			return page[:i], true, 0, at
+		}
+	}
+	return page, more, 0, at
+}
+
+// listSize returns an upper bound of the size of the reply with this page.
+func listSize(page []kv.Entry, values bool) int {
+	const fields = len(`{"key":"","etag":"\"18446744073709551615\"","size":1048576,"content_type":""},`)
+	size, next := fields, 0
+	for i := range page {
+		next = quotedSize(page[i].Key)
+		size += fields + next + quotedSize(page[i].Item.ContentType)
+		if page[i].Item.TTL() != 0 {
+			size += len(`,"ttl_ms":31536000000,"expires_in_ms":31536000000`)
+		}
+		if values {
+			size += len(`,"base64":"===="`) + max(quotedSize(page[i].Item.Value), len(page[i].Item.Value)*4/3)
+		}
+	}
+	return size + next
+}
