@@ -112,3 +112,23 @@ func TestAKnownFindingOfAnEarlierReleaseWithSeveralFaultsStaysKnown(t *testing.T
 		}
 	})
 }
+
+// No store keeps this bound, so the hunt finds a stall. Only a stall gives known.yml the version 4.
+const huntStalls = "hunt --system . --backend virtual --served-within 100ms --count 1 --for 20m --parallel 1 --seed 1"
+
+var stallFindings = sample{name: "stall-findings", first: level6, write: func(p project) {
+	p.copyExample("raft")
+	p.want(fail, p.release, strings.Fields(huntStalls+" --out old")...)
+}}
+
+func TestAKnownStallOfAnEarlierReleaseStaysKnown(t *testing.T) {
+	t.Parallel()
+	stallFindings.each(t, func(t *testing.T, release string) {
+		store := stallFindings.open(t, release)
+		known := store.read(oldKnown)
+		if !strings.Contains(known, "version: 4\n") {
+			t.Fatalf("the known.yml of the sample lacks the version 4:\n%s", known)
+		}
+		store.wantOnlyKnownFindings(strings.Fields(huntStalls)...)
+	})
+}
