@@ -17,6 +17,8 @@ func init() {
 		{cause: "the project declares this line harmless", verdicts: only(Pass, logged), fits: (*judge).isHarmless},
 		{cause: "it names an error that the lab has injected into the disk", verdicts: only(Pass, logged), fits: (*judge).namesDiskError},
 		{cause: "it belongs to an exit, which is judged by itself", verdicts: only(Pass, logged), fits: (*judge).belongsToExit},
+		{cause: "it names a lost connection, and follows a fault of the lab", verdicts: only(Pass, logged), fits: (*judge).namesLostPeer,
+			warn: (*judge).warnOfLostPeer},
 
 		// Statuses that break a rule of Raft.
 		{cause: "the node has left the cluster, and may have joined as a new member", verdicts: only(Pass, brokenRule), fits: (*judge).hasLeft},

@@ -209,6 +209,17 @@ func (j *judge) belongsToExit(s sighting) bool {
 	return slices.ContainsFunc(j.ends, hasEndedIt) || j.Ends == nil && j.Healed != nil && slices.ContainsFunc(j.Healed.Nodes, isDead)
 }
 
+// namesLostPeer accepts a thread that has ended with an error of the network after any fault, because a connection can notice its loss
+// long after the heal. If the store needs this thread, the checks of its progress fail.
+func (j *judge) namesLostPeer(s sighting) bool {
+	return s.report.OfPeer && slices.ContainsFunc(j.injections(), func(f fault.Record) bool { return !isIdle(f) && s.report.isAfter(f.From) })
+}
+
+func (j *judge) warnOfLostPeer(s sighting) warning {
+	text := fmt.Sprintf("a thread of %s has ended with a connection that a fault has broken: %s", s.node, s.report.Message)
+	return warning{text: text, kind: kindOf(s.report.Message)}
+}
+
 // stopsFor matches, for each error that a disk can return, a panic of Go that names this error, up to the beginning of its stack.
 var stopsFor = map[fault.DiskHarm]*regexp.Regexp{
 	fault.IOErrors: panicWith(exits.IOError),

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/exits"
@@ -57,6 +58,29 @@ func bugIn(t *testing.T, log, node string, faults []fault.Record) string {
 		t.Fatal(err)
 	}
 	return judgeOfLogs(dir, []string{node}, faults).NodeLogs[0].Bug
+}
+
+const lostPeer = `Exception in thread "peer" java.net.SocketException: Connection reset` + "\n"
+
+func TestAnErrorOfTheNetworkNeedsAnEarlierFaultAndThenWarns(t *testing.T) {
+	for name, c := range map[string]struct {
+		faults []fault.Record
+		at     time.Duration
+		want   Verdict
+	}{
+		"without a fault":    {nil, time.Minute, Fail},
+		"before the fault":   {hitting(fault.Partition, "n2"), time.Millisecond, Fail},
+		"after idle clients": {hitting(fault.Idle, "n2"), time.Minute, Fail},
+		"after the fault":    {hitting(fault.Partition, "n2"), time.Minute, Pass},
+	} {
+		files := fstest.MapFS{"log": {Data: []byte(lostPeer)}, "log-times": {Data: fmt.Appendf(nil, "0 %d\n", c.at)}}
+		r := Judge(t.Context(), withFiles(t, Record{Summary: Summary{Faults: c.faults}}, files))
+
+		quotes := strings.Contains(strings.Join(r.Warnings, "\n"), "Connection reset")
+		if got := verdictOf(r, PanicsCheck); got.Verdict != c.want || quotes != (c.want == Pass) {
+			t.Errorf("%s: got %+v, and the warnings %q", name, got, r.Warnings)
+		}
+	}
 }
 
 func TestAnExceptionInTheMainThreadIsLeftToItsExit(t *testing.T) {

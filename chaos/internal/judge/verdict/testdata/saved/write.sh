@@ -149,7 +149,9 @@ derived exit-joining-excused exit-stop-undeclared-fails "$(cause joining) | .exi
 derived exit-joining-fails exit-stop-undeclared-fails "$(cause joining)"
 
 # Reports in logs.
-real log-network-undeclared-fails 'SAY=Exception_in_thread_"peer"_java.net.SocketException:_Connection_reset' 'at 1s partition n2 for 4s\nend 7s'
+real log-network-excused 'SAY=Exception_in_thread_"peer"_java.net.SocketException:_Connection_reset' 'at 1s partition n2 for 4s\nend 7s'
+real log-network-fails 'SAY=Exception_in_thread_"peer"_java.lang.IllegalStateException:_no_entry' 'at 1s partition n2 for 4s\nend 7s'
+real log-network-without-fault 'SAY=Exception_in_thread_"peer"_java.net.SocketException:_Connection_reset' 'end 7s'
 real log-disk-excused 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-error n2 for 500ms\nend 7s'
 real log-disk-before-fault 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-slow n2 for 1s\nat 4s disk-error n2 for 3s\nend 8s'
 real log-disk-fails 'SAY=panic:_write_/data/log:_input/output_error' 'at 1s disk-error n3 for 4s\nend 7s'
