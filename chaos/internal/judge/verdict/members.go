@@ -183,6 +183,18 @@ func (j *judge) leftOutByStore() []string {
 	return []string{why + toAccept("the store changes its members by itself", autopilotLine)}
 }
 
+// slowStart returns a text if the first start would have failed the run as a restart. No fault of the lab has taken that time.
+func (j *judge) slowStart() []string {
+	if j.FirstStart <= (Bounds{}).Or(0, harness.Pace{Recovery: j.Recovery}).Converge {
+		return nil
+	}
+
+	why := "the nodes needed " + humanize.Duration(j.FirstStart).String() + " for their first start"
+	missing := declare.Missing{Why: why, Field: "recovery", Value: j.FirstStart.Round(time.Second).String()}
+	j.lack(missing)
+	return []string{why + toAccept("this is normal", missing.Line())}
+}
+
 // droppedByStore returns a text if the store has taken a vote that no fault and no command has taken, and declares no autopilot. The lab
 // demands less of such a node, and of a majority without it.
 func (j *judge) droppedByStore() []string {

@@ -56,14 +56,15 @@ func TestARecoveryThatHasRaisedItsBoundIsAWarning(t *testing.T) {
 	}
 }
 
-func TestALongFirstStartIsAWarningUnlessItIsDeclared(t *testing.T) {
+func TestALongFirstStartIsUnknownUnlessItIsDeclared(t *testing.T) {
 	for declared, want := range map[time.Duration]bool{0: true, time.Minute: false} {
 		j := &judge{}
 		j.FirstStart = time.Minute
 		j.Recovery = declared
 
-		if (j.slowStart() != "") != want {
-			t.Errorf("with the recovery %v, got %q", declared, j.slowStart())
+		c := j.checkCoverage()
+		if strings.Contains(c.Reason, "write this into x-raftlab: recovery: 1m0s") != want || want && c.Verdict != Unknown {
+			t.Errorf("with the recovery %v, got %+v", declared, c)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // warn adds the warnings that are no excuses.
 func (p *progress) warn() {
-	for _, text := range []string{p.raisedBound(), p.raisedCatchUp(), p.slowStart(), p.slowStatus(), p.electionStorm(), p.slowWrites()} {
+	for _, text := range []string{p.raisedBound(), p.raisedCatchUp(), p.slowStatus(), p.electionStorm(), p.slowWrites()} {
 		if text != "" {
 			p.result.Warnings = append(p.result.Warnings, text)
 		}
@@ -84,14 +84,6 @@ func (j *judge) raisedCatchUp() string {
 	}
 	return fmt.Sprintf("a recovery took %v, so a follower has %v to catch up, and not %v; to fix the bound, set --recovery",
 		humanize.Duration(j.FirstRecovery), humanize.Duration(raised), usual)
-}
-
-// slowStart warns of a first start that would have failed the run as a restart. No check judges that time.
-func (j *judge) slowStart() string {
-	if j.FirstStart <= (Bounds{}).Or(0, harness.Pace{Recovery: j.Recovery}).Converge {
-		return ""
-	}
-	return fmt.Sprintf("the nodes needed %v for their first start; if this is normal, set --recovery", humanize.Duration(j.FirstStart))
 }
 
 // stormSightings is how many new terms the monitor must see in a storm, for which it needs about a second.
