@@ -85,16 +85,6 @@ func TestATimeOfAnotherTimerIsOver(t *testing.T) {
 	})
 }
 
-// asOld answers like the release before deadlines.
-func asOld(message []byte) []byte {
-	if requestKind(message[0]) <= requestTransfer {
-		return nil
-	}
-	reply := make([]byte, replyHead)
-	reply[0] = 15 // errBadRequest
-	return reply
-}
-
 func TestARequestIsEncodedAsTheReleaseBeforeDeadlinesDidUnlessItHasOne(t *testing.T) {
 	change := request{kind: requestChange, change: raft.Change{Type: raft.AddLearner, Member: raft.Member{ID: 7, Address: "a"}}}
 	want := append(binary.BigEndian.AppendUint64([]byte{2, byte(raft.AddLearner)}, 7), 'a')

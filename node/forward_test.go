@@ -23,7 +23,6 @@ type wires struct {
 	broken error // if not nil, each request fails with this error
 	lost   bool  // if true, the leader executes each failing request: only the reply is lost
 	served int
-	old    bool          // the nodes answer like the release before deadlines
 	delay  func(request) // called before each request arrives; may be nil
 }
 
@@ -65,11 +64,8 @@ func (w *wires) connect(id raft.ID, n *Node) {
 
 func (w wire) Request(ctx context.Context, to raft.ID, request []byte) ([]byte, bool, error) {
 	w.mu.Lock()
-	node, broken, lost, old, delay := w.nodes[to], w.broken, w.lost, w.old, w.delay
+	node, broken, lost, delay := w.nodes[to], w.broken, w.lost, w.delay
 	w.mu.Unlock()
-	if reply := asOld(request); old && reply != nil {
-		return reply, true, nil
-	}
 	if r, err := decodeRequest(request); delay != nil && err == nil {
 		delay(r)
 	}
