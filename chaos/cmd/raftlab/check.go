@@ -73,8 +73,8 @@ func recorded(args []string) (report.Run, error) {
 }
 
 // recordsOf returns what a run directory knows about its history. The file run.json is missing after a killed run.
-func recordsOf(run report.Run, dir string) records.File {
-	return records.File{History: run.History, Summed: run.Digest != "", Changed: run.HistoryChanged(dir), Damaged: run.Damaged}
+func recordsOf(run report.Run) records.File {
+	return records.File{History: run.History, Summed: run.Digest != "", Changed: run.Changed, Damaged: run.Damaged}
 }
 
 func atMostOne(c *cobra.Command, args []string) error {
@@ -298,7 +298,7 @@ func judgedHistory(ctx context.Context, args []string, o judge.Options) (judge.R
 		return result, usage("check: %w", err)
 	}
 
-	switch doubt, compared := recordsOf(run, directory(args)).Check(); {
+	switch doubt, compared := recordsOf(run).Check(); {
 	case doubt != "":
 		result.Include(judge.Check{Name: "records", Verdict: chaos.Unknown, Reason: doubt})
 	case compared != "":

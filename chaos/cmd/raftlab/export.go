@@ -54,7 +54,7 @@ If the history is cut off, or has changed since the run, export still prints it,
 				return err
 			}
 
-			if doubt, _ := recordsOf(run, directory(args)).Check(); doubt != "" {
+			if doubt, _ := recordsOf(run).Check(); doubt != "" {
 				return incomplete(doubt)
 			}
 			return nil

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/testenv"
 )
@@ -86,14 +87,17 @@ func finishedRun(t *testing.T, archive string) verdict.Result {
 	if err != nil {
 		t.Fatal(err)
 	}
-	record, err := verdict.ReadRecord(dir.Dir())
+	measured, err := verdict.ReadRecord(dir.Dir())
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	result := verdict.Judge(t.Context(), record)
+	opened := record.Open(dir.Dir()) // the judge and the page share it, as in a live run
+	measured.ReadFiles(opened)
+
+	result := verdict.Judge(t.Context(), measured)
 	result.Dir = dir.Dir()
-	err = cmp.Or(result.Write(dir), report.Write(result.Dir))
+	err = cmp.Or(result.Write(dir), report.WriteOpened(opened))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/hugeheap"
@@ -143,7 +144,7 @@ func (p *Plan) again(ctx context.Context, first chaos.Result, changes []func(*ch
 	if difference = before.lab.Trace.Difference(p.lab.Trace); difference != "" {
 		return difference, nil
 	}
-	digest, err := verdict.HistoryDigest(test.Dir.Dir())
+	digest, err := record.Digest(test.Dir.Dir())
 	if digest != first.Digest {
 		difference = "the nodes did the same, but the lab's clients recorded another history"
 	}

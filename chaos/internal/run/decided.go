@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -203,7 +204,7 @@ func (p *run) recordSoFar(ctx context.Context) (r verdict.Record, isWhole bool) 
 		r.Observed = p.monitor.Observed()
 	}
 	if p.recorder.Counts().Operations <= judgedMax {
-		r.ReadFiles(p.Dir.Dir())
+		r.ReadFiles(record.Open(p.Dir.Dir()))
 	} else {
 		r.Workload.Checkers = nil
 	}

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/run/dead"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -135,7 +136,7 @@ func (p *run) describe() {
 	r.Limits = p.Limits
 	r.Commands = p.commands.Record()
 	r.Addresses = map[string]string{}
-	r.Digest, _ = verdict.HistoryDigest(p.Dir.Dir()) // the check "records" reports an unreadable history
+	r.Digest, _ = record.Digest(p.Dir.Dir()) // the check "records" reports an unreadable history
 
 	r.Verdict = verdict.Unknown
 	r.ExitCode = verdict.ExitUnknown

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/internal/host/scratch"
@@ -51,7 +52,8 @@ func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 
 	dir := r.test.Dir.Dir()
 	unwritten := r.record.Write(r.test.Dir)
-	r.record.ReadFiles(dir)
+	opened := record.Open(dir)
+	r.record.ReadFiles(opened)
 
 	result := verdict.Judge(ctx, r.record)
 	result.Dir = dir
@@ -63,7 +65,7 @@ func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 		unwritten = errors.Join(unwritten, r.traffic.Record(r.zero).Write(dir))
 	}
 
-	err := errors.Join(unwritten, r.write(result))
+	err := errors.Join(unwritten, r.write(result, opened))
 	if r.own && result.Verdict == verdict.Pass {
 		err = errors.Join(err, os.RemoveAll(r.test.Dir.Path("data")))
 	}
@@ -72,13 +74,13 @@ func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 
 // write writes the result, updates the links to the latest runs, and creates the report. After an error, write continues with the next
 // file.
-func (r *Recorded) write(result verdict.Result) error {
+func (r *Recorded) write(result verdict.Result, opened *record.Run) error {
 	dir := r.test.Dir
 	written := errors.Join(result.Write(dir), dir.WriteFile("summary.md", []byte(result.Text())), dir.Link(result.Verdict == verdict.Fail))
 	if result.Verdict == verdict.Pass && len(result.Warnings) == 0 && child.InHunt() { // the hunt removes such a run, so nobody would read the report
 		return written
 	}
-	return errors.Join(written, report.Write(dir.Dir()))
+	return errors.Join(written, report.WriteOpened(opened))
 }
 
 // drawnKeysMax limits the number of keys for which draw writes a page.

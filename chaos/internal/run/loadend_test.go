@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/loadgen"
@@ -79,7 +80,7 @@ func TestAViolationIsAFailureEvenIfTheLoadEndedWithAnError(t *testing.T) {
 			}
 			<-disk.asked
 			err = p.finish(t.Context(), nil)
-			p.record.ReadFiles(dir.Dir())
+			p.record.ReadFiles(record.Open(dir.Dir()))
 			result := verdict.Judge(t.Context(), p.record)
 			if err != nil || result.Verdict != c.want {
 				t.Errorf("the run returned the verdict %s and the error %v, want %s; reason: %s", result.Verdict, err, c.want, result.Reason)

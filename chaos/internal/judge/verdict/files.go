@@ -3,8 +3,6 @@ package verdict
 import (
 	"bufio"
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/linearizability"
 )
@@ -97,39 +94,4 @@ func readRaftLog(node string, from io.Reader) (linearizability.Log, error) {
 		}
 		log.Entries = append(log.Entries, linearizability.LogEntry(e))
 	}
-}
-
-// HistoryDigest returns the SHA-256 of the history in a run directory. run.json and record.json contain this hash, so that a change of
-// the history after the run is noticed.
-func HistoryDigest(dir string) (string, error) {
-	file, err := harness.OpenFile(dir, harness.HistoryFile)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-	sum := sha256.New()
-	if _, err := io.Copy(sum, file); err != nil {
-		return "", err
-	}
-	return hex.EncodeToString(sum.Sum(nil)), nil
-}
-
-// HistoryChanged returns an empty string if the history in a run directory has this SHA-256, and otherwise a description of the problem. If
-// the digest is empty, the result is always empty.
-func HistoryChanged(dir, digest string) string {
-	if digest == "" {
-		return ""
-	}
-
-	now, err := HistoryDigest(dir)
-	var path *fs.PathError
-	switch {
-	case errors.As(err, &path):
-		return harness.HistoryFile + ": " + path.Err.Error()
-	case err != nil:
-		return harness.HistoryFile + ": " + humanize.Error(err)
-	case now != digest:
-		return harness.HistoryFile + ": it was changed after the run; its SHA-256 differs from the one in " + summaryFile
-	}
-	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/backend/containers"
 )
 
@@ -24,7 +25,7 @@ func withFiles(t *testing.T, r Record, files fstest.MapFS) Record {
 		t.Fatal(err)
 	}
 	r.Logged = []string{"n1"}
-	r.ReadFiles(dir)
+	r.ReadFiles(record.Open(dir))
 	return r
 }
 

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/harness/workload"
@@ -184,15 +185,24 @@ func (r Record) Write(dir *harness.RunDir) error {
 // ErrNoRecord means that a run directory contains no record.json: an older version of raftlab wrote it, or the lab was killed.
 var ErrNoRecord = errors.New("the run directory has no " + recordFile)
 
-// ReadRecord reads the record of a run from its directory. If the workload is not one of workload.All, set Record.Workload before you
-// call Judge.
-func ReadRecord(dir string) (r Record, err error) {
+// ReadMeasurements reads only record.json, which is enough for a story.
+func ReadMeasurements(dir string) (r Record, err error) {
 	err = readJSON(dir, recordFile, &r)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return r, ErrNoRecord
 	}
 	if err != nil {
 		return r, FileError{recordFile, err}
+	}
+	return r, nil
+}
+
+// ReadRecord reads the record of a run from its directory. If the workload is not one of workload.All, set Record.Workload before you
+// call Judge.
+func ReadRecord(dir string) (Record, error) {
+	r, err := ReadMeasurements(dir)
+	if err != nil {
+		return r, err
 	}
 
 	r.Workload, err = workload.Find(r.WorkloadName)
@@ -214,25 +224,25 @@ func ReadRecord(dir string) (r Record, err error) {
 		r.RaftLogs = nil
 		r.NoRaftLogs = humanize.Error(err)
 	}
-	r.ReadFiles(dir)
+	r.ReadFiles(record.Open(dir))
 	return r, nil
 }
 
 // ReadFiles reads the history, and what the nodes have written to their logs and assertions.
-func (r *Record) ReadFiles(dir string) {
+func (r *Record) ReadFiles(run *record.Run) {
 	var err error
-	r.History, err = harness.ReadHistory(dir)
+	r.History, err = run.History()
 	if err != nil {
 		r.Changed = humanize.Error(err)
 	} else {
-		r.Changed = HistoryChanged(dir, r.Digest)
+		r.Changed = run.HistoryChanged(r.Digest)
 	}
 
 	j := &judge{Record: *r, ends: r.judgedExits()}
-	j.NodeLogs = j.readNodeLogs(dir)
+	j.NodeLogs = j.readNodeLogs(run.Dir)
 	j.excuseReports() // for NodeLog.Bug; Judge records the excuses
 	r.NodeLogs = j.NodeLogs
 
-	r.samples, _ = monitoring.ReadSamples(dir) // the report names a damaged file
-	r.Asserted = readAssertions(filepath.Clean(dir))
+	r.samples, _ = run.Samples() // the report names a damaged file
+	r.Asserted = readAssertions(filepath.Clean(run.Dir))
 }

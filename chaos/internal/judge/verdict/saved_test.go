@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
 )
 
@@ -98,7 +99,7 @@ func savedRecord(t *testing.T, name string, changes ...func(*Record)) Record {
 
 	for _, change := range changes {
 		change(&r)
-		r.ReadFiles(dir)
+		r.ReadFiles(record.Open(dir))
 	}
 	return r
 }

@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
@@ -79,8 +80,11 @@ type page struct {
 type Part struct{ ID, Name string }
 
 // Write creates report.html and junit.xml from the other files in the run directory. It replaces existing reports atomically.
-func Write(dir string) error {
-	r, err := Read(dir)
+func Write(dir string) error { return WriteOpened(openLinked(dir)) }
+
+// WriteOpened is Write for a run whose files the judge has loaded.
+func WriteOpened(run *record.Run) error {
+	r, err := read(run)
 	if err != nil {
 		return err
 	}
@@ -92,7 +96,7 @@ func Write(dir string) error {
 	if err := r.JUnit(&suite); err != nil {
 		return err
 	}
-	return errors.Join(harness.ReplaceFile(dir, FileName, page.Bytes()), harness.ReplaceFile(dir, suiteName, suite.Bytes()))
+	return errors.Join(harness.ReplaceFile(run.Dir, FileName, page.Bytes()), harness.ReplaceFile(run.Dir, suiteName, suite.Bytes()))
 }
 
 // foldedFacts divides the facts of a story. Below a drawing, only those about its operations and the verdict stay open.

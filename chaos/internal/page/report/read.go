@@ -14,9 +14,9 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/harness"
-	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/host/scratch"
 	"raftlab/linearizability"
 )
@@ -26,10 +26,18 @@ var ErrNoRun = errors.New("no run")
 
 // Read reads a run directory. Run.Missing lists the files that are missing or damaged. Read returns an error only if the
 // directory contains neither run.json nor history.jsonl.
-func Read(dir string) (Run, error) {
-	if real, err := filepath.EvalSymlinks(dir); err == nil { // dir may be the link runs/latest
+func Read(dir string) (Run, error) { return read(openLinked(dir)) }
+
+// openLinked opens the target of a link such as runs/latest, which gives the run its name.
+func openLinked(dir string) *record.Run {
+	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
 	}
+	return record.Open(dir)
+}
+
+func read(opened *record.Run) (Run, error) {
+	dir := opened.Dir
 	r := Run{Name: filepath.Base(dir)}
 	if abs, err := filepath.Abs(dir); err == nil {
 		r.Name = filepath.Base(abs)
@@ -44,7 +52,7 @@ func Read(dir string) (Run, error) {
 	}
 
 	judged, unread := verdict.ReadResult(dir)
-	history, err := harness.ReadHistory(dir)
+	history, err := opened.History()
 	var damaged verdict.FileError
 	errors.As(unread, &damaged)
 	if damaged.Name == "run.json" && errors.Is(unread, fs.ErrNotExist) && errors.Is(err, fs.ErrNotExist) {
@@ -65,7 +73,8 @@ func Read(dir string) (Run, error) {
 	if damaged.Name == "run.json" {
 		r.unfinished(dir, damaged.Err)
 	} else {
-		r.judged(dir, judged)
+		r.Changed = opened.HistoryChanged(r.Digest)
+		r.judged(judged)
 	}
 	if r.Served == (Served{}) { // the run ended before the checks
 		r.Served = WholeRun(history.Operations)
@@ -74,7 +83,7 @@ func Read(dir string) (Run, error) {
 		r.Served.LongestGap, r.Served.GapFrom = r.outages().Longest()
 	}
 
-	if r.Samples, err = monitoring.ReadSamples(dir); err != nil {
+	if r.Samples, err = opened.Samples(); err != nil {
 		r.missing("node samples", err)
 	}
 	if r.traffic, err = traffic.Read(dir); err != nil {
@@ -84,7 +93,7 @@ func Read(dir string) (Run, error) {
 	r.logs = readLogs(dir)
 	r.readTimedLogs(dir)
 	if r.Verdict == Fail {
-		r.record, _ = verdict.ReadRecord(dir) // without it, a story only lacks the answers, the exits and the voters
+		r.record, _ = verdict.ReadMeasurements(dir) // without it, a story only lacks the answers, the exits and the voters
 	}
 	return r, nil
 }
@@ -100,7 +109,7 @@ func (r *Run) missing(file string, err error) {
 
 // judged sets the results of the checks. If check.json or the history is missing or damaged, or the history has changed since the
 // checks, the verdict PASS becomes UNKNOWN.
-func (r *Run) judged(dir string, result verdict.Result) {
+func (r *Run) judged(result verdict.Result) {
 	r.Checks, r.Linearizable, r.Observed = result.Checks, result.Linearizable, result.Observed
 	r.violations, r.cause, r.moments = result.Evidence, result.Cause, result.Moments
 	r.stalls = result.Stalls
@@ -109,18 +118,14 @@ func (r *Run) judged(dir string, result verdict.Result) {
 	if r.Gaps == nil {
 		r.Gaps = r.Observed.Leaderless
 	}
-	if changed := r.HistoryChanged(dir); changed != "" && !slices.Contains(r.Missing, changed) {
-		r.Missing = append(r.Missing, changed)
+	if r.Changed != "" && !slices.Contains(r.Missing, r.Changed) {
+		r.Missing = append(r.Missing, r.Changed)
 	}
 	if r.Verdict == Pass && len(r.Missing) > 0 {
 		r.Verdict, r.ExitCode = Unknown, 2
 		r.Reason = "run.json says PASS, but the evidence is missing or has changed: " + strings.Join(r.Missing, "; ")
 	}
 }
-
-// HistoryChanged returns an empty string if the history is the same as during the checks, and otherwise a description of the
-// problem. If run.json contains no hash, the result is always empty.
-func (r Run) HistoryChanged(dir string) string { return verdict.HistoryChanged(dir, r.Digest) }
 
 // unfinished computes the summary from the other files of the run, because run.json cannot be read.
 func (r *Run) unfinished(dir string, unread error) {

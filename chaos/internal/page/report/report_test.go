@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -75,7 +75,7 @@ func TestAPassNeedsTheHistoryThatWasJudged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := passing(t)
 			dir := writeRun(t, r)
-			r.Digest, _ = verdict.HistoryDigest(dir)
+			r.Digest, _ = record.Digest(dir)
 			summary, err := json.Marshal(r.Summary)
 			if err != nil {
 				t.Fatal(err)

@@ -35,6 +35,7 @@ type Run struct {
 	Samples      map[string][]monitoring.Sample // for each node, its samples in the order of their times
 	Files        []File
 	Missing      []string // a sentence for each file that is missing or damaged
+	Changed      string   // why the history is not the one that was judged; empty if it is
 	Damaged      string   // why run.json cannot be read
 
 	violations judge.Result // what the checkers of the history found
