@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 )
 
@@ -28,7 +29,7 @@ const (
 // Write writes the summary into dir: for people, for CI, and for programs.
 func (s *Summary) Write(dir string) error {
 	var junit bytes.Buffer
-	data, err := json.MarshalIndent(s, "", "  ")
+	data, err := json.MarshalIndent(saved{record.Current(), s}, "", "  ")
 	err = errors.Join(err, s.asRun().JUnit(&junit))
 
 	if s.list() != nil {

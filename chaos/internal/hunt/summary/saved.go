@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,8 +10,15 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 )
+
+// saved is hunt.json.
+type saved struct {
+	record.Versioned
+	*Summary
+}
 
 // Read returns the summary of a saved hunt.
 func Read(dir string) (Summary, error) {
@@ -29,7 +37,10 @@ func Read(dir string) (Summary, error) {
 
 // Parse reads the content of DataFile.
 func Parse(data []byte) (s Summary, err error) {
-	err = json.Unmarshal(data, &s)
+	file := saved{Summary: &s}
+	err = json.Unmarshal(data, &file)
+	err = cmp.Or(file.Check(), err)
+
 	isBroken := func(f *Finding) bool {
 		return f == nil || slices.Contains(f.Variants, nil) || slices.Contains(f.Followers, nil) ||
 			f.Alone && len(f.Entries) == 0

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -173,9 +174,15 @@ type Closed struct {
 
 const recordFile = "record.json"
 
+// savedRecordFile is record.json.
+type savedRecordFile struct {
+	record.Versioned
+	Record
+}
+
 // Write writes record.json, and the Raft logs of the nodes.
 func (r Record) Write(dir *harness.RunDir) error {
-	err := dir.WriteJSON(recordFile, r)
+	err := dir.WriteJSON(recordFile, savedRecordFile{record.Current(), r})
 	for _, log := range r.RaftLogs {
 		err = errors.Join(err, writeRaftLog(dir, log))
 	}
@@ -186,15 +193,18 @@ func (r Record) Write(dir *harness.RunDir) error {
 var ErrNoRecord = errors.New("the run directory has no " + recordFile)
 
 // ReadMeasurements reads only record.json, which is enough for a story.
-func ReadMeasurements(dir string) (r Record, err error) {
-	err = readJSON(dir, recordFile, &r)
+func ReadMeasurements(dir string) (Record, error) {
+	var saved savedRecordFile
+	err := readJSON(dir, recordFile, &saved)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return r, ErrNoRecord
+		return Record{}, ErrNoRecord
 	}
+
+	err = cmp.Or(saved.Check(), err)
 	if err != nil {
-		return r, FileError{recordFile, err}
+		return Record{}, FileError{recordFile, err}
 	}
-	return r, nil
+	return saved.Record, nil
 }
 
 // ReadRecord reads the record of a run from its directory. If the workload is not one of workload.All, set Record.Workload before you

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/overload"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/record/liveness"
@@ -175,9 +176,15 @@ type checks struct {
 	Logged     []diagnosis.LoggedError            `json:"logged_errors,omitempty"`
 }
 
+// savedSummary is run.json.
+type savedSummary struct {
+	record.Versioned
+	Summary
+}
+
 // Write writes run.json and check.json.
 func (r Result) Write(dir *harness.RunDir) error {
-	return errors.Join(dir.WriteJSON(summaryFile, r.Summary),
+	return errors.Join(dir.WriteJSON(summaryFile, savedSummary{record.Current(), r.Summary}),
 		dir.WriteJSON(checksFile, checks{r.Verdict, r.Checks, r.Linearizable, r.LogOrder, r.Observed, r.Missed,
 			r.Evidence.Violation, r.Evidence.Violations, r.Evidence.Sentences, r.Cause, r.Violated, r.Bugs, r.ServerErrors, r.Moments,
 			r.Exits, r.Exceptions, r.Stalls, r.LoggedErrors}))
@@ -229,10 +236,14 @@ func ReadResult(dir string) (r Result, err error) {
 
 // ReadSummary reads run.json.
 func ReadSummary(dir string) (Summary, error) {
-	var s Summary
+	var s savedSummary
 	err := readJSON(dir, summaryFile, &s)
+	if newer := s.Check(); newer != nil {
+		return Summary{}, newer
+	}
+
 	s.Backend = cmp.Or(s.Backend, s.World)
-	return s, err
+	return s.Summary, err
 }
 
 func readJSON(dir, name string, into any) error {
