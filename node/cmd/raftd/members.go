@@ -81,6 +81,9 @@ func addMember(s *session) error {
 
 	return s.request("HOST:PORT [--replace]", 1, 1, func(ctx context.Context) error {
 		change, err := s.changeMember(ctx, http.MethodPut, url.Values{"replace": {strconv.FormatBool(*replace)}})
+		if errors.Is(err, errRemoved) { // the reply says "this node", and an operator could empty the directory of the one that has answered
+			return fmt.Errorf("%s was removed from the cluster; empty its data directory and start it with --join, so that it joins as a new member", s.operands[0])
+		}
 		if err != nil {
 			return err
 		}

@@ -83,6 +83,15 @@ func TestMembersAddSucceedsOnlyForAVoter(t *testing.T) {
 	expectText(t, expectCommand(t, exitFailure, "members", "add", freeAddress(t), at), "no node answers")
 }
 
+func TestAddingARemovedNodeNamesThatNodeAndNotTheLeader(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, 2)
+	expectCommand(t, exitOK, "members", "remove", nodes[1].address, "--nodes", nodes[0].address)
+
+	printed := expectCommand(t, exitFailure, "members", "add", nodes[1].address, "--nodes", nodes[0].address)
+	expectText(t, printed, "raftd: "+nodes[1].address+" was removed")
+}
+
 func TestRemovingAnAddressOfNoMemberIsNoSuccess(t *testing.T) {
 	t.Parallel()
 	m := start(t, "", t.TempDir())

@@ -26,7 +26,7 @@ type nodeStatus struct {
 
 	Cluster, Role, Leader, Version string
 	Term, Commit, Applied, Keys    uint64
-	Ready, Learner                 bool
+	Ready, Learner, Removed        bool
 	Peers                          []json.RawMessage
 }
 
@@ -122,7 +122,7 @@ func inOneLine(errs ...error) error {
 // showStatus executes raftd status. It fails if a node gives no status, but not if a node is unready: raftd health checks that.
 func showStatus(s *session) error {
 	s.printsJSON()
-	return s.request("[--json]", 0, 0, func(ctx context.Context) error {
+	return s.request("[--nodes HOST:PORT,...] [--json]", 0, 0, func(ctx context.Context) error {
 		statuses := s.askStatuses(ctx)
 		answered := slices.DeleteFunc(slices.Clone(statuses), func(n nodeStatus) bool { return n.err != nil })
 		return inOneLine(s.printStatuses(answered), statusErrors(statuses), oneCluster(statuses))
@@ -144,7 +144,10 @@ func (s *session) printStatuses(statuses []nodeStatus) error {
 	table := s.newTable("NODE\tROLE\tREADY\tTERM\tLEADER\tCOMMIT\tAPPLIED\tKEYS\tVERSION")
 	for _, n := range statuses {
 		role, ready := n.Role, "no"
-		if n.Learner {
+		switch {
+		case n.Removed:
+			role = "removed"
+		case n.Learner:
 			role = "learner"
 		}
 		if n.Ready {
@@ -179,7 +182,7 @@ func health(s *session) error {
 	s.spellsNodes("url")
 	s.timeout = 2 * time.Second
 
-	return s.request("[--ready]", 0, 0, func(ctx context.Context) error {
+	return s.request("[--nodes HOST:PORT,...] [--ready]", 0, 0, func(ctx context.Context) error {
 		path := "/livez"
 		if *ready {
 			path = "/readyz"

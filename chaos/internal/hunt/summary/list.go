@@ -241,7 +241,7 @@ func (l *List) unfinishedText() string {
 		return fmt.Sprintf("the list is not finished in shard %s; hunt again with --shard %s %s, and without --cpu or --count",
 			humanize.Shorten(humanize.List(l.Unfinished), LineMax), l.Unfinished[0], wholeList)
 	case len(l.rest()) > 0:
-		return fmt.Sprintf("the list is not finished: the hunt ended with %d left, such as %s", len(l.rest()), l.rest()[0])
+		return "the list is not finished: the hunt ended before " + l.rest()[0]
 	}
 	return ""
 }
