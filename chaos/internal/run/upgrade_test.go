@@ -48,8 +48,8 @@ end 4s`))
 const newSnapshots = `--- a/node/internal/kv/freeze.go
 +++ b/node/internal/kv/freeze.go
 @@ -71 +71 @@
--	b = append(b, byte(f.level()))
-+	b = append(b, 98+byte(f.level()))
+-	b = append(b, byte(level))
++	b = append(b, 98+byte(level))
 --- a/node/internal/kv/restore.go
 +++ b/node/internal/kv/restore.go
 @@ -117 +117 @@

@@ -28,7 +28,7 @@ type Source struct {
 }
 
 // modulePath is derived, because a release may rename the module.
-var modulePath = strings.TrimSuffix(reflect.TypeFor[Source]().PkgPath(), "/internal/ownsource")
+var modulePath, _, _ = strings.Cut(reflect.TypeFor[Source]().PkgPath(), "/internal/")
 
 // Fetched returns this module as Go has fetched it for the running program, as for `go tool` and `go install`. It returns nil if the
 // program was built from a local folder.

@@ -100,3 +100,13 @@ func TestAModuleWithAnotherContentIsRefused(t *testing.T) {
 		t.Errorf("download returned the error %v, want one about the checksum", err)
 	}
 }
+
+func TestAProgramFindsTheCloneAroundIt(t *testing.T) {
+	source, err := Find(t.Context())
+	if err == nil {
+		_, err = os.Stat(filepath.Join(source.Dir, "node", "cmd", "raftd"))
+	}
+	if err != nil {
+		t.Errorf("found %q: %v", source.Dir, err)
+	}
+}
