@@ -75,7 +75,7 @@ func TestAnAddThatNeverSucceedsFails(t *testing.T) {
 	}
 }
 
-func TestANodeMayExitWhenItsDiskHangs(t *testing.T) {
+func TestANodeMayExitWhenItsDiskHangsIfThatIsDeclared(t *testing.T) {
 	testenv.Long(t)
 	const sync = "must(n.disk.log.Sync())"
 	store := changedStore(t, sync, "defer watchdog().Stop(); "+sync)
@@ -86,7 +86,7 @@ func TestANodeMayExitWhenItsDiskHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	code, said := runPlan(t, "cut:b,write:leader,hang:b@catch-up-1,wait:b,need:b", "--system", store)
+	code, said := runPlan(t, "cut:b,write:leader,hang:b@catch-up-1,wait:b,need:b", "--system", store, "--exits", "^held-sync, code 1:")
 	if code != verdict.ExitPass {
 		t.Errorf("seed 1: got the exit code %d, want PASS: %s", code, said)
 	}
