@@ -14,6 +14,8 @@ type miss struct {
 	wrong operation
 	proof operation // shows that the write had taken effect: the write itself, or an operation that saw its value
 	write operation // the proof, if that is a read which found nothing
+
+	restsOnStaleRead bool // a read of the explanation, beside the wrong reply, was not answered by the current leader
 }
 
 // missOf relies on the order in which each pattern lists its operations.
@@ -40,6 +42,11 @@ func (t *timeline) missOf(v Violation) (m miss, isMiss bool) {
 	default:
 		return m, false
 	}
+
+	m.restsOnStaleRead = slices.ContainsFunc(ids[1:], func(id int64) bool {
+		op := t.byID[id]
+		return isRead(op) && (!t.ledThroughout(op) || t.outdated(op))
+	})
 
 	m.write = t.writeOf(m.proof)
 	isRegister := isRead(m.wrong) || m.wrong.Kind == linearizability.CAS
@@ -230,7 +237,7 @@ func (t *timeline) lost(m miss) bool {
 // replaced reports whether the missed write came after the old value, even if reads are stale. Of two concurrent writes, a follower can
 // show the earlier one after the leader has shown the later one.
 func (t *timeline) replaced(m miss, old content) bool {
-	if !old.exists || !isRead(m.proof) || saw(m.write, old) || t.ledThroughout(m.proof) && !t.outdated(m.proof) {
+	if !old.exists || !m.restsOnStaleRead || saw(m.write, old) {
 		return true
 	}
 	return slices.ContainsFunc(t.byKey[m.write.Key], func(op operation) bool {
