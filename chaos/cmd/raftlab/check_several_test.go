@@ -128,9 +128,9 @@ func TestTheFlagMemoryAlsoLimitsTheReading(t *testing.T) {
 func TestASearchEndsBeforeTheMemoryOfTheMachine(t *testing.T) {
 	needsUlimit(t)
 	testenv.Slow(t)
-	rows := "op,value,call,return\nget,z,50,51\n"
+	rows := "op,value,call,return\nget," + strings.Repeat("v", 41) + ",50,51\n"
 	for i := range 40 {
-		rows += fmt.Sprintf("append,v%d,%d,\n", i, i+1)
+		rows += fmt.Sprintf("append,v,%d,\n", i+1)
 	}
 	path := savedHistory(t, rows, t.TempDir(), "open.csv")
 

@@ -30,7 +30,7 @@ func TestTheServicesOfAnApplicationAreTreatedAsDockerTreatsThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Run("each gets its stop signal, and its log is kept", func(t *testing.T) {
-		for name, want := range map[string]string{"db": "signal window changed", "worker": "signal interrupt", "deaf": "logging driver is none",
+		for name, want := range map[string]string{"db": "signal window changed", "worker": "signal interrupt", "deaf": "signal terminated",
 			"setup": "no schema"} {
 			log, err := harness.ReadFile(result.Dir, "nodes/"+name+"/log")
 			if !strings.Contains(string(log), want) {
@@ -44,9 +44,9 @@ func TestTheServicesOfAnApplicationAreTreatedAsDockerTreatsThem(t *testing.T) {
 			t.Errorf("the evidence is %+v", e)
 		}
 	})
-	t.Run("only what a service logs after the start of the load is searched", func(t *testing.T) {
+	t.Run("a panic counts before the start of the load too", func(t *testing.T) {
 		c := checkOf(result, "no panic in any log")
-		if c.Verdict != chaos.Fail || !strings.Contains(c.Reason, "worker: panic: job lost") || len(result.Bugs) != 1 {
+		if c.Verdict != chaos.Fail || !strings.Contains(c.Reason, "worker: panic: job lost") || len(result.Bugs) != 2 {
 			t.Errorf("got %+v", c)
 		}
 	})
