@@ -311,7 +311,7 @@ func TestADemandedListIsNotFinishedBeforeEachCommandWasSent(t *testing.T) {
 	s, _, _ := hunted(t, healthy, demandingList, withCompact, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		h.Runs = len(whole.Scenarios.Cells)
 	})
-	if whole.Verdict != verdict.Pass || s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "such as the command compact") {
+	if whole.Verdict != verdict.Pass || s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "ended before the command compact") {
 		t.Errorf("%s: %s\nwith only its scenarios: %s: %s", whole.Verdict, whole.Reason, s.Verdict, s.Reason)
 	}
 }
