@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // Drawable returns the faults that a cluster and its system support. `cannot` says which fault types are unsupported, and why.
@@ -30,7 +31,7 @@ func drawable(supports func(fault.Fault) error) (faults []fault.Fault, cannot []
 				name = string(t.Kind)
 			}
 			if err := reasons[f.String()]; err != nil {
-				left[humanize.Error(err)] = fault.Union(left[humanize.Error(err)], []string{name})
+				left[humanize.Error(err)] = sets.Union(left[humanize.Error(err)], []string{name})
 			}
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"raftlab/harness/workload"
 	"raftlab/internal/compose/setting"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/plaintext"
 )
 
@@ -257,7 +258,7 @@ func (s Schedule) FittedTo(members []string, services ...string) (fitted Schedul
 	fitted.Events = slices.DeleteFunc(slices.Clone(s.Events), func(e Event) bool {
 		_, err := s.fits(e.Fault, members, services, members[:min(1, len(members))])
 		if err != nil {
-			cannot = fault.Union(cannot, []string{fmt.Sprintf("%s: %v", e.Fault, err)})
+			cannot = sets.Union(cannot, []string{fmt.Sprintf("%s: %v", e.Fault, err)})
 		}
 		return err != nil
 	})

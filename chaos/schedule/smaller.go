@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/internal/sets"
 )
 
 // This file makes the smaller candidates that a Shrinker tries.
@@ -135,7 +136,7 @@ func earlierHalf(c Candidate) []Candidate {
 func withoutTypes(c Candidate) (smaller []Candidate) {
 	var kinds []fault.Kind
 	for _, e := range c.Schedule.Events {
-		kinds = fault.Union(kinds, []fault.Kind{e.Fault.Kind})
+		kinds = sets.Union(kinds, []fault.Kind{e.Fault.Kind})
 	}
 	for _, kind := range kinds {
 		smaller = append(smaller, c.without(func(_ int, e Event) bool { return e.Fault.Kind == kind }))

@@ -6,6 +6,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record/liveness"
+	"raftlab/internal/sets"
 )
 
 // Tolerant returns the schedule as one whose faults the lab has chosen, except for those that the user has named: see Schedule.Tolerated.
@@ -15,7 +16,7 @@ func (s Schedule) Tolerant(named ...fault.Fault) Schedule {
 		all = append(all, e.Fault)
 	}
 
-	s.Tolerated = fault.Except(humanize.Strings(liveness.NamedBy(all...)), humanize.Strings(liveness.NamedBy(named...)))
+	s.Tolerated = sets.Except(humanize.Strings(liveness.NamedBy(all...)), humanize.Strings(liveness.NamedBy(named...)))
 	if len(s.Tolerated) == 0 {
 		s.Tolerated = nil
 	}

@@ -3,6 +3,22 @@ package sets
 
 import "slices"
 
+// Union returns the elements of a, and then those of b that a does not contain.
+func Union[T comparable](a, b []T) []T {
+	all := slices.Clone(a)
+	for _, x := range b {
+		if !slices.Contains(all, x) {
+			all = append(all, x)
+		}
+	}
+	return all
+}
+
+// Except returns the elements of a that b does not contain.
+func Except[T comparable](a, b []T) []T {
+	return slices.DeleteFunc(slices.Clone(a), func(x T) bool { return slices.Contains(b, x) })
+}
+
 // Intersect returns the elements of a that b contains too.
 func Intersect[T comparable](a, b []T) []T {
 	return slices.DeleteFunc(slices.Clone(a), func(x T) bool { return !slices.Contains(b, x) })

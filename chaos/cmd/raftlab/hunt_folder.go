@@ -13,13 +13,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
 	"raftlab/harness/starter"
 	"raftlab/internal/compose/composefile"
+	"raftlab/internal/sets"
 )
 
 // systemFlags are the flags that say which system a hunt or a run tests.
@@ -115,7 +115,7 @@ func sayWhatIsPromisedAgain(stdout io.Writer, p *launch.Plan) {
 		return
 	}
 
-	dropped := fault.Except(composefile.Names(p.Folder().Values()["not-promised"]), composefile.Names(p.NotPromised))
+	dropped := sets.Except(composefile.Names(p.Folder().Values()["not-promised"]), composefile.Names(p.NotPromised))
 	if len(dropped) > 0 {
 		fmt.Fprintf(stdout, "# --not-promised replaces the field of the project, which also has %s\n", strings.Join(dropped, ","))
 	}

@@ -151,7 +151,7 @@ func describe(stdout io.Writer, lists []catalog, names []string) error {
 		table := l.rows[:1:1]
 		for _, row := range l.rows[1:] {
 			selectors := []string{row[0], l.name, cmp.Or(l.subjectOf(row), l.name)}
-			known = fault.Union(known, selectors)
+			known = sets.Union(known, selectors)
 			if len(names) == 0 || slices.ContainsFunc(selectors, isAsked) {
 				table = append(table, row)
 			}

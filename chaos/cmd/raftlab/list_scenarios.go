@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 const subjectColumn = "SUBJECT"
@@ -41,7 +42,7 @@ func subjectOfTimed(s schedule.Scenario) string {
 
 	var subjects []string
 	for _, event := range drawn.Events {
-		subjects = fault.Union(subjects, []string{subjectOfFault(event.Fault.Kind)})
+		subjects = sets.Union(subjects, []string{subjectOfFault(event.Fault.Kind)})
 	}
 	if len(subjects) != 1 {
 		return "general"

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/known"
@@ -23,6 +22,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/host/scratch"
+	"raftlab/internal/sets"
 )
 
 // fixTriesMax is the default of --count for the test of a fix.
@@ -370,7 +370,7 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 		printStory(x.stdout, result.Dir, further)
 	}
 	for _, s := range further {
-		x.others = fault.Union(x.others, []string{s.Identity()})
+		x.others = sets.Union(x.others, []string{s.Identity()})
 	}
 	return false
 }

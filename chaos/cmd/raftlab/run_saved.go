@@ -7,12 +7,12 @@ import (
 	"io"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
+	"raftlab/internal/sets"
 )
 
 // triesPerSeed limits the tries of a saved schedule, some of which may not come as far as its failed run.
@@ -51,10 +51,10 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 		fmt.Fprintf(stdout, "%sseed %d %s   %s\n", indent, try.Schedule.Seed, outcome, result.Dir)
 
 		for _, need := range retest.Unmet(result, p.Schedule.Needs) {
-			unmet = fault.Union(unmet, []string{"`" + need.String() + "`"})
+			unmet = sets.Union(unmet, []string{"`" + need.String() + "`"})
 		}
 
-		warnings := fault.Union(shown.Warnings, result.Warnings)
+		warnings := sets.Union(shown.Warnings, result.Warnings)
 		if counts || passed == 0 {
 			shown = result
 		}

@@ -59,7 +59,7 @@ func figuresOf(row []string) []string { return row[1 : len(row)-1] }
 
 func systemsOf(all []outcome) (systems []string) {
 	for _, o := range all {
-		systems = fault.Union(systems, []string{o.system})
+		systems = sets.Union(systems, []string{o.system})
 	}
 	return systems
 }
@@ -98,7 +98,7 @@ func clusterRows(all []outcome) [][]string {
 		}
 		for _, f := range fault.Injections(o.Faults...) {
 			if f.Evidence.Outcome == fault.Verified {
-				kinds = fault.Union(kinds, []string{flat.Kind(f)})
+				kinds = sets.Union(kinds, []string{flat.Kind(f)})
 			}
 		}
 
@@ -116,7 +116,7 @@ func clusterRows(all []outcome) [][]string {
 func concludeMatrix(stdout io.Writer, worst chaos.Verdict, all []outcome) {
 	var remarks []string
 	for _, o := range all {
-		remarks = fault.Union(remarks, o.Remarks())
+		remarks = sets.Union(remarks, o.Remarks())
 	}
 	printRemarks(stdout, remarks)
 

@@ -18,12 +18,12 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/suggest"
 )
 
@@ -74,7 +74,7 @@ func (c Command) String() string {
 // LoadServices returns the services beside which a load runs.
 func LoadServices(load []Command) (services []string) {
 	for _, c := range load {
-		services = fault.Union(services, []string{c.Service})
+		services = sets.Union(services, []string{c.Service})
 	}
 	return services
 }
@@ -137,7 +137,7 @@ func (s *System) Fits(services []string) error {
 				suggest.Hint(service, services, ""))
 		}
 	}
-	if len(s.Outside) > 0 && len(fault.Except(services, s.Outside)) == 0 {
+	if len(s.Outside) > 0 && len(sets.Except(services, s.Outside)) == 0 {
 		return fmt.Errorf("%w: --outside names all services, so there is nothing to test", control.ErrOption)
 	}
 

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -115,7 +116,7 @@ func (r *Record) Struck(checks []string, faults []fault.Record) (services []stri
 		for _, f := range blamed[name] {
 			for _, c := range r.Containers {
 				if slices.Contains(f.Nodes, c.Name) {
-					services = fault.Union(services, []string{c.Service})
+					services = sets.Union(services, []string{c.Service})
 				}
 			}
 		}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 )
 
 // This file names the checks of the load, and says which checks a run has judged.
@@ -42,7 +42,7 @@ func CoveredBy(name string, load []Command) []string {
 	checks := []string{name}
 	for _, c := range load {
 		if name == (Trouble{Service: c.Service, Symptom: LoadFails}).Check() {
-			checks = fault.Union(checks, []string{LoadCheck(c, load).Check()})
+			checks = sets.Union(checks, []string{LoadCheck(c, load).Check()})
 		}
 	}
 	return checks

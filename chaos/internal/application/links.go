@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
 )
@@ -87,11 +86,11 @@ func (r *Record) Consequences(check string) (checks []string) {
 	for _, recovery := range r.Recoveries {
 		for _, t := range recovery.Troubles {
 			if r.root(t).Check() == check {
-				checks = fault.Union(checks, append(r.needing(t, recovery.Stranded, links), t.Check()))
+				checks = sets.Union(checks, append(r.needing(t, recovery.Stranded, links), t.Check()))
 			}
 		}
 	}
-	return fault.Except(checks, r.FailedChecks())
+	return sets.Except(checks, r.FailedChecks())
 }
 
 // root follows the origins of a trouble to the one that has none.
@@ -164,7 +163,7 @@ func (r *Record) FailedChecks() []string {
 func (r *Record) violatedChecks() (checks []string) {
 	for _, c := range r.SecondCopies {
 		if FailsStop(c) {
-			checks = fault.Union(checks, []string{StopCheck(c.Service)})
+			checks = sets.Union(checks, []string{StopCheck(c.Service)})
 		}
 	}
 	for _, i := range r.Invariants {
@@ -177,7 +176,7 @@ func (r *Record) violatedChecks() (checks []string) {
 		_, follows := r.Origin(t)
 		isSeen := t.Symptom != Unseen && t.Symptom != Paused
 		if isSeen && !r.Usual(t) && !follows {
-			checks = fault.Union(checks, []string{t.Check()})
+			checks = sets.Union(checks, []string{t.Check()})
 		}
 	}
 	return checks
@@ -190,7 +189,7 @@ func (b *Baseline) LoadLinks() (links []Link) {
 	}
 	for _, step := range b.Steps.All() {
 		if step.Sender == steps.Load {
-			links = fault.Union(links, []Link{{Client: steps.Load, Server: step.Receiver}})
+			links = sets.Union(links, []Link{{Client: steps.Load, Server: step.Receiver}})
 		}
 	}
 	return links

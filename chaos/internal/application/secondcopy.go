@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
+	"raftlab/internal/sets"
 )
 
 // This file says what the fault second-copy has shown: a failure, or only a suspicion.
@@ -54,7 +54,7 @@ func (r *Record) Excused() bool {
 }
 
 // ExcusedChecks returns those checks.
-func (r *Record) ExcusedChecks() []string { return fault.Except(r.violatedChecks(), r.FailedChecks()) }
+func (r *Record) ExcusedChecks() []string { return sets.Except(r.violatedChecks(), r.FailedChecks()) }
 
 // SuspectSecondCopies adds the suspicions of these faults to a record that has all else.
 func (r *Record) SuspectSecondCopies() {

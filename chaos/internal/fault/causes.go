@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // This file tells the record of exits what a fault does to its nodes. Package exits decides what that excuses.
@@ -66,7 +67,7 @@ func (i *Injection) neverDropped() []string {
 	if keepsTargets {
 		return present
 	}
-	return Except(present, i.Nodes)
+	return sets.Except(present, i.Nodes)
 }
 
 func signalCause(node string, signal syscall.Signal) exits.Cause {

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // Chain executes a plan: a row of short-lived leaders, of actions, or a storm. The scenarios for Raft consist of this fault.
@@ -68,10 +69,10 @@ func usesOfPlan(f Fault, s harness.System) (all []control.Ability, lacking error
 		}
 
 		abilities, err := part.Kind.Type().Uses(part, s)
-		all = Union(all, abilities)
+		all = sets.Union(all, abilities)
 		lacking = cmp.Or(err, lacking)
 		if step.AtDisk() {
-			all = Union(all, []control.Ability{control.StopAtCalls})
+			all = sets.Union(all, []control.Ability{control.StopAtCalls})
 		}
 	}
 
@@ -168,7 +169,7 @@ func verifyParts(whole Record, atGate bool, f *Findings) {
 		switch {
 		case part.Evidence.Outcome == Verified, isCommand(part.Place.Word):
 		case part.Evidence.Outcome != Unmet:
-			f.missing = Union(f.missing, []string{problem})
+			f.missing = sets.Union(f.missing, []string{problem})
 		case isStorm && len(proven) > 0:
 		case atGate && len(proven) > 0 && isCutWithoutChance(part):
 		case !slices.Contains(proven, kind) && !slices.Contains(reported, kind):

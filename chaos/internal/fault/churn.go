@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // usesMembers is for the faults that need new nodes. The system changes its members through an adapter, or with the user's commands.
@@ -115,9 +116,9 @@ func (c *churn) change(i *Injection, t harness.Task, node *string) churnStep {
 
 	return func(ctx context.Context) error {
 		change.Node = *node
-		witnesses := Except(control.Names(i.Cluster), []string{*node})
+		witnesses := sets.Except(control.Names(i.Cluster), []string{*node})
 		if i.Fault.Kind == Remove {
-			witnesses = Except(witnesses, i.Nodes)
+			witnesses = sets.Except(witnesses, i.Nodes)
 		}
 		if err := completeChange(ctx, i, change, witnesses); err != nil {
 			return fmt.Errorf("%s %s: %w", t, *node, err)

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // churned is a cluster with the spare node s1. Only its leader n2 accepts changes.
@@ -42,7 +43,7 @@ func (c *churned) Add(context.Context) (harness.Node, error) {
 }
 
 func (c *churned) Drop(_ context.Context, node string) error {
-	c.nodes = Except(c.nodes, []string{node})
+	c.nodes = sets.Except(c.nodes, []string{node})
 	return nil
 }
 
@@ -57,9 +58,9 @@ func (c *churned) Perform(_ context.Context, _ harness.Cluster, t harness.Task, 
 	case t == harness.MemberTask, node != "n2":
 		return errors.New("refused")
 	case t == harness.AddTask:
-		c.members = Union(c.members, []string{other})
+		c.members = sets.Union(c.members, []string{other})
 	default:
-		c.members = Except(c.members, []string{other})
+		c.members = sets.Except(c.members, []string{other})
 	}
 	return nil
 }
@@ -90,7 +91,7 @@ func TestCommandsChangeTheMembersAndNoMemberIsDropped(t *testing.T) {
 			if e := i.Verify(); e.Outcome != c.outcome || !strings.Contains(e.Says, c.says) {
 				t.Errorf("%s: got %+v (%v), want %s with %q", name, e, err, c.outcome, c.says)
 			}
-			if strings.Join(s.members, " ") != c.members || len(Except(s.members, s.nodes)) > 0 {
+			if strings.Join(s.members, " ") != c.members || len(sets.Except(s.members, s.nodes)) > 0 {
 				t.Errorf("%s: the members are %v, and %v run; want the members %s", name, s.members, s.nodes, c.members)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/internal/sets"
 )
 
 // partsFromEvents converts a chain of b8737008 or earlier, which has only notes of its faults and commands.
@@ -19,7 +20,7 @@ func (r Record) partsFromEvents() (parts []Record) {
 		events := slices.Clone(round.Steps)
 		for _, reign := range round.Reigns {
 			cut := chain.Event{At: reign.From, What: chain.Bare}
-			parts = append(parts, r.notedPart(n+1, cut, Except(r.Members, reign.Majority), cmp.Or(reign.To, end)))
+			parts = append(parts, r.notedPart(n+1, cut, sets.Except(r.Members, reign.Majority), cmp.Or(reign.To, end)))
 			events = append(events, reign.Events...)
 		}
 
@@ -43,7 +44,7 @@ func (r Record) notedPart(round int, e chain.Event, nodes []string, end time.Dur
 		Evidence: Evidence{Outcome: Verified, Says: e.String()},
 	}
 	if !isCommand(e.What) {
-		part.SetEffects(Union(r.Members, nodes), Effect{})
+		part.SetEffects(sets.Union(r.Members, nodes), Effect{})
 	}
 	return part
 }

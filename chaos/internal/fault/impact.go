@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // Impact describes how a fault affects the cluster while it is in force. The schedule, the availability check and the coverage
@@ -187,8 +188,8 @@ func (r Record) AtWorst() Effect {
 	impact := r.Fault.Kind.Type().Impact
 	slowNodes := impact.SlowNodes != nil && impact.SlowNodes(r.Fault)
 	slowClients := impact.Clients || impact.SlowClients != nil && impact.SlowClients(r.Fault)
-	atService := len(Except(r.Nodes, r.Members)) > 0 // the store may need this service, or a while to replace it
-	hitsLeader := !slices.Contains(Except(r.Members, r.Nodes), r.Leader)
+	atService := len(sets.Except(r.Nodes, r.Members)) > 0 // the store may need this service, or a while to replace it
+	hitsLeader := !slices.Contains(sets.Except(r.Members, r.Nodes), r.Leader)
 	switch {
 	case r.Evidence.Waits, hitsLeader && slowClients, atService && len(r.Services) > 0:
 		return r.Effect.And(Effect{Down: r.Members})
@@ -208,7 +209,7 @@ func (r Record) SparesLeader() bool {
 }
 
 func (e Effect) And(other Effect) Effect {
-	return Effect{Down: Union(e.Down, other.Down), Cut: Union(e.Cut, other.Cut), Services: Union(e.Services, other.Services)}
+	return Effect{Down: sets.Union(e.Down, other.Down), Cut: sets.Union(e.Cut, other.Cut), Services: sets.Union(e.Services, other.Services)}
 }
 
 // reach counts the members with which the given member can exchange messages, including the given member. If the given member is
@@ -244,20 +245,4 @@ func (e Effect) Electable(leader string, members []string) bool {
 
 	reachesLeader := func(m string) bool { return e.connects(leader, m) }
 	return len(able) > 0 && (leader == "" || slices.ContainsFunc(able, reachesLeader))
-}
-
-// Union returns the elements of a and those of b that a does not contain.
-func Union[T comparable](a, b []T) []T {
-	all := slices.Clone(a)
-	for _, x := range b {
-		if !slices.Contains(all, x) {
-			all = append(all, x)
-		}
-	}
-	return all
-}
-
-// Except returns the list `nodes` without the nodes in the list `some`.
-func Except(nodes, some []string) []string {
-	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return slices.Contains(some, node) })
 }

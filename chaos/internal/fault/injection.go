@@ -20,6 +20,7 @@ import (
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -85,7 +86,7 @@ type RefusedCommand struct {
 }
 
 // Voters returns the members that count for a majority.
-func (r Record) Voters() []string { return Except(r.Members, r.Learners) }
+func (r Record) Voters() []string { return sets.Except(r.Members, r.Learners) }
 
 // Began returns the time at which the fault was in force. The verdict and all output date a fault by it.
 func (r Record) Began() time.Duration { return max(r.From, r.InForce) }
@@ -188,7 +189,7 @@ func (i *Injection) Inject(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, i.timeout())
 	defer cancel()
 
-	err := i.Fault.reaches(i.Nodes, Except(i.Nodes, i.Services))
+	err := i.Fault.reaches(i.Nodes, sets.Except(i.Nodes, i.Services))
 	if err == nil && i.order.Does == "" { // a chain has asked for all its parts
 		err = i.Fault.Supports(i.Cluster, i.System)
 	}
@@ -240,7 +241,7 @@ func (i *Injection) Heal(ctx context.Context) error {
 	}
 	i.endCauses()
 	i.Seen.HealError = humanize.Error(err)
-	i.Seen.Gone = Except(i.Nodes, control.Names(i.Cluster))
+	i.Seen.Gone = sets.Except(i.Nodes, control.Names(i.Cluster))
 	var probed error
 	i.Seen.After, probed = Probe(ctx, i.Cluster, i.Nodes)
 	return errors.Join(err, probed)

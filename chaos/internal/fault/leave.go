@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -48,7 +49,9 @@ func (l *leave) Prepare(_ context.Context, i *Injection) error {
 func (l *leave) Apply(ctx context.Context, i *Injection) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	return each(i.Nodes, "remove", func(node string) error { return completeChange(ctx, i, l.removals[node], Except(i.Members, i.Nodes)) })
+	return each(i.Nodes, "remove", func(node string) error {
+		return completeChange(ctx, i, l.removals[node], sets.Except(i.Members, i.Nodes))
+	})
 }
 
 // Heal starts the targets before and after their addition, because some systems end a removed node, and some add only a node that runs.
@@ -66,7 +69,7 @@ func (l *leave) Heal(ctx context.Context, i *Injection) error {
 		}
 
 		began := time.Since(zero)
-		err := completeChange(ctx, i, l.additions[node], Except(i.Members, i.Nodes))
+		err := completeChange(ctx, i, l.additions[node], sets.Except(i.Members, i.Nodes))
 		commandsWork := l.removals[node].Witness != "" && l.additions[node].Tries > 0 && !errors.Is(err, harness.ErrUnsupported)
 		if err != nil && commandsWork {
 			tried := control.Interval{From: began, To: time.Since(zero)}

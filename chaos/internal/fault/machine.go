@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 const (
@@ -66,7 +67,7 @@ func (m *machineFault) Prepare(ctx context.Context, i *Injection) error {
 
 func (m *machineFault) Apply(ctx context.Context, i *Injection) error {
 	for machine, nodes := range m.machines {
-		others := Except(nodes, i.Nodes)
+		others := sets.Except(nodes, i.Nodes)
 		if len(others) == len(nodes) {
 			delete(m.machines, machine)
 		} else if len(others) > 0 {

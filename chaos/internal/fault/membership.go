@@ -12,6 +12,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/membership"
+	"raftlab/internal/sets"
 )
 
 // The membership faults change the Raft configuration, as an operator would. After the heal, the cluster has as many members as
@@ -93,7 +94,7 @@ func (a *adding) Apply(ctx context.Context, i *Injection) (err error) {
 }
 
 func (a *adding) Heal(ctx context.Context, i *Injection) (err error) {
-	i.operator().Audit(ctx, Except(control.Names(i.Cluster), i.Members)...)
+	i.operator().Audit(ctx, sets.Except(control.Names(i.Cluster), i.Members)...)
 	if err = a.withdraw(ctx, i, 0); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -118,7 +119,7 @@ func (m *memory) Observe(ctx context.Context, i *Injection) error {
 			return err
 		}
 		if now = m.add(node, now); !now.Killed.IsZero() {
-			i.Effect.Down = Union(i.Effect.Down, []string{node})
+			i.Effect.Down = sets.Union(i.Effect.Down, []string{node})
 		}
 		return nil
 	})

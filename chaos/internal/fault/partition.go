@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // Partitions cut links between nodes. An isolated node cannot reach the services that are not nodes either, such as a separate etcd.
@@ -226,7 +227,7 @@ func oneWay(f Fault, nodes, members []string) []control.Link {
 
 // bridge divides the nodes that are not targets into groups of about the same size, and returns the links between these groups.
 func bridge(f Fault, nodes, members []string) []control.Link {
-	rest := Except(members, nodes)
+	rest := sets.Except(members, nodes)
 	parts := min(int(f.Value("parts")), len(rest))
 	return links(rest, func(i, j int) bool { return i*parts/len(rest) != j*parts/len(rest) })
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // A service is a part of the cluster that is not a node, such as the etcd in which Patroni elects its leader (control.Accompanied).
@@ -63,7 +64,7 @@ func (f Fault) Aim(v View, rng *rand.Rand) (aimed Fault, nodes []string, err err
 		return f, nodes, err
 	}
 
-	v.Lost = Union(v.Lost, nodes)
+	v.Lost = sets.Union(v.Lost, nodes)
 	v.Barred = nil
 	other, err := role.Resolve(v, rng)
 	if err != nil {
@@ -77,7 +78,7 @@ func (f Fault) Aim(v View, rng *rand.Rand) (aimed Fault, nodes []string, err err
 
 // surroundings returns the targets, and everything from which the fault isolates them.
 func (f Fault) surroundings(nodes, members, services []string) []string {
-	everything := Union(Union(members, services), nodes)
+	everything := sets.Union(sets.Union(members, services), nodes)
 	if !f.Kind.Type().has(fromParam.Name) {
 		return everything
 	}
@@ -85,7 +86,7 @@ func (f Fault) surroundings(nodes, members, services []string) []string {
 	case "all":
 		return everything
 	case "nodes":
-		return Union(members, nodes)
+		return sets.Union(members, nodes)
 	default:
 		names := strings.Split(from, ",")
 		return slices.DeleteFunc(everything, func(other string) bool { return !slices.Contains(nodes, other) && !matches(names, other) })
@@ -106,7 +107,7 @@ func matches(names []string, node string) bool {
 
 // reaches returns an error if the fault has no target, or if it needs a node and one of the targets is a service.
 func (f Fault) reaches(targets, members []string) error {
-	services := Except(targets, members)
+	services := sets.Except(targets, members)
 	why := ""
 	switch {
 	case len(targets) == 0:
@@ -154,7 +155,7 @@ func (f Fault) checkSurroundings(members, services []string) error {
 		return nil
 	}
 	for _, name := range strings.Split(f.Word(fromParam.Name), ",") {
-		everything := Union(members, services)
+		everything := sets.Union(members, services)
 		if !slices.ContainsFunc(everything, func(other string) bool { return matches([]string{name}, other) }) {
 			return fmt.Errorf("%w %s: from=%s: there is no %s among %s",
 				ErrTarget, f.Target, f.Word(fromParam.Name), name, strings.Join(everything, " "))

@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // This file says which faults can overlap in a storm.
@@ -70,7 +71,7 @@ func (s *stage) downDuring(ctx context.Context, p *part) (down []string) {
 	for _, other := range s.parts {
 		overlaps := !other.healed.Load() || other.HealedAt > p.From
 		if overlaps && other.Fault.MayRestart() {
-			down = Union(down, other.Nodes)
+			down = sets.Union(down, other.Nodes)
 		}
 	}
 	return down

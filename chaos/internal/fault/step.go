@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // AtStep executes a single request of an application, and strikes at one of its messages.
@@ -90,7 +91,7 @@ func (a *atStep) Act(ctx context.Context, i *Injection) (err error) {
 
 	var ends []string
 	for _, trial := range a.trials {
-		ends = Union(ends, trial.Ends)
+		ends = sets.Union(ends, trial.Ends)
 	}
 	if len(ends) > 0 {
 		i.Nodes = ends
@@ -172,7 +173,7 @@ func (a *atStep) undo(ctx context.Context, container string, call func(context.C
 
 	err := call(ctx, container)
 	if err == nil {
-		a.stopped = Except(a.stopped, []string{container})
+		a.stopped = sets.Except(a.stopped, []string{container})
 	}
 	return err
 }

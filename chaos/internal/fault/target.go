@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/suggest"
 )
 
@@ -120,7 +121,7 @@ func (v View) WithNeighbors(nodes []string) ([]string, error) {
 		}
 		all = append(all, m)
 	}
-	return inOrder(Union(v.Members, v.Services), all), nil
+	return inOrder(sets.Union(v.Members, v.Services), all), nil
 }
 
 // Resolve returns the nodes that t selects now, in the order of v.Members. Resolve returns an error if t selects no node, because
@@ -156,7 +157,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 	case Same:
 		return Named(v.Previous).Resolve(v, rng)
 	case Other:
-		return pick(t, Except(free, v.Previous), 1, rng)
+		return pick(t, sets.Except(free, v.Previous), 1, rng)
 	case One:
 		return pick(t, free, 1, rng)
 	case Minority:
@@ -169,7 +170,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 		if v.Leader == "" {
 			return nil, fmt.Errorf("%w %s: there is no leader, so the followers are not known", ErrTarget, t)
 		}
-		return pick(t, Except(free, []string{v.Leader}), 1, rng)
+		return pick(t, sets.Except(free, []string{v.Leader}), 1, rng)
 	}
 
 	chosen, err := t.named(v, rng)
@@ -181,7 +182,7 @@ func (t Target) Resolve(v View, rng *rand.Rand) ([]string, error) {
 			return nil, fmt.Errorf("%w %s: %s at %s, so this fault would have no effect there", ErrTarget, t, why, node)
 		}
 	}
-	return inOrder(Union(v.Members, v.Services), chosen), nil
+	return inOrder(sets.Union(v.Members, v.Services), chosen), nil
 }
 
 func (v View) free() []string {
@@ -206,7 +207,7 @@ func (t Target) named(v View, rng *rand.Rand) ([]string, error) {
 
 		chosen := []string{v.Leader}
 		// Add a follower only if the other nodes are still a majority.
-		others := Except(v.free(), []string{v.Leader})
+		others := sets.Except(v.free(), []string{v.Leader})
 		majorityStays := (len(v.Members)-1)/2-len(v.Lost) > 1
 		if t == LeaderMinority && majorityStays && len(others) > 0 {
 			chosen = append(chosen, others[rng.IntN(len(others))])
@@ -226,7 +227,7 @@ func (t Target) named(v View, rng *rand.Rand) ([]string, error) {
 				what = "node or service"
 			}
 			return nil, fmt.Errorf("%w %s: there is no %s %s among %s",
-				ErrTarget, t, what, name, strings.Join(Union(v.Members, v.Services), " "))
+				ErrTarget, t, what, name, strings.Join(sets.Union(v.Members, v.Services), " "))
 		}
 		chosen = append(chosen, found...)
 	}
@@ -256,7 +257,9 @@ func tooFew(t Target, free []string) error {
 	return fmt.Errorf("%w %s selects no node: too few nodes are available (%d)", ErrTarget, t, len(free))
 }
 
-func inOrder(members, chosen []string) []string { return Except(members, Except(members, chosen)) }
+func inOrder(members, chosen []string) []string {
+	return sets.Except(members, sets.Except(members, chosen))
+}
 
 // NeedsPrevious reports whether Resolve must know the nodes of the previous fault.
 func (t Target) NeedsPrevious() bool { return t == Same || t == Other }

@@ -13,6 +13,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -70,14 +71,14 @@ func (t *transfer) Apply(ctx context.Context, i *Injection) error {
 	if i.Leader == "" {
 		return fmt.Errorf("%w: the nodes do not report their leader, so the lab could not verify a transfer", harness.ErrUnsupported)
 	}
-	others := slices.DeleteFunc(Except(i.Members, i.Nodes), func(node string) bool { return i.With.Loses(node, i.Members) })
+	others := slices.DeleteFunc(sets.Except(i.Members, i.Nodes), func(node string) bool { return i.With.Loses(node, i.Members) })
 	others = i.Commands.Roster().Record().With(others, roster.Voter)
 	if len(others) == 0 {
 		return errors.New("no other node can lead")
 	}
 
 	first := i.Random.IntN(len(others))
-	if away := Except(Except(i.Members, i.Nodes), others); triesLost(i.Fault) && len(away) > 0 {
+	if away := sets.Except(sets.Except(i.Members, i.Nodes), others); triesLost(i.Fault) && len(away) > 0 {
 		t.lost = away[i.Random.IntN(len(away))]
 	}
 
@@ -130,7 +131,7 @@ func (t *transfer) offer(ctx context.Context, i *Injection, successors []string)
 // anotherLeads returns an error if another node leads by now, so that no further offer can succeed.
 func anotherLeads(ctx context.Context, i *Injection) error {
 	statuses, _, _ := polling.InspectAll(ctx, i.Cluster, i.System) // a node that does not answer is no reason to give up
-	for _, node := range Except(i.Members, i.Nodes) {
+	for _, node := range sets.Except(i.Members, i.Nodes) {
 		if s, found := statuses[node]; found && s.Role == "leader" && s.Term > i.Term {
 			return fmt.Errorf("each offer failed, and %s leads in term %d", node, s.Term)
 		}

@@ -15,6 +15,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
 
@@ -271,7 +272,7 @@ func logSizes(ctx context.Context, c harness.Cluster) map[string]int {
 // the heal reports it.
 func (u *upgrade) Heal(ctx context.Context, i *Injection) error {
 	others := *i
-	others.Nodes = Except(i.Nodes, []string{u.dead})
+	others.Nodes = sets.Except(i.Nodes, []string{u.dead})
 	return startEnded(ctx, &others)
 }
 

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/sets"
 )
 
 // This file counts runs in the summary. The caller of each method of State holds the lock.
@@ -55,7 +56,7 @@ func (s *State) AddRun(o *Outcome) (word string) {
 	s.addPace(o)
 	s.addUndeclared(o)
 	s.addDeadFunctions(o)
-	s.Summary.Limits = fault.Union(s.Summary.Limits, o.Limits)
+	s.Summary.Limits = sets.Union(s.Summary.Limits, o.Limits)
 	s.Summary.InferredLeader = s.Summary.InferredLeader || o.Observed.Inferred
 	s.Summary.AddExcuses(o.Label, o.Excuses)
 	for _, text := range o.Warnings {

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // FaultsOf returns the types of the faults of a schedule, without latency and idle times. Stopping a majority, or aiming at certain files,
@@ -37,7 +38,7 @@ func FaultsOf(run schedule.Schedule) (names []string) {
 		if hitsMajority && e.Fault.Kind.Type().Impact.StopsProcess() {
 			name += findings.OfMajority
 		}
-		names = fault.Union(names, []string{name})
+		names = sets.Union(names, []string{name})
 	}
 
 	slices.Sort(names)
@@ -48,7 +49,7 @@ func FaultsOf(run schedule.Schedule) (names []string) {
 func KindsOf(run schedule.Schedule) (kinds []string) {
 	for _, e := range run.Events {
 		if !swarm.Background(e) {
-			kinds = fault.Union(kinds, []string{string(e.Fault.Kind)})
+			kinds = sets.Union(kinds, []string{string(e.Fault.Kind)})
 		}
 	}
 	return kinds

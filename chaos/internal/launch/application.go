@@ -17,6 +17,7 @@ import (
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/folder"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
 
@@ -97,13 +98,13 @@ func (p *Plan) knownChecks(load []application.Command) (r application.Regression
 	}
 
 	for _, f := range findings {
-		checks := fault.Except(application.CoveredBy(f.Check, load), []string{p.Schedule.Check})
+		checks := sets.Except(application.CoveredBy(f.Check, load), []string{p.Schedule.Check})
 		switch {
 		case f.Expired(time.Now()) || !slices.ContainsFunc(p.Schedule.Entries, f.Lists):
 		case f.OnlyHit():
-			r.KnownDamage = fault.Union(r.KnownDamage, checks)
+			r.KnownDamage = sets.Union(r.KnownDamage, checks)
 		default:
-			r.Known = fault.Union(r.Known, checks)
+			r.Known = sets.Union(r.Known, checks)
 		}
 	}
 	return r, nil

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/internal/compose/setting"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
 
@@ -33,8 +33,8 @@ func (s *Settings) isTyped(name string) bool { return slices.Contains(strings.Fi
 
 // NoteTyped records that the command line has changed a setting.
 func (s *Settings) NoteTyped(flag string) {
-	s.Typed = strings.Join(fault.Union(strings.Fields(s.Typed), []string{flag}), " ")
-	s.Declared = strings.Join(fault.Except(strings.Fields(s.Declared), []string{flag}), " ")
+	s.Typed = strings.Join(sets.Union(strings.Fields(s.Typed), []string{flag}), " ")
+	s.Declared = strings.Join(sets.Except(strings.Fields(s.Declared), []string{flag}), " ")
 }
 
 // AddToNodes gives further arguments and variables of the command line to the nodes of a stored run.

@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 )
 
 // Flags is the command line of `raftlab run`.
@@ -228,7 +228,7 @@ func (f Flags) defaultFaults() (string, error) {
 
 	var faults []string
 	for _, e := range p.Schedule.Events {
-		faults = fault.Union(faults, []string{e.Fault.String()})
+		faults = sets.Union(faults, []string{e.Fault.String()})
 	}
 	return strings.Join(faults, ","), nil
 }

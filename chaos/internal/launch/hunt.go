@@ -22,6 +22,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -157,7 +158,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		space.Restart = containerRestart
 	}
 
-	others := fault.Except(WorkloadNames(), append([]string{counterWorkload}, s.Workloads...))
+	others := sets.Except(WorkloadNames(), append([]string{counterWorkload}, s.Workloads...))
 	if len(others) > 0 && !p.Application() {
 		why := "the clients lack their functions; a client program lists its functions with --functions"
 		if p.ExactWorkload {

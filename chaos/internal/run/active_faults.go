@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // activeFaults contains the faults in force. It is safe for concurrent use.
@@ -72,7 +73,7 @@ func (a *activeFaults) since(at time.Duration, except int) []fault.Record {
 func stoppedNodes(faults []fault.Record) (nodes []string) {
 	for _, f := range faults {
 		if f.Fault.Kind.Type().Impact.StopsProcess() {
-			nodes = fault.Union(nodes, f.Nodes)
+			nodes = sets.Union(nodes, f.Nodes)
 		}
 	}
 	return nodes
@@ -239,9 +240,9 @@ func (a *activeFaults) activate(v fault.View, f *fault.Injection) (err error) {
 	defer a.mu.Unlock()
 
 	leaving, removed := a.leaving(v.Members)
-	all := fault.Except(v.Members, removed)
+	all := sets.Except(v.Members, removed)
 	others := effect(a.inForce)
-	v.Members = fault.Except(all, leaving)
+	v.Members = sets.Except(all, leaving)
 	for _, m := range v.Members {
 		if others.Loses(m, all) {
 			v.Lost = append(v.Lost, m)
@@ -283,10 +284,10 @@ func (a *activeFaults) leaving(members []string) (leaving, removed []string) {
 	for _, o := range a.inForce {
 		switch o.Fault.Kind.Type().Impact.Members {
 		case fault.Leaves:
-			leaving = fault.Union(leaving, o.Nodes)
-			removed = fault.Union(removed, o.Nodes)
+			leaving = sets.Union(leaving, o.Nodes)
+			removed = sets.Union(removed, o.Nodes)
 		case fault.Joins: // when the fault `add` ends, it removes its new nodes
-			leaving = fault.Union(leaving, fault.Except(members, o.Members))
+			leaving = sets.Union(leaving, sets.Except(members, o.Members))
 		}
 	}
 	return leaving, removed

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 func chainTest(t *testing.T, plan string) chaos.Test {
@@ -27,7 +28,7 @@ func TestEachFaultOfAChainHasARecordWithEvidence(t *testing.T) {
 	var got []fault.Kind
 	for _, f := range fault.Injections(r.Faults...) {
 		if f.Evidence.Outcome == fault.Verified && f.Done() {
-			got = fault.Union(got, []fault.Kind{f.Fault.Kind})
+			got = sets.Union(got, []fault.Kind{f.Fault.Kind})
 		}
 	}
 	want := []fault.Kind{fault.Transfer, fault.ClockRate, fault.Delay, fault.Pause, fault.Crash, fault.DiskError, fault.Partition, fault.PowerCut}

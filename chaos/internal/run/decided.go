@@ -144,7 +144,7 @@ func (p *run) allPending() []pending.Wait {
 	lost := p.active.atWorst()
 	voters := p.nodesWith(roster.Voter)
 	if lost.Quorum(voters) {
-		demand.Nodes = sets.Filter(nodes, func(node string) bool { return !lost.Loses(node, fault.Union(voters, []string{node})) })
+		demand.Nodes = sets.Filter(nodes, func(node string) bool { return !lost.Loses(node, sets.Union(voters, []string{node})) })
 	}
 	return p.pending(demand)
 }

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // ExecutedFile is the file in the run directory that contains the result of Executed. `raftlab replay` runs this schedule.
@@ -45,7 +46,7 @@ func Executed(planned schedule.Schedule, initial []string, faults []fault.Record
 		comment := strings.Join(f.Nodes, " ")
 		named := f.Fault // both ends of a link get names, because in a replay the target could be the leader
 		named.Target = fault.Named(f.Nodes)
-		known := len(fault.Except(f.Nodes, fault.Union(initial, f.Services))) == 0
+		known := len(sets.Except(f.Nodes, sets.Union(initial, f.Services))) == 0
 		followsLeader := f.Leader != "" && f.Fault.Target.NeedsLeader()
 		if !followsLeader && f.Fault.Target != fault.All && known && named.Validate() == nil {
 			comment = string(f.Fault.Target)

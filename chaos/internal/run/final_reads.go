@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness/workload"
@@ -15,6 +14,7 @@ import (
 	"raftlab/internal/harness/polling"
 	"raftlab/internal/history/models"
 	"raftlab/internal/history/refusal"
+	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -102,7 +102,7 @@ func (f *finalOperations) suffices() bool {
 // onlyLeaderServes reports whether each node that is not complete refuses as a follower does. Either nodes have refused during the load
 // too, or the node says that it is not the leader. If several nodes have served at the same time, a follower that refuses may be stuck.
 func (f *finalOperations) onlyLeaderServes() bool {
-	for _, node := range fault.Except(f.nodes, f.complete) {
+	for _, node := range sets.Except(f.nodes, f.complete) {
 		errs := f.refusals[node]
 		if len(errs) < 2 { // a single fast failure may be an attempt that the bound has cut short
 			return false

@@ -16,6 +16,7 @@ import (
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/sets"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -197,7 +198,7 @@ func (p *run) describeCluster() {
 	}
 
 	if c, ok := p.Cluster.(control.Lenient); ok {
-		r.Limits = fault.Union(r.Limits, c.Limits())
+		r.Limits = sets.Union(r.Limits, c.Limits())
 	}
 	if c, ok := p.Cluster.(control.Exact); ok {
 		r.Fingerprint = c.Fingerprint()

@@ -6,12 +6,12 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/harness/systems/program"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -89,7 +89,7 @@ func (p *run) declaredFunctions() []string {
 
 	names := humanize.Strings(harness.Kinds(p.System))
 	if hasStatus {
-		names = fault.Union(names, []string{"status"})
+		names = sets.Union(names, []string{"status"})
 	}
 	return names
 }

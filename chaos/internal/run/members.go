@@ -33,7 +33,7 @@ func (p *run) members() []string { return p.nodesWith(roster.Voter, roster.Learn
 
 // checkedNodes returns the members for a check of their data, and notes the other nodes for a warning.
 func (p *run) checkedNodes() []string {
-	p.record.Unchecked = fault.Union(p.record.Unchecked, p.nodesWith(roster.Outside))
+	p.record.Unchecked = sets.Union(p.record.Unchecked, p.nodesWith(roster.Outside))
 	return p.members()
 }
 

@@ -213,7 +213,7 @@ func (p *run) awaitTarget(ctx context.Context, t *scheduledFault) error {
 		end := p.active.nextEnd()
 		v, err := p.view(ctx, t)
 		v.Previous = previous
-		t.Learners = fault.Except(p.nodesWith(roster.Learner), []string{t.Leader})
+		t.Learners = sets.Except(p.nodesWith(roster.Learner), []string{t.Leader})
 		if err == nil {
 			err = p.active.activate(v, &t.Injection)
 		}
@@ -240,7 +240,7 @@ func (p *run) view(ctx context.Context, t *scheduledFault) (fault.View, error) {
 	t.Services = control.Services(p.Cluster)
 	v := fault.View{Members: control.Names(p.Cluster), Services: t.Services, LeaderHidden: p.monitor == nil}
 	if len(t.Fault.Target.Names()) == 0 && t.Fault.Kind.Type().Impact.StopsProcess() {
-		v.Members = fault.Except(v.Members, p.subject.spared())
+		v.Members = sets.Except(v.Members, p.subject.spared())
 	}
 	if c, ok := p.Cluster.(control.Machines); ok && t.Fault.Kind == fault.PowerOff {
 		v.Machines = map[string]string{}

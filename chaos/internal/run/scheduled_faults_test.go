@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
 )
 
 var five = []string{"n1", "n2", "n3", "n4", "n5"}
@@ -89,7 +90,7 @@ func TestFaultsAtAnUnknownLeaderHitAllNodesInTurn(t *testing.T) {
 			if err := b.activate(fault.View{Members: five, LeaderHidden: true}, &i); err != nil {
 				t.Fatal(err)
 			}
-			hit = fault.Union(hit, i.Nodes)
+			hit = sets.Union(hit, i.Nodes)
 			b.end(i.Record)
 		}
 		if len(hit) != len(five) {

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // A disk that is a little slow stays so while other faults hit its node: see fault.Fault.Bars.
@@ -25,7 +26,7 @@ func (p *run) slowAgain(ctx context.Context, healed fault.Record) error {
 			continue
 		}
 		disk := control.Disk{SyncDelay: slow.Fault.Duration("delay"), Spread: slow.Fault.Word("spread") == "random"}
-		nodes := fault.Except(healed.Nodes, fault.Except(healed.Nodes, slow.Nodes))
+		nodes := sets.Except(healed.Nodes, sets.Except(healed.Nodes, slow.Nodes))
 		failed = errors.Join(failed, control.Parallel(nodes, func(node string) (err error) {
 			p.awaitCondition(ctx, func() bool { // the disk of a new process may not answer yet
 				err = p.Cluster.(control.Disker).SetDisk(ctx, node, disk)
@@ -40,7 +41,7 @@ func (p *run) slowAgain(ctx context.Context, healed fault.Record) error {
 // awaitUnshared waits until no fault that the heal of f would disturb is in force at its nodes. From then on, such faults wait for the heal.
 func (a *activeFaults) awaitUnshared(ctx context.Context, f fault.Record) {
 	shares := func(o fault.Record) bool {
-		return o.Number != f.Number && o.Fault.Kind.Excludes(f.Fault.Kind) && len(fault.Except(o.Nodes, f.Nodes)) < len(o.Nodes)
+		return o.Number != f.Number && o.Fault.Kind.Excludes(f.Fault.Kind) && len(sets.Except(o.Nodes, f.Nodes)) < len(o.Nodes)
 	}
 
 	for {

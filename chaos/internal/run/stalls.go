@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/chaos/internal/observe/roster"
@@ -138,8 +137,8 @@ func (t *Test) tolerated() []string {
 	}
 	promised, _ := liveness.Parse(words...) // checkOptions reports the error
 
-	named := fault.Except(t.Schedule.Tolerant().Tolerated, t.Schedule.Tolerated)
-	return fault.Except(humanize.Strings(liveness.Promises), append(named, humanize.Strings(promised)...))
+	named := sets.Except(t.Schedule.Tolerant().Tolerated, t.Schedule.Tolerated)
+	return sets.Except(humanize.Strings(liveness.Promises), append(named, humanize.Strings(promised)...))
 }
 
 // mayStall reports whether the store has not promised to serve during the faults in force.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -75,7 +75,7 @@ func (w *Watch) addLoad(ctx context.Context, service string) error {
 	for _, command := range w.system.Load {
 		if command.Service == service {
 			l.commands = append(l.commands, command)
-			files = fault.Union(files, command.Files(w.system.Dir))
+			files = sets.Union(files, command.Files(w.system.Dir))
 		}
 	}
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/sets"
 )
 
 // traffic is what the lab knows about the connections of a container.
@@ -281,7 +281,7 @@ func (f fleet) lostClients(c *container, t application.Trouble) (services []stri
 			callsByItself := habit.Server == c.state.Service && habit.Every > 0 && !habit.Loaded
 			last := client.link(habit.Server, habit.Port).usage(habit).last
 			if callsByItself && c.looked.Sub(last) > silenceMax(habit.Every) {
-				services = fault.Union(services, []string{client.state.Service})
+				services = sets.Union(services, []string{client.state.Service})
 			}
 		}
 	}

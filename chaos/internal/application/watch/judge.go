@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
+	"raftlab/internal/sets"
 )
 
 // This file asks all checks, and decides whether the baseline is back. All functions need w.mu.
@@ -64,7 +64,7 @@ func (w *Watch) judge(a wait, asked time.Time) (r recovery, decided bool) {
 	if works {
 		return recovery{wait: a, took: worksSince.Sub(a.since)}, true
 	}
-	r.stranded = fault.Union(a.stranded, stranded)
+	r.stranded = sets.Union(a.stranded, stranded)
 	hopeless := time.Since(m.weakLimit()) > 4*max(w.bound, w.baseline.Idle)+grace
 	if hopeless && len(r.troubles) == 0 {
 		unseen := application.Trouble{

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/internal/sets"
 	"raftlab/internal/sleep"
 )
@@ -176,7 +175,7 @@ func (w *Watch) watchTroubles(ctx context.Context, troubles []*trouble, a wait, 
 func overtimeFor(system *application.System, troubles []*trouble, undone []*invariant) time.Duration {
 	var checks []string
 	for _, t := range troubles {
-		checks = fault.Union(checks, []string{t.Check()})
+		checks = sets.Union(checks, []string{t.Check()})
 	}
 	for _, i := range undone {
 		checks = append(checks, i.Name)

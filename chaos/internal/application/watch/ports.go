@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
+	"raftlab/internal/sets"
 )
 
 // portBook is what the lab knows about the ports of a container.
@@ -170,7 +170,7 @@ func (c *container) unpublished() []int {
 func (c *container) noteListeners(listening []int) (isNews bool) {
 	c.listening = listening
 	before := len(c.listened)
-	c.listened = fault.Union(c.listened, c.unpublished())
+	c.listened = sets.Union(c.listened, c.unpublished())
 	return len(c.listened) > before
 }
 

@@ -25,6 +25,7 @@ import (
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
 	"raftlab/internal/host/outdir"
+	"raftlab/internal/sets"
 )
 
 // Project is a running compose project of raftd.
@@ -129,7 +130,7 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 	record.SetEffects(v.Members, fault.Effect{})
 	var others []string // those from which the fault separates its targets
 	for _, link := range record.Effect.Cut {
-		others = fault.Union(others, fault.Except([]string{link.From, link.To}, nodes))
+		others = sets.Union(others, sets.Except([]string{link.From, link.To}, nodes))
 	}
 	if nodes, others, err = effective(verb, [][]string{nodes, others}, processes); err != nil {
 		return err
@@ -180,7 +181,7 @@ func (b *Project) aim(ctx context.Context, f fault.Fault, from fault.Target, v f
 	}
 	others, err := from.Resolve(v, random)
 	if err == nil {
-		f, err = fault.ParseFault(f.String() + " from=" + string(fault.Named(fault.Except(others, nodes))))
+		f, err = fault.ParseFault(f.String() + " from=" + string(fault.Named(sets.Except(others, nodes))))
 	}
 	return f, nodes, err
 }
@@ -251,7 +252,7 @@ func (b *Project) Heal(ctx context.Context) error {
 
 // names returns the names of all nodes and services.
 func (b *Project) names() []string {
-	return fault.Union(control.Names(b.cluster), control.Services(b.cluster))
+	return sets.Union(control.Names(b.cluster), control.Services(b.cluster))
 }
 
 // statusTries is more than one, because the first request may spend its time on asking a busy engine for the port of the node.

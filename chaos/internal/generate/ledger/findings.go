@@ -3,7 +3,6 @@ package ledger
 import (
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/internal/sets"
 )
 
@@ -20,7 +19,7 @@ type Finding struct {
 func (l *Ledger) Findings() (all []Finding) {
 	var checks []string
 	for _, c := range l.cases {
-		checks = fault.Union(checks, []string{c.Check})
+		checks = sets.Union(checks, []string{c.Check})
 	}
 
 	for _, check := range checks {
@@ -75,7 +74,7 @@ func unless(good bool) int {
 // Entries returns those under which the check fails, the most ordinary one first. Before a case is confirmed, they are the suspects.
 func (f Finding) Entries() (names []string) {
 	for _, c := range f.Peers() {
-		names = fault.Union(names, c.Blamed)
+		names = sets.Union(names, c.Blamed)
 	}
 	return names
 }
@@ -85,7 +84,7 @@ func (f Finding) HitEntries() []string {
 	names := f.Entries()
 	for _, c := range f.Peers() {
 		if !c.Hit {
-			names = fault.Except(names, c.Blamed)
+			names = sets.Except(names, c.Blamed)
 		}
 	}
 	return names

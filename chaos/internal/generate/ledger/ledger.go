@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault"
+	"raftlab/internal/sets"
 )
 
 // Ledger has the entries of a hunt, and all tries. Set its fields before the first call.
@@ -263,10 +263,10 @@ func (t *Tally) blame(c Case) {
 	check := []string{c.Check}
 	switch c.Standing {
 	case Confirmed, Joined:
-		t.Failed = fault.Union(t.Failed, check)
+		t.Failed = sets.Union(t.Failed, check)
 	case Open, Unrepeated:
-		t.Suspected = fault.Union(t.Suspected, check)
+		t.Suspected = sets.Union(t.Suspected, check)
 	case Accepted:
-		t.Known = fault.Union(t.Known, check)
+		t.Known = sets.Union(t.Known, check)
 	}
 }

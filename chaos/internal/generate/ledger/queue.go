@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
 )
@@ -142,7 +141,7 @@ func (l *Ledger) waiting(a *account) Waiting {
 // Lanes returns those of the entries, in their order.
 func Lanes(queue []Waiting) (lanes []string) {
 	for _, w := range queue {
-		lanes = fault.Union(lanes, []string{w.Lane})
+		lanes = sets.Union(lanes, []string{w.Lane})
 	}
 	return lanes
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/sets"
 )
@@ -27,10 +26,10 @@ func (c *Coverage) Join(other *Coverage) *Coverage {
 		return cmp.Or(c, other)
 	}
 
-	reached := fault.Union(c.Reached, other.Reached)
+	reached := sets.Union(c.Reached, other.Reached)
 	return &Coverage{
 		Rounds: c.Rounds + other.Rounds, Pairs: max(c.Pairs, other.Pairs), Reached: reached,
-		Earlier: fault.Except(fault.Union(c.Earlier, other.Earlier), reached),
+		Earlier: sets.Except(sets.Union(c.Earlier, other.Earlier), reached),
 		Missing: sets.Intersect(c.Missing, other.Missing), AtLeast: max(c.AtLeast, other.AtLeast),
 	}
 }

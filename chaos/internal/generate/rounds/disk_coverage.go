@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/sets"
 )
@@ -90,8 +89,8 @@ func (c *DiskCoverage) counted() *DiskCoverage {
 	for _, entry := range c.List {
 		key := [2]string{entry.Phase, entry.Call}
 		entry.Tried = sortedUnion(entry.Tried, merged[key].Tried)
-		entry.Earlier = fault.Except(sortedUnion(entry.Earlier, merged[key].Earlier), entry.Tried)
-		entry.Untried = fault.Except(sortedUnion(entry.Untried, merged[key].Untried), slices.Concat(entry.Tried, entry.Earlier))
+		entry.Earlier = sets.Except(sortedUnion(entry.Earlier, merged[key].Earlier), entry.Tried)
+		entry.Untried = sets.Except(sortedUnion(entry.Untried, merged[key].Untried), slices.Concat(entry.Tried, entry.Earlier))
 		merged[key] = entry
 	}
 	c.List = slices.SortedFunc(maps.Values(merged), func(a, b DiskCall) int {

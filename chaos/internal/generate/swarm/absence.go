@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // Some clusters recover from a fault only with the help of all their nodes. So in some runs a minority stays away from before the first
@@ -20,7 +21,7 @@ func (d *draft) chooseAbsence() fault.Fault {
 		return fault.Fault{}
 	}
 
-	nodes := fault.Except(d.nodes, []string{d.fixedNode})
+	nodes := sets.Except(d.nodes, []string{d.fixedNode})
 	d.variety.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	minority := nodes[:(len(d.nodes)-1)/2]
 	slices.Sort(minority)
@@ -56,7 +57,7 @@ func (d *draft) mayRestartBeside(f fault.Fault) bool {
 func (d *draft) hasAbsence() bool { return d.absence.Kind != "" }
 
 // present returns the nodes that attempts can hit.
-func (d *draft) present() []string { return fault.Except(d.nodes, d.absence.Target.Names()) }
+func (d *draft) present() []string { return sets.Except(d.nodes, d.absence.Target.Names()) }
 
 // sparingAbsent returns the fault with a target that needs no absent node. Otherwise, the lab would wait until the absence has ended.
 func (d *draft) sparingAbsent(f fault.Fault) fault.Fault {

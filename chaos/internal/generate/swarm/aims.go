@@ -5,6 +5,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
+	"raftlab/internal/sets"
 )
 
 // This file divides the random search between storms and timed runs, and aims both at the types of faults without proof.
@@ -36,7 +37,7 @@ func (s *Space) stormsInject(kind fault.Kind) bool {
 // unprovenIn returns the types without proof that a cluster has, in the order of their turns.
 func (s *Space) unprovenIn(c cluster, seed uint64) []fault.Kind {
 	isUnproven := func(kind fault.Kind) bool { return slices.Contains(s.Unproven, kind) }
-	return fault.Union(nil, where(inTurn(c.strikes, seed, strikeStream), isUnproven))
+	return sets.Union(nil, where(inTurn(c.strikes, seed, strikeStream), isUnproven))
 }
 
 // nextState returns that of a timed run. Beside storms, these have only the states that storms do not reach.
@@ -67,7 +68,7 @@ func (s *Space) nextState(seed uint64) State {
 
 // hasOwnCommands reports whether runs have a command whose work no round interrupts.
 func (s *Space) hasOwnCommands() bool {
-	return s.clusters[0].has(fault.Command) && len(fault.Except(s.Commands, []string{string(operator.Snapshot)})) > 0
+	return s.clusters[0].has(fault.Command) && len(sets.Except(s.Commands, []string{string(operator.Snapshot)})) > 0
 }
 
 // nextAim returns the type of faults that a timed run must have. Beside storms, this is one that they lack, or a dangerous one.
@@ -90,7 +91,7 @@ func (d *draft) nextAim() fault.Kind {
 func (d *draft) narrowTemplates() {
 	prefer := func(chosen *[]fault.Fault, wanted func(fault.Fault) bool) {
 		var all []fault.Fault
-		for _, kind := range fault.Union(nil, d.strikes) {
+		for _, kind := range sets.Union(nil, d.strikes) {
 			all = append(all, where(d.templates[kind], wanted)...)
 		}
 		if len(all) > 0 {

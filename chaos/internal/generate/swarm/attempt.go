@@ -5,6 +5,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // attempt reaches the state of its run once, and strikes in it. A run has several, each with other moments, targets and nodes.
@@ -59,7 +60,7 @@ func (a *attempt) chooseNodes() {
 	a.order = a.present()
 	a.r.Shuffle(len(a.order), func(i, j int) { a.order[i], a.order[j] = a.order[j], a.order[i] })
 	if a.fixedNode != "" {
-		a.order = fault.Union([]string{a.fixedNode}, a.order)
+		a.order = sets.Union([]string{a.fixedNode}, a.order)
 	}
 
 	needsNames := a.fixedNode != "" || a.targeting == allOtherNodes || a.rule.state == Receiving

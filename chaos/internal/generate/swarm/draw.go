@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // Run is a drawn run.
@@ -161,7 +162,7 @@ func (d *draft) kinds() []fault.Kind { return kindsOf(d.chosen()) }
 
 func kindsOf(faults []fault.Fault) (kinds []fault.Kind) {
 	for _, f := range faults {
-		kinds = fault.Union(kinds, []fault.Kind{f.Kind})
+		kinds = sets.Union(kinds, []fault.Kind{f.Kind})
 	}
 	return kinds
 }

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // quiet is the time after the last fault. The run also waits until clients are served, and then reads every key.
@@ -97,7 +98,7 @@ func (d *draft) addValidPart(a *attempt) bool {
 		return false
 	}
 
-	d.struck = fault.Union(d.struck, strikes)
+	d.struck = sets.Union(d.struck, strikes)
 	if d.extensions() > extendedBefore { // such a system also needs long to notice the heal, and makes its mistakes only then
 		d.plan.End += d.Extension / 2
 	}

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/sets"
 )
 
 // Gap is a part of the search that is not possible.
@@ -96,7 +97,7 @@ func (s *Space) noteRefused(leftOut map[string][]string, templates []fault.Fault
 		if why == "" {
 			continue
 		}
-		note := func(what string) { leftOut[why] = fault.Union(leftOut[why], []string{string(f.Kind) + what}) }
+		note := func(what string) { leftOut[why] = sets.Union(leftOut[why], []string{string(f.Kind) + what}) }
 
 		params := paramsBeyond(f, possible)
 		unpromised := s.NotPromised.excludes(f, len(nodes)) != ""

@@ -119,7 +119,7 @@ func (l *List) extend() []ledger.Entry {
 func (l *List) allows(e ledger.Entry) bool {
 	why := l.refuses(e)
 	if why != "" {
-		l.refused[why] = fault.Union(l.refused[why], []string{e.Fault})
+		l.refused[why] = sets.Union(l.refused[why], []string{e.Fault})
 	}
 	return why == ""
 }
@@ -241,7 +241,7 @@ func (l *List) gaps() (gaps []Gap) {
 	for _, why := range slices.Sorted(maps.Keys(l.refused)) {
 		names := l.refused[why]
 		if why == unnamed || why == outside { // the list may have them at other targets
-			names = fault.Except(names, l.Faults())
+			names = sets.Except(names, l.Faults())
 		}
 		if len(names) > 0 {
 			gaps = append(gaps, Gap{humanize.List(names), why})
@@ -264,7 +264,7 @@ func (l *List) gaps() (gaps []Gap) {
 func (l *List) Kinds() (kinds []fault.Kind) {
 	for _, entry := range l.Entries {
 		for _, e := range entry.Events {
-			kinds = fault.Union(kinds, []fault.Kind{e.Fault.Kind})
+			kinds = sets.Union(kinds, []fault.Kind{e.Fault.Kind})
 		}
 	}
 	slices.Sort(kinds)
@@ -275,7 +275,7 @@ func (l *List) Kinds() (kinds []fault.Kind) {
 func (l *List) Faults() (names []string) {
 	for _, e := range l.Entries {
 		name, _, _ := strings.Cut(e.Fault, " ") // one that --faults spells out may have parameters
-		names = fault.Union(names, []string{name})
+		names = sets.Union(names, []string{name})
 	}
 	return names
 }

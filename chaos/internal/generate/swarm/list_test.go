@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/internal/sets"
 )
 
 // shop has replicas, and a service whose name is a word of schedules.
@@ -49,7 +50,7 @@ func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
 		want = append(want, l.String()+": reset", l.String()+": cut", l.String()+": hidden-restart", l.String()+": long-cut",
 			l.String()+": early-start")
 	}
-	if missing := fault.Except(want, got); len(missing) > 0 || got[0] != "api: kill" {
+	if missing := sets.Except(want, got); len(missing) > 0 || got[0] != "api: kill" {
 		t.Errorf("the list lacks %q, or does not begin at a client: %q", missing, got)
 	}
 }
@@ -156,7 +157,7 @@ func TestTheListPausesEachReplica(t *testing.T) {
 			}
 		}
 	}
-	if missing := fault.Except([]string{"api-1", "api-2"}, paused); len(missing) > 0 {
+	if missing := sets.Except([]string{"api-1", "api-2"}, paused); len(missing) > 0 {
 		t.Errorf("the list never pauses %q alone", missing)
 	}
 }

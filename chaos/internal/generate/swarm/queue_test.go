@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"raftlab/chaos/internal/fault"
+	"raftlab/internal/sets"
 	"raftlab/internal/testenv"
 )
 
@@ -104,7 +104,7 @@ func TestBesideStormsTimedRunsHaveOnlyTheStatesThatStormsLack(t *testing.T) {
 
 		var got []State
 		for seed := range uint64(12) {
-			got = fault.Union(got, []State{s.nextState(seed)})
+			got = sets.Union(got, []State{s.nextState(seed)})
 		}
 		slices.Sort(got)
 		if !slices.Equal(got, c.want) {

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/suggest"
 )
 
@@ -76,7 +77,7 @@ func (l *List) servicesOf(target fault.Target) (services []string) {
 		for _, name := range target.Names() {
 			matches, _ := path.Match(name, c.Name) // an invalid pattern matches nothing
 			if matches {
-				services = fault.Union(services, []string{c.Service})
+				services = sets.Union(services, []string{c.Service})
 			}
 		}
 	}
@@ -130,7 +131,7 @@ const notPromised = "the settings say that the system does not promise "
 
 func (l *List) refusesFault(f fault.Fault) string {
 	// An application has no majority that it could lose.
-	exceptions := Exceptions(fault.Except(l.subject.NotPromised, []string{majorityRestarts}))
+	exceptions := Exceptions(sets.Except(l.subject.NotPromised, []string{majorityRestarts}))
 	word := exceptions.excludes(f, len(l.Known.Containers))
 
 	var stopped []string

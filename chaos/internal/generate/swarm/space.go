@@ -169,7 +169,7 @@ func (s Subject) speltOut(kind fault.Kind) bool {
 // Kinds returns the types of faults that the runs can have, sorted.
 func (s *Space) Kinds() (kinds []fault.Kind) {
 	for _, c := range s.clusters {
-		kinds = fault.Union(kinds, slices.Collect(maps.Keys(c.templates)))
+		kinds = sets.Union(kinds, slices.Collect(maps.Keys(c.templates)))
 	}
 	slices.Sort(kinds)
 	return kinds

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 	"raftlab/internal/testenv"
 )
 
@@ -42,7 +43,7 @@ var formerPatterns = map[string]func(a, b, c schedule.Event) bool{
 	},
 	"relay": func(a, b, c schedule.Event) bool {
 		nodes := slices.Concat(a.Fault.Target.Names(), b.Fault.Target.Names(), c.Fault.Target.Names())
-		return len(fault.Union(nil, nodes)) == 3 && is(b, "power-cut") && during(a, b) && ends(c) > max(ends(a), ends(b))+time.Second
+		return len(sets.Union(nil, nodes)) == 3 && is(b, "power-cut") && during(a, b) && ends(c) > max(ends(a), ends(b))+time.Second
 	},
 	"heir": func(a, b, c schedule.Event) bool {
 		return a.Fault.Params["signal"] == "TERM" && is(b, "bit-flip "+string(a.Fault.Target)) && len(c.Fault.Target.Names()) == 2
@@ -114,7 +115,7 @@ func TestDamageStaysAtOneNodeOfARun(t *testing.T) {
 		var damaged []fault.Target
 		for _, e := range run.Schedule.Events {
 			if e.Fault.Kind == fault.BitFlip && e.Fault.Target.Names() != nil {
-				damaged = fault.Union(damaged, []fault.Target{e.Fault.Target})
+				damaged = sets.Union(damaged, []fault.Target{e.Fault.Target})
 			}
 		}
 		if len(damaged) > 1 {
@@ -129,7 +130,7 @@ func TestARunWithAFixedNodeDamagesNoOther(t *testing.T) {
 		var damaged []fault.Target
 		for _, e := range run.Schedule.Events {
 			if damages(e.Fault.Kind) {
-				damaged = fault.Union(damaged, []fault.Target{e.Fault.Target})
+				damaged = sets.Union(damaged, []fault.Target{e.Fault.Target})
 			}
 		}
 		if len(damaged) > 1 && slices.ContainsFunc(damaged, func(target fault.Target) bool { return len(target.Names()) > 0 }) {

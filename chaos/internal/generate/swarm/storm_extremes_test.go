@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // firstExtremes returns one turn of the runs with extremes.
@@ -25,7 +25,7 @@ func TestTheFirstRunsHaveEachExtremeAndCanBeSavedAndRead(t *testing.T) {
 		s := stormSpace(t, Subject{Virtual: true, Clusters: [][]string{Names(size)}})
 		var drawn []string
 		for _, run := range firstExtremes(s) {
-			drawn = fault.Union(drawn, run.Extremes)
+			drawn = sets.Union(drawn, run.Extremes)
 			if _, err := schedule.ParseSchedule(strings.NewReader(run.Schedule.String())); err != nil {
 				t.Errorf("seed %d with %d nodes: %v", run.Schedule.Seed, size, err)
 			}

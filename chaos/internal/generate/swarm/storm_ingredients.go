@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/internal/sets"
 )
 
 // This file says what a storm can consist of.
@@ -122,7 +123,7 @@ func sampleOf(spelling string) scenarios.Scenario {
 
 func kindsIn(spellings ...string) (kinds []fault.Kind) {
 	for _, text := range spellings {
-		kinds = fault.Union(kinds, sampleOf(text).Kinds())
+		kinds = sets.Union(kinds, sampleOf(text).Kinds())
 	}
 	return kinds
 }

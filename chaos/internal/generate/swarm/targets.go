@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/internal/sets"
 )
 
 // targeting says which nodes the strikes of an attempt hit.
@@ -64,7 +65,7 @@ func (a *attempt) targeted(f, setup fault.Fault, isFirst bool) fault.Fault {
 func (d *draft) withTarget(f fault.Fault, target fault.Target, oneNode bool) fault.Fault {
 	fitsOneNode := single(f.Target) || f.Kind == fault.Command || damages(f.Kind)
 	fits := hard(f.Kind) || oneNode && fitsOneNode
-	atService := len(fault.Except(f.Target.Names(), d.nodes)) > 0
+	atService := len(sets.Except(f.Target.Names(), d.nodes)) > 0
 	needsOwnTarget := target.NeedsPrevious() && (damages(f.Kind) || changesMembers(f.Kind))
 	if !fits || atService || needsOwnTarget || f.Kind == fault.Transfer || d.speltOut(f.Kind) {
 		return f

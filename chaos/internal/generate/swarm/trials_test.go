@@ -46,7 +46,7 @@ func TestAFaultThatIsNotPromisedIsNotTriedAtAStepEither(t *testing.T) {
 	var faults []steps.Fault
 	for _, e := range listWithSteps(t, Subject{NotPromised: Exceptions{"restarts", "reset"}}).Entries {
 		if strike, atStep := strikeOf(e); atStep {
-			faults = fault.Union(faults, []steps.Fault{strike.Fault})
+			faults = sets.Union(faults, []steps.Fault{strike.Fault})
 		}
 	}
 	if want := []steps.Fault{steps.Late, steps.Refuse, steps.PauseSender, steps.Twice, steps.Mute, steps.Never}; !slices.Equal(faults, want) {

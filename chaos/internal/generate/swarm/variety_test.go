@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // aloneFor returns for how long the first fault of a run keeps its nodes away after all others but the closing restart have ended.
@@ -41,7 +42,7 @@ func TestSomeRunsLeaveABareMajorityAloneForLongerThanTheBound(t *testing.T) {
 			// Such a fault would wait until the absence has ended.
 			needsAbsent := func(e schedule.Event) bool {
 				named := e.Fault.Target.Names()
-				return e.Fault.Target == fault.All || len(fault.Except(named, away.Fault.Target.Names())) < len(named)
+				return e.Fault.Target == fault.All || len(sets.Except(named, away.Fault.Target.Names())) < len(named)
 			}
 			others := faultsIn(run.WithoutClosingRestart())[1:]
 			if len(away.Fault.Target.Names()) != size/2 || slices.ContainsFunc(others, needsAbsent) {

@@ -103,7 +103,7 @@ const (
 )
 
 func after(faults ...string) func(*fakeCopy) bool {
-	return func(c *fakeCopy) bool { return len(fault.Except(faults, c.had)) == 0 }
+	return func(c *fakeCopy) bool { return len(sets.Except(faults, c.had)) == 0 }
 }
 
 type fakeCopy struct {
@@ -244,7 +244,7 @@ func (c *fakeCopy) judge(ctx context.Context, wait time.Duration, number int) {
 
 	var failed []string
 	if c.fails != nil {
-		failed = fault.Union(nil, c.fails(c))
+		failed = sets.Union(nil, c.fails(c))
 	}
 	rule := &c.Application.Invariants[0]
 	for _, name := range failed {

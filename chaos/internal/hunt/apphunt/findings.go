@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/internal/sets"
 )
 
 // This file makes the findings of an application's summary from those of its ledger, and keeps the runs that they name.
@@ -98,7 +98,7 @@ func (l *listing) describe(failed ledger.Failure, try *ledger.Try, o *hunt.Outco
 
 	for _, t := range o.Application.Troubles() {
 		if t.Check() == failed.Check {
-			f.Troubles = fault.Union(f.Troubles, []string{string(t.Symptom)})
+			f.Troubles = sets.Union(f.Troubles, []string{string(t.Symptom)})
 		}
 	}
 	hunt.Narrate(&f, symptoms)
@@ -165,10 +165,10 @@ func (l *listing) findingOf(found ledger.Finding) *summary.Finding {
 
 	for _, c := range found.Peers()[1:] {
 		other := shownBy(c)
-		hasNewWay := len(fault.Except(other.Troubles, f.Troubles)) > 0
+		hasNewWay := len(sets.Except(other.Troubles, f.Troubles)) > 0
 		if hasNewWay || f.Step == nil && other.Step != nil {
 			f.Step = cmp.Or(f.Step, other.Step)
-			f.Troubles = fault.Union(f.Troubles, other.Troubles)
+			f.Troubles = sets.Union(f.Troubles, other.Troubles)
 			f.Below = append(f.Below, summary.OtherRun{Reason: summary.AfterEntries(c.Blamed) + ": " + other.Reason, Dir: other.Dir})
 		}
 	}

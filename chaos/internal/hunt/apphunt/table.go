@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/wire/steps"
+	"raftlab/internal/sets"
 )
 
 func storyOf(trial steps.Trial, r *application.Record) *summary.StepStory {
@@ -49,7 +49,7 @@ func newTable(list *swarm.List, stored summary.List) *summary.Table {
 
 // observe takes in what a run has seen beside its entries, and returns the suspicions that are new.
 func (l *listing) observe(plan *ledger.Plan, o *hunt.Outcome) (added []summary.Suspicion) {
-	if len(fault.Except(o.Symptoms.Names(), o.Application.OnlyDamaged())) == 0 {
+	if len(sets.Except(o.Symptoms.Names(), o.Application.OnlyDamaged())) == 0 {
 		l.updateData(o.Application)
 	}
 
@@ -90,7 +90,7 @@ func (l *listing) updateData(seen *application.Record) {
 			l.record.Containers[i].NotObserved = false
 		}
 	}
-	l.record.Blind = fault.Union(l.record.Blind, seen.Blind)
+	l.record.Blind = sets.Union(l.record.Blind, seen.Blind)
 	l.table.Reservations = append(l.record.Reservations(), l.doubts...)
 	if seen.Baseline != nil {
 		l.table.Steps = l.table.Steps.WithoutVarying(seen.Baseline.Steps)

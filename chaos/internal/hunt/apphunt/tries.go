@@ -153,7 +153,7 @@ func isPrompt(check string, blamed []string, begun []begunEntry, seen *applicati
 // blameDamage returns the entries that may have done a damage, the last one first.
 func blameDamage(d application.Damage, begun []begunEntry, o *hunt.Outcome) (names []string) {
 	for _, e := range entriesOf(o.Application.CausesOf(d, o.Faults), begun) {
-		names = fault.Union(names, []string{e.Name()})
+		names = sets.Union(names, []string{e.Name()})
 	}
 	return names
 }
@@ -235,7 +235,7 @@ func blame(check string, begun []begunEntry, o *hunt.Outcome) (names []string) {
 		return slices.ContainsFunc(o.Application.Troubles(), isHit)
 	})
 	for _, e := range slices.Concat(reached, blamed) {
-		names = fault.Union(names, []string{e.Name()})
+		names = sets.Union(names, []string{e.Name()})
 	}
 	return names
 }

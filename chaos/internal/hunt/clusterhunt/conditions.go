@@ -5,6 +5,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // This file reads from a schedule under which conditions its run has failed.
@@ -14,7 +15,7 @@ func commandsOf(run schedule.Schedule) (words []string) {
 	for _, e := range run.Events {
 		name := e.Fault.Params["name"]
 		if e.Fault.Kind == fault.Command && name != "" && name != "all" {
-			words = fault.Union(words, []string{"the command " + name})
+			words = sets.Union(words, []string{"the command " + name})
 		}
 	}
 	return words

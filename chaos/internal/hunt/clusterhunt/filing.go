@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/findings"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/sets"
 )
 
 // This file hands the failed runs to package findings, keeps the files of those that it wants, and makes the findings of the summary from
@@ -67,7 +67,7 @@ func (s *searcher) ordered(symptoms failure.Failure) failure.Failure {
 // first run.
 func (s *searcher) belongsTo(v *Variant, o *hunt.Outcome, part findings.Part) bool {
 	// A run that shows the variant under fewer faults, but was not accepted as its example, is a variant of its own.
-	showsVariant := v.showsIn(o) && len(fault.Except(hunt.KindsOf(v.shown.Run), hunt.KindsOf(o.Run))) == 0
+	showsVariant := v.showsIn(o) && len(sets.Except(hunt.KindsOf(v.shown.Run), hunt.KindsOf(o.Run))) == 0
 
 	switch {
 	case v.merged:
@@ -146,8 +146,8 @@ func (s *searcher) nameOf(v *Variant) string {
 func (v *Variant) addConsequences(o *hunt.Outcome, symptoms failure.Failure) {
 	v.noteFaults(o, symptoms)
 	further := symptoms.Without(v.AllSymptoms())
-	v.Checks = fault.Union(v.Checks, symptoms.Checks())
-	v.Consequences = fault.Union(v.Consequences, further.Names())
+	v.Checks = sets.Union(v.Checks, symptoms.Checks())
+	v.Consequences = sets.Union(v.Consequences, further.Names())
 
 	if len(further) == 0 {
 		return

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/failure"
@@ -12,6 +11,7 @@ import (
 	"raftlab/chaos/internal/hunt/shrinking"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // acceptors returns the positions of the known findings that stand for a symptom of a run. The caller holds the lock.
@@ -41,9 +41,9 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 	var positions []int
 	for _, symptom := range o.Accepted {
 		for _, i := range s.acceptors(o, symptom) {
-			positions = fault.Union(positions, []int{i})
+			positions = sets.Union(positions, []int{i})
 			if f := &s.Summary.Scenarios.Known[i]; failure.Compare(f.Check, symptom) == failure.Vaguer {
-				f.Vaguer = fault.Union(f.Vaguer, []string{symptom.Identity()})
+				f.Vaguer = sets.Union(f.Vaguer, []string{symptom.Identity()})
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func (s *searcher) setAsideKnown(o *hunt.Outcome) {
 			f.Runs++
 		}
 		s.faultless[i] = s.faultless[i] || len(o.Faults) == 0
-		f.Consequences = fault.Union(f.Consequences, fault.Except(consequences.Names(), []string{verdict.HealedCheck, verdict.PanicsCheck}))
+		f.Consequences = sets.Union(f.Consequences, sets.Except(consequences.Names(), []string{verdict.HealedCheck, verdict.PanicsCheck}))
 		if weaker != "" {
 			f.Weaker = weaker
 		}
@@ -106,7 +106,7 @@ func (s *searcher) refutedBy(o *hunt.Outcome, symptom failure.Symptom) (proven k
 	for i, all := range s.refuted {
 		for _, faults := range all {
 			if s.Summary.Scenarios.Known[i].Covers(symptom, o.Result) && faults.Within(known.SuspectedOf(symptom, o.Result)) {
-				proven = fault.Union(proven, faults)
+				proven = sets.Union(proven, faults)
 			}
 		}
 	}
@@ -151,7 +151,7 @@ func (s *searcher) retryKnown(ctx context.Context, first *hunt.Outcome) {
 	var named known.Faults
 	for _, symptom := range first.Accepted {
 		for _, i := range s.acceptors(first, symptom) {
-			named = fault.Union(named, s.Summary.Scenarios.Known[i].Faults)
+			named = sets.Union(named, s.Summary.Scenarios.Known[i].Faults)
 		}
 	}
 	isAfforded := s.affordsVariant(costOf(first), false)
@@ -184,6 +184,6 @@ func (v *Variant) noteFaults(o *hunt.Outcome, symptoms failure.Failure) {
 		v.ExactNeeds = true
 		v.ProvesNeeds = true
 		v.Needs = v.Needs.With(name, known.Accepting(symptom, o.Result))
-		v.Errors = fault.Union(v.Errors, symptom.ErrorsIn(o.Result))
+		v.Errors = sets.Union(v.Errors, symptom.ErrorsIn(o.Result))
 	}
 }

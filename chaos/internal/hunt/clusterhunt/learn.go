@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/sets"
 )
 
 // warmUpMax is the default of Test.StartTimeout. If some function has not succeeded by then, the faults of a run begin anyway.
@@ -16,7 +17,7 @@ const warmUpMax = time.Minute
 // learn takes out of the search what a run has shown to be impossible with this system.
 func (s *drawing) learn(o *hunt.Outcome) {
 	ignored := func(f fault.Record) bool { // a service says nothing about the nodes
-		return f.Evidence.IgnoresTerm && (len(o.Nodes) == 0 || len(fault.Except(f.Nodes, o.Services)) > 0)
+		return f.Evidence.IgnoresTerm && (len(o.Nodes) == 0 || len(sets.Except(f.Nodes, o.Services)) > 0)
 	}
 	if !s.Space.OnlyKills && slices.ContainsFunc(fault.Injections(o.Faults...), ignored) {
 		s.Space.OnlyKills = true

@@ -139,7 +139,7 @@ func (l *list) add(o *hunt.Outcome) (lines []string) {
 	}
 
 	r.weaker = cmp.Or(r.weaker, o.Model)
-	r.accepted = fault.Union(r.accepted, o.Accepted.Names())
+	r.accepted = sets.Union(r.accepted, o.Accepted.Names())
 	for _, symptom := range o.Symptoms {
 		r.failures = append(r.failures, failedCheck{symptom.Name(), symptom.Check.Is(verdict.Safety), seed})
 	}

@@ -280,8 +280,8 @@ func (s *reduction) showSmallest() {
 
 	s.best.Kept = true
 	s.show(v, s.best, s.driver.Symptoms)
-	v.Consequences = fault.Except(v.Consequences, v.Symptoms)
-	v.Checks = fault.Union(v.Checks, fault.Except(checks, earlierSymptoms.Checks()))
+	v.Consequences = sets.Except(v.Consequences, v.Symptoms)
+	v.Checks = sets.Union(v.Checks, sets.Except(checks, earlierSymptoms.Checks()))
 	hunt.Narrate(&v.Finding, v.failure)
 
 	if s.original.String() != s.driver.Smallest.String() { // otherwise only its limit or its settings have changed
@@ -304,7 +304,7 @@ func (s *reduction) narrow() {
 	v.Symptom = group.Symptom
 	v.Number = group.Number
 
-	v.Consequences = fault.Except(v.Consequences, v.firstFailure.Names())
-	v.Checks = fault.Union(v.failure.Checks(), fault.Except(v.Checks, v.firstFailure.Checks()))
+	v.Consequences = sets.Except(v.Consequences, v.firstFailure.Names())
+	v.Checks = sets.Union(v.failure.Checks(), sets.Except(v.Checks, v.firstFailure.Checks()))
 	v.Below = slices.DeleteFunc(slices.Clone(v.Below), func(run summary.OtherRun) bool { return run.Dir == v.FirstDir })
 }

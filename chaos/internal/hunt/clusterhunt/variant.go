@@ -79,7 +79,7 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.failure = symptoms
 	v.Symptoms = symptoms.Names()
 	v.Also = o.Symptoms.Without(v.Symptoms).Names()
-	v.Checks = fault.Union(nil, symptoms.Checks())
+	v.Checks = sets.Union(nil, symptoms.Checks())
 	v.Safety = len(symptoms.Of(verdict.Safety)) > 0
 	v.Reason = reasonOf(o, symptoms)
 
@@ -137,7 +137,7 @@ func reasonOf(o *hunt.Outcome, symptoms failure.Failure) string {
 
 	var reasons []string
 	for _, symptom := range symptoms {
-		reasons = fault.Union(reasons, []string{symptom.Reason})
+		reasons = sets.Union(reasons, []string{symptom.Reason})
 	}
 	if len(reasons) > 1 {
 		for i := range reasons {

@@ -301,7 +301,7 @@ func Commands(faults []fault.Record, until time.Duration) (names []string) {
 
 	for _, e := range all {
 		if until == 0 || e.From <= until {
-			names = fault.Union(names, []string{e.Name})
+			names = sets.Union(names, []string{e.Name})
 		}
 	}
 	return names

@@ -3,10 +3,10 @@ package findings
 import (
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/sets"
 )
 
 // Part has those symptoms of a run that belong to one finding.
@@ -138,7 +138,7 @@ func (s *Set[V]) nameOf(symptom failure.Symptom, all failure.Failure, damage dam
 		isKindOfWhole := symptom.Kind == "" && symptom.Exit == nil && other.Kind != "" && other.Check.Name == symptom.Check.Name
 		if isKindOfWhole {
 			name, _ := s.nameOf(other, all, damage)
-			ofKinds = fault.Union(ofKinds, []string{name})
+			ofKinds = sets.Union(ofKinds, []string{name})
 		}
 	}
 	exists := func(name string) bool { return s.Find(name) != nil }

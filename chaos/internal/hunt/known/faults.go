@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/internal/sets"
 )
 
 // Faults is a set of types of faults.
@@ -18,7 +19,7 @@ type Faults []fault.Kind
 func Injected(records []fault.Record, until time.Duration) (kinds Faults) {
 	for _, r := range fault.Injections(records...) {
 		if until == 0 || r.From <= until {
-			kinds = fault.Union(kinds, Faults{r.Fault.Kind})
+			kinds = sets.Union(kinds, Faults{r.Fault.Kind})
 		}
 	}
 	slices.Sort(kinds)

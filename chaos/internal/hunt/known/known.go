@@ -11,7 +11,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/internal/sets"
 )
@@ -79,7 +78,7 @@ func Merged(findings []Finding) []Finding {
 	merged := []Finding{}
 	for _, f := range findings {
 		shorter := slices.IndexFunc(merged, func(earlier Finding) bool {
-			return len(f.Errors) > 0 && f.IsLike(earlier) && len(fault.Except(earlier.Errors, f.Errors)) == 0
+			return len(f.Errors) > 0 && f.IsLike(earlier) && len(sets.Except(earlier.Errors, f.Errors)) == 0
 		})
 		if shorter < 0 {
 			merged = append(merged, f)

@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 	"raftlab/internal/text/plaintext"
 	"raftlab/internal/text/suggest"
 )
@@ -243,7 +244,7 @@ func faultsOf(n *yaml.Node) (kinds Faults, _ error) {
 		if !slices.Contains(names, string(kind)) {
 			return nil, refuse(item, "%q is no single type of fault; %s", name, suggest.Hint(name, names, "write a list such as [partition, crash]"))
 		}
-		kinds = fault.Union(kinds, Faults{kind})
+		kinds = sets.Union(kinds, Faults{kind})
 	}
 	return kinds, nil
 }

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // This file says what a failure needs. A fault belongs to it only if a run without that fault has passed.
@@ -78,9 +78,9 @@ func (s *Search) Proves(ingredient string) bool {
 	smallest.Events = best.Until(s.Symptoms).Events
 
 	return slices.ContainsFunc(s.Passed, func(run schedule.Schedule) bool {
-		lacksOnlyThis := slices.Equal(fault.Except(ingredients(smallest), ingredients(run)), []string{ingredient})
+		lacksOnlyThis := slices.Equal(sets.Except(ingredients(smallest), ingredients(run)), []string{ingredient})
 		hasFewer := func(kind string) bool { return 0 < countOf(run, kind) && countOf(run, kind) < countOf(smallest, kind) }
-		lacksRepetition := slices.ContainsFunc(fault.Except(hunt.KindsOf(smallest), strings.Fields(ingredient)), hasFewer)
+		lacksRepetition := slices.ContainsFunc(sets.Except(hunt.KindsOf(smallest), strings.Fields(ingredient)), hasFewer)
 		return lacksOnlyThis && !lacksRepetition && (len(hunt.KindsOf(run)) > 0 || run.End >= smallest.End)
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/sets"
 )
 
 // FaultlessMax is the length of the cheap run that shows whether a failure needs no fault at all.
@@ -225,7 +226,7 @@ func (s *Search) dropAllFaults(ctx context.Context) error {
 
 	for _, setting := range s.Smallest.Schedule.Settings {
 		c = s.Smallest
-		c.Schedule.Settings = fault.Except(c.Schedule.Settings, []string{setting})
+		c.Schedule.Settings = sets.Except(c.Schedule.Settings, []string{setting})
 		if _, err := s.run(ctx, c); err != nil {
 			return err
 		}

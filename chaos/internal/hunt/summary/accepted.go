@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
@@ -66,9 +65,9 @@ func (l *Scenarios) knownClause() string {
 	var weaker, classes []string
 	for _, f := range l.Known {
 		if f.Runs > 0 && f.acceptsClass() {
-			classes = fault.Union(classes, []string{strconv.Quote(f.Check)})
+			classes = sets.Union(classes, []string{strconv.Quote(f.Check)})
 		}
-		weaker = fault.Union(weaker, strings.FieldsFunc(f.Weaker, func(r rune) bool { return r == ',' }))
+		weaker = sets.Union(weaker, strings.FieldsFunc(f.Weaker, func(r rune) bool { return r == ',' }))
 	}
 
 	text := "; the hunt cannot tell a known finding from a second bug with the same symptom"
@@ -109,7 +108,7 @@ func (l *List) fate(f KnownFinding, load []application.Command) (listed, failed,
 // knownChecks returns those that have failed as known.
 func (t *Table) knownChecks() (checks []string) {
 	for _, c := range t.Cells {
-		checks = fault.Union(checks, c.Known)
+		checks = sets.Union(checks, c.Known)
 	}
 	return checks
 }
@@ -299,9 +298,9 @@ func (f *Finding) countingVariants() []*Finding {
 func (f *Finding) confirmedSymptoms() (names []string) {
 	for _, v := range f.countingVariants() {
 		if v.ProvesNeeds {
-			names = fault.Union(names, slices.Sorted(maps.Keys(v.Needs)))
+			names = sets.Union(names, slices.Sorted(maps.Keys(v.Needs)))
 		} else {
-			names = fault.Union(names, v.AllSymptoms())
+			names = sets.Union(names, v.AllSymptoms())
 		}
 	}
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/internal/sets"
@@ -17,7 +16,7 @@ import (
 // loggedErrors returns those of all variants.
 func (f *Finding) loggedErrors() (errors []string) {
 	for _, v := range f.AllVariants() {
-		errors = fault.Union(errors, v.Errors)
+		errors = sets.Union(errors, v.Errors)
 	}
 	slices.Sort(errors)
 	return errors

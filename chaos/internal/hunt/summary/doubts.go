@@ -35,7 +35,7 @@ func (s *Summary) doubts() []doubt {
 	// A project has this field only once, so the line of each doubt has the words of all.
 	notPromised := s.NotPromised
 	for _, d := range open {
-		notPromised = fault.Union(notPromised, d.notPromised)
+		notPromised = sets.Union(notPromised, d.notPromised)
 	}
 	for i, d := range open {
 		if len(d.notPromised) > 0 {

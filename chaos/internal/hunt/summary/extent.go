@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
@@ -95,7 +94,7 @@ func (s *Summary) applicationDoubt() string {
 
 // Coverage returns sentences about what the passed entries show, and what they do not.
 func (t *Table) Coverage() []string {
-	return fault.Except(append(t.uncoveredLines(), t.dataText()), []string{""})
+	return sets.Except(append(t.uncoveredLines(), t.dataText()), []string{""})
 }
 
 // testedText counts the entries that have passed, and says what an entry is.
@@ -138,5 +137,5 @@ func (t *Table) uncoveredLines() []string {
 		}
 		lines = append(lines, advice, strings.Join(t.Reservations, "; "))
 	}
-	return fault.Except(append(lines, t.unlisted()), []string{""})
+	return sets.Except(append(lines, t.unlisted()), []string{""})
 }

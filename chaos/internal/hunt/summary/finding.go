@@ -4,11 +4,11 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/hunt/findings"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/internal/sets"
 )
 
 // Finding is a group of runs with one symptom. Its fields describe its example, which is the best of its variants. Only Checks, After, CPU,
@@ -150,7 +150,7 @@ func (f *Finding) Conditions() findings.Conditions {
 }
 
 // AllSymptoms returns the names of the symptoms in any run of a variant.
-func (f *Finding) AllSymptoms() []string { return fault.Union(f.Symptoms, f.Consequences) }
+func (f *Finding) AllSymptoms() []string { return sets.Union(f.Symptoms, f.Consequences) }
 
 // ModelFlag returns the end of the command that repeats the finding.
 func (f *Finding) ModelFlag() string {

@@ -3,7 +3,7 @@ package summary
 import (
 	"slices"
 
-	"raftlab/chaos/internal/fault"
+	"raftlab/internal/sets"
 )
 
 // OneForEachBug gets a finding for each check of an application, and numbers those that remain. One moves below the confirmed finding that it
@@ -11,7 +11,7 @@ import (
 func OneForEachBug(all []*Finding) (leaders []*Finding) {
 	leaderOf := func(f *Finding) *Finding {
 		i := slices.IndexFunc(all, func(other *Finding) bool {
-			hasAllEntries := len(f.Entries) > 0 && len(fault.Except(f.Entries, other.Entries)) == 0
+			hasAllEntries := len(f.Entries) > 0 && len(sets.Except(f.Entries, other.Entries)) == 0
 			return other.Symptom == f.Follows && other.Follows == "" && other.Confirmed() && hasAllEntries
 		})
 		if i < 0 {
@@ -28,7 +28,7 @@ func OneForEachBug(all []*Finding) (leaders []*Finding) {
 			continue
 		}
 		leader.Followers = append(leader.Followers, f)
-		leader.Checks = fault.Union(leader.Checks, f.Checks)
+		leader.Checks = sets.Union(leader.Checks, f.Checks)
 	}
 	return leaders
 }

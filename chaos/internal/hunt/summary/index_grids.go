@@ -3,7 +3,6 @@ package summary
 import (
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/sets"
@@ -63,11 +62,11 @@ func gridOf(cells []Cell, order []string, findings []*Finding) grid {
 	var targets []string
 	for _, c := range cells {
 		shown[place{c.Target, c.Fault}] = c.inGrid(findings)
-		targets = fault.Union(targets, []string{c.Target})
-		g.Faults = fault.Union(g.Faults, []string{c.Fault})
+		targets = sets.Union(targets, []string{c.Target})
+		g.Faults = sets.Union(g.Faults, []string{c.Fault})
 	}
 
-	for i, target := range fault.Union(sets.Intersect(order, targets), targets) {
+	for i, target := range sets.Union(sets.Intersect(order, targets), targets) {
 		row := gridRow{Target: humanize.Printable(target), Headed: i > 0 && i%headEvery == 0}
 		for _, name := range g.Faults {
 			row.Cells = append(row.Cells, shown[place{target, name}])

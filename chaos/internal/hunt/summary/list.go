@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
@@ -179,11 +178,11 @@ func (l *List) addCells(cells []Cell) {
 func (l *List) join(shard List) {
 	l.addCells(shard.Cells)
 	l.Elsewhere = append(l.Elsewhere, shard.Elsewhere...)
-	l.Missing = fault.Union(l.Missing, shard.Missing)
-	l.Stopped = fault.Union(l.Stopped, shard.Stopped)
-	l.Unfinished = fault.Union(l.Unfinished, shard.Unfinished)
+	l.Missing = sets.Union(l.Missing, shard.Missing)
+	l.Stopped = sets.Union(l.Stopped, shard.Stopped)
+	l.Unfinished = sets.Union(l.Unfinished, shard.Unfinished)
 	if len(shard.rest()) > 0 {
-		l.Unfinished = fault.Union(l.Unfinished, []string{cmp.Or(shard.Shard, "1/1")})
+		l.Unfinished = sets.Union(l.Unfinished, []string{cmp.Or(shard.Shard, "1/1")})
 	}
 
 	for _, f := range shard.Known {
@@ -192,8 +191,8 @@ func (l *List) join(shard List) {
 		}
 		if i := slices.IndexFunc(l.Known, same); i >= 0 {
 			l.Known[i].Runs += f.Runs
-			l.Known[i].Consequences = fault.Union(l.Known[i].Consequences, f.Consequences)
-			l.Known[i].Vaguer = fault.Union(l.Known[i].Vaguer, f.Vaguer)
+			l.Known[i].Consequences = sets.Union(l.Known[i].Consequences, f.Consequences)
+			l.Known[i].Vaguer = sets.Union(l.Known[i].Vaguer, f.Vaguer)
 			l.Known[i].Weaker = cmp.Or(l.Known[i].Weaker, f.Weaker)
 		} else {
 			l.Known = append(l.Known, f)

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/internal/sets"
 )
 
 // This file has the words for the findings of an application, and the end of its hunt in a terminal.
@@ -103,7 +104,7 @@ func (f *Finding) listedEvidence() string {
 	}
 
 	sentences = slices.Concat(sentences, []string{f.followersText()}, f.advice())
-	return strings.Join(fault.Except(sentences, []string{""}), " ")
+	return strings.Join(sets.Except(sentences, []string{""}), " ")
 }
 
 // printApplication is the part of Print before the names of the pages.

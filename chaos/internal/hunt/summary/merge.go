@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 )
 
 // Merge makes one hunt from its shards, and writes it into the folder `out`. The runs stay in their shards. It returns a
@@ -40,7 +40,7 @@ func Merge(dirs []string, out string) (Summary, error) {
 		sum.Seed = cmp.Or(sum.Seed, shard.Seed)
 		sum.Took = max(sum.Took, shard.Took)
 	}
-	sum.list().Missing = fault.Union(sum.list().Missing, missing)
+	sum.list().Missing = sets.Union(sum.list().Missing, missing)
 	sum.complete()
 
 	sum.Conclude()
@@ -159,10 +159,10 @@ func (t *Table) join(shard *Table) {
 	}
 	t.FirstRun = cmp.Or(t.FirstRun, shard.FirstRun)
 	t.Needs = "more time with --for"
-	t.Links = fault.Union(t.Links, shard.Links)
+	t.Links = sets.Union(t.Links, shard.Links)
 	t.OpenSigns = append(t.OpenSigns, shard.OpenSigns...)
 	t.Alike += shard.Alike
-	t.Reservations = fault.Union(t.Reservations, shard.Reservations)
+	t.Reservations = sets.Union(t.Reservations, shard.Reservations)
 	if len(shard.Steps.All()) > len(t.Steps.All()) {
 		t.Steps = shard.Steps.WithoutVarying(t.Steps)
 	}
@@ -202,8 +202,8 @@ func (t *Table) oneForEachCheck(all []*Finding) (joined []*Finding) {
 		example.count(f)
 		if f.Standing == example.Standing && !example.Faultless {
 			example.Step = cmp.Or(example.Step, f.Step)
-			example.Entries = fault.Union(example.Entries, f.Entries)
-			example.Losing = fault.Union(example.Losing, f.Losing)
+			example.Entries = sets.Union(example.Entries, f.Entries)
+			example.Losing = sets.Union(example.Losing, f.Losing)
 			slices.SortStableFunc(example.Entries[min(1, len(example.Entries)):], func(a, b string) int { return slices.Compare(ranks[a], ranks[b]) })
 		}
 	}

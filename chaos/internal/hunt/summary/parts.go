@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/findings"
@@ -115,7 +114,7 @@ func (s *Summary) leaveOut() bool {
 		s.Undecided = unexcused
 	case len(unexcused) > 1: // one of them decides the verdict
 		s.Undecided = unexcused[:len(unexcused)-1]
-	case len(s.Gaps)+len(s.NotChecked)+len(fault.Except(s.Limits, []string{limitsLeftOut}))+len(s.Unreached)+len(s.Excuses) > 0:
+	case len(s.Gaps)+len(s.NotChecked)+len(sets.Except(s.Limits, []string{limitsLeftOut}))+len(s.Unreached)+len(s.Excuses) > 0:
 		s.Excuses = nil
 		s.Gaps = nil
 		s.NotChecked = nil
@@ -131,7 +130,7 @@ func (s *Summary) leaveOut() bool {
 	case len(withVariants) > 0:
 		withVariants[len(withVariants)-1].leaveOutVariant()
 	case len(s.Findings) > 1:
-		s.LeftOut = fault.Union(s.LeftOut, s.Findings[len(s.Findings)-1].Checks)
+		s.LeftOut = sets.Union(s.LeftOut, s.Findings[len(s.Findings)-1].Checks)
 		s.Findings = s.Findings[:len(s.Findings)-1]
 	case len(s.Findings) == 1 && len(s.Findings[0].Diagnosis.Story)+len(s.Findings[0].Diagnosis.Log) > 0:
 		s.Findings[0].Diagnosis.Story = nil
@@ -149,7 +148,7 @@ func (f *Finding) leaveOutVariant() {
 	last := f.Variants[len(f.Variants)-1]
 	f.Variants = f.Variants[:len(f.Variants)-1]
 	f.Unlisted += last.Runs - last.Unlisted
-	f.Consequences = fault.Union(f.Consequences, fault.Except(last.AllSymptoms(), f.Symptoms))
+	f.Consequences = sets.Union(f.Consequences, sets.Except(last.AllSymptoms(), f.Symptoms))
 }
 
 // Join adds the packed summaries of parts to sum, and writes it into dir. sum has what no part knows: Seed, Took, Interrupted,
@@ -223,9 +222,9 @@ func (s *Summary) join(part Summary) {
 	s.Uncompared = s.Uncompared || part.Uncompared
 	s.InferredLeader = s.InferredLeader || part.InferredLeader
 
-	s.Gaps = fault.Union(s.Gaps, part.Gaps)
-	s.NotChecked = fault.Union(s.NotChecked, part.NotChecked)
-	s.Limits = fault.Union(s.Limits, part.Limits)
+	s.Gaps = sets.Union(s.Gaps, part.Gaps)
+	s.NotChecked = sets.Union(s.NotChecked, part.NotChecked)
+	s.Limits = sets.Union(s.Limits, part.Limits)
 	for _, e := range part.Excuses {
 		s.joinExcuses(e)
 	}
@@ -233,7 +232,7 @@ func (s *Summary) join(part Summary) {
 	for _, w := range part.Warnings {
 		s.Warn(w)
 	}
-	s.LeftOut = fault.Union(s.LeftOut, part.LeftOut)
+	s.LeftOut = sets.Union(s.LeftOut, part.LeftOut)
 	s.Unreached = sets.Intersect(s.Unreached, part.Unreached)
 	s.Findings = append(s.Findings, part.Findings...)
 
@@ -244,7 +243,7 @@ func (s *Summary) join(part Summary) {
 	if part.Scenarios != nil {
 		s.Scenarios = cmp.Or(s.Scenarios, &Scenarios{})
 		s.Scenarios.join(part.Scenarios.List)
-		s.Scenarios.Unfit = fault.Union(s.Scenarios.Unfit, part.Scenarios.Unfit)
+		s.Scenarios.Unfit = sets.Union(s.Scenarios.Unfit, part.Scenarios.Unfit)
 	}
 
 	for word, n := range part.Runs {

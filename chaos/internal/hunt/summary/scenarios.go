@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/generate/swarm"
@@ -172,7 +171,7 @@ func (c Cell) subject() string {
 // subjects returns those of the list, in its order.
 func (l *Scenarios) subjects() (subjects []string) {
 	for _, c := range l.Cells {
-		subjects = fault.Union(subjects, []string{c.subject()})
+		subjects = sets.Union(subjects, []string{c.subject()})
 	}
 	return subjects
 }

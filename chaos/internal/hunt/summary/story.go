@@ -46,7 +46,7 @@ func (f *Finding) Subject() string {
 		parts = append(parts, f.faultsText())
 	}
 
-	switch with := fault.Except(f.With, f.Unproven); {
+	switch with := sets.Except(f.With, f.Unproven); {
 	case len(with) > withMax:
 		parts = append(parts, fmt.Sprintf("with %d settings or commands", len(with)))
 	case len(with) > 0:
@@ -120,7 +120,7 @@ func (f *Finding) Evidence() string {
 
 	seen := fmt.Sprintf("First seen after %v, and in %s.", f.After.Round(time.Second), humanize.Count(f.Runs, "run"))
 	sentences := slices.Concat([]string{seen, "It " + f.Repetitions() + ".", f.standing()}, f.otherRuns(), f.tries(), f.advice())
-	return strings.Join(fault.Except(sentences, []string{""}), " ")
+	return strings.Join(sets.Except(sentences, []string{""}), " ")
 }
 
 // standing says why a finding counts or does not count. It is empty if the repetitions say it all.
@@ -153,15 +153,15 @@ func (f *Finding) otherRuns() (sentences []string) {
 	if f.OnlyOrdinary {
 		sentences = append(sentences, "It comes from a try in real time.")
 	}
-	if also := fault.Except(f.Also, f.Consequences); len(also) > 0 {
+	if also := sets.Except(f.Also, f.Consequences); len(also) > 0 {
 		sentences = append(sentences, "Its run also failed "+listSymptoms(also)+"; another finding has that, and both may have one cause.")
 	}
 
 	further := f.Consequences
 	for _, v := range f.Variants {
-		further = fault.Union(further, v.AllSymptoms())
+		further = sets.Union(further, v.AllSymptoms())
 	}
-	if further = fault.Except(further, f.Symptoms); len(further) > 0 {
+	if further = sets.Except(further, f.Symptoms); len(further) > 0 {
 		sentences = append(sentences, "Its other runs also failed "+listSymptoms(further)+", which may be a consequence.")
 	}
 

@@ -4,21 +4,21 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/hunt/findings"
+	"raftlab/internal/sets"
 )
 
 // Absorb adds the runs and the symptoms of another variant.
 func (f *Finding) Absorb(other *Finding) {
 	f.count(other)
-	f.Errors = fault.Union(f.Errors, other.Errors)
+	f.Errors = sets.Union(f.Errors, other.Errors)
 	f.ProvesNeeds = f.ProvesNeeds || other.ProvesNeeds && len(f.Needs) == 0
 	for symptom, sets := range other.Needs {
 		f.ExactNeeds = other.ExactNeeds && !f.hasInexactNeeds()
 		f.Needs = f.Needs.With(symptom, sets...)
 	}
 
-	further := fault.Except(other.AllSymptoms(), f.AllSymptoms())
+	further := sets.Except(other.AllSymptoms(), f.AllSymptoms())
 	f.Consequences = append(f.Consequences, further...)
 	if len(further) > 0 && other.Dir != "" {
 		f.Below = slices.Concat(f.Below, []OtherRun{{Reason: other.Reason, Dir: other.Dir}}, other.Below)
@@ -32,7 +32,7 @@ func (f *Finding) count(other *Finding) {
 	f.After = min(f.After, other.After)
 	f.CPU = min(f.CPU, other.CPU)
 	if other.Confirmed() || !f.Confirmed() {
-		f.Checks = fault.Union(f.Checks, other.Checks)
+		f.Checks = sets.Union(f.Checks, other.Checks)
 	}
 }
 

@@ -300,7 +300,7 @@ func (j *judge) checkInjected() Check {
 func (r Result) applicationPassed() string {
 	a := r.Application
 	proven := slices.DeleteFunc(slices.Clone(r.Faults), func(f fault.Record) bool { return f.Evidence.Outcome != fault.Verified })
-	judged := sets.Filter(fault.Except(a.Services(), a.NotObserved()), func(service string) bool { return !a.Of(service)[0].Outside })
+	judged := sets.Filter(sets.Except(a.Services(), a.NotObserved()), func(service string) bool { return !a.Of(service)[0].Outside })
 	observed := humanize.Count(len(judged), "service")
 
 	var text string

@@ -99,7 +99,7 @@ func (p *progress) reasonOf(s liveness.Stall) string {
 	}
 
 	var errs frequent.Errors
-	away := fault.Except(p.Nodes, s.Connected)
+	away := sets.Except(p.Nodes, s.Connected)
 	for _, op := range p.load {
 		during := s.From <= op.Call && op.Call < s.To
 		if during && op.Outcome != linearizability.OK && !op.Starting && !slices.Contains(away, op.Node) {

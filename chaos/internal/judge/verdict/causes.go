@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -105,7 +106,7 @@ func (j *judge) starved() (times []control.Interval) {
 
 		limited := control.Interval{From: f.From, To: max(f.To, f.HealedAt)}
 		switch {
-		case 2*len(fault.Except(f.Voters(), f.Nodes)) <= len(f.Voters()):
+		case 2*len(sets.Except(f.Voters(), f.Nodes)) <= len(f.Voters()):
 			times = append(times, limited)
 		case !j.HasFailover && (f.Leader == "" || slices.Contains(f.Nodes, f.Leader)):
 			for _, e := range j.Observed.Elections {

@@ -6,13 +6,13 @@ import (
 	"syscall"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -93,7 +93,7 @@ func (j *judge) isOnlyUnreadable(s sighting) bool {
 	}
 
 	_, isStall := j.progress().finalWait()
-	return !isStall && len(fault.Except(strings.Fields(j.Converged.Unreadable), j.Final.Complete)) == 0
+	return !isStall && len(sets.Except(strings.Fields(j.Converged.Unreadable), j.Final.Complete)) == 0
 }
 
 func (j *judge) sayUnreadable(_ sighting, c Check) Check {
@@ -104,7 +104,7 @@ func (j *judge) sayUnreadable(_ sighting, c Check) Check {
 
 func checkFinalReads(f FinalReads) Check {
 	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%s ok on %s", humanize.Thousands(f.OK), humanize.Count(len(f.Nodes), "node"))}
-	unread := fault.Except(f.Nodes, f.Complete)
+	unread := sets.Except(f.Nodes, f.Complete)
 	switch {
 	case f.Enough && len(unread) > 0:
 		c.Looked = fmt.Sprintf("%s ok on %s; not checked on %s, because some nodes of this system refuse such operations",

@@ -112,10 +112,10 @@ func (j *judge) wasUndoneOnPurpose(s sighting) bool {
 		return other.Leads && other.Node == v.Node && other.Votes == v.Votes && overlap(other.Interval, v.Interval)
 	})
 
-	remembering := fault.Except(j.Nodes, []string{v.Node})
+	remembering := sets.Except(j.Nodes, []string{v.Node})
 	for _, f := range j.injections() {
 		if f.Fault.MayRestart() && c.To < f.To && f.From < v.From {
-			remembering = fault.Except(remembering, f.Nodes)
+			remembering = sets.Except(remembering, f.Nodes)
 		}
 	}
 	return wasCommitted && isOfLeader && len(remembering) > 0

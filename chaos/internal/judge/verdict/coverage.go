@@ -201,7 +201,7 @@ func (v *coverage) lacks(f fault.Record) (lacks []string) {
 		return lacks
 	}
 	elections := electionsIn(f, v.Observed.Elections)
-	v.elected = fault.Union(v.elected, elections)
+	v.elected = sets.Union(v.elected, elections)
 	if len(elections) == 0 {
 		v.fixed = true
 		lacks = append(lacks, "no election")
@@ -233,7 +233,7 @@ func (j *judge) neverSucceeded() (texts []string) {
 			continue
 		}
 
-		working = fault.Except(working, []string{string(kind)})
+		working = sets.Except(working, []string{string(kind)})
 		text := fmt.Sprintf("no %s succeeded in the whole run", kind)
 		if errs.String() != "" {
 			text += fmt.Sprintf("; the most frequent error was: %s", &errs)
@@ -432,12 +432,12 @@ func missedLeader(faults []fault.Record) []string {
 	var members, hit []string
 	for _, f := range faults {
 		if aimedAtUnknownLeader(f) && f.Evidence.Outcome == fault.Verified {
-			members = fault.Union(members, f.Members)
-			hit = fault.Union(hit, f.Nodes)
+			members = sets.Union(members, f.Members)
+			hit = sets.Union(hit, f.Nodes)
 		}
 	}
 
-	missed := fault.Except(members, hit)
+	missed := sets.Except(members, hit)
 	if len(missed) == 0 {
 		return nil
 	}

@@ -167,7 +167,7 @@ func (j *judge) toDeclareExits() string {
 	var patterns []string
 	for _, e := range slices.Concat(j.crashes(), j.forcedKills()) {
 		if e.Cause.Kind != "" {
-			patterns = fault.Union(patterns, []string{e.Pattern()})
+			patterns = sets.Union(patterns, []string{e.Pattern()})
 		}
 	}
 	if len(patterns) == 0 {

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/history/frequent"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -68,7 +68,7 @@ func (p *progress) isDeadEverywhere(tries load, calmTimes []control.Interval) bo
 	served := p.load.only(func(op *operation) bool {
 		return op.Outcome == linearizability.OK && !listened(*op) && middle(during) <= op.Call && op.Call < during.To
 	})
-	return len(served) > 0 && len(fault.Except(served.nodes(), tries.nodes())) == 0
+	return len(served) > 0 && len(sets.Except(served.nodes(), tries.nodes())) == 0
 }
 
 // isDeadAtNode does not count the time in which the node is behind its leader, which the rule of progress judges.

@@ -56,7 +56,7 @@ func commitsOf(samples []monitoring.Sample) (commits []commit) {
 		for _, next := range samples[i:min(len(samples), i+laterAnswers)] {
 			if next.Status != nil {
 				c.voters = min(c.voters, len(next.Status.Voters))
-				c.listed = fault.Union(c.listed, next.Status.Voters)
+				c.listed = sets.Union(c.listed, next.Status.Voters)
 			}
 		}
 		commits = append(commits, c)
@@ -105,7 +105,7 @@ func (j *judge) firstDoubts() map[string]time.Duration {
 	if j.Autopilot {
 		return doubts
 	}
-	for _, node := range fault.Except(j.Faults[0].Voters(), j.Unjoined) {
+	for _, node := range sets.Except(j.Faults[0].Voters(), j.Unjoined) {
 		doubts[node] = always.To
 	}
 
@@ -157,7 +157,7 @@ func (j *judge) lacksVoteAt(node string, c commit) bool {
 
 // withoutMajority returns a finding for the first commit that too few nodes can hold, and the number of commits that it could judge.
 func (j *judge) withoutMajority() (first *monitoring.Finding, judged int) {
-	nodes := fault.Union(j.Faults[0].Members, slices.Sorted(maps.Keys(j.samples)))
+	nodes := sets.Union(j.Faults[0].Members, slices.Sorted(maps.Keys(j.samples)))
 	var commits []commit
 	for _, node := range nodes {
 		commits = append(commits, commitsOf(j.samples[node])...)

@@ -88,7 +88,7 @@ func (s span) lacksVoters(changes roster.Record, unready []string) bool {
 	s.members = changes.Apply(s.members)
 
 	connected := s.connected()
-	if len(connected) < len(s.members) && len(fault.Except(connected, unready)) > 0 {
+	if len(connected) < len(s.members) && len(sets.Except(connected, unready)) > 0 {
 		s.lost = s.lost.And(fault.Effect{Down: unready})
 	}
 	return !s.quorum()

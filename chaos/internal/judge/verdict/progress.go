@@ -6,12 +6,12 @@ import (
 	"sort"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -192,10 +192,10 @@ func (p *progress) triedEachVoter(w wait, wanted func(*operation) bool) bool {
 	for _, op := range p.load {
 		failed := wanted(op) && op.Outcome != linearizability.OK && !op.Starting
 		if failed && from <= op.Call && op.Call <= w.To {
-			tried = fault.Union(tried, []string{op.Node})
+			tried = sets.Union(tried, []string{op.Node})
 		}
 	}
-	return len(tried) > 0 && len(fault.Except(p.spanAt(half).connected(), tried)) == 0
+	return len(tried) > 0 && len(sets.Except(p.spanAt(half).connected(), tried)) == 0
 }
 
 // spanAt returns the state of the cluster at a time. Between faults, the members are those that the next one has found.

@@ -14,6 +14,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -82,7 +83,7 @@ func (c *cluster) chain(spans ...chain.Span) *cluster {
 		each := (troubled.To - troubled.From) / time.Duration(len(spans))
 		spans[i].From = troubled.From + time.Duration(i)*each
 		spans[i].To = spans[i].From + each
-		spans[i].Voters = fault.Except(c.Nodes, slices.Concat(spans[i].Learners, spans[i].Removed))
+		spans[i].Voters = sets.Except(c.Nodes, slices.Concat(spans[i].Learners, spans[i].Removed))
 	}
 	c.inject("chain all").Faults[0].Chain = &chain.Record{Spans: spans}
 	return c
@@ -251,7 +252,7 @@ func TestAnOutageThatPlainRaftMayHaveFailsOnlyIfItIsPromised(t *testing.T) {
 				t.Errorf("%s: want PASS with the remedy for %s, got %+v and %q", run.Faults[0].Fault, promise, r.Checks, r.Warnings)
 			}
 
-			run.Tolerated = fault.Except(run.Tolerated, []string{string(promise)})
+			run.Tolerated = sets.Except(run.Tolerated, []string{string(promise)})
 			r, c = run.judged()
 			if c.Verdict != Fail || len(r.Warnings) > 0 {
 				t.Errorf("%s with %s: want FAIL, got %+v and %q", run.Faults[0].Fault, promise, c, r.Warnings)

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/fault"
 	"raftlab/internal/sets"
 )
 
@@ -16,9 +15,9 @@ func (j *judge) checkRegression(a *application.Record) {
 		return
 	}
 
-	saved.Known = fault.Union(saved.Known, sets.Intersect(saved.KnownDamage, a.OnlyDamaged()))
+	saved.Known = sets.Union(saved.Known, sets.Intersect(saved.KnownDamage, a.OnlyDamaged()))
 	failed := a.FailedChecks()
-	onlyKnown := len(failed) > 0 && len(fault.Except(failed, saved.Known)) == 0
+	onlyKnown := len(failed) > 0 && len(sets.Except(failed, saved.Known)) == 0
 
 	for n, c := range j.result.Checks {
 		isOwn := c.Name == saved.Check

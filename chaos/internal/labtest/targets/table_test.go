@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 )
 
 // The nodes are db, two replicas of api and two of hub. No row hits the hubs, or the other replica of api.
@@ -135,7 +136,7 @@ func unproven(r row, result chaos.Result, targets []string) string {
 		return fmt.Sprintf("the run has %d faults: %s", len(result.Faults), result.Reason)
 	}
 	f := result.Faults[0]
-	if f.Evidence.Outcome != fault.Verified || len(fault.Except(targets, f.Evidence.At)) > 0 {
+	if f.Evidence.Outcome != fault.Verified || len(sets.Except(targets, f.Evidence.At)) > 0 {
 		return fmt.Sprintf("the fault has hit %v, with the evidence %+v", f.Nodes, f.Evidence)
 	}
 	text, err1 := harness.ReadFile(result.Dir, chaos.ExecutedFile)

@@ -20,6 +20,7 @@ import (
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -105,7 +106,7 @@ func (r Run) operation(id int64) (linearizability.Operation, bool) {
 
 // nodes returns the names of all nodes that existed at any time of the run.
 func (r Run) nodes() []string {
-	names := fault.Union(r.Nodes, slices.Collect(maps.Keys(r.Samples)))
+	names := sets.Union(r.Nodes, slices.Collect(maps.Keys(r.Samples)))
 	slices.SortFunc(names, byNumber)
 	return names
 }

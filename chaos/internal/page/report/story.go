@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/history/calls"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -79,7 +80,7 @@ func (r Run) allStopped(from, to time.Duration) bool {
 		for _, other := range r.faultsDuring(f.To, f.To) {
 			lost = lost.And(other.Effect)
 		}
-		return len(f.Effect.Down) > 0 && len(fault.Except(f.Members, lost.Down)) == 0
+		return len(f.Effect.Down) > 0 && len(sets.Except(f.Members, lost.Down)) == 0
 	})
 }
 

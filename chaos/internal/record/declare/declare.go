@@ -6,8 +6,8 @@ import (
 	"cmp"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/internal/sets"
 )
 
 // Missing is a field of x-raftlab that would accept what the store has done.
@@ -21,7 +21,7 @@ type Missing struct {
 
 // Line returns the field for x-raftlab.
 func (m Missing) Line() string {
-	patterns := fault.Union(m.Patterns, m.Failing)
+	patterns := sets.Union(m.Patterns, m.Failing)
 	if len(patterns) > 0 {
 		return exits.Line(m.Field, nil, patterns...)
 	}
@@ -37,8 +37,8 @@ func Join(all []Missing, more ...Missing) []Missing {
 			all = append(all, m)
 		} else {
 			all[i].Why = cmp.Or(all[i].Why, m.Why)
-			all[i].Failing = fault.Union(all[i].Failing, m.Failing)
-			all[i].Patterns = fault.Union(all[i].Patterns, m.Patterns)
+			all[i].Failing = sets.Union(all[i].Failing, m.Failing)
+			all[i].Patterns = sets.Union(all[i].Patterns, m.Patterns)
 		}
 	}
 	return all

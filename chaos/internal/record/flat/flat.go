@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/sets"
 )
 
 // Faults is like fault.Injections, but keeps the order of the records, and the lines that the lab has skipped.
@@ -71,15 +72,15 @@ func Kind(f fault.Record) string {
 func PlannedKinds(f fault.Fault) (kinds []string) {
 	for _, part := range f.Planned() {
 		if part.Kind != fault.Leave && part.Kind != fault.Replace { // these stand for all commands
-			kinds = fault.Union(kinds, []string{humanize.Fault(string(part.Kind))})
+			kinds = sets.Union(kinds, []string{humanize.Fault(string(part.Kind))})
 		}
 	}
 	for _, step := range f.Plan().Actions() {
 		switch {
 		case step.NamesType():
-			kinds = fault.Union(kinds, []string{humanize.Fault(string(step.Does))})
+			kinds = sets.Union(kinds, []string{humanize.Fault(string(step.Does))})
 		case command(step.Does) != "":
-			kinds = fault.Union(kinds, []string{command(step.Does)})
+			kinds = sets.Union(kinds, []string{command(step.Does)})
 		}
 	}
 	return kinds

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
 )
 
 // Parts divides the record of a chain into one record for each span, with the effect of that span, and one without an effect for each time
@@ -35,8 +36,8 @@ func Parts(f fault.Record) (parts []fault.Record) {
 
 		parts = append(parts, before, fault.Record{
 			Number: f.Number, Fault: f.Fault, Evidence: f.Evidence, From: before.To, To: s.To,
-			Members: fault.Union(s.Voters, s.Learners), Learners: s.Learners,
-			Effect: fault.Effect{Down: fault.Union(s.Down, s.BadDisks), Cut: s.Cut},
+			Members: sets.Union(s.Voters, s.Learners), Learners: s.Learners,
+			Effect: fault.Effect{Down: sets.Union(s.Down, s.BadDisks), Cut: s.Cut},
 			Chain:  &chain.Record{Spans: []chain.Span{s}},
 		})
 		rest.From = s.To

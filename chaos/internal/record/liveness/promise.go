@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // Promise names a situation in which the plain Raft of the paper need not serve, although a majority is connected.
@@ -64,28 +65,28 @@ func Needed(faults []fault.Record) (promises []Promise) {
 	var members []string
 	for _, f := range faults {
 		lost = lost.And(f.Effect)
-		members = fault.Union(members, f.Members)
+		members = sets.Union(members, f.Members)
 		if f.Fault.Kind.Type().Impact.Cut == nil { // cuts count together
 			promises = withNames(promises, promise.ExtrasFor(f.Fault))
 		}
 
 		span, _ := SpanOf(f)
 		if len(span.Fast) > 0 {
-			promises = fault.Union(promises, []Promise{FastClocks})
+			promises = sets.Union(promises, []Promise{FastClocks})
 		}
 		if len(span.BadDisks) > 0 {
-			promises = fault.Union(promises, []Promise{BadDisks})
+			promises = sets.Union(promises, []Promise{BadDisks})
 		}
 		if len(span.Removed) > 0 {
-			promises = fault.Union(promises, []Promise{RemovedNodes})
+			promises = sets.Union(promises, []Promise{RemovedNodes})
 		}
 	}
-	return append(ofLinks(lost.Cut, fault.Except(members, lost.Down)), promises...)
+	return append(ofLinks(lost.Cut, sets.Except(members, lost.Down)), promises...)
 }
 
 func withNames(promises []Promise, names []string) []Promise {
 	for _, name := range names {
-		promises = fault.Union(promises, []Promise{Promise(name)})
+		promises = sets.Union(promises, []Promise{Promise(name)})
 	}
 	return promises
 }
@@ -98,9 +99,9 @@ func ofLinks(cut []control.Link, running []string) (promises []Promise) {
 		switch {
 		case !slices.Contains(running, l.From) || !slices.Contains(running, l.To):
 		case !slices.Contains(cut, control.Link{From: l.To, To: l.From}):
-			promises = fault.Union(promises, []Promise{AsymmetricPartitions})
+			promises = sets.Union(promises, []Promise{AsymmetricPartitions})
 		case slices.ContainsFunc(running, bridges):
-			promises = fault.Union(promises, []Promise{PartialPartitions})
+			promises = sets.Union(promises, []Promise{PartialPartitions})
 		}
 	}
 	return promises

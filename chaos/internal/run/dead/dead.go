@@ -14,6 +14,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 )
 
 // ErrMajority ends a wait for a cluster that cannot serve.
@@ -56,7 +57,7 @@ func Before(ctx context.Context, c harness.Cluster, failed error) error {
 	for _, node := range control.Names(c) {
 		if code, hasEnded := codes[node]; hasEnded {
 			end := fmt.Sprintf("ended with code %d%s", code, lastWords(ctx, c, node))
-			ends = fault.Union(ends, []string{end})
+			ends = sets.Union(ends, []string{end})
 			nodesOf[end] = append(nodesOf[end], node)
 		}
 	}

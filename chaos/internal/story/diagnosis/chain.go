@@ -14,6 +14,7 @@ import (
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
+	"raftlab/internal/sets"
 )
 
 // This file has what the record of a chain adds to its injections: the leaders, the late messages, and the work of its clients.
@@ -118,7 +119,7 @@ func (t *timeline) reignEvents(until time.Duration) (all []event) {
 	var nodes []string
 	for _, f := range t.Faults {
 		if f.Chain != nil {
-			nodes = fault.Union(nodes, f.Nodes)
+			nodes = sets.Union(nodes, f.Nodes)
 		}
 	}
 
@@ -129,7 +130,7 @@ func (t *timeline) reignEvents(until time.Duration) (all []event) {
 				from = min(from, elected.At)
 			}
 
-			cutOff := fault.Except(nodes, r.Majority)
+			cutOff := sets.Except(nodes, r.Majority)
 			partition := &reignPartition{start: Line{r.From, "a partition cuts off " + cmp.Or(humanize.List(cutOff), "the other nodes")}}
 			if i > 0 && implies(round.Reigns[i-1], r, cutOff) {
 				partition.impliedBy = all[len(all)-1].partition
@@ -172,7 +173,7 @@ func (t *timeline) reignText(r chain.Reign, endsRound bool) string {
 	if len(t.reports) > 0 && r.Term > 0 {
 		term = fmt.Sprintf(" in term %d", r.Term)
 	}
-	leads := fmt.Sprintf("%s leads%s with %s", r.Leader, term, humanize.List(fault.Except(r.Majority, []string{r.Leader})))
+	leads := fmt.Sprintf("%s leads%s with %s", r.Leader, term, humanize.List(sets.Except(r.Majority, []string{r.Leader})))
 	leads += t.logBefore(r.Leader, r.Elected)
 
 	switch {

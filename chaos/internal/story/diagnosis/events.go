@@ -88,7 +88,7 @@ func eventsOf(run Run) (all []event) {
 // FaultNames returns the types of some injections, in the order of their first ones. A command of a round has its own name.
 func FaultNames(injections []fault.Record) (names []string) {
 	for _, f := range injections {
-		names = fault.Union(names, []string{cmp.Or(commandNames[f.Place.Word], string(f.Fault.Kind))})
+		names = sets.Union(names, []string{cmp.Or(commandNames[f.Place.Word], string(f.Fault.Kind))})
 	}
 	return names
 }

@@ -52,10 +52,10 @@ func (c *incident) lasting(events []event, victims []string) (indexes []int) {
 			commands++
 			indexes = append(indexes, i)
 		case e.clues.has(restarted) && (len(victims) == 0 || len(sets.Intersect(e.nodes, unrestarted)) > 0):
-			unrestarted = fault.Except(unrestarted, e.nodes)
+			unrestarted = sets.Except(unrestarted, e.nodes)
 			indexes = append(indexes, i)
 		case e.harms && len(sets.Intersect(e.nodes, unharmed)) > 0:
-			unharmed = fault.Except(unharmed, e.nodes)
+			unharmed = sets.Except(unharmed, e.nodes)
 			indexes = append(indexes, i)
 		}
 	}
@@ -78,7 +78,7 @@ func joined(injections []fault.Record) (all []fault.Record) {
 		}
 
 		first := &all[twin]
-		first.Nodes = slices.Sorted(slices.Values(fault.Union(first.Nodes, f.Nodes)))
+		first.Nodes = slices.Sorted(slices.Values(sets.Union(first.Nodes, f.Nodes)))
 		first.Fault.Target = fault.Named(first.Nodes)
 		first.Text = first.Fault.String()
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/harness/control"
@@ -136,7 +135,7 @@ func omission(omitted []weighedLine) (lines []Line) {
 	nodes := map[string][]string{}
 	for _, line := range omitted {
 		if line.fault.name != "" {
-			nodes[line.fault.name] = fault.Union(nodes[line.fault.name], line.fault.nodes)
+			nodes[line.fault.name] = sets.Union(nodes[line.fault.name], line.fault.nodes)
 		}
 	}
 

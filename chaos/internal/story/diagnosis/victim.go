@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/internal/harness/monitoring"
@@ -35,7 +34,7 @@ func (c *incident) victims() []string {
 	if len(named) == 0 {
 		return all
 	}
-	return fault.Union(named, c.suspects)
+	return sets.Union(named, c.suspects)
 }
 
 // stalledNodes returns the follower that is stuck, or else the connected nodes that are silent or lead, or else all connected nodes.
