@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 )
 
@@ -255,7 +256,7 @@ func (m *Suite) clusters(ctx context.Context, mutant Mutant, dir, backend string
 			return f
 		}
 		took := result.Took.Seconds()
-		failed := slices.IndexFunc(result.Checks, func(c report.Check) bool { return c.Verdict == report.Fail })
+		failed := slices.IndexFunc(result.Checks, func(c verdict.Check) bool { return c.Verdict == verdict.Fail })
 		if f.Found = exit != nil && exit.ExitCode() == 1 && failed >= 0; f.Found {
 			f.Hits, f.Check, f.Seconds = 1, result.Checks[failed].Name, took
 		} else {

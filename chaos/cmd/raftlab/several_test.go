@@ -133,7 +133,7 @@ func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
 
 func TestTheTableHasARowPerScenarioAndAColumnPerSystem(t *testing.T) {
 	ended := func(v chaos.Verdict, reason string, n int) chaos.Result {
-		return chaos.Result{Summary: report.Summary{Verdict: v, Reason: reason}, Dir: fmt.Sprintf("runs/%d", n), Checks: []chaos.Check{{Name: "linearizable", Verdict: v}}}
+		return chaos.Result{Summary: verdict.Summary{Verdict: v, Reason: reason}, Dir: fmt.Sprintf("runs/%d", n), Checks: []chaos.Check{{Name: "linearizable", Verdict: v}}}
 	}
 	var b strings.Builder
 	err := printMatrix(&b, t.TempDir(), []outcome{

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/hunt/summary"
-	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/judge/verdict"
 )
 
 type listedHunt struct {
@@ -30,7 +30,7 @@ func (s *Server) hunts() (all []listedHunt) {
 		if isHunt(root) {
 			hunted, err := readHunt(root)
 			if err != nil {
-				hunted = summary.Summary{Verdict: report.Unknown, Reason: err.Error()}
+				hunted = summary.Summary{Verdict: verdict.Unknown, Reason: err.Error()}
 			}
 			all = append(all, listedHunt{Name: e.Name(), Summary: hunted})
 		}

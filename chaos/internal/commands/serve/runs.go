@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/linearizability"
@@ -46,7 +47,7 @@ var (
 
 type listed struct {
 	Name string // name of the run directory
-	report.Summary
+	verdict.Summary
 }
 
 // list reads the run.json of every run, and returns the newest run first.
@@ -62,7 +63,7 @@ func (s *Server) list() ([]listed, error) {
 			continue // not a run directory; an example is the link runs/latest
 		}
 		dir := filepath.Join(s.config.Runs, e.Name())
-		summary, unread := report.ReadSummary(dir)
+		summary, unread := verdict.ReadSummary(dir)
 		run := listed{Name: e.Name(), Summary: summary}
 		switch {
 		case errors.Is(unread, fs.ErrNotExist):
@@ -75,7 +76,7 @@ func (s *Server) list() ([]listed, error) {
 				run.Verdict = "RUNNING"
 			}
 		case unread != nil:
-			run.Verdict = report.Unknown
+			run.Verdict = verdict.Unknown
 			run.Reason = fmt.Sprintf("run.json cannot be read: %v", unread)
 		}
 		run.Scenario = cmp.Or(run.Scenario, run.Name)
@@ -117,9 +118,9 @@ func trends(runs []listed) []trend {
 // index shows the list of runs. In the URL, ?verdict= selects a verdict, and ?q= lists words that a run must contain.
 func (s *Server) index(w http.ResponseWriter, r *http.Request) {
 	all, err := s.list()
-	verdict := report.Verdict(r.URL.Query().Get("verdict"))
+	wanted := verdict.Verdict(r.URL.Query().Get("verdict"))
 	words := r.URL.Query().Get("q")
-	counts := map[report.Verdict]int{}
+	counts := map[verdict.Verdict]int{}
 	for _, run := range all {
 		counts[run.Verdict]++
 	}
@@ -127,12 +128,12 @@ func (s *Server) index(w http.ResponseWriter, r *http.Request) {
 	shown := slices.DeleteFunc(slices.Clone(all), func(run listed) bool {
 		text := strings.ToLower(fmt.Sprint(run.Name, " ", run.Scenario, " ", run.Seed, " ", run.Reason, " ",
 			run.Backend, " ", humanize.System(run.System), " ", run.Mutant()))
-		return verdict != "" && run.Verdict != verdict ||
+		return wanted != "" && run.Verdict != wanted ||
 			slices.ContainsFunc(strings.Fields(strings.ToLower(words)), func(word string) bool { return !strings.Contains(text, word) })
 	})
 
 	respond(w, "runs", map[string]any{
-		"Runs": shown, "All": len(all), "Counts": counts, "Verdict": verdict, "Words": words,
+		"Runs": shown, "All": len(all), "Counts": counts, "Verdict": wanted, "Words": words,
 		"Directory": s.config.Runs, "Live": s.config.Live != nil,
 		"Hunts": s.hunts(), "Error": err, "Trends": trends(shown), "Starter": s.config.Starter, "CSS": style,
 	})

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/story/sequence"
 )
@@ -57,12 +58,12 @@ func (p *page) forApplication() (err error) {
 // diagrams draws the request whose fault is to blame for the check in the headline.
 func (r Run) diagrams() (template.HTML, error) {
 	a := r.Application
-	if c, failed := a.FailedStop(r.explained()); failed && r.Verdict == Fail {
+	if c, failed := a.FailedStop(r.explained()); failed && r.Verdict == verdict.Fail {
 		return sequence.Pair{Lines: c.Stops[0].Lines, Services: a.Services()}.HTML()
 	}
 
 	trial, found := a.Culprit(r.explained(), r.Faults)
-	if !found || r.Verdict != Fail {
+	if !found || r.Verdict != verdict.Fail {
 		return "", nil
 	}
 
@@ -75,7 +76,7 @@ func (r Run) diagrams() (template.HTML, error) {
 }
 
 // applicationStory explains a failed check of an application. It returns false for the checks that clusters have too.
-func (r Run) applicationStory(c Check) (Story, bool) {
+func (r Run) applicationStory(c verdict.Check) (Story, bool) {
 	if r.Application == nil {
 		return Story{}, false
 	}
@@ -128,7 +129,7 @@ func (r Run) applicationStory(c Check) (Story, bool) {
 
 // condition returns the end of a headline, such as " if COMMIT from api to db comes late", if a fault at a step is to blame for a check.
 // The reason of such a check begins with the same words, so condition also returns it without them.
-func (r Run) condition(c Check) (condition, reason string) {
+func (r Run) condition(c verdict.Check) (condition, reason string) {
 	trial, found := r.Application.Culprit(c.Name, r.Faults)
 	if !found {
 		return "", c.Reason
@@ -140,12 +141,12 @@ func (r Run) condition(c Check) (condition, reason string) {
 
 // otherCheck tells of a check that has not passed, and is not in the headline. In an application, its name says what should hold, so the
 // label "jobs are done" beside "17, 18" would read as the opposite of the truth.
-func (r Run) otherCheck(c Check) Fact {
+func (r Run) otherCheck(c verdict.Check) Fact {
 	title := r.Application.Title(c.Name)
 	switch {
 	case r.Application == nil:
 		return Fact{Label: c.Name, Text: sentenced(c.Reason)}
-	case c.Verdict != Fail:
+	case c.Verdict != verdict.Fail:
 		return Fact{Label: "not decided", Text: sentenced("the check “" + c.Name + "” is inconclusive: " + c.Reason)}
 	case title == "":
 		return Fact{Label: "also failed", Text: sentenced("the check “" + c.Name + "” failed: " + c.Reason)}

@@ -8,13 +8,14 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/linearizability"
 )
 
 // violatedApplication returns a run whose commands, logs and invariant have this text.
 func violatedApplication(text string) (r Run) {
-	r.Verdict, r.Nodes, r.Options = Fail, []string{"api"}, map[string]any{"at_leader": 0}
+	r.Verdict, r.Nodes, r.Options = verdict.Fail, []string{"api"}, map[string]any{"at_leader": 0}
 	r.Faults = []fault.Record{{Number: 1, Fault: fault.Fault{Kind: fault.Pause, Target: "api"}, Nodes: r.Nodes, From: time.Second,
 		To:       2 * time.Second,
 		HealedAt: 2 * time.Second}}
@@ -29,7 +30,7 @@ func violatedApplication(text string) (r Run) {
 			At:    3 * time.Second,
 			Lines: []application.LogLine{{At: 1500 * time.Millisecond, Container: "api", Text: "paid " + text}}}},
 	}
-	r.Checks = []Check{{Name: "charged once", Verdict: Fail, Reason: text}}
+	r.Checks = []verdict.Check{{Name: "charged once", Verdict: verdict.Fail, Reason: text}}
 	return r
 }
 
@@ -87,7 +88,7 @@ func TestTheNameOfAViolatedInvariantNeverStandsAloneAsIfItHeld(t *testing.T) {
 	r := violatedApplication("4711")
 	r.Application.Invariants = append(r.Application.Invariants,
 		application.Invariant{Rule: application.Rule{Name: "jobs are done"}, Output: "17"})
-	r.Checks = append(r.Checks, Check{Name: "jobs are done", Verdict: Fail, Reason: "17"})
+	r.Checks = append(r.Checks, verdict.Check{Name: "jobs are done", Verdict: verdict.Fail, Reason: "17"})
 
 	page := pageOfApplication(t, r)
 	alone := regexp.MustCompile(`<(h\d|dt)>(charged once|jobs are done)`).FindString(page)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness/workload"
 	"raftlab/linearizability/judge"
 	"raftlab/linearizability/transactions"
@@ -32,7 +33,7 @@ func (r Run) Contradictions() (drawn []Contradiction) {
 // anomaly returns the anomaly of transactions that made the first check fail, or nil. The check.json of an earlier release has it
 // only in words, so anomaly judges such a run again. The name of the check is its level, unless that is the strictest one.
 func (r Run) anomaly() *judge.Cause {
-	if len(r.Checks) == 0 || r.Checks[0].Verdict != Fail {
+	if len(r.Checks) == 0 || r.Checks[0].Verdict != verdict.Fail {
 		return nil
 	}
 	if r.violations.Violation != nil || len(r.History.Operations) == 0 || r.History.Operations[0].Kind != workload.Txn {

@@ -9,11 +9,11 @@ import (
 
 func TestTheStoryTellsEachExcuseOnce(t *testing.T) {
 	var r Run
-	r.Verdict = Pass
+	r.Verdict = verdict.Pass
 	r.Warnings = []string{"a stall in a storm"}
 	r.Excuses = []verdict.Excuse{
-		{Cause: "no node could lead", Quote: "no leader for 22s", Verdict: Pass},
-		{Cause: "random faults followed each other without a pause", Quote: "no write for 20s", Verdict: Pass, Warning: r.Warnings[0]},
+		{Cause: "no node could lead", Quote: "no leader for 22s", Verdict: verdict.Pass},
+		{Cause: "random faults followed each other without a pause", Quote: "no write for 20s", Verdict: verdict.Pass, Warning: r.Warnings[0]},
 	}
 
 	facts := r.Story().Facts

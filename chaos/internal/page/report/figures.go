@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/linearizability"
 )
@@ -22,10 +23,10 @@ func (r Run) figures() []Figure {
 	verified, faults := flat.Count(r.Faults)
 	passed, applicable := 0, 0
 	for _, c := range r.Checks {
-		if c.Verdict == Pass {
+		if c.Verdict == verdict.Pass {
 			passed++
 		}
-		if c.Verdict != Nothing {
+		if c.Verdict != verdict.Nothing {
 			applicable++
 		}
 	}

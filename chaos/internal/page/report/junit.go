@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"raftlab/chaos/internal/judge/verdict"
 )
 
 // The following types describe the part of the JUnit format that all CI systems support.
@@ -62,8 +64,8 @@ func (r Run) JUnit(w io.Writer) error {
 		}
 
 		switch {
-		case c.Verdict == Pass:
-		case c.Verdict == Fail:
+		case c.Verdict == verdict.Pass:
+		case c.Verdict == verdict.Fail:
 			test.Failure = p
 			s.Failures++
 		case r.skips(c):
@@ -90,23 +92,23 @@ func (r Run) JUnit(w io.Writer) error {
 }
 
 // skips reports whether JUnit writes the check as a skipped test case.
-func (r Run) skips(c Check) bool {
-	return c.Verdict == Nothing || c.Verdict == Environment && r.Verdict != Environment
+func (r Run) skips(c verdict.Check) bool {
+	return c.Verdict == verdict.Nothing || c.Verdict == verdict.Environment && r.Verdict != verdict.Environment
 }
 
 // checksOrReason returns the checks of the run. If none of them explains why the run did not pass, checksOrReason adds a first check
 // with the verdict and the reason of the run.
-func (r Run) checksOrReason() []Check {
-	explains := func(c Check) bool { return c.Verdict != Pass && !r.skips(c) }
-	if r.Verdict == Pass || slices.ContainsFunc(r.Checks, explains) {
+func (r Run) checksOrReason() []verdict.Check {
+	explains := func(c verdict.Check) bool { return c.Verdict != verdict.Pass && !r.skips(c) }
+	if r.Verdict == verdict.Pass || slices.ContainsFunc(r.Checks, explains) {
 		return r.Checks
 	}
-	return append([]Check{{Name: "run", Verdict: r.Verdict, Reason: r.Reason}}, r.Checks...)
+	return append([]verdict.Check{{Name: "run", Verdict: r.Verdict, Reason: r.Reason}}, r.Checks...)
 }
 
 // Annotations returns GitHub workflow commands, one for each check that prevents a PASS.
 func (r Run) Annotations() []string {
-	if r.Verdict == Pass {
+	if r.Verdict == verdict.Pass {
 		return nil
 	}
 	title := fmt.Sprintf("%s: %s seed %d", r.Verdict, r.Scenario, r.Seed)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/linearizability"
 )
@@ -53,7 +54,7 @@ func (r Run) Keys() []Key {
 func (r Run) passedDrawing() string {
 	for _, k := range r.Linearizable.Keys {
 		page := linearizability.DrawingName(k.Key)
-		if k.Verdict == Pass && slices.ContainsFunc(r.Files, func(f File) bool { return f.Name == page }) {
+		if k.Verdict == verdict.Pass && slices.ContainsFunc(r.Files, func(f File) bool { return f.Name == page }) {
 			return page
 		}
 	}
@@ -64,7 +65,7 @@ func (r Run) passedDrawing() string {
 // violation.
 func (r Run) violatedObject() []linearizability.KeyReport {
 	v := r.violations.Violation
-	if v == nil || v.Key == "" || len(v.Operations) == 0 || r.cause != nil || len(r.Checks) == 0 || r.Checks[0].Verdict != Fail {
+	if v == nil || v.Key == "" || len(v.Operations) == 0 || r.cause != nil || len(r.Checks) == 0 || r.Checks[0].Verdict != verdict.Fail {
 		return nil
 	}
 	return []linearizability.KeyReport{v.Report(r.History.Operations)}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -82,11 +83,11 @@ func (m *maker) stale() {
 
 func (m *maker) run(t testing.TB) Run {
 	t.Helper()
-	r := Run{Name: "20260102-030405-made-7", Summary: Summary{
-		Verdict: Pass, Reason: "no violation found in 300 operations and 1 fault", Scenario: "made", Seed: 7, System: "raftkv", Backend: "process", Took: 12 * second,
+	r := Run{Name: "20260102-030405-made-7", Summary: verdict.Summary{
+		Verdict: verdict.Pass, Reason: "no violation found in 300 operations and 1 fault", Scenario: "made", Seed: 7, System: "raftkv", Backend: "process", Took: 12 * second,
 		Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Nodes: []string{"n1", "n2", "n3", "n4", "n5"},
 		Addresses: map[string]string{"n1": "127.0.0.1:8001", "n3": "127.0.0.1:8003"},
-		About:     About{Again: "raftlab run made --seed 7", Options: map[string]any{"keys": 10, "at_leader": 0}, Versions: map[string]string{"raftlab": "abc"}}, Schedule: []string{"seed 7", "at 2s partition leader for 4s", "end 10s"},
+		About:     verdict.About{Again: "raftlab run made --seed 7", Options: map[string]any{"keys": 10, "at_leader": 0}, Versions: map[string]string{"raftlab": "abc"}}, Schedule: []string{"seed 7", "at 2s partition leader for 4s", "end 10s"},
 		Gaps: []control.Interval{{From: 4 * second, To: 5 * second}}, Leaderless: second, Elections: 2,
 		Faults: []fault.Record{{Text: "partition leader", HitLeader: true, Number: 1, Nodes: []string{"n1"}, Leader: "n1", Term: 2, From: 4 * second, InForce: 4100 * time.Millisecond, To: 8 * second,
 			Quorum: true, Evidence: fault.Evidence{Outcome: fault.Verified, Says: "214 packets dropped by 8 rules", Dropped: 214}}},
@@ -100,9 +101,9 @@ func (m *maker) run(t testing.TB) Run {
 	}
 	r.History = linearizability.History{Operations: m.ops}
 	r.Linearizable = linearizability.Check(context.Background(), m.ops, linearizability.Options{})
-	r.Checks = []Check{{Name: "linearizable", Verdict: r.Linearizable.Verdict, Looked: "operations on keys"}, {Name: "converged", Verdict: Pass, Looked: "5 members"}}
+	r.Checks = []verdict.Check{{Name: "linearizable", Verdict: r.Linearizable.Verdict, Looked: "operations on keys"}, {Name: "converged", Verdict: verdict.Pass, Looked: "5 members"}}
 	if failing := r.Linearizable.Failing(); len(failing) > 0 {
-		r.Verdict, r.ExitCode = Fail, 1
+		r.Verdict, r.ExitCode = verdict.Fail, 1
 		r.Checks[0].Reason = failing[0].Key + ": " + failing[0].Message
 		r.Reason = "linearizable: " + r.Checks[0].Reason
 	}

@@ -24,7 +24,7 @@ const (
 func (r Run) StoryOf(check, kind string) Story {
 	m, known := r.moment(check, kind)
 	first, _ := r.moment(check, "")
-	i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Name == check })
+	i := slices.IndexFunc(r.Checks, func(c verdict.Check) bool { return c.Name == check })
 
 	var s Story
 	switch {
@@ -148,7 +148,7 @@ func (t *timeline) commands(all []fault.Execution) track {
 }
 
 func (r *Run) readTimedLogs(dir string) {
-	if r.Verdict != Fail || r.Application != nil { // the story of an application has its own lines
+	if r.Verdict != verdict.Fail || r.Application != nil { // the story of an application has its own lines
 		return
 	}
 	r.timedLogs = map[string][]records.LogLine{}

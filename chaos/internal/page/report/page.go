@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/harness"
@@ -262,20 +263,20 @@ func (r Run) functions() template.FuncMap {
 }
 
 // Mark returns a symbol for a verdict, so that readers do not depend on the colour.
-func Mark(verdict Verdict) string {
-	switch verdict {
-	case Pass:
+func Mark(v verdict.Verdict) string {
+	switch v {
+	case verdict.Pass:
 		return "✓"
-	case Fail:
+	case verdict.Fail:
 		return "✕"
-	case Nothing:
+	case verdict.Nothing:
 		return "–"
 	}
 	return "?"
 }
 
 // Lower returns the CSS class for a verdict.
-func Lower(verdict Verdict) string { return strings.ToLower(string(verdict)) }
+func Lower(v verdict.Verdict) string { return strings.ToLower(string(v)) }
 
 // Style returns the style sheet of the report, for other pages of the lab.
 func Style() template.CSS { return template.CSS(pageCSS) }

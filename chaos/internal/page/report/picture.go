@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -69,23 +70,23 @@ func Draw(w io.Writer, name string, h linearizability.History, result judge.Resu
 // outcome returns the headline for a history: what a client saw, or what the verdict means.
 func (r Run) outcome(result judge.Result) string {
 	says := map[linearizability.Verdict]string{
-		Pass: "The history is correct as the model ",
-		Fail: "The history is not correct as the model ",
+		verdict.Pass: "The history is correct as the model ",
+		verdict.Fail: "The history is not correct as the model ",
 	}[result.Verdict] + result.Model
 	if result.Isolation != nil {
 		says = map[linearizability.Verdict]string{
-			Pass: "The transactions keep the isolation level ",
-			Fail: "The transactions break the isolation level ",
+			verdict.Pass: "The transactions keep the isolation level ",
+			verdict.Fail: "The transactions break the isolation level ",
 		}[result.Verdict] + result.Checks[0].Name
 	}
-	if headline := anomalyHeadline(result.Cause()); result.Verdict == Fail && headline != "" {
+	if headline := anomalyHeadline(result.Cause()); result.Verdict == verdict.Fail && headline != "" {
 		return headline
 	}
-	if result.Verdict != Pass && result.Verdict != Fail {
+	if result.Verdict != verdict.Pass && result.Verdict != verdict.Fail {
 		return "The test is inconclusive, so the verdict is unknown."
 	}
 	for _, k := range result.Keys {
-		if e := k.Explanation; result.Verdict == Fail && e != nil && checklist.Headlines[e.Pattern] != "" {
+		if e := k.Explanation; result.Verdict == verdict.Fail && e != nil && checklist.Headlines[e.Pattern] != "" {
 			return r.headline(*e)
 		}
 	}

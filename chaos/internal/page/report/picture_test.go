@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/harness/workload"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
@@ -12,7 +13,7 @@ import (
 
 func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 	old, got := `[["r","x",[]]]`, `[["append","x",1]]`
-	r := Run{Summary: Summary{Verdict: Fail}, History: linearizability.History{Operations: []linearizability.Operation{
+	r := Run{Summary: verdict.Summary{Verdict: verdict.Fail}, History: linearizability.History{Operations: []linearizability.Operation{
 		{ID: 1, Key: "t1", Kind: workload.Txn, Value: got, Call: 1, Return: 2, Result: linearizability.Result{Outcome: linearizability.OK, Got: &got}},
 		{ID: 2, Process: 1, Key: "t1", Kind: workload.Txn, Value: `[["r","x",null]]`, Call: 3, Return: 4, Result: linearizability.Result{Outcome: linearizability.OK, Got: &old}}}}}
 	judged, err := judge.History(t.Context(), r.History, judge.Options{})
@@ -20,7 +21,7 @@ func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, drawings := range map[string]int{"strictly serializable": 1, "strong-snapshot-isolation": 1, "availability": 0} {
-		r.Checks = []Check{{Name: name, Verdict: Fail, Reason: judged.Reason}}
+		r.Checks = []verdict.Check{{Name: name, Verdict: verdict.Fail, Reason: judged.Reason}}
 		var page bytes.Buffer
 		if err := r.HTML(&page); err != nil {
 			t.Fatal(err)

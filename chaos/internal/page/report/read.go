@@ -60,7 +60,7 @@ func read(opened *record.Run) (Run, error) {
 	}
 
 	r.Summary, r.History = judged.Summary, history
-	if err != nil && !(errors.Is(err, fs.ErrNotExist) && r.Verdict == Environment) {
+	if err != nil && !(errors.Is(err, fs.ErrNotExist) && r.Verdict == verdict.Environment) {
 		r.missing("history.jsonl", err)
 	}
 	if history.Torn != "" {
@@ -76,7 +76,7 @@ func read(opened *record.Run) (Run, error) {
 		r.Changed = opened.HistoryChanged(r.Digest)
 		r.judged(judged)
 	}
-	if r.Served == (Served{}) { // the run ended before the checks
+	if r.Served == (verdict.Served{}) { // the run ended before the checks
 		r.Served = WholeRun(history.Operations)
 	}
 	if len(history.Operations) > 0 { // earlier releases had another definition, which would contradict the chart
@@ -92,14 +92,11 @@ func read(opened *record.Run) (Run, error) {
 	r.Files = list(dir)
 	r.logs = readLogs(dir)
 	r.readTimedLogs(dir)
-	if r.Verdict == Fail {
+	if r.Verdict == verdict.Fail {
 		r.record, _ = verdict.ReadMeasurements(dir) // without it, a story only lacks the answers, the exits and the voters
 	}
 	return r, nil
 }
-
-// ReadSummary reads run.json.
-func ReadSummary(dir string) (Summary, error) { return verdict.ReadSummary(dir) }
 
 func (r *Run) missing(file string, err error) {
 	if text := file + ": " + reason(err); !slices.Contains(r.Missing, text) {
@@ -121,8 +118,8 @@ func (r *Run) judged(result verdict.Result) {
 	if r.Changed != "" && !slices.Contains(r.Missing, r.Changed) {
 		r.Missing = append(r.Missing, r.Changed)
 	}
-	if r.Verdict == Pass && len(r.Missing) > 0 {
-		r.Verdict, r.ExitCode = Unknown, 2
+	if r.Verdict == verdict.Pass && len(r.Missing) > 0 {
+		r.Verdict, r.ExitCode = verdict.Unknown, 2
 		r.Reason = "run.json says PASS, but the evidence is missing or has changed: " + strings.Join(r.Missing, "; ")
 	}
 }
@@ -143,13 +140,13 @@ func (r *Run) unfinished(dir string, unread error) {
 }
 
 // begun sets the fields that are known before the end of a run. It reports whether a lab still executes the run.
-func begun(s *Summary, dir string, h linearizability.Header) (running bool) {
+func begun(s *verdict.Summary, dir string, h linearizability.Header) (running bool) {
 	lock, err := scratch.Hold(dir)
 	if err == nil {
 		lock.Release()
 	}
 
-	s.Verdict, s.ExitCode, s.Reason = Unknown, 2, "the lab was killed during the run; `raftlab check` judges the history"
+	s.Verdict, s.ExitCode, s.Reason = verdict.Unknown, 2, "the lab was killed during the run; `raftlab check` judges the history"
 	if running = errors.Is(err, scratch.ErrInUse); running {
 		s.Reason = "the run is not finished"
 	}
@@ -167,7 +164,7 @@ const headerBytesMax = 64 << 10
 
 // Begun returns the summary of a run that has no run.json, and whether a lab still executes the run. Begun reads only the beginning of
 // the history.
-func Begun(dir string) (s Summary, running bool, err error) {
+func Begun(dir string) (s verdict.Summary, running bool, err error) {
 	file, err := harness.OpenFile(dir, harness.HistoryFile)
 	if err != nil {
 		return s, false, err

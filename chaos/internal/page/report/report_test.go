@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
@@ -42,7 +43,7 @@ func contains(t *testing.T, text string, wants ...string) {
 func TestTheReportNamesThePlantedBugAndTheChecksThatDidNotApply(t *testing.T) {
 	r := passing(t)
 	r.Options["mutant"] = "local-read"
-	r.Checks = append(r.Checks, Check{Name: "log order", Verdict: Nothing, Reason: "the system reports no log positions"})
+	r.Checks = append(r.Checks, verdict.Check{Name: "log order", Verdict: verdict.Nothing, Reason: "the system reports no log positions"})
 	contains(t, rendered(t, r), "planted bug: local-read", "<dt>not checked</dt><dd>1 check did not apply to this run, which is no finding: “log order”.", "the system reports no log positions")
 }
 
@@ -59,7 +60,7 @@ func TestThePageShowsOperationsOfAnyWorkload(t *testing.T) {
 
 // testdata/run.json was written in December 2026, when the backend was called "world".
 func TestOldRunDirectoriesAreReadable(t *testing.T) {
-	s, err := ReadSummary("testdata")
+	s, err := verdict.ReadSummary("testdata")
 	if err != nil || s.Backend != "process" || s.Mutant() != "local-read" || len(s.Nodes) != 5 || len(s.Faults) != 3 || s.Faults[1].Name() != "crash leader" {
 		t.Errorf("an old run.json was not read correctly: error %v, summary %+v", err, s)
 	}
@@ -95,7 +96,7 @@ func TestAPassNeedsTheHistoryThatWasJudged(t *testing.T) {
 				}
 			}
 			r, err = Read(dir)
-			if err != nil || (r.Verdict == Pass) != (c.want == "") || !strings.Contains(r.Reason, c.want) {
+			if err != nil || (r.Verdict == verdict.Pass) != (c.want == "") || !strings.Contains(r.Reason, c.want) {
 				t.Errorf("Read returned the error %v, the verdict %s and the reason %q; want a reason that contains %q (if empty: want PASS)", err, r.Verdict, r.Reason, c.want)
 			}
 		})
@@ -319,7 +320,7 @@ func TestARunOfAKilledLabHasAReport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Verdict != Unknown || r.Scenario != "made" || r.Seed != 7 || len(r.Faults) != 2 || r.Faults[0].Evidence.Outcome != "installed" ||
+	if r.Verdict != verdict.Unknown || r.Scenario != "made" || r.Seed != 7 || len(r.Faults) != 2 || r.Faults[0].Evidence.Outcome != "installed" ||
 		r.Faults[0].InForce != 4100*time.Millisecond || r.Faults[1].Name() != "pause n2" || !r.Faults[1].Done() {
 		t.Errorf("the summary does not match the files of the killed run: %+v", r.Summary)
 	}
@@ -334,8 +335,8 @@ func TestARunOfAKilledLabHasAReport(t *testing.T) {
 
 func TestJUnitSeparatesFailuresErrorsAndSkippedChecks(t *testing.T) {
 	r := violating(t)
-	r.Checks = append(r.Checks, Check{Name: "not vacuous", Verdict: Unknown, Reason: "no ok of get"}, Check{Name: "disk", Verdict: Environment, Reason: "no /dev/fuse"})
-	for verdict, want := range map[Verdict][4]int{Fail: {4, 1, 1, 1}, Environment: {4, 1, 2, 0}} {
+	r.Checks = append(r.Checks, verdict.Check{Name: "not vacuous", Verdict: verdict.Unknown, Reason: "no ok of get"}, verdict.Check{Name: "disk", Verdict: verdict.Environment, Reason: "no /dev/fuse"})
+	for verdict, want := range map[verdict.Verdict][4]int{verdict.Fail: {4, 1, 1, 1}, verdict.Environment: {4, 1, 2, 0}} {
 		r.Verdict = verdict
 		var b bytes.Buffer
 		if err := r.JUnit(&b); err != nil {
@@ -378,9 +379,9 @@ func TestTheRunsOfAScenarioHaveTheSameIDsInJUnit(t *testing.T) {
 
 func TestCIShowsWhyAnInterruptedRunDidNotPass(t *testing.T) {
 	r := passing(t)
-	r.Verdict, r.Reason = Unknown, "interrupted"
-	for _, skipped := range []Verdict{Nothing, Environment} { // no check has the verdict UNKNOWN
-		r.Checks = append(r.Checks, Check{Name: "environment", Verdict: skipped, Reason: "the container engine timed out"})
+	r.Verdict, r.Reason = verdict.Unknown, "interrupted"
+	for _, skipped := range []verdict.Verdict{verdict.Nothing, verdict.Environment} { // no check has the verdict UNKNOWN
+		r.Checks = append(r.Checks, verdict.Check{Name: "environment", Verdict: skipped, Reason: "the container engine timed out"})
 		var b bytes.Buffer
 		if err := r.JUnit(&b); err != nil {
 			t.Fatal(err)

@@ -28,8 +28,8 @@ import (
 // Run is the content of a run directory.
 type Run struct {
 	Name string
-	Summary
-	Checks       []Check
+	verdict.Summary
+	Checks       []verdict.Check
 	Linearizable linearizability.Report
 	Observed     monitoring.Observed
 	History      linearizability.History
@@ -53,23 +53,6 @@ type Run struct {
 	waits      map[string]string            // see records.Waits
 	traffic    traffic.Record
 }
-
-// These types and constants are defined in package verdict.
-type (
-	Summary = verdict.Summary
-	About   = verdict.About
-	Served  = verdict.Served
-	Verdict = verdict.Verdict
-	Check   = verdict.Check
-)
-
-const (
-	Pass        = verdict.Pass
-	Fail        = verdict.Fail
-	Unknown     = verdict.Unknown
-	Environment = verdict.Environment
-	Nothing     = verdict.Nothing
-)
 
 type File struct {
 	Name  string // relative, with slashes
@@ -131,4 +114,4 @@ func (r Run) lastTime() time.Duration {
 }
 
 // ok reports whether the check does not prevent a PASS.
-func ok(c Check) bool { return c.Verdict == Pass || c.Verdict == Nothing }
+func ok(c verdict.Check) bool { return c.Verdict == verdict.Pass || c.Verdict == verdict.Nothing }

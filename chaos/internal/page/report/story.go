@@ -87,12 +87,12 @@ func (r Run) allStopped(from, to time.Duration) bool {
 func (r Run) Story() Story {
 	var s Story
 	switch r.Verdict {
-	case Pass:
+	case verdict.Pass:
 		s.Headline = sentenced(r.Reason)
-	case Fail:
+	case verdict.Fail:
 		s = r.StoryOf(r.explained(), "")
 		s.Facts = slices.Concat(s.Facts, r.furtherSymptoms(), r.earlier())
-	case Environment:
+	case verdict.Environment:
 		s.Headline = "The run could not be judged."
 		s.Lead = sentenced(r.Reason)
 	default:
@@ -125,9 +125,9 @@ func (r Run) Story() Story {
 	var unchecked []string
 	for _, c := range r.Checks {
 		switch {
-		case c.Verdict == Nothing:
+		case c.Verdict == verdict.Nothing:
 			unchecked = append(unchecked, "“"+c.Name+"”")
-		case c.Verdict != Pass && c.Reason != "" && c.Name != explained:
+		case c.Verdict != verdict.Pass && c.Reason != "" && c.Name != explained:
 			s.Facts = append(s.Facts, r.otherCheck(c))
 		}
 	}
@@ -146,8 +146,8 @@ func (r Run) explained() string {
 	}
 
 	for _, c := range r.Checks {
-		decides := r.Verdict == Fail || r.Reason == c.Name+": "+c.Reason
-		if c.Verdict == r.Verdict && c.Verdict != Pass && decides {
+		decides := r.Verdict == verdict.Fail || r.Reason == c.Name+": "+c.Reason
+		if c.Verdict == r.Verdict && c.Verdict != verdict.Pass && decides {
 			return c.Name
 		}
 	}
@@ -160,7 +160,7 @@ const linearizableCheck = "linearizable"
 // NotJudged returns an empty string.
 func (r Run) NotJudged() string {
 	for _, c := range r.Checks {
-		if c.Name == linearizableCheck && c.Verdict != Fail {
+		if c.Name == linearizableCheck && c.Verdict != verdict.Fail {
 			return c.Reason
 		}
 	}
@@ -190,7 +190,7 @@ func (r Run) violation(m verdict.Moment) Story {
 }
 
 // failed returns the story of a failed check other than "linearizable", such as "one leader per term".
-func (r Run) failed(c Check) Story {
+func (r Run) failed(c verdict.Check) Story {
 	if s, ok := r.applicationStory(c); ok {
 		return s
 	}

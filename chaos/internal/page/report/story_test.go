@@ -187,9 +187,9 @@ func TestAFaultIsActiveUntilItsHealIsComplete(t *testing.T) {
 
 func TestAViolationThatTheLabMayHaveCausedIsShownWithTheReason(t *testing.T) {
 	r := violating(t)
-	r.Verdict, r.Reason = Environment, "environment: the simulated disk has failed"
-	r.Checks[0].Verdict, r.Checks[0].Reason = Unknown, "not judged: the lab may have destroyed durable data"
-	r.Checks = append(r.Checks, Check{Name: "environment", Verdict: Environment, Reason: "the simulated disk has failed"})
+	r.Verdict, r.Reason = verdict.Environment, "environment: the simulated disk has failed"
+	r.Checks[0].Verdict, r.Checks[0].Reason = verdict.Unknown, "not judged: the lab may have destroyed durable data"
+	r.Checks = append(r.Checks, verdict.Check{Name: "environment", Verdict: verdict.Environment, Reason: "the simulated disk has failed"})
 	contains(t, rendered(t, r), "<dt>linearizable</dt><dd>Not judged: the lab may have destroyed durable data.</dd>",
 		"<strong>These violations do not count.</strong> Not judged: the lab may have destroyed durable data.")
 }
@@ -201,17 +201,17 @@ func TestEachVerdictIsExplained(t *testing.T) {
 	}{
 		"pass": {func(*Run) {}, "No violation found in 300 operations and 1 fault."},
 		"unknown": {func(r *Run) {
-			r.Verdict, r.Reason = Unknown, `"every fault proven" is unknown: fault #1 indeterminate`
-			r.Checks[1] = Check{Name: "every fault proven", Verdict: Unknown, Reason: "fault #1 indeterminate"}
+			r.Verdict, r.Reason = verdict.Unknown, `"every fault proven" is unknown: fault #1 indeterminate`
+			r.Checks[1] = verdict.Check{Name: "every fault proven", Verdict: verdict.Unknown, Reason: "fault #1 indeterminate"}
 		}, "The test is inconclusive, so the verdict is unknown. \"every fault proven\" is unknown: fault #1 indeterminate."},
-		"environment": {func(r *Run) { r.Verdict, r.Reason = Environment, "run: n1 ended with code 7" }, "The run could not be judged. Run: n1 ended with code 7."},
+		"environment": {func(r *Run) { r.Verdict, r.Reason = verdict.Environment, "run: n1 ended with code 7" }, "The run could not be judged. Run: n1 ended with code 7."},
 		"a broken invariant": {func(r *Run) {
-			r.Verdict = Fail
-			r.Checks[1] = Check{Name: string(monitoring.OneLeaderPerTerm), Verdict: Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}
+			r.Verdict = verdict.Fail
+			r.Checks[1] = verdict.Check{Name: string(monitoring.OneLeaderPerTerm), Verdict: verdict.Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}
 			r.Observed.Findings = []monitoring.Finding{{At: 5 * second, Rule: monitoring.OneLeaderPerTerm, Text: "n1 and n2 both lead in term 3"}}
 		}, `Two nodes led in one term. At 5s: n1 and n2 both lead in term 3. | seen at: 5.000 s: n1 and n2 both lead in term 3 | fault: #1 partition leader`},
-		"a halt":       {func(r *Run) { r.Verdict, r.Interrupted, r.Halt = Unknown, true, &verdict.Halt{} }, "The lab killed all nodes"},
-		"an interrupt": {func(r *Run) { r.Verdict, r.Reason, r.Interrupted = Unknown, "interrupted before the end", true }, "| interrupted: The run was stopped early."},
+		"a halt":       {func(r *Run) { r.Verdict, r.Interrupted, r.Halt = verdict.Unknown, true, &verdict.Halt{} }, "The lab killed all nodes"},
+		"an interrupt": {func(r *Run) { r.Verdict, r.Reason, r.Interrupted = verdict.Unknown, "interrupted before the end", true }, "| interrupted: The run was stopped early."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := passing(t)
