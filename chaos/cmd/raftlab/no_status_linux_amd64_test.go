@@ -142,3 +142,19 @@ func TestNodesThatPanicUntilTheyCanJoinNeedADeclaration(t *testing.T) {
 		wantSaid(t, run+" --exits cannot.join", verdict.ExitPass, "starts it again: panic: cannot join")
 	}
 }
+
+func TestAPanicThatKeepsTheClusterFromFormingFails(t *testing.T) {
+	testenv.Long(t)
+	const dies = `die := func() { panic("no quokka in the join") }
+	if os.Getenv("DIES") == "before-it-listens" {
+		die()
+	}
+	time.AfterFunc(20*time.Millisecond, die)
+	n.servePeers()`
+	enterEditedExample(t, [3]string{"server/main.go", "n.servePeers()", dies})
+
+	for _, when := range []string{"before-it-listens", "later"} {
+		wantSaid(t, "run deposed-leader --system . --node-env DIES="+when, verdict.ExitFail, "no quokka in the join")
+		wantSaid(t, "hunt . --count 3 --node-env DIES="+when, verdict.ExitFail, "no quokka in the join")
+	}
+}

@@ -203,6 +203,8 @@ func (s *State) RunFirst(ctx context.Context, load schedule.Load, guide applicat
 	s.Summary.Backend = o.Backend
 
 	switch {
+	case o.IsWrong() && o.brokeOff():
+		return o, fmt.Errorf("the search could not begin, because the nodes did not form a cluster; see %s", o.Dir)
 	case o.IsWrong(): // a finding, and the search may show others
 	case o.Err != nil:
 		return o, o.Err

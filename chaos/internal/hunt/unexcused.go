@@ -24,8 +24,7 @@ func (s *State) unexcused(o *Outcome) (check, reason string) {
 		return "", ""
 	}
 
-	isRun := func(c verdict.Check) bool { return c.Name == checklist.Run }
-	hasBrokenOff := o.Err != nil || slices.ContainsFunc(o.Checks, isRun)
+	hasBrokenOff := o.Err != nil || o.brokeOff()
 	promisesAvailability := !slices.Contains(s.Summary.NotPromised, swarm.Availability)
 	open := slices.IndexFunc(o.Checks, func(c verdict.Check) bool {
 		return isLeftOpenBySystem(c) && (promisesAvailability || !c.Is(verdict.Waiting))
@@ -40,6 +39,11 @@ func (s *State) unexcused(o *Outcome) (check, reason string) {
 		return o.Checks[open].Name, o.Checks[open].Name + ": " + o.Checks[open].Reason
 	}
 	return "", ""
+}
+
+// brokeOff reports whether the run could not start or continue.
+func (o *Outcome) brokeOff() bool {
+	return slices.ContainsFunc(o.Checks, func(c verdict.Check) bool { return c.Name == checklist.Run })
 }
 
 // isLeftOpenBySystem is false if a fault of the lab excuses the check, or if a checker of the history has met its own limits.

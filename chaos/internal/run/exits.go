@@ -37,6 +37,12 @@ func (t Test) declaredExits() (d exits.Declarations, err error) {
 	return d, nil
 }
 
+// isDeclaredExit reports whether the error of a start quotes last words that the project has declared.
+func (t Test) isDeclaredExit(failed error) bool {
+	declared, _ := t.declaredExits() // checkOptions has reported the error
+	return declared.Deliberate != nil && declared.Deliberate.MatchString(failed.Error())
+}
+
 // recordExits precedes the warm-up, in which a node may still fail to join. The returned function follows it.
 func (p *run) recordExits(ctx context.Context) (joined func()) {
 	declared, _ := p.declaredExits() // checkOptions has reported the error

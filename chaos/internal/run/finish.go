@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
+	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/run/dead"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -64,6 +65,11 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		failed = dead.Before(ctx, p.Cluster, failed)
 	}
 
+	labHasWorked := ctx.Err() == nil && !isBroken && r.Obstacle == "" && r.Halt == nil
+	if failed != nil && labHasWorked && !isApplication(p.System) {
+		r.Failed.OfNodes = !refused(failed) && !p.isDeclaredExit(failed)
+	}
+
 	r.ClientEnds = p.clientEnds()
 
 	ctx, cancel := p.untilDeadline(ctx)
@@ -89,6 +95,8 @@ func (p *run) finish(ctx context.Context, failed error) error {
 		r.Logged = control.Logged(p.Cluster)
 		r.Closed = p.close(ctx)
 		r.Unit = fault.DropUnit(p.Cluster)
+	} else {
+		r.Logged = records.Logged(p.Dir.Dir()) // a backend whose start fails leaves only the logs
 	}
 
 	unrecorded := p.active.unwritten // errors while writing the files of the run

@@ -66,12 +66,11 @@ func Run(ctx context.Context, h hunt.Hunt) (summary.Summary, error) {
 
 // begin executes the run without faults, and finds out which runs fit the system.
 func (s *searcher) begin(ctx context.Context) error {
+	var atATime string
 	o, err := s.RunFirst(ctx, schedule.Load{}, nil)
-	if err != nil {
-		return err
+	if err == nil {
+		atATime, err = s.Fit(o)
 	}
-
-	atATime, err := s.Fit(o)
 	if err != nil {
 		if o.IsWrong() {
 			s.Space = &swarm.Space{}

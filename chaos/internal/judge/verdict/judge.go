@@ -81,8 +81,7 @@ func Judge(ctx context.Context, r Record) Result {
 	if r.Failed.Run != "" {
 		j.settled()
 		j.add(checklist.Run, func() Check { return Check{Verdict: Environment, Reason: r.Failed.Run} })
-		j.checkBroken(ctx)
-		s.Verdict = Environment
+		s.Verdict = j.checkBroken(ctx)
 	} else {
 		s.Counts = linearizability.Count(r.History.Operations)
 		if r.Application != nil {
@@ -217,9 +216,16 @@ func (j *judge) checkHistory(ctx context.Context, checker workload.Checker) Chec
 	return c
 }
 
-// checkBroken names the violations of a run that the lab could not finish. They are excused, because what has broken the run, such as a
-// client program or a refused system call, may have caused them too.
-func (j *judge) checkBroken(ctx context.Context) {
+// checkBroken names the violations of a run that the lab could not finish, and returns its verdict. A panic of nodes that did not form a
+// cluster fails the run. All else is excused, because what has broken the run, such as a client program or a refused system call, may
+// have caused it too.
+func (j *judge) checkBroken(ctx context.Context) Verdict {
+	logs := guarded(PanicsCheck, j.checkLogs)
+	if j.Failed.OfNodes && logs.Verdict == Fail {
+		j.violation(PanicsCheck, func() Check { return logs })
+		return Fail
+	}
+
 	checks := []Check{guarded(PanicsCheck, func() Check { return checkPanics(j.NodeLogs, "") })}
 	for _, checker := range j.Workload.Checkers {
 		checks = append(checks, guarded(checker.Name, func() Check {
@@ -234,6 +240,7 @@ func (j *judge) checkBroken(ctx context.Context) {
 			j.result.Checks = append(j.result.Checks, j.excused(failedCheck, always, c))
 		}
 	}
+	return Environment
 }
 
 func (j *judge) isBroken(sighting) bool { return j.Failed.Run != "" }

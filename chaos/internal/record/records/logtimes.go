@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,6 +38,15 @@ func WriteLogTimes(run *harness.RunDir, node string, offsets []int, times []time
 type LogLine struct {
 	At   time.Duration
 	Text string
+}
+
+// Logged returns the nodes that have a log in the directory of a run.
+func Logged(run string) (nodes []string) {
+	logs, _ := fs.Glob(os.DirFS(run), "nodes/*/log") // the pattern is valid
+	for _, log := range logs {
+		nodes = append(nodes, filepath.Base(filepath.Dir(log)))
+	}
+	return nodes
 }
 
 // ReadLog returns the first containers.LogMax bytes of the log of a node, and the size of all of it.
