@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/generate/scenarios"
-	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
@@ -48,7 +48,7 @@ func catalogs() ([]catalog, error) {
 	}
 
 	hunted := [][]string{{"FAULT", "WHERE", "WHAT HAPPENS IN THE HUNT OF AN APPLICATION"}}
-	for _, f := range swarm.ListedFaults {
+	for _, f := range applist.Faults {
 		hunted = append(hunted, []string{f.Name, f.Where, f.What})
 	}
 

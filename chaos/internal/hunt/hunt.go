@@ -11,7 +11,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/known"
@@ -70,7 +72,7 @@ type Hunt struct {
 // Application has what only the hunt of an application needs. Unseen and Guided are required.
 type Application struct {
 	// Unseen is the list before the first run. A hunt that ends during this run reports it as not tried.
-	Unseen *swarm.List
+	Unseen *applist.List
 	// Guided is like Hunt.Execute, but the copy asks `guide` for more. It begins with the baseline in Hunt.Dir, if there is one.
 	Guided func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error)
 	// Room returns how many copies fit this machine at most, and why no more do. The hunt asks after the first run, and then ignores Parallel.
@@ -249,7 +251,7 @@ func (s *State) fitWorkers(exclusive string) string {
 	}
 	if exclusive != "" && s.Workers > 1 {
 		s.setWorkers(1)
-		s.Space.Gaps = append(s.Space.Gaps, swarm.Gap{What: "several runs at a time", Why: exclusive})
+		s.Space.Gaps = append(s.Space.Gaps, scope.Gap{What: "several runs at a time", Why: exclusive})
 		why = exclusive
 	}
 

@@ -8,14 +8,14 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/harness/cluster/compose"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/setting"
 )
 
 // alternatives returns the groups of settings from which a hunt draws, or says why it cannot use those of x-raftlab.
-func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
+func (p *Plan) alternatives() (groups [][]string, gaps []scope.Gap, err error) {
 	f := p.adapter.folder
 	if f == nil {
 		return nil, nil, nil
@@ -36,7 +36,7 @@ func (p *Plan) alternatives() (groups [][]string, gaps []swarm.Gap, err error) {
 	}
 
 	if why := p.startedByOthers(); why != "" {
-		return nil, []swarm.Gap{{What: "the alternatives of x-raftlab", Why: why}}, nil
+		return nil, []scope.Gap{{What: "the alternatives of x-raftlab", Why: why}}, nil
 	}
 
 	_, _, err = p.overrideFor(plain)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
@@ -134,14 +135,14 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		s.Unseen = calm == nil
 	}
 
-	var gaps []swarm.Gap
+	var gaps []scope.Gap
 	s.Alternatives, gaps, err = p.alternatives()
 	if err != nil {
 		return nil, err
 	}
 
 	space, err := swarm.New(s)
-	if errors.Is(err, swarm.ErrNothing) || errors.Is(err, swarm.ErrNotPromised) {
+	if errors.Is(err, scope.ErrNothing) || errors.Is(err, swarm.ErrNotPromised) {
 		return nil, usage("%w", err)
 	} else if err != nil {
 		return nil, usage("--faults: %w", err)
@@ -164,7 +165,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		if p.ExactWorkload {
 			why = "the settings name the workload " + p.Workload
 		}
-		space.Gaps = append(space.Gaps, swarm.Gap{What: "the workloads " + strings.Join(others, ", "), Why: why})
+		space.Gaps = append(space.Gaps, scope.Gap{What: "the workloads " + strings.Join(others, ", "), Why: why})
 	}
 	return space, nil
 }

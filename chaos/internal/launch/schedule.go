@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
@@ -75,7 +76,7 @@ func (s Settings) checkLoad(set func(flag string) bool) error {
 // standardLoad returns the load of the schedule file or of the scenario. With --client, each client is a process, so a scenario
 // gets the smaller default load. The same share of the clients then queries only the leader.
 func (p *Plan) standardLoad() schedule.Load {
-	planned := p.Schedule.Load.Or(swarm.LoadFor(humanize.SplitList(p.Faults, fault.NodeName)))
+	planned := p.Schedule.Load.Or(applist.LoadFor(humanize.SplitList(p.Faults, fault.NodeName)))
 	if a, _ := findAdapter(p.System); a.isApplication() { // findSystem reports an error
 		return planned.Or(application.Load)
 	}
@@ -184,7 +185,7 @@ func (p *Plan) composeFaults(seed uint64) error {
 	p.Scenario = "composed"
 
 	items := humanize.SplitList(p.Faults, fault.NodeName)
-	if slices.ContainsFunc(items, swarm.IsListed) {
+	if slices.ContainsFunc(items, applist.IsListed) {
 		return p.scheduleInTurn(items, parse, seed)
 	}
 
@@ -211,7 +212,7 @@ func (p *Plan) scheduleInTurn(items []string, parse func(string) ([]fault.Fault,
 		known = p.shownBy(nil)
 	}
 
-	p.Schedule, err = swarm.InTurn(items, known, parse, p.For, seed)
+	p.Schedule, err = applist.InTurn(items, known, parse, p.For, seed)
 	if err != nil {
 		return usage("--faults: %w", err)
 	}

@@ -58,7 +58,7 @@ type Settings struct {
 	ClientCommands string `json:"client-commands,omitempty"` // separated by commas
 	LeaderLog      string `json:"leader-log,omitempty"`      // see inferred.Compile
 
-	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see swarm.Exceptions
+	NotPromised string `json:"not-promised,omitempty"` // separated by commas; see scope.Exceptions
 	Promised    string `json:"promised,omitempty"`     // separated by commas; see chaos.Test
 	Exits       string `json:"exits,omitempty"`        // see chaos.Test
 	Harmless    string `json:"harmless,omitempty"`     // see chaos.Test

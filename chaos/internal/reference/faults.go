@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/generate/applist"
 	"raftlab/harness/cluster/compose"
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/kubernetes"
@@ -82,7 +82,7 @@ func backendsOf(f fault.Type) (string, error) {
 // listedTable has the faults of the hunt of an application.
 func listedTable() string {
 	table := head("fault", "where", "what happens")
-	for _, f := range swarm.ListedFaults {
+	for _, f := range applist.Faults {
 		table += row(code(f.Name), f.Where, f.What)
 	}
 	return table

@@ -31,7 +31,7 @@ func (s *Space) Draw(seed uint64) Run {
 }
 
 func (s *Space) stormsInject(kind fault.Kind) bool {
-	return inStorms(kind) && !s.speltOut(kind) && !s.NotPromised.excludesFromPlans(fault.Fault{Kind: kind})
+	return inStorms(kind) && !s.speltOut(kind) && !s.NotPromised.ExcludesFromPlans(fault.Fault{Kind: kind})
 }
 
 // unprovenIn returns the types without proof that a cluster has, in the order of their turns.

@@ -55,5 +55,5 @@
 //
 // A hunt skips most seeds whose timed runs would only show a frequent finding again.
 //
-// An application has no such states. Its runs come from a List.
+// An application has no such states. Its runs come from package applist.
 package swarm

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/testenv"
 )
@@ -22,7 +23,7 @@ func briefSpace(t *testing.T, subject Subject) *Space {
 
 func TestARunHasItsAimedStrikeAndAllThatItsTitleNames(t *testing.T) {
 	testenv.Slow(t)
-	for _, subject := range []Subject{{}, {Nameless: true}, {NotPromised: Exceptions{majorityRestarts}}} {
+	for _, subject := range []Subject{{}, {Nameless: true}, {NotPromised: scope.Exceptions{majorityRestarts}}} {
 		s := briefSpace(t, subject)
 		for seed := range uint64(200) {
 			run := s.Draw(seed)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/testenv"
 )
@@ -27,8 +28,8 @@ func TestEachRunEndsWithARestartOfAllNodes(t *testing.T) {
 	for name, subject := range map[string]Subject{
 		"three nodes":          {},
 		"one node":             {Clusters: [][]string{Names(1)}},
-		"no durability":        {NotPromised: Exceptions{"durability"}},
-		"no majority-restarts": {NotPromised: Exceptions{majorityRestarts}},
+		"no durability":        {NotPromised: scope.Exceptions{"durability"}},
+		"no majority-restarts": {NotPromised: scope.Exceptions{majorityRestarts}},
 	} {
 		for _, run := range firstRuns(briefSpace(t, subject), 60) {
 			faults := faultsIn(run.Schedule)
@@ -42,7 +43,7 @@ func TestEachRunEndsWithARestartOfAllNodes(t *testing.T) {
 }
 
 func TestTheClosingRestartIsAPowerCutIfDurabilityIsPromised(t *testing.T) {
-	for want, notPromised := range map[fault.Kind]Exceptions{fault.PowerCut: nil, fault.Crash: {"durability"}} {
+	for want, notPromised := range map[fault.Kind]scope.Exceptions{fault.PowerCut: nil, fault.Crash: {"durability"}} {
 		closing := 0
 		for _, run := range firstRuns(briefSpace(t, Subject{Virtual: true, NotPromised: notPromised}), 30) {
 			last := run.Schedule.Events[len(run.Schedule.Events)-1].Fault
@@ -67,8 +68,8 @@ func TestNoRunEndsWithARestartThatIsNotPromisedPossibleOrWanted(t *testing.T) {
 		return nil
 	}
 	for name, subject := range map[string]Subject{
-		"not promised":  {NotPromised: Exceptions{"restarts"}},
-		"the only node": {NotPromised: Exceptions{majorityRestarts}, Clusters: [][]string{Names(1)}},
+		"not promised":  {NotPromised: scope.Exceptions{"restarts"}},
+		"the only node": {NotPromised: scope.Exceptions{majorityRestarts}, Clusters: [][]string{Names(1)}},
 		"not possible":  {Possible: cannotRestart},
 		"not wanted":    {Only: []string{"pause", "partition"}},
 	} {
@@ -97,14 +98,14 @@ func TestSomeRunsHaveNoClosingRestartIfOnlyTheLastReadsCompareTheReplicas(t *tes
 
 func TestAHuntWithoutKillsSaysThatNoStartReadsTheDisks(t *testing.T) {
 	gaps := briefSpace(t, Subject{Only: []string{"pause"}}).Gaps
-	if !slices.ContainsFunc(gaps, func(g Gap) bool { return strings.Contains(g.What, "from their disks") }) {
+	if !slices.ContainsFunc(gaps, func(g scope.Gap) bool { return strings.Contains(g.What, "from their disks") }) {
 		t.Errorf("the gaps are %v", gaps)
 	}
 }
 
 func TestARunThatIsCalledDamagedHasADamagedFile(t *testing.T) {
 	testenv.Slow(t)
-	s := briefSpace(t, Subject{NotPromised: Exceptions{majorityRestarts}})
+	s := briefSpace(t, Subject{NotPromised: scope.Exceptions{majorityRestarts}})
 	for seed := range uint64(2000) {
 		run := s.Draw(seed)
 		hasDamage := slices.ContainsFunc(run.Schedule.Events, func(e schedule.Event) bool { return damages(e.Fault.Kind) })

@@ -1,40 +1,22 @@
 package swarm
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 )
 
-// Gap is a part of the search that is not possible.
-type Gap struct {
-	What string `json:"what"`
-	Why  string `json:"why"` // and what it would take
-}
-
-// ErrNothing means that no fault is possible.
-var ErrNothing = errors.New("no fault is possible")
-
-func (s *Space) nothing() error {
-	var reasons []string
-	for _, gap := range s.Gaps {
-		reasons = append(reasons, gap.What+": "+gap.Why)
-	}
-	return fmt.Errorf("%w: %s", ErrNothing, strings.Join(reasons, "; "))
-}
-
 // refuses returns why a run with these nodes cannot have the fault, or an empty string.
 func (s *Space) refuses(f fault.Fault, nodes []string) string {
-	if word := s.NotPromised.excludes(f, len(nodes)); word != "" {
-		return notPromised + word
+	if word := s.NotPromised.Excludes(f, len(nodes)); word != "" {
+		return scope.NotPromised + word
 	}
 
 	if err := s.Possible(f); err != nil {
@@ -54,7 +36,7 @@ func (s *Space) refuses(f fault.Fault, nodes []string) string {
 }
 
 // clusterGaps returns what the runs of the usual cluster leave out.
-func (s *Space) clusterGaps(wanted map[fault.Kind][]fault.Fault) (gaps []Gap) {
+func (s *Space) clusterGaps(wanted map[fault.Kind][]fault.Fault) (gaps []scope.Gap) {
 	leftOut := map[string][]string{} // by reason
 	for _, kind := range fault.Kinds() {
 		s.noteRefused(leftOut, wanted[kind])
@@ -71,15 +53,15 @@ func (s *Space) clusterGaps(wanted map[fault.Kind][]fault.Fault) (gaps []Gap) {
 	}
 
 	for _, why := range slices.Sorted(maps.Keys(leftOut)) {
-		gaps = append(gaps, Gap{humanize.List(leftOut[why]), why})
+		gaps = append(gaps, scope.Gap{What: humanize.List(leftOut[why]), Why: why})
 	}
 	if len(s.Only) > 0 && len(wanted[fault.Crash])+len(wanted[fault.Rolling]) == 0 {
-		gaps = append(gaps, Gap{"a last start of all nodes from their disks", "--faults has neither kill nor rolling"})
+		gaps = append(gaps, scope.Gap{What: "a last start of all nodes from their disks", Why: "--faults has neither kill nor rolling"})
 	}
 	if !s.Leader {
 		const why = "the system does not report its leader; " +
 			"add the function `status` to the client program, or in Go the method Inspect to the system"
-		gaps = append(gaps, Gap{"faults aimed at the leader, or just after an election", why})
+		gaps = append(gaps, scope.Gap{What: "faults aimed at the leader, or just after an election", Why: why})
 	}
 	return gaps
 }
@@ -100,7 +82,7 @@ func (s *Space) noteRefused(leftOut map[string][]string, templates []fault.Fault
 		note := func(what string) { leftOut[why] = sets.Union(leftOut[why], []string{string(f.Kind) + what}) }
 
 		params := paramsBeyond(f, possible)
-		unpromised := s.NotPromised.excludes(f, len(nodes)) != ""
+		unpromised := s.NotPromised.Excludes(f, len(nodes)) != ""
 		switch {
 		case len(possible) == 0 && f.Kind == fault.ClockRate && s.unfit(sampleOf("fast:X"), nodes) == "":
 			note(" as a fault of its own")
@@ -133,7 +115,7 @@ func (s *Space) unwanted(kind fault.Kind) string {
 	case kind == fault.Idle, kind == fault.Chain: // the scenarios have chains
 		return ""
 	case len(s.Only) > 0:
-		return "not in --faults"
+		return scope.Unnamed
 	case rule.optional != "":
 		return rule.optional
 	case len(rule.templates) == 0 && len(kind.Type().Draws) == 0:

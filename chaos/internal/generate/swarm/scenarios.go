@@ -6,13 +6,14 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/schedule"
 )
 
 // This file fits the named scenarios to a subject. A hunt begins with them.
 
 // Scenarios returns those that fit the subject, in their order. It groups the others by the reason.
-func (s *Space) Scenarios() (fitting []scenarios.Scenario, unfit []Gap) {
+func (s *Space) Scenarios() (fitting []scenarios.Scenario, unfit []scope.Gap) {
 	for _, scenario := range scenarios.All() {
 		why := s.Unfit(scenario)
 		if why == "" {
@@ -20,10 +21,10 @@ func (s *Space) Scenarios() (fitting []scenarios.Scenario, unfit []Gap) {
 			continue
 		}
 
-		if i := slices.IndexFunc(unfit, func(gap Gap) bool { return gap.Why == why }); i >= 0 {
+		if i := slices.IndexFunc(unfit, func(gap scope.Gap) bool { return gap.Why == why }); i >= 0 {
 			unfit[i].What += ", " + scenario.Name
 		} else {
-			unfit = append(unfit, Gap{What: scenario.Name, Why: why})
+			unfit = append(unfit, scope.Gap{What: scenario.Name, Why: why})
 		}
 	}
 
@@ -55,12 +56,12 @@ func (s *Space) unfit(scenario scenarios.Scenario, nodes []string) string {
 		// A scenario restarts nodes while others lag or are cut off, so it needs the promises of a fault at all nodes.
 		atAll := e.Fault
 		atAll.Target = fault.All
-		word := s.NotPromised.excludes(atAll, len(nodes))
+		word := s.NotPromised.Excludes(atAll, len(nodes))
 		if word != "" {
-			return notPromised + word
+			return scope.NotPromised + word
 		}
 		if !s.selects(e.Fault) {
-			return unnamed
+			return scope.Unnamed
 		}
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/schedule"
 )
 
@@ -31,22 +32,22 @@ func TestAScenarioThatDoesNotFitIsNamedWithTheReason(t *testing.T) {
 		{Subject{Leader: true, NoFailover: true}, "full-restart", "figure-8", "no-failover"},
 		{Subject{Leader: true, Services: []string{"etcd"}}, "isolated-node", "figure-8", "--faults chain"},
 		{Subject{}, "isolated-node", "figure-8", "status"},
-		{Subject{Leader: true, NotPromised: Exceptions{"durability"}}, "voter-restart", "power-loss", "promise durability"},
-		{Subject{Leader: true, NotPromised: Exceptions{"restarts"}}, "deposed-leader", "voter-restart", "promise restarts"},
-		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "deposed-leader", "lossy-restarts", majorityRestarts},
-		{Subject{Leader: true, NotPromised: Exceptions{"durability"}}, "compaction-crash", "torn-tail", "promise durability"},
-		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "isolated-node", "leader-down", majorityRestarts},
-		{Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}}, "figure-8", "interrupted-snapshot", majorityRestarts},
-		{Subject{Leader: true, NotPromised: Exceptions{"bad-disks"}}, "power-loss", "leader-disk-hangs", "promise bad-disks"},
-		{Subject{Leader: true, NotPromised: Exceptions{"removed-nodes"}}, "figure-8", "overlapping-changes", "promise removed-nodes"},
-		{Subject{Leader: true, NotPromised: Exceptions{"partition"}}, "full-restart", "figure-8", "survive partition"},
-		{Subject{Leader: true, NotPromised: Exceptions{"chain"}}, "isolated-node", "figure-8", "survive chain"},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{"durability"}}, "voter-restart", "power-loss", "promise durability"},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{"restarts"}}, "deposed-leader", "voter-restart", "promise restarts"},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{majorityRestarts}}, "deposed-leader", "lossy-restarts", majorityRestarts},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{"durability"}}, "compaction-crash", "torn-tail", "promise durability"},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{majorityRestarts}}, "isolated-node", "leader-down", majorityRestarts},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{majorityRestarts}}, "figure-8", "interrupted-snapshot", majorityRestarts},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{"bad-disks"}}, "power-loss", "leader-disk-hangs", "promise bad-disks"},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{"removed-nodes"}}, "figure-8", "overlapping-changes", "promise removed-nodes"},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{"partition"}}, "full-restart", "figure-8", "survive partition"},
+		{Subject{Leader: true, NotPromised: scope.Exceptions{"chain"}}, "isolated-node", "figure-8", "survive chain"},
 		{Subject{Leader: true, Only: []string{"partition", "crash one"}}, "deposed-leader", "voter-restart", "--faults"},
 		{Subject{Leader: true, Only: []string{"chain"}}, "power-loss", "full-restart", "--faults"},
 	} {
 		fitting, unfit := spaceOfThree(t, c.subject).Scenarios()
 		fits := slices.ContainsFunc(fitting, func(s scenarios.Scenario) bool { return s.Name == c.fits })
-		named := slices.ContainsFunc(unfit, func(g Gap) bool { return strings.Contains(g.What, c.unfit) && strings.Contains(g.Why, c.why) })
+		named := slices.ContainsFunc(unfit, func(g scope.Gap) bool { return strings.Contains(g.What, c.unfit) && strings.Contains(g.Why, c.why) })
 		if !fits || !named {
 			t.Errorf("want %s to fit, and %q for %s; got %v", c.fits, c.why, c.unfit, unfit)
 		}

@@ -9,6 +9,8 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/applist"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/sets"
@@ -33,7 +35,7 @@ type Subject struct {
 	Possible func(fault.Fault) error
 	// Only restricts the search to these types of faults, or to single faults such as "crash leader". Empty means all types.
 	Only        []string
-	NotPromised Exceptions
+	NotPromised scope.Exceptions
 	// Workloads lists the workloads that runs may name. The first one is the usual one. If it is empty, runs name none.
 	Workloads []string
 	// Alternatives has groups of values for Schedule.Settings. A run has at most one of each group.
@@ -48,12 +50,10 @@ type Subject struct {
 	// JournalsNames is true if a power cut keeps names as ext4 does, unless its schedule asks for the disk of POSIX.
 	JournalsNames      bool
 	PromisesPosixDisks bool // a failure that needs the disk of POSIX is a finding
-	// Application is what a run without faults has shown of an application. It is nil for a cluster.
+	// Application is nil for a cluster. It and the next two fields are those of applist.Subject.
 	Application *application.Record
-	// Unseen is true if no run was executed yet, so that Application has only what the compose file says.
-	Unseen bool
-	// Scalings says which services of an application may run twice.
-	Scalings map[string]containers.Scaling
+	Unseen      bool
+	Scalings    map[string]containers.Scaling
 	// Virtual is true if time is virtual. An operation then costs the time of the search, and waiting does not.
 	Virtual bool
 }
@@ -72,7 +72,7 @@ func Names(n int) (nodes []string) {
 // Space is the set of runs that fit a Subject.
 type Space struct {
 	Subject
-	Gaps []Gap
+	Gaps []scope.Gap
 	// Length is the planned time of the faults of a run. A run can take longer, because the lab waits for elections and restarts.
 	Length time.Duration
 	// Brief leaves four of five runs only a third of Length. Most bugs need the right state, strike and workload more than many tries.
@@ -101,7 +101,7 @@ type Space struct {
 	Unproven []fault.Kind
 
 	// List has the runs of an application, and is nil for a cluster. The methods of Space are about the runs of a cluster.
-	List *List
+	List *applist.List
 
 	clusters []cluster
 }
@@ -112,18 +112,18 @@ const usualLength = 18 * time.Second
 // ErrNotPromised begins an error about Subject.NotPromised.
 var ErrNotPromised = errors.New("--not-promised")
 
-// New returns the runs that fit the subject. An error wraps ErrNothing or ErrNotPromised, or else says what is wrong in Only.
+// New returns the runs that fit the subject. An error wraps scope.ErrNothing or ErrNotPromised, or else says what is wrong in Only.
 func New(subject Subject) (*Space, error) {
 	s := &Space{Subject: subject, Length: usualLength}
 	if s.Application != nil {
-		return s.fitApplication()
+		return s.withList()
 	}
 
 	s.NotPromised = s.NotPromised.OfCluster()
-	if names := sets.Intersect(s.NotPromised, listedNames()); len(names) > 0 {
+	if names := sets.Intersect(s.NotPromised, applist.OwnNames()); len(names) > 0 {
 		return nil, fmt.Errorf("%w: %s is a fault of applications; for a cluster, name a type of faults", ErrNotPromised, names[0])
 	}
-	only, err := forCluster(s.Only)
+	only, err := applist.ForCluster(s.Only)
 	if err != nil {
 		return nil, err
 	}
@@ -142,9 +142,24 @@ func New(subject Subject) (*Space, error) {
 
 	s.Gaps = s.clusterGaps(wanted)
 	if len(s.clusters) == 0 {
-		return nil, s.nothing()
+		return nil, scope.Nothing(s.Gaps)
 	}
 	s.Gaps = append(s.Gaps, s.extremeGaps()...)
+	return s, nil
+}
+
+// withList is New for an application.
+func (s *Space) withList() (*Space, error) {
+	list, err := applist.New(applist.Subject{
+		Application: s.Application, Unseen: s.Unseen, Scalings: s.Scalings, Possible: s.Possible,
+		Only: s.Only, NotPromised: s.NotPromised, Load: s.Load, Virtual: s.Virtual,
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	s.List = list
+	s.Gaps = list.Gaps()
 	return s, nil
 }
 

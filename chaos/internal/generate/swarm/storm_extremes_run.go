@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/schedule"
@@ -61,7 +62,7 @@ func (s *Space) Extremes() (names []string) {
 }
 
 // extremeGaps returns the extremes that the subject cannot have, grouped by the reason.
-func (s *Space) extremeGaps() (gaps []Gap) {
+func (s *Space) extremeGaps() (gaps []scope.Gap) {
 	lacks := func(extreme) string {
 		return cmp.Or(s.unfit(scenarios.OfPlans("serve:all"), s.Clusters[0]), "needs a fault that can overlap with others")
 	}
@@ -71,10 +72,10 @@ func (s *Space) extremeGaps() (gaps []Gap) {
 
 	for _, e := range allExtremes() {
 		why := lacks(e)
-		if i := slices.IndexFunc(gaps, func(gap Gap) bool { return gap.Why == why }); i >= 0 {
+		if i := slices.IndexFunc(gaps, func(gap scope.Gap) bool { return gap.Why == why }); i >= 0 {
 			gaps[i].What += "; " + e.name
 		} else if why != "" {
-			gaps = append(gaps, Gap{What: e.name, Why: why})
+			gaps = append(gaps, scope.Gap{What: e.name, Why: why})
 		}
 	}
 	return gaps
@@ -107,7 +108,7 @@ func (d *stormDraft) lacks(e extreme) string {
 	case e.is(backlog) && (d.SmallBacklog || d.withFixedValues(d.bearable(backlogLoad)).ValueSize < BacklogValueSize):
 		return "needs values of 64 KiB"
 	case e.is(posixDisk) && slices.Contains(d.NotPromised, promise.PosixDisks):
-		return notPromised + promise.PosixDisks
+		return scope.NotPromised + promise.PosixDisks
 	case e.is(posixDisk) && d.JournalsNames && !d.Virtual && !d.PromisesPosixDisks:
 		return "only virtual time can tell whether a failure needs this disk; to try it all the same, use --promised " + promise.PosixDisks
 	}

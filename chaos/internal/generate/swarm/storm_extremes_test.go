@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/sets"
@@ -40,8 +41,8 @@ func TestTheFirstRunsHaveEachExtremeAndCanBeSavedAndRead(t *testing.T) {
 
 func TestExtremesHaveOnlyWhatIsPossiblePromisedAndSelected(t *testing.T) {
 	for _, subject := range []Subject{
-		{Virtual: true, NotPromised: Exceptions{majorityRestarts, promise.RemovedNodes}},
-		{Virtual: true, NotPromised: Exceptions{"durability", promise.PartialPartitions, promise.AsymmetricPartitions}},
+		{Virtual: true, NotPromised: scope.Exceptions{majorityRestarts, promise.RemovedNodes}},
+		{Virtual: true, NotPromised: scope.Exceptions{"durability", promise.PartialPartitions, promise.AsymmetricPartitions}},
 		{Virtual: true, Only: []string{"pause", "leave"}},
 		{},
 	} {
@@ -49,7 +50,7 @@ func TestExtremesHaveOnlyWhatIsPossiblePromisedAndSelected(t *testing.T) {
 		for _, run := range firstExtremes(s) {
 			for _, e := range run.Schedule.Events {
 				isPossible := s.Virtual || s.unfit(scenarios.OfPlans(e.Fault.Plan().String()), Names(3)) == ""
-				if s.NotPromised.excludes(e.Fault, 3) != "" || !s.selects(e.Fault) || !isPossible {
+				if s.NotPromised.Excludes(e.Fault, 3) != "" || !s.selects(e.Fault) || !isPossible {
 					t.Errorf("seed %d does not fit %+v:\n%s", run.Schedule.Seed, subject, e)
 				}
 			}
@@ -64,13 +65,13 @@ func TestAnExtremeThatDoesNotFitIsAGapWithItsReason(t *testing.T) {
 		why     string
 	}{
 		{Subject{Leader: true, Virtual: true, SmallValues: true}, backlog, "64 KiB"},
-		{Subject{Leader: true, Virtual: true, NotPromised: Exceptions{"restarts"}}, openWrites, "promise restarts"},
+		{Subject{Leader: true, Virtual: true, NotPromised: scope.Exceptions{"restarts"}}, openWrites, "promise restarts"},
 		{Subject{Leader: true, JournalsNames: true}, posixDisk, "--promised posix-disks"},
 		{Subject{Leader: true, Clusters: [][]string{Names(7)}}, oneVoter, "five nodes"},
 		{Subject{Virtual: true}, youngCluster, "status"},
 	} {
 		s := space(t, c.subject)
-		names := func(gap Gap) bool {
+		names := func(gap scope.Gap) bool {
 			return strings.Contains(gap.What, c.lacking.name) && strings.Contains(gap.Why, c.why)
 		}
 		if !slices.ContainsFunc(s.Gaps, names) || slices.Contains(s.Extremes(), c.lacking.name) {

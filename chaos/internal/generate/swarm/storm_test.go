@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/testenv"
 )
@@ -42,11 +43,11 @@ func TestASeedGivesOneStormThatCanBeSavedAndRead(t *testing.T) {
 
 func TestAStormHasOnlyWhatTheStorePromises(t *testing.T) {
 	testenv.Slow(t)
-	for _, words := range []Exceptions{{majorityRestarts, "clocks"}, {"restarts", "partition"}, {"durability", "disk-errors", "partial-partitions"}} {
+	for _, words := range []scope.Exceptions{{majorityRestarts, "clocks"}, {"restarts", "partition"}, {"durability", "disk-errors", "partial-partitions"}} {
 		s := stormSpace(t, Subject{Virtual: true, NotPromised: words})
 		for _, run := range firstStorms(s) {
 			for _, e := range run.Events {
-				if word := words.excludes(e.Fault, 3); word != "" {
+				if word := words.Excludes(e.Fault, 3); word != "" {
 					t.Fatalf("seed %d needs %s:\n%s", run.Seed, word, e)
 				}
 			}
@@ -55,7 +56,7 @@ func TestAStormHasOnlyWhatTheStorePromises(t *testing.T) {
 }
 
 func TestWithoutMajorityRestartsNoStormEndsANode(t *testing.T) {
-	s := stormSpace(t, Subject{Virtual: true, NotPromised: Exceptions{majorityRestarts}, Only: []string{"crash", "disk-full", "pause"}})
+	s := stormSpace(t, Subject{Virtual: true, NotPromised: scope.Exceptions{majorityRestarts}, Only: []string{"crash", "disk-full", "pause"}})
 	for _, run := range firstStorms(s) {
 		kinds := kindsOf(run.Planned())
 		if !slices.Equal(kinds, []fault.Kind{fault.Pause}) {

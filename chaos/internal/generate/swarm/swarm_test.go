@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/testenv"
@@ -103,7 +104,7 @@ func TestTwoRoundsHaveEveryTypeThatFits(t *testing.T) {
 }
 
 func TestNoRunHasAFaultThatTheSystemDoesNotPromiseToSurvive(t *testing.T) {
-	s := timedSpace(t, Subject{Leader: true, NotPromised: Exceptions{"durability", majorityRestarts, "damaged-files", "pause"}})
+	s := timedSpace(t, Subject{Leader: true, NotPromised: scope.Exceptions{"durability", majorityRestarts, "damaged-files", "pause"}})
 	eachRun(s, func(seed uint64, run schedule.Schedule) {
 		for _, e := range run.Events {
 			f := e.Fault
@@ -129,7 +130,7 @@ func TestNoRunHasAFaultThatTheBackendRefusesAndTheGapSaysWhy(t *testing.T) {
 			t.Fatalf("seed %d:\n%s", seed, run)
 		}
 	})
-	if !slices.ContainsFunc(s.Gaps, func(g Gap) bool { return strings.Contains(g.What, "power-cut") && g.Why == "needs /dev/fuse" }) {
+	if !slices.ContainsFunc(s.Gaps, func(g scope.Gap) bool { return strings.Contains(g.What, "power-cut") && g.Why == "needs /dev/fuse" }) {
 		t.Errorf("gaps: %v", s.Gaps)
 	}
 }
@@ -143,8 +144,8 @@ func TestWithoutAKnownLeaderNoFaultAimsAtOne(t *testing.T) {
 }
 
 func TestASubjectWithoutPossibleFaultsIsRefusedWithTheReason(t *testing.T) {
-	_, err := New(Subject{Clusters: [][]string{Names(3)}, Only: []string{"power-cut"}, NotPromised: Exceptions{"durability"}, Possible: anything, Leader: true})
-	if !errors.Is(err, ErrNothing) || !strings.Contains(err.Error(), "durability") {
+	_, err := New(Subject{Clusters: [][]string{Names(3)}, Only: []string{"power-cut"}, NotPromised: scope.Exceptions{"durability"}, Possible: anything, Leader: true})
+	if !errors.Is(err, scope.ErrNothing) || !strings.Contains(err.Error(), "durability") {
 		t.Error(err)
 	}
 }
@@ -176,7 +177,7 @@ func TestAFaultThatTheUserHasSpeltOutKeepsItsTarget(t *testing.T) {
 }
 
 func TestWithoutMajorityRestartsANodeMayRecoverBeforeTheNextOneEnds(t *testing.T) {
-	s := timedSpace(t, Subject{Leader: true, NotPromised: Exceptions{majorityRestarts}})
+	s := timedSpace(t, Subject{Leader: true, NotPromised: scope.Exceptions{majorityRestarts}})
 	for text, want := range map[string]bool{
 		"at 2.5s crash n2 for 1s": true, "at 2.3s crash n2 for 1s": false,
 		"at 2.1s pause n3 for 3s\nat 4s crash n2 for 1s": false, "at 3s pause n3 for 3s\nat 4s crash n2 for 1s": true,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/sets"
 )
@@ -58,8 +59,8 @@ func TestSomeRunsLeaveABareMajorityAloneForLongerThanTheBound(t *testing.T) {
 func TestNoNodeStaysAwayIfACorrectSystemCouldFailThen(t *testing.T) {
 	for name, subject := range map[string]Subject{
 		"two nodes":            {Clusters: [][]string{Names(2)}},
-		"no availability":      {NotPromised: Exceptions{Availability}},
-		"no majority-restarts": {NotPromised: Exceptions{majorityRestarts}, Only: []string{"crash"}},
+		"no availability":      {NotPromised: scope.Exceptions{Availability}},
+		"no majority-restarts": {NotPromised: scope.Exceptions{majorityRestarts}, Only: []string{"crash"}},
 		"damage":               {Only: []string{"crash", "bit-flip"}},
 	} {
 		s := briefSpace(t, subject)

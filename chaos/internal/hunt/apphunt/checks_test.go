@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
@@ -116,7 +117,7 @@ func TestAShardThatCannotStartLeavesItsResults(t *testing.T) {
 	h := hunt.Hunt{Dir: t.TempDir(), Parallel: 1, Deadline: time.Now().Add(time.Hour), Shard: summary.Shard{Number: 1, Count: 2}}
 	h.Say = func(string) {}
 	h.Overloaded = func() bool { return false }
-	h.Unseen = &swarm.List{}
+	h.Unseen = &applist.List{}
 	h.Guided = func(context.Context, string, string, application.Guide) (verdict.Result, error) {
 		return verdict.Result{}, errors.New("mailer has ended")
 	}

@@ -1,7 +1,7 @@
 // Package apphunt is the hunt of an application, which goes through a list. Package ledger has its rules. This package starts the copies
 // (listing.go, copies.go) and the control (control.go), reads their records (tries.go), and describes their failures (findings.go).
 //
-// A first run without faults shows the services, their connections and the steps of each request, and package swarm makes the list from
+// A first run without faults shows the services, their connections and the steps of each request, and package applist makes the list from
 // these. A connection that appears later joins the list. In containers, the hunt runs as many copies as fit the machine (room.go). After
 // its last entry, a copy is watched for a while, because a crash loop or a backlog can show late.
 //

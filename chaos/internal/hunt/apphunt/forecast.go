@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/generate/ledger"
-	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
@@ -96,9 +96,9 @@ func (c costs) duration(queue []ledger.Waiting, copies int) time.Duration {
 	total := planned(queue) + time.Duration(max(lanes, useful))*overhead
 
 	if c.virtual {
-		active := total - planned(ledger.InLane(queue, swarm.LongLane))*3/4 // a copy is almost idle during a long fault
+		active := total - planned(ledger.InLane(queue, applist.LongLane))*3/4 // a copy is almost idle during a long fault
 		cpu := time.Duration(c.cores * float64(active))
-		if slices.Contains(ledger.Lanes(queue), swarm.BurstLane) {
+		if slices.Contains(ledger.Lanes(queue), applist.BurstLane) {
 			cpu += burstCPU
 		}
 		return cpu / time.Duration(min(useful, cores))
@@ -220,7 +220,7 @@ func (l *listing) status() string {
 }
 
 // Forecast says how long a list would take in containers, before any run has shown its links, its steps or its speed.
-func Forecast(list *swarm.List, shard summary.Shard, copies int, lasts time.Duration) string {
+func Forecast(list *applist.List, shard summary.Shard, copies int, lasts time.Duration) string {
 	const firstRun = 2 * time.Minute
 
 	var l ledger.Ledger

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
@@ -22,7 +23,7 @@ import (
 // its fields.
 type listing struct {
 	*hunt.State
-	list   *swarm.List
+	list   *applist.List
 	ledger ledger.Ledger
 	table  *summary.Table
 	costs  costs

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/generate/ledger"
-	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/wire/steps"
@@ -35,7 +35,7 @@ func stepStory(o *hunt.Outcome, check string) *summary.StepStory {
 	return storyOf(trial, o.Application)
 }
 
-func newTable(list *swarm.List, stored summary.List) *summary.Table {
+func newTable(list *applist.List, stored summary.List) *summary.Table {
 	known := &list.Known
 	t := &summary.Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), List: stored}
 	t.Reservations = known.Reservations()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/known"
@@ -162,7 +163,7 @@ func TestADoubtAboutWhatTheProjectDeclaresPrintsTheFieldWithoutIt(t *testing.T) 
 	owed := calls.Count{Failed: 1, Owed: 1}
 	s, dir, _ := hunted(t, healthy, fiveRuns, func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		h.Functions = []string{"get", "put", "txn", "status"}
-		subject.NotPromised = swarm.Exceptions{"clocks"}
+		subject.NotPromised = scope.Exceptions{"clocks"}
 	}, inSecondRun(func(r *verdict.Result) error {
 		r.Calls = calls.Counts{calls.Function("txn"): owed, calls.Command("remove"): owed, calls.Command("transfer"): owed}
 		return nil

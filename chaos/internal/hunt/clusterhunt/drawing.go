@@ -30,7 +30,6 @@ type drawing struct {
 }
 
 func newDrawing(s *hunt.State, calm *hunt.Outcome) *drawing {
-	s.Summary.States = summary.States{}
 	for _, kind := range s.Space.Kinds() {
 		s.Summary.Expect(fault.Fault{Kind: kind}.Planned()...)
 	}
@@ -183,7 +182,6 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 		}
 	}
 
-	var allProven []fault.Record
 	skipped := sets.Filter(o.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Skipped })
 	for _, f := range append(fault.Injections(o.Faults...), skipped...) {
 		n, drawn := s.Summary.Faults[string(f.Fault.Kind)]
@@ -198,13 +196,11 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 			n.Background++
 		case proven:
 			n.Proven++
-			allProven = append(allProven, f)
 		case !background:
 			n.Unproven++
 		}
 		s.Summary.Faults[string(f.Fault.Kind)] = n
 	}
-	s.Summary.States.Add(allProven)
 }
 
 // hasReachedExtreme reports whether a round has run to its end, and the actions before its storm have brought its condition about.

@@ -24,7 +24,7 @@ func TestTheFaultsOfAChainCountByTheirTypes(t *testing.T) {
 	o.Faults = []fault.Record{whole}
 	o.Run.Events = []schedule.Event{{Fault: whole.Fault}}
 
-	d := drawing{State: &hunt.State{Summary: summary.Summary{Faults: map[string]summary.Injections{}, States: summary.States{}}}}
+	d := drawing{State: &hunt.State{Summary: summary.Summary{Faults: map[string]summary.Injections{}}}}
 	d.addDrawn(&o)
 	want := map[string]summary.Injections{"pause": {Proven: 1}, "partition": {Unproven: 1}}
 	if !maps.Equal(d.Summary.Faults, want) {

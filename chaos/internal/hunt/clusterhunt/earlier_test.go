@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/judge/verdict"
@@ -33,7 +34,7 @@ func TestTheNextHuntBeginsWithTheFailedScenarioAndThenTheUntriedOnes(t *testing.
 func TestTheNextHuntBeginsWithAFailedRandomRunIfItsFaultsAreStillPromised(t *testing.T) {
 	s, first, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), runsAfter(10))
 
-	for _, notPromised := range []swarm.Exceptions{nil, {"pause"}} {
+	for _, notPromised := range []scope.Exceptions{nil, {"pause"}} {
 		var runs []schedule.Schedule
 		hunted(t, recording(&runs), runsAfter(1, first), func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 			subject.NotPromised = notPromised

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
@@ -100,7 +101,7 @@ func TestASystemThatDoesNotPromiseTheStrictDiskNeverGetsIt(t *testing.T) {
 	}
 	onlyPowerCuts := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) { subject.Only = []string{"power-cut"} }
 	notPromised := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
-		subject.NotPromised = swarm.Exceptions{promise.PosixDisks}
+		subject.NotPromised = scope.Exceptions{promise.PosixDisks}
 	}
 
 	first, dir, _ := hunted(t, store, onlyPowerCuts, runsAfter(1))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
@@ -121,7 +122,7 @@ func TestALongWaitOnABusyMachineIsAFindingIfItRecursWhenTheMachineIsCalm(t *test
 
 func TestASystemThatNeverRecoversFromAFaultDoesNotPassWithoutThePromiseOfAvailability(t *testing.T) {
 	s, _, _ := hunted(t, failsUnder(fault.Pause, "final reads"), func(_ *hunt.Hunt, s *swarm.Subject, _ context.CancelFunc) {
-		s.NotPromised = swarm.Exceptions{swarm.Availability}
+		s.NotPromised = scope.Exceptions{swarm.Availability}
 	})
 	if s.Verdict != verdict.Unknown || s.Faults["pause"].Proven > 0 || !strings.Contains(s.Reason, "did not recover") {
 		t.Errorf("want UNKNOWN, and no proven pause:\n%s", s.Page())
@@ -130,7 +131,7 @@ func TestASystemThatNeverRecoversFromAFaultDoesNotPassWithoutThePromiseOfAvailab
 
 func TestTheLastLineCountsTheLongWaitsThatTheSystemIsAllowed(t *testing.T) {
 	s, _, _ := hunted(t, once("availability"), func(_ *hunt.Hunt, s *swarm.Subject, _ context.CancelFunc) {
-		s.NotPromised = swarm.Exceptions{swarm.Availability}
+		s.NotPromised = scope.Exceptions{swarm.Availability}
 	})
 	if want := "1 run failed with a long wait, excused because availability is not promised"; !slices.Contains(s.Caveats(), want) {
 		t.Errorf("the limits are %q, want %q among them", s.Caveats(), want)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/findings"
@@ -298,7 +299,7 @@ func TestALongWaitThatRepeatsIsAFindingUnlessAvailabilityIsNotPromised(t *testin
 	slowSystem := failsUnder(fault.Pause, "availability")
 	promised, _, _ := hunted(t, slowSystem)
 	not, _, _ := hunted(t, slowSystem, func(_ *hunt.Hunt, s *swarm.Subject, _ context.CancelFunc) {
-		s.NotPromised = swarm.Exceptions{swarm.Availability}
+		s.NotPromised = scope.Exceptions{swarm.Availability}
 	})
 	if promised.Verdict != verdict.Fail || not.Verdict != verdict.Pass || !strings.Contains(not.Page(), "does not promise: availability") {
 		t.Errorf("%s\n%s", promised.Page(), not.Page())
@@ -460,7 +461,7 @@ func TestALongWaitThatNeverRepeatsHidesNoLaterOneThatDoes(t *testing.T) {
 
 func TestSlowRunsWhoseHistoriesWereNotJudgedAreNoPass(t *testing.T) {
 	s, _, _ := hunted(t, failsUnder(fault.Pause, "availability"), func(h *hunt.Hunt, s *swarm.Subject, _ context.CancelFunc) {
-		s.Only, s.NotPromised = []string{"pause"}, swarm.Exceptions{swarm.Availability}
+		s.Only, s.NotPromised = []string{"pause"}, scope.Exceptions{swarm.Availability}
 		execute := h.Execute
 		h.Execute = func(ctx context.Context, file, out string, _ time.Duration) (verdict.Result, error) {
 			r, err := execute(ctx, file, out, 0)

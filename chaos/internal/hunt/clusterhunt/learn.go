@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/judge/verdict"
@@ -49,7 +50,7 @@ func showsSnapshot(o *hunt.Outcome) bool {
 }
 
 func (s *drawing) giveUp(what, why string) {
-	s.Summary.Gaps = append(s.Summary.Gaps, swarm.Gap{What: what, Why: why})
+	s.Summary.Gaps = append(s.Summary.Gaps, scope.Gap{What: what, Why: why})
 }
 
 // restartTimes measures how long the backend needs to end and start nodes. A process needs milliseconds, and a container seconds.

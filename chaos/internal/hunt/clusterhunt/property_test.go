@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/findings"
@@ -85,7 +86,7 @@ func (w *world) configure(h *hunt.Hunt, subject *swarm.Subject, interrupt contex
 		h.Shard = summary.Shard{}
 	}
 	if w.notAvailable {
-		subject.NotPromised = swarm.Exceptions{swarm.Availability}
+		subject.NotPromised = scope.Exceptions{swarm.Availability}
 	}
 	switch after := time.Duration(10+w.r.IntN(200)) * time.Second; w.r.IntN(5) {
 	case 0:

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
@@ -33,7 +34,7 @@ func TestStormsBeginAfterTheFirstScenarios(t *testing.T) {
 func TestSoonAfterTheListEachTypeOfFaultHasBeenInjected(t *testing.T) {
 	testenv.Slow(t)
 	likeTheExample := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
-		subject.NotPromised = swarm.Exceptions{"add", "remove", "replace", "wipe", "upgrade", "drain", "memory", "power-off", "bit-flip"}
+		subject.NotPromised = scope.Exceptions{"add", "remove", "replace", "wipe", "upgrade", "drain", "memory", "power-off", "bit-flip"}
 	}
 	s, _, _ := hunted(t, healthy, withList, likeTheExample, withRounds(2*len(scenarios.All())))
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt"
@@ -81,7 +82,7 @@ func (s *searcher) begin(ctx context.Context) error {
 	}
 
 	if err := s.ReadCode(ctx, o.Dir); err != nil {
-		s.Summary.Gaps = append(s.Summary.Gaps, swarm.Gap{What: summary.CodeGap, Why: humanize.OneLine(err)})
+		s.Summary.Gaps = append(s.Summary.Gaps, scope.Gap{What: summary.CodeGap, Why: humanize.OneLine(err)})
 	}
 	s.list = newList(s.State)
 	s.setAsideKnown(o)

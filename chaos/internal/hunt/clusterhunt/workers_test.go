@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/summary"
@@ -70,7 +71,7 @@ func TestAnOverloadCostsNoWorkerForGood(t *testing.T) {
 	overloaded := func(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		began := time.Now()
 		h.Overloaded = func() bool { return time.Since(began) < time.Minute }
-		subject.NotPromised = swarm.Exceptions{swarm.Availability}
+		subject.NotPromised = scope.Exceptions{swarm.Availability}
 	}
 
 	for at, wantsAll := range map[time.Duration]bool{2 * time.Minute: false, 5 * time.Minute: true} {

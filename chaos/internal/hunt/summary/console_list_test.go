@@ -11,7 +11,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/rounds"
 	"raftlab/chaos/internal/generate/scenarios"
-	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/story/diagnosis"
 )
 
@@ -43,7 +43,7 @@ func TestTheEndOfAPassedHuntFitsOneScreenAndCutsNothingOff(t *testing.T) {
 		reason := strings.Repeat("no leader was elected ", 3+i/5) + strings.Repeat("x", i+1)
 		s.Scenarios.Cells[i].Status = ledger.NotReached
 		s.Scenarios.Cells[i].Evidence = reason
-		s.Scenarios.Unfit = append(s.Scenarios.Unfit, swarm.Gap{What: strings.Repeat("a-scenario, ", 30) + "the-last", Why: reason})
+		s.Scenarios.Unfit = append(s.Scenarios.Unfit, scope.Gap{What: strings.Repeat("a-scenario, ", 30) + "the-last", Why: reason})
 	}
 
 	end := endOf(s)
@@ -117,7 +117,7 @@ func TestThreeFindingsFitOneScreenWithTheirCommands(t *testing.T) {
 
 func TestWhatWasNotTriedHasEachScenarioAndSituationWithoutAVerdict(t *testing.T) {
 	s := afterTheList()
-	s.Scenarios.Unfit = []swarm.Gap{{What: "an-unfit-one", Why: "it needs five nodes"}}
+	s.Scenarios.Unfit = []scope.Gap{{What: "an-unfit-one", Why: "it needs five nodes"}}
 	s.Rounds = &rounds.Coverage{Rounds: 1, Missing: []string{"a rare situation"}}
 	wanted := []string{"an-unfit-one", "a rare situation"}
 	for i, status := range []ledger.Status{ledger.Untried, ledger.NotReached, ledger.NoResult} {

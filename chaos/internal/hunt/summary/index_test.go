@@ -14,7 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/labtest/browser"
@@ -210,13 +210,13 @@ func TestAllNamesOfAnApplicationStayTextInTheIndex(t *testing.T) {
 
 	page := indexOf(t, Summary{
 		Verdict: verdict.Verdict(evil), Reason: evil, System: evil, Backend: evil, LeftOut: texts, Limits: texts,
-		Gaps:      []swarm.Gap{{What: evil, Why: evil}},
+		Gaps:      []scope.Gap{{What: evil, Why: evil}},
 		Undecided: []Undecided{{Outcome: evil, Reason: evil, Dir: "runs/0001/" + short}},
 		Findings: []*Finding{{
 			Title: evil, Reason: evil, Checks: texts, Safety: true, Facts: texts, Commands: texts, Log: texts, Schedule: evil, Repeat: evil,
 			Dir: `runs/0002/"><img>`, Below: []OtherRun{{Reason: evil, Dir: evil}}, Step: story,
 		}},
-		Scenarios: &Scenarios{List{Cells: []Cell{{Fault: evil, Evidence: evil}}, Shard: evil}, []swarm.Gap{{What: evil, Why: evil}}},
+		Scenarios: &Scenarios{List{Cells: []Cell{{Fault: evil, Evidence: evil}}, Shard: evil}, []scope.Gap{{What: evil, Why: evil}}},
 		Table: &Table{
 			Services: []string{evil, short}, Links: []application.Link{{Client: evil, Server: short}}, Data: evil,
 			List: List{

@@ -22,7 +22,7 @@ func Merge(dirs []string, out string) (Summary, error) {
 		return Summary{}, err
 	}
 
-	sum := Summary{Runs: map[string]int{}, Faults: map[string]Injections{}, Workloads: map[string]int{}, States: States{}}
+	sum := Summary{Runs: map[string]int{}, Faults: map[string]Injections{}, Workloads: map[string]int{}}
 	sum.Merged = true
 	sum.mergedIn = out
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/judge/verdict"
 )
 
@@ -73,7 +73,7 @@ func TestThePageShowsCodeAsCodeAndOtherMarkupAsText(t *testing.T) {
 		"a lone ` and <b>":             "a lone \\` and &lt;b&gt;",
 		"`<img>`":                      "\\`&lt;img&gt;\\`",
 	} {
-		s := Summary{Gaps: []swarm.Gap{{What: "leader", Why: why}}}
+		s := Summary{Gaps: []scope.Gap{{What: "leader", Why: why}}}
 		if page := s.Page(); !strings.Contains(page, "- leader: "+want+"\n") {
 			t.Errorf("want %s in\n%s", want, page)
 		}

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/findings"
 	"raftlab/chaos/internal/judge/verdict"
@@ -42,7 +42,7 @@ func (s Summary) Pack(most int) ([]byte, error) {
 func (s Summary) withoutFiles() Summary {
 	if s.Code != nil {
 		s.Code = nil
-		s.Gaps = append(slices.Clone(s.Gaps), swarm.Gap{What: CodeGap, Why: "the parts of a hunt cannot send it; hunt on one machine"})
+		s.Gaps = append(slices.Clone(s.Gaps), scope.Gap{What: CodeGap, Why: "the parts of a hunt cannot send it; hunt on one machine"})
 	}
 
 	if s.Scenarios != nil {
@@ -108,8 +108,6 @@ func (s *Summary) leaveOut() bool {
 		s.Rounds = s.Rounds.WithoutNames()
 	case s.Disk != nil && len(s.Disk.List) > 0:
 		s.Disk = s.Disk.WithoutNames()
-	case len(s.States) > 0:
-		s.States = nil
 	case len(unexcused) < len(s.Undecided):
 		s.Undecided = unexcused
 	case len(unexcused) > 1: // one of them decides the verdict
@@ -157,7 +155,6 @@ func Join(sum Summary, packed [][]byte, dir string, command func(file string) st
 	sum.Runs = map[string]int{}
 	sum.Faults = map[string]Injections{}
 	sum.Workloads = map[string]int{}
-	sum.States = States{}
 	sum.Rounds = nil
 	sum.Disk = nil
 	sum.Storms = Storms{}
@@ -210,7 +207,6 @@ func (s *Summary) join(part Summary) {
 	s.Pace.Join(part.Pace)
 	s.Calls = s.Calls.Plus(part.Calls)
 	s.Undeclared = declare.Join(s.Undeclared, part.Undeclared...)
-	s.States.join(part.States)
 	s.Storms = s.Storms.plus(part.Storms)
 	s.Extremes = s.Extremes.plus(part.Extremes)
 	s.Rounds = s.Rounds.Join(part.Rounds)

@@ -8,7 +8,7 @@ import (
 
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/scenarios"
-	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/sets"
@@ -17,7 +17,7 @@ import (
 // Scenarios is the list of a cluster.
 type Scenarios struct {
 	List
-	Unfit []swarm.Gap `json:"unfit,omitempty"` // the scenarios that are not in the list, grouped by the reason
+	Unfit []scope.Gap `json:"unfit,omitempty"` // the scenarios that are not in the list, grouped by the reason
 }
 
 func (c Cell) isScenario() bool { return c.Target == "" }
@@ -122,11 +122,11 @@ func (l *Scenarios) unfitClause() string {
 }
 
 // namesOf returns the scenarios of a group in Unfit.
-func namesOf(gap swarm.Gap) []string { return strings.Split(gap.What, ", ") }
+func namesOf(gap scope.Gap) []string { return strings.Split(gap.What, ", ") }
 
 // unfitBySize begins with the largest group.
-func (l *Scenarios) unfitBySize() []swarm.Gap {
-	return slices.SortedStableFunc(slices.Values(l.Unfit), func(a, b swarm.Gap) int { return len(namesOf(b)) - len(namesOf(a)) })
+func (l *Scenarios) unfitBySize() []scope.Gap {
+	return slices.SortedStableFunc(slices.Values(l.Unfit), func(a, b scope.Gap) int { return len(namesOf(b)) - len(namesOf(a)) })
 }
 
 // occurred returns the number of known findings that have accepted a run.

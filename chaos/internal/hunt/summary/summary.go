@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/rounds"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/calls"
@@ -43,7 +44,6 @@ type Summary struct {
 	Faults     map[string]Injections `json:"faults"`
 	Workloads  map[string]int        `json:"workloads"`       // number of judged runs, for each that fits
 	Calls      calls.Counts          `json:"calls,omitempty"` // in the runs of the search
-	States     States                `json:"states,omitempty"`
 	Storms     Storms                `json:"storms,omitzero"`
 	Extremes   Extremes              `json:"extremes,omitempty"`
 	Rounds     *rounds.Coverage      `json:"rounds,omitempty"` // nil if no generated round fits
@@ -52,7 +52,7 @@ type Summary struct {
 	Undeclared []declare.Missing     `json:"undeclared,omitempty"` // by any run
 	Undecided  []Undecided           `json:"undecided,omitempty"`
 
-	Gaps        []swarm.Gap `json:"not_possible,omitempty"`
+	Gaps        []scope.Gap `json:"not_possible,omitempty"`
 	NotPromised []string    `json:"not_promised,omitempty"`
 	Functions   []string    `json:"functions,omitempty"` // of the client program, if the user has listed them
 	NotChecked  []string    `json:"not_checked,omitempty"`

@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"slices"
@@ -10,7 +10,7 @@ import (
 )
 
 func TestARunTakesEachNameOfTheList(t *testing.T) {
-	for _, name := range listedNames() {
+	for _, name := range OwnNames() {
 		run, err := InTurn([]string{name, "pause db"}, shop, schedule.ParseFaults, time.Minute, 1)
 		if err == nil {
 			_, err = schedule.ParseSchedule(strings.NewReader(run.String()))
@@ -41,12 +41,12 @@ func TestARunInjectsWhatTheEntryWithThatNameDoes(t *testing.T) {
 }
 
 func TestTheHuntOfAClusterTakesKillStopAndCut(t *testing.T) {
-	got, err := forCluster([]string{"kill", "kill leader", "stop", "cut", "pause"})
+	got, err := ForCluster([]string{"kill", "kill leader", "stop", "cut", "pause"})
 	if want := []string{"crash", "crash leader", "crash one signal=TERM", "partition", "pause"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("the faults are %q, want %q; the error is %v", got, want, err)
 	}
 
-	if _, err := forCluster([]string{"long-cut"}); err == nil || !strings.Contains(err.Error(), "write partition") {
+	if _, err := ForCluster([]string{"long-cut"}); err == nil || !strings.Contains(err.Error(), "write partition") {
 		t.Errorf("long-cut gives the error %v", err)
 	}
 }

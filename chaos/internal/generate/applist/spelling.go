@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 	"raftlab/chaos/schedule"
 )
 
-// This file spells the names of ListedFaults as faults of a schedule, so that a single run and the hunt of a cluster take them too.
+// This file spells the names of Faults as faults of a schedule, so that a single run and the hunt of a cluster take them too.
 
 // kill is a listed fault, and also a word for the type crash: see fault.KindOf.
 const kill = "kill"
@@ -77,7 +77,7 @@ func LoadFor(items []string) (load schedule.Load) {
 func IsListed(item string) bool {
 	name, rest, _ := strings.Cut(item, " ")
 	isCrash := name == kill && strings.Contains(rest, "=")
-	return slices.Contains(listedNames(), name) && !isCrash
+	return slices.Contains(OwnNames(), name) && !isCrash
 }
 
 // spell returns the events of such an element: "kill", "kill db", "long-cut at api → db" or "step-close". It finds the replicas of a
@@ -103,8 +103,8 @@ func spell(item string, known *application.Record) ([]schedule.Event, error) {
 		server = cmp.Or(where, string(fault.One))
 		client = ""
 	}
-	isOfLink := func(f ListedFault) bool { return f.Name == name && f.Where == eachConnection }
-	if isLink && !slices.ContainsFunc(ListedFaults, isOfLink) {
+	isOfLink := func(f Fault) bool { return f.Name == name && f.Where == eachConnection }
+	if isLink && !slices.ContainsFunc(Faults, isOfLink) {
 		return nil, fmt.Errorf("%s hits a service, and not a connection", name)
 	}
 
@@ -164,9 +164,9 @@ func InTurn(items []string, known *application.Record, parse func(string) ([]fau
 	}
 }
 
-// forCluster replaces the listed names among the elements of --faults. The hunt of a cluster draws the lengths, the overlaps and the load
+// ForCluster replaces the listed names among the elements of --faults. The hunt of a cluster draws the lengths, the overlaps and the load
 // by itself, so it takes only a name that says nothing about them.
-func forCluster(items []string) (spelt []string, _ error) {
+func ForCluster(items []string) (spelt []string, _ error) {
 	for _, item := range items {
 		if !IsListed(item) {
 			spelt = append(spelt, item)

@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"slices"
@@ -7,15 +7,15 @@ import (
 	"raftlab/chaos/internal/wire/steps"
 )
 
-// ListedFault is a fault in the list of an application. Its name is the same in the results, the manual, --faults and --not-promised.
-type ListedFault struct {
+// Fault is a fault in the list of an application. Its name is the same in the results, the manual, --faults and --not-promised.
+type Fault struct {
 	Name, Where, What string
 }
 
 const eachConnection = "each connection"
 
-// ListedFaults has all of them.
-var ListedFaults = append([]ListedFault{
+// Faults has all of them.
+var Faults = append([]Fault{
 	{"kill", "each service", "SIGKILL to all replicas, and a start after 3 s"},
 	{"stop", "each service", "SIGTERM to all replicas, and a start after 1 s"},
 	{"pause", "up to three replicas of each service", "the processes stand still for 5 s"},
@@ -35,18 +35,18 @@ var ListedFaults = append([]ListedFault{
 }, faultsAtSteps()...)
 
 // faultsAtSteps describes the result of strikesAt.
-func faultsAtSteps() (all []ListedFault) {
+func faultsAtSteps() (all []Fault) {
 	for _, t := range steps.Types {
-		all = append(all, ListedFault{t.Name, "steps", t.What})
+		all = append(all, Fault{t.Name, "steps", t.What})
 	}
 	return append(all,
-		ListedFault{"step-reset-often", "steps", "ten requests in a row lose this message with a reset"},
-		ListedFault{"step-long-late", "steps", "the message comes just after a caller has given up, or after 65 s"})
+		Fault{"step-reset-often", "steps", "ten requests in a row lose this message with a reset"},
+		Fault{"step-long-late", "steps", "the message comes just after a caller has given up, or after 65 s"})
 }
 
-// listedNames returns the names that only the list of an application has. The others are types of faults too.
-func listedNames() (names []string) {
-	for _, f := range ListedFaults {
+// OwnNames returns the names that only the list of an application has. The others are types of faults too.
+func OwnNames() (names []string) {
+	for _, f := range Faults {
 		if !slices.Contains(fault.Kinds(), fault.Kind(f.Name)) {
 			names = append(names, f.Name)
 		}

@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
@@ -142,9 +143,9 @@ func (l *List) siteOf(step steps.Listed) steps.Site {
 }
 
 // stepGaps returns what the faults at steps cannot cover.
-func (l *List) stepGaps() (gaps []Gap) {
+func (l *List) stepGaps() (gaps []scope.Gap) {
 	if l.Known.Untapped != "" {
-		return []Gap{{"faults at steps", l.Known.Untapped}}
+		return []scope.Gap{{"faults at steps", l.Known.Untapped}}
 	}
 
 	varying := 0
@@ -157,10 +158,10 @@ func (l *List) stepGaps() (gaps []Gap) {
 	if varying > 0 {
 		why += "; " + humanize.Count(varying, "message") + " came only once"
 	}
-	gaps = append(gaps, Gap{"messages that are no steps", why})
+	gaps = append(gaps, scope.Gap{What: "messages that are no steps", Why: why})
 
 	if slices.ContainsFunc(l.Steps().All(), func(s steps.Listed) bool { return s.Opaque }) {
-		gaps = append(gaps, Gap{"the names of some steps", "under TLS or an unknown protocol, a step has only its size; test without TLS"})
+		gaps = append(gaps, scope.Gap{What: "the names of some steps", Why: "under TLS or an unknown protocol, a step has only its size; test without TLS"})
 	}
 	return gaps
 }

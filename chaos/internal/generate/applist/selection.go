@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"cmp"
@@ -10,7 +10,9 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
 	"raftlab/internal/text/suggest"
@@ -18,10 +20,7 @@ import (
 
 // This file applies --faults, --not-promised and --outside to the list of an application.
 
-const (
-	unnamed = "not in --faults"
-	outside = "the lab stops no service that is outside"
-)
+const outside = "the lab stops no service that is outside"
 
 // listedItem splits an element of Only such as "kill" or "kill db". It returns false for a type or a fault of schedules.
 func listedItem(text string) (name, service string, isListed bool) {
@@ -56,7 +55,7 @@ func (l *List) checkOnly() error {
 		case isListed || slices.Contains(fault.Kinds(), fault.Kind(text)):
 			continue
 		case !slices.Contains(fault.Kinds(), fault.Kind(name)) && name != kill:
-			all := append(listedNames(), humanize.Strings(fault.Kinds())...)
+			all := append(OwnNames(), humanize.Strings(fault.Kinds())...)
 			return fmt.Errorf("%q is no fault; %s", name, suggest.Hint(name, all, "use a name such as kill, reset, long-cut or step"))
 		}
 
@@ -95,7 +94,7 @@ var included = map[string][]string{
 func (l *List) refuses(e ledger.Entry) string {
 	for _, name := range append([]string{e.Fault}, included[e.Fault]...) {
 		if slices.Contains(l.subject.NotPromised, name) {
-			return notPromised + "to survive " + name
+			return scope.NotPromised + "to survive " + name
 		}
 	}
 
@@ -103,7 +102,7 @@ func (l *List) refuses(e ledger.Entry) string {
 	for _, event := range e.Events {
 		names := func(text string) bool { return text == string(event.Fault.Kind) || spells(text, event.Fault) }
 		if !isNamed && !slices.ContainsFunc(l.subject.Only, names) {
-			return unnamed
+			return scope.Unnamed
 		}
 		if why := l.refusesFault(event.Fault); why != "" {
 			return why
@@ -127,17 +126,15 @@ func (l *List) names(text string, e ledger.Entry) bool {
 	return isListed && name == e.Fault && (isAnywhere || slices.Contains(hit, service))
 }
 
-const notPromised = "the settings say that the system does not promise "
-
 func (l *List) refusesFault(f fault.Fault) string {
 	// An application has no majority that it could lose.
-	exceptions := Exceptions(sets.Except(l.subject.NotPromised, []string{majorityRestarts}))
-	word := exceptions.excludes(f, len(l.Known.Containers))
+	exceptions := scope.Exceptions(sets.Except(l.subject.NotPromised, []string{promise.MajorityRestarts}))
+	word := exceptions.Excludes(f, len(l.Known.Containers))
 
 	var stopped []string
 	if strike, atStep := application.StrikeOf(f); atStep {
 		if promise := fault.Kind(strike.Fault.Type().Promise); promise != "" {
-			word = cmp.Or(word, exceptions.excludes(fault.Fault{Kind: promise, Target: fault.One}, len(l.Known.Containers)))
+			word = cmp.Or(word, exceptions.Excludes(fault.Fault{Kind: promise, Target: fault.One}, len(l.Known.Containers)))
 		}
 		stopped = []string{strike.Victim()}
 	} else if f.MayRestart() || f.Kind.Type().Impact.StopsProcess() {
@@ -146,7 +143,7 @@ func (l *List) refusesFault(f fault.Fault) string {
 
 	switch {
 	case word != "":
-		return notPromised + word
+		return scope.NotPromised + word
 	case slices.ContainsFunc(stopped, l.isOutside):
 		return outside
 	case f.Target.NeedsLeader() || fault.Target(f.Params["from"]).NeedsLeader():

@@ -1,9 +1,10 @@
-package swarm
+package applist
 
 import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -11,14 +12,33 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/sets"
 )
 
-// List has the runs that fit an application. An application has no leader and no majority, and few enough services that a hunt can try
-// each fault at each of them. Most of its bugs need only one fault. So a hunt first goes through the entries, and draws only then.
+// Subject is what a hunt knows about an application, and what the user has asked for.
+type Subject struct {
+	// Application is what a run without faults has shown.
+	Application *application.Record
+	// Unseen is true if no run was executed yet, so that Application has only what the compose file says.
+	Unseen bool
+	// Scalings says which services may run twice.
+	Scalings map[string]containers.Scaling
+	// Possible returns an error if the backend does not support a fault.
+	Possible func(fault.Fault) error
+	// Only restricts the list to these faults. Empty means all.
+	Only        []string
+	NotPromised scope.Exceptions
+	// Load has the values that the user has fixed for all runs.
+	Load    schedule.Load
+	Virtual bool
+}
+
+// List has the entries that fit an application.
 type List struct {
 	// Known is what the run without faults has shown, with the links that later runs have added.
 	Known application.Record
@@ -29,27 +49,25 @@ type List struct {
 	refused map[string][]string // names of faults, by reason
 }
 
-// fitApplication is New for an application.
-func (s *Space) fitApplication() (*Space, error) {
-	l := &List{Known: *s.Application, subject: s.Subject, refused: map[string][]string{}}
+// New returns the list that fits the subject. An error wraps scope.ErrNothing, or else says what is wrong in Only.
+func New(subject Subject) (*List, error) {
+	l := &List{Known: *subject.Application, subject: subject, refused: map[string][]string{}}
 	l.subject.Only = l.withWholeKills()
 	if err := l.checkOnly(); err != nil {
 		return nil, err
 	}
 	l.extend()
-	s.List = l
-	s.Gaps = l.gaps()
 
 	// Before the first run, no link and no step is known. A list that has only their faults is then empty.
 	fitsLinks := l.wantsLinks() || l.wantsSteps()
 	switch {
-	case len(l.Entries) > 0 || s.Unseen && fitsLinks:
-		return s, nil
+	case len(l.Entries) > 0 || subject.Unseen && fitsLinks:
+		return l, nil
 	case fitsLinks && l.Known.Untapped == "":
 		return nil, fmt.Errorf("%w: the settings leave only faults of connections and steps, and the run without faults has shown none; "+
-			"add a load to x-raftlab", ErrNothing)
+			"add a load to x-raftlab", scope.ErrNothing)
 	}
-	return nil, s.nothing()
+	return nil, scope.Nothing(l.Gaps())
 }
 
 // anyTarget stands for the links and steps that no run has shown yet.
@@ -236,28 +254,28 @@ func (l *List) rank(e ledger.Entry) int {
 	return 2
 }
 
-// gaps returns what the list leaves out.
-func (l *List) gaps() (gaps []Gap) {
+// Gaps returns what the list leaves out.
+func (l *List) Gaps() (gaps []scope.Gap) {
 	for _, why := range slices.Sorted(maps.Keys(l.refused)) {
 		names := l.refused[why]
-		if why == unnamed || why == outside { // the list may have them at other targets
+		if why == scope.Unnamed || why == outside { // the list may have them at other targets
 			names = sets.Except(names, l.Faults())
 		}
 		if len(names) > 0 {
-			gaps = append(gaps, Gap{humanize.List(names), why})
+			gaps = append(gaps, scope.Gap{What: humanize.List(names), Why: why})
 		}
 	}
 
 	const unlinked = "connections that no run has shown"
 	if l.Known.Unlinked != "" {
-		gaps = append(gaps, Gap{unlinked, l.Known.Unlinked})
+		gaps = append(gaps, scope.Gap{What: unlinked, Why: l.Known.Unlinked})
 	} else if !l.loaded() {
-		gaps = append(gaps, Gap{unlinked, "many are opened only for a request; add a load to x-raftlab"})
+		gaps = append(gaps, scope.Gap{What: unlinked, Why: "many are opened only for a request; add a load to x-raftlab"})
 	}
 	if l.wantsSteps() {
 		gaps = append(gaps, l.stepGaps()...)
 	}
-	return append(gaps, Gap{"faults of disks, clocks, memory and names", "a hunt of an application tries them only if --faults names them"})
+	return append(gaps, scope.Gap{What: "faults of disks, clocks, memory and names", Why: "a hunt of an application tries them only if --faults names them"})
 }
 
 // Kinds returns the types of faults in the list, sorted.
@@ -279,6 +297,11 @@ func (l *List) Faults() (names []string) {
 	}
 	return names
 }
+
+// runStream is the stream of schedule.Random for a drawn run. Those of package schedule have small numbers.
+const runStream = 1002
+
+func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
 
 // Draw returns a plan with some of these entries under the full load, and with all checks at their full rate. In one plan of three, two
 // services fail at once.

@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"slices"
@@ -17,13 +17,13 @@ func TestAStartIsKilledAfterEachWriteButTheLast(t *testing.T) {
 		step.Request = steps.Start
 		known.Baseline.Steps.Starts = append(known.Baseline.Steps.Starts, step)
 	}
-	space, err := New(Subject{Application: &known, Possible: func(fault.Fault) error { return nil }})
+	list, err := New(Subject{Application: &known, Possible: func(fault.Fault) error { return nil }})
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	want := []string{"step-kill-sender at api → db: SET lock (start)", "step-kill-sender at api → db: SET schema (start)"}
-	if got := listedWith(space.List, steps.Start); !slices.Equal(got, want) {
+	if got := listedWith(list, steps.Start); !slices.Equal(got, want) {
 		t.Errorf("the list has %q, want %q", got, want)
 	}
 }

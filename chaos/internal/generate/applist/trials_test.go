@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"fmt"
@@ -9,6 +9,8 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scope"
+	"raftlab/chaos/internal/record/promise"
 	"raftlab/chaos/internal/wire/protocol"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
@@ -35,16 +37,16 @@ func listWithSteps(t *testing.T, subject Subject, further ...steps.Listed) *List
 	subject.Application = &known
 	subject.Possible = func(fault.Fault) error { return nil }
 
-	space, err := New(subject)
+	list, err := New(subject)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return space.List
+	return list
 }
 
 func TestAFaultThatIsNotPromisedIsNotTriedAtAStepEither(t *testing.T) {
 	var faults []steps.Fault
-	for _, e := range listWithSteps(t, Subject{NotPromised: Exceptions{"restarts", "reset"}}).Entries {
+	for _, e := range listWithSteps(t, Subject{NotPromised: scope.Exceptions{"restarts", "reset"}}).Entries {
 		if strike, atStep := strikeOf(e); atStep {
 			faults = sets.Union(faults, []steps.Fault{strike.Fault})
 		}
@@ -109,14 +111,14 @@ func TestEachFaultHasOneNameInTheListAndInTheSettings(t *testing.T) {
 	testenv.Slow(t)
 	read := query("SELECT FROM items", "57014")
 	all := listWithSteps(t, Subject{}, read...).Faults()
-	if len(all) != len(ListedFaults) {
-		t.Errorf("the list has the faults %q, and ListedFaults %d", all, len(ListedFaults))
+	if len(all) != len(Faults) {
+		t.Errorf("the list has the faults %q, and Faults %d", all, len(Faults))
 	}
 
-	for _, f := range ListedFaults {
-		exceptions, err := ParseExceptions(f.Name)
+	for _, f := range Faults {
+		err := promise.Check(f.Name, OwnNames()...)
 		with := listWithSteps(t, Subject{Only: []string{f.Name}}, read...).Faults()
-		without := listWithSteps(t, Subject{NotPromised: exceptions}, read...).Faults()
+		without := listWithSteps(t, Subject{NotPromised: scope.Exceptions{f.Name}}, read...).Faults()
 		if err != nil || with[0] != f.Name || slices.Contains(without, f.Name) {
 			t.Errorf("%s selects %q, and leaves %q, with the error %v", f.Name, with, without, err)
 		}
@@ -127,12 +129,12 @@ func TestAServiceThatIsOutsideGetsOnlyFaultsOfMessages(t *testing.T) {
 	known := listWithSteps(t, Subject{}).Known
 	known.Containers = slices.Clone(known.Containers)
 	known.Containers[3].Outside = true
-	space, err := New(Subject{Application: &known, Possible: func(fault.Fault) error { return nil }})
+	list, err := New(Subject{Application: &known, Possible: func(fault.Fault) error { return nil }})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	names := ledger.Names(space.List.Entries)
+	names := ledger.Names(list.Entries)
 	for name, want := range map[string]bool{
 		"reset at api → db": true, "long-cut at api → db": true, "step-late at api → db: COMMIT": true,
 		"kill at db": false, "pause at db": false, "new-address at db": false, "hidden-restart at api → db": false,
@@ -145,7 +147,7 @@ func TestAServiceThatIsOutsideGetsOnlyFaultsOfMessages(t *testing.T) {
 }
 
 func TestAnApplicationThatBearsNoShortSilenceIsSparedAnEndlessOne(t *testing.T) {
-	if got := listWithSteps(t, Subject{NotPromised: Exceptions{"step-never"}}).Faults(); slices.Contains(got, "mute") {
+	if got := listWithSteps(t, Subject{NotPromised: scope.Exceptions{"step-never"}}).Faults(); slices.Contains(got, "mute") {
 		t.Errorf("the list has %q", got)
 	}
 }

@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/internal/sets"
 )
 
@@ -23,7 +24,7 @@ var shop = &application.Record{
 	Load:  []application.Command{{Service: "api"}},
 }
 
-func spaceOfShop(t *testing.T, subject Subject) *Space {
+func listOfShop(t *testing.T, subject Subject) *List {
 	t.Helper()
 	subject.Application, subject.Possible = shop, func(fault.Fault) error { return nil }
 	s, err := New(subject)
@@ -41,7 +42,7 @@ func entryNames(entries []ledger.Entry) (names []string) {
 }
 
 func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
-	got := entryNames(spaceOfShop(t, Subject{}).List.Entries)
+	got := entryNames(listOfShop(t, Subject{}).Entries)
 	want := []string{"db: new-address", "db: long-kill", "db: long-pause", "api: long-pause", "db: busy-kill"}
 	for _, service := range shop.Services() {
 		want = append(want, service+": kill", service+": stop", service+": pause", service+": busy-stop")
@@ -56,16 +57,16 @@ func TestTheListHasEachFaultAtEachServiceAndConnection(t *testing.T) {
 }
 
 func TestEachRunOfAnApplicationFitsItsContainers(t *testing.T) {
-	list := spaceOfShop(t, Subject{}).List
+	list := listOfShop(t, Subject{})
 	runs := []*ledger.Plan{{Rounds: slices.Collect(slices.Chunk(ledger.Round(list.Entries), 1))}}
 	for seed := range uint64(500) {
 		runs = append(runs, list.Draw(seed, list.Entries))
 	}
 	for seed, plan := range runs {
-		run := Run{Schedule: plan.Schedule(uint64(seed))}
-		for _, err := range []error{run.Schedule.Validate(), run.Schedule.Fits(namesOf(shop.Containers))} {
+		run := plan.Schedule(uint64(seed))
+		for _, err := range []error{run.Validate(), run.Fits(namesOf(shop.Containers))} {
 			if err != nil {
-				t.Fatalf("%v in\n%s", err, run.Schedule)
+				t.Fatalf("%v in\n%s", err, run)
 			}
 		}
 	}
@@ -76,7 +77,7 @@ func firstPassOf(entries []ledger.Entry) []string {
 }
 
 func TestTheListBeginsWithAKillOfEachServiceAndAResetOfEachConnection(t *testing.T) {
-	entries := spaceOfShop(t, Subject{}).List.Entries
+	entries := listOfShop(t, Subject{}).Entries
 	want := []string{"api: kill", "leader: kill", "db: kill", "api → db: reset", "leader → db: reset"}
 	if !slices.Equal(firstPassOf(entries), want) || !slices.Equal(entryNames(entries[:len(want)]), want) {
 		t.Errorf("the first pass is %q, and the list %q", firstPassOf(entries), entryNames(entries))
@@ -84,7 +85,7 @@ func TestTheListBeginsWithAKillOfEachServiceAndAResetOfEachConnection(t *testing
 }
 
 func TestWithoutKillsTheFirstPassHasAnotherFaultAtEachService(t *testing.T) {
-	got := firstPassOf(spaceOfShop(t, Subject{Only: []string{"pause"}}).List.Entries)
+	got := firstPassOf(listOfShop(t, Subject{Only: []string{"pause"}}).Entries)
 	if want := []string{"api: pause", "leader: pause", "db: pause"}; !slices.Equal(got, want) {
 		t.Errorf("the first pass is %q, want %q", got, want)
 	}
@@ -92,7 +93,7 @@ func TestWithoutKillsTheFirstPassHasAnotherFaultAtEachService(t *testing.T) {
 
 func TestAnEntryThatAStrongerOneIncludesComesAfterTheList(t *testing.T) {
 	for exception, want := range map[string]ledger.Part{"clocks": ledger.Alike, "long-cut": ledger.Main} {
-		entries := spaceOfShop(t, Subject{NotPromised: Exceptions{exception}}).List.Entries
+		entries := listOfShop(t, Subject{NotPromised: scope.Exceptions{exception}}).Entries
 		if got := entries[slices.Index(ledger.Names(entries), "cut at api → db")].Part; got != want {
 			t.Errorf("without %s, the short cut is in the part %d, want %d", exception, got, want)
 		}
@@ -106,13 +107,13 @@ func TestAListOfOnlyResetsIsRefusedOnlyAfterARunHasShownNoConnection(t *testing.
 
 	subject.Unseen = true
 	_, unseen := New(subject)
-	if unseen != nil || !errors.Is(seen, ErrNothing) {
+	if unseen != nil || !errors.Is(seen, scope.ErrNothing) {
 		t.Errorf("before the first run: %v; after it: %v", unseen, seen)
 	}
 }
 
 func TestATypeThatTheListHasIsNotCalledUntried(t *testing.T) {
-	for _, gap := range spaceOfShop(t, Subject{Only: []string{"reset db from=api-1"}}).Gaps {
+	for _, gap := range listOfShop(t, Subject{Only: []string{"reset db from=api-1"}}).Gaps() {
 		if strings.Contains(gap.What, "reset") {
 			t.Errorf("not tried: %+v", gap)
 		}
@@ -121,18 +122,18 @@ func TestATypeThatTheListHasIsNotCalledUntried(t *testing.T) {
 
 func TestTheSettingsSelectTheFaultsOfAnApplication(t *testing.T) {
 	for want, subject := range map[fault.Kind]Subject{
-		fault.Pause: {Only: []string{"pause", "crash"}, NotPromised: Exceptions{"restarts"}},
+		fault.Pause: {Only: []string{"pause", "crash"}, NotPromised: scope.Exceptions{"restarts"}},
 		fault.Loss:  {Only: []string{"loss"}},
 		fault.Crash: {Only: []string{"crash api-2 signal=TERM"}},
 	} {
-		if got := spaceOfShop(t, subject).List.Kinds(); !slices.Equal(got, []fault.Kind{want}) {
+		if got := listOfShop(t, subject).Kinds(); !slices.Equal(got, []fault.Kind{want}) {
 			t.Errorf("%+v selects %q, want %s", subject, got, want)
 		}
 	}
 }
 
 func TestTheKillOfAServiceSelectsNoOtherListedFault(t *testing.T) {
-	got := entryNames(spaceOfShop(t, Subject{Only: []string{"kill db"}}).List.Entries)
+	got := entryNames(listOfShop(t, Subject{Only: []string{"kill db"}}).Entries)
 	if !slices.Equal(got, []string{"db: kill"}) {
 		t.Errorf("got %q", got)
 	}
@@ -140,8 +141,8 @@ func TestTheKillOfAServiceSelectsNoOtherListedFault(t *testing.T) {
 
 func TestAKillOfAnApplicationTakesWhatACrashTakes(t *testing.T) {
 	for _, rest := range []string{"api-2", "one", "db signal=TERM"} {
-		got := entryNames(spaceOfShop(t, Subject{Only: []string{"kill " + rest}}).List.Entries)
-		want := entryNames(spaceOfShop(t, Subject{Only: []string{"crash " + rest}}).List.Entries)
+		got := entryNames(listOfShop(t, Subject{Only: []string{"kill " + rest}}).Entries)
+		want := entryNames(listOfShop(t, Subject{Only: []string{"crash " + rest}}).Entries)
 		if !slices.Equal(got, want) {
 			t.Errorf("kill %s selects %q, and crash %q", rest, got, want)
 		}
@@ -150,7 +151,7 @@ func TestAKillOfAnApplicationTakesWhatACrashTakes(t *testing.T) {
 
 func TestTheListPausesEachReplica(t *testing.T) {
 	var paused []string
-	for _, entry := range spaceOfShop(t, Subject{}).List.Entries {
+	for _, entry := range listOfShop(t, Subject{}).Entries {
 		for _, e := range entry.Events {
 			if e.Fault.Kind == fault.Pause {
 				paused = append(paused, string(e.Fault.Target))
@@ -163,7 +164,7 @@ func TestTheListPausesEachReplica(t *testing.T) {
 }
 
 func TestTheSecondTryOfAResetOutlastsTheTimerOfItsLink(t *testing.T) {
-	list := spaceOfShop(t, Subject{}).List
+	list := listOfShop(t, Subject{})
 	timer := application.Habit{Server: "db", Every: 2 * time.Minute}
 	list.Known.Baseline = &application.Baseline{Replicas: []application.Usual{{Name: "api-2", Habits: []application.Habit{timer}}}}
 

@@ -1,4 +1,4 @@
-package swarm
+package applist
 
 import (
 	"strings"
@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/backend/containers"
 )
@@ -32,19 +33,19 @@ func TestASecondCopyIsPromisedOnlyByTheFileOrByName(t *testing.T) {
 		{containers.Unsaid, Subject{Only: []string{"second-copy"}}, "second-copy api promised=no"},
 		{containers.Unsaid, Subject{Only: []string{"second-copy api"}}, "second-copy api"},
 		{containers.Scales, Subject{}, "second-copy api"},
-		{containers.Scales, Subject{NotPromised: Exceptions{"second-copy"}}, ""},
-		{containers.Scales, Subject{NotPromised: Exceptions{"stop"}}, ""},
+		{containers.Scales, Subject{NotPromised: scope.Exceptions{"second-copy"}}, ""},
+		{containers.Scales, Subject{NotPromised: scope.Exceptions{"stop"}}, ""},
 	} {
 		c.Application = known
 		c.Possible = func(fault.Fault) error { return nil }
 		c.Scalings = map[string]containers.Scaling{"proxy": containers.Unsaid, "api": c.api, "cache": containers.Unsaid}
-		space, err := New(c.Subject)
+		list, err := New(c.Subject)
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		var got []string
-		for _, e := range space.List.Entries {
+		for _, e := range list.Entries {
 			if e.Fault == secondCopy {
 				got = append(got, e.Events[0].Fault.String())
 			}
