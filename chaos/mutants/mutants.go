@@ -23,6 +23,7 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/text/suggest"
 )
@@ -88,7 +89,7 @@ func Find(id string) (Mutant, error) {
 		}
 	}
 
-	hint := "`raftlab list mutants` prints all planted bugs; to add one, write its file and run `make build`"
+	hint := "`" + ownname.Command() + " list mutants` prints all planted bugs; to add one, write its file and run `make build`"
 	meant := resembling(id, all)
 	if len(meant) > 0 {
 		hint = "did you mean " + strings.Join(meant, " or ") + "?"

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/host/ownname"
 )
 
 func Found(findings []Finding) bool {
@@ -64,7 +65,8 @@ func Cheapest(root string, of []Mutant) (map[string][]string, error) {
 		cheapest[m.ID] = names
 	}
 	if len(unknown) > 0 {
-		return nil, fmt.Errorf("findings.json names no layer that is enough for some planted bugs; run: raftlab bugs --write %s", strings.Join(unknown, " "))
+		return nil, fmt.Errorf("findings.json names no layer that is enough for some planted bugs; run: %s bugs --write %s",
+			ownname.Command(), strings.Join(unknown, " "))
 	}
 	return cheapest, nil
 }

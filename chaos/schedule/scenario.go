@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/suggest"
 )
 
@@ -225,7 +226,7 @@ func FindScenario(name string) (Scenario, error) {
 		known = append(known, s.Name)
 	}
 	return Scenario{}, fmt.Errorf("%w %q is not known; %s", ErrScenario, name,
-		suggest.Hint(name, known, "`raftlab list` prints all scenarios"))
+		suggest.Hint(name, known, "`"+ownname.Command()+" list` prints all scenarios"))
 }
 
 // ScheduleOn returns the schedule for a seed. If the scenario has random faults, `cannot` says which fault types the backend or the

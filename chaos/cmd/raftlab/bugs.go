@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
+	"raftlab/internal/host/ownname"
 )
 
 type bugsOptions struct {
@@ -70,7 +71,7 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 		return err
 	}
 	if o.build != "" && len(ids) != 1 {
-		return usage("--build compiles one bug, not %d; name it, as in: raftlab bugs local-read --build raftd", len(ids))
+		return usage("--build compiles one bug, not %d; name it, as in: %s bugs local-read --build raftd", len(ids), ownname.Command())
 	}
 
 	m := &mutants.Suite{Tries: o.tries, Seeds: o.seeds, Bound: o.explore, UntilFound: o.cheapest}
@@ -217,7 +218,7 @@ func printMutant(stdout io.Writer, m mutants.Mutant, findings []mutants.Finding)
 			fmt.Fprintf(stdout, "                     %s\n", f.Trouble)
 		}
 		if f.Found {
-			fmt.Fprintf(stdout, "                     again: %s\n", f.Command)
+			fmt.Fprintf(stdout, "                     again: %s%s\n", ownname.Command(), strings.TrimPrefix(f.Command, "raftlab"))
 		}
 	}
 	return word

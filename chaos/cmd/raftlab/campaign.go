@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/page/report"
+	"raftlab/internal/host/ownname"
 )
 
 // campaignOptions are the flags of `raftlab campaign`. The lab itself sets the hidden flags --part, --only and --result when it
@@ -39,7 +39,7 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 		Use:   "campaign",
 		Short: "Run many seeds or tests on all cores, or on Kubernetes, and print one table",
 		RunE: func(*cobra.Command, []string) error {
-			return usage("give a command: raftlab campaign sim, or raftlab campaign run SCENARIO...")
+			return usage("give a command: %s campaign sim, or %s campaign run SCENARIO...", ownname.Command(), ownname.Command())
 		},
 	}
 
@@ -63,7 +63,7 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 			}
 			tests.Scenarios = words
 			if len(words) == 0 {
-				return usage("name a scenario; `raftlab list` prints all scenarios")
+				return usage("name a scenario; `%s list` prints all scenarios", ownname.Command())
 			}
 			if c.Flags().Changed("count") && c.Flags().Changed("repeat") {
 				return usage("give only one of --count and --repeat, which mean the same")
@@ -136,7 +136,7 @@ func (c *campaignOptions) do(stdout, progress io.Writer) error {
 	ctx, stop := interruptible()
 	defer stop()
 
-	c.Lab = strings.Join(launch.CalledAs(os.Args[0]), " ")
+	c.Lab = ownname.Command()
 	c.Progress = progress
 	c.Arguments = c.arguments
 	return ended(ctx, c.Run(ctx, stdout))
@@ -184,7 +184,7 @@ func (c *campaignOptions) plan(part int) (*launch.Plan, error) {
 	f := launch.NewFlags()
 	flags := f.Set
 	if err := flags.Parse(c.runFlags); err != nil {
-		return nil, usage("the flags after -- are not valid for raftlab run: %w", err)
+		return nil, usage("the flags after -- are not valid for the command run: %w", err)
 	}
 	if flags.NArg() > 0 {
 		return nil, usage("%q is not possible after --; name all scenarios before --", flags.Arg(0))

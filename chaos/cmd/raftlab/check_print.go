@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/history/advice"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/mask"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
@@ -119,7 +120,7 @@ func (f *checkFlags) printHowToDraw(stdout io.Writer, result judge.Result, paths
 	if paths[0] == standardInput {
 		options = append(options, "--out", "history.html")
 	}
-	command := "raftlab report"
+	command := ownname.Command() + " report"
 	for _, word := range slices.Concat(paths, options) {
 		command += " " + humanize.Quoted(word)
 	}

@@ -16,6 +16,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
 	"raftlab/harness/cluster/docker"
+	"raftlab/internal/host/ownname"
 )
 
 func cleanCommand(stdout io.Writer) *cobra.Command {
@@ -111,8 +112,8 @@ func clean(ctx context.Context, stdout io.Writer, out string) error {
 		fmt.Fprintln(stdout, "containers not removed:", run)
 	}
 	if err == nil && open > 0 {
-		err = fmt.Errorf("%s in containers could not be healed, because Docker does not answer; start Docker and run raftlab clean again",
-			humanize.Count(open, "fault"))
+		err = fmt.Errorf("%s in containers could not be healed, because Docker does not answer; start Docker and run %s clean again",
+			humanize.Count(open, "fault"), ownname.Command())
 	}
 	return errors.Join(manually, err)
 }

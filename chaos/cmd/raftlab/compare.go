@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -21,6 +19,7 @@ import (
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 )
 
 // comparedTries is the default number of tries of each system in a comparison.
@@ -90,7 +89,7 @@ func withStepsOf(former *application.Record) func(*chaos.Test) error {
 
 // replayOf returns the command that repeats the run in a directory.
 func replayOf(dir string) string {
-	return strings.Join(launch.CalledAs(os.Args[0]), " ") + " replay " + humanize.Quoted(dir)
+	return ownname.Command() + " replay " + humanize.Quoted(dir)
 }
 
 // comparePlans does the work of compare. `name` is that of the other system, and `do` executes one try.
@@ -134,7 +133,7 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 	changedInPlace := original.SameFolder(other)
 	if changedInPlace {
 		fmt.Fprintln(stdout, "this is the folder of the run, so there is no original to compare with, and a PASS may be luck; "+
-			"raftlab hunt tries more")
+			ownname.Command()+" hunt tries more")
 	}
 	if changedInPlace || ctx.Err() != nil || untilFail && failed > 0 {
 		return ended(ctx, verdict.Worst(slices.Collect(maps.Keys(counts[1]))...))
@@ -163,9 +162,9 @@ func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch
 		worst = verdict.Worst(worst, chaos.Unknown)
 	} else if worst == chaos.Unknown && partly == counts[1][chaos.Unknown] {
 		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault is not verified. "+
-			"A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. raftlab hunt tries more")
+			"A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. "+ownname.Command()+" hunt tries more")
 	} else if worst == chaos.Pass && other.Virtual() {
-		fmt.Fprintln(stdout, "another program makes another run of the same seed, so this PASS is one sample; raftlab hunt tries more")
+		fmt.Fprintln(stdout, "another program makes another run of the same seed, so this PASS is one sample; "+ownname.Command()+" hunt tries more")
 	}
 	return ended(ctx, worst)
 }

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
+	"raftlab/internal/host/ownname"
 )
 
 func doctorCommand(stdout io.Writer) *cobra.Command {
@@ -50,7 +51,7 @@ func doctorCommand(stdout io.Writer) *cobra.Command {
 
 func withoutContainers() string {
 	if launch.HasProcesses {
-		return "To run them as local processes, use `raftlab run --backend process`."
+		return "To run them as local processes, use `" + ownname.Command() + " run --backend process`."
 	}
 	return "Local processes need Linux, so fix the container engine first."
 }

@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/suggest"
 )
 
@@ -102,15 +103,28 @@ func printHead(c *cobra.Command, about string) {
 		line = c.CommandPath() + " COMMAND"
 	}
 
-	fmt.Fprintf(c.OutOrStdout(), "%s\n\nUsage:\n  %s\n", about, line)
+	fmt.Fprintf(c.OutOrStdout(), "%s\n\nUsage:\n%s\n", about, asTyped("  "+line))
 	if c.Example != "" {
-		fmt.Fprintf(c.OutOrStdout(), "\nExamples:\n%s\n", c.Example)
+		fmt.Fprintf(c.OutOrStdout(), "\nExamples:\n%s\n", asTyped(c.Example))
 	}
 }
 
+// exampleStart matches the program of an example. The examples name it as it is in PATH, because the man pages have them too.
+var exampleStart = regexp.MustCompile(`(?m)^  raftlab\b`)
+
+// asTyped returns examples as this user must type them.
+func asTyped(examples string) string {
+	return exampleStart.ReplaceAllLiteralString(examples, "  "+ownname.Command())
+}
+
+// typedPath returns what this user types to execute a command.
+func typedPath(c *cobra.Command) string {
+	return ownname.Command() + strings.TrimPrefix(c.CommandPath(), c.Root().Name())
+}
+
 func printFurtherHelp(out io.Writer) {
-	fmt.Fprintln(out, "raftlab help COMMAND explains a command. Guides: raftlab help applications,")
-	fmt.Fprintln(out, "raftlab help schedule, and raftlab help client for the client of a cluster.")
+	fmt.Fprintln(out, ownname.Command()+" help COMMAND explains a command. Guides: "+ownname.Command()+" help applications,")
+	fmt.Fprintln(out, ownname.Command()+" help schedule, and "+ownname.Command()+" help client for the client of a cluster.")
 	if page := installedManual(); page != "" {
 		fmt.Fprintln(out, "The manual begins in "+page)
 	}
@@ -124,7 +138,7 @@ func refuseUnknownTopics(root *cobra.Command) {
 		if c, _, _ := root.Find(args); len(args) == 0 || c != root {
 			return nil
 		}
-		others := "raftlab help lists the commands and topics"
+		others := ownname.Command() + " help lists the commands and topics"
 		if page := installedManual(); page != "" {
 			others += ", and the manual begins in " + page
 		}

@@ -95,7 +95,7 @@ func (h shortHelp) print(c *cobra.Command) {
 
 	if !c.HasParent() {
 		printGroups(c, h.commands, screenColumns)
-		fmt.Fprintf(out, "\n%s --help-all lists all commands.\n", c.CommandPath())
+		fmt.Fprintf(out, "\n%s --help-all lists all commands.\n", typedPath(c))
 		printFurtherHelp(out)
 		return
 	}
@@ -107,5 +107,5 @@ func (h shortHelp) print(c *cobra.Command) {
 		flag.Usage = short.usage
 		shown.AddFlag(&flag)
 	}
-	fmt.Fprintf(out, "\nFlags:\n%s\n%s%s --help-all lists all flags.\n", shown.FlagUsages(), h.after, c.CommandPath())
+	fmt.Fprintf(out, "\nFlags:\n%s\n%s%s --help-all lists all flags.\n", shown.FlagUsages(), h.after, typedPath(c))
 }

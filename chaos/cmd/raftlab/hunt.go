@@ -34,6 +34,7 @@ import (
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/text/mask"
 )
@@ -485,9 +486,9 @@ func (h *huntOptions) command(file string) string {
 
 // labCommand returns a command of this program for a shell.
 func labCommand(arguments []string) string {
-	words := slices.Concat(launch.CalledAs(os.Args[0]), arguments)
-	for i, word := range words {
-		words[i] = humanize.Quoted(mask.Text(word))
+	words := []string{ownname.Command()}
+	for _, argument := range arguments {
+		words = append(words, humanize.Quoted(mask.Text(argument)))
 	}
 	return strings.Join(words, " ")
 }

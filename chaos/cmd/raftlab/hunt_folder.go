@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/mutants"
 	"raftlab/harness/starter"
 	"raftlab/internal/compose/composefile"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 )
 
@@ -99,13 +100,13 @@ func sayThatRaftdIsTested(stdout io.Writer, command string) {
 		return
 	}
 
-	const line = "# This %s tests raftd, the store of the lab. For the compose project here, use: raftlab %[1]s %s\n"
+	const line = "# This %s tests raftd, the store of the lab. For the compose project here, use: %[3]s %[1]s %[2]s\n"
 	_, err := composefile.Locate([]string{"."}, nil, nil)
 	var none composefile.NoFileError
 	if !errors.As(err, &none) {
-		fmt.Fprintf(stdout, line, command, ".")
+		fmt.Fprintf(stdout, line, command, ".", ownname.Command())
 	} else if len(none.Others) > 0 {
-		fmt.Fprintf(stdout, line, command, "-f FILE")
+		fmt.Fprintf(stdout, line, command, "-f FILE", ownname.Command())
 	}
 }
 
@@ -140,5 +141,5 @@ func sayThatClusterIsUntested(stdout io.Writer, p *launch.Plan) {
 	dir, _, _ := strings.Cut(p.System, ":")
 	fmt.Fprintf(stdout, "# %s look like the nodes of a cluster. Without a client, the lab tests them as an application, and checks no data.\n",
 		strings.Join(guess.Nodes, ", "))
-	fmt.Fprintf(stdout, "# To find stale reads and lost writes, first run: raftlab init %s\n", humanize.Quoted(dir))
+	fmt.Fprintf(stdout, "# To find stale reads and lost writes, first run: %s init %s\n", ownname.Command(), humanize.Quoted(dir))
 }

@@ -24,6 +24,7 @@ import (
 	"raftlab/harness/starter"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/folder"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/virtual/overlay"
 )
 
@@ -80,7 +81,7 @@ All else stays as it is. After a change, run init again: it then only tests. The
 			}
 			sayObstacles(stdout, dir)
 			if writeOnly || adapt {
-				fmt.Fprintf(stdout, "next    raftlab init%s    # tries the section without faults\n",
+				fmt.Fprintf(stdout, "next    %s init%s    # tries the section without faults\n", ownname.Command(),
 					strings.TrimSuffix(" "+humanize.Quoted(dir), " ."))
 				return nil
 			}
@@ -183,8 +184,8 @@ func prepareFolder(stdout io.Writer, dir string, o initOptions) (adapt bool, err
 	choseOneNode := len(p.Nodes) == 1 && len(p.Others) > 0 && o.nodes == ""
 	if len(p.Users) > 0 || choseOneNode {
 		fmt.Fprintf(stdout, "choose  this section tests what the nodes promise; to test whether %s survive faults, delete it, "+
-			"and run raftlab hunt on the folder: see raftlab help applications\n",
-			cmp.Or(strings.Join(p.Users, ", "), "the other services"))
+			"and run %s hunt on the folder: see %s help applications\n",
+			cmp.Or(strings.Join(p.Users, ", "), "the other services"), ownname.Command(), ownname.Command())
 	}
 	for _, doubt := range p.Doubts {
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
@@ -292,7 +293,7 @@ func starts(path, sql string) error {
 	if err == nil || ctx.Err() != nil {
 		return nil // a slow start is no error
 	}
-	return fmt.Errorf("%s does not start: %s; then run raftlab init again", path, cmp.Or(strings.TrimSpace(string(said)), err.Error()))
+	return fmt.Errorf("%s does not start: %s; then run %s init again", path, cmp.Or(strings.TrimSpace(string(said)), err.Error()), ownname.Command())
 }
 
 // writeClient copies an example client into the folder, unless a file with its name exists.
@@ -382,16 +383,18 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 				return err
 			}
 		}
-		fmt.Fprintf(stdout, "next    raftlab run %s --system %s\n", firstFaults(p.Services), system)
-		fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m    # tries every fault that fits\n", system)
+		fmt.Fprintf(stdout, "next    %s run %s --system %s\n", ownname.Command(), firstFaults(p.Services), system)
+		fmt.Fprintf(stdout, "        %s hunt %s --for 10m    # tries every fault that fits\n", ownname.Command(), system)
 		fields := p.Folder().Flags
 		if fields["go"] != "" && fields["go-client"] != "" && !p.Virtual() {
-			fmt.Fprintf(stdout, "        raftlab hunt %s --for 10m --backend virtual    # the same in virtual time\n", humanize.Quoted(dir))
+			fmt.Fprintf(stdout, "        %s hunt %s --for 10m --backend virtual    # the same in virtual time\n",
+				ownname.Command(), humanize.Quoted(dir))
 		}
 	case chaos.Fail:
 		fmt.Fprintf(stdout, "check   the violation occurred without a fault. Do the nodes %s replicate the same data? "+
 			"If not, correct the nodes in x-raftlab. Does the client read from replicas that may be behind?\n", p.Services)
-		fmt.Fprintf(stdout, "next    raftlab hunt %s --for 10m    # if the section and the client are right, this explains the bug\n", system)
+		fmt.Fprintf(stdout, "next    %s hunt %s --for 10m    # if the section and the client are right, this explains the bug\n",
+			ownname.Command(), system)
 	}
 	return exit{code: result.ExitCode}
 }

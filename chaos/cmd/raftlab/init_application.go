@@ -10,14 +10,15 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness/starter"
+	"raftlab/internal/host/ownname"
 )
 
 // writeApplication adds the section for an application to the compose file, whose content is `text`.
 func writeApplication(stdout io.Writer, path string, text []byte, p starter.Proposal) error {
 	fmt.Fprintf(stdout, "found   an application: %s\n", strings.Join(p.Others, ", "))
 	if len(p.Nodes) > 0 {
-		fmt.Fprintf(stdout, "        to test only what %s promises, delete the new section, and run raftlab init --nodes %[1]s\n",
-			p.Nodes[0])
+		fmt.Fprintf(stdout, "        to test only what %s promises, delete the new section, and run %s init --nodes %[1]s\n",
+			p.Nodes[0], ownname.Command())
 	}
 	for _, doubt := range p.Doubts {
 		fmt.Fprintf(stdout, "unsure  %s\n", doubt)
@@ -28,7 +29,7 @@ func writeApplication(stdout io.Writer, path string, text []byte, p starter.Prop
 func appendSection(stdout io.Writer, path string, text []byte, section string) error {
 	err := starter.Append(path, section)
 	if errors.Is(err, starter.ErrNotAppended) {
-		fmt.Fprintf(stdout, "add     this section to %s, and run raftlab init again:\n\n", path)
+		fmt.Fprintf(stdout, "add     this section to %s, and run %s init again:\n\n", path, ownname.Command())
 		fmt.Fprintln(humanize.Raw(stdout), starter.Inline(text, section)) // with stars for a password, it would not work
 		return usage("%w", err)
 	} else if err == nil {
@@ -47,7 +48,7 @@ func tryApplication(stdout io.Writer, dir string, p *launch.Plan) error {
 	}
 	if result.Verdict == chaos.Pass {
 		fmt.Fprintf(stdout, "found   these connections: %s\n", result.Application.LinksText())
-		fmt.Fprintf(stdout, "next    raftlab hunt %s --for 10m    # tries each fault at each service and connection\n",
+		fmt.Fprintf(stdout, "next    %s hunt %s --for 10m    # tries each fault at each service and connection\n", ownname.Command(),
 			humanize.Quoted(dir))
 	}
 	return exit{code: result.ExitCode}

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/folder"
+	"raftlab/internal/host/ownname"
 )
 
 // exampleCluster is a compose file for three equal nodes.
@@ -28,7 +29,7 @@ func explainMissingFile(stdout io.Writer, dir string) error {
 	if mains := mainPackages(root); len(mains) > 0 {
 		main, _ := filepath.Rel(root, mains[0]) // both paths are absolute
 		fmt.Fprintf(stdout, "found   Go source, for which init needs only the command line of each node, such as:\n"+
-			"        raftlab init --command %s --command ...\n",
+			"        %s init --command %s --command ...\n", ownname.Command(),
 			humanize.Quoted("./"+main+" --id 1 --listen :8001 --peers localhost:8002,localhost:8003"))
 	}
 	fmt.Fprintf(stdout, "example a %s for a cluster; change the arguments to those of your program:\n\n%s\n",
@@ -40,7 +41,8 @@ func explainMissingFile(stdout io.Writer, dir string) error {
 	}
 
 	for _, file := range below {
-		fmt.Fprintf(stdout, "found   %s; if it starts your system: raftlab init -f %s\n", humanize.Printable(file), humanize.Quoted(file))
+		fmt.Fprintf(stdout, "found   %s; if it starts your system: %s init -f %s\n",
+			humanize.Printable(file), ownname.Command(), humanize.Quoted(file))
 	}
 	return usage("%s has no compose file, but its subfolders have %d; choose one with -f FILE", dir, len(below))
 }

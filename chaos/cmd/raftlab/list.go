@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/mutants"
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/host/ownname"
 	ownversion "raftlab/internal/host/version"
 	"raftlab/internal/sets"
 	"raftlab/internal/text/suggest"
@@ -70,13 +71,13 @@ func catalogs() ([]catalog, error) {
 	}
 
 	return []catalog{
-		{"raft", "the short scenarios with which the hunt of a cluster begins: raftlab run NAME", huntedScenarios()},
-		{"scenarios", "longer schedules for single runs: raftlab run NAME", timedScenarios()},
-		{"faults", "raftlab run --faults NAME,NAME", faults},
+		{"raft", "the short scenarios with which the hunt of a cluster begins: " + ownname.Command() + " run NAME", huntedScenarios()},
+		{"scenarios", "longer schedules for single runs: " + ownname.Command() + " run NAME", timedScenarios()},
+		{"faults", ownname.Command() + " run --faults NAME,NAME", faults},
 		{"application", "the faults in the hunt of an application: --faults NAME,NAME of hunt or run", hunted},
-		{"workloads", "raftlab run --workload NAME", workloads},
-		{"systems", "raftlab run --system NAME, or your own system: raftlab init", systems},
-		{"mutants", "planted bugs of raftd: raftlab run --mutant NAME", planted},
+		{"workloads", ownname.Command() + " run --workload NAME", workloads},
+		{"systems", ownname.Command() + " run --system NAME, or your own system: " + ownname.Command() + " init", systems},
+		{"mutants", "planted bugs of raftd: " + ownname.Command() + " run --mutant NAME", planted},
 	}, nil
 }
 
@@ -113,7 +114,7 @@ func printNames(stdout io.Writer, lists []catalog) error {
 		fmt.Fprintf(stdout, "%s (%s)\n%s\n", strings.ToUpper(l.name), l.use, l.names())
 	}
 
-	_, err := fmt.Fprint(stdout, "raftlab list NAME describes a name, a subject or a whole list, and --all describes everything.\n"+
+	_, err := fmt.Fprint(stdout, ownname.Command()+" list NAME describes a name, a subject or a whole list, and --all describes everything.\n"+
 		"The words of a finding are in the lists plan, symptoms, patterns, checks and promises.\n")
 	return err
 }
@@ -132,7 +133,7 @@ func (c catalog) names() (text string) {
 		case subject != "":
 			text += hanging(fmt.Sprintf("%s%-13s", indent, subject), strings.Join(names, " "), humanize.LineMax) + "\n"
 		case len(names) > namesMax:
-			text += paragraph(fmt.Sprintf("%d names; to print them, use raftlab list %s", len(names), c.name))
+			text += paragraph(fmt.Sprintf("%d names; to print them, use %s list %s", len(names), ownname.Command(), c.name))
 		default:
 			text += paragraph(strings.Join(names, " "))
 		}
@@ -197,7 +198,7 @@ func detailsOf(name string, known []string) (tables [][][]string, _ error) {
 	for _, plan := range plans {
 		table, err := explainedPlan(plan)
 		if err != nil {
-			advice := "`raftlab list` prints all names"
+			advice := "`" + ownname.Command() + " list` prints all names"
 			if strings.ContainsAny(name, ":,+") {
 				advice = oneLine(err)
 			}

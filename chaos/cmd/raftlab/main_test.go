@@ -50,6 +50,7 @@ func build(m *testing.M) (int, error) {
 		return 1, err
 	}
 	lab = filepath.Join(dir, "raftlab")
+	os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")) // tests execute the commands that it prints
 	self, err := os.Executable()
 	if err != nil {
 		return 1, err
@@ -395,7 +396,7 @@ func TestADryRunNamesTheCommandThatRunsTheSchedule(t *testing.T) {
 	}
 	first := invoke(t, nil, "run", "--schedule", schedule, "--dry-run", "--out", "some where", "--binary", "/bin/raftd", "--rate", "50")
 	command, ok := strings.CutPrefix(strings.SplitN(first.stdout, "\n", 2)[0], "# ")
-	want := lab + " run --schedule '" + schedule + "' --seed 4 --rate 50 --backend process --binary /bin/raftd --out 'some where'"
+	want := "raftlab run --schedule '" + schedule + "' --seed 4 --rate 50 --backend process --binary /bin/raftd --out 'some where'"
 	if !ok || command != want {
 		t.Fatalf("the dry run printed the command\n%s\nwant\n%s\n%s", command, want, first.stderr)
 	}

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 )
 
 // plannedFile contains the schedule with which a run began. In virtual time it repeats the run, while executed.txt, which names the
@@ -101,9 +102,10 @@ func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *l
 			"but the further arguments or variables have changed what the nodes did")
 	case f.varied:
 		fmt.Fprintln(stdout, "another run, because of the further arguments, variables or limits; "+
-			"if the failure is gone, search for it again with raftlab hunt and these flags")
+			"if the failure is gone, search for it again with "+ownname.Command()+" hunt and these flags")
 	default:
-		fmt.Fprintln(stdout, "another run, although the program is the same; raftlab run names the first difference of a seed that fails")
+		fmt.Fprintln(stdout, "another run, although the program is the same; "+
+			ownname.Command()+" run names the first difference of a seed that fails")
 	}
 	return result, exit{code: result.ExitCode}
 }

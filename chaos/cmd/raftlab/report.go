@@ -20,6 +20,7 @@ import (
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/internal/history/memory"
+	"raftlab/internal/host/ownname"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -73,8 +74,8 @@ the folder --out (default: runs/merged). It exits like a hunt. If a shard is mis
 				return usage("--out is only for the drawing of a history; the report of a run is in its directory")
 			}
 			if o != (judge.Options{Limits: o.Limits}) || c.Flags().Changed("memory") || c.Flags().Changed("timeout") {
-				return usage("the options of check, such as --model and --level, are only for the drawing of a history; " +
-					"to judge a run by them, use raftlab check")
+				return usage("the options of check, such as --model and --level, are only for the drawing of a history; "+
+					"to judge a run by them, use %s check", ownname.Command())
 			}
 
 			if err := report.Write(dir); err != nil {

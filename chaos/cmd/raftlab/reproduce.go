@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/text/suggest"
 )
@@ -52,7 +53,8 @@ raftlab. Without a name, the command lists the findings. The exit code is 1 if a
 			}
 
 			if len(args) == 1 {
-				return usage("there is no finding %q; %s", args[0], suggest.Hint(args[0], names, "`raftlab reproduce` lists all findings"))
+				hint := suggest.Hint(args[0], names, "`"+ownname.Command()+" reproduce` lists all findings")
+				return usage("there is no finding %q; %s", args[0], hint)
 			}
 			fmt.Fprintln(stdout, strings.Join(names, "\n"))
 			return nil

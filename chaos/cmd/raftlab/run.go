@@ -26,13 +26,14 @@ import (
 	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 )
 
 func runCommand(stdout io.Writer) *cobra.Command {
 	flags := launch.NewFlags()
 	simulator := launch.Section{Title: "Simulator", Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
 	simSeeds := simulator.Flags.Int("sim-seeds", 0,
-		"after the scenarios of raftd, run this many seeds of raftlab sim as one more row of the table, from --seed or else from 0")
+		"after the scenarios of raftd, run this many seeds of "+ownname.Command()+" sim as one more row of the table, from --seed or else from 0")
 
 	c := &cobra.Command{
 		Use:   "run [FOLDER] [SCENARIO...]",
@@ -78,13 +79,13 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 		return usage("give only one of these: scenarios, --schedule, or --faults")
 	}
 	if f.Count > 1 && f.Parallel > 1 {
-		return usage("--count and --parallel cannot be combined; " +
-			"to repeat a scenario with several runs at the same time, use raftlab campaign run")
+		return usage("--count and --parallel cannot be combined; "+
+			"to repeat a scenario with several runs at the same time, use %s campaign run", ownname.Command())
 	}
 	several := len(scenarios) > 1 || isFolder(f.ScheduleFile) || strings.Contains(f.System, ",") || simSeeds > 0
 	if several && (f.Count > 1 || f.UntilFail) {
-		return usage("--count and --until-fail need a single scenario and a single system; " +
-			"to repeat several scenarios, use raftlab campaign run")
+		return usage("--count and --until-fail need a single scenario and a single system; "+
+			"to repeat several scenarios, use %s campaign run", ownname.Command())
 	}
 	for _, name := range scenarios {
 		if launch.IsPath(name) {
@@ -115,7 +116,7 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 	}
 
 	if hasFile && slices.ContainsFunc(plans, func(p *launch.Plan) bool { return retest.HasNumbers(p.Schedule) }) {
-		fmt.Fprintln(stdout, "note    a schedule tries only the calls that it numbers; raftlab replay tests a fix at the others too")
+		fmt.Fprintln(stdout, "note    a schedule tries only the calls that it numbers; "+ownname.Command()+" replay tests a fix at the others too")
 	}
 	for _, p := range plans {
 		p.KeepsFailure = p.Folder() != nil || p.Go != "" // the system is the user's

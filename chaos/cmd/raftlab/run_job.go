@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/harness"
 	"raftlab/harness/cluster/kubernetes"
+	"raftlab/internal/host/ownname"
 )
 
 const (
@@ -65,7 +66,7 @@ func executeAsJob(ctx context.Context, stdout io.Writer, p *launch.Plan) (result
 	if dir != nil {
 		conclude(stdout, p, dir, nil)
 	} else if failed == nil {
-		failed = errors.New("the pod of the run has ended without a result; `raftlab clean --backend kubernetes` heals its faults")
+		failed = errors.New("the pod of the run has ended without a result; `" + ownname.Command() + " clean --backend kubernetes` heals its faults")
 	}
 	if failed != nil {
 		return result, exit{code, failed}

@@ -55,7 +55,7 @@ func TestWithoutDockerTheBackendAutoUsesLocalProcesses(t *testing.T) {
 	for _, want := range []string{
 		"  process\n", "fault #1 partition leader: ", "healed #1 partition leader; verified: ", "leader n", "healed: all 3 nodes",
 		"clients ", " ok, ", "\nleaders ", " elections; ", "checks  ", " passed",
-		"\nreport  runs/", "\nrepeat  " + lab + " run --schedule ", "--seed 5 ",
+		"\nreport  runs/", "\nrepeat  raftlab run --schedule ", "--seed 5 ",
 	} {
 		if !strings.Contains(rest, want) {
 			t.Errorf("%q is missing in\n%s", want, rest)

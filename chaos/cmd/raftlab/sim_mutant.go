@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/mutants"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/node/sim"
 )
@@ -35,7 +36,7 @@ func (o *simOptions) simulateMutant(flags *pflag.FlagSet, stdout io.Writer) erro
 		return usage("%w", err)
 	}
 	if !mutant.InSimulator() {
-		return usage("--mutant %s: %s; run raftlab bugs %[1]s", id, notSimulated)
+		return usage("--mutant %s: %s; run %s bugs %[1]s", id, notSimulated, ownname.Command())
 	}
 	root, err := mutants.ModuleRoot(".")
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 )
 
 // trial is a backend that tests the client program as soon as the nodes are ready. If the client is not honest, the run does not begin.
@@ -183,8 +184,8 @@ func (t trial) report(node string, claims []program.Claim) error {
 
 	switch {
 	case t.client.Spawn != nil:
-		t.say(fmt.Sprintf("client  %s passed with %s; the tests with lost answers need containers, or raftlab client-test",
-			humanize.Count(passed, "test"), node))
+		t.say(fmt.Sprintf("client  %s passed with %s; the tests with lost answers need containers, or %s client-test",
+			humanize.Count(passed, "test"), node, ownname.Command()))
 	case passed > 0:
 		t.say(fmt.Sprintf("client  %s passed with %s, while requests and answers were lost", humanize.Count(passed, "test"), node))
 	default:

@@ -81,7 +81,7 @@ func unknownCommand(root *cobra.Command, word string) error {
 func flagError(c *cobra.Command, err error) error {
 	unknown, isUnknown := errors.AsType[*pflag.NotExistError](err)
 	if !isUnknown {
-		return launch.FlagError(c.CommandPath(), err)
+		return launch.FlagError(typedPath(c), err)
 	}
 
 	letters := unknown.GetSpecifiedShortnames()
@@ -110,7 +110,7 @@ func unknownFlag(c *cobra.Command, typed string) error {
 	case len(word) > 2 && strings.Contains(c.Use, strings.ToUpper(word)):
 		return usage("unknown flag: %s; give its value as an argument: %s", typed, c.UseLine())
 	}
-	return usage("unknown flag: %s; %s --help-all lists the flags", typed, c.CommandPath())
+	return usage("unknown flag: %s; %s --help-all lists the flags", typed, typedPath(c))
 }
 
 // refuseSingleDash returns an error for a long flag with one dash, as Go's package flag takes it. For pflag, -faults is -f aults.

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/backend/containers"
+	"raftlab/internal/host/ownname"
 )
 
 // Record is what the lab has seen of an application. Its times have the same zero point as those of the history.
@@ -299,7 +300,7 @@ func (i Invariant) Brief() string {
 }
 
 // Advice says where a user learns how to check data.
-const Advice = "No data was checked. `raftlab help applications` shows how to add a load and invariants."
+var Advice = "No data was checked. `" + ownname.Command() + " help applications` shows how to add a load and invariants."
 
 // Example is the part of x-raftlab with which a user lets the lab check data.
 const Example = `load:        # again and again; $RAFTLAB_ID is unique each time

@@ -1,5 +1,7 @@
 package application
 
+import "raftlab/internal/host/ownname"
+
 // The checks that need only a load. They compare the writes of each request with those of the baseline. Files of known findings have their
 // names.
 const (
@@ -22,4 +24,5 @@ func (r *Record) Advice() string {
 }
 
 // AdviceWithWork takes the place of Advice if the lab has compared the writes of the requests.
-const AdviceWithWork = "Data was checked only for lost writes, and for doubled inserts and increments. `raftlab help applications` shows how to add invariants."
+var AdviceWithWork = "Data was checked only for lost writes, and for doubled inserts and increments. " +
+	"`" + ownname.Command() + " help applications` shows how to add invariants."

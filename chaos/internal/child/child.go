@@ -27,6 +27,7 @@ func Run(ctx context.Context, arguments []string, variables ...string) (last str
 		return "", err
 	}
 	command := exec.CommandContext(ctx, self, arguments...)
+	command.Args[0] = os.Args[0] // the commands that the child prints begin with this name
 	command.Env = append(os.Environ(), variables...)
 	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }
 	command.WaitDelay = closingMax

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/suggest"
 )
 
@@ -65,13 +66,14 @@ var insteadOf = map[string]string{
 	"member":     "write add, remove or replace",
 	"members":    "write add, remove or replace",
 	"membership": "write add, remove or replace",
-	"none":       "`raftlab run no-faults` has no faults",
-	"all":        "`raftlab run everything` draws from all types, and so does a hunt without --faults",
+	"none":       "`" + ownname.Command() + " run no-faults` has no faults",
+	"all":        "`" + ownname.Command() + " run everything` draws from all types, and so does a hunt without --faults",
 }
 
 // unknownKind returns the error for a word that is no type of fault.
 func unknownKind(word string) error {
-	hint := suggest.Hint(word, humanize.Strings(Kinds()), "use kill, partition, pause, or another type that `raftlab list faults` prints")
+	hint := suggest.Hint(word, humanize.Strings(Kinds()),
+		"use kill, partition, pause, or another type that `"+ownname.Command()+" list faults` prints")
 	return fmt.Errorf("%w %q is not known; %s", ErrFault, word, cmp.Or(insteadOf[word], hint))
 }
 

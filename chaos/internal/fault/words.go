@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/suggest"
 )
 
@@ -104,7 +105,8 @@ func namedBy(s chain.Step) (Fault, error) {
 		for _, m := range chain.Steps {
 			words = append(words, string(m.Word))
 		}
-		return Fault{}, fmt.Errorf("%q is no action and no type of fault; %s", kind, suggest.Hint(string(kind), words, "see raftlab list"))
+		hint := suggest.Hint(string(kind), words, "see "+ownname.Command()+" list")
+		return Fault{}, fmt.Errorf("%q is no action and no type of fault; %s", kind, hint)
 	case kind == Chain, kind == Idle:
 		return Fault{}, fmt.Errorf("%s cannot be in a plan, because the chain directs the clients", kind)
 	case s.Timed && kind.needsCalm():

@@ -17,6 +17,7 @@ import (
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/folder"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 	"raftlab/internal/text/mask"
 )
@@ -133,8 +134,8 @@ func (p *Plan) checkApplication() error {
 		return nil
 	}
 
-	const why = "%s needs a cluster, but %s has no client in x-raftlab, so it is tested as an application; raftlab init " +
-		"--nodes NAMES prepares a cluster"
+	const why = "%s needs a cluster, but %s has no client in x-raftlab, so it is tested as an application; " +
+		"%s init --nodes NAMES prepares a cluster"
 	for _, setting := range []struct {
 		name string
 		set  bool
@@ -145,7 +146,7 @@ func (p *Plan) checkApplication() error {
 		{"--model", p.Model != ""}, {"--operation-timeout", p.OperationTimeout != 0},
 	} {
 		if setting.set {
-			return usage(why, setting.name, p.System)
+			return usage(why, setting.name, p.System, ownname.Command())
 		}
 	}
 	return nil

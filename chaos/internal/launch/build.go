@@ -19,6 +19,7 @@ import (
 	"raftlab/harness/systems/program"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/host/usercache"
 	"raftlab/internal/host/version"
@@ -61,7 +62,7 @@ func (p *Plan) Build(ctx context.Context, stdout io.Writer, broken context.Cance
 	}
 
 	if p.Backend == auto && p.backend == (processBackend{}) {
-		fmt.Fprintln(stdout, whyNoDocker(p.noDocker)+"; using local processes. `raftlab doctor` says why.")
+		fmt.Fprintln(stdout, whyNoDocker(p.noDocker)+"; using local processes. `"+ownname.Command()+" doctor` says why.")
 	}
 	p.Backend = p.backend.name()
 	if err := p.checkSettings(); err != nil {

@@ -20,6 +20,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/suggest"
 )
 
@@ -57,7 +58,7 @@ func (composeBackend) checkFlags(f *Flags) error {
 	case f.Compose != "" && f.Project != "":
 		return usage("give either --compose, to start a project, or --project, to test a running project")
 	case f.Client == "" && !hasAdapter:
-		return usage("a compose project needs a client for your system: --client PROGRAM (see raftlab help client)")
+		return usage("a compose project needs a client for your system: --client PROGRAM (see %s help client)", ownname.Command())
 	case !f.given("nodes"):
 	case notANumber == nil:
 		return usage("--nodes %d must be a list of services, such as db1,db2,db3, because the nodes belong to a compose project", n)

@@ -5,7 +5,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/run"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/mask"
 )
 
@@ -80,14 +80,14 @@ func (p *Plan) Command() string {
 	if command := os.Getenv(AgainVariable); command != "" {
 		return command
 	}
-	words := append(CalledAs(os.Args[0]), p.words()...)
+	words := p.words()
 	if p.Out != "runs" {
 		words = append(words, "--out", p.Out)
 	}
 	for i, word := range words {
 		words[i] = humanize.Quoted(mask.Text(word))
 	}
-	return strings.Join(words, " ")
+	return ownname.Command() + " " + strings.Join(words, " ")
 }
 
 // scheduleWords returns the arguments that select the schedule.
@@ -166,13 +166,4 @@ func (p *Plan) unusualFlags() (flags []*pflag.Flag) {
 		}
 	})
 	return flags
-}
-
-// CalledAs returns the command that starts raftlab again. `path` is the current program. If `go run` has compiled this program,
-// it also deletes it, so the command is `go run` again.
-func CalledAs(path string) []string {
-	if strings.Contains(path, string(filepath.Separator)+"go-build") {
-		return []string{"go", "run", "raftlab/chaos/cmd/raftlab"}
-	}
-	return []string{path}
 }

@@ -16,6 +16,7 @@ import (
 	"raftlab/internal/compose/setting"
 	"raftlab/internal/compose/xraftlab"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 )
 
 // A field of x-raftlab is the default of the flag with its name. It takes effect, or it is refused, and the command line wins.
@@ -178,7 +179,7 @@ func (a adapter) findField(name string) composefile.Field {
 func setFields(flags *pflag.FlagSet, values map[string]string, system string) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if err := flags.Set(name, values[name]); err != nil {
-			return usage("--system %s: x-raftlab: %w", system, FlagError("raftlab run", err))
+			return usage("--system %s: x-raftlab: %w", system, FlagError(ownname.Command()+" run", err))
 		}
 	}
 	return nil

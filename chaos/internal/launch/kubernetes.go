@@ -8,6 +8,7 @@ import (
 
 	"raftlab/harness/cluster/kubernetes"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 )
 
 // kubernetesBackend tests the pods of a StatefulSet of the user.
@@ -50,7 +51,7 @@ func (kubernetesBackend) accepts() []flagRule {
 func (kubernetesBackend) checkFlags(f *Flags) error {
 	switch {
 	case f.Selector != "" && f.Client == "" && !f.given("system"):
-		return usage("--selector needs a client for your system: --client PROGRAM (see raftlab help client)")
+		return usage("--selector needs a client for your system: --client PROGRAM (see %s help client)", ownname.Command())
 	case f.Ports != "":
 		return usage("--port %s is not possible with Kubernetes; give one port for all pods", f.Ports)
 	case f.Selector == "" && f.Client != "":

@@ -16,6 +16,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/harness/cluster/kubernetes"
 	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/host/usercache"
 )
@@ -162,10 +163,10 @@ func closeJournal(stdout io.Writer, path string, healed func(backend string) boo
 				what = "it is healed now"
 			}
 		case e.Backend == "kubernetes":
-			what = "raftlab clean --backend kubernetes heals it"
+			what = ownname.Command() + " clean --backend kubernetes heals it"
 		default:
 			left++
-			what = "Docker does not answer; start Docker and run raftlab clean again"
+			what = "Docker does not answer; start Docker and run " + ownname.Command() + " clean again"
 		}
 		fmt.Fprintf(stdout, "%s: fault #%d %s on %s (%s) was not healed by the run; %s\n",
 			filepath.Dir(path), e.Number, humanize.Fault(fmt.Sprint(e.Fault)), strings.Join(e.Nodes, " "), e.Backend, what)

@@ -33,6 +33,7 @@ import (
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/virtual/machine"
 )
 
@@ -197,10 +198,10 @@ func (p *Plan) findMutant() error {
 		return usage("%w", err)
 	}
 	if slices.Contains(m.Packages(), "./node/client") {
-		return usage("--mutant %s changes the Go client, which is a part of this program; run raftlab bugs %[1]s", p.Mutant)
+		return usage("--mutant %s changes the Go client, which is a part of this program; run %s bugs %[1]s", p.Mutant, ownname.Command())
 	}
 	if !m.InProgram() {
-		return usage("--mutant %s changes no code of raftd, so no run can show it; run raftlab bugs %[1]s", p.Mutant)
+		return usage("--mutant %s changes no code of raftd, so no run can show it; run %s bugs %[1]s", p.Mutant, ownname.Command())
 	}
 	p.planted = &m
 	return nil

@@ -163,14 +163,3 @@ func TestTheFunctionStatusAloneAddsToTheFunctionsOfTheWorkload(t *testing.T) {
 		t.Errorf("with --functions status, clients execute %v; want the functions of the workload, %v", got, queue.Functions)
 	}
 }
-
-func TestPrintedCommandsStartWithThePathThatTheUserTyped(t *testing.T) {
-	for called, want := range map[string]string{
-		"bin/raftlab": "bin/raftlab", "raftlab": "raftlab",
-		"/var/cache/go-build123/b001/exe/raftlab": "go run raftlab/chaos/cmd/raftlab",
-	} {
-		if got := strings.Join(CalledAs(called), " "); got != want {
-			t.Errorf("CalledAs(%q) = %q, want %q", called, got, want)
-		}
-	}
-}

@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/suggest"
 )
 
@@ -148,7 +149,7 @@ func (p *Plan) drawScenario(seed uint64) error {
 		for _, s := range scenarios.Runnable() {
 			names = append(names, s.Name)
 		}
-		hint := suggest.Hint(p.Scenario, names, "`raftlab list` prints all scenarios")
+		hint := suggest.Hint(p.Scenario, names, "`"+ownname.Command()+" list` prints all scenarios")
 		return usage("%w %q is not known; %s", schedule.ErrScenario, p.Scenario, hint)
 	}
 	if scenario.OnlyVirtual() && !p.Virtual() {
@@ -248,7 +249,7 @@ func (p *Plan) refuseImpossible() error {
 // possible returns an error if the backend or the system does not support the fault.
 func (p *Plan) possible(f fault.Fault, system harness.System) error {
 	ctx := context.Background()
-	hint := "; raftlab doctor says what each backend can do"
+	hint := "; " + ownname.Command() + " doctor says what each backend can do"
 	err := f.PossibleOn(ctx, p.able, nil)
 	if err == nil {
 		hint = ""

@@ -24,6 +24,7 @@ import (
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/folder"
 	"raftlab/internal/host/carried"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/ownsource"
 	"raftlab/internal/text/mask"
 	"raftlab/internal/text/plaintext"
@@ -190,7 +191,7 @@ func findAdapter(name string) (adapter, error) {
 		return adapter{}, usage("%w; instead of the folder, give -f FILE for each file of the project", err)
 	case errors.As(err, &none) && IsPath(name):
 		return adapter{}, usage("%w; give the folder of your project, or its file with -f FILE; "+
-			"raftlab init searches the subfolders, and shows an example", err)
+			"%s init searches the subfolders, and shows an example", err, ownname.Command())
 	case errors.Is(err, fs.ErrNotExist) && IsPath(name):
 		return adapter{}, usage("--system %s: %w; --system needs a compose file, or a folder with one", name, err)
 	case errors.Is(err, fs.ErrNotExist) && isLocal(name):

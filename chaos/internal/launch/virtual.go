@@ -26,6 +26,7 @@ import (
 	"raftlab/internal/compose/setting"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/carried"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/ownsource"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -83,8 +84,8 @@ func (s Settings) Ordinary() (Settings, error) {
 		s.Backend = composeBackend{}.name()
 		s.Compose = a.folder.Values()["compose"]
 	case s.Go != "" || s.OldGo != "":
-		return s, usage("the lab builds the package in --go only for virtual time; " +
-			"build it, and use raftlab run --binary with the schedule in executed.txt")
+		return s, usage("the lab builds the package in --go only for virtual time; "+
+			"build it, and use %s run --binary with the schedule in executed.txt", ownname.Command())
 	default:
 		s.Backend = processBackend{}.name()
 	}

@@ -22,6 +22,7 @@ import (
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 )
 
@@ -343,7 +344,7 @@ func checkHealed(ctx context.Context, project string) error {
 	runs, err := docker.Runs(ctx)
 	if err == nil && slices.Contains(runs, ManualRun(project)) {
 		err = fmt.Errorf("compose: %w: faults by hand are still in force in the project %s; "+
-			"end them first: raftlab fault heal --project %s", control.ErrInUse, project, project)
+			"end them first: %s fault heal --project %s", control.ErrInUse, project, ownname.Command(), project)
 	}
 	return err
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+
+	"raftlab/internal/host/ownname"
 )
 
 // ClaimNames returns when the engine lists a container for each name, so that none with such a name can appear after a Sweep. A name that
@@ -23,7 +25,7 @@ func ClaimNames(ctx context.Context, a Adoption, names []string) error {
 		for _, name := range names {
 			if err := c.claimName(ctx, name); err != nil {
 				return nil, fmt.Errorf("docker: the engine may still create the container %s; "+
-					"`raftlab clean --run %s` then removes it: %w", name, a.RunID, late(err))
+					"`%s clean --run %s` then removes it: %w", name, ownname.Command(), a.RunID, late(err))
 			}
 		}
 		return nil, nil

@@ -12,6 +12,8 @@ import (
 
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
+
+	"raftlab/internal/host/ownname"
 )
 
 // createOwnNetwork creates the network for the containers of the run, in which the lab can reach them.
@@ -66,7 +68,7 @@ func (e *engine) freeSubnet(ctx context.Context) (netip.Prefix, error) {
 			return subnet, nil
 		}
 	}
-	return netip.Prefix{}, errors.New("docker: no free subnet in 10.192.0.0/10: remove unused networks (raftlab clean)")
+	return netip.Prefix{}, errors.New("docker: no free subnet in 10.192.0.0/10: remove unused networks (" + ownname.Command() + " clean)")
 }
 
 func (e *engine) usedSubnets(ctx context.Context) ([]netip.Prefix, error) {

@@ -14,6 +14,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/links"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 )
 
@@ -86,7 +87,9 @@ func (e *engine) checkUnused(ctx context.Context, project, runID string) error {
 	return nil
 }
 
-func advice(run, owner string) string { return scratch.Advice(run, owner, "raftlab clean --run "+run) }
+func advice(run, owner string) string {
+	return scratch.Advice(run, owner, ownname.Command()+" clean --run "+run)
+}
 
 func recordName(runID string) string { return "raftlab-" + runID + "-project" }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftlab/internal/harness/control"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 )
 
@@ -38,7 +39,7 @@ func (c *Cluster) record(ctx context.Context) error {
 }
 
 func advice(run map[string]string) string {
-	return scratch.Advice(run["run"], run["owner"], "raftlab clean --backend kubernetes --run "+run["run"])
+	return scratch.Advice(run["run"], run["owner"], ownname.Command()+" clean --backend kubernetes --run "+run["run"])
 }
 
 // records returns the ConfigMaps of the runs that have not healed their pods yet.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 	"raftlab/linearizability"
 )
 
@@ -183,7 +184,7 @@ func (s *System) Err() error {
 	if s.answered || s.lastError == nil {
 		return nil
 	}
-	return fmt.Errorf("the client program does not work: %w; try it with raftlab client-test", s.lastError)
+	return fmt.Errorf("the client program does not work: %w; try it with %s client-test", s.lastError, ownname.Command())
 }
 
 // Ended returns how often the program ended by itself, and the error of the last time.

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/internal/compose/composefile"
+	"raftlab/internal/host/ownname"
 )
 
 // Placed is a command, and the service in whose image it runs.
@@ -29,14 +30,14 @@ var clusterFields = []string{"nodes", "port", "functions", "client-commands", "w
 func (d Description) mixedKinds() string {
 	if !d.Application() && len(d.placed()) > 0 {
 		return "names a client, which tests a cluster, and also load, always or eventually, which test an application; " +
-			"put one of the two into a variant: see `raftlab help applications`"
+			"put one of the two into a variant: see `" + ownname.Command() + " help applications`"
 	}
 	if d.Application() && len(d.Alternatives) > 0 {
-		return "does not name a client in x-raftlab, which its field alternatives needs: see `raftlab help client`"
+		return "does not name a client in x-raftlab, which its field alternatives needs: see `" + ownname.Command() + " help client`"
 	}
 	for _, name := range clusterFields {
 		if d.Application() && d.Flags[name] != "" {
-			return "does not name a client in x-raftlab, which its field " + name + " needs: see `raftlab help client`"
+			return "does not name a client in x-raftlab, which its field " + name + " needs: see `" + ownname.Command() + " help client`"
 		}
 	}
 

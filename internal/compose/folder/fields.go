@@ -12,6 +12,7 @@ import (
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/setting"
 	"raftlab/internal/compose/xraftlab"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/suggest"
 )
 
@@ -70,12 +71,12 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 		case slices.Contains(r.flags, f.Name):
 			d.Flags[f.Name] = r.flag(f)
 		case slices.Contains(xraftlab.HuntOnly, f.Name):
-			r.refuse(f, "%s is no field of x-raftlab; give --%[1]s on the command line of `raftlab hunt`", f.Name)
+			r.refuse(f, "%s is no field of x-raftlab; give --%[1]s on the command line of `%[2]s hunt`", f.Name, ownname.Command())
 		case forInvariants.MatchString(f.Name):
 			r.refuse(f, "x-raftlab has the unknown field %q; write invariants below always or eventually", f.Name)
 		default:
 			advice := "as a field name, use " + strings.Join(xraftlab.OwnNames(), ", ") +
-				", or the name of a flag of `raftlab run`, such as client or nodes"
+				", or the name of a flag of `" + ownname.Command() + " run`, such as client or nodes"
 			r.refuse(f, "x-raftlab has the unknown field %q; %s", f.Name, suggest.Hint(f.Name, r.fieldNames(), advice))
 		}
 	}

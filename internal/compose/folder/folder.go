@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftlab/internal/compose/composefile"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/text/mask"
 )
 
@@ -81,7 +82,7 @@ func Open(dir, variant string, flags []string) (*Folder, error) {
 		f.Dir = filepath.Dir(f.named[0])
 	}
 	if found.Value == nil && variant == "" {
-		return f, fmt.Errorf("%s has %w; `raftlab init` adds it", path, ErrNoSection)
+		return f, fmt.Errorf("%s has %w; `%s init` adds it", path, ErrNoSection, ownname.Command())
 	}
 	if found.Value == nil {
 		return nil, fmt.Errorf("%s has no variant %q, because it has no section x-raftlab", path, variant)

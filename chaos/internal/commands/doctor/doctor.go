@@ -21,6 +21,7 @@ import (
 	"raftlab/harness/cluster/process"
 	_ "raftlab/harness/cluster/virtual" // sets machine.CheckSupervisor
 	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/virtual/machine"
 	"raftlab/internal/virtual/overlay"
@@ -204,7 +205,8 @@ func leftovers(ctx context.Context, out string) Finding {
 		found = append(found, humanize.Count(open, "fault")+" not healed, recorded in "+out)
 	}
 	if len(found) > 0 {
-		return Finding{Check: "leftovers", Found: strings.Join(found, "; "), Effect: "they remain from runs that were killed", Mend: "raftlab clean"}
+		return Finding{Check: "leftovers", Found: strings.Join(found, "; "), Effect: "they remain from runs that were killed",
+			Mend: ownname.Command() + " clean"}
 	}
 	return Finding{Check: "leftovers", Found: "none", Effect: "no killed run has left containers or files"}
 }

@@ -25,6 +25,7 @@ import (
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/polling"
 	"raftlab/internal/host/outdir"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 )
 
@@ -159,7 +160,7 @@ func (b *Project) Inject(ctx context.Context, verb string, words []string) error
 	case f.Kind == fault.Partition:
 		text += " cannot exchange packets with " + strings.Join(others, " ")
 	case f.Kind.Type().Impact.BadLinks:
-		text = record.Fault.String() + " is in force; raftlab fault status shows its effect"
+		text = record.Fault.String() + " is in force; " + ownname.Command() + " fault status shows its effect"
 	}
 	_, err = fmt.Fprintln(b.stdout, text)
 	return err
@@ -203,11 +204,11 @@ func effective(verb string, groups [][]string, processes map[string]harness.Prob
 
 	for _, node := range groups[0] {
 		if ended(node) {
-			return nil, nil, fmt.Errorf("%s: %s does not run; start it with raftlab fault heal, or with docker compose start %s",
-				verb, node, node)
+			return nil, nil, fmt.Errorf("%s: %s does not run; start it with %s fault heal, or with docker compose start %s",
+				verb, node, ownname.Command(), node)
 		}
 		if verb == "pause" && processes[node].State == harness.Paused {
-			return nil, nil, fmt.Errorf("pause: %s is already paused; resume it with raftlab fault heal", node)
+			return nil, nil, fmt.Errorf("pause: %s is already paused; resume it with %s fault heal", node, ownname.Command())
 		}
 	}
 	return groups[0], nil, nil

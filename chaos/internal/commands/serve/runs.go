@@ -20,6 +20,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record/flat"
+	"raftlab/internal/host/ownname"
 	"raftlab/linearizability"
 )
 
@@ -30,7 +31,7 @@ var (
 	serveCSS string
 
 	pages = template.Must(template.New("pages").Funcs(template.FuncMap{
-		"mark": report.Mark, "lower": report.Lower, "system": humanize.System, "short": report.Short,
+		"mark": report.Mark, "lower": report.Lower, "system": humanize.System, "short": report.Short, "raftlab": ownname.Command,
 		"date": func(t time.Time) string {
 			if t.IsZero() {
 				return "–"

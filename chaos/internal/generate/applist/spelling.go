@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/host/ownname"
 )
 
 // This file spells the names of Faults as faults of a schedule, so that a single run and the hunt of a cluster take them too.
@@ -91,7 +92,7 @@ func spell(item string, known *application.Record) ([]schedule.Event, error) {
 		case known == nil:
 			return nil, fmt.Errorf("%s is a fault at a step, and only an application has steps", name)
 		case where != "":
-			return nil, fmt.Errorf("here, %s goes to all steps in turn; to name one, use the type step: see `raftlab list step`", name)
+			return nil, fmt.Errorf("here, %s goes to all steps in turn; to name one, use the type step: see `%s list step`", name, ownname.Command())
 		case strike.Fault == steps.Truncate:
 			strike = truncationAt(strike.Step)
 		}
@@ -182,7 +183,7 @@ func ForCluster(items []string) (spelt []string, _ error) {
 		switch {
 		case len(events) > 1 || first.For >= application.Long || needsCrowd(name):
 			return nil, fmt.Errorf("the hunt of a cluster draws lengths, overlaps and loads by itself; in place of %s, write %s, "+
-				"or use `raftlab run --faults %[1]s`", name, first.Fault.Kind)
+				"or use `%s run --faults %[1]s`", name, first.Fault.Kind, ownname.Command())
 		case where == "" && len(first.Fault.Params) == 0:
 			spelt = append(spelt, string(first.Fault.Kind))
 		default:

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/schedule"
+	"raftlab/internal/host/ownname"
 )
 
 // searcher is the hunt of a cluster in progress.
@@ -96,7 +97,8 @@ func (s *searcher) begin(ctx context.Context) error {
 	s.count(o)
 
 	if len(s.list.rows) > 0 {
-		s.Say("the hunt begins with a list of " + humanize.Count(len(s.list.rows), "scenario") + "; raftlab list NAME explains one")
+		s.Say("the hunt begins with a list of " + humanize.Count(len(s.list.rows), "scenario") + "; " +
+			ownname.Command() + " list NAME explains one")
 	}
 	s.failedBefore = s.earlierFailures(last)
 	if len(s.list.ledger.Earlier)+len(s.failedBefore) > 0 {

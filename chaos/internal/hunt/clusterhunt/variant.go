@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 )
 
@@ -101,7 +102,7 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 	v.Schedule = o.Run.String()
 	v.Repeat = s.Command(o.ScheduleFile()) + v.ModelFlag()
 	if v.OnlyOrdinary {
-		v.Repeat = "raftlab replay " + humanize.Quoted(o.Dir) + " --count 10 --until-fail" + v.ReplayFlags
+		v.Repeat = ownname.Command() + " replay " + humanize.Quoted(o.Dir) + " --count 10 --until-fail" + v.ReplayFlags
 	}
 }
 

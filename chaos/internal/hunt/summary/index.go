@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/chaos/internal/story/sequence"
+	"raftlab/internal/host/ownname"
 )
 
 // IndexFile is the summary for a browser. It has no script, and loads nothing.
@@ -28,6 +29,7 @@ var (
 
 	indexTemplate = template.Must(template.New("index").Funcs(template.FuncMap{
 		"mark": report.Mark, "lower": report.Lower, "system": humanize.System, "count": humanize.Count, "join": strings.Join,
+		"raftlab": ownname.Command,
 	}).Parse(indexHTML))
 
 	indexPolicy = "default-src 'none'; style-src 'sha256-" + report.Digest(string(report.Style())) +

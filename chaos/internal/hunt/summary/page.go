@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 )
 
 // The summary for people, and for programs.
@@ -317,7 +318,8 @@ func (f *Finding) commands() []string {
 		code = append(code, "# read the report of the try in real time", filepath.Join(f.Ordinary.Dir, report.FileName))
 	}
 	if f.Ordinary != nil && !f.Ordinary.Appeared && f.Dir != "" {
-		code = append(code, "# try it in real time", "raftlab replay "+humanize.Quoted(f.Dir)+" --ordinary --count 10 --until-fail"+f.ReplayFlags)
+		code = append(code, "# try it in real time",
+			ownname.Command()+" replay "+humanize.Quoted(f.Dir)+" --ordinary --count 10 --until-fail"+f.ReplayFlags)
 	}
 	if f.FirstDir != f.Dir {
 		code = append(code, "# try the fix with the run before shrinking too: it may have failed the same check because of another bug",
@@ -332,7 +334,7 @@ func (f *Finding) commands() []string {
 
 // fixCommand returns the command that tries a fix with the faults of a run.
 func (f *Finding) fixCommand(run string) string {
-	return "raftlab replay " + humanize.Quoted(run) + " --system " + humanize.Quoted(cmp.Or(f.Folder, "FIXED")) + f.ReplayFlags
+	return ownname.Command() + " replay " + humanize.Quoted(run) + " --system " + humanize.Quoted(cmp.Or(f.Folder, "FIXED")) + f.ReplayFlags
 }
 
 // faultCounts returns a text such as "kill 57, pause 4", which begins with the most frequent type.

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 )
 
@@ -244,7 +245,8 @@ func (l *Scenarios) unfitLines() (lines []string) {
 func (s *Summary) scenariosSection() string {
 	var b strings.Builder
 	if extent := s.Scenarios.Extent(); extent != "" {
-		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `raftlab list NAME` explains one, and %s says all that happened in it.\n\n", markdown(extent), IndexFile)
+		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `%s list NAME` explains one, and %s says all that happened in it.\n\n",
+			markdown(extent), ownname.Command(), IndexFile)
 		b.WriteString("| subject | scenario | result | longest outage | what happened |\n|---|---|---|--:|---|\n")
 	}
 	for _, row := range s.scenarioRows() {

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 )
 
@@ -195,7 +196,7 @@ func (f *Finding) tries() (sentences []string) {
 		sentences = append(sentences, "Its run has "+faultsInWords(f.Unproven)+", but shrinking has not shown what it needs.")
 	}
 	if f.ShrinkingCut {
-		sentences = append(sentences, "The time for shrinking ran out; you can go on with raftlab shrink.")
+		sentences = append(sentences, "The time for shrinking ran out; you can go on with "+ownname.Command()+" shrink.")
 	}
 	if f.Ordinary != nil && f.Confirmed() {
 		sentences = append(sentences, "It "+strings.TrimSuffix(f.Ordinary.String(), ".")+".")

@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/harness"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/host/scratch"
 	"raftlab/linearizability"
 )
@@ -146,7 +147,7 @@ func begun(s *verdict.Summary, dir string, h linearizability.Header) (running bo
 		lock.Release()
 	}
 
-	s.Verdict, s.ExitCode, s.Reason = verdict.Unknown, 2, "the lab was killed during the run; `raftlab check` judges the history"
+	s.Verdict, s.ExitCode, s.Reason = verdict.Unknown, 2, "the lab was killed during the run; `"+ownname.Command()+" check` judges the history"
 	if running = errors.Is(err, scratch.ErrInUse); running {
 		s.Reason = "the run is not finished"
 	}

@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/history/calls"
+	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
@@ -36,8 +37,8 @@ type Fact struct {
 }
 
 // FailureHint says how a wrong client can cause the violation linearizability.PhantomFailure.
-const FailureHint = "The client may be wrong: after a timeout or a lost connection, it must report unknown, not failed. " +
-	"To test a client program, use raftlab client-test."
+var FailureHint = "The client may be wrong: after a timeout or a lost connection, it must report unknown, not failed. " +
+	"To test a client program, use " + ownname.Command() + " client-test."
 
 // BlamesFailure reports whether a wrong client can have caused all violations, by reporting successful operations as failed.
 func BlamesFailure(r linearizability.Report) bool {
