@@ -80,6 +80,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"go/build"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -132,11 +133,17 @@ func MustFail(t *testing.T, test chaos.Test) chaos.Result {
 	return run(t, test, chaos.Fail)
 }
 
-// Build compiles a Go command, such as "." or "example.com/mystore", and returns the path of the binary.
+// Build compiles a Go command, such as "../cmd/mystore" or "example.com/mystore", and returns the path of the binary. It compiles a folder
+// in the module of that folder, so a store keeps its own dependencies if the tests have a module of their own.
 func Build(t *testing.T, pkg string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if output, err := exec.Command("go", "build", "-o", dir+"/", pkg).CombinedOutput(); err != nil {
+	compile := exec.Command("go", "build", "-o", dir+"/", pkg)
+	if isFolder(pkg) {
+		compile = exec.Command("go", "build", "-C", pkg, "-o", dir+"/")
+	}
+
+	if output, err := compile.CombinedOutput(); err != nil {
 		t.Fatalf("go build %s: %v\n%s", pkg, err, output)
 	}
 	binaries, err := filepath.Glob(filepath.Join(dir, "*"))
@@ -144,6 +151,12 @@ func Build(t *testing.T, pkg string) string {
 		t.Fatalf("go build %s compiled %d commands; give the path of a single command", pkg, len(binaries))
 	}
 	return binaries[0]
+}
+
+func isFolder(pkg string) bool {
+	info, err := os.Stat(pkg)
+	isPath := build.IsLocalImport(pkg) || filepath.IsAbs(pkg)
+	return isPath && err == nil && info.IsDir()
 }
 
 // Schedule parses a schedule, such as "at 1s crash n2 for 2s" and "end 5s" on two lines. The line `seed NUMBER` is optional.

@@ -78,6 +78,7 @@ type invoked struct {
 func invoke(t *testing.T, env []string, args ...string) invoked {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), lab, args...)
+	cmd.Args[0] = "raftlab" // as a shell starts it from PATH
 	cmd.Dir = t.TempDir()
 	if len(args) > 0 && args[0] == "clean" { // other tests need the cache
 		env = append([]string{"XDG_CACHE_HOME=" + t.TempDir()}, env...)

@@ -24,7 +24,7 @@ var NodeImage = func() string {
 		return "raftlab/node:" + version
 	}
 	if module := ownsource.Fetched(); module != nil {
-		return fmt.Sprintf("raftlab/node:%.6x", sha256.Sum256([]byte(module.Sum)))
+		return fmt.Sprintf("raftlab/node:%.6x", sha256.Sum256([]byte(module.Path+module.Version+module.Sum)))
 	}
 	return raftkv.DefaultImage
 }()

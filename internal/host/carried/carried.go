@@ -73,7 +73,7 @@ func Recipe() (string, error) {
 // Version identifies the programs. It is empty if raftlab carries none.
 var Version = sync.OnceValue(func() string {
 	sum, found := sha256.New(), false
-	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(files, "linux", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}

@@ -4,5 +4,7 @@ package carried
 
 import "embed"
 
-//go:embed linux
+// The pattern also matches linux.txt, which says why.
+//
+//go:embed linux*
 var files embed.FS

@@ -50,7 +50,7 @@ var labPackage = strings.TrimSuffix(reflect.TypeFor[start]().PkgPath(), "interna
 var builtByGo = regexp.MustCompile(`/(go-build\d+/b\d+/exe|[0-9a-f]{64}-d)/[^/]+$`)
 
 func (s start) command() string {
-	isLab := s.main == labPackage // otherwise it is a test that imports the lab
+	isLab := s.main == labPackage && !strings.HasSuffix(s.path, ".test") // otherwise the lab is a library of this program
 	isTool := slices.Contains(strings.Fields(s.goMod), labPackage)
 	isRelease := s.module.Sum != "" && s.module.Replace == nil
 

@@ -14,6 +14,7 @@ import (
 	"reflect"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -31,38 +32,50 @@ type Source struct {
 var modulePath, _, _ = strings.Cut(reflect.TypeFor[Source]().PkgPath(), "/internal/")
 
 // Fetched returns this module as Go has fetched it for the running program, as for `go tool` and `go install`. It returns nil if the
-// program was built from a local folder.
+// program was built from a local folder. After a build from a folder vendor, the module has no checksum.
 func Fetched() *debug.Module {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return nil
 	}
+	return fetchedFor(info)
+}
+
+func fetchedFor(info *debug.BuildInfo) *debug.Module {
+	// Go derives a version from the commit of a clone, but nobody may have published that commit.
+	isStamped := slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool { return s.Key == "vcs" })
+	if isStamped && info.Main.Path == modulePath {
+		return nil
+	}
 
 	for _, module := range append([]*debug.Module{&info.Main}, info.Deps...) {
 		origin := cmp.Or(module.Replace, module)
-		if module.Path == modulePath && origin.Sum != "" {
+		if module.Path == modulePath && isRelease(origin) {
 			return origin
 		}
 	}
 	return nil
 }
 
-// Find returns the module that Go has fetched. For a program from a local folder, it tries a clone around the working directory, the copy
-// that the module of the working directory requires, and the clone in which the program was built.
+// isRelease is false for a module in a local folder, whose version is empty or "(devel)".
+func isRelease(module *debug.Module) bool { return strings.HasPrefix(module.Version, "v") }
+
+// Find returns the module that Go has fetched. For a program from a local folder, and for a test, it tries a clone around the working
+// directory, the copy that the module of the working directory requires, and the clone in which the program was built.
 func Find(ctx context.Context) (Source, error) {
+	working, _ := os.Getwd()
 	fetched := Fetched()
+	dir := cloneAround(working)
+	if fetched == nil && dir == "" {
+		fetched, dir = required(ctx)
+	}
+
 	if fetched != nil {
 		dir, err := download(ctx, fetched)
 		if err != nil {
 			return Source{}, fmt.Errorf("find the source of raftlab, %s@%s: %w", fetched.Path, fetched.Version, err)
 		}
 		return Source{Dir: dir, version: fetched.Version}, nil
-	}
-
-	working, _ := os.Getwd()
-	dir := cloneAround(working)
-	if dir == "" {
-		dir, _ = runGo(ctx, "", nil, "list", "-mod=readonly", "-m", "-f", "{{.Dir}}", modulePath) // this mode ignores a folder vendor
 	}
 
 	_, file, _, _ := runtime.Caller(0) // relative after -trimpath
@@ -72,6 +85,23 @@ func Find(ctx context.Context) (Source, error) {
 		return Source{}, errors.New("this raftlab was built in a clone that it cannot find; run it there, or install it with `make install`")
 	}
 	return Source{Dir: dir}, nil
+}
+
+// required returns the release or the local folder of this module that the module of the working directory requires, or neither.
+func required(ctx context.Context) (release *debug.Module, dir string) {
+	const format = "{{with or .Replace .}}{{.Path}}\n{{.Version}}\n{{.Dir}}{{end}}"
+	reply, err := runGo(ctx, "", nil, "list", "-mod=readonly", "-m", "-f", format, modulePath) // this mode ignores a folder vendor
+	if err != nil {
+		return nil, ""
+	}
+
+	var module debug.Module
+	module.Path, reply, _ = strings.Cut(reply, "\n")
+	module.Version, dir, _ = strings.Cut(reply, "\n")
+	if isRelease(&module) {
+		return &module, ""
+	}
+	return nil, dir
 }
 
 // cloneAround returns the root of this module above an absolute path, or an empty string.
@@ -86,7 +116,8 @@ func cloneAround(path string) string {
 	return ""
 }
 
-// download returns the folder of a module in the module cache. It asks the network only if the cache has lost the module.
+// download returns the folder of a module in the module cache. It asks the network only if the cache lacks the module, as after a build from a
+// folder vendor, which has only the imported packages.
 func download(ctx context.Context, module *debug.Module) (string, error) {
 	const outsideOfModules = "/"
 	cache, err := runGo(ctx, outsideOfModules, nil, "env", "GOMODCACHE")
@@ -101,8 +132,17 @@ func download(ctx context.Context, module *debug.Module) (string, error) {
 		return dir, nil
 	}
 
-	// The program knows the checksum, so the public database need not learn the name of a private module.
-	reply, err := runGo(ctx, outsideOfModules, []string{"GONOSUMDB=" + module.Path}, "mod", "download", "-json", name)
+	// If the program knows the checksum, the public database need not learn the name of a private module. Otherwise Go checks the module,
+	// by the go.sum of the working directory or by that database.
+	knowsSum := module.Sum != ""
+	var where string
+	var env []string
+	if knowsSum {
+		where = outsideOfModules
+		env = []string{"GONOSUMDB=" + module.Path}
+	}
+
+	reply, err := runGo(ctx, where, env, "mod", "download", "-json", name)
 	var found struct{ Dir, Sum, Error string }
 	unreadable := json.Unmarshal([]byte(reply), &found)
 	switch {
@@ -110,7 +150,7 @@ func download(ctx context.Context, module *debug.Module) (string, error) {
 		return "", errors.New(found.Error)
 	case err != nil || unreadable != nil:
 		return "", cmp.Or(err, unreadable)
-	case found.Sum != module.Sum:
+	case knowsSum && found.Sum != module.Sum:
 		return "", fmt.Errorf("it has the checksum %s, but this program was built from %s; install raftlab again", found.Sum, module.Sum)
 	}
 	return found.Dir, nil

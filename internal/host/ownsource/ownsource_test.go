@@ -89,6 +89,64 @@ func TestAModuleThatTheCacheHasLostIsFetchedAgain(t *testing.T) {
 	}
 }
 
+// vendoring enters a module that has vendored the published one in place of raftlab, on a machine with an empty module cache.
+func vendoring(t *testing.T, module *debug.Module) {
+	t.Helper()
+	dir := t.TempDir()
+	replacement := module.Path + " " + module.Version
+	write(t, dir+"/go.mod", "module user\ngo 1.26.0\nrequire "+modulePath+" v0.0.0\nreplace "+modulePath+" => "+replacement+"\n")
+	write(t, dir+"/go.sum", replacement+" "+module.Sum+"\n")
+	write(t, dir+"/vendor/modules.txt", "# "+modulePath+" v0.0.0 => "+replacement+"\n## explicit\n# "+modulePath+" => "+replacement+"\n")
+	t.Chdir(dir)
+	t.Setenv("GOMODCACHE", t.TempDir())
+}
+
+func TestAVendoredModuleIsFetchedIntoAnEmptyCache(t *testing.T) {
+	vendoring(t, published(t))
+
+	source, err := Find(t.Context())
+
+	if err != nil || !strings.HasPrefix(source.Dir, os.Getenv("GOMODCACHE")) {
+		t.Errorf("Find returned %q and the error %v, want a folder in the new cache", source.Dir, err)
+	}
+}
+
+func TestAVendoredModuleMustHaveTheChecksumInGoSum(t *testing.T) {
+	module := published(t)
+	module.Sum = "h1:" + strings.Repeat("A", 43) + "="
+	vendoring(t, module)
+
+	_, err := Find(t.Context())
+
+	if err == nil || !strings.Contains(err.Error(), "checksum mismatch") {
+		t.Errorf("Find returned the error %v, want one about the checksum", err)
+	}
+}
+
+func TestOnlyABuildFromAReleaseCountsAsFetched(t *testing.T) {
+	release := debug.Module{Path: modulePath, Version: "v0.1.0"}
+	replacedBy := func(version string) debug.Module {
+		return debug.Module{Path: modulePath, Version: "v0.0.0", Replace: &debug.Module{Version: version}}
+	}
+	inGit := []debug.BuildSetting{{Key: "vcs", Value: "git"}}
+
+	for _, c := range []struct {
+		way  string
+		info debug.BuildInfo
+		want bool
+	}{
+		{"a vendored tool", debug.BuildInfo{Main: replacedBy("v0.1.0")}, true},
+		{"a vendored library", debug.BuildInfo{Main: debug.Module{Path: "user"}, Deps: []*debug.Module{&release}, Settings: inGit}, true},
+		{"a local folder", debug.BuildInfo{Main: replacedBy("(devel)")}, false},
+		{"a clone at a tag", debug.BuildInfo{Main: release, Settings: inGit}, false},
+	} {
+		got := fetchedFor(&c.info) != nil
+		if got != c.want {
+			t.Errorf("%s counts as fetched: %t, want %t", c.way, got, c.want)
+		}
+	}
+}
+
 func TestAModuleWithAnotherContentIsRefused(t *testing.T) {
 	module := published(t)
 	module.Sum = "h1:other"

@@ -27,6 +27,7 @@ import (
 	"errors"
 	"fmt"
 	"go/build"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -111,7 +112,12 @@ func locate(ctx context.Context, p Program) (*toolchain, Program, error) {
 	}
 
 	t, err := open(ctx, p.Dir)
-	if err == nil && p.isRelease() {
+	if err != nil {
+		return nil, p, err
+	}
+
+	p.Dir = t.replaceable(p.Dir)
+	if p.isRelease() {
 		if p, err = t.released(ctx, p); err != nil {
 			err = p.failed(err)
 		}
@@ -178,6 +184,9 @@ func open(ctx context.Context, dir string) (*toolchain, error) {
 		return nil, err
 	}
 
+	if err := os.Symlink(t.modules, t.modulesLink()); err != nil && !errors.Is(err, fs.ErrExist) {
+		return nil, err
+	}
 	if err := t.once(ctx, "files", t.write); err != nil {
 		return nil, err
 	}
@@ -199,12 +208,7 @@ func (t *toolchain) write() error {
 	}
 
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return filepath.Ext(name) == "" })
-	if err := os.WriteFile(t.file("names"), []byte(strings.Join(names, "\n")), 0o644); err != nil || !t.inModuleCache(t.root) {
-		return err
-	}
-
-	_ = os.Remove(t.goroot()) // from a call that was interrupted
-	return os.Symlink(t.root, t.goroot())
+	return os.WriteFile(t.file("names"), []byte(strings.Join(names, "\n")), 0o644)
 }
 
 func (t *toolchain) file(name string) string { return filepath.Join(t.dir, "src", name+".txt") }
@@ -213,14 +217,22 @@ func (t *toolchain) inModuleCache(path string) bool {
 	return strings.HasPrefix(path, t.modules+string(filepath.Separator))
 }
 
-// goroot returns the GOROOT for builds. The go command refuses to replace files in the module cache, where it also stores the toolchains
-// that it downloads. It compares only the paths (cmd/go/internal/modload), so such a toolchain is used through a link.
-func (t *toolchain) goroot() string {
-	if t.inModuleCache(t.root) {
-		return filepath.Join(t.dir, "goroot")
-	}
-	return t.root
+// modulesLink is named after its target, because one user can have several module caches.
+func (t *toolchain) modulesLink() string {
+	return filepath.Join(t.dir, fmt.Sprintf("modules-%.6x", sha256.Sum256([]byte(t.modules))))
 }
+
+// replaceable returns a path of a folder by which an overlay can replace its files. The go command refuses that in the module cache, which
+// has a fetched raftlab and the toolchains that Go downloads. It compares only the paths (cmd/go/internal/modload), so a link serves.
+func (t *toolchain) replaceable(dir string) string {
+	if t.inModuleCache(dir) {
+		return t.modulesLink() + strings.TrimPrefix(dir, t.modules)
+	}
+	return dir
+}
+
+// goroot returns the GOROOT for builds.
+func (t *toolchain) goroot() string { return t.replaceable(t.root) }
 
 // once calls do, unless a call with this name has succeeded for this overlay before, in any process.
 func (t *toolchain) once(ctx context.Context, name string, do func() error) error {
