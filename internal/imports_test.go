@@ -28,7 +28,8 @@ func forbid(t *testing.T, packages []string, directories ...string) {
 func TestTheSharedPackagesImportNothingAboveThem(t *testing.T) {
 	var shared []string
 	for _, pkg := range goList(t, "./...") {
-		if !strings.Contains(pkg, "/internal/harness/") {
+		// A group with the name of a top folder is the hidden side of this folder, which other top folders need too.
+		if !strings.Contains(pkg, "/internal/harness/") && !strings.Contains(pkg, "/internal/node/") {
 			shared = append(shared, pkg)
 		}
 	}
@@ -37,6 +38,10 @@ func TestTheSharedPackagesImportNothingAboveThem(t *testing.T) {
 
 func TestTheLabsSideOfTheHarnessImportsNeitherTheFaultsNorRaftd(t *testing.T) {
 	forbid(t, []string{"./harness/..."}, "chaos", "node", "raft")
+}
+
+func TestTheHiddenSideOfTheNodeImportsNothingFromTheLab(t *testing.T) {
+	forbid(t, []string{"./node/..."}, "harness", "chaos", "linearizability")
 }
 
 func TestTheCheckersImportNothingAboveThem(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/lineage"
 	"raftlab/node/internal/wal"
@@ -19,7 +20,7 @@ import (
 // smallDisk is a cluster of one node on a disk of 4 MiB.
 type smallDisk struct {
 	t    *testing.T
-	disk *vfs.Mem
+	disk *faultfs.Mem
 	node *Node
 	log  *wal.Log
 	keys int
@@ -29,7 +30,7 @@ type smallDisk struct {
 }
 
 func newSmallDisk(t *testing.T) *smallDisk {
-	s := &smallDisk{t: t, disk: vfs.NewMem()}
+	s := &smallDisk{t: t, disk: faultfs.NewMem()}
 	s.disk.Resize(4 << 20)
 	log, err := wal.Create(s.disk, "/data", wal.Identity{ID: 1, Address: "n1:8000"}, smallFiles)
 	if err == nil {

@@ -12,10 +12,10 @@ import (
 
 	"go.uber.org/goleak"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/nodetest"
 	"raftlab/node/internal/snapshot"
 	"raftlab/node/internal/wal"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 	"raftlab/raft/rafttest"
 )
@@ -83,7 +83,7 @@ func (s testStorage) PersistentState() raft.PersistentState { return s.state }
 // start runs the node n1. By default n1 is the only member.
 func start(t *testing.T, change func(*Config, *testStorage)) *Node {
 	t.Helper()
-	snapshots, err := snapshot.Open(vfs.NewMem(), "snapshots")
+	snapshots, err := snapshot.Open(faultfs.NewMem(), "snapshots")
 	if err != nil {
 		t.Fatal(err)
 	}

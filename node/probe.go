@@ -32,7 +32,7 @@ func (n *Node) Probe(ctx context.Context) error {
 	return steps.Wait()
 }
 
-// probeForwarding tries the connection for forwarded writes, which reads do not use. Any reply will do, also the refusal of an older release.
+// probeForwarding tries the connection for forwarded writes, which reads do not use. Any reply will do.
 func (n *Node) probeForwarding(ctx context.Context) error {
 	status := n.Status()
 	if n.requester == nil || status.Leader == status.ID {

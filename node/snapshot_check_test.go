@@ -4,12 +4,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/snapshot"
-	"raftlab/node/storage/vfs"
 )
 
 func TestANodeReplacesADamagedSnapshotBeforeItNeedsTheFile(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	store, err := snapshot.Open(disk, "snapshots")
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/driver"
 	"raftlab/node/internal/snapshot"
 	"raftlab/node/storage/vfs"
@@ -137,7 +138,7 @@ func receiveSnapshot(ctx context.Context, t *testing.T, n *Node, from raft.ID, t
 	if err != nil {
 		t.Fatal(err)
 	}
-	theirs, err := snapshot.Open(vfs.NewMem(), "snapshots")
+	theirs, err := snapshot.Open(faultfs.NewMem(), "snapshots")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +157,7 @@ func receiveSnapshot(ctx context.Context, t *testing.T, n *Node, from raft.ID, t
 // A node must not store a snapshot that Raft refuses or that has a wrong state, because at the next start the snapshot would
 // replace the log.
 func TestRefusedSnapshotIsNotStored(t *testing.T) {
-	n, store := startFollower(t, vfs.NewMem())
+	n, store := startFollower(t, faultfs.NewMem())
 	receive := func(from raft.ID, term raft.Term, index raft.Index, state string) error {
 		t.Helper()
 		return receiveSnapshot(within(t), t, n, from, term, index, state)
@@ -190,8 +191,8 @@ func TestAReceivedSnapshotIsInstalledAfterItsSenderDies(t *testing.T) {
 	ctx, cancel := context.WithCancel(within(t))
 	var n *Node
 	release := make(chan struct{})
-	n, store := startFollower(t, vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op, _ string) error {
-		if op == vfs.OpCreate { // the node has begun to store the snapshot
+	n, store := startFollower(t, faultfs.Hook{FS: faultfs.NewMem(), Before: func(op faultfs.Op, _ string) error {
+		if op == faultfs.OpCreate { // the node has begun to store the snapshot
 			n.post(func(*driver.Driver) { <-release }) // delays the delivery to Raft
 			cancel()
 		}
@@ -221,7 +222,7 @@ func TestAFollowerThatFailsBeforeItInstallsASnapshotGetsTheSnapshotAgain(t *test
 	}); err != nil {
 		t.Fatal(err)
 	}
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	startLearner := func(fsys vfs.FS) *Node {
 		store, err := snapshot.Open(fsys, "snapshots")
 		if err != nil {
@@ -235,8 +236,8 @@ func TestAFollowerThatFailsBeforeItInstallsASnapshotGetsTheSnapshotAgain(t *test
 		w.connect(2, n)
 		return n
 	}
-	follower := startLearner(vfs.Hook{FS: disk, Before: func(op vfs.Op, _ string) error {
-		if op == vfs.OpRename { // Publish renames the staged file
+	follower := startLearner(faultfs.Hook{FS: disk, Before: func(op faultfs.Op, _ string) error {
+		if op == faultfs.OpRename { // Publish renames the staged file
 			return syscall.EIO
 		}
 		return nil
@@ -254,8 +255,8 @@ func TestAFollowerThatFailsBeforeItInstallsASnapshotGetsTheSnapshotAgain(t *test
 // On a full disk a snapshot fails every second. The node must not log the same error every second.
 func TestARepeatedFailureIsLoggedOnce(t *testing.T) {
 	var full atomic.Bool
-	store, err := snapshot.Open(vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op, _ string) error {
-		if op == vfs.OpWrite && full.Load() {
+	store, err := snapshot.Open(faultfs.Hook{FS: faultfs.NewMem(), Before: func(op faultfs.Op, _ string) error {
+		if op == faultfs.OpWrite && full.Load() {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -310,8 +311,8 @@ func TestBackupContainsAllWritesAcknowledgedBeforeTheRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		writing, release := make(chan struct{}), make(chan struct{})
 		first := true
-		store, err := snapshot.Open(vfs.Hook{FS: vfs.NewMem(), Before: func(op vfs.Op, _ string) error {
-			if op == vfs.OpWrite && first {
+		store, err := snapshot.Open(faultfs.Hook{FS: faultfs.NewMem(), Before: func(op faultfs.Op, _ string) error {
+			if op == faultfs.OpWrite && first {
 				first = false
 				close(writing)
 				<-release

@@ -15,17 +15,18 @@ import (
 	"testing"
 
 	"raftlab/internal/disk/diskfault"
+	"raftlab/internal/node/faultfs"
 	"raftlab/internal/testenv"
 	"raftlab/node/storage/vfs"
 )
 
-// nothing is a source of random numbers for which vfs.Mem.Crash loses everything that is not durable.
+// nothing is a source of random numbers for which faultfs.Mem.Crash loses everything that is not durable.
 type nothing struct{}
 
 func (nothing) Uint64() uint64 { return 1 << 32 } // rand.IntN would try again for ever with 0
 
-// The tests of raftd simulate power cuts with vfs.Mem, the file system in memory. They find a missing fsync in raftd only if vfs.OS makes
-// durable what vfs.Mem does. This test runs the same random operations on both, with vfs.OS on a simulated disk. After a power cut
+// The tests of raftd simulate power cuts with faultfs.Mem, the file system in memory. They find a missing fsync in raftd only if vfs.OS makes
+// durable what faultfs.Mem does. This test runs the same random operations on both, with vfs.OS on a simulated disk. After a power cut
 // that loses all other data, both must have the same files.
 func TestTheFileSystemOfRaftdKeepsThePromisesOfItsModel(t *testing.T) {
 	server := func(d *Disk) string {
@@ -39,24 +40,24 @@ func TestTheFileSystemOfRaftdKeepsThePromisesOfItsModel(t *testing.T) {
 	}
 	for seed := range uint64(20) {
 		d := open(t)
-		p := &promises{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), real: server(d), model: vfs.NewMem()}
+		p := &promises{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), real: server(d), model: faultfs.NewMem()}
 		p.run()
 		must(t, d.Cut(diskfault.PowerCut{Keep: "none"}))
 		p.model.Crash(rand.New(nothing{}))
 		want, got := files(t, p.model, "/"), files(t, vfs.OS{}, d.Files())
 		if !maps.Equal(want, got) {
-			t.Fatalf("seed %d: after a power cut, vfs.OS has the files %q, but vfs.Mem has %q; the operations were %q", seed, got, want, p.log)
+			t.Fatalf("seed %d: after a power cut, vfs.OS has the files %q, but faultfs.Mem has %q; the operations were %q", seed, got, want, p.log)
 		}
 	}
 }
 
-// promises runs the same operations on vfs.OS in the directory `real`, and on vfs.Mem.
+// promises runs the same operations on vfs.OS in the directory `real`, and on faultfs.Mem.
 type promises struct {
 	t     *testing.T
 	seed  uint64
 	rng   *rand.Rand
 	real  string
-	model *vfs.Mem
+	model *faultfs.Mem
 	log   []string
 }
 
@@ -65,7 +66,7 @@ func (p *promises) both(what string, do func(fsys vfs.FS, root string) error) {
 	p.log = append(p.log, what)
 	got, want := do(vfs.OS{}, p.real), do(p.model, "/")
 	if (got == nil) != (want == nil) || errors.Is(got, fs.ErrNotExist) != errors.Is(want, fs.ErrNotExist) {
-		p.t.Fatalf("seed %d: vfs.OS returns the error %v, but vfs.Mem returns %v; the operations were %q", p.seed, got, want, p.log)
+		p.t.Fatalf("seed %d: vfs.OS returns the error %v, but faultfs.Mem returns %v; the operations were %q", p.seed, got, want, p.log)
 	}
 }
 

@@ -14,7 +14,6 @@ type answer struct {
 	status int
 	header http.Header
 	body   []byte
-	tooOld string // the address of the node, if it has refused the request only because it runs an older release
 
 	fromOtherCluster bool // the node is not in the cluster of the client
 }
@@ -57,8 +56,6 @@ func (a *answer) err() error {
 		e.Code, e.Message = body.Error, body.Message
 	}
 	switch {
-	case a.tooOld != "":
-		e.Code, e.Message = "member_too_old", fmt.Sprintf("%s may run a release without this function; upgrade it: %s", a.tooOld, e.Message)
 	case e.Code == "key_not_found":
 		e.cause = ErrNotFound
 	case a.status == http.StatusPreconditionFailed:
@@ -95,18 +92,10 @@ func (a *answer) isFinal(err error) bool {
 	case http.StatusConflict:
 		var e *Error
 		return errors.As(err, &e) && (e.Code == forgotten || e.Code == listChanged) || a.refusesTxn()
-	case http.StatusBadRequest, http.StatusNotFound:
-		return !a.fromOlderRelease(err)
 	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests, statusClientClosedRequest:
 		return false
 	}
 	return a.status >= 400 && a.status < 500
-}
-
-// fromOlderRelease reports whether the node does not know the route or a parameter. During an upgrade, another node can be newer.
-func (a *answer) fromOlderRelease(err error) bool {
-	var e *Error
-	return a.tooOld != "" || a.status == http.StatusNotFound && a.fromNode() && errors.As(err, &e) && e.Code == "not_found"
 }
 
 // refusesTxn reports whether the state machine has refused a transaction, for the size of its reads or for an add. It gives every attempt this

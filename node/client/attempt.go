@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -29,7 +28,6 @@ type call struct {
 	key          string // idempotency key of a write, the same for all attempts
 	since        uint64 // for Idempotency-Since: index of an entry that was applied before the first attempt
 	conditions   []Condition
-	level        int  // the format level from which nodes understand the request; 0 if all do
 	hurries      bool // the first attempts get only a part of Config.Attempt
 	tokenRefused bool // by a node, in an earlier attempt
 
@@ -45,13 +43,6 @@ func (w *call) checkConditions() error {
 	}
 	return nil
 }
-
-// These are the levels of package node/internal/format that have added parameters or fields.
-const (
-	levelExpiry   = 4 // ttl, add, and values in lists
-	levelRenewals = 5 // renew, keep_ttl
-	levelPrefixes = 6 // delete_prefix, and count and delimiter in lists
-)
 
 // replyBytesMax is larger than every reply. The reply to a PUT of 1 MiB of text can have 6 MiB, because it contains the value as
 // an escaped JSON string.
@@ -235,7 +226,6 @@ func (c *Client) tryAt(ctx context.Context, at uint32, w *call, patience time.Du
 	}
 
 	a, sent, err := attempt(ctx, int(at), w, patience)
-	c.noteAge(ctx, int(at), w, a, patience)
 	if err == nil {
 		err = a.err()
 	}
@@ -349,25 +339,6 @@ func decoded(reply *http.Response) (io.Reader, error) {
 	}
 }
 
-// noteAge finds out whether a node has refused a request because it runs an older release. Such a node takes a new parameter for a
-// mistake. During an upgrade, another node can be newer. If the token may not ask for the level, only the words of the refusal tell.
-func (c *Client) noteAge(ctx context.Context, node int, w *call, a *answer, patience time.Duration) {
-	if w.level == 0 || a == nil || a.status != http.StatusBadRequest || !a.fromNode() {
-		return
-	}
-	var version struct {
-		Level int `json:"latest_format_level"` // missing before levelExpiry
-	}
-	told, _, err := c.attempt(ctx, node, &call{method: http.MethodGet, path: "/version"}, patience)
-	unknownName := bytes.Contains(a.body, []byte("unknown parameter")) || bytes.Contains(a.body, []byte("has the unknown field"))
-	switch {
-	case err != nil,
-		told.status == http.StatusOK && json.Unmarshal(told.body, &version) == nil && version.Level < w.level,
-		told.refusesCaller() && unknownName:
-		a.tooOld = c.nodes[node]
-	}
-}
-
 func (c *Client) newRequest(ctx context.Context, node string, w *call, token string) (*http.Request, error) {
 	query := url.Values{"timeout": {c.slowAttempt.String()}}
 	if w.isLarge() {
@@ -435,7 +406,7 @@ func (c *Client) chooseNode(ctx context.Context, asked uint32, a *answer) {
 	} else if a.fromNode() {
 		c.silent[asked].Store(nil)
 		leader := slices.Index(c.nodes, a.header.Get("Raft-Leader"))
-		unfit := a.fromOlderRelease(a.err()) || a.refusesCaller()
+		unfit := a.refusesCaller()
 		if unfit {
 			c.unfit[asked].Store(new(time.Now()))
 		}

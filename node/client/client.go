@@ -66,7 +66,7 @@ type Client struct {
 	nodes  []string
 	next   atomic.Uint32               // the next attempt goes to nodes[next]: the leader, if known
 	silent []atomic.Pointer[time.Time] // for each node: when an attempt got no answer; nil after an answer
-	unfit  []atomic.Pointer[time.Time] // for each node: when it last lacked a function, or refused the token
+	unfit  []atomic.Pointer[time.Time] // for each node: when it last refused the token
 	seenAt atomic.Pointer[time.Time]   // when an answer last had a current index; nil before that
 	seen   atomic.Uint64               // highest value of the header Raft-Index in all answers; 1 before the first answer
 	needed atomic.Int64                // the time.Duration of the last attempt that has ended its call or has run out of time
@@ -78,9 +78,8 @@ type Client struct {
 	doubts    atomic.Bool            // a node of another cluster has answered since the last survey
 	surveying chan struct{}          // full during a survey; unlike a mutex, it lets a call give up
 
-	holderWatches  chan struct{}             // has an element for each holder that watches its key
-	renewals       chan struct{}             // has an element for each renewal of a lease that is under way
-	renewRefusedAt atomic.Pointer[time.Time] // when the cluster was last too old for the Renew of a lease
+	holderWatches chan struct{} // has an element for each holder that watches its key
+	renewals      chan struct{} // has an element for each renewal of a lease that is under way
 
 	bookmarks  bookmarks
 	random     random
@@ -256,11 +255,9 @@ func (c *Client) Put(ctx context.Context, key string, v Value, conditions ...Con
 	w.query = url.Values{}
 	if v.TTL != 0 {
 		w.query.Set("ttl", v.TTL.String())
-		w.level = levelExpiry
 	}
 	if v.KeepTTL {
 		w.query.Set("keep_ttl", "true")
-		w.level = levelRenewals
 	}
 	if !fitsHeader(w.contentType) {
 		return 0, &Error{Message: fmt.Sprintf("content type %q contains a control character", w.contentType)}

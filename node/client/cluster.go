@@ -233,7 +233,7 @@ func (c *Client) noteCluster(a *answer) {
 			c.doubts.Store(true)
 		}
 	case a.status < http.StatusInternalServerError:
-		// The probes have found no name, for example because the nodes run an older release. Further probes would only cost time.
+		// The probes have found no name, for example because a proxy removes it. Further probes would only cost time.
 		c.cluster.Store(&named)
 	}
 }

@@ -30,7 +30,6 @@ type Lease struct {
 	written   atomic.Pointer[time.Time] // when the last successful write was sent; nil before the first
 	gone      atomic.Bool               // the key does not exist, and never will
 	removing  atomic.Bool               // Client.background removes the key
-	renewable atomic.Bool               // Client.Renew has worked, so the cluster admits no node without this function any more
 	watching  sync.WaitGroup            // see watchKey
 }
 
@@ -96,7 +95,7 @@ func (l *Lease) Release(ctx context.Context) error {
 
 // join creates the key, and begins to renew it.
 func (l *Lease) join(ctx context.Context) error {
-	create := l.put(IfAbsent())
+	create := l.firstWrite()
 	a, err := l.client.sendWrite(ctx, create)
 	switch OutcomeOf(err) {
 	case Failed:
@@ -116,11 +115,12 @@ func (l *Lease) join(ctx context.Context) error {
 	return nil
 }
 
-func (l *Lease) put(condition Condition) *call {
+// firstWrite creates the key. Its value has no token, so the version of this write is the token.
+func (l *Lease) firstWrite() *call {
 	return &call{
-		method: http.MethodPut, path: keyPath(l.key), query: url.Values{"ttl": {l.ttl.String()}}, level: levelExpiry,
-		body: lockqueue.Encode(uint64(l.token), l.candidate), contentType: "application/json",
-		conditions: []Condition{condition},
+		method: http.MethodPut, path: keyPath(l.key), query: url.Values{"ttl": {l.ttl.String()}},
+		body: lockqueue.Encode(0, l.candidate), contentType: "application/json",
+		conditions: []Condition{IfAbsent()},
 	}
 }
 
@@ -231,39 +231,11 @@ func (l *Lease) extendInTurn() error {
 	}
 }
 
-// extend starts the TTL anew. It prefers Client.Renew, which wakes no watcher. The cluster refuses this as long as a member is too old for
-// it, so a lock shuts out no such member.
+// extend starts the TTL anew, and records what the result says about the key.
 func (l *Lease) extend() error {
-	if !l.renewable.Load() && !recent(&l.client.renewRefusedAt) && l.tryRenew() {
-		return nil
-	}
+	w := renewCall(l.key)
+	w.within = l.ttl / 4 // leaves time for other nodes if this one is silent
 
-	// Until then, a PUT does the same. It needs no idempotency key: a repetition does no harm, and If-Match keeps it from bringing back a
-	// deleted key.
-	w := l.put(Condition{"If-Match", "*"})
-	if l.renewable.Load() {
-		w = renewCall(l.key)
-	}
-	return l.send(w, l.ttl/4) // leaves time for other nodes if this one is silent
-}
-
-// tryRenew finds out whether Client.Renew works. Renew tries again after a refusal by an older release, so it gets only a short time.
-func (l *Lease) tryRenew() bool {
-	err := l.send(renewCall(l.key), min(l.ttl/8, l.client.config.Attempt))
-	tooOld := hasCode(err, "member_too_old") || hasCode(err, "not_found")
-	if tooOld {
-		l.client.renewRefusedAt.Store(new(time.Now()))
-	}
-
-	if err == nil {
-		l.renewable.Store(true)
-	}
-	return err == nil
-}
-
-// send sends a renewal, and records what its result says about the key.
-func (l *Lease) send(w *call, within time.Duration) error {
-	w.within = within
 	_, err := l.client.retry(l.Context(), w)
 	switch {
 	case errors.Is(err, ErrCondition):

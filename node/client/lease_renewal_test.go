@@ -17,9 +17,8 @@ import (
 
 // lockNode is a node with one lock, which its first contender gets.
 type lockNode struct {
-	refusal atomic.Pointer[string] // status and body of the reply to a renewal
-	key     atomic.Pointer[string]
-	puts    atomic.Int32
+	key  atomic.Pointer[string]
+	puts atomic.Int32
 }
 
 func (n *lockNode) reply(r *http.Request) (status, body string) {
@@ -27,9 +26,6 @@ func (n *lockNode) reply(r *http.Request) (status, body string) {
 	case r.Method == http.MethodPut:
 		n.puts.Add(1)
 		n.key.Store(new(strings.TrimPrefix(r.URL.Path, "/v1/kv/")))
-	case r.Method == http.MethodPost && n.refusal.Load() != nil:
-		status, body, _ = strings.Cut(*n.refusal.Load(), " ")
-		return status, body
 	case r.URL.Path == "/v1/watch":
 		return "403", ""
 	case r.URL.Query().Has("values"):
@@ -81,21 +77,4 @@ func TestALeaseWritesItsKeyOnlyOnce(t *testing.T) {
 			t.Errorf("watchers were woken by %d writes", n.puts.Load())
 		}
 	})
-}
-
-func TestALeaseWritesItsKeyOnlyUntilTheClusterAllowsRenewals(t *testing.T) {
-	for _, refusal := range []string{`503 {"error":"member_too_old"}`, `404 {"error":"not_found"}`, `405 `} {
-		synctest.Test(t, func(t *testing.T) {
-			var n lockNode
-			var putsAfterUpgrade atomic.Int32
-			n.refusal.Store(&refusal)
-			time.AfterFunc(30*time.Second, func() { n.refusal.Store(nil) })
-			time.AfterFunc(100*time.Second, func() { putsAfterUpgrade.Store(n.puts.Load()) })
-
-			n.hold(t)
-			if more := n.puts.Load() - putsAfterUpgrade.Load(); more > 0 {
-				t.Errorf("%s: long after the upgrade, watchers were woken by %d more writes", refusal, more)
-			}
-		})
-	}
 }

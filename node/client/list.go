@@ -82,7 +82,6 @@ func listCall(prefix, after string, limit int) *call {
 
 func listValues(ctx context.Context, c *Client, w *call) (page[Entry], error) {
 	w.query.Set("values", "true")
-	w.level = max(w.level, levelExpiry)
 	stored, err := list[struct {
 		storedValue
 		ETag string

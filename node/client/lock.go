@@ -132,8 +132,8 @@ func tokenOf(v Value) Version { return Version(lockqueue.Token(v.Data, uint64(v.
 
 // queue returns contenders in their order: at least the holder, the contender NAME/OWN, and the one before it. For `ahead`, see page.Ahead.
 //
-// A node of an earlier release sends all keys, perhaps in several pages. A page misses only keys that come or go meanwhile, and a new key has
-// a higher token than the caller.
+// If a proxy removes the header, the node sends all keys, perhaps in several pages. A page misses only keys that come or go meanwhile,
+// and a new key has a higher token than the caller.
 func (c *Client) queue(ctx context.Context, name, own string) (queue []contender, ahead int, err error) {
 	var p page[Entry]
 	for more := true; more; more = p.Next != "" {

@@ -41,7 +41,6 @@ func (c *Client) deleteKeys(ctx context.Context, deletion Op) (int, error) {
 func (c *Client) Count(ctx context.Context, prefix string) (int, error) {
 	w := listCall(prefix, "", 0)
 	w.query.Set("count", "true")
-	w.level = levelPrefixes
 	a, err := c.retry(ctx, w)
 	if err != nil {
 		return 0, err
@@ -67,7 +66,6 @@ type Level struct {
 func (c *Client) ListLevel(ctx context.Context, prefix, delimiter, after string, limit int) (Level, error) {
 	w := listCall(prefix, after, limit)
 	w.query.Set("delimiter", delimiter)
-	w.level = levelPrefixes
 	p, err := nextPage(ctx, c, w, listValues)
 	return Level{Entries: p.Keys, Prefixes: p.Prefixes, Next: p.Next}, err
 }

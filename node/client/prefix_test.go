@@ -1,9 +1,6 @@
 package client_test
 
 import (
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"testing"
 
@@ -48,31 +45,5 @@ func TestATreeIsReplacedListedCountedAndDeleted(t *testing.T) {
 	}
 	if n, err := c.DeleteAll(ctx); n != 1 || err != nil {
 		t.Errorf("DeleteAll returned %d and %v, want 1", n, err)
-	}
-}
-
-// The token of an application may not ask the old node for its version.
-func TestACountWithFewRightsGoesOnToANodeThatKnowsIt(t *testing.T) {
-	var old *httptest.Server
-	reply := func(status int, body string) *httptest.Server {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Raft-Served-By", "n")
-			w.Header().Set("Raft-Leader", old.Listener.Addr().String())
-			if r.URL.Path == "/version" {
-				w.WriteHeader(http.StatusForbidden)
-				return
-			}
-			w.WriteHeader(status)
-			io.WriteString(w, body)
-		}))
-		t.Cleanup(s.Close)
-		return s
-	}
-	old = reply(400, `{"error":"bad_parameter","message":"unknown parameter \"count\"; this route accepts: prefix"}`)
-	upgraded := reply(200, `{"count":7,"index":9}`)
-
-	c := connect(t, old.Listener.Addr().String(), upgraded.Listener.Addr().String())
-	if n, err := c.Count(within(t), "app/"); n != 7 || err != nil {
-		t.Errorf("Count returned %d and the error %v, want the answer of the upgraded node", n, err)
 	}
 }

@@ -47,19 +47,6 @@ type txnFields struct {
 	All          bool    `json:"all,omitempty"`
 }
 
-// level returns the format level from which nodes understand the operation.
-func (o Op) level() int {
-	switch {
-	case o.fields.DeletePrefix != nil:
-		return levelPrefixes
-	case o.fields.KeepTTL || o.fields.Renew != nil:
-		return levelRenewals
-	case o.fields.TTL != "" || o.fields.Add != nil:
-		return levelExpiry
-	}
-	return 0
-}
-
 func (c Check) MarshalJSON() ([]byte, error) { return json.Marshal(c.fields) }
 func (o Op) MarshalJSON() ([]byte, error)    { return json.Marshal(o.fields) }
 
@@ -171,14 +158,13 @@ const resultsForgotten = "results_forgotten"
 // and the TxnResult has the right value in Succeeded, but no Results.
 func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	body := map[string]any{}
-	writes, level := false, 0
+	writes := false
 	for name, ops := range map[string][]Op{"then": t.Then, "else": t.Else} {
 		if ops != nil {
 			body[name] = ops
 		}
 		for _, o := range ops {
 			writes = writes || o.fields.Get == nil
-			level = max(level, o.level())
 		}
 	}
 	if t.If != nil {
@@ -193,7 +179,7 @@ func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	if err != nil {
 		return TxnResult{}, &Error{Message: err.Error(), cause: err}
 	}
-	w := &call{method: http.MethodPost, path: "/v1/txn", body: encoded, contentType: "application/json", level: level}
+	w := &call{method: http.MethodPost, path: "/v1/txn", body: encoded, contentType: "application/json"}
 	send := c.retry // a read needs no idempotency key
 	if writes {
 		send = c.sendWrite

@@ -3,9 +3,6 @@ package client_test
 import (
 	"bytes"
 	"errors"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 
 	"raftlab/node/client"
@@ -43,26 +40,5 @@ func TestATransactionReturnsWhatItReadAndWrote(t *testing.T) {
 	}
 	if _, err = c.Txn(ctx, client.Txn{Then: []client.Op{client.OpGet("\xff")}}); err == nil || client.OutcomeOf(err) != client.Failed {
 		t.Errorf("a key that is not UTF-8 gave the error %v, want a refusal", err)
-	}
-}
-
-// During an upgrade, the leader still runs the old release, which does not know the route.
-func TestATransactionGoesOnToANodeThatKnowsTheRoute(t *testing.T) {
-	var old *httptest.Server
-	reply := func(status int, body string) *httptest.Server {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Raft-Served-By", "n")
-			w.Header().Set("Raft-Leader", old.Listener.Addr().String())
-			w.WriteHeader(status)
-			io.WriteString(w, body)
-		}))
-		t.Cleanup(s.Close)
-		return s
-	}
-	old = reply(404, `{"error":"not_found","message":"no such route"}`)
-	upgraded := reply(200, `{"succeeded":true,"results":[{"key":"k","existed":false}]}`)
-	c := connect(t, old.Listener.Addr().String(), upgraded.Listener.Addr().String())
-	if r, err := c.Txn(within(t), client.Txn{Then: []client.Op{client.OpGet("k")}}); err != nil || len(r.Results) != 1 {
-		t.Errorf("the transaction returned %+v and the error %v, want the result of the upgraded node", r, err)
 	}
 }

@@ -182,7 +182,6 @@ func newStream(o WatchOptions, attempt time.Duration, yield func(Event, error) b
 	}
 	if o.Renewals {
 		s.query.Set("renewals", "true")
-		s.level = levelRenewals
 	}
 	return s
 }
@@ -227,7 +226,6 @@ func (c *Client) follow(caller context.Context, node int, s *stream, patience ti
 	c.noteCluster(a)
 	if a.status != http.StatusOK || !a.fromNode() || a.fromOtherCluster {
 		a.body, _ = io.ReadAll(io.LimitReader(body, replyBytesMax)) // without the body, the status still tells enough
-		c.noteAge(ctx, node, &s.call, a, patience)
 		return a, a.err()
 	}
 	c.silent[node].Store(nil)

@@ -87,24 +87,6 @@ func TestAReplyWithoutAVersionIsAnError(t *testing.T) {
 	}
 }
 
-func TestACallPassesANodeThatIsTooOldForIt(t *testing.T) {
-	old := fakeNode(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/version" || r.URL.RawQuery == "limit=1&timeout=2s" {
-			fmt.Fprint(w, `{}`)
-			return
-		}
-		w.Header().Set("Raft-Leader", r.Host)
-		w.WriteHeader(http.StatusBadRequest)
-	})
-	_, _, leader := connect(t, old, exampleNode()).Leader(within(t), "mixed")
-	_, add := connect(t, old, exampleNode()).Add(within(t), "mixed", 1)
-	lease, lock := connect(t, old, exampleNode()).Lock(within(t), "mixed", time.Hour)
-	if !errors.Is(leader, client.ErrNotFound) || add != nil || lock != nil {
-		t.Fatalf("Leader returned %v, Add %v, and Lock %v", leader, add, lock)
-	}
-	_ = lease.Release(within(t))
-}
-
 func TestOnlyAWatchThatAsksForRenewalsGetsThem(t *testing.T) {
 	c, ctx := connect(t, exampleNode()), within(t)
 	for _, asks := range []bool{false, true} {

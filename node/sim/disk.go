@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 )
 
@@ -24,10 +25,10 @@ var (
 	errNoCopy = fmt.Errorf("sim: overwriting needs free space: %w", syscall.ENOSPC)
 )
 
-// disk is the file system of a node. vfs.Mem simulates the loss of data that was not fsynced. The type disk adds all other
+// disk is the file system of a node. faultfs.Mem simulates the loss of data that was not fsynced. The type disk adds all other
 // disk faults.
 type disk struct {
-	*vfs.Mem
+	*faultfs.Mem
 	calls   uint64 // number of calls so far that changed the file system
 	cutAt   uint64 // the power fails before the call with this number; zero means no power failure
 	downFor time.Duration

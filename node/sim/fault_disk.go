@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/lineage"
 	"raftlab/node/internal/wal"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -165,7 +165,7 @@ func (w *world) flip(m *simNode, where uint64) bool {
 // backup is an older copy of a disk, with the fields of simNode that describe the disk.
 type backup struct {
 	id       raft.ID
-	disk     *vfs.Mem
+	disk     *faultfs.Mem
 	newest   raft.Index
 	accepted raft.Index
 	since    raft.Index // index of the last configuration that was durable and applied
@@ -277,7 +277,7 @@ func (w *world) mayForget(m *simNode) bool {
 
 // markCopied changes the lineage file as lineage.Open does when it finds that the file is a copy. Open cannot find this out on a simulated
 // disk, whose files have no creation time.
-func markCopied(disk *vfs.Mem, firstTerm raft.Term) error {
+func markCopied(disk *faultfs.Mem, firstTerm raft.Term) error {
 	f, err := disk.OpenWrite(dataDir + "/" + wal.SnapshotDir + "/lineage.json")
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/driver"
 	"raftlab/node/internal/format"
 	"raftlab/node/internal/kv"
@@ -13,7 +14,6 @@ import (
 	"raftlab/node/internal/snapshot"
 	"raftlab/node/internal/wal"
 	"raftlab/node/internal/watch"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -113,7 +113,7 @@ func (w *world) newMember() *simNode {
 func (w *world) newDisk(m *simNode) {
 	m.id = driver.NewIdentity(m.address, func() uint64 { w.ids++; return w.ids }).ID
 	w.byID[m.id] = m
-	m.fs = &disk{Mem: vfs.NewMem(), mark: w.mark, chance: w.chance.disk}
+	m.fs = &disk{Mem: faultfs.NewMem(), mark: w.mark, chance: w.chance.disk}
 	m.logLost = false
 	m.lost, m.stopped, m.founders, m.members, m.since = false, false, nil, raft.Configuration{}, 0
 	m.logModel, m.newest, m.accepted = logModel{}, 0, 0

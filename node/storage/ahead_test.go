@@ -9,6 +9,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/format"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/snapshot"
@@ -53,7 +54,7 @@ func TestNoCrashLetsARecoveredNodeStartWithOldIndexes(t *testing.T) {
 		return err
 	}
 	seen := map[string]bool{}
-	crashAtEachStep(t, func() *vfs.Mem { return survivor(t, 20) }, recoverAhead, func(step int, disk *vfs.Mem) {
+	crashAtEachStep(t, func() *faultfs.Mem { return survivor(t, 20) }, recoverAhead, func(step int, disk *faultfs.Mem) {
 		d, err := begin(t, disk)
 		if errors.Is(err, errUnfinishedRecover) {
 			seen["refused"] = true
@@ -86,7 +87,7 @@ func TestARestoredNodeKnowsTheClusterAndTheLevelOfItsBackup(t *testing.T) {
 		if err != nil || int64(len(backup)) != size {
 			t.Fatalf("the backup has %d bytes, want %d: %v", len(backup), size, err)
 		}
-		disk := vfs.NewMem()
+		disk := faultfs.NewMem()
 		_, cluster, err := RestoreBackup(disk, dir, founder, iotest.OneByteReader(bytes.NewReader(backup)), kv.New())
 		must(t, err)
 		d, err := begin(t, disk)

@@ -3,16 +3,16 @@ package storage
 import (
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/wal"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
 // The node has received a snapshot that replaces its log, and has crashed before it emptied the log. The old entries, among them a
 // configuration, were never committed.
 func TestMembersComeFromASnapshotThatReplacesTheLog(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	log, err := wal.Create(fsys, dir, founder, wal.Sizes{})
 	must(t, err)
 	uncommitted := raft.Configuration{Members: old.Members[:1]}
@@ -37,7 +37,7 @@ func TestMembersComeFromASnapshotThatReplacesTheLog(t *testing.T) {
 
 // A node has received its first snapshot, and has crashed before its log had the id of the cluster.
 func TestANodeWithoutAClusterStartsWithoutASnapshot(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	id := founder
 	id.Cluster = 0
 	log, err := wal.Create(fsys, dir, id, wal.Sizes{})

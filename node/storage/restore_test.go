@@ -11,10 +11,10 @@ import (
 	"sync"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/snapshot"
 	"raftlab/node/internal/wal"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -32,7 +32,7 @@ func (m slowMachine) Restore(state io.Reader) error {
 func TestNoNodeStartsWhileRestoreReadsTheBackup(t *testing.T) {
 	backup, started := backupOf(t, 10), false
 	for seed := range uint64(8) {
-		disk := vfs.NewMem()
+		disk := faultfs.NewMem()
 		machine := slowMachine{kv.New(), func() {
 			started = true
 			crashed := disk.CrashClone(rand.New(rand.NewPCG(seed, 1)))
@@ -55,7 +55,7 @@ func TestNoNodeStartsWhileRestoreReadsTheBackup(t *testing.T) {
 }
 
 func TestAFailedRestoreKeepsAnEmptyDirectory(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	must(t, disk.MkdirAll(dir))
 	if _, _, err := RestoreBackup(disk, dir, founder, strings.NewReader("no backup"), kv.New()); !errors.Is(err, snapshot.ErrDamaged) {
 		t.Errorf("Restore returns %v for a damaged backup, want ErrDamaged", err)
@@ -67,7 +67,7 @@ func TestAFailedRestoreKeepsAnEmptyDirectory(t *testing.T) {
 
 // A node creates its log just before Restore locks the directory.
 func TestRestoreKeepsTheDataOfANodeThatStartedMeanwhile(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	files := func() string {
 		log, err := disk.List(dir)
 		must(t, err)
@@ -76,15 +76,15 @@ func TestRestoreKeepsTheDataOfANodeThatStartedMeanwhile(t *testing.T) {
 		return fmt.Sprint(log, snapshots)
 	}
 	var before string
-	start := func(op vfs.Op, name string) error {
-		if op == vfs.OpLock && filepath.Base(name) == wal.LockName {
+	start := func(op faultfs.Op, name string) error {
+		if op == faultfs.OpLock && filepath.Base(name) == wal.LockName {
 			createLog(t, disk, 8)
 			takeSnapshot(t, disk, 5)
 			before = files()
 		}
 		return nil
 	}
-	if _, _, err := RestoreBackup(vfs.Hook{FS: disk, Before: start}, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New()); !errors.Is(err, ErrNotEmpty) {
+	if _, _, err := RestoreBackup(faultfs.Hook{FS: disk, Before: start}, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New()); !errors.Is(err, ErrNotEmpty) {
 		t.Errorf("Restore returns %v for a directory that a node has filled meanwhile, want ErrNotEmpty", err)
 	}
 	if after := files(); after != before {
@@ -97,22 +97,22 @@ func TestRestoreKeepsTheDataOfANodeThatStartedMeanwhile(t *testing.T) {
 
 // A node finds an empty directory, but tries to lock it only after Restore has read the backup.
 func TestNoNodeStartsWhileRestoreWritesTheData(t *testing.T) {
-	disk, ready, proceed, created := vfs.NewMem(), make(chan struct{}), make(chan struct{}), make(chan error)
-	beforeLock := func(op vfs.Op, _ string) error {
-		if op == vfs.OpLock {
+	disk, ready, proceed, created := faultfs.NewMem(), make(chan struct{}), make(chan struct{}), make(chan error)
+	beforeLock := func(op faultfs.Op, _ string) error {
+		if op == faultfs.OpLock {
 			close(ready)
 			<-proceed
 		}
 		return nil
 	}
 	go func() {
-		_, err := wal.Create(vfs.Hook{FS: disk, Before: beforeLock}, dir, wal.Identity{ID: 2, Address: "n2:8000"}, wal.Sizes{})
+		_, err := wal.Create(faultfs.Hook{FS: disk, Before: beforeLock}, dir, wal.Identity{ID: 2, Address: "n2:8000"}, wal.Sizes{})
 		created <- err
 	}()
 	<-ready
 	var once sync.Once
-	beforeSnapshot := func(op vfs.Op, _ string) error {
-		if op == vfs.OpRename { // the first renamed file is the complete snapshot
+	beforeSnapshot := func(op faultfs.Op, _ string) error {
+		if op == faultfs.OpRename { // the first renamed file is the complete snapshot
 			once.Do(func() {
 				close(proceed)
 				if err := <-created; !errors.Is(err, wal.ErrLocked) {
@@ -122,7 +122,7 @@ func TestNoNodeStartsWhileRestoreWritesTheData(t *testing.T) {
 		}
 		return nil
 	}
-	_, _, err := RestoreBackup(vfs.Hook{FS: disk, Before: beforeSnapshot}, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New())
+	_, _, err := RestoreBackup(faultfs.Hook{FS: disk, Before: beforeSnapshot}, dir, founder, bytes.NewReader(backupOf(t, 10)), kv.New())
 	must(t, err)
 	if got, err := openContent(t, disk); err != nil || got.cluster != founder.Cluster || got.keys != 9 {
 		t.Errorf("the directory has %+v, want cluster %v with 9 keys: %v", got, founder.Cluster, err)
@@ -131,14 +131,14 @@ func TestNoNodeStartsWhileRestoreWritesTheData(t *testing.T) {
 
 // A node finds an empty directory. Before the node locks the directory, Restore starts and is interrupted.
 func TestNoNodeCreatesALogAfterAnInterruptedRestore(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	interrupt := errors.New("interrupted")
-	restore := func(op vfs.Op, _ string) error {
-		if op != vfs.OpLock {
+	restore := func(op faultfs.Op, _ string) error {
+		if op != faultfs.OpLock {
 			return nil
 		}
-		hook := vfs.Hook{FS: disk, Before: func(op vfs.Op, _ string) error {
-			if op == vfs.OpRename {
+		hook := faultfs.Hook{FS: disk, Before: func(op faultfs.Op, _ string) error {
+			if op == faultfs.OpRename {
 				return interrupt
 			}
 			return nil
@@ -148,7 +148,7 @@ func TestNoNodeCreatesALogAfterAnInterruptedRestore(t *testing.T) {
 		}
 		return nil
 	}
-	if _, err := wal.Create(vfs.Hook{FS: disk, Before: restore}, dir, founder, wal.Sizes{}); !errors.Is(err, wal.ErrUnfinished) {
+	if _, err := wal.Create(faultfs.Hook{FS: disk, Before: restore}, dir, founder, wal.Sizes{}); !errors.Is(err, wal.ErrUnfinished) {
 		t.Errorf("Create returns %v, want ErrUnfinished", err)
 	}
 }
@@ -156,7 +156,7 @@ func TestNoNodeCreatesALogAfterAnInterruptedRestore(t *testing.T) {
 // A client has seen index 102 in the old cluster, which went on after the backup. In the new cluster, the client repeats a write after the
 // store has forgotten its idempotency key.
 func TestAWriteWithAnIndexOfTheOldClusterTakesEffectOnceAfterARestore(t *testing.T) {
-	disk, machine := vfs.NewMem(), kv.NewRemembering(3)
+	disk, machine := faultfs.NewMem(), kv.NewRemembering(3)
 	s, _, err := RestoreBackup(disk, dir, founder, bytes.NewReader(backupOf(t, 10)), machine)
 	must(t, err)
 	if got, err := openContent(t, disk); s.Index != 10 || err != nil || got.keys != 9 {
@@ -185,7 +185,7 @@ func TestTwoRestoresOfOneBackupUseDifferentIndexes(t *testing.T) {
 	backup := backupOf(t, 10)
 	restore := func() *kv.Store {
 		machine := kv.New()
-		_, _, err := RestoreBackup(vfs.NewMem(), dir, founder, bytes.NewReader(backup), machine)
+		_, _, err := RestoreBackup(faultfs.NewMem(), dir, founder, bytes.NewReader(backup), machine)
 		must(t, err)
 		return machine
 	}

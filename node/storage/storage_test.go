@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/lineage"
 	"raftlab/node/internal/snapshot"
@@ -51,7 +52,7 @@ var old = raft.Configuration{Members: []raft.Member{{ID: 1, Address: "n1:8000"},
 // backupOf returns the bytes of a snapshot file that covers the entries up to `last`.
 func backupOf(t testing.TB, last raft.Index) []byte {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	takeSnapshot(t, fsys, last)
 	store, err := snapshot.Open(fsys, filepath.Join(dir, wal.SnapshotDir))
 	must(t, err)
@@ -81,9 +82,9 @@ func takeSnapshot(t testing.TB, fsys vfs.FS, last raft.Index) {
 
 // survivor creates the data directory of node 2. Entry 1 of the log is a configuration. The other entries, up to `last`, write
 // one key each.
-func survivor(t testing.TB, last raft.Index) *vfs.Mem {
+func survivor(t testing.TB, last raft.Index) *faultfs.Mem {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	createLog(t, fsys, last)
 	return fsys
 }
@@ -141,17 +142,17 @@ func openContent(t testing.TB, fsys vfs.FS) (content, error) {
 
 // crashAtEachStep calls `do` on a fresh disk. Before each disk operation and at the end, crashAtEachStep simulates a power loss
 // on a copy of the disk, and passes the copy to `check`.
-func crashAtEachStep(t *testing.T, fresh func() *vfs.Mem, do func(vfs.FS) error, check func(step int, disk *vfs.Mem)) {
+func crashAtEachStep(t *testing.T, fresh func() *faultfs.Mem, do func(vfs.FS) error, check func(step int, disk *faultfs.Mem)) {
 	t.Helper()
 	for seed := range uint64(8) {
 		disk, step := fresh(), 0
 		rng := rand.New(rand.NewPCG(seed, 1))
-		cut := func(vfs.Op, string) error {
+		cut := func(faultfs.Op, string) error {
 			step++
 			check(step, disk.CrashClone(rng))
 			return nil
 		}
-		must(t, do(vfs.Hook{FS: disk, Before: cut}))
+		must(t, do(faultfs.Hook{FS: disk, Before: cut}))
 		check(step+1, disk.CrashClone(rng))
 		if step < 3 {
 			t.Fatalf("the tested function made only %d disk operations, want at least 3", step)
@@ -160,7 +161,7 @@ func crashAtEachStep(t *testing.T, fresh func() *vfs.Mem, do func(vfs.FS) error,
 }
 
 func TestRestoreCreatesANewClusterWithOneNode(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	machine := kv.New()
 	_, cluster, err := RestoreBackup(disk, dir, founder, bytes.NewReader(backupOf(t, 10)), machine)
 	must(t, err)
@@ -189,7 +190,7 @@ func TestNodeDoesNotStartOnAnUnfinishedRestore(t *testing.T) {
 		return err
 	}
 	outcomes := map[string]int{}
-	crashAtEachStep(t, vfs.NewMem, restore, func(step int, disk *vfs.Mem) {
+	crashAtEachStep(t, faultfs.NewMem, restore, func(step int, disk *faultfs.Mem) {
 		got, err := openContent(t, disk)
 		switch {
 		case errors.Is(err, wal.ErrUnfinished):
@@ -220,7 +221,7 @@ func TestDamagedBackupCreatesNoFiles(t *testing.T) {
 		damaged := bytes.Clone(backup)
 		damaged[at] ^= 1
 		for what, b := range map[string][]byte{"one bit flipped": damaged, "cut short": backup[:at]} {
-			disk := vfs.NewMem()
+			disk := faultfs.NewMem()
 			if _, _, err := RestoreBackup(disk, dir, founder, bytes.NewReader(b), kv.New()); !errors.Is(err, snapshot.ErrDamaged) {
 				t.Fatalf("the backup has the damage %q at byte %d, but Restore returns %v, want ErrDamaged", what, at, err)
 			}
@@ -249,7 +250,7 @@ func TestIncompleteBackupNeverGetsItsFinalFileName(t *testing.T) {
 		_, _, err := SaveBackup(fsys, name, false, bytes.NewReader(backup))
 		return err
 	}
-	crashAtEachStep(t, vfs.NewMem, save, func(step int, disk *vfs.Mem) {
+	crashAtEachStep(t, faultfs.NewMem, save, func(step int, disk *faultfs.Mem) {
 		f, err := disk.Open(name)
 		if err == nil {
 			size, err := f.Size()
@@ -266,7 +267,7 @@ func TestIncompleteBackupNeverGetsItsFinalFileName(t *testing.T) {
 }
 
 func TestBackupIsReplacedOnlyWithOverwrite(t *testing.T) {
-	disk, backup := vfs.NewMem(), backupOf(t, 10)
+	disk, backup := faultfs.NewMem(), backupOf(t, 10)
 	save := func(overwrite bool, b []byte) error {
 		_, _, err := SaveBackup(disk, "/monday", overwrite, bytes.NewReader(b))
 		return err
@@ -290,10 +291,10 @@ func TestRecoverIsAtomic(t *testing.T) {
 	was := content{cluster: 77, members: old.String(), keys: 19, term: 3}
 	is := content{cluster: lineage.SuccessorID(77, 901), members: raft.ID(2).String(), keys: 19, term: 4}
 	seen := map[content]int{}
-	crashAtEachStep(t, func() *vfs.Mem { return survivor(t, 20) }, func(fsys vfs.FS) error {
+	crashAtEachStep(t, func() *faultfs.Mem { return survivor(t, 20) }, func(fsys vfs.FS) error {
 		_, err := Recover(fsys, dir, "n2:9000", 901, kv.New(), false)
 		return err
-	}, func(step int, disk *vfs.Mem) {
+	}, func(step int, disk *faultfs.Mem) {
 		got, err := openContent(t, disk)
 		if err != nil || got != was && got != is {
 			t.Fatalf("after a crash at step %d, the directory must have the complete old or the complete new content, but it has %+v, error %v", step, got, err)
@@ -328,7 +329,7 @@ func TestRecoverUsesASnapshotThatIsNewerThanTheLog(t *testing.T) {
 }
 
 func TestRecoverRefusesANodeThatNeverJoined(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	log, err := wal.Create(disk, dir, wal.Identity{ID: 2, Address: "n2:8000"}, wal.Sizes{})
 	must(t, err)
 	if _, err := Recover(disk, dir, "n2:8000", 901, kv.New(), false); !errors.Is(err, wal.ErrLocked) {

@@ -123,10 +123,8 @@ func (t *Transport) dial(ctx context.Context, address string) (net.Conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	if n, ok := t.node.(announcer); ok {
-		if err := n.Announceable(); err != nil {
-			return nil, errors.Join(fmt.Errorf("transport: this node must first write the id of its start: %w", err), conn.Close())
-		}
+	if err := t.node.Announceable(); err != nil {
+		return nil, errors.Join(fmt.Errorf("transport: this node must first write the id of its start: %w", err), conn.Close())
 	}
 	setUserTimeout(conn, userTimeout)
 	return conn, nil

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/node"
+	"raftlab/node/internal/founding"
 	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
@@ -63,13 +64,21 @@ func (s stub) Status() node.Status {
 	return status
 }
 
-func (s stub) Step(m raft.Message) {
-	if s.Deliver != nil {
+func (s stub) StepIf(m raft.Message, wanted func() bool) {
+	switch {
+	case !wanted():
+	case s.Deliver != nil:
 		s.Deliver(m)
-	} else {
+	default:
 		s.got <- m
 	}
 }
+
+func (stub) Abort(error)                       {}
+func (stub) Announceable() error               { return nil }
+func (stub) AdmitUnannounced(raft.ID) error    { return nil }
+func (stub) Predecessor() *lineage.Predecessor { return nil }
+func (stub) NotifyStranger(founding.Sighting)  {}
 
 func (s stub) Serve(request []byte, reply func([]byte)) { s.behavior.Serve(request, reply) }
 

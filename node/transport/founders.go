@@ -81,14 +81,10 @@ func (t *Transport) CheckNewcomer(ctx context.Context, m raft.Member) error {
 	return nil
 }
 
-// aborter is a Node that the transport can stop.
-type aborter interface{ Abort(error) }
-
 // abortIfNew stops a new node that a peer has refused with statusFoundedApart, before it elects a second leader. A node that has data, or has
 // worked with this peer, goes on: the peer may be the one that was founded anew.
 func (s *sender) abortIfNew(address string) {
-	n, ok := s.t.node.(aborter)
-	if ok && s.t.beganEmpty && s.stats().Connects == 0 {
-		n.Abort(fmt.Errorf("transport: %s refuses this node: %w", address, errFoundedApart))
+	if s.t.beganEmpty && s.stats().Connects == 0 {
+		s.t.node.Abort(fmt.Errorf("transport: %s refuses this node: %w", address, errFoundedApart))
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // headerLineage is a header of the handshake. It contains a lineage.Announcement, which shows whether the sender runs on an older copy
-// of its data directory. If the answer has this header too, the peer understands raft.Message.Unconfirmed.
+// of its data directory. The answer has it too, or the previous release would not send raft.Message.Unconfirmed.
 const headerLineage = "Raftlab-Lineage"
 
 // A node answers with statusOutdated if the peer runs on an older copy of its data directory.
@@ -35,7 +35,7 @@ func (t *Transport) admit(r *http.Request, in *inbound) (status int, reason stri
 		if old != nil {
 			old.end()
 		}
-		if n, ok := t.node.(admitter); ok && n.AdmitUnannounced(in.from) != nil {
+		if t.node.AdmitUnannounced(in.from) != nil {
 			return http.StatusServiceUnavailable, "transport: this node is busy"
 		}
 		t.admitted(in)
@@ -74,15 +74,6 @@ func (t *Transport) admit(r *http.Request, in *inbound) (status int, reason stri
 	return 0, ""
 }
 
-// admitter has the methods of node.Node that other implementations of Node may lack.
-type admitter interface {
-	StepIf(m raft.Message, wanted func() bool)
-	AdmitUnannounced(id raft.ID) error
-}
-
-// announcer is a Node that may have to wait before it connects to other members; see node.Node.Announceable.
-type announcer interface{ Announceable() error }
-
 // end makes a stream deliver no more messages.
 func (in *inbound) end() {
 	in.once.Do(func() { close(in.ended) })
@@ -104,14 +95,7 @@ func (in *inbound) open() bool {
 // node.Node therefore calls in.open in the order in which it takes messages and admissions.
 func (t *Transport) deliverer(in *inbound) func(raft.Message) {
 	wanted := in.open // one allocation for the whole stream
-	if n, ok := t.node.(admitter); ok {
-		return func(m raft.Message) { n.StepIf(m, wanted) }
-	}
-	return func(m raft.Message) {
-		if wanted() {
-			t.node.Step(m)
-		}
-	}
+	return func(m raft.Message) { t.node.StepIf(m, wanted) }
 }
 
 func (t *Transport) admitted(in *inbound) {

@@ -250,8 +250,7 @@ type unannounced struct {
 	admitted chan raft.ID
 }
 
-func (n unannounced) StepIf(m raft.Message, wanted func() bool) { n.Step(m) }
-func (n unannounced) AdmitUnannounced(id raft.ID) error         { n.admitted <- id; return nil }
+func (n unannounced) AdmitUnannounced(id raft.ID) error { n.admitted <- id; return nil }
 
 // A node whose Storage keeps no lineage announces no start id. It may have restarted on an older copy.
 func TestTheNodeLearnsThatAPeerWithoutAnAnnouncementMayHaveRestarted(t *testing.T) {
@@ -324,4 +323,3 @@ func TestTheDeliveryOfAMessageNeedsNoMemory(t *testing.T) {
 type silent struct{ Node }
 
 func (silent) StepIf(_ raft.Message, wanted func() bool) { wanted() }
-func (silent) AdmitUnannounced(raft.ID) error            { return nil }

@@ -9,25 +9,20 @@ import (
 	"strings"
 
 	"raftlab/node/internal/founding"
-	"raftlab/node/internal/lineage"
 	"raftlab/raft"
 )
-
-// replacer is a Node whose cluster may have replaced another one; see founding.Replace.
-type replacer interface {
-	Predecessor() *lineage.Predecessor
-	NotifyStranger(founding.Sighting)
-}
 
 // greet returns the status and the reason with which this node refuses a peer, whatever data the peer has. The status is zero if there is none.
 func (t *Transport) greet(h http.Header, in *inbound, to raft.ID, own raft.ClusterID) (status int, reason string) {
 	self := founding.Receiver{ID: t.cfg.Self, Address: t.cfg.Address, Cluster: own, HasRemoved: t.node.Status().HasRemoved(in.from), Excluded: t.outdated()}
 	hello := founding.Hello{From: in.from, To: to, Cluster: in.cluster, Dialled: in.dialled}
-	if n, ok := t.node.(replacer); ok && in.cluster != own {
-		self.Predecessor, hello.Last = n.Predecessor(), lastIndexOf(h)
+	if in.cluster != own {
+		self.Predecessor = t.node.Predecessor()
+		hello.Last = lastIndexOf(h)
+
 		// A node opens a stream for messages only to its members. A name that leads here by mistake is no claim.
 		claims := in.ended != nil && strings.EqualFold(in.dialled, t.cfg.Address)
-		n.NotifyStranger(founding.Sighting{Address: in.address, Cluster: in.cluster, Claims: claims})
+		t.node.NotifyStranger(founding.Sighting{Address: in.address, Cluster: in.cluster, Claims: claims})
 	}
 	return self.Greet(hello)
 }

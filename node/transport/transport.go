@@ -43,6 +43,7 @@ import (
 
 	"raftlab/node"
 	"raftlab/node/internal/format"
+	"raftlab/node/internal/founding"
 	"raftlab/node/internal/lineage"
 	"raftlab/node/internal/loglimit"
 	"raftlab/raft"
@@ -113,13 +114,20 @@ func (c *Config) setDefaults() {
 // Node is the part of node.Node that a Transport uses.
 type Node interface {
 	Status() node.Status
-	Step(raft.Message)
+	StepIf(m raft.Message, wanted func() bool)
 	Serve(request []byte, reply func([]byte))
 	ReceiveSnapshot(ctx context.Context, m raft.Message, file io.Reader) error
+	Abort(error)
+
+	Announceable() error
 	AnnounceDirectory() string
 	Admit(id raft.ID, directory lineage.Announcement) error
+	AdmitUnannounced(id raft.ID) error
+	Predecessor() *lineage.Predecessor
+
 	NotifyRemoved(by raft.ID)
 	NotifyOutdated(by raft.ID, reason string)
+	NotifyStranger(founding.Sighting)
 }
 
 var ErrClosed = errors.New("transport: transport is closed")

@@ -21,8 +21,6 @@ type Difference struct {
 //  1. The leader's appends contain the index of the entry to compare.
 //  2. The followers reply with the hash of their state after this entry.
 //  3. The leader finds the hash of a majority of the voters and sends it with the next appends.
-//
-// A member with an older release replies without a hash.
 type comparison struct {
 	machine StateComparer // nil: no comparison
 	ticks   int           // number of ticks until the next comparison starts

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/wal"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -77,7 +77,7 @@ func TestOneSnapshotAtATimeIsSentToEachMember(t *testing.T) {
 
 // A DropPrefix(0) in the same batch as a Save must not change the term and vote.
 func TestDropPrefixOfZeroKeepsTheTermAndVote(t *testing.T) {
-	m := vfs.NewMem()
+	m := faultfs.NewMem()
 	log, err := wal.Create(m, "/w", wal.Identity{ID: 1, Address: "a", Salt: 5}, wal.Sizes{})
 	if err != nil {
 		t.Fatal(err)

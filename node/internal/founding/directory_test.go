@@ -6,8 +6,8 @@ import (
 	"path"
 	"slices"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/lineage"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -30,8 +30,8 @@ func must(err error) {
 	}
 }
 
-func (f files) mount() *vfs.Mem {
-	disk := vfs.NewMem()
+func (f files) mount() *faultfs.Mem {
+	disk := faultfs.NewMem()
 	disk.Volume = f.volume
 	must(disk.MkdirAll(snapshots))
 	for i, text := range f.texts {
@@ -45,7 +45,7 @@ func (f files) mount() *vfs.Mem {
 	return disk
 }
 
-func filesOf(disk *vfs.Mem) files {
+func filesOf(disk *faultfs.Mem) files {
 	f := files{volume: disk.Volume}
 	names, err := disk.List(snapshots)
 	must(err)
@@ -76,7 +76,7 @@ type storeState struct {
 // store is a snapshot directory, and the lineage.Store of the process that has opened it.
 type store struct {
 	storeState
-	replay         func() (*vfs.Mem, *lineage.Store)
+	replay         func() (*faultfs.Mem, *lineage.Store)
 	*lineage.Store // only for methods that change nothing; nil if no process runs
 }
 
@@ -117,7 +117,7 @@ func (s *stores) place(new store) storeID {
 }
 
 func (s *stores) closed(f files) storeID {
-	return s.place(store{storeState: storeState{written: f, kept: f}, replay: func() (*vfs.Mem, *lineage.Store) { return f.mount(), nil }})
+	return s.place(store{storeState: storeState{written: f, kept: f}, replay: func() (*faultfs.Mem, *lineage.Store) { return f.mount(), nil }})
 }
 
 // close returns the directory that remains when the process ends.
@@ -135,13 +135,13 @@ func (s *stores) open(at storeID, start lineage.Start, cluster raft.ClusterID, e
 	c := call{at, "Open", [2]uint64{uint64(start)<<32 | uint64(cluster), pack(end)}, ""}
 	if _, known := s.outcomes[c]; !known {
 		before := s.all[at].kept
-		next := store{replay: func() (*vfs.Mem, *lineage.Store) {
+		next := store{replay: func() (*faultfs.Mem, *lineage.Store) {
 			disk := before.mount()
 			opened, err := lineage.Open(disk, snapshots, start, cluster, end)
 			must(err)
 			return disk, opened
 		}}
-		var disk *vfs.Mem
+		var disk *faultfs.Mem
 		disk, next.Store = next.replay()
 		next.storeState = storeState{filesOf(disk), filesOf(disk), end, true}
 		s.outcomes[c] = outcome{next: s.place(next)}
@@ -150,13 +150,13 @@ func (s *stores) open(at storeID, start lineage.Start, cluster raft.ClusterID, e
 }
 
 // do runs f on the store c.at. The other fields of c must contain everything on which f depends. The Store is nil if no process runs.
-func (s *stores) do(c call, f func(*vfs.Mem, *lineage.Store) any) (storeID, any) {
+func (s *stores) do(c call, f func(*faultfs.Mem, *lineage.Store) any) (storeID, any) {
 	o, known := s.outcomes[c]
 	if !known {
 		before := s.all[c.at]
 		disk, opened := before.replay()
 		o.result = f(disk, opened)
-		next := store{storeState: before.storeState, Store: opened, replay: func() (*vfs.Mem, *lineage.Store) {
+		next := store{storeState: before.storeState, Store: opened, replay: func() (*faultfs.Mem, *lineage.Store) {
 			disk, opened := before.replay()
 			f(disk, opened)
 			return disk, opened

@@ -48,7 +48,7 @@ type Report struct {
 	// A node that searches for a cluster also sends the next fields.
 	Number string   `json:"starting"`        // of this process; empty if it must not found a cluster
 	Choice string   `json:"choice"`          // number of the process that may found the cluster; empty if this process has not chosen yet
-	Nodes  []string `json:"nodes,omitempty"` // addresses of this node and of those that it found before it chose; nil in releases without a choice
+	Nodes  []string `json:"nodes,omitempty"` // addresses of this node and of those that it found before it chose
 }
 
 // Options describes a process that searches for a cluster.
@@ -211,17 +211,14 @@ func (s *Search) Decide() (Verdict, error) {
 	}
 	for _, address := range slices.Sorted(maps.Keys(s.nodes)) {
 		r := s.nodes[address]
-		if r.Nodes == nil || r.Choice == s.choice || s.fault == lowestFounds {
+		if r.Choice == s.choice || s.fault == lowestFounds {
 			continue
 		}
-		return Wait, fmt.Errorf("%s has not agreed yet that this node starts the cluster. If this lasts, it %s", address, s.unreached())
+		return Wait, fmt.Errorf("%s has not agreed yet that this node starts the cluster. If this lasts, it has not reached this node at %s: "+
+			"check --listen, --advertise and firewalls, and use the same --join on all nodes", address, s.Address)
 	}
 	s.founded = true
 	return Found, nil
-}
-
-func (s *Search) unreached() string {
-	return fmt.Sprintf("has not reached this node at %s: check --listen, --advertise and firewalls, and use the same --join on all nodes", s.Address)
 }
 
 // decideReturn decides whether a node on a copied directory may lead alone.
@@ -270,9 +267,6 @@ func (s *Search) unanswered() error {
 		r := s.nodes[address]
 		if r.ID != "" && r.Cluster == "" && (s.Cluster == "" || s.fault == waitsForJoining) { // otherwise it may be waiting for this node
 			return fmt.Errorf("%s has a data directory and waits for its cluster. Start this cluster first, or empty the directory if it has none", address)
-		}
-		if r.Nodes == nil && r.Number != "" {
-			return fmt.Errorf("%s runs an older release, which starts the cluster itself. If this lasts, it %s", address, s.unreached())
 		}
 		if err := s.silent[address]; err != nil {
 			return err

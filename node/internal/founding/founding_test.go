@@ -16,7 +16,7 @@ func TestANodeWaitsForTheReasonThatItNames(t *testing.T) {
 		want    string
 	}{
 		"a node that does not answer":      {list("b"), "b", Report{}, errors.New("b is down"), "b is down"},
-		"a node of the release 5f95f707":   {list("b"), "b", Report{Address: "b", Number: "1"}, nil, "b runs an older release, which starts the cluster itself"},
+		"a node that names no others":      {list("b"), "b", Report{Address: "b", Number: "1"}, nil, "b has not agreed yet"},
 		"another node at the same address": {list(), "a", searching("a"), nil, "another node answers at a"},
 		"one name that leads here":         {Options{Names: []string{"kv"}}, "kv", Report{Address: "a", Number: "2"}, nil, "or add --bootstrap-expect"},
 		"a node that has not agreed":       {list("b"), "b", searching("b"), nil, "b has not agreed yet"},

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/lineage"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -217,7 +217,7 @@ func (s *survey) run(w *site, i int) {
 	m := &w.at[i]
 	if s.all[m.store].Copied() {
 		now := time.Unix(int64(w.clock), 0)
-		next, term := s.do(call{m.store, "FirstTerm", [2]uint64{uint64(w.clock)}, ""}, func(_ *vfs.Mem, l *lineage.Store) any { return l.FirstTerm(now) })
+		next, term := s.do(call{m.store, "FirstTerm", [2]uint64{uint64(w.clock)}, ""}, func(_ *faultfs.Mem, l *lineage.Store) any { return l.FirstTerm(now) })
 		m.store, m.term = next, max(m.term, uint32(term.(raft.Term)))
 		w.clock = max(w.clock, m.term)
 	}
@@ -249,7 +249,7 @@ func (s *survey) search(w *site, i int) {
 // announce returns what node i says about its directory in a Hello.
 func (s *survey) announce(w *site, i int) string {
 	m := &w.at[i]
-	next, text := s.do(call{at: m.store, method: "Announce"}, func(_ *vfs.Mem, l *lineage.Store) any { return l.Announce() })
+	next, text := s.do(call{at: m.store, method: "Announce"}, func(_ *faultfs.Mem, l *lineage.Store) any { return l.Announce() })
 	m.store, m.starts = next, m.starts|1<<w.starts[i]
 	m.outdate()
 	return text.(string)
@@ -282,7 +282,7 @@ func (s *survey) hello(w *site, i, j int, to uint8) int {
 	} else if s.planted == ignoresStartIDs {
 		id += raft.ID(w.starts[i]) << 8 // after each start, the node looks like a new member
 	}
-	next, refused := s.do(call{m.store, "Admit", [2]uint64{uint64(id), pack(acknowledged)}, text}, func(_ *vfs.Mem, l *lineage.Store) any {
+	next, refused := s.do(call{m.store, "Admit", [2]uint64{uint64(id), pack(acknowledged)}, text}, func(_ *faultfs.Mem, l *lineage.Store) any {
 		a, err := lineage.ParseAnnouncement(text)
 		must(err)
 		return errors.Is(l.Admit(id, a, func() error { return a.CheckAcknowledged(acknowledged) }), lineage.ErrOutdated)
@@ -323,7 +323,7 @@ func (s *survey) connect(w *site, i, j int, heard bool) {
 	m.unnoticed = m.unnoticed && !witness
 	if m.state != excluded && Excludes(status, raft.ClusterID(other.cluster), raft.ClusterID(m.cluster)) {
 		w.wronged = w.wronged || !m.stale && !w.replaced.has(int(m.cluster))
-		m.store, _ = s.do(call{at: m.store, method: "Refuse"}, func(_ *vfs.Mem, l *lineage.Store) any { return l.Refuse("refused") })
+		m.store, _ = s.do(call{at: m.store, method: "Refuse"}, func(_ *faultfs.Mem, l *lineage.Store) any { return l.Refuse("refused") })
 		m.program, m.refused = program{state: excluded}, true
 		w.disconnect(i)
 	}
@@ -364,7 +364,7 @@ func (s *survey) decide(w *site, i int, waited time.Duration, seen ...Sighting) 
 	case Stop:
 		s.stop(w, i, failed)
 	case Found:
-		m.store, _ = s.do(call{at: m.store, method: "EndPredecessor"}, func(_ *vfs.Mem, l *lineage.Store) any { return l.EndPredecessor() })
+		m.store, _ = s.do(call{at: m.store, method: "EndPredecessor"}, func(_ *faultfs.Mem, l *lineage.Store) any { return l.EndPredecessor() })
 		w.replaced = (w.replaced | 1<<w.newest) &^ (1 << m.cluster)
 		m.program, w.newest, w.first = program{state: running}, m.cluster, uint8(i)
 		w.disconnect(i)
@@ -441,7 +441,7 @@ func (s *survey) confirm(w *site, i int) {
 	if m.members().len() == 1 {
 		now = lineage.LogEnd{}
 	}
-	m.store, _ = s.do(call{m.store, "Confirm", [2]uint64{pack(now)}, ""}, func(_ *vfs.Mem, l *lineage.Store) any { return l.Confirm(now) })
+	m.store, _ = s.do(call{m.store, "Confirm", [2]uint64{pack(now)}, ""}, func(_ *faultfs.Mem, l *lineage.Store) any { return l.Confirm(now) })
 }
 
 // empty gives a stopped node a new id and an empty directory. The old directory is moved aside, unless a copy is there.
@@ -516,7 +516,7 @@ func (s *survey) restore(w *site, i int, backup log) {
 	case knowsOnlyItsOrigin:
 		next.First = 0
 	}
-	m.store, _ = s.do(call{0, "Restore", [2]uint64{backup.key(), uint64(m.cluster)}, letters[i]}, func(disk *vfs.Mem, _ *lineage.Store) any {
+	m.store, _ = s.do(call{0, "Restore", [2]uint64{backup.key(), uint64(m.cluster)}, letters[i]}, func(disk *faultfs.Mem, _ *lineage.Store) any {
 		return next.Write(disk, snapshots)
 	})
 }
@@ -525,7 +525,7 @@ func (s *survey) restore(w *site, i int, backup log) {
 func (s *survey) recover(w *site, i int) {
 	m := &w.at[i]
 	old, cluster := m.log, raft.ClusterID(w.clusters+1)
-	next, refused := s.do(call{m.store, "Recover", [2]uint64{old.key(), uint64(old.cluster)<<8 | uint64(cluster)}, letters[i]}, func(disk *vfs.Mem, _ *lineage.Store) any {
+	next, refused := s.do(call{m.store, "Recover", [2]uint64{old.key(), uint64(old.cluster)<<8 | uint64(cluster)}, letters[i]}, func(disk *faultfs.Mem, _ *lineage.Store) any {
 		refusal, err := lineage.Refusal(disk, snapshots, raft.ClusterID(old.cluster))
 		switch must(err); {
 		case refusal != "" && s.planted != recoversExcluded:

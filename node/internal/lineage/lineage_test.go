@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/lineage"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
@@ -178,8 +179,8 @@ func TestCopiedDataDirectoryStaysMarkedUntilTheNodeCatchesUp(t *testing.T) {
 func TestAStartThatIsNotDurableIsNotAnnounced(t *testing.T) {
 	dir := t.TempDir()
 	open(t, dir, 1)
-	for _, fails := range []vfs.Op{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename} {
-		full := vfs.Hook{FS: vfs.OS{}, Before: func(op vfs.Op, _ string) error {
+	for _, fails := range []faultfs.Op{faultfs.OpCreate, faultfs.OpWrite, faultfs.OpSync, faultfs.OpRename} {
+		full := faultfs.Hook{FS: vfs.OS{}, Before: func(op faultfs.Op, _ string) error {
 			if op == fails {
 				return syscall.ENOSPC
 			}
@@ -202,8 +203,8 @@ func TestNodeThatWasRefusedAnnouncesThisOnAFullDisk(t *testing.T) {
 	if err := open(t, dir, 1).Refuse("it lacks entry 2"); err != nil {
 		t.Fatal(err)
 	}
-	full := vfs.Hook{FS: vfs.OS{}, Before: func(op vfs.Op, _ string) error {
-		if op == vfs.OpCreate {
+	full := faultfs.Hook{FS: vfs.OS{}, Before: func(op faultfs.Op, _ string) error {
+		if op == faultfs.OpCreate {
 			return syscall.ENOSPC
 		}
 		return nil

@@ -3,15 +3,15 @@ package lineage_test
 import (
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/internal/lineage"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
 // A backup of the nodes 1 and 2 is restored as node 3 of cluster 7, and raftd recover then makes cluster 8 from this directory.
 func TestRecoverKeepsTheMembersOfAnEarlierCluster(t *testing.T) {
 	for _, led := range []bool{false, true} {
-		disk := vfs.NewMem()
+		disk := faultfs.NewMem()
 		open := func(cluster raft.ClusterID) *lineage.Store {
 			s, err := lineage.Open(disk, "/", 1, cluster, lineage.LogEnd{})
 			if err != nil {

@@ -3,7 +3,7 @@
 // A lock is a queue. Each contender creates the key NAME/RANDOM with a TTL, and the version of this first write is its token. The contender
 // with the lowest token holds the lock, and each other one watches the key before its own. node/API.md describes the same for curl.
 //
-// The headers of this package only save work. Nodes of earlier releases ignore them, and a proxy may remove them.
+// The headers of this package only save work. A proxy may remove them.
 package lockqueue
 
 import (

@@ -18,12 +18,12 @@ import (
 
 	"go.uber.org/goleak"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/lab"
 	"raftlab/node/internal/wal"
 	"raftlab/node/storage"
-	"raftlab/node/storage/vfs"
 	"raftlab/node/transport"
 	"raftlab/raft"
 )
@@ -95,7 +95,7 @@ func (o observedNode) Serve(request []byte, reply func([]byte)) {
 // certificates of the node's server.
 func (n *network) connect(t testing.TB, m *member, api *Config) {
 	config := transport.Config{
-		Self: m.id, Address: m.address, Token: api.Token, Dial: api.Dial,
+		Self: m.id, Address: m.address, Dial: api.Dial,
 		DialTimeout: time.Minute, WriteTimeout: time.Minute, IdleTimeout: time.Minute,
 		Refuse: func(w http.ResponseWriter, r *http.Request, status int, reason string) {
 			m.server.RefuseStream(w, r, status, reason)
@@ -172,7 +172,7 @@ func start(t testing.TB, network *network, id raft.ID, cluster raft.ClusterID, c
 		t.Fatal(err)
 	}
 	m := &member{id: id, address: listener.Addr().String(), store: kv.NewRemembering(cmp.Or(network.remembers, kv.SessionsMax))}
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	log, err := wal.Create(disk, "data", wal.Identity{ID: id, Address: m.address}, wal.Sizes{})
 	if err != nil {
 		t.Fatal(err)

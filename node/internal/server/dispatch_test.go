@@ -139,7 +139,7 @@ func TestReleaseServersHaveNoLabRoutes(t *testing.T) {
 func TestLabRoutesNeedTheToken(t *testing.T) {
 	m := startOne(t, func(config *Config) {
 		config.Lab = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "lab") })
-		config.Token = "secret"
+		config.Tokens = onlyToken("secret")
 	})
 	callHandler(m.server, "POST", labPrefix+"clock", "").want(t, 401)
 	if got := callHandler(m.server, "POST", labPrefix+"clock", "", "Authorization", "Bearer secret").want(t, 200).body; got != "lab" {

@@ -33,7 +33,7 @@
 //
 // Without a token, a Server answers only on loopback, unless Config.Open is set.
 //
-// With Config.Token, every route except openPaths requires the token. Config.AppToken and Config.ReadToken open only the routes
+// With Config.Tokens, every route except openPaths requires a token. Those of applications and readers open only the routes
 // for keys and /metrics; a Grant opens only the keys with its prefixes. rights.permit decides each case. Without TLS a token is sent unencrypted.
 //
 // With a CA in Config.TLS, streams between nodes require a certificate that this CA signed, but no token. Clients need no

@@ -44,9 +44,6 @@ func (f *fakeNode) TakeSnapshot(ctx context.Context) (raft.Index, error) { retur
 func (f *fakeNode) Subscribe() (<-chan node.Event, func())               { return f.subscribe() }
 func (f *fakeNode) Status() node.Status                                  { return f.status(f.Node.Status()) }
 
-// Probe goes to the real node, because the server calls it while a test changes the fields.
-func (f *fakeNode) Probe(ctx context.Context) error { return probeNode(ctx, f.Node) }
-
 // startFake starts a cluster of one node, and puts a fakeNode between the node and its server.
 func startFake(t testing.TB, change func(*Config)) (m *member, fake *fakeNode) {
 	t.Helper()

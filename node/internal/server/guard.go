@@ -98,7 +98,7 @@ func (g *guard) checkAddress(r *http.Request) *failure {
 	if g.open || arrivesOnLoopback(r) {
 		return nil
 	}
-	return refuse(http.StatusForbidden, "forbidden", "this server has no token, so it answers only on loopback; set Config.Token, or Config.Open")
+	return refuse(http.StatusForbidden, "forbidden", "this server has no token, so it answers only on loopback; set Config.Tokens, or Config.Open")
 }
 
 // checkPeer keeps a node that has lost its token from the data of its cluster, whatever its directory remembers. A node with a token sends

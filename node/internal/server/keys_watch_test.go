@@ -162,7 +162,7 @@ func TestAWatcherThatReadsNothingDoesNotHoldUpAShutdown(t *testing.T) {
 }
 
 func TestWatchesNeedTheTokenAndHaveAShareOfTheConnections(t *testing.T) {
-	m := startOne(t, func(c *Config) { c.Token, c.ConnectionsMax = "secret", 4 })
+	m := startOne(t, func(c *Config) { c.Tokens, c.ConnectionsMax = onlyToken("secret"), 4 })
 	do(t, m, "GET", watchPath, "").wantError(t, 401, "unauthorized")
 	openWatch(t, m, "", "Authorization", "Bearer secret")
 	do(t, m, "GET", watchPath, "", "Authorization", "Bearer secret").wantError(t, 429, "too_many_requests")

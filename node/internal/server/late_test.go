@@ -14,11 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/wal"
 	"raftlab/node/storage"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -114,7 +114,7 @@ func startLateCluster(t *testing.T, seed uint64) *lateCluster {
 		}
 	}
 	for i, m := range members {
-		disk, store, quiet := vfs.NewMem(), kv.New(), slog.New(slog.DiscardHandler)
+		disk, store, quiet := faultfs.NewMem(), kv.New(), slog.New(slog.DiscardHandler)
 		log, err := wal.Create(disk, "data", wal.Identity{ID: m.ID, Address: m.Address}, wal.Sizes{Chunk: 64 << 10})
 		must(err)
 		found, err := storage.Bootstrap(log, testCluster, members...)

@@ -62,7 +62,7 @@ func TestTheReplyToAPutIsSmall(t *testing.T) {
 }
 
 func TestABrowserShowsTheTokenAsAPassword(t *testing.T) {
-	m := startOne(t, func(c *Config) { c.Token = "se:cret" })
+	m := startOne(t, func(c *Config) { c.Tokens = onlyToken("se:cret") })
 	basic := func(password string) string {
 		return "Basic " + base64.StdEncoding.EncodeToString([]byte("ada:"+password))
 	}

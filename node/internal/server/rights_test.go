@@ -13,8 +13,18 @@ import (
 	"raftlab/node/transport"
 )
 
+func mustTokens(all, app, read []string) *Tokens {
+	tokens := new(Tokens)
+	if err := tokens.Set(all, app, read, nil); err != nil {
+		panic(err)
+	}
+	return tokens
+}
+
+func onlyToken(token string) *Tokens { return mustTokens([]string{token}, nil, nil) }
+
 func withAllTokens(c *Config) {
-	c.Token, c.AppToken, c.ReadToken = "all", "app", "read"
+	c.Tokens = mustTokens([]string{"all"}, []string{"app"}, []string{"read"})
 }
 
 // statusWith returns the status of a request without waiting for the end of a stream.
@@ -79,11 +89,10 @@ func TestOnlyATransactionThatReadsPassesWithTheReadTokenAtLeaderAndFollower(t *t
 }
 
 func TestALesserTokenNeedsTheTokenAndMustDiffer(t *testing.T) {
-	m := startOne(t, nil)
-	for _, c := range []Config{{AppToken: "a"}, {ReadToken: "r"}, {Token: "t", AppToken: "t"}, {Token: "t", ReadToken: "t"}} {
-		c.Node, c.Store = m.node, m.store
-		if err := c.complete(); err == nil {
-			t.Errorf("the tokens %q, %q and %q were accepted", c.Token, c.AppToken, c.ReadToken)
+	one := []string{"t"}
+	for _, c := range []struct{ all, app, read []string }{{app: one}, {read: one}, {all: one, app: one}, {all: one, read: one}} {
+		if err := new(Tokens).Set(c.all, c.app, c.read, nil); err == nil {
+			t.Errorf("the tokens %+v were accepted", c)
 		}
 	}
 }

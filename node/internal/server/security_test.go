@@ -65,7 +65,7 @@ var bearer = []string{"Authorization", "Bearer " + token}
 
 func TestRequestsNeedTheToken(t *testing.T) {
 	members, _ := startThree(t, func(c *Config) {
-		c.Token = token
+		c.Tokens = onlyToken(token)
 		c.Stream = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "stream") })
 		c.Snapshot = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "snapshot") })
 	}, bearer...)
@@ -113,8 +113,8 @@ func TestRequestsNeedTheToken(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"two\nlines", " around ", "umläut"} {
-		if _, err := New(Config{Node: leader.node, Store: leader.store, Token: bad}); err == nil {
-			t.Errorf("New accepted the token %q; want an error, because this token cannot be sent in a header", bad)
+		if err := new(Tokens).Set([]string{bad}, nil, nil, nil); err == nil {
+			t.Errorf("Set accepted the token %q; want an error, because this token cannot be sent in a header", bad)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func TestAWebPageCannotReachANodeWithoutATokenThroughDNSRebinding(t *testing.T) 
 		c.Open, c.Hosts = true, []string{"Allowed.example"}
 	}
 	open, _ := startFake(t, named)
-	secured, _ := startFake(t, func(c *Config) { named(c); c.Token = token })
+	secured, _ := startFake(t, func(c *Config) { named(c); c.Tokens = onlyToken(token) })
 	send := func(m *member, local, host, method, path string) reply {
 		r := httptest.NewRequest(method, path, strings.NewReader("v"))
 		r.Host = host
@@ -266,7 +266,8 @@ func TestNodesAuthenticateWithCertificates(t *testing.T) {
 	ours := newTLS(t, ca, "node")
 	var log logged
 	members, _ := startThree(t, func(c *Config) {
-		c.TLS, c.Token = ours, token
+		c.TLS = ours
+		c.Tokens = onlyToken(token)
 		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		c.Stream = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "stream") })
 		c.Snapshot = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "snapshot") })

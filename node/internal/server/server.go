@@ -34,6 +34,7 @@ type Node interface {
 	Propose(ctx context.Context, command []byte) (node.Applied, error)
 	ChangeMembership(ctx context.Context, c raft.Change) (node.Applied, error)
 	ReadIndex(ctx context.Context) (raft.Index, error)
+	Probe(ctx context.Context) error
 	WaitApplied(ctx context.Context, i raft.Index) error
 	TakeSnapshot(ctx context.Context) (raft.Index, error)
 	Backup(ctx, confirm context.Context) (s raft.Snapshot, file io.ReadCloser, size int64, err error)
@@ -58,12 +59,7 @@ type Config struct {
 	Clock node.Clock
 	// Lab serves the paths below /__pyraft/lab/ in raftd-lab, the build for tests. If Lab is nil, these paths do not exist.
 	Lab http.Handler
-	// Token, if not empty, is required from clients and other nodes, in the header Authorization: Bearer TOKEN.
-	Token string
-	// AppToken and ReadToken are further tokens with fewer rights; each may be empty, and needs Token. With AppToken, a client may read,
-	// write and watch keys. With ReadToken, it may only read and watch them, and fetch /metrics.
-	AppToken, ReadToken string
-	// Tokens replaces Token, AppToken and ReadToken for a node whose tokens change while it runs, or that has a Grant.
+	// Tokens are required from clients and other nodes, in the header Authorization: Bearer TOKEN; default: none.
 	Tokens *Tokens
 	// Open lets a server without a token answer requests that arrive beyond loopback, and nodes that have a token. Every program that reaches
 	// the port can then read and write all data.
@@ -208,14 +204,10 @@ func (c *Config) complete() error {
 		return fmt.Errorf("server: NotLeader %q must be forward or redirect", c.NotLeader)
 	case c.InFlightMax < 0, c.ConnectionsMax < 0:
 		return fmt.Errorf("server: InFlightMax %d and ConnectionsMax %d must not be negative", c.InFlightMax, c.ConnectionsMax)
-	case c.Tokens != nil && c.Token+c.AppToken+c.ReadToken != "":
-		return errors.New("server: Tokens excludes Token, AppToken and ReadToken")
 	}
+
 	if c.Tokens == nil {
 		c.Tokens = new(Tokens)
-		if err := c.Tokens.Set(listOf(c.Token), listOf(c.AppToken), listOf(c.ReadToken), nil); err != nil {
-			return err
-		}
 	}
 	c.WatchesPerConnection = max(c.WatchesPerConnection, 1)
 	if c.InFlightMax == 0 {

@@ -43,7 +43,7 @@ func (s *serving) run(ctx context.Context, n Node) {
 	var result probeResult
 	for {
 		delay := probeRetryDelay
-		result.err = probeNode(ctx, n)
+		result.err = n.Probe(ctx)
 		if result.err == nil {
 			delay = probeEvery
 			result.succeeded = time.Now()
@@ -56,17 +56,6 @@ func (s *serving) run(ctx context.Context, n Node) {
 			return
 		}
 	}
-}
-
-// probeNode makes only a linearizable read if the Node lacks the method Probe.
-func probeNode(ctx context.Context, n Node) error {
-	prober, ok := n.(interface{ Probe(context.Context) error })
-	if ok {
-		return prober.Probe(ctx)
-	}
-
-	_, err := n.ReadIndex(ctx)
-	return err
 }
 
 // succeededLately reports whether the latest successful probe still counts.

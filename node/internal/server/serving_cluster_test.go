@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node"
 	"raftlab/node/internal/kv"
 	"raftlab/node/internal/wal"
 	"raftlab/node/storage"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -26,7 +26,7 @@ type servingCluster struct {
 	t     *testing.T
 	seed  uint64
 	plant func(*node.Node) Node // returns the node that a server gets; may be nil
-	disks map[raft.ID]*vfs.Mem
+	disks map[raft.ID]*faultfs.Mem
 	logs  map[raft.ID]*wal.Log
 
 	electionTicks int
@@ -50,7 +50,7 @@ func startServing(t *testing.T, seed uint64, plant func(*node.Node) Node) *servi
 func startServingWith(t *testing.T, seed uint64, plant func(*node.Node) Node, electionTicks int) *servingCluster {
 	c := &servingCluster{
 		t: t, seed: seed, plant: plant, electionTicks: electionTicks,
-		disks: map[raft.ID]*vfs.Mem{}, logs: map[raft.ID]*wal.Log{}, members: map[raft.ID]*member{},
+		disks: map[raft.ID]*faultfs.Mem{}, logs: map[raft.ID]*wal.Log{}, members: map[raft.ID]*member{},
 	}
 	var voters []raft.Member
 	for _, id := range threeIDs {
@@ -58,7 +58,7 @@ func startServingWith(t *testing.T, seed uint64, plant func(*node.Node) Node, el
 	}
 
 	for _, m := range voters {
-		c.disks[m.ID] = vfs.NewMem()
+		c.disks[m.ID] = faultfs.NewMem()
 		log, err := wal.Create(c.disks[m.ID], "data", wal.Identity{ID: m.ID, Address: m.Address}, smallFiles)
 		c.must(err)
 		_, err = storage.Bootstrap(log, testCluster, voters...)
@@ -89,8 +89,8 @@ func (c *servingCluster) must(err error) {
 }
 
 func (c *servingCluster) start(id raft.ID) {
-	disk := vfs.Hook{FS: c.disks[id], Before: func(op vfs.Op, name string) error {
-		if op != vfs.OpSync || !strings.Contains(name, ".wal") {
+	disk := faultfs.Hook{FS: c.disks[id], Before: func(op faultfs.Op, name string) error {
+		if op != faultfs.OpSync || !strings.Contains(name, ".wal") {
 			return nil
 		}
 		time.Sleep(c.active().syncTime)

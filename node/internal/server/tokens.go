@@ -1,7 +1,6 @@
 package server
 
 import (
-	"container/list"
 	"crypto/sha256"
 	"errors"
 	"net/http"
@@ -20,7 +19,7 @@ type Tokens struct {
 	current atomic.Pointer[tokenSet]
 
 	mu      sync.Mutex // orders the changes of current, and guards streams
-	streams list.List  // of *openStream
+	streams map[*openStream]bool
 }
 
 // tokenSet is immutable, so a request needs no lock.
@@ -35,16 +34,18 @@ type tokenSum [sha256.Size]byte
 
 func sumOf(token string) tokenSum { return sha256.Sum256([]byte(token)) }
 
-// Set replaces all tokens. The three lists give the rights of Config.Token, Config.AppToken and Config.ReadToken. It ends each
-// stream whose token no longer has the right to it. After an error, the old tokens stay. Once there was a token, callers always need one,
-// so empty lists admit no caller.
+// Set replaces all tokens. A token in `all` has all rights. One in `app` may read, write and watch keys, and one in `read` may only read and
+// watch them; both may fetch /metrics.
+//
+// Set ends each stream whose token no longer has the right to it. After an error, the old tokens stay. Once there was a token, callers always
+// need one, so empty lists admit no caller.
 func (t *Tokens) Set(all, app, read []string, grants []Grant) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	required := t.required() || len(all) > 0
 	if !required && len(app)+len(read)+len(grants) > 0 {
-		return errors.New("server: AppToken, ReadToken and a Grant need Token, because without it every caller has all rights")
+		return errors.New("server: a token with fewer rights needs one with all rights, because without it every caller has all rights")
 	}
 	err := checkTokens(all, app, read)
 	if err != nil {
@@ -63,10 +64,8 @@ func (t *Tokens) Set(all, app, read []string, grants []Grant) error {
 	}
 
 	t.current.Store(next)
-	for element := t.streams.Front(); element != nil; {
-		following := element.Next()
-		t.endIfRefused(element)
-		element = following
+	for s := range t.streams {
+		t.endIfRefused(s)
 	}
 	return nil
 }
@@ -79,9 +78,9 @@ func checkTokens(all, app, read []string) error {
 
 	switch {
 	case slices.ContainsFunc(slices.Concat(all, lesser), unfitForHeader):
-		return errors.New("server: each Token must be printable ASCII without spaces around it, because it is sent in a header")
+		return errors.New("server: each token must be printable ASCII without spaces around it, because it is sent in a header")
 	case overlap(all, lesser), overlap(app, read):
-		return errors.New("server: Token, AppToken and ReadToken must differ")
+		return errors.New("server: tokens with different rights must differ")
 	}
 	return nil
 }
@@ -183,13 +182,16 @@ func (t *Tokens) guardStream(r *http.Request, needs action, keys string, end fun
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	element := t.streams.PushBack(s)
-	t.endIfRefused(element) // the tokens may have changed since the request began
+	if t.streams == nil {
+		t.streams = map[*openStream]bool{}
+	}
+	t.streams[s] = true
+	t.endIfRefused(s) // the tokens may have changed since the request began
 
 	return func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.streams.Remove(element) // does nothing if the stream has ended
+		delete(t.streams, s)
 	}
 }
 
@@ -206,23 +208,14 @@ func (t *Tokens) guardNodeStream(r *http.Request) (release func()) {
 	})
 }
 
-func (t *Tokens) endIfRefused(element *list.Element) {
+func (t *Tokens) endIfRefused(s *openStream) {
 	if !t.required() {
 		return
 	}
 
-	s := element.Value.(*openStream)
 	r := t.find(s.token)
 	if r == nil || r.permit(s.needs, s.keys) != nil {
-		t.streams.Remove(element)
+		delete(t.streams, s)
 		s.end()
 	}
-}
-
-// listOf converts a token of Config, which may be empty, for Tokens.Set.
-func listOf(token string) []string {
-	if token == "" {
-		return nil
-	}
-	return []string{token}
 }

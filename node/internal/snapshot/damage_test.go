@@ -9,14 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
 // small returns a file system with a snapshot of two chunks, and the bytes of the snapshot file.
-func small(t testing.TB) (*vfs.Mem, []byte) {
+func small(t testing.TB) (*faultfs.Mem, []byte) {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	st := open(t, fsys)
 	w, err := st.Create(at(7))
 	must(t, err)
@@ -53,7 +54,7 @@ func TestDamageAtEveryByteIsFound(t *testing.T) {
 			if bytes.Equal(damaged, data) {
 				continue
 			}
-			fsys := vfs.NewMem()
+			fsys := faultfs.NewMem()
 			must(t, fsys.MkdirAll(dir))
 			f, err := fsys.Create(filepath.Join(dir, fileName(at(7))))
 			must(t, err)
@@ -77,7 +78,7 @@ func TestDamageAtEveryByteIsFound(t *testing.T) {
 				t.Fatalf("after the damage %q at byte %d, the reader returned the error %v, want ErrDamaged with advice", what, at8, err)
 			}
 
-			other := open(t, vfs.NewMem())
+			other := open(t, faultfs.NewMem())
 			if err := receive(other, bytes.NewReader(damaged), at(7), nil); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "nothing was kept") {
 				t.Fatalf("the received snapshot has the damage %q at byte %d, but Stage returned %v, want ErrDamaged", what, at8, err)
 			}
@@ -90,7 +91,7 @@ func TestDamageAtEveryByteIsFound(t *testing.T) {
 
 // Each chunk is undamaged, but chunks are moved, missing or repeated.
 func TestMovedOrMissingChunksAreRefused(t *testing.T) {
-	st := open(t, vfs.NewMem())
+	st := open(t, faultfs.NewMem())
 	w, err := st.Create(at(7))
 	must(t, err)
 	for _, part := range []string{"one", "two", "six"} {
@@ -109,7 +110,7 @@ func TestMovedOrMissingChunksAreRefused(t *testing.T) {
 			changed = append(changed, chunk(n)...)
 		}
 		changed = append(changed, data[len(data)-footerSize:]...)
-		if err := receive(open(t, vfs.NewMem()), bytes.NewReader(changed), at(7), nil); !errors.Is(err, ErrDamaged) {
+		if err := receive(open(t, faultfs.NewMem()), bytes.NewReader(changed), at(7), nil); !errors.Is(err, ErrDamaged) {
 			t.Errorf("for a snapshot with its chunks in the order %v, Stage returned %v, want ErrDamaged", order, err)
 		}
 	}
@@ -126,7 +127,7 @@ func TestAnUnreadableSnapshotIsKept(t *testing.T) {
 	}
 	f2, err := fsys.Create(filepath.Join(dir, fileName(at(9)))) // a newer readable snapshot, so that Open succeeds
 	must(t, err)
-	newer := open(t, vfs.NewMem())
+	newer := open(t, faultfs.NewMem())
 	must(t, save(newer, at(9), nil))
 	_, err = f2.WriteAt(raw(t, newer, at(9)), 0)
 	must(t, err)
@@ -151,7 +152,7 @@ func TestSnapshotWithAnotherHeaderIsRefused(t *testing.T) {
 	} {
 		want := at(7)
 		change(&want)
-		st := open(t, vfs.NewMem())
+		st := open(t, faultfs.NewMem())
 		if err := receive(st, bytes.NewReader(data), want, nil); !errors.Is(err, ErrDamaged) {
 			t.Fatalf("for a snapshot with an unexpected header, Stage returned %v, want ErrDamaged", err)
 		}
@@ -162,7 +163,7 @@ func TestSnapshotWithAnotherHeaderIsRefused(t *testing.T) {
 }
 
 func TestOpenIgnoresUnknownFiles(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	must(t, fsys.MkdirAll(dir))
 	for _, n := range []string{"notes.txt", "0000-1.snap", "x.tmp", "1-" + fileName(at(1)) + tempSuffix} {
 		f, err := fsys.Create(filepath.Join(dir, n))
@@ -193,7 +194,7 @@ func TestABrokenConnectionIsNotReportedAsDamage(t *testing.T) {
 	_, data := small(t)
 	cut := errors.New("connection reset")
 	for n := range data {
-		st := open(t, vfs.NewMem())
+		st := open(t, faultfs.NewMem())
 		err := receive(st, brokenReader{bytes.NewReader(data[:n]), cut}, at(7), nil)
 		if !errors.Is(err, cut) || errors.Is(err, ErrDamaged) || len(files(t, st.fs)) != 0 {
 			t.Fatalf("the stream broke after %d bytes: receive returned %v (want %v), and the store has the files %v (want none)", n, err, cut, files(t, st.fs))
@@ -235,7 +236,7 @@ func FuzzReceive(f *testing.F) {
 	f.Add(data[:60])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		st := open(t, vfs.NewMem())
+		st := open(t, faultfs.NewMem())
 		d := decoder{r: bytes.NewReader(data)}
 		want := at(7)
 		if d.header() == nil {

@@ -6,12 +6,13 @@ import (
 	"slices"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
 func TestASnapshotIsWrittenOnAFullDisk(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	st := open(t, disk)
 	data := state(1, 3*maxChunk)
 	must(t, st.Reserve(int64(len(data)+1000), 0))
@@ -36,7 +37,7 @@ func TestASnapshotIsWrittenOnAFullDisk(t *testing.T) {
 }
 
 func TestFailedSnapshotReturnsTheReservedSpace(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	st := open(t, disk)
 	data := state(1, maxChunk)
 	must(t, st.Reserve(int64(len(data)+1000), 0))
@@ -54,7 +55,7 @@ func TestFailedSnapshotReturnsTheReservedSpace(t *testing.T) {
 func TestCrashDuringAWriteToReservedSpaceKeepsTheLatestSnapshot(t *testing.T) {
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		disk, committed := vfs.NewMem(), raft.Index(0)
+		disk, committed := faultfs.NewMem(), raft.Index(0)
 		look := func() {
 			st := open(t, disk.CrashClone(rng))
 			found, _ := st.Latest()
@@ -67,7 +68,7 @@ func TestCrashDuringAWriteToReservedSpaceKeepsTheLatestSnapshot(t *testing.T) {
 				}
 			}
 		}
-		st := open(t, vfs.Hook{FS: disk, Before: func(vfs.Op, string) error { look(); return nil }})
+		st := open(t, faultfs.Hook{FS: disk, Before: func(faultfs.Op, string) error { look(); return nil }})
 		must(t, st.Reserve(4000, 0))
 		for i := raft.Index(1); i < 5; i++ {
 			must(t, save(st, at(i), state(i, 3000)))
@@ -83,7 +84,7 @@ func TestCrashDuringAWriteToReservedSpaceKeepsTheLatestSnapshot(t *testing.T) {
 
 // The node frees the reserved space while a snapshot is written into it, because the disk has space again. Then the snapshot fails.
 func TestSpaceCanBeReservedAgainAfterASnapshotInFreedSpaceFailed(t *testing.T) {
-	st := open(t, vfs.NewMem())
+	st := open(t, faultfs.NewMem())
 	must(t, st.Reserve(1000, 0))
 	w, err := st.Create(at(1))
 	must(t, err)

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -122,7 +123,7 @@ func TestCrashAtAnyStepKeepsCommittedSnapshots(t *testing.T) {
 	for i := range raft.Index(6) {
 		states[10*(i+1)] = state(i, int(i)*1000+maxChunk*int(i%2))
 	}
-	source := open(t, vfs.NewMem())
+	source := open(t, faultfs.NewMem())
 	var streams [][]byte
 	for _, i := range []raft.Index{20, 40, 60} {
 		must(t, save(source, at(i), states[i]))
@@ -131,7 +132,7 @@ func TestCrashAtAnyStepKeepsCommittedSnapshots(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		disk := vfs.NewMem()
+		disk := faultfs.NewMem()
 		committed := raft.Index(0)
 		look := func() {
 			after := disk.CrashClone(rng)
@@ -151,7 +152,7 @@ func TestCrashAtAnyStepKeepsCommittedSnapshots(t *testing.T) {
 				t.Fatal("Open has left temporary files:", files(t, after))
 			}
 		}
-		st := open(t, vfs.Hook{FS: disk, Before: func(vfs.Op, string) error { look(); return nil }})
+		st := open(t, faultfs.Hook{FS: disk, Before: func(faultfs.Op, string) error { look(); return nil }})
 		for i := range 3 {
 			one, two := raft.Index(20*i+10), raft.Index(20*i+20)
 			must(t, save(st, at(one), states[one]))
@@ -175,16 +176,16 @@ func TestFailedOperationKeepsThePreviousSnapshot(t *testing.T) {
 	eio := errors.New("input/output error")
 	data := state(1, 2*maxChunk+5)
 	for step := 0; ; step++ {
-		disk := vfs.NewMem()
+		disk := faultfs.NewMem()
 		left := -1
-		st := open(t, vfs.Hook{FS: disk, Before: func(op vfs.Op, _ string) error {
+		st := open(t, faultfs.Hook{FS: disk, Before: func(op faultfs.Op, _ string) error {
 			if left >= 0 {
 				left--
 			}
 			if left == 0 {
 				left = -1
-				if op == vfs.OpWrite {
-					return &vfs.ShortWrite{N: 7, Err: eio}
+				if op == faultfs.OpWrite {
+					return &faultfs.ShortWrite{N: 7, Err: eio}
 				}
 				return eio
 			}
@@ -214,7 +215,7 @@ func TestFailedOperationKeepsThePreviousSnapshot(t *testing.T) {
 }
 
 func TestSnapshotIsKeptWhileItIsRead(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	st := open(t, fsys)
 	must(t, save(st, at(1), state(1, 3*maxChunk)))
 	r, err := st.Read(at(1))
@@ -243,7 +244,7 @@ func TestSnapshotIsKeptWhileItIsRead(t *testing.T) {
 }
 
 func TestAnOlderSnapshotIsRefused(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	st := open(t, fsys)
 	old, err := st.Create(at(5))
 	must(t, err)
@@ -270,7 +271,7 @@ func TestAnOlderSnapshotIsRefused(t *testing.T) {
 }
 
 func TestAbortDeletesTheSnapshotFile(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	st := open(t, fsys)
 	w, err := st.Create(at(1))
 	must(t, err)
@@ -287,7 +288,7 @@ func TestAbortDeletesTheSnapshotFile(t *testing.T) {
 }
 
 func TestStoreIsSafeForConcurrentUse(t *testing.T) {
-	st := open(t, vfs.NewMem())
+	st := open(t, faultfs.NewMem())
 	must(t, save(st, at(1), state(1, 1000)))
 	var all sync.WaitGroup
 	for g := range 4 {
@@ -319,8 +320,8 @@ func receive(st *Store, from io.Reader, want raft.Snapshot, check func(io.Reader
 }
 
 func TestAStagedSnapshotIsInvisibleUntilItIsPublished(t *testing.T) {
-	fs := vfs.NewMem()
-	theirs := open(t, vfs.NewMem())
+	fs := faultfs.NewMem()
+	theirs := open(t, faultfs.NewMem())
 	must(t, save(theirs, at(7), []byte("state")))
 	stage := func(st *Store) {
 		t.Helper()

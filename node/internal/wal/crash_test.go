@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -130,7 +131,7 @@ func TestCrashAtAnyStepKeepsSyncedData(t *testing.T) {
 // log again. `generations` is the number of repetitions.
 func crashRun(t *testing.T, what string, rng *rand.Rand, o Sizes, calls, generations int) {
 	t.Helper()
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	m := &model{}
 	created := false
 	look := func() {
@@ -150,7 +151,7 @@ func crashRun(t *testing.T, what string, rng *rand.Rand, o Sizes, calls, generat
 		}
 		must(t, l.lock.Close())
 	}
-	fsys := vfs.Hook{FS: disk, Before: func(vfs.Op, string) error { look(); return nil }}
+	fsys := faultfs.Hook{FS: disk, Before: func(faultfs.Op, string) error { look(); return nil }}
 	id := self
 	id.Cluster = 0
 	l, err := Create(fsys, dir, id, o)
@@ -187,8 +188,8 @@ func crashRun(t *testing.T, what string, rng *rand.Rand, o Sizes, calls, generat
 func TestPowerLossDuringARepairKeepsANewFile(t *testing.T) {
 	errKilled := errors.New("killed")
 	for calls := 0; ; calls++ {
-		disk, left := vfs.NewMem(), math.MaxInt
-		l, err := Create(vfs.Hook{FS: disk, Before: func(vfs.Op, string) error {
+		disk, left := faultfs.NewMem(), math.MaxInt
+		l, err := Create(faultfs.Hook{FS: disk, Before: func(faultfs.Op, string) error {
 			if left--; left < 0 {
 				return errKilled
 			}
@@ -200,7 +201,7 @@ func TestPowerLossDuringARepairKeepsANewFile(t *testing.T) {
 		err = errors.Join(l.Sync(), l.failure)
 		disk.Kill()
 		rng := rand.New(rand.NewPCG(uint64(calls), 0))
-		_, _, openErr := Open(vfs.Hook{FS: disk, Before: func(op vfs.Op, name string) error {
+		_, _, openErr := Open(faultfs.Hook{FS: disk, Before: func(op faultfs.Op, name string) error {
 			for range 8 {
 				if _, _, err := Open(disk.CrashClone(rng), dir, tiny); err != nil {
 					t.Fatalf("killed after %d calls, then a power loss before %s %s: Open returns the error %v, want none", calls, op, name, err)
@@ -219,7 +220,7 @@ func TestPowerLossDuringARepairKeepsANewFile(t *testing.T) {
 func TestModelDetectsADiskThatIgnoresFsync(t *testing.T) {
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		disk := vfs.NewMem()
+		disk := faultfs.NewMem()
 		l, err := Create(disk, dir, self, small)
 		must(t, err)
 		l.file = lyingFile{l.file}

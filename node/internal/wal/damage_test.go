@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/internal/testenv"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
@@ -35,9 +36,9 @@ func snapshot(t testing.TB, fsys vfs.FS) disk {
 
 // diskWith returns a new file system with the files of d, but writes `data` to the file `name`. If data is nil, diskWith leaves
 // out this file.
-func (d disk) diskWith(t testing.TB, name string, data []byte) *vfs.Mem {
+func (d disk) diskWith(t testing.TB, name string, data []byte) *faultfs.Mem {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	must(t, fsys.MkdirAll(dir))
 	for n, b := range d {
 		if n == name {
@@ -70,8 +71,8 @@ func damages(data []byte, at int) map[string][]byte {
 	change("flip all bits", at, at+1, func(b byte) byte { return ^b })
 	change("zero a byte", at, at+1, func(byte) byte { return 0 })
 	change("zero 8 bytes", at, at+8, func(byte) byte { return 0 })
-	if at%vfs.SectorSize == 0 {
-		change("zero a sector", at, at+vfs.SectorSize, func(byte) byte { return 0 })
+	if at%faultfs.SectorSize == 0 {
+		change("zero a sector", at, at+faultfs.SectorSize, func(byte) byte { return 0 })
 		change("zero a page", at/4096*4096, at/4096*4096+4096, func(byte) byte { return 0 })
 	}
 	return all
@@ -81,7 +82,7 @@ func damages(data []byte, at int) map[string][]byte {
 // of the log, and the state that Open must recover from them.
 func writeStory(t testing.TB, o Sizes) (disk, Recovered) {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	id := self
 	id.Cluster = 0
 	l, err := Create(fsys, dir, id, o)
@@ -218,7 +219,7 @@ func TestMissingFileIsReported(t *testing.T) {
 // The seal record at the end of the first file proves that a second file existed.
 func TestMissingFileIsReportedAfterAPowerLoss(t *testing.T) {
 	for seed := range uint64(30) {
-		fsys := vfs.NewMem()
+		fsys := faultfs.NewMem()
 		l, err := Create(fsys, dir, self, tiny)
 		must(t, err)
 		must(t, l.Append(nil, entries(1, 1, strings.Repeat("x", 700))))
@@ -255,7 +256,7 @@ func TestOpenSealsAFileThatACrashLeftUnsealed(t *testing.T) {
 
 // If a crash interrupts the creation of a log file, the unfinished file keeps its temporary name.
 func TestOpenRemovesAnUnfinishedFile(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, tiny)
 	must(t, err)
 	must(t, l.Close())
@@ -275,7 +276,7 @@ func TestOpenRemovesAnUnfinishedFile(t *testing.T) {
 // After a failed fsync, the kernel may keep records only in memory, and a later fsync does not write them. Open must therefore
 // rewrite the last records, unless a later record proves that they are durable.
 func TestOpenRewritesRecordsThatMayNotBeDurable(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	must(t, l.Append(nil, entries(1, 1, "proven")))
@@ -319,7 +320,7 @@ func (f watchedFile) WriteAt(b []byte, off int64) (int, error) {
 // replaced record.
 func TestRecordWithAWrongPreviousChecksumIsReported(t *testing.T) {
 	history := func(second string) ([]byte, disk, int64) {
-		fsys := vfs.NewMem()
+		fsys := faultfs.NewMem()
 		l, err := Create(fsys, dir, self, small)
 		must(t, err)
 		must(t, l.Append(nil, entries(1, 1, "first", second)))
@@ -365,7 +366,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add([]byte("\x02\x00\x00\x01\x01\x03abc\x04\x01\x00\x00\x00\x00\x02\x00\x00\x01\x02\x01z"))
 	f.Add([]byte("\x03\x00\x00\x00\x07\x08voterno1\x05\x00\x00\x00\x00\x08cluster9\x07\x00\x00\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, script []byte) {
-		fsys := vfs.NewMem()
+		fsys := faultfs.NewMem()
 		l, err := Create(fsys, dir, self, small)
 		must(t, err)
 		for len(script) >= 6 {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"raftlab/node/storage/vfs"
+	"raftlab/internal/node/faultfs"
 	"raftlab/raft"
 )
 
@@ -17,7 +17,7 @@ import (
 // data.
 func TestLogSurvivesAFailureOfAnyDiskOperation(t *testing.T) {
 	eio := errors.New("input/output error")
-	short := func(n int, err error) error { return &vfs.ShortWrite{N: n, Err: err} }
+	short := func(n int, err error) error { return &faultfs.ShortWrite{N: n, Err: err} }
 	outcomes := map[string]int{}
 	for name, fault := range map[string]error{
 		"full": syscall.ENOSPC, "full after 1": short(1, syscall.ENOSPC), "full after 600": short(600, syscall.ENOSPC),
@@ -50,8 +50,8 @@ const (
 func failOnce(t *testing.T, what string, fault error, step int, o Sizes) string {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(3, uint64(o.Segment)))
-	disk, left := vfs.NewMem(), 0
-	fsys := vfs.Hook{FS: disk, Before: func(vfs.Op, string) error {
+	disk, left := faultfs.NewMem(), 0
+	fsys := faultfs.Hook{FS: disk, Before: func(faultfs.Op, string) error {
 		if left > 0 {
 			if left--; left == 0 {
 				return fault
@@ -130,7 +130,7 @@ func (m *model) end(t *testing.T, what string, l *Log, outcome string) {
 }
 
 // fill shrinks a disk to the size of its files, so that it is full.
-func fill(t *testing.T, disk *vfs.Mem) {
+func fill(t *testing.T, disk *faultfs.Mem) {
 	t.Helper()
 	space, err := disk.Space("")
 	must(t, err)
@@ -142,7 +142,7 @@ func TestLogContinuesAfterAFullDisk(t *testing.T) {
 	for seed := range uint64(40) {
 		for _, o := range []Sizes{small, tiny} {
 			rng := rand.New(rand.NewPCG(seed, 7))
-			disk := vfs.NewMem()
+			disk := faultfs.NewMem()
 			l, err := Create(disk, dir, self, o)
 			must(t, err)
 			m := &model{states: []Recovered{{Identity: self}}}
@@ -171,7 +171,7 @@ func TestLogContinuesAfterAFullDisk(t *testing.T) {
 }
 
 func TestFullDiskDelaysTheNextFile(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := faultfs.NewMem()
 	l, err := Create(disk, dir, self, tiny)
 	must(t, err)
 	must(t, l.Append(nil, entries(1, 1, "has room")))
@@ -198,9 +198,9 @@ func TestFullDiskDelaysTheNextFile(t *testing.T) {
 
 // Idle clients can use up the file descriptors of a node.
 func TestTheLogGrowsWhileItCannotOpenAnotherFile(t *testing.T) {
-	short, disk := false, vfs.NewMem()
-	l, err := Create(vfs.Hook{FS: disk, Before: func(op vfs.Op, _ string) error {
-		if short && op == vfs.OpCreate {
+	short, disk := false, faultfs.NewMem()
+	l, err := Create(faultfs.Hook{FS: disk, Before: func(op faultfs.Op, _ string) error {
+		if short && op == faultfs.OpCreate {
 			return syscall.EMFILE
 		}
 		return nil

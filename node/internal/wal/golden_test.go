@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftlab/node/storage/vfs"
+	"raftlab/internal/node/faultfs"
 	"raftlab/raft"
 )
 
@@ -25,7 +25,7 @@ const golden = `
 `
 
 func TestLogFormatIsUnchanged(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	must(t, l.Append(&raft.HardState{Term: 2, Vote: 7}, []raft.Entry{{Term: 2, Index: 1, Type: raft.EntryNoop, Data: []byte("abc")}}))

@@ -11,7 +11,7 @@ import (
 )
 
 // directoryLock is two locks. That of the directory itself holds even if another program deletes files. That of the file LockName keeps out
-// the releases up to 126c3f8e, which know no other, and the other clients of a network file system.
+// the other clients of a network file system, and works where a directory cannot be locked.
 type directoryLock struct {
 	directory io.Closer // nil if the file system cannot lock one
 	file      io.Closer
@@ -29,7 +29,7 @@ func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
 }
 
 func lockDirectory(fsys vfs.FS, dir string) (*directoryLock, error) {
-	directory, err := vfs.LockDirectory(fsys, dir)
+	directory, err := fsys.LockDirectory(dir)
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return nil, lockFailed(dir, err)
 	}

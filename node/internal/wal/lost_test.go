@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -23,7 +24,7 @@ func (w *withoutDescriptors) Open(string) (vfs.File, error) {
 }
 
 func TestAShortageOfDescriptorsDelaysTheCheckOfFilesOnlyOnce(t *testing.T) {
-	disk := &withoutDescriptors{FS: vfs.NewMem()}
+	disk := &withoutDescriptors{FS: faultfs.NewMem()}
 	l, err := Create(disk, "data", Identity{ID: 1, Address: "n1:8000"}, Sizes{Segment: 4096, Chunk: 4096})
 	if err != nil {
 		t.Fatal(err)

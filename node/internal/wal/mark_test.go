@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"raftlab/node/storage/vfs"
+	"raftlab/internal/node/faultfs"
 	"raftlab/raft"
 )
 
 // A power loss removes a sync mark that is not durable. Open could then take a damaged last batch for a torn write.
 func TestDamageToTheLastBatchIsFoundAfterAPowerLoss(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	must(t, l.Append(&raft.HardState{Term: 1}, entries(1, 1, "acknowledged")))

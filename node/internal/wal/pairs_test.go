@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/internal/testenv"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
@@ -152,7 +153,7 @@ type span struct {
 // second batch is written but not fsynced.
 func writeTiny(t *testing.T, o Sizes, synced bool) *tinyLog {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, Identity{ID: 7, Cluster: 9, Address: "a", Salt: 0x5a17}, o)
 	must(t, err)
 	tiny := &tinyLog{states: map[[2]int]Recovered{}}

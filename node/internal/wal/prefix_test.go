@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -18,7 +19,7 @@ import (
 // laterStory writes a log with truncations, two calls of Reset and one of DropPrefix.
 func laterStory(t testing.TB, o Sizes) (disk, Recovered) {
 	t.Helper()
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, o)
 	must(t, err)
 	sync := func(hs *raft.HardState, es []raft.Entry) {
@@ -85,12 +86,12 @@ func (d disk) without(first int) disk {
 }
 
 func TestOpenFinishesAnInterruptedDrop(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := faultfs.NewMem()
 	crash := -1
-	fsys := vfs.Hook{FS: mem, Before: func(op vfs.Op, _ string) error {
-		if op == vfs.OpRemove {
+	fsys := faultfs.Hook{FS: mem, Before: func(op faultfs.Op, _ string) error {
+		if op == faultfs.OpRemove {
 			if crash == 0 {
-				return vfs.ErrCrashed
+				return faultfs.ErrCrashed
 			}
 			crash--
 		}
@@ -103,7 +104,7 @@ func TestOpenFinishesAnInterruptedDrop(t *testing.T) {
 		must(t, l.Sync())
 	}
 	crash = 2
-	if err := l.DropPrefix(9); !errors.Is(err, vfs.ErrCrashed) {
+	if err := l.DropPrefix(9); !errors.Is(err, faultfs.ErrCrashed) {
 		t.Fatalf("DropPrefix could not remove a file and returned %v, want ErrCrashed", err)
 	}
 	base := l.Base()
@@ -119,7 +120,7 @@ func TestOpenFinishesAnInterruptedDrop(t *testing.T) {
 	}
 	// If DropPrefix cannot remove a file, the log stays usable, and the next DropPrefix removes the remaining files.
 	crash = 0
-	if err := l.DropPrefix(11); !errors.Is(err, vfs.ErrCrashed) {
+	if err := l.DropPrefix(11); !errors.Is(err, faultfs.ErrCrashed) {
 		t.Fatalf("DropPrefix could not remove a file and returned %v, want ErrCrashed", err)
 	}
 	crash = -1
@@ -137,7 +138,7 @@ func TestOpenFinishesAnInterruptedDrop(t *testing.T) {
 
 // The second file truncates the log at an entry in the first file, so the log cannot be read without the first file.
 func TestDropKeepsAFileThatALaterTruncationNeeds(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, tiny)
 	must(t, err)
 	must(t, l.Append(nil, entries(1, 1, "a", "b", "c", strings.Repeat("void ", 200), "void")))
@@ -161,7 +162,7 @@ func TestDropKeepsAFileThatALaterTruncationNeeds(t *testing.T) {
 }
 
 func TestResetToAnEarlierIndexIsRefused(t *testing.T) {
-	l, err := Create(vfs.NewMem(), dir, self, small)
+	l, err := Create(faultfs.NewMem(), dir, self, small)
 	must(t, err)
 	must(t, l.Reset(10, 2))
 	if err := l.Reset(9, 2); err == nil || !strings.Contains(err.Error(), "begins after entry 10") {
@@ -184,7 +185,7 @@ func TestResetToAnEarlierIndexIsRefused(t *testing.T) {
 
 // The log contains the vote of the node. If only the snapshots are left, the vote is lost, and the node must not start.
 func TestSnapshotsWithoutALogAreRefused(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	must(t, fsys.MkdirAll(filepath.Join(dir, SnapshotDir)))
 	l, err := Create(fsys, dir, self, small) // Create accepts an empty directory of snapshots
 	must(t, err)
@@ -237,7 +238,7 @@ func TestLogOfTheFirstReleaseCanBeOpened(t *testing.T) {
 
 // One log file is replaced by an older version of itself, and then by a copy of another file.
 func TestErrorNamesAReplacedFile(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, tiny)
 	must(t, err)
 	var early disk

@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/internal/testenv"
-	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
 
@@ -17,7 +17,7 @@ import (
 // this write in turn. Open must always succeed, and return each batch completely or not at all.
 func TestTornWriteNeverPreventsAStart(t *testing.T) {
 	testenv.Slow(t)
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	must(t, l.Append(&raft.HardState{Term: 1, Vote: 7}, entries(1, 1, "synced", "synced too")))
@@ -53,8 +53,8 @@ func TestTornWriteNeverPreventsAStart(t *testing.T) {
 		}
 	}
 	var changed []int
-	for s := 0; s < len(new); s += vfs.SectorSize {
-		if !bytes.Equal(old[s:s+vfs.SectorSize], new[s:s+vfs.SectorSize]) {
+	for s := 0; s < len(new); s += faultfs.SectorSize {
+		if !bytes.Equal(old[s:s+faultfs.SectorSize], new[s:s+faultfs.SectorSize]) {
 			changed = append(changed, s)
 		}
 	}
@@ -65,7 +65,7 @@ func TestTornWriteNeverPreventsAStart(t *testing.T) {
 		data := bytes.Clone(old)
 		for i, s := range changed {
 			if mask>>i&1 == 1 {
-				copy(data[s:s+vfs.SectorSize], new[s:])
+				copy(data[s:s+faultfs.SectorSize], new[s:])
 			}
 		}
 		check(fmt.Sprintf("sectors %b", mask), data)
@@ -86,7 +86,7 @@ func TestTornWriteNeverPreventsAStart(t *testing.T) {
 // After a torn write, Open searches the rest of the file for records. A client may have stored a value that looks like a record. Open
 // must ignore this value.
 func TestOpenDoesNotMistakeAStoredValueForARecord(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	fake := record{kind: recordMark, segment: segmentID(0, 1), synced: 4000} // salt 0, because a client cannot know the real salt

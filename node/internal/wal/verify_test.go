@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -34,7 +35,7 @@ func TestVerifyReportsWhatOpenWouldFind(t *testing.T) {
 		t.Fatalf("Verify returned %v (want no error), and must print the entries, the term and the vote of a log that is not in use:\n%s", err, said)
 	}
 
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	said, err = verified(t, fsys)
@@ -60,7 +61,7 @@ func TestVerifyReportsWhatOpenWouldFind(t *testing.T) {
 	if _, err := verified(t, disk.without(100).diskWith(t, "", nil)); !errors.Is(err, ErrNotExist) {
 		t.Fatalf("for a directory without a log, Verify returned %v, want ErrNotExist", err)
 	}
-	if _, err := Verify(vfs.NewMem(), dir, &bytes.Buffer{}); !errors.Is(err, ErrNotExist) {
+	if _, err := Verify(faultfs.NewMem(), dir, &bytes.Buffer{}); !errors.Is(err, ErrNotExist) {
 		t.Fatalf("for a missing directory, Verify returned %v, want ErrNotExist", err)
 	}
 }
@@ -131,7 +132,7 @@ func (f tornFile) ReadAt(b []byte, off int64) (int, error) {
 }
 
 func TestVerifyRepeatsAReadThatFindsDamage(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	at := l.end
@@ -155,7 +156,7 @@ func TestVerifyRepeatsAReadThatFindsDamage(t *testing.T) {
 
 func TestFileOfAnotherLogIsRefused(t *testing.T) {
 	disk, _ := writeStory(t, tiny)
-	other := vfs.NewMem()
+	other := faultfs.NewMem()
 	l, err := Create(other, dir, Identity{ID: 8, Address: "b:1", Salt: 77}, tiny)
 	must(t, err)
 	for i := range 3 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 	"raftlab/raft"
 )
@@ -53,7 +54,7 @@ func reopen(t testing.TB, fsys vfs.FS, o Sizes) (*Log, Recovered) {
 }
 
 func TestReopenedLogHasEverythingThatWasSynced(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, Identity{ID: 7, Address: "a:1", Salt: 1}, small)
 	must(t, err)
 	must(t, l.Append(&raft.HardState{Term: 1, Vote: 7}, entries(1, 1, "", "x", "y")))
@@ -86,7 +87,7 @@ func TestReopenedLogHasEverythingThatWasSynced(t *testing.T) {
 }
 
 func TestKilledProcessLosesNoWrittenRecord(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	for i := range 200 { // the records fill several pages, so the sync mark moves from page to page
@@ -102,7 +103,7 @@ func TestKilledProcessLosesNoWrittenRecord(t *testing.T) {
 }
 
 func TestLogIsReadAcrossFiles(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, tiny)
 	must(t, err)
 	var want []raft.Entry
@@ -130,7 +131,7 @@ func TestLogIsReadAcrossFiles(t *testing.T) {
 }
 
 func TestAppendRefusesAGap(t *testing.T) {
-	l, err := Create(vfs.NewMem(), dir, self, small)
+	l, err := Create(faultfs.NewMem(), dir, self, small)
 	must(t, err)
 	must(t, l.Append(nil, entries(1, 1, "a")))
 	for _, es := range [][]raft.Entry{
@@ -151,7 +152,7 @@ func TestAppendRefusesAGap(t *testing.T) {
 func TestClusterIDAndFirstEntryAreOneBatch(t *testing.T) {
 	seen := map[bool]int{}
 	for seed := range uint64(200) {
-		fsys := vfs.NewMem()
+		fsys := faultfs.NewMem()
 		l, err := Create(fsys, dir, Identity{ID: 7, Address: "a:1", Salt: 1}, small)
 		must(t, err)
 		must(t, l.SetCluster(9))
@@ -168,7 +169,7 @@ func TestClusterIDAndFirstEntryAreOneBatch(t *testing.T) {
 	if seen[true] == 0 || seen[false] == 0 {
 		t.Fatalf("the test must simulate crashes that keep a batch and crashes that lose it, but the outcomes were %v", seen)
 	}
-	l, err := Create(vfs.NewMem(), dir, self, small)
+	l, err := Create(faultfs.NewMem(), dir, self, small)
 	must(t, err)
 	if err := l.SetCluster(10); !errors.Is(err, ErrOtherCluster) {
 		t.Fatalf("SetCluster with the id of another cluster returned %v, want ErrOtherCluster", err)
@@ -177,10 +178,10 @@ func TestClusterIDAndFirstEntryAreOneBatch(t *testing.T) {
 
 func TestLogRefusesCallsAfterAFailedWrite(t *testing.T) {
 	eio := errors.New("input/output error")
-	for _, op := range []vfs.Op{vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate} {
+	for _, op := range []faultfs.Op{faultfs.OpWrite, faultfs.OpSync, faultfs.OpRename, faultfs.OpSyncDir, faultfs.OpCreate} {
 		t.Run(string(op), func(t *testing.T) {
-			mem, armed := vfs.NewMem(), false
-			fsys := vfs.Hook{FS: mem, Before: func(o vfs.Op, _ string) error {
+			mem, armed := faultfs.NewMem(), false
+			fsys := faultfs.Hook{FS: mem, Before: func(o faultfs.Op, _ string) error {
 				if armed && o == op {
 					armed = false // only one operation fails, but the log must refuse all later calls
 					return eio
@@ -194,7 +195,7 @@ func TestLogRefusesCallsAfterAFailedWrite(t *testing.T) {
 			armed = true
 			must(t, l.Append(nil, entries(1, 2, strings.Repeat("rotate", 200))))
 			first := l.Sync()
-			rotation := op != vfs.OpWrite && op != vfs.OpSync
+			rotation := op != faultfs.OpWrite && op != faultfs.OpSync
 			if rotation != (first == nil) { // a rotation fails after the batch is durable, so Sync must return nil
 				t.Fatalf("Sync returned %v; it must return an error only if the batch is not durable", first)
 			}
@@ -225,7 +226,7 @@ func TestUnusableDirectoryIsRefusedWithAReason(t *testing.T) {
 	must(t, err)
 	must(t, full.Close())
 
-	readOnly := vfs.Hook{FS: vfs.OS{}, Before: func(op vfs.Op, name string) error {
+	readOnly := faultfs.Hook{FS: vfs.OS{}, Before: func(op faultfs.Op, name string) error {
 		return &os.PathError{Op: string(op), Path: name, Err: os.ErrPermission}
 	}}
 	for _, c := range []struct {
@@ -274,7 +275,7 @@ func TestCloseUnlocksTheDirectory(t *testing.T) {
 }
 
 func TestDumpPrintsRecordsAfterDamagedBytes(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)
 	must(t, l.Append(&raft.HardState{Term: 1, Vote: 7}, entries(1, 1, "first", "second")))
@@ -293,7 +294,7 @@ func TestDumpPrintsRecordsAfterDamagedBytes(t *testing.T) {
 }
 
 func TestFileSizesMayChangeWhenALogIsReopened(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, Sizes{Segment: 6000, Chunk: 100})
 	must(t, err)
 	for i := range raft.Index(200) {

@@ -4,8 +4,8 @@ package vfs
 // when its file system is mounted elsewhere and when the machine restarts. If the file system cannot tell a file from its copies,
 // Identity returns an empty string.
 func Identity(f File) string {
-	if f, ok := f.(interface{ identity() string }); ok {
-		return f.identity()
+	if f, ok := f.(interface{ Identity() string }); ok {
+		return f.Identity()
 	}
 	return ""
 }

@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// identity returns the creation time of the file, which no program can change. If the file system stores no creation times,
-// identity returns the inode number.
-func (f osFile) identity() string {
+// Identity returns the creation time of the file, which no program can change. If the file system stores no creation times,
+// Identity returns the inode number.
+func (f osFile) Identity() string {
 	conn, err := f.SyscallConn()
 	if err != nil {
 		return ""

@@ -150,19 +150,8 @@ func (f lockedFile) IsReplaced() bool {
 	return heldErr == nil && namedErr == nil && !os.SameFile(held, named)
 }
 
-// LockDirectory locks a directory itself, like FS.Lock. No deletion of a file undoes this lock. The error is errors.ErrUnsupported if the
-// file system cannot lock the directory. Only OS can, and NFS may want a file that is open for writing (flock(2), "NFS details").
-func LockDirectory(fsys FS, dir string) (io.Closer, error) {
-	switch fsys := fsys.(type) {
-	case Hook:
-		return LockDirectory(fsys.FS, dir)
-	case OS:
-		return fsys.lockDirectory(dir)
-	}
-	return nil, errors.ErrUnsupported
-}
-
-func (OS) lockDirectory(dir string) (io.Closer, error) {
+// LockDirectory implements FS. NFS may refuse, because it wants a file that is open for writing (flock(2), "NFS details").
+func (OS) LockDirectory(dir string) (io.Closer, error) {
 	d, err := os.Open(dir)
 	if err != nil {
 		return nil, err

@@ -1,9 +1,5 @@
-// Package vfs serves the lab and raftd. Users begin at package node or node/client.
-//
-// It defines the file system operations that the log and the snapshots need.
-//
-// OS is the file system of the machine. Mem is a file system in memory for tests, which can simulate a power loss. Hook wraps
-// another FS, and can observe each operation or make it fail.
+// Package vfs defines the file system operations that a log and its snapshots need. OS is the file system of the machine. In virtual time,
+// the lab gives each node an FS in memory, which can lose its power.
 package vfs
 
 import (
@@ -36,6 +32,9 @@ type FS interface {
 	// Lock creates the lock file if necessary and holds the lock until Close or the end of the process. Lock does not wait: if
 	// the lock is already held, Lock returns ErrLocked.
 	Lock(name string) (io.Closer, error)
+	// LockDirectory locks a directory itself, like Lock. No deletion of a file undoes this lock. The error is errors.ErrUnsupported if the
+	// file system cannot lock the directory.
+	LockDirectory(dir string) (io.Closer, error)
 	// Locked reports whether any process holds the lock now.
 	Locked(name string) (bool, error)
 }

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"raftlab/internal/disk/diskfault"
+	"raftlab/internal/node/faultfs"
 	"raftlab/internal/virtual/wire"
-	"raftlab/node/storage/vfs"
 )
 
 // Damage calls kill, which ends the program, and then changes its files.
 func (d *Disk) Damage(ctx context.Context, q diskfault.Damage, kill func() error) error {
-	var older *vfs.Mem
+	var older *faultfs.Mem
 	if q.Kind == diskfault.OldCopy {
 		d.mu.Lock()
 		older = d.mem.Fork()
@@ -47,7 +47,7 @@ func (d *Disk) Damage(ctx context.Context, q diskfault.Damage, kill func() error
 }
 
 // damage changes the files of an ended process.
-func (d *Disk) damage(q diskfault.Damage, older *vfs.Mem) (done diskfault.Damaged, err error) {
+func (d *Disk) damage(q diskfault.Damage, older *faultfs.Mem) (done diskfault.Damaged, err error) {
 	files, stored, err := storedFiles(d.mem)
 	var old diskfault.Files
 	var oldStored map[string]string
@@ -195,7 +195,7 @@ func (d *Disk) overwritten(name string, from, to int64) {
 }
 
 // storedFiles returns the files of a guest, and their names in the Mem. The paths do not begin with a slash. See Tree for the layout.
-func storedFiles(mem *vfs.Mem) (files diskfault.Files, stored map[string]string, err error) {
+func storedFiles(mem *faultfs.Mem) (files diskfault.Files, stored map[string]string, err error) {
 	files = diskfault.Files{}
 	stored = map[string]string{}
 
@@ -223,7 +223,7 @@ func storedFiles(mem *vfs.Mem) (files diskfault.Files, stored map[string]string,
 }
 
 // readStored returns the beginning of a file, after which it has only zeros up to its size.
-func readStored(mem *vfs.Mem, stored string) (content []byte, size int64, err error) {
+func readStored(mem *faultfs.Mem, stored string) (content []byte, size int64, err error) {
 	f, err := mem.Open(stored)
 	if err != nil {
 		return nil, 0, err
@@ -238,7 +238,7 @@ func readStored(mem *vfs.Mem, stored string) (content []byte, size int64, err er
 }
 
 // invert returns the changed byte. The change is durable, and so is the rest of the file.
-func invert(mem *vfs.Mem, stored string, flip diskfault.Damaged) ([]byte, error) {
+func invert(mem *faultfs.Mem, stored string, flip diskfault.Damaged) ([]byte, error) {
 	f, err := mem.OpenWrite(stored)
 	if err != nil {
 		return nil, err
@@ -254,7 +254,7 @@ func invert(mem *vfs.Mem, stored string, flip diskfault.Damaged) ([]byte, error)
 	return b, errors.Join(err, f.Sync())
 }
 
-func rewrite(mem *vfs.Mem, stored string, content []byte, size int64) error {
+func rewrite(mem *faultfs.Mem, stored string, content []byte, size int64) error {
 	f, err := mem.OpenWrite(stored)
 	if err != nil {
 		return err

@@ -16,14 +16,14 @@ import (
 	"raftlab/internal/disk/spread"
 	"raftlab/internal/disk/undone"
 	"raftlab/internal/harness/control"
-	"raftlab/node/storage/vfs"
+	"raftlab/internal/node/faultfs"
 )
 
 // Disk is the disk in memory of one node, with its faults.
 type Disk struct {
 	mu      sync.Mutex
 	changed *sync.Cond // wakes the fsyncs that a fault delays
-	mem     *vfs.Mem
+	mem     *faultfs.Mem
 	random  *rand.Rand
 	limits  *limit.Set
 	owner   *Mount // of the only process that may use the disk
@@ -37,11 +37,11 @@ type Disk struct {
 	hit     bool // by a fault, at any time
 	used    bool // for a write, at any time
 
-	undamaged *vfs.Mem  // the files before the last damage
-	flipped   string    // name in the Mem of the file with the last flipped bit
-	marked    bool      // the next start repairs the last damage
-	early     time.Time // until then, a program may wait for an fsync whose data is already durable
-	heldSince time.Time // when the oldest fsync that a fault delays now began, if there is one
+	undamaged *faultfs.Mem // the files before the last damage
+	flipped   string       // name in the Mem of the file with the last flipped bit
+	marked    bool         // the next start repairs the last damage
+	early     time.Time    // until then, a program may wait for an fsync whose data is already durable
+	heldSince time.Time    // when the oldest fsync that a fault delays now began, if there is one
 }
 
 // powerCut is a power cut that waits for its moment, which is an fsync with enough unsynced data. If fsyncs can take time, no fsync of new
@@ -57,7 +57,7 @@ type powerCut struct {
 
 // New returns an empty disk.
 func New(random *rand.Rand, limits *limit.Set) *Disk {
-	d := &Disk{mem: vfs.NewMem(), random: random, limits: limits}
+	d := &Disk{mem: faultfs.NewMem(), random: random, limits: limits}
 	d.changed = sync.NewCond(&d.mu)
 	return d
 }
@@ -99,7 +99,7 @@ func (d *Disk) unmount() {
 func (d *Disk) Wipe() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.mem = vfs.NewMem()
+	d.mem = faultfs.NewMem()
 }
 
 // cut ends the process, and removes unsynced data. The caller holds d.mu.
@@ -115,7 +115,7 @@ func (d *Disk) cut() {
 		d.owner.killLocked()
 	}
 
-	how := vfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In, Journal: cut.Journal}
+	how := faultfs.PowerCut{Some: cut.Keep == "some", All: cut.Keep == "all", Flip: cut.Flip, In: cut.In, Journal: cut.Journal}
 	lost := d.mem.CutPower(how, d.random)
 
 	d.counts.Cuts++
@@ -184,7 +184,7 @@ func (d *Disk) Counters() control.DiskCounters {
 
 	counts := d.counts
 	counts.Damages = slices.Clone(counts.Damages)
-	counts.Unsynced = uint64(d.mem.Unsynced() * vfs.SectorSize)
+	counts.Unsynced = uint64(d.mem.Unsynced() * faultfs.SectorSize)
 	if counts.HeldNow > 0 {
 		counts.HeldMost = max(counts.HeldMost, int64(time.Since(d.heldSince)))
 	}

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/harness/cluster/virtual/internal/supervisor/protocol"
+	"raftlab/internal/node/faultfs"
 	"raftlab/internal/virtual/wire"
-	"raftlab/node/storage/vfs"
 )
 
 // openFile is a file or directory that a guest has opened.
@@ -194,8 +194,8 @@ func (t *Tree) readMapping(f *openFile) error {
 
 		known, _ := f.file.File.ReadAt(before[:n], at) // the rest has never been written
 		clear(before[known:])
-		for from := 0; from < n; from += vfs.SectorSize {
-			to := min(from+vfs.SectorSize, n)
+		for from := 0; from < n; from += faultfs.SectorSize {
+			to := min(from+faultfs.SectorSize, n)
 			if bytes.Equal(now[from:to], before[from:to]) {
 				continue
 			}

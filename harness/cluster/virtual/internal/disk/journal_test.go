@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"raftlab/internal/disk/blocks"
+	"raftlab/internal/node/faultfs"
 	"raftlab/internal/virtual/wire"
-	"raftlab/node/storage/vfs"
 )
 
 func TestASyncOfALogSavesAnEarlierRenameExactlyIfExt4JournalsItsChange(t *testing.T) {
@@ -43,7 +43,7 @@ func TestASyncOfALogSavesAnEarlierRenameExactlyIfExt4JournalsItsChange(t *testin
 			must(t, p.call(wire.Message{Op: wire.Rename, Data: []byte("/snapshot.tmp\x00/snapshot")}))
 			must(t, p.call(c.after))
 			must(t, p.EndSync(p.BeginSync(wire.Message{Op: wire.Sync, B: kind}, nil)))
-			return p.mem.CutPower(vfs.PowerCut{Journal: journal}, rand.New(rand.NewPCG(1, 1))).Names == 0
+			return p.mem.CutPower(faultfs.PowerCut{Journal: journal}, rand.New(rand.NewPCG(1, 1))).Names == 0
 		}
 
 		byFdatasync, byFsync, byPOSIX := isKept(0, true), isKept(wire.FullSync, true), isKept(wire.FullSync, false)

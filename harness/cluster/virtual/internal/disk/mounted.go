@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"raftlab/harness/cluster/virtual/internal/limit"
+	"raftlab/internal/node/faultfs"
 	"raftlab/node/storage/vfs"
 )
 
@@ -17,7 +18,7 @@ import (
 type Mount struct {
 	disk  *Disk
 	owner Owner
-	mem   *vfs.Mem
+	mem   *faultfs.Mem
 	tree  *Tree // nil unless the process is a program
 }
 
@@ -52,11 +53,11 @@ func (m *Mount) use(do func(*Disk) error) error {
 	return do(d)
 }
 
-// change is use for a call that changes the disk. A kill can fall before or after it. If do returns vfs.ErrCrashed, the process has ended
+// change is use for a call that changes the disk. A kill can fall before or after it. If do returns faultfs.ErrCrashed, the process has ended
 // or must end in the call.
 func (m *Mount) change(do func(*Disk) error) error {
 	err := m.use(func(d *Disk) error {
-		err := vfs.ErrCrashed
+		err := faultfs.ErrCrashed
 		if !d.due() {
 			err = do(d)
 			if d.owner != m || !d.due() {
@@ -66,7 +67,7 @@ func (m *Mount) change(do func(*Disk) error) error {
 		m.killLocked()
 		return err
 	})
-	if errors.Is(err, vfs.ErrCrashed) {
+	if errors.Is(err, faultfs.ErrCrashed) {
 		return m.use(do)
 	}
 	return err
@@ -83,7 +84,7 @@ func (m *Mount) sync(do func(*Disk) error, fail func(*Disk)) error {
 		}
 
 		if d.owner != m {
-			return vfs.ErrCrashed
+			return faultfs.ErrCrashed
 		}
 		if d.faults.SyncError != "" {
 			fail(d)
@@ -175,6 +176,8 @@ func (m *Mount) Lock(name string) (l io.Closer, err error) {
 	return l, err
 }
 
+func (m *Mount) LockDirectory(string) (io.Closer, error) { return nil, errors.ErrUnsupported }
+
 func (m *Mount) Locked(name string) (locked bool, err error) {
 	err = m.use(func(d *Disk) error {
 		locked, err = d.mem.Locked(name)
@@ -183,7 +186,7 @@ func (m *Mount) Locked(name string) (locked bool, err error) {
 	return locked, err
 }
 
-// Space reports the size of the disk and its free space (see vfs.Mem).
+// Space reports the size of the disk and its free space (see faultfs.Mem).
 func (m *Mount) Space(dir string) (s vfs.Space, err error) {
 	err = m.use(func(d *Disk) error {
 		s, err = d.mem.Space(dir)
@@ -215,7 +218,7 @@ func (f *file) writeWith(b []byte, off int64, write func(*Disk) (int, error)) (n
 
 		if part := d.killedInWrite(off, len(b)); part > 0 {
 			_, _ = f.File.WriteAt(b[:part], off) // the process does not see the result
-			return vfs.ErrCrashed
+			return faultfs.ErrCrashed
 		}
 
 		n, err = write(d)

@@ -42,7 +42,7 @@ func (t *Tree) BeginSync(m wire.Message, before func()) Sync {
 }
 
 // WouldCover reports whether an fsync that ends after the call m could make its change durable. Linux does not promise that an fsync covers
-// what is written after its start, and a vfs.Mem can only make the present state durable.
+// what is written after its start, and a faultfs.Mem can only make the present state durable.
 func (t *Tree) WouldCover(s Sync, m wire.Message) bool {
 	opensExisting := m.Op == wire.Open && m.A == 0
 	if m.Op == wire.Close || m.Op == wire.Map || m.Op == wire.Chmod || m.Op == wire.Touch || m.Op == wire.Intend || opensExisting {

@@ -18,7 +18,7 @@ import (
 
 // Tree stores the files of a guest on its disk, which alone decides what survives. The guest reads a copy in a real directory.
 //
-// A vfs.Mem cannot rename a directory, and no power cut takes one back. Each directory of the guest is therefore a numbered directory at the
+// A faultfs.Mem cannot rename a directory, and no power cut takes one back. Each directory of the guest is therefore a numbered directory at the
 // top of the Mem. Its name is an empty file in its parent, such as "wal\x007", which behaves like the name of any other file.
 type Tree struct {
 	*Mount
@@ -39,7 +39,7 @@ type Tree struct {
 	descriptors atomic.Int64 // the size of `open`, for other goroutines
 }
 
-// sparse is what a file of a vfs.Mem offers besides vfs.File.
+// sparse is what a file of a faultfs.Mem offers besides vfs.File.
 type sparse interface {
 	Extend(size int64)
 	Extent() int64

@@ -1,4 +1,4 @@
-package vfs
+package faultfs
 
 import (
 	"io"
@@ -199,4 +199,4 @@ func (f *memFile) Close() error {
 	return nil
 }
 
-func (f *memFile) identity() string { return f.m.Volume }
+func (f *memFile) Identity() string { return f.m.Volume }

@@ -1,9 +1,11 @@
-package vfs
+package faultfs
 
 import (
 	"io"
 	"math/rand/v2"
 	"testing"
+
+	"raftlab/node/storage/vfs"
 )
 
 func contentOf(t *testing.T, m *Mem) string {
@@ -37,10 +39,10 @@ func durable(t *testing.T, content string) *Mem {
 func TestNoChangeReachesACopyThatSharesItsMemory(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	copiers := map[string]func(*Mem) *Mem{"Fork": (*Mem).Fork, "CrashClone": func(m *Mem) *Mem { return m.CrashClone(rng) }}
-	changes := map[string]func(*Mem, File){
-		"write":    func(_ *Mem, f File) { _, _ = f.WriteAt([]byte("new"), 0) },
-		"truncate": func(_ *Mem, f File) { _ = f.Truncate(1) },
-		"flip":     func(m *Mem, _ File) { m.CutPower(PowerCut{Flip: 1}, rng) },
+	changes := map[string]func(*Mem, vfs.File){
+		"write":    func(_ *Mem, f vfs.File) { _, _ = f.WriteAt([]byte("new"), 0) },
+		"truncate": func(_ *Mem, f vfs.File) { _ = f.Truncate(1) },
+		"flip":     func(m *Mem, _ vfs.File) { m.CutPower(PowerCut{Flip: 1}, rng) },
 	}
 	for copier, makeCopy := range copiers {
 		for name, change := range changes {

@@ -1,9 +1,11 @@
-package vfs
+package faultfs
 
 import (
 	"errors"
 	"fmt"
 	"io"
+
+	"raftlab/node/storage/vfs"
 )
 
 // Op is an operation that changes a file system or makes a change durable.
@@ -35,24 +37,24 @@ func (e *ShortWrite) Unwrap() error { return e.Err }
 // Hook is an FS that calls Before at the start of each operation for which an Op constant exists. If Before returns an error, the
 // operation fails with that error and changes nothing. Tests use a Hook to simulate a full disk, a failed fsync or a crash.
 type Hook struct {
-	FS
+	vfs.FS
 	Before func(op Op, name string) error
 }
 
 type hookFile struct {
-	File
+	vfs.File
 	name   string
 	before func(Op, string) error
 }
 
-func (h Hook) file(f File, err error, name string) (File, error) {
+func (h Hook) file(f vfs.File, err error, name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
 	return hookFile{f, name, h.Before}, nil
 }
 
-func (h Hook) Create(name string) (File, error) {
+func (h Hook) Create(name string) (vfs.File, error) {
 	if err := h.Before(OpCreate, name); err != nil {
 		return nil, err
 	}
@@ -60,7 +62,7 @@ func (h Hook) Create(name string) (File, error) {
 	return h.file(f, err, name)
 }
 
-func (h Hook) OpenWrite(name string) (File, error) {
+func (h Hook) OpenWrite(name string) (vfs.File, error) {
 	f, err := h.FS.OpenWrite(name)
 	return h.file(f, err, name)
 }

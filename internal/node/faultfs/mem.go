@@ -1,4 +1,6 @@
-package vfs
+// Package faultfs has the file systems in which tests and the lab inject faults. Mem is a disk in memory, which can lose its power. Hook wraps
+// another vfs.FS, and can observe each operation or make it fail.
+package faultfs
 
 import (
 	"errors"
@@ -9,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+
+	"raftlab/node/storage/vfs"
 )
 
 // SectorSize is the number of bytes that a disk writes completely or not at all. A simulated power loss therefore keeps or loses
@@ -88,7 +92,7 @@ func (m *Mem) do(d *memDir, s dirStep) {
 	d.pending = append(d.pending, s)
 }
 
-func (m *Mem) Create(name string) (File, error) {
+func (m *Mem) Create(name string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	d, base, file, err := m.find(name)
@@ -103,11 +107,11 @@ func (m *Mem) Create(name string) (File, error) {
 	return &memFile{m: m, file: file, name: name, epoch: m.epoch, writable: true}, nil
 }
 
-func (m *Mem) Open(name string) (File, error) { return m.open(name, false) }
+func (m *Mem) Open(name string) (vfs.File, error) { return m.open(name, false) }
 
-func (m *Mem) OpenWrite(name string) (File, error) { return m.open(name, true) }
+func (m *Mem) OpenWrite(name string) (vfs.File, error) { return m.open(name, true) }
 
-func (m *Mem) open(name string, writable bool) (File, error) {
+func (m *Mem) open(name string, writable bool) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, _, file, err := m.find(name)
@@ -220,6 +224,9 @@ type memLock struct {
 	epoch int
 }
 
+// LockDirectory implements vfs.FS. A lock file is enough, because no other program deletes the files of a Mem.
+func (m *Mem) LockDirectory(string) (io.Closer, error) { return nil, errors.ErrUnsupported }
+
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -229,7 +236,7 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 		return nil, pathError("lock", name, err)
 	}
 	if m.locks[name] {
-		return nil, fmt.Errorf("%s: %w", name, ErrLocked)
+		return nil, fmt.Errorf("%s: %w", name, vfs.ErrLocked)
 	}
 	if file == nil {
 		m.do(d, dirStep{to: base, file: &inode{}})
