@@ -1,14 +1,15 @@
 package endurance
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/harness/membership"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/sets"
 	"raftlab/internal/testenv"
 )
 
@@ -16,8 +17,10 @@ import (
 func (w *cluster) grow(n int) {
 	w.t.Helper()
 	for len(w.Nodes()) < n {
-		added, err := membership.Grow(patient(w.t), w, w.system)
+		added, err := w.Add(patient(w.t))
 		w.must(err)
+		w.askOthers(added, func(ctx context.Context, endpoint string) error { return w.system.Admit(ctx, endpoint, added) })
+		w.must(polling.AwaitReady(patient(w.t), w, w.system, added.Name))
 		w.awaitAgreement(added.Address, true)
 		w.awaitServed(20)
 	}
@@ -43,9 +46,30 @@ func (w *cluster) remove(node string) {
 	w.t.Helper()
 	i := slices.IndexFunc(w.Nodes(), func(p harness.Node) bool { return p.Name == node })
 	removed := w.Nodes()[i]
-	w.must(membership.Shrink(patient(w.t), w, w.system, removed))
+	w.askOthers(removed, func(ctx context.Context, endpoint string) error {
+		return w.system.Expel(ctx, endpoint, removed.Address)
+	})
+	w.must(w.Drop(patient(w.t), node))
 	w.awaitAgreement(removed.Address, false)
 	w.awaitServed(20)
+}
+
+// askOthers repeats the change of a member at the other nodes, until one accepts it.
+func (w *cluster) askOthers(changed harness.Node, send func(ctx context.Context, endpoint string) error) {
+	w.t.Helper()
+	w.eventually(patience, func() (bool, string) {
+		var failures []error
+		for _, other := range sets.Except(control.Names(w), []string{changed.Name}) {
+			endpoint, err := w.Endpoint(patient(w.t), other)
+			w.must(err)
+			err = send(patient(w.t), endpoint)
+			if err == nil {
+				return true, ""
+			}
+			failures = append(failures, err)
+		}
+		return false, fmt.Sprint(failures)
+	})
 }
 
 // awaitAgreement waits until every node reports a committed configuration in which all nodes are voters. If `in` is true,
@@ -53,8 +77,7 @@ func (w *cluster) remove(node string) {
 func (w *cluster) awaitAgreement(address string, in bool) {
 	w.t.Helper()
 	w.eventually(patience, func() (bool, string) {
-		reported, failed, err := membership.Configurations(w.t.Context(), w, w.system)
-		w.must(err)
+		reported, failed := polling.AskAll(patient(w.t), w, control.Names(w), w.system.Configuration)
 		if len(failed) > 0 {
 			return false, fmt.Sprint(failed)
 		}

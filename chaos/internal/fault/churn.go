@@ -4,12 +4,58 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
+
+// The membership faults change the Raft configuration, as an operator would. After the heal, the cluster has as many members as
+// before the fault. Each new node has an id, a name and an address that no earlier node had. On Kubernetes, a new node can have
+// the name and the address of a removed node.
+const (
+	Add     Kind = "add"
+	Remove  Kind = "remove"
+	Replace Kind = "replace"
+)
+
+// changeTimeout is the time limit for each injection and each heal. During this time, new nodes start, catch up and become
+// voters, one after the other. On Kubernetes, the end of a pod takes some seconds.
+const changeTimeout = time.Minute
+
+const changesMembers = "way to add and remove members"
+
+func init() {
+	Register(Type{
+		Kind: Add, Does: "adds new nodes to the cluster, and removes them again",
+		Impact: Impact{Members: Joins}, Uses: usesMembers, Timeout: changeTimeout, Target: All, Draws: []string{"add all"},
+		Params: []Param{{Name: "count", Unit: Number, Default: "1", Min: "1", Max: "10",
+			Means: "number of new nodes, added one after the other"}},
+		Check: func(f Fault) error {
+			if f.Target != All {
+				return fmt.Errorf("the target must be all, not %s", f.Target)
+			}
+			return nil
+		},
+		New: func() Action { return &churn{} },
+	})
+
+	Register(Type{
+		Kind: Remove, Does: "removes nodes from the cluster while they run; new nodes take their place",
+		Impact: Impact{Nodes: Removed, Members: Leaves}, Uses: usesMembers, Timeout: changeTimeout, Target: Follower,
+		Draws: []string{"remove follower", "remove leader"},
+		New:   func() Action { return &churn{} },
+	})
+
+	Register(Type{
+		Kind: Replace, Does: "adds a new node for each target, and then removes the target",
+		Impact: Impact{Nodes: Ended, Members: Leaves}, Uses: usesMembers, Timeout: changeTimeout, Target: Follower,
+		Draws: []string{"replace follower", "replace leader"},
+		New:   func() Action { return &churn{} },
+	})
+}
 
 // usesMembers is for the faults that need new nodes. The system changes its members through an adapter, or with the user's commands.
 func usesMembers(f Fault, s harness.System) ([]control.Ability, error) {
@@ -31,23 +77,30 @@ func usesMembers(f Fault, s harness.System) ([]control.Ability, error) {
 	return abilities, nil
 }
 
-// newAction returns the action of the fault's type, or a churn if only the user's commands can change the members.
-func (i *Injection) newAction() Action {
-	needsNewNodes := slices.Contains([]Kind{Add, Remove, Replace}, i.Fault.Kind)
-	if needsNewNodes && !hasMembership(i.System) && harness.Performs(i.System, harness.AddTask) {
-		return &churn{}
-	}
-	return i.Fault.Kind.Type().New()
-}
-
-// churn is the action of add, remove and replace for a system with commands. Its steps run in order, and Heal goes on where Apply has
-// ended: a change that has failed may still take effect, so only its completion leaves members that the lab knows.
+// churn is the action of add, remove and replace. Its steps run in order, and Heal goes on where Apply has ended: a change that has failed
+// may still take effect, so only its completion leaves members that the lab knows.
 type churn struct {
 	steps   []churnStep // those that are not done yet
-	changes []*operator.Change
+	changes []*memberChange
+	nodes   []harness.Node // all that were in the cluster during the fault, also the dropped ones
+	ids     memberIDs
 }
 
 type churnStep func(context.Context) error
+
+// memberChange is a change with its evidence.
+type memberChange struct {
+	operator.Change
+	id string // of the member that has joined or left, if the system has IDs
+}
+
+func (c *churn) Prepare(ctx context.Context, i *Injection) error {
+	c.nodes = i.Cluster.Nodes()
+	if !hasMembership(i.System) {
+		return nil
+	}
+	return c.ids.read(ctx, i)
+}
 
 func (c *churn) Apply(ctx context.Context, i *Injection) error {
 	var now, atHeal []churnStep
@@ -56,14 +109,18 @@ func (c *churn) Apply(ctx context.Context, i *Injection) error {
 		for range int(i.Fault.Value("count")) {
 			newcomer := new(string)
 			now = append(now, c.join(i, newcomer)...)
-			if harness.Performs(i.System, harness.RemoveTask) {
-				atHeal = append(atHeal, c.change(i, harness.RemoveTask, newcomer), drop(i, newcomer))
+			if hasMembership(i.System) || harness.Performs(i.System, harness.RemoveTask) {
+				atHeal = append(atHeal, c.retire(i, newcomer)...)
 			}
 		}
 	case Remove: // the removed nodes run until the heal, and must not disturb the cluster (Ongaro's thesis, §4.2.3)
 		for _, node := range i.Nodes {
 			now = append(now, c.change(i, harness.RemoveTask, &node))
 			atHeal = append(atHeal, drop(i, &node))
+			if dropsFirst(i) { // the node may have joined again
+				again := &operator.Change{Task: harness.RemoveTask, Node: node}
+				atHeal = append(atHeal, func(ctx context.Context) error { return c.complete(ctx, i, again) })
+			}
 		}
 		for range i.Nodes {
 			atHeal = append(atHeal, c.join(i, new(string))...)
@@ -71,7 +128,7 @@ func (c *churn) Apply(ctx context.Context, i *Injection) error {
 	case Replace:
 		for _, node := range i.Nodes {
 			now = append(now, c.join(i, new(string))...)
-			now = append(now, c.change(i, harness.RemoveTask, &node), drop(i, &node))
+			now = append(now, c.retire(i, &node)...)
 		}
 	}
 
@@ -101,51 +158,114 @@ func (c *churn) advance(ctx context.Context, left int) error {
 // join returns the steps that start an empty node and add it. The first one sets its name.
 func (c *churn) join(i *Injection, name *string) []churnStep {
 	start := func(ctx context.Context) error {
+		if *name != "" { // an earlier try has created the node, but could not start it
+			return startIfEnded(ctx, i, *name)
+		}
+
 		node, err := i.Cluster.(control.ResizableCluster).Add(ctx)
 		*name = node.Name
+		c.nodes = append(c.nodes, node)
 		i.exits().NoteNewcomer(node.Name)
 		return err
 	}
-	serve := func(ctx context.Context) error { return awaitAdded(ctx, i, *name) }
-	return []churnStep{start, c.change(i, harness.AddTask, name), serve}
+	return slices.Concat([]churnStep{start}, c.admit(i, name))
 }
 
-func (c *churn) change(i *Injection, t harness.Task, node *string) churnStep {
-	change := &operator.Change{Task: t}
-	c.changes = append(c.changes, change)
+// admit returns the steps that add an empty node that runs.
+func (c *churn) admit(i *Injection, node *string) []churnStep {
+	serve := func(ctx context.Context) error { return awaitAdded(ctx, i, *node) }
+	return []churnStep{c.change(i, harness.AddTask, node), serve}
+}
 
-	return func(ctx context.Context) error {
-		change.Node = *node
-		witnesses := sets.Except(control.Names(i.Cluster), []string{*node})
-		if i.Fault.Kind == Remove {
-			witnesses = sets.Except(witnesses, i.Nodes)
-		}
-		if err := completeChange(ctx, i, change, witnesses); err != nil {
-			return fmt.Errorf("%s %s: %w", t, *node, err)
-		}
-		return nil
+// retire returns the steps that remove a node and end it.
+func (c *churn) retire(i *Injection, node *string) []churnStep {
+	remove := c.change(i, harness.RemoveTask, node)
+	if dropsFirst(i) {
+		return []churnStep{drop(i, node), remove}
 	}
+	return []churnStep{remove, drop(i, node)}
+}
+
+// dropsFirst reports whether a node must end before its removal, because the platform would restart it, and it could join again. The
+// user's commands name a node of the cluster, so only an adapter can remove one that is gone.
+func dropsFirst(i *Injection) bool {
+	_, restarts := i.Cluster.(control.Restarter)
+	hasCommands := harness.Performs(i.System, harness.RemoveTask) || harness.Performs(i.System, harness.MemberTask)
+	return restarts && !hasCommands
 }
 
 func drop(i *Injection, node *string) churnStep {
 	return func(ctx context.Context) error { return i.Cluster.(control.ResizableCluster).Drop(ctx, *node) }
 }
 
+// change returns the step that adds or removes a node, and keeps the evidence.
+func (c *churn) change(i *Injection, t harness.Task, node *string) churnStep {
+	change := &memberChange{Change: operator.Change{Task: t, IsEmpty: t == harness.AddTask}}
+	c.changes = append(c.changes, change)
+
+	return func(ctx context.Context) error {
+		change.Node = *node
+		err := c.complete(ctx, i, &change.Change)
+		if err == nil && hasMembership(i.System) {
+			change.id, err = c.ids.await(ctx, i, t, change.Address)
+		}
+		return err
+	}
+}
+
+func (c *churn) complete(ctx context.Context, i *Injection, change *operator.Change) error {
+	change.Address = c.addressOf(change.Node)
+	if hasMembership(i.System) { // the node may have joined or left by itself, but an adapter accepts the command nevertheless
+		change.TriesMin = 1
+	}
+
+	witnesses := sets.Except(control.Names(i.Cluster), []string{change.Node})
+	if i.Fault.Kind != Add && i.Fault.Kind != Replace { // the other targets are removed or down
+		witnesses = sets.Except(witnesses, i.Nodes)
+	}
+
+	err := completeChange(ctx, i, change, witnesses)
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", change.Task, change.Node, err)
+	}
+	return nil
+}
+
+// addressOf returns the address of the latest node with this name.
+func (c *churn) addressOf(name string) string {
+	for _, node := range slices.Backward(c.nodes) {
+		if node.Name == name {
+			return node.Address
+		}
+	}
+	return ""
+}
+
 func (c *churn) Verify(i *Injection, f *Findings) {
 	changed := false // a command member that always succeeds shows no change
 	for _, change := range c.changes {
 		changed = changed || change.Tries > 0
-		switch {
-		case change.Witness == "":
-		case change.Task == harness.AddTask:
-			f.Say("%s joined with no data according to %s", change.Node, change.Witness)
-		default:
-			f.Say("%s left according to %s", change.Node, change.Witness)
-		}
-		sayDissent(f, change)
+		change.say(f)
 	}
 
 	f.Require(len(c.steps) == 0, "the change of the members is not complete")
 	f.Require(changed, "the command member showed no change")
 	f.ofCluster(i.Nodes, changed && len(c.steps) == 0)
+	c.ids.requireTargets(i, f)
+}
+
+func (c *memberChange) say(f *Findings) {
+	joined := c.Task == harness.AddTask
+	switch {
+	case c.Witness == "":
+	case joined && c.id != "":
+		f.Say("%s joined with id %s", c.Node, c.id)
+	case joined:
+		f.Say("%s joined with no data according to %s", c.Node, c.Witness)
+	case c.id != "":
+		f.Say("%s with id %s left the cluster", c.Node, c.id)
+	default:
+		f.Say("%s left according to %s", c.Node, c.Witness)
+	}
+	sayDissent(f, &c.Change)
 }

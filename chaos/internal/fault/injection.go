@@ -169,7 +169,7 @@ func (i *Injection) timeout() time.Duration {
 func (i *Injection) Prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
 	defer cancel()
-	i.action = i.newAction()
+	i.action = i.Fault.Kind.Type().New()
 	if i.order.Does == chain.Fast {
 		i.action = &simulatedClock{}
 	}
@@ -274,7 +274,7 @@ func (i *Injection) Verify() Evidence {
 // the lab can always reset a wall clock that it changed from outside the node.
 func (i *Injection) HealsAlone() bool {
 	_, churns := i.action.(*churn)
-	if churns || i.Fault.Kind == Leave { // the heal is a command of the user, so its failure proves nothing against the system
+	if churns && !hasMembership(i.System) || i.Fault.Kind == Leave { // the heal is a command of the user, so its failure proves nothing against the system
 		return true
 	}
 	if skewed, ok := i.action.(*skewedClock); ok {

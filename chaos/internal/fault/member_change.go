@@ -21,7 +21,7 @@ func (i *Injection) operator() operator.Operator {
 	return operator.Operator{Cluster: i.Cluster, System: i.System, Log: i.Commands, Fault: i.Number, TryMax: taskMax, Patience: i.Patience}
 }
 
-// completeChange adds or removes one node with the user's commands.
+// completeChange adds or removes one node with the user's commands, or through the adapter.
 func completeChange(ctx context.Context, i *Injection, c *operator.Change, witnesses []string) error {
 	if len(witnesses) == 0 {
 		return fmt.Errorf("no other node can confirm the change: %w", harness.ErrUnsupported)

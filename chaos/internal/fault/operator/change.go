@@ -16,7 +16,9 @@ import (
 type Change struct {
 	Task    harness.Task
 	Node    string
-	Routine bool // see Request
+	Address string // of the node; an adapter needs it if the cluster has dropped the node
+	Routine bool   // see Request
+	IsEmpty bool   // the node has no data, so it is not the member that earlier commands have concerned
 	// TriesMin is how often the command must fail before the witnesses alone decide. They do not show whether a learner was removed.
 	TriesMin int
 
@@ -34,7 +36,10 @@ type Change struct {
 // show a change that is not committed. So after commands that failed, which may still have taken effect, all witnesses that answer must
 // show it. Without witnesses, the leader decides.
 func (o Operator) Complete(ctx context.Context, c *Change, witnesses []string) error {
-	o.Audit(ctx, c.Node)
+	if !c.IsEmpty {
+		o.Audit(ctx, c.Node)
+	}
+	o.changed = harness.Node{Name: c.Node, Address: c.Address}
 	c.showing = nil
 
 	began := time.Now()

@@ -12,9 +12,19 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
-	"raftlab/internal/harness/membership"
+	"raftlab/internal/harness/polling"
 	"raftlab/internal/sleep"
 )
+
+// Configurations returns the configuration of each node, and the error of each node that did not answer. The system must be a
+// harness.Membership.
+func (o Operator) Configurations(ctx context.Context) (reported map[string]harness.Configuration, failed map[string]error) {
+	ctx, cancel := context.WithTimeout(ctx, polling.InspectTimeout)
+	defer cancel()
+
+	system, _ := harness.Capability[harness.Membership](o.System)
+	return polling.AskAll(ctx, o.Cluster, control.Names(o.Cluster), system.Configuration)
+}
 
 // Agreed returns the configurations that a majority of their voters reports, the latest first. A configuration with an index must be
 // committed. One without is known by its members.
@@ -86,11 +96,7 @@ func (o Operator) checkMemberTask(ctx context.Context) (first error) {
 }
 
 func (o Operator) checkConfiguration(ctx context.Context, wipes bool) error {
-	reported, failed, err := membership.Configurations(ctx, o.Cluster, o.System)
-	if err != nil {
-		return err
-	}
-
+	reported, failed := o.Configurations(ctx)
 	agreed := Agreed(reported)
 	if len(agreed) == 0 {
 		first := o.Cluster.Nodes()[0].Name

@@ -33,6 +33,8 @@ type Operator struct {
 	Meanwhile func(context.Context)
 	// Depose takes the leadership from a node, for a store that cannot transfer it.
 	Depose func(ctx context.Context, leader string)
+
+	changed harness.Node // the node of Complete, which may have left the cluster
 }
 
 // Send sends a command once, and records it.
@@ -75,10 +77,10 @@ func (o Operator) performByAdapter(ctx context.Context, r Request) error {
 	}
 
 	system, hasAdapter := harness.Capability[harness.Membership](o.System)
-	nodes := o.Cluster.Nodes()
+	nodes := append(slices.Clone(o.Cluster.Nodes()), o.changed)
 	n := slices.IndexFunc(nodes, func(n harness.Node) bool { return n.Name == r.Other })
 	switch {
-	case !hasAdapter || n < 0:
+	case !hasAdapter || n < 0 || nodes[n].Address == "":
 	case r.Name == harness.AddTask:
 		return system.Admit(ctx, endpoint, nodes[n])
 	case r.Name == harness.RemoveTask:

@@ -1,2 +1,0 @@
-// Package membership adds and removes the members of a system that is a harness.Membership.
-package membership
