@@ -17,7 +17,7 @@ var forUsers = []string{
 	"chaos", "chaos/chaostest", "chaos/schedule",
 	"harness", "harness/workload", "harness/systems/httpkv", "harness/cluster/virtual", "harness/cluster/process", "harness/cluster/docker",
 	"linearizability", "linearizability/judge", "linearizability/transactions",
-	"raft", "node", "node/client",
+	"raft", "node", "node/client", "node/storage/vfs",
 }
 
 // publicPackages returns the comment of each package of this module that another module can import, by its folder.

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -107,6 +108,10 @@ func (c *reusing) Drop(_ context.Context, node string) error {
 
 // restarting is a cluster in which ended processes start again, as on Kubernetes.
 type restarting struct{ *reusing }
+
+var _ control.Restarter = restarting{}
+
+func (restarting) Grace(string) time.Duration { return 0 }
 
 func (restarting) Restart(context.Context, string, syscall.Signal) (p harness.Probe, err error) {
 	return p, err

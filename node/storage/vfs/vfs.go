@@ -1,5 +1,6 @@
-// Package vfs defines the file system operations that a log and its snapshots need. OS is the file system of the machine. In virtual time,
-// the lab gives each node an FS in memory, which can lose its power.
+// Package vfs defines the file system operations that a log and its snapshots need. Begin with [FS].
+//
+// [OS] is the file system of the machine. In virtual time, the lab gives each node an FS in memory, which can lose its power.
 package vfs
 
 import (
