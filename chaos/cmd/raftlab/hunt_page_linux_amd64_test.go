@@ -37,7 +37,7 @@ func TestAFindingEndsWithItsFirstViolationAndHasTheWordsOfItsReport(t *testing.T
 		t.Errorf("a fault begins after the violation at %v:\n%s", first.At, f.Schedule)
 	}
 	story := page.Story()
-	if f.Title == "" || !strings.Contains(fmt.Sprint(story), f.Title) || len(f.Log) == 0 {
-		t.Errorf("the finding has the title %q and %d log lines, but its report says %+v", f.Title, len(f.Log), story)
+	if f.Title == "" || !strings.Contains(fmt.Sprint(story), f.Title) || len(f.Diagnosis.Log) == 0 {
+		t.Errorf("the finding has the title %q and %d log lines, but its report says %+v", f.Title, len(f.Diagnosis.Log), story)
 	}
 }

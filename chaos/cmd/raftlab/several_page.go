@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/internal/host/outdir"
 )
@@ -83,7 +84,7 @@ func removePages(out string) {
 
 func (p matrixPage) write(out string) error {
 	var html, junit bytes.Buffer
-	functions := template.FuncMap{"style": report.Style, "lower": report.Lower}
+	functions := template.FuncMap{"style": document.Style, "lower": document.Lower}
 	err := template.Must(template.New("").Funcs(functions).Parse(matrixTemplate)).Execute(&html, p)
 	err = errors.Join(err, p.asRun().JUnit(&junit))
 	if err != nil {

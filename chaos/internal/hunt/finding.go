@@ -104,8 +104,6 @@ func Narrate(f *summary.Finding, symptoms failure.Failure) {
 	}
 
 	f.Title = cmp.Or(first.Title, story.Headline)
-	f.Commands = story.Commands
-	f.Log = story.Log
 	f.Diagnosis = story.Diagnosis
 	f.Facts = nil
 	for _, fact := range story.Facts {

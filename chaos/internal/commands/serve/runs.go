@@ -18,6 +18,7 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/internal/host/ownname"
@@ -31,7 +32,7 @@ var (
 	serveCSS string
 
 	pages = template.Must(template.New("pages").Funcs(template.FuncMap{
-		"mark": report.Mark, "lower": report.Lower, "system": humanize.System, "short": report.Short, "raftlab": ownname.Command,
+		"mark": document.Mark, "lower": document.Lower, "system": humanize.System, "short": report.Short, "raftlab": ownname.Command,
 		"date": func(t time.Time) string {
 			if t.IsZero() {
 				return "–"
@@ -41,8 +42,8 @@ var (
 	}).Parse(runsHTML))
 
 	// style is the style sheet of the reports, followed by the CSS of the list of runs.
-	style  = report.Style() + template.CSS(serveCSS)
-	policy = "default-src 'none'; style-src 'sha256-" + report.Digest(string(style)) +
+	style  = document.Style() + template.CSS(serveCSS)
+	policy = "default-src 'none'; style-src 'sha256-" + document.Digest(string(style)) +
 		"'; img-src data:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 )
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/chaos/internal/story/sequence"
@@ -28,11 +29,11 @@ var (
 	indexHTML string
 
 	indexTemplate = template.Must(template.New("index").Funcs(template.FuncMap{
-		"mark": report.Mark, "lower": report.Lower, "system": humanize.System, "count": humanize.Count, "join": strings.Join,
+		"mark": document.Mark, "lower": document.Lower, "system": humanize.System, "count": humanize.Count, "join": strings.Join,
 		"raftlab": ownname.Command,
 	}).Parse(indexHTML))
 
-	indexPolicy = "default-src 'none'; style-src 'sha256-" + report.Digest(string(report.Style())) +
+	indexPolicy = "default-src 'none'; style-src 'sha256-" + document.Digest(string(document.Style())) +
 		"'; img-src data:; base-uri 'none'; form-action 'none'"
 )
 
@@ -81,7 +82,7 @@ type shownOutcome struct {
 
 // HTML returns the content of IndexFile. It needs only what hunt.json has.
 func (s *Summary) HTML() ([]byte, error) {
-	page := index{Summary: s, CSS: report.Style(), Policy: indexPolicy, Lasted: s.Took.Round(time.Second), NotTried: s.notTried()}
+	page := index{Summary: s, CSS: document.Style(), Policy: indexPolicy, Lasted: s.Took.Round(time.Second), NotTried: s.notTried()}
 	page.Known = s.KnownLines()
 	page.ScenarioRows = s.scenarioRows()
 	page.Unfit = s.Scenarios.unfitLines()

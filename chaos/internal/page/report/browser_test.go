@@ -159,7 +159,7 @@ func TestTheReportIsCompleteWithoutJavaScript(t *testing.T) {
 		t.Fatalf("the page must not run its script, but the script set the class %q", got)
 	}
 	text := tab.Text("document.body.innerText")
-	for _, want := range []string{"A stale read returned", "417 ms before get began", "raftlab run made --seed 7", "leader, term 3", "214 packets dropped", "The first 200 of 304 operations"} {
+	for _, want := range []string{"A stale read returned", "Put new on kx by client 2", "raftlab run made --seed 7", "leader, term 3", "214 packets dropped", "The first 200 of 304 operations"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("without JavaScript, the page does not show %q", want)
 		}

@@ -13,12 +13,8 @@ import (
 	"raftlab/linearizability"
 )
 
-// What the story of a violation shows of the time before it.
-const (
-	lookBack         = 5 * time.Second
-	commandsShownMax = 3
-	faultsShownMax   = 6
-)
+// commandsShownMax limits the commands in the drawing of a key.
+const commandsShownMax = 3
 
 // StoryOf explains one failed check. If the check tells kinds of violations apart, `kind` may name one, as verdict.Moment does.
 func (r Run) StoryOf(check, kind string) Story {
@@ -32,7 +28,7 @@ func (r Run) StoryOf(check, kind string) Story {
 		m = r.wrongReply(kind)
 		s = r.violation(m)
 	case known && (m.Kind != first.Kind || i < 0):
-		s = Story{Headline: momentHeadline(m), Lead: sentenced(m.Sentence), Facts: r.facts(m.Key, m.Explanation)}
+		s = Story{Headline: momentHeadline(m), Lead: sentenced(m.Sentence), Facts: r.contradiction(m.Explanation)}
 	case i < 0:
 		return Story{Headline: "A check failed.", Lead: sentenced(r.Reason)}
 	case !known:
@@ -45,12 +41,8 @@ func (r Run) StoryOf(check, kind string) Story {
 	if check == verdict.PanicsCheck {
 		m = r.bugInLog(m, kind)
 	}
-	if m.At > 0 {
-		s.Commands = r.commandsBefore(m.At)
-	}
 	if r.Application == nil {
 		s.Diagnosis = r.diagnose(m)
-		s.Log = s.Diagnosis.LogLines()
 	}
 	if s.Diagnosis.Title != "" {
 		s.Headline = s.Diagnosis.Title + "."
@@ -90,13 +82,6 @@ func (r Run) executions(from, to time.Duration) (all []fault.Execution) {
 	}
 	slices.SortStableFunc(all, func(a, b fault.Execution) int { return cmp.Compare(a.From, b.From) })
 	return slices.DeleteFunc(all, func(e fault.Execution) bool { return e.To < from || e.From > to })
-}
-
-func (r Run) commandsBefore(at time.Duration) (sentences []string) {
-	for _, e := range last(r.executions(at-lookBack, at), commandsShownMax) {
-		sentences = append(sentences, executionText(e))
-	}
-	return sentences
 }
 
 func executionText(e fault.Execution) string {

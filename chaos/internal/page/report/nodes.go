@@ -9,7 +9,6 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record/flat"
-	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -159,27 +158,6 @@ func (r Run) faultAt(node string, from, to time.Duration) string {
 		}
 	}
 	return kind
-}
-
-// sampleAt returns the last sample of the node before or at the given time.
-func (r Run) sampleAt(node string, at time.Duration) (monitoring.Sample, bool) {
-	samples := r.Samples[node]
-	i, _ := slices.BinarySearchFunc(samples, at, func(s monitoring.Sample, at time.Duration) int {
-		if s.At <= at {
-			return -1
-		}
-		return 1
-	})
-	if i == 0 {
-		return monitoring.Sample{}, false
-	}
-	return samples[i-1], true
-}
-
-// sampled reports whether the node was part of the cluster at the given time.
-func (r Run) sampled(node string, at time.Duration) bool {
-	samples := r.Samples[node]
-	return len(samples) > 0 && samples[0].At <= at+silentAfter && samples[len(samples)-1].At >= min(at, r.lastSample())-silentAfter
 }
 
 func (r Run) lastSample() time.Duration {

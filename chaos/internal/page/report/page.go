@@ -3,9 +3,7 @@ package report
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	_ "embed"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,7 +17,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
-	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/harness"
@@ -34,21 +32,13 @@ const suiteName = "junit.xml"
 var (
 	//go:embed page.html
 	pageHTML string
-	//go:embed page.css
-	pageCSS string
 	//go:embed page.js
 	pageJS string
 )
 
 // policy is the Content-Security-Policy of the page. The policy allows only the page's own style and script, and no network.
 var policy = fmt.Sprintf("default-src 'none'; style-src 'sha256-%s'; script-src 'sha256-%s'; "+
-	"img-src data:; base-uri 'none'; form-action 'none'", Digest(pageCSS), Digest(pageJS))
-
-// Digest returns the hash of a style or script for a Content-Security-Policy.
-func Digest(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return base64.StdEncoding.EncodeToString(sum[:])
-}
+	"img-src data:; base-uri 'none'; form-action 'none'", document.Digest(string(document.Style())), document.Digest(pageJS))
 
 // firstMax limits the operations in the HTML table. The script of the page adds the others from the JSON data in the page.
 const firstMax = 200
@@ -74,7 +64,7 @@ type page struct {
 	JS             template.JS
 	Policy         string
 
-	Facts, MoreFacts []Fact // those of the Story that are open, and folded
+	Told, MoreFacts template.HTML // the parts of the Story that are open, and folded
 }
 
 // Part is a section of the page with its entry in the navigation.
@@ -103,7 +93,7 @@ func WriteOpened(run *record.Run) error {
 // foldedFacts divides the facts of a story. Below a drawing, only those about its operations and the verdict stay open.
 func foldedFacts(all []Fact, hasDrawing bool) (open, folded []Fact) {
 	for _, f := range all {
-		isAside := slices.Contains([]string{lostLabel, "first violation", checklist.LogOrder, "node roles", "time between", "more", "not checked"}, f.Label)
+		isAside := slices.Contains([]string{lostLabel, "first violation", checklist.LogOrder, "more", "not checked"}, f.Label)
 		if hasDrawing && isAside {
 			folded = append(folded, f)
 		} else {
@@ -113,6 +103,21 @@ func foldedFacts(all []Fact, hasDrawing bool) (open, folded []Fact) {
 	return open, folded
 }
 
+// tell writes the story below the headline.
+func (p *page) tell() (err error) {
+	open, folded := foldedFacts(p.Story.Facts, len(p.Keys) > 0)
+	p.MoreFacts, err = document.Fragment(factBlocks(folded)...)
+	if err != nil {
+		return err
+	}
+
+	d := p.Story.Diagnosis
+	told := append(factBlocks(open), Events(d))
+	told = append(told, Causes(d)...)
+	p.Told, err = document.Fragment(append(told, Logs(d))...)
+	return err
+}
+
 func (r Run) HTML(w io.Writer) error {
 	ops := r.History.Operations
 	p := page{
@@ -120,10 +125,9 @@ func (r Run) HTML(w io.Writer) error {
 		Figures: r.figures(), Keys: r.Keys(), Contradictions: r.Contradictions(), PassedDrawing: r.passedDrawing(),
 		Timeline: r.Timeline(), Available: r.Availability(), Details: r.details(),
 		First: ops[:min(len(ops), firstMax)], Total: len(ops),
-		CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy,
+		CSS: document.Style(), JS: template.JS(pageJS), Policy: policy,
 	}
-	p.Facts, p.MoreFacts = foldedFacts(p.Story.Facts, len(p.Keys) > 0)
-	if err := p.forApplication(); err != nil {
+	if err := errors.Join(p.tell(), p.forApplication()); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
 
@@ -240,7 +244,7 @@ func (r Run) functions() template.FuncMap {
 
 	return template.FuncMap{
 		"short": Short, "clock": clock, "count": humanize.Count, "sentenced": sentenced, "request": request, "reply": reply,
-		"lower": Lower, "mark": Mark, "millis": millis, "node": r.node, "words": strings.Fields, "join": strings.Join,
+		"lower": document.Lower, "mark": document.Mark, "millis": millis, "node": r.node, "words": strings.Fields, "join": strings.Join,
 		"date":     func(t time.Time) string { return dash(!t.IsZero(), t.UTC().Format("2 January 2006, 15:04 UTC")) },
 		"number":   func(n uint64) string { return dash(n != 0, fmt.Sprint(n)) },
 		"took":     func(op linearizability.Operation) string { return dash(op.Return > 0, Short(op.Return-op.Call)) },
@@ -261,25 +265,6 @@ func (r Run) functions() template.FuncMap {
 		},
 	}
 }
-
-// Mark returns a symbol for a verdict, so that readers do not depend on the colour.
-func Mark(v verdict.Verdict) string {
-	switch v {
-	case verdict.Pass:
-		return "✓"
-	case verdict.Fail:
-		return "✕"
-	case verdict.Nothing:
-		return "–"
-	}
-	return "?"
-}
-
-// Lower returns the CSS class for a verdict.
-func Lower(v verdict.Verdict) string { return strings.ToLower(string(v)) }
-
-// Style returns the style sheet of the report, for other pages of the lab.
-func Style() template.CSS { return template.CSS(pageCSS) }
 
 // data contains the operations for the filter of the page, and the states of the nodes for the time under the mouse pointer. To
 // keep 20,000 operations below 1 MB, each field is an array with one element for each operation. Repeated strings are stored

@@ -61,15 +61,6 @@ func TestTheTimelineShowsAddedAndRemovedNodes(t *testing.T) {
 		contains(t, page, `class="name" text-anchor="end">`+node+"<")
 	}
 	contains(t, page, "5 nodes of raftd", "<title>n2 follower in term 2\n0.000 s to 5.000 s", "<title>n6 follower in term 3\n8.000 s to 11.900 s")
-	for at, want := range map[time.Duration]string{
-		4 * second: "n1 leader in term 2, n2 follower in term 2, n3 follower in term 2, n4 follower in term 2, n5 follower in term 2.",
-		6500 * ms:  "n1 pre-candidate in term 2, n3 leader in term 3, n4 follower in term 3, n5 follower in term 3.",
-		9 * second: "n1 follower in term 3, n3 leader in term 3, n4 follower in term 3, n5 did not answer, n6 follower in term 3.",
-	} {
-		if got := r.rolesAt(at).Text; got != want {
-			t.Errorf("at %v, the roles are\n%s\nwant\n%s", at, got, want)
-		}
-	}
 }
 
 func TestAvailabilityIsMeasuredBeforeDuringAndAfterEachFault(t *testing.T) {

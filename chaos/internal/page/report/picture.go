@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/linearizability"
 	"raftlab/linearizability/judge"
 )
@@ -46,7 +47,7 @@ func Draw(w io.Writer, name string, h linearizability.History, result judge.Resu
 		timed = timed && (h.Operations[i].Origin == nil || !h.Operations[i].Origin.Untimed)
 	}
 	p := picture{Name: name, Headline: r.outcome(result), Result: result, Images: images,
-		CSS: template.CSS(pageCSS), JS: template.JS(pageJS), Policy: policy}
+		CSS: document.Style(), JS: template.JS(pageJS), Policy: policy}
 	if timed {
 		for i, f := range h.Faults {
 			r.Faults = append(r.Faults, fault.Record{Number: i + 1, Text: f.Name,

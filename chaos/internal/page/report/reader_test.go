@@ -11,14 +11,13 @@ import (
 	"raftlab/chaos/internal/labtest/browser"
 )
 
-// The first screen must explain a failure without scrolling: the wrong read, the write, the time between them, the fault, and the
-// roles of the nodes.
+// The first screen must explain a failure without scrolling: the wrong read, the write, and the story.
 func TestTheFirstScreenExplainsTheFailure(t *testing.T) {
 	tab := open(t, violating(t), 1280, "light")
 	if height := tab.Text("innerHeight"); height != "900" {
 		t.Fatalf("the height of the screen is %s, want 900", height)
 	}
-	for _, want := range []string{"FAIL", "A stale read returned", "wrong reply", "contradicts", "time between", "fault", "node roles", "run again"} {
+	for _, want := range []string{"FAIL", "A stale read returned", "wrong reply", "contradicts", "story", "run again"} {
 		_, y, _, height := boxOf(tab, fmt.Sprintf("[...document.querySelectorAll('header .badge, header h1, header dt, header .again span')].find(e => e.textContent.includes(%q))", want))
 		if height == 0 || y+height > 900 {
 			t.Errorf("%q must be on the first screen of 900 pixels, but begins at %v and is %v pixels high", want, y, height)

@@ -259,7 +259,7 @@ func TestAReportNeedsOnlyTheRunDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	contains(t, string(page), `href="linear-kx.html"`, "history.jsonl", "nodes/n1/status.jsonl", "417 ms before get began")
+	contains(t, string(page), `href="linear-kx.html"`, "history.jsonl", "nodes/n1/status.jsonl", "Put new on kx by client 2")
 	if again := rendered(t, got); again != string(page) {
 		t.Error("the same run was rendered twice, and gave two different pages")
 	}

@@ -11,7 +11,6 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/history/calls"
 	"raftlab/internal/host/ownname"
@@ -24,17 +23,12 @@ type Story struct {
 	Headline string
 	Lead     string
 	Facts    []Fact
-	// Commands has a sentence for each of the last commands before the violation, and Log the lines of the nodes that matter most.
-	Commands, Log []string
 	// Diagnosis is zero unless a cluster has failed.
 	Diagnosis diagnosis.Diagnosis
 }
 
-// Fact is a line below the headline, such as "fault: #1 partition leader".
-type Fact struct {
-	Label, Text string
-	Key         string // the fact has a link to the drawing of this key; empty for no link
-}
+// Fact is a line below the headline, such as "① wrong reply: …".
+type Fact struct{ Label, Text string }
 
 // FailureHint says how a wrong client can cause the violation linearizability.PhantomFailure.
 var FailureHint = "The client may be wrong: after a timeout or a lost connection, it must report unknown, not failed. " +
@@ -172,7 +166,7 @@ func (r Run) NotJudged() string {
 func (r Run) violation(m verdict.Moment) Story {
 	failing := r.Linearizable.Failing()
 	missed := verdict.MissedWrites(r.Linearizable, r.History.Operations)
-	s := Story{Headline: r.headline(m.Explanation), Lead: sentenced("Key " + m.Key + ": " + m.Sentence), Facts: r.facts(m.Key, m.Explanation)}
+	s := Story{Headline: r.headline(m.Explanation), Lead: sentenced("Key " + m.Key + ": " + m.Sentence), Facts: r.contradiction(m.Explanation)}
 
 	loses := func(m verdict.Moment) bool { return diagnosis.Symptom(m.Kind).Loses() }
 	if loses(m) || m.Pattern == linearizability.LostWrite && slices.Contains(missed.Lost, m.Key) {
@@ -202,15 +196,7 @@ func (r Run) failed(c verdict.Check) Story {
 		s.Facts = r.lostObjects()
 		for _, k := range r.violatedObject() {
 			s.Headline = cmp.Or(checklist.Headlines[k.Explanation.Pattern], s.Headline)
-			s.Facts = append(s.Facts, r.facts(k.Key, *k.Explanation)...)
-		}
-	}
-
-	for _, f := range r.Observed.Findings {
-		if string(f.Rule) == c.Name {
-			s.Facts = append(s.Facts, Fact{Label: "seen at", Text: clock(f.At) + ": " + f.Text},
-				r.faultsBetween(f.At, f.At, f.At, "this was seen"), r.rolesAt(f.At))
-			break
+			s.Facts = append(s.Facts, r.contradiction(*k.Explanation)...)
 		}
 	}
 	return s
@@ -227,7 +213,8 @@ func (r Run) shown(e linearizability.Explanation) []linearizability.Operation {
 	return ops
 }
 
-func (r Run) facts(key string, e linearizability.Explanation) []Fact {
+// contradiction returns a fact for each operation that shows the violation.
+func (r Run) contradiction(e linearizability.Explanation) []Fact {
 	ops := r.shown(e)
 	if len(ops) == 0 {
 		return nil
@@ -238,93 +225,11 @@ func (r Run) facts(key string, e linearizability.Explanation) []Fact {
 		label = " nearby"
 	}
 
-	first := ops[0]
-	facts := []Fact{{Label: "① wrong reply", Text: sentenced(r.sentence(first)), Key: key}}
-	from := first.Call
-	to := max(first.Call, first.Return)
+	facts := []Fact{{Label: "① wrong reply", Text: sentenced(r.sentence(ops[0]))}}
 	for i, op := range ops[1:] {
 		facts = append(facts, Fact{Label: circled(i+1) + label, Text: sentenced(r.sentence(op))})
-		from = min(from, op.Call)
-		to = max(to, op.Return)
 	}
-
-	if len(ops) > 1 && e.Pattern != linearizability.Unordered {
-		facts = append(facts, Fact{Label: "time between", Text: timeBetween(first, ops[1:])})
-	}
-	return append(facts, r.faultsBetween(from, to, first.Call, "① began"), r.rolesAt(first.Call))
-}
-
-// timeBetween describes the time from the end of the last successful operation in `others` to the start of `wrong`.
-func timeBetween(wrong linearizability.Operation, others []linearizability.Operation) string {
-	var last linearizability.Operation
-	for _, op := range others {
-		if op.Outcome == linearizability.OK && op.Return <= wrong.Call && op.Return > last.Return {
-			last = op
-		}
-	}
-	if last.ID == 0 {
-		return "No contradicting operation succeeded before the call with the wrong reply began."
-	}
-	return fmt.Sprintf("%s returned at %s, %s before %s began.",
-		upper(request(last)), clock(last.Return), Short(wrong.Call-last.Return), request(wrong))
-}
-
-// faultsBetween names the faults between two times. If there is none, it says how long the last one had ended before the event at `at`.
-func (r Run) faultsBetween(from, to, at time.Duration, event string) Fact {
-	faults := r.faultsDuring(from, to)
-	if len(faults) == 0 {
-		text := "No fault was active."
-		var latest time.Duration
-		for _, f := range r.injected() {
-			if end := max(f.To, f.HealedAt); f.Done() && latest <= end && end < from {
-				latest = end
-				text = fmt.Sprintf("No fault was active; #%d %s had ended at %s, %s before %s.",
-					f.Number, flat.Name(f), clock(end), Short(at-end), event)
-			}
-		}
-		return Fact{Label: "fault", Text: text}
-	}
-
-	var words []string
-	if len(faults) > faultsShownMax {
-		words = append(words, humanize.Count(len(faults)-faultsShownMax, "earlier fault"))
-	}
-	for _, f := range last(faults, faultsShownMax) {
-		if f.IsPart() { // the table of faults has its evidence
-			words = append(words, fmt.Sprintf("%s from %s to %s, %s", flat.Name(f), clock(f.Began()), clock(flat.End(f)), f.Evidence.Outcome.Word()))
-			continue
-		}
-
-		where := strings.Join(f.Nodes, " ")
-		if f.Leader != "" && slices.Contains(f.Nodes, f.Leader) && !r.Observed.Inferred {
-			where += fmt.Sprintf(", the leader of term %d", f.Term)
-		}
-		times := clock(f.Began()) + " to " + clock(f.To)
-		if from > f.To {
-			times += ", completely healed at " + clock(f.HealedAt)
-		}
-		words = append(words, fmt.Sprintf("#%d %s (%s) from %s; %s: %s",
-			f.Number, flat.Name(f), where, times, f.Evidence.Outcome.Word(), f.Evidence.Says))
-	}
-	return Fact{Label: "fault", Text: sentenced(strings.Join(words, "; "))}
-}
-
-func (r Run) rolesAt(at time.Duration) Fact {
-	var words []string
-	for _, node := range r.nodes() {
-		if !r.sampled(node, at) || r.Observed.Inferred {
-			continue
-		}
-		role := "did not answer"
-		if s, ok := r.sampleAt(node, at); ok && s.Status != nil {
-			role = fmt.Sprintf("%s in term %d", s.Status.Role, s.Status.Term)
-		}
-		words = append(words, node+" "+role)
-	}
-	if len(words) == 0 {
-		return Fact{Label: "node roles", Text: "The system does not report node roles."}
-	}
-	return Fact{Label: "node roles", Text: strings.Join(words, ", ") + "."}
+	return facts
 }
 
 func circled(i int) string { return string(rune('①' + i)) }

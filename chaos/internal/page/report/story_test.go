@@ -24,10 +24,7 @@ func TestAViolationIsExplainedInWords(t *testing.T) {
 	}
 	contains(t, told.String(),
 		`wrong reply: Get on kx by client 4 at n1, called at 6.427 s, returned "old" after 3.0 ms (log index 40, term 2).`,
-		`contradicts: Put new on kx by client 2 at n3, called at 6.000 s, returned "ok" after 10.0 ms (log index 41, term 3).`,
-		"time between: Put new returned at 6.010 s, 417 ms before get began.",
-		"fault: #1 partition leader (n1, the leader of term 2) from 4.100 s to 8.000 s; verified: 214 packets dropped by 8 rules.",
-		"node roles: n1 pre-candidate in term 2, n2 follower in term 3, n3 leader in term 3, ")
+		`contradicts: Put new on kx by client 2 at n3, called at 6.000 s, returned "ok" after 10.0 ms (log index 41, term 3).`)
 	if t.Failed() {
 		t.Log("\n" + told.String())
 	}
@@ -169,19 +166,8 @@ func TestOperationsThatAreOnlyCloseInTimeAreNotCalledContradictions(t *testing.T
 	for _, f := range m.run(t).Story().Facts {
 		labels = append(labels, f.Label)
 	}
-	if got, want := strings.Join(labels, ", "), "lost writes, ① wrong reply, ② nearby, ③ nearby, ④ nearby, ⑤ nearby, fault, node roles"; got != want {
+	if got, want := strings.Join(labels, ", "), "lost writes, ① wrong reply, ② nearby, ③ nearby, ④ nearby, ⑤ nearby"; got != want {
 		t.Errorf("the facts have the labels %s; want %s", got, want)
-	}
-}
-
-func TestAFaultIsActiveUntilItsHealIsComplete(t *testing.T) {
-	r := violating(t)
-	r.Faults[0].To, r.Faults[0].HealedAt = 5*second, 7*second
-	if got, want := r.faultsBetween(6*second, 6*second, 6*second, "").Text, "#1 partition leader (n1, the leader of term 2) from 4.100 s to 5.000 s, completely healed at 7.000 s; verified: "; !strings.HasPrefix(got, want) {
-		t.Errorf("at 6 s, the report says %q; want %q", got, want)
-	}
-	if got, want := r.faultsBetween(8*second, 10*second, 9*second, "① began").Text, "No fault was active; #1 partition leader had ended at 7.000 s, 2.00 s before ① began."; got != want {
-		t.Errorf("at 8 s, the report says %q; want %q", got, want)
 	}
 }
 
@@ -209,7 +195,7 @@ func TestEachVerdictIsExplained(t *testing.T) {
 			r.Verdict = verdict.Fail
 			r.Checks[1] = verdict.Check{Name: string(monitoring.OneLeaderPerTerm), Verdict: verdict.Fail, Reason: "at 5s: n1 and n2 both lead in term 3"}
 			r.Observed.Findings = []monitoring.Finding{{At: 5 * second, Rule: monitoring.OneLeaderPerTerm, Text: "n1 and n2 both lead in term 3"}}
-		}, `Two nodes led in one term. At 5s: n1 and n2 both lead in term 3. | seen at: 5.000 s: n1 and n2 both lead in term 3 | fault: #1 partition leader`},
+		}, `Two nodes led in one term. At 5s: n1 and n2 both lead in term 3.`},
 		"a halt":       {func(r *Run) { r.Verdict, r.Interrupted, r.Halt = verdict.Unknown, true, &verdict.Halt{} }, "The lab killed all nodes"},
 		"an interrupt": {func(r *Run) { r.Verdict, r.Reason, r.Interrupted = verdict.Unknown, "interrupted before the end", true }, "| interrupted: The run was stopped early."},
 	} {

@@ -2,7 +2,7 @@
 // [Cluster] has those between the nodes of a store, with their terms, roles and faults.
 //
 // A request has up to hundreds of messages, and few of them explain a failure. So a diagram shows those around the fault, the notes of the
-// lab, and those in which the two requests differ. It folds the others, and a list below has all. The classes are those of report.Style.
+// lab, and those in which the two requests differ. It folds the others, and a list below has all. The classes are those of document.Style.
 //
 // A cluster sends thousands of messages. Its diagram has a phase for each leader, and one row for all similar messages between two events.
 package sequence
