@@ -159,6 +159,27 @@ func TestRequestThatTimesOutCountsAsSent(t *testing.T) {
 	})
 }
 
+func TestALateReplyDoesNotAnswerTheNextRequest(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		echoLate := func(request []byte, reply func([]byte)) {
+			time.AfterFunc(time.Second, func() { reply(request) })
+		}
+		from, to := pair(t, echoLate, nil)
+
+		impatient, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		_, _, err := from.Request(impatient, to.id, []byte("first"))
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("the first request returned the error %v, want DeadlineExceeded", err)
+		}
+
+		reply, _, err := from.Request(limited(t), to.id, []byte("second"))
+		if string(reply) != "second" {
+			t.Errorf("the second request got the reply %q and the error %v, want its own reply", reply, err)
+		}
+	})
+}
+
 func TestEndRequestsSparesOneMember(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		from, to := pair(t, func([]byte, func([]byte)) {}, nil)

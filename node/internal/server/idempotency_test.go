@@ -62,6 +62,15 @@ func TestRequestsWithOneIdempotencyKeyTakeEffectOnce(t *testing.T) {
 	}
 }
 
+func TestTheRetryOfASuccessfulCompareAndSetSucceeds(t *testing.T) {
+	m := startOne(t, nil)
+	version := do(t, m, "PUT", "/k", "old").want(t, 200).h.Get("Etag")
+	headers := []string{"If-Match", version, "Idempotency-Key", "once"}
+
+	do(t, m, "PUT", "/k", "new", headers...).want(t, 200)
+	do(t, m, "PUT", "/k", "new", headers...).want(t, 200)
+}
+
 // The 409 reply contains a Raft-Index, which the client can send as Idempotency-Since in a new request.
 func TestARetryIsRefusedIfItsIdempotencyKeyMayBeForgotten(t *testing.T) {
 	network := newNetwork()

@@ -43,6 +43,16 @@ func TestEachNodeDeletesAPrefixOnceAndTellsItsNumber(t *testing.T) {
 	}
 }
 
+func TestTheRetryOfTheDeletionOfAnEmptyTreeKeepsNewKeys(t *testing.T) {
+	m := startOne(t, nil)
+	id := []string{"Idempotency-Key", "once"}
+	do(t, m, "DELETE", "/v1/kv?prefix=app/", "", id...).wantIn(t, `"deleted":0`)
+
+	putKeys(t, m, "app/a")
+	do(t, m, "DELETE", "/v1/kv?prefix=app/", "", id...).wantIn(t, `"deleted":0`)
+	do(t, m, "GET", "/v1/kv/app/a", "").want(t, 200)
+}
+
 func TestATransactionReplacesATree(t *testing.T) {
 	m := startOne(t, nil)
 	putKeys(t, m, "app/a", "app/b", "other")

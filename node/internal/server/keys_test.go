@@ -196,6 +196,15 @@ func TestWithoutAMajorityOnlyWritesHaveAnUnknownOutcome(t *testing.T) {
 	})
 }
 
+func TestADeposedLeaderDoesNotRedirectAWriteThatItHasProposed(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		members, network := startThree(t, nil)
+		network.Cut(members[0].id, true)
+
+		do(t, members[0], "PUT", "/k?redirect", "v").wantError(t, 504, "unknown")
+	})
+}
+
 func TestAReadWithMinIndexWaitsUntilTheEntryIsApplied(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		m := startOne(t, nil)
