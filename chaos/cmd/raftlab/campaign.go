@@ -2,11 +2,11 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/commands/campaign"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/page/report"
 	"raftlab/internal/host/ownname"
 )
 
@@ -27,11 +27,12 @@ import (
 // starts a process or pod for one part of the campaign.
 type campaignOptions struct {
 	campaign.Campaign
-	seedText string
-	runFlags []string // flags after --, for `raftlab run`
-	part     int      // number of the part to run, or -1 for the whole campaign
-	only     []int    // numbers of the parts that must run again; if not empty, `part` is an index in this list
-	result   string   // path of the file to which a part writes its result
+	seedText  string
+	scenarios []string // empty for the simulator
+	runFlags  []string // flags after --, for `raftlab run`
+	part      int      // number of the part to run, or -1 for the whole campaign
+	only      []int    // numbers of the parts that must run again; if not empty, `part` is an index in this list
+	result    string   // path of the file to which a part writes its result
 }
 
 func campaignCommand(stdout io.Writer) *cobra.Command {
@@ -55,23 +56,15 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 
 	r := &cobra.Command{
 		Use:   "run SCENARIO... [-- FLAGS]",
-		Short: "Run scenarios many times, each time with another seed; FLAGS are flags of `raftlab run`",
+		Short: "The same as `raftlab run --count` with consecutive seeds, also in pods; FLAGS are flags of `raftlab run`",
 		RunE: func(c *cobra.Command, words []string) error {
 			if n := c.ArgsLenAtDash(); n >= 0 {
 				tests.runFlags = words[n:]
 				words = words[:n]
 			}
-			tests.Scenarios = words
+			tests.scenarios = words
 			if len(words) == 0 {
 				return usage("name a scenario; `%s list` prints all scenarios", ownname.Command())
-			}
-			if c.Flags().Changed("count") && c.Flags().Changed("repeat") {
-				return usage("give only one of --count and --repeat, which mean the same")
-			}
-			if c.Flags().Changed("count") {
-				if err := within("count", tests.Runs, 1, seedsMax); err != nil {
-					return err
-				}
 			}
 			return tests.do(stdout, c.ErrOrStderr())
 		},
@@ -79,7 +72,6 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 	}
 	tests.register(r.Flags(), 1)
 	r.Flags().IntVar(&tests.Runs, "count", 10, "number of runs of each scenario")
-	r.Flags().IntVar(&tests.Runs, "repeat", 10, "the same as --count")
 
 	c.AddCommand(s, r)
 	return c
@@ -87,7 +79,7 @@ func campaignCommand(stdout io.Writer) *cobra.Command {
 
 func (c *campaignOptions) register(f *pflag.FlagSet, parallel int) {
 	f.StringVar(&c.seedText, "seed", "", "first seed (default: a random number, which is printed)")
-	f.IntVar(&c.Parallel, "parallel", parallel, "number of processes or pods at a time")
+	f.IntVar(&c.Parallel, "parallel", parallel, "number of runs, processes or pods at a time")
 	f.StringVar(&c.Image, "kubernetes", "",
 		"run the campaign in Kubernetes pods with this `image`, in the current context and namespace of kubectl; "+
 			"`make image-campaign` builds the image")
@@ -100,11 +92,11 @@ func (c *campaignOptions) register(f *pflag.FlagSet, parallel int) {
 }
 
 func (c *campaignOptions) do(stdout, progress io.Writer) error {
-	runs := "seeds"
-	if len(c.Scenarios) > 0 {
-		runs = "repeat"
+	size := within("seeds", c.Runs, 1, seedsMax)
+	if len(c.scenarios) > 0 {
+		size = within("count", c.Runs, 1, launch.CountMax)
 	}
-	if err := cmp.Or(within(runs, c.Runs, 1, seedsMax), within("parallel", c.Parallel, 1, launch.CountMax)); err != nil {
+	if err := cmp.Or(size, within("parallel", c.Parallel, 1, launch.CountMax)); err != nil {
 		return err
 	}
 
@@ -119,34 +111,34 @@ func (c *campaignOptions) do(stdout, progress io.Writer) error {
 		return c.runPart()
 	}
 
-	for i := range c.Scenarios {
-		p, err := c.plan(i * c.Runs)
-		if err != nil {
-			return err
-		}
-		switch {
-		case p.Adopted() && c.Image != "":
-			return usage("--kubernetes starts new nodes in the pods of the campaign; " +
-				"to test nodes that run already, use --in-cluster after -- instead")
-		case p.Adopted() && c.Parallel > 1:
-			return usage("--parallel %d is not possible, because all runs use the same nodes; use --parallel 1", c.Parallel)
-		}
-	}
-
 	ctx, stop := interruptible()
 	defer stop()
-
 	c.Lab = ownname.Command()
 	c.Progress = progress
 	c.Arguments = c.arguments
-	return ended(ctx, c.Run(ctx, stdout))
+	if len(c.scenarios) == 0 {
+		return ended(ctx, c.Run(ctx, stdout))
+	}
+
+	requests, f, err := c.requests()
+	switch {
+	case err != nil:
+		return err
+	case c.Image == "":
+		return runBatch(ctx, stdout, requests, f)
+	case requests[0].Plan.Adopted():
+		return usage("--kubernetes starts new nodes in the pods of the campaign; " +
+			"to test nodes that run already, use --in-cluster after -- instead")
+	}
+	batch.RemoveFiles(f.Out)
+	return concludeBatch(ctx, stdout, c.inPods(ctx, requests))
 }
 
 // arguments implements campaign.Campaign.Arguments.
 func (c *campaignOptions) arguments(only []int, part, result string) []string {
 	words := []string{"campaign", "sim", "--seeds", fmt.Sprint(c.Runs)}
-	if len(c.Scenarios) > 0 {
-		words = append([]string{"campaign", "run", "--repeat", fmt.Sprint(c.Runs)}, c.Scenarios...)
+	if len(c.scenarios) > 0 {
+		words = append([]string{"campaign", "run", "--count", fmt.Sprint(c.Runs)}, c.scenarios...)
 	}
 	words = append(words, "--seed", fmt.Sprint(c.First), "--parallel", fmt.Sprint(c.Parallel), "--part", part, "--result", result)
 	if only != nil {
@@ -165,7 +157,7 @@ func (c *campaignOptions) runPart() error {
 	}
 
 	run := c.Simulate
-	if len(c.Scenarios) > 0 {
+	if len(c.scenarios) > 0 {
 		run = c.runTest
 	}
 	r, err := run(c.part)
@@ -179,57 +171,86 @@ func (c *campaignOptions) runPart() error {
 // of each run, and how often it runs.
 var campaignSets = []string{"seed", "schedule", "faults", "for", "count", "until-fail", "parallel", "dry-run"}
 
-// plan returns the run of one part of the campaign.
-func (c *campaignOptions) plan(part int) (*launch.Plan, error) {
+// requests returns the runs of the campaign, and the flags of `raftlab run` that it stands for. In pods, each run is a part.
+func (c *campaignOptions) requests() ([]batch.Request, *launch.Flags, error) {
 	f := launch.NewFlags()
 	flags := f.Set
 	if err := flags.Parse(c.runFlags); err != nil {
-		return nil, usage("the flags after -- are not valid for the command run: %w", err)
+		return nil, nil, usage("the flags after -- are not valid for the command run: %w", err)
+	}
+	if c.Image != "" && strings.Contains(f.System, ",") {
+		return nil, nil, usage("--kubernetes needs one --system")
 	}
 	if flags.NArg() > 0 {
-		return nil, usage("%q is not possible after --; name all scenarios before --", flags.Arg(0))
+		return nil, nil, usage("%q is not possible after --; name all scenarios before --", flags.Arg(0))
 	}
 	for _, name := range campaignSets {
 		if flags.Changed(name) {
-			return nil, usage("--%s is not possible after --, "+
+			return nil, nil, usage("--%s is not possible after --, "+
 				"because the campaign selects the scenario, the seed and the number of runs", name)
 		}
 	}
 
-	if err := flags.Set("seed", fmt.Sprint(c.First+uint64(part%c.Runs))); err != nil {
-		return nil, err
+	f.Seed = fmt.Sprint(c.First)
+	f.Count = c.Runs
+	f.Parallel = c.Parallel
+	plans, err := planMatrix(*f, c.scenarios)
+	if err != nil {
+		return nil, nil, err
 	}
-	f.Scenario = c.Scenarios[part/c.Runs]
-	if strings.Contains(f.System, ",") {
-		return nil, usage("give one --system")
-	}
-	return f.Plan()
+	return requestsOf(plans, c.Runs, batch.NewSeeds), f, nil
 }
 
-func (c *campaignOptions) runTest(part int) (campaign.Result, error) {
-	r := campaign.Result{Scenario: c.Scenarios[part/c.Runs]}
-	p, err := c.plan(part)
+// inPods executes each request in a pod. A run that leaves no result is UNKNOWN.
+func (c *campaignOptions) inPods(ctx context.Context, requests []batch.Request) (table batch.Table) {
+	c.Parts = len(requests)
+	results, err := c.Results(ctx)
+
+	for _, request := range requests {
+		request.Where = "pods"
+		row := batch.NotRun(request)
+		row.IsBrief = true
+		row.Tried = ctx.Err() == nil
+		row.Reason = "no pod has returned a result"
+		if err != nil {
+			row.Reason += ": " + oneLine(err)
+		}
+		row.Again = labCommand(slices.Concat([]string{"run", row.Name, "--seed", fmt.Sprint(row.Seed)}, c.runFlags))
+		table = append(table, row)
+	}
+
+	for _, r := range results {
+		row := &table[r.Part]
+		row.Tried = true
+		row.Elapsed = time.Duration(r.Seconds * float64(time.Second))
+		row.Verdict, row.Reason = r.OfRun()
+	}
+	return table
+}
+
+// runTest executes the run of a pod.
+func (c *campaignOptions) runTest(part int) (r campaign.Result, err error) {
+	requests, _, err := c.requests()
 	if err != nil {
+		return r, err
+	}
+	request := requests[part]
+	if err := request.TakePlan(); err != nil {
 		return r, err
 	}
 
 	ctx, stop := interruptible()
 	defer stop()
 	began := time.Now()
-	end, err := execute(ctx, standardError, p)
+	end, err := execute(ctx, standardError, request.Plan)
 	if err != nil {
 		return r, err
-	}
-
-	r.Seconds = time.Since(began).Seconds()
-	if end.Backend != "process" { // only the backend `process` measures the CPU time of the nodes
-		r.Uncounted = end.Backend
 	}
 	if end.ExitCode == verdict.ExitInterrupted {
 		return r, exit{verdict.ExitInterrupted, errors.New("interrupted")}
 	}
 
-	_, repeat, _ := strings.Cut(p.Command(), " run ")
-	r.AddReported(end.Verdict, end.Reason, "run "+repeat, filepath.Join(end.Dir, report.FileName))
+	r.Seconds = time.Since(began).Seconds()
+	r.Add(end.Verdict, end.Reason, "")
 	return r, nil
 }

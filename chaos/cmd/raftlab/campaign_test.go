@@ -83,13 +83,13 @@ func TestACampaignRefusesFlagsThatReplaceItsScenarioOrSeeds(t *testing.T) {
 		"--faults partition": "--faults is not possible after --", "--schedule x.txt": "--schedule is not possible", "--seed 5": "--seed is not possible",
 		"--count 3": "--count is not possible", "--dry-run": "--dry-run is not possible", "--nodes 3 kill-all": `"kill-all" is not possible after --`, "--nodes 3": "",
 	} {
-		c := campaignOptions{Campaign: campaign.Campaign{Scenarios: []string{"kill-leader"}, Runs: 2, First: 7}, runFlags: strings.Fields(flags)}
-		o, err := c.plan(1)
+		c := campaignOptions{Campaign: campaign.Campaign{Runs: 2, First: 7, Parallel: 1}, scenarios: []string{"kill-leader"}, runFlags: strings.Fields(flags)}
+		requests, _, err := c.requests()
 		if want != "" && (exitFor(err).code != verdict.ExitUsage || !strings.Contains(err.Error(), want)) {
 			t.Errorf("raftlab campaign run kill-leader -- %s: got the error %v, want %q", flags, err, want)
 		}
-		if want == "" && (err != nil || o.Schedule.Seed != 8 || o.Nodes != 3) {
-			t.Errorf("raftlab campaign run kill-leader -- %s: got %+v, %v; want seed 8 and 3 nodes", flags, o, err)
+		if want == "" && (err != nil || *requests[1].TrySeed != 8 || requests[1].Plan.Nodes != 3) {
+			t.Errorf("raftlab campaign run kill-leader -- %s: got %+v, %v; want seed 8 and 3 nodes", flags, requests, err)
 		}
 	}
 }
@@ -101,5 +101,33 @@ func TestAJobOfMissingPartsRunsTheirSeeds(t *testing.T) {
 	text, err := os.ReadFile(result)
 	if ran.code != verdict.ExitPass || err != nil || !strings.Contains(string(text), `"runs":1,`) {
 		t.Errorf("exit code %d, want 0 and a result file with one run; reading the file: %v, %s; stderr: %s", ran.code, err, text, ran.stderr)
+	}
+}
+
+// returnsTwoOfThree is a script that replaces kubectl. The first run passes, the second fails, and the Job fails before the third.
+const returnsTwoOfThree = `#!/bin/sh
+case "$*" in
+*" create "*) cat >/dev/null; printf job;;
+*"get job"*) echo "Failed: no room";;
+*'=="Failed"'*) ;;
+*"get pods"*) echo '0 {"runs":1,"seconds":7}'; echo '1 {"runs":1,"failed":1,"seconds":9,"findings":[{"verdict":"FAIL","reason":"a stale read"}]}';;
+esac
+`
+
+func TestTheRunsInPodsHaveOneTableAndOneJUnitFile(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	if err := programfile.Write(filepath.Join(dir, "kubectl"), returnsTwoOfThree); err != nil {
+		t.Fatal(err)
+	}
+
+	ran := invoke(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}, "campaign", "run", "kill-leader", "--count", "3", "--seed", "5",
+		"--kubernetes", "image", "--", "--backend", "process", "--out", dir)
+	junit, _ := os.ReadFile(filepath.Join(dir, "junit.xml"))
+	for _, want := range []string{`tests="3" failures="1" errors="1"`, `time="9.000"`, "a stale read", "run kill-leader --seed 6 --backend process"} {
+		if ran.code != verdict.ExitFail || !strings.Contains(string(junit), want) {
+			t.Fatalf("exit code %d, want 1 and %q:\n%s%s%s", ran.code, want, junit, ran.stdout, ran.stderr)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/history/advice"
@@ -112,7 +113,7 @@ func (f *checkFlags) printHowToDraw(stdout io.Writer, result judge.Result, paths
 		}
 	}
 	isRun := !drawable(directory(paths[:1]))
-	_, isSimulated := savedSimulation(paths[0])
+	_, isSimulated := batch.SavedSimulation(paths[0])
 	if result.Verdict != chaos.Fail || isRun && options != nil || isHunt(paths[0]) || isSimulated {
 		return
 	}

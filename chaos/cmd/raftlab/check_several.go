@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
@@ -131,7 +132,7 @@ func (f *checkFlags) checkEach(ctx context.Context, stdout io.Writer, paths []st
 // judgedAmongOthers returns UNKNOWN for a path that cannot be judged. A hunt keeps its verdict, because most of its runs are deleted.
 // So does the simulator.
 func judgedAmongOthers(ctx context.Context, path string, o judge.Options) (result judgement, end exit) {
-	simulated, isSimulated := savedSimulation(path)
+	simulated, isSimulated := batch.SavedSimulation(path)
 	err := refuseHunt(path)
 	hunted, unreadable := summary.Read(path)
 	switch {

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/application"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
@@ -38,22 +39,18 @@ func otherSystem(flags *pflag.FlagSet) map[string]string {
 
 // compare executes a plan against another system, and then against its own, and prints the verdicts of both. The keys of `changes`
 // are the flags that select the other system. With untilFail, it ends when the other system fails.
-// The output of the tries goes to `report`. `former` is what the earlier run has seen of an application, or nil.
-func compare(ctx context.Context, stdout, report io.Writer, original *launch.Plan, former *application.Record, changes map[string]string,
-	count int, untilFail bool) error {
+func (t tries) compare(ctx context.Context, original *launch.Plan, changes map[string]string) error {
 	other, err := original.With(changes)
 	if err != nil {
 		return err
 	}
-	printRedeclared(stdout, other, original)
+	printRedeclared(t.stdout, other, original)
 
 	name := ""
 	for _, flag := range slices.Sorted(maps.Keys(changes)) {
 		name += " --" + flag + " " + changes[flag]
 	}
-
-	do := func(p launch.Plan) (chaos.Result, error) { return execute(ctx, report, &p, withStepsOf(former)) }
-	return comparePlans(ctx, stdout, original, other, name[1:], count, untilFail, do)
+	return t.compareWith(ctx, original, other, name[1:])
 }
 
 // printRedeclared says which fields of x-raftlab differ from those of the run.
@@ -92,79 +89,68 @@ func replayOf(dir string) string {
 	return ownname.Command() + " replay " + humanize.Quoted(dir)
 }
 
-// comparePlans does the work of compare. `name` is that of the other system, and `do` executes one try.
-func comparePlans(ctx context.Context, stdout io.Writer, original, other *launch.Plan, name string, count int, untilFail bool,
-	do func(launch.Plan) (chaos.Result, error)) error {
-	names := []string{"as in the run", name}
-	counts := []map[chaos.Verdict]int{{}, {}}
-	partly := 0
-	tries := func(i int, p *launch.Plan) (done int, _ error) {
-		for done < count && ctx.Err() == nil && !(untilFail && counts[1][chaos.Fail] > 0) {
-			result, err := do(*p)
-			if err != nil && result.Dir == "" {
-				return done, err
-			}
-			if result.Interrupted && result.Verdict != chaos.Fail {
-				break
-			}
+// compareWith does the work of compare. `name` is that of the other system.
+func (t tries) compareWith(ctx context.Context, original, other *launch.Plan, name string) error {
+	const originalName = "as in the run"
+	stdout := t.stdout
 
-			counts[i][result.Verdict]++
-			if p == other && swarm.Partly(result) {
-				partly++
-			}
-			done++
-			fmt.Fprintf(stdout, "try %d of %d, %s: %s  %s   %s\n", done, count, names[i], result.Verdict, result.Reason, result.Dir)
-		}
-		return done, nil
-	}
-
-	done, err := tries(1, other)
+	ofOther, err := t.of(ctx, other, ", "+name)
 	if err != nil {
 		return err
 	}
-	if counts[1][chaos.Environment] == count {
+	ofOther = concluded(ofOther)
+	if len(ofOther.With(chaos.Environment)) == t.count {
 		fmt.Fprintf(stdout, "%s could not be executed, so there is nothing to compare\n", name)
 		return ended(ctx, chaos.Environment)
 	}
 
-	failed := counts[1][chaos.Fail]
-	fmt.Fprintf(stdout, "%s failed %d of %s, and passed %d\n", name, failed, humanize.Count(done, "try"), counts[1][chaos.Pass])
+	worst := ofOther.Verdict()
+	failed := len(ofOther.With(chaos.Fail))
+	fmt.Fprintf(stdout, "%s failed %d of %s, and passed %d\n", name, failed, humanize.Count(len(ofOther), "try"), len(ofOther.With(chaos.Pass)))
 
 	changedInPlace := original.SameFolder(other)
 	if changedInPlace {
 		fmt.Fprintln(stdout, "this is the folder of the run, so there is no original to compare with, and a PASS may be luck; "+
 			ownname.Command()+" hunt tries more")
 	}
-	if changedInPlace || ctx.Err() != nil || untilFail && failed > 0 {
-		return ended(ctx, verdict.Worst(slices.Collect(maps.Keys(counts[1]))...))
+	if changedInPlace || ctx.Err() != nil || t.untilFail && failed > 0 {
+		return ended(ctx, worst)
 	}
 
 	fmt.Fprintln(stdout, "the original system follows, to show how often these faults make it fail; Ctrl-C skips this")
-	if _, err := tries(0, original); err != nil {
+	t.untilFail = false
+	ofOriginal, err := t.of(ctx, original, ", "+originalName)
+	if err != nil {
 		return err
 	}
+	ofOriginal = concluded(ofOriginal)
 
 	verdicts := []chaos.Verdict{chaos.Fail, chaos.Pass, chaos.Unknown, chaos.Environment}
-	rows := [][]string{append([]string{"SYSTEM"}, humanize.Strings(verdicts)...), {names[0]}, {names[1]}}
+	rows := [][]string{append([]string{"SYSTEM"}, humanize.Strings(verdicts)...), {originalName}, {name}}
 	for _, v := range verdicts {
-		rows[1] = append(rows[1], fmt.Sprint(counts[0][v]))
-		rows[2] = append(rows[2], fmt.Sprint(counts[1][v]))
+		rows[1] = append(rows[1], fmt.Sprint(len(ofOriginal.With(v))))
+		rows[2] = append(rows[2], fmt.Sprint(len(ofOther.With(v))))
 	}
 	fmt.Fprint(stdout, humanize.Table(rows))
 
-	worst := verdict.Worst(slices.Collect(maps.Keys(counts[1]))...)
-	if worst != chaos.Fail && counts[0][chaos.Fail] == 0 && ctx.Err() == nil {
+	isUndecided := func(row batch.Row) bool { return !swarm.Partly(row.Result) }
+	if worst != chaos.Fail && len(ofOriginal.With(chaos.Fail)) == 0 && ctx.Err() == nil {
 		advice := "; give a larger --count"
 		if original.Virtual() {
 			advice = "; a seed repeats only with the programs of the run"
 		}
 		fmt.Fprintln(stdout, "the original system never failed, so these tries do not show whether the other one is better"+advice)
 		worst = verdict.Worst(worst, chaos.Unknown)
-	} else if worst == chaos.Unknown && partly == counts[1][chaos.Unknown] {
+	} else if worst == chaos.Unknown && !slices.ContainsFunc(ofOther.With(chaos.Unknown), isUndecided) {
 		fmt.Fprintln(stdout, "the other system passed all checks of its answers, but a fault is not verified. "+
 			"A fix can cause this: a system that syncs each write\nleaves a power cut little to destroy. "+ownname.Command()+" hunt tries more")
 	} else if worst == chaos.Pass && other.Virtual() {
 		fmt.Fprintln(stdout, "another program makes another run of the same seed, so this PASS is one sample; "+ownname.Command()+" hunt tries more")
 	}
 	return ended(ctx, worst)
+}
+
+// concluded leaves out a try that an interrupt has ended before it failed.
+func concluded(table batch.Table) batch.Table {
+	return slices.DeleteFunc(table, func(row batch.Row) bool { return row.Interrupted && row.Verdict != chaos.Fail })
 }

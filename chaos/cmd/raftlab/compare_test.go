@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -27,11 +28,13 @@ func TestAComparisonAnswersForTheOtherSystemBeforeItTriesTheOriginal(t *testing.
 		old.System, fixed.System = "old", "fixed"
 		var said strings.Builder
 		var order []string
-		err := comparePlans(t.Context(), &said, &old, &fixed, "--system fixed", 2, c.untilFail, func(p launch.Plan) (r chaos.Result, _ error) {
+		both := tries{stdout: &said, count: 2, untilFail: c.untilFail}
+		both.execute = func(_ context.Context, p *launch.Plan) (r chaos.Result, _ error) {
 			order = append(order, p.System)
 			r.Verdict = map[string]chaos.Verdict{"old": c.old, "fixed": c.fixed}[p.System]
 			return r, nil
-		})
+		}
+		err := both.compareWith(t.Context(), &old, &fixed, "--system fixed")
 		if got := strings.Join(order, " "); got != c.order || exitFor(err).code != c.code || !strings.Contains(said.String(), c.said) {
 			t.Errorf("tried %s with exit code %d, want %s, %d and %q:\n%s", got, exitFor(err).code, c.order, c.code, c.said, &said)
 		}

@@ -65,7 +65,7 @@ func (h *huntOptions) inParts(ctx context.Context, stdout io.Writer, p *launch.P
 	waiting, cancel := context.WithDeadline(ctx, h.Deadline.Add(partLatest))
 	defer cancel()
 	began := time.Now()
-	c := campaign.Campaign{Scenarios: []string{"hunt"}, Runs: h.Parallel, Parallel: h.Parallel, Image: h.image,
+	c := campaign.Campaign{Parts: h.Parallel, Parallel: h.Parallel, Image: h.image,
 		Progress: stdout, UntilFail: h.UntilFail, Arguments: h.partArguments}
 	results, err := c.Results(waiting)
 	if ctx.Err() == nil && waiting.Err() != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -158,15 +159,20 @@ For other runs, it tries the other system and then the original, and exits with 
 				return err
 			}
 
+			plain := tries{stdout: stdout, count: count, untilFail: untilFail}
+			plain.execute = func(ctx context.Context, p *launch.Plan) (chaos.Result, error) {
+				return execute(ctx, report, p, withStepsOf(f.judged.Application))
+			}
+
 			switch {
 			case len(changes) > 0 && f.testsFix() && !ordinary: // the rates of virtual time do not hold for ordinary builds
 				return fix.judge(ctx, p)
 			case len(changes) > 0:
-				return compare(ctx, stdout, report, p, f.judged.Application, changes, count, untilFail)
+				return plain.compare(ctx, p, changes)
 			case f.settings.Virtual():
 				return fix.replayVirtual(ctx, p, count > 1)
 			}
-			return repeat(ctx, stdout, report, p, count, untilFail, withStepsOf(f.judged.Application))
+			return plain.countFailures(ctx, p)
 		},
 	}
 

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -17,13 +16,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
-	"raftlab/chaos/internal/observe/overload"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/harness"
 	"raftlab/internal/host/ownname"
@@ -40,8 +39,8 @@ func runCommand(stdout io.Writer) *cobra.Command {
 		Short: "Execute one run with the faults that you choose",
 		Long: `Starts a system, injects the faults of a scenario while clients use it, and prints a verdict. The run directory contains a report,
 the history of the operations, and the logs of the nodes. raftlab list prints the scenarios; without one, run uses the scenario default.
-Several scenarios or systems run with the same seed, and the exit code is that of the worst verdict. Their table is written to table.html
-in --out, and to junit.xml with a test case for each row. raftlab help schedule explains the file of --schedule.
+Several scenarios or systems run with the same seed, each --count times, and the exit code is that of the worst verdict. Their table is
+written to table.html in --out, and to junit.xml with a test case for each run. raftlab help schedule explains the file of --schedule.
 This command tests pods in Kubernetes:
 
   raftlab run kill-leader --selector app=mydb --client ./client.py`,
@@ -78,15 +77,6 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 	if besideScenarios || hasFile && hasFaults {
 		return usage("give only one of these: scenarios, --schedule, or --faults")
 	}
-	if f.Count > 1 && f.Parallel > 1 {
-		return usage("--count and --parallel cannot be combined; "+
-			"to repeat a scenario with several runs at the same time, use %s campaign run", ownname.Command())
-	}
-	several := len(scenarios) > 1 || isFolder(f.ScheduleFile) || strings.Contains(f.System, ",") || simSeeds > 0
-	if several && (f.Count > 1 || f.UntilFail) {
-		return usage("--count and --until-fail need a single scenario and a single system; "+
-			"to repeat several scenarios, use %s campaign run", ownname.Command())
-	}
 	for _, name := range scenarios {
 		if launch.IsPath(name) {
 			return usage("the path %q is no scenario; give one folder before the scenarios, or a schedule with --schedule", name)
@@ -103,6 +93,9 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 	}
 	if err != nil {
 		return err
+	}
+	if f.UntilFail && f.Count == 1 && len(plans) == 1 && simSeeds == 0 {
+		return usage("--until-fail needs --count, or several scenarios or systems")
 	}
 	sayThatClusterIsUntested(stdout, plans[0])
 	if f.DryRun {
@@ -124,12 +117,14 @@ func runScenarios(stdout io.Writer, f *launch.Flags, scenarios []string, simSeed
 
 	ctx, stop := interruptible()
 	defer stop()
-	switch {
-	case len(plans) > 1 || simSeeds > 0:
-		return runMatrix(ctx, stdout, plans, cmp.Or(f.Parallel, min(overload.Bears(), usualParallel(plans[0]))), simSeeds)
-	case f.Count > 1:
-		return repeat(ctx, stdout, stdout, plans[0], f.Count, f.UntilFail)
+	requests := requestsOf(plans, f.Count, seedingOf(f.Seed))
+	if simSeeds > 0 {
+		requests = append(requests, batch.Simulator(plans[0], simSeeds))
 	}
+	if len(requests) > 1 {
+		return runBatch(ctx, stdout, requests, f)
+	}
+
 	result, err := executeSeeds(ctx, stdout, plans[0])
 	if err != nil {
 		return err
@@ -198,8 +193,8 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	}
 
 	fmt.Fprintln(stdout, p.Title())
-	if p.Listed && aboutScenario(p) != "" {
-		fmt.Fprint(stdout, "about   ", paragraph(aboutScenario(p))[len(indent):])
+	if about := batch.Of(p).Does; p.Listed && about != "" {
+		fmt.Fprint(stdout, "about   ", paragraph(about)[len(indent):])
 	}
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "        unsupported: %s\n", what)

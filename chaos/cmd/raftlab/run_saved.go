@@ -7,11 +7,13 @@ import (
 	"io"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/schedule"
 	"raftlab/internal/sets"
 )
 
@@ -27,53 +29,40 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 	}
 	fmt.Fprintf(stdout, "%s guards against a finding, so %s must pass\n", humanize.Printable(p.ScheduleFile), humanize.Count(wanted, "seed"))
 
-	var shown chaos.Result
-	var unmet []string
-	passed, tried := 0, 0
-	for ; passed < wanted && tried < triesPerSeed*wanted; tried++ {
+	var tries []batch.Request
+	for n := range triesPerSeed * wanted {
 		try := *p
-		try.Schedule = retest.Reseeded(p.Schedule, tried)
-		var said bytes.Buffer
-		result, err := execute(ctx, &said, &try)
-		systemPassed := result.Verdict == chaos.Pass || swarm.Partly(result)
-		if err != nil || !systemPassed {
-			fmt.Fprint(stdout, &said)
-			return result, err
-		}
-
-		// Without needs, it is not known how far the failed run came, so each fault needs its evidence.
-		counts := retest.Meets(result, p.Schedule.Needs) && (len(p.Schedule.Needs) > 0 || result.Verdict == chaos.Pass)
-		outcome := "did not come as far as the failed run"
-		if counts {
-			passed++
-			outcome = "passed"
-		}
-		fmt.Fprintf(stdout, "%sseed %d %s   %s\n", indent, try.Schedule.Seed, outcome, result.Dir)
-
-		for _, need := range retest.Unmet(result, p.Schedule.Needs) {
-			unmet = sets.Union(unmet, []string{"`" + need.String() + "`"})
-		}
-
-		warnings := sets.Union(shown.Warnings, result.Warnings)
-		if counts || passed == 0 {
-			shown = result
-		}
-		shown.Warnings = warnings
+		try.Schedule = retest.Reseeded(p.Schedule, n)
+		tries = append(tries, batch.Of(&try))
 	}
 
-	reason := fmt.Sprintf("%d of %s came as far as the failed run, and passed", passed, humanize.Count(tried, "seed"))
+	g := guard{stdout: stdout, needs: p.Schedule.Needs, wanted: wanted}
+	table := batch.Batch{Requests: tries, Execute: g.execute, Enough: g.enough}.Run(ctx, stdout)
+	if g.broken != nil {
+		return g.broken.Result, g.broken.Err
+	}
+
+	shown := g.shown
+	if !table[len(table)-1].Tried {
+		shown = table[len(table)-1].Result
+		shown.Interrupted = true
+		shown.ExitCode = verdict.ExitInterrupted
+		return shown, nil
+	}
+
+	reason := fmt.Sprintf("%d of %s came as far as the failed run, and passed", g.passed, humanize.Count(len(table), "seed"))
 	if p.Model != "" {
 		reason += " under the model " + p.Model
 	}
-	if passed < wanted && len(unmet) > 0 {
-		reason += "; not met: " + humanize.List(unmet)
+	if g.passed < wanted && len(g.unmet) > 0 {
+		reason += "; not met: " + humanize.List(g.unmet)
 	}
 	if shown.Verdict != chaos.Pass {
 		reason += "; inconclusive: " + shown.Reason
 	}
 	shown.Reason = reason
 	shown.Verdict = chaos.Pass
-	if passed < wanted {
+	if g.passed < wanted {
 		shown.Verdict = chaos.Unknown
 	}
 	shown.ExitCode = verdict.ExitCode(shown.Verdict)
@@ -81,4 +70,52 @@ func executeSeeds(ctx context.Context, stdout io.Writer, p *launch.Plan) (chaos.
 	newConsole(stdout).result(shown.Verdict, shown.Reason)
 	printRemarks(stdout, shown.Remarks())
 	return shown, nil
+}
+
+// guard counts the tries of a saved schedule, which run one at a time.
+type guard struct {
+	stdout io.Writer
+	needs  []schedule.Need
+	wanted int
+
+	said   bytes.Buffer // by the last try
+	passed int
+	unmet  []string
+	shown  chaos.Result // the try that stands for all
+	broken *batch.Row   // the try that the system has not passed
+}
+
+func (g *guard) execute(ctx context.Context, _ io.Writer, row *batch.Row) (err error) {
+	g.said.Reset()
+	row.Result, err = execute(ctx, &g.said, row.Plan)
+	return err
+}
+
+func (g *guard) enough(row batch.Row) bool {
+	systemPassed := row.Verdict == chaos.Pass || swarm.Partly(row.Result)
+	if row.Err != nil || !systemPassed {
+		fmt.Fprint(g.stdout, &g.said)
+		g.broken = &row
+		return true
+	}
+
+	// Without needs, it is not known how far the failed run came, so each fault needs its evidence.
+	counts := retest.Meets(row.Result, g.needs) && (len(g.needs) > 0 || row.Verdict == chaos.Pass)
+	outcome := "did not come as far as the failed run"
+	if counts {
+		g.passed++
+		outcome = "passed"
+	}
+	fmt.Fprintf(g.stdout, "%sseed %d %s   %s\n", indent, row.Plan.Schedule.Seed, outcome, row.Dir)
+
+	for _, need := range retest.Unmet(row.Result, g.needs) {
+		g.unmet = sets.Union(g.unmet, []string{"`" + need.String() + "`"})
+	}
+
+	warnings := sets.Union(g.shown.Warnings, row.Warnings)
+	if counts || g.passed == 0 {
+		g.shown = row.Result
+	}
+	g.shown.Warnings = warnings
+	return g.passed == g.wanted
 }

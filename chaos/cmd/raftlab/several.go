@@ -1,25 +1,22 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/generate/scenarios"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/observe/overload"
+	"raftlab/chaos/mutants"
 )
 
 // planMatrix returns a plan for each scenario on each system. All have the seed of the first.
@@ -89,101 +86,114 @@ func planFolder(f launch.Flags) (plans []*launch.Plan, _ error) {
 	return plans, nil
 }
 
-// outcome is a row of the table.
-type outcome struct {
-	scenario, system string
-	about            string // what the scenario does
-	chaos.Result
-	simulated *simResult // nil unless this is the row of the simulator
+// requestsOf returns `count` tries of each plan.
+func requestsOf(plans []*launch.Plan, count int, seeding batch.Seeding) []batch.Request {
+	var requests []batch.Request
+	for _, p := range plans {
+		requests = append(requests, batch.Of(p))
+	}
+	return batch.Repeated(requests, count, seeding)
 }
 
-// notRun returns the row of a run before its start. It keeps an interrupted table from saying PASS.
-func notRun(scenario string, p *launch.Plan) outcome {
-	o := outcome{scenario: scenario, system: p.Subject()}
-	o.Verdict = chaos.Unknown
-	o.Reason = "not run"
-	o.Seed = p.Schedule.Seed
-	o.Options = map[string]any{"mutant": p.Mutant}
-	return o
+// seedingOf returns the seeding of --count, which depends on the value of --seed.
+func seedingOf(seed string) batch.Seeding {
+	if seed != "" {
+		return batch.SameSeed
+	}
+	return batch.NewSeeds
 }
 
-// aboutScenario says what a run does. It is empty for a schedule of the user.
-func aboutScenario(p *launch.Plan) string {
-	if p.ScheduleFile != "" || p.Faults != "" || p.Application() {
-		return ""
-	}
-	scenario, _ := scenarios.Named(p.Scenario)
-	return scenario.Does
-}
+// runBatch executes the requests, and prints and writes their table. Of the flags, it reads --parallel, --count and --until-fail.
+// After an interrupt or a wrong option, no further run starts.
+func runBatch(ctx context.Context, stdout io.Writer, requests []batch.Request, f *launch.Flags) error {
+	first := requests[0].Plan
+	batch.RemoveFiles(first.Out)
 
-// runMatrix executes the runs, up to --parallel at the same time, then the simulator, and prints a table. A run that cannot start
-// has the verdict ENVIRONMENT. After an interrupt or a wrong option, no further run starts.
-func runMatrix(ctx context.Context, stdout io.Writer, runs []*launch.Plan, parallel, simSeeds int) error {
-	removePages(runs[0].Out)
-	all := make([]outcome, len(runs))
-	ordered := newOrderedOutput(stdout, len(runs))
-	var hasResult atomic.Bool
-	var running errgroup.Group
-	running.SetLimit(parallel)
-	further, end := context.WithCancel(ctx)
-	defer end()
+	b := batch.Batch{Requests: requests, Parallel: cmp.Or(f.Parallel, min(overload.Bears(), usualParallel(first)))}
+	if first.Adopted() { // all runs use the same nodes
+		b.Parallel = 1
+	}
+	b.Execute = func(ctx context.Context, out io.Writer, row *batch.Row) error {
+		return executeRow(ctx, out, row, f.Count > 1)
+	}
+	b.Enough = func(row batch.Row) bool { return isWrongOption(row) || f.UntilFail && row.Verdict == chaos.Fail }
+	table := b.Run(ctx, stdout)
 
-	for i, p := range runs {
-		all[i] = notRun(p.Scenario, p)
-		all[i].about = aboutScenario(p)
-		running.Go(func() error {
-			defer ordered.end(i)
-			if further.Err() != nil {
-				return nil
-			}
-			out := stdout // with --parallel 1, write directly to stdout, because the status line of a run needs a terminal
-			if parallel > 1 {
-				out = ordered.writer(i)
-			}
-			p.Listed = true
-			result, err := executeSeeds(ctx, out, p)
-			if exitFor(err).code == verdict.ExitUsage {
-				end()
-				return err
-			}
-			if err != nil && result.Dir == "" {
-				result.Verdict = chaos.Environment
-				result.Reason = oneLine(err)
-			}
-			if err != nil {
-				newConsole(out).result(result.Verdict, result.Reason)
-			}
-			result.Seed = cmp.Or(result.Seed, p.Schedule.Seed)
-			all[i].Result = result
-			hasResult.Store(true)
-			fmt.Fprintln(out)
-			return nil
-		})
+	wrong := slices.IndexFunc(table, isWrongOption)
+	if wrong < 0 {
+		return concludeBatch(ctx, stdout, table)
 	}
-
-	wrong := running.Wait()
-	if wrong != nil && !hasResult.Load() {
-		return wrong
+	if !slices.ContainsFunc(table, func(row batch.Row) bool { return row.Tried && !isWrongOption(row) }) {
+		return table[wrong].Err
 	}
-	if simSeeds > 0 { // only now, because it would take the CPU from real nodes
-		all = append(all, simulate(further, stdout, runs[0], simSeeds))
-	}
-
-	worst := chaos.Nothing
-	for _, o := range all {
-		worst = verdict.Worst(worst, o.Verdict)
-	}
-	if err := printMatrix(stdout, runs[0].Out, all); err != nil {
+	if err := showTable(stdout, table); err != nil {
 		return err
 	}
-	if wrong == nil && ctx.Err() == nil {
-		concludeMatrix(stdout, worst, all)
+	if table.Verdict() == chaos.Fail {
+		return exit{verdict.ExitFail, table[wrong].Err}
+	}
+	return table[wrong].Err
+}
+
+func isWrongOption(row batch.Row) bool { return exitFor(row.Err).code == verdict.ExitUsage }
+
+// executeRow executes one run of a table. With --count, the user chooses the number of tries, and not a saved schedule.
+func executeRow(ctx context.Context, out io.Writer, row *batch.Row, isCounted bool) (err error) {
+	row.Plan.Listed = true
+	switch {
+	case row.SimulatorSeeds > 0:
+		simulate(ctx, out, row)
+	case isCounted:
+		row.Result, err = execute(ctx, out, row.Plan)
+	default:
+		row.Result, err = executeSeeds(ctx, out, row.Plan)
 	}
 
-	if wrong != nil && worst == chaos.Fail {
-		return exit{verdict.ExitFail, wrong}
+	switch {
+	case exitFor(err).code == verdict.ExitUsage:
+		return err
+	case err != nil && row.Dir == "":
+		newConsole(out).result(chaos.Environment, oneLine(err))
+	case err != nil:
+		newConsole(out).result(row.Verdict, row.Reason)
 	}
-	return cmp.Or(wrong, ended(ctx, worst))
+	fmt.Fprintln(out)
+	return err
+}
+
+// showTable prints the table, and writes its files.
+func showTable(stdout io.Writer, table batch.Table) error {
+	table.Print(stdout)
+	return writeTable(stdout, table)
+}
+
+func writeTable(stdout io.Writer, table batch.Table) error {
+	out := table[0].Plan.Out
+	fmt.Fprintf(stdout, "table   %s\n", filepath.Join(out, batch.MarkdownFile))
+	fmt.Fprintf(stdout, "junit   %s\n", filepath.Join(out, batch.JUnitFile))
+	fmt.Fprintf(stdout, "reports %s\n", filepath.Join(out, batch.HTMLFile))
+	return table.Write(out)
+}
+
+// concludeBatch shows the table, the remarks of any run, the next command, and last the verdict of all runs.
+func concludeBatch(ctx context.Context, stdout io.Writer, table batch.Table) error {
+	if err := showTable(stdout, table); err != nil {
+		return err
+	}
+	worst := table.Verdict()
+	if ctx.Err() != nil {
+		return ended(ctx, worst)
+	}
+	printRemarks(stdout, table.Remarks())
+
+	_, noSource := mutants.ModuleRoot(".")
+	if worst == chaos.Pass && table[0].Subject == "raftd" && table[0].Plan.Mutant == "" && noSource == nil {
+		fmt.Fprintf(stdout, "next    see a failure: %s\n", labCommand([]string{"run", "default", "--mutant", "local-read"}))
+	}
+
+	io.WriteString(humanize.Raw(stdout), newConsole(stdout).verdict(worst))
+	fmt.Fprintln(stdout, "", table.Shown()) // not wrapped, so that the last line begins with the verdict
+	return ended(ctx, worst)
 }
 
 // ended returns the exit code of several runs. The parameter `worst` is their worst verdict. After an interrupt, the exit code is
@@ -193,90 +203,4 @@ func ended(ctx context.Context, worst chaos.Verdict) error {
 		return exit{code: verdict.ExitInterrupted}
 	}
 	return exit{code: verdict.ExitCode(worst)}
-}
-
-// repeat executes a plan up to `count` times, and prints to `stdout` how many of them failed. The output of each run goes to `report`.
-// Each run has a new seed, unless the user has set one. After an interrupt, or if a run cannot start, no further run starts.
-func repeat(ctx context.Context, stdout, report io.Writer, first *launch.Plan, count int, untilFail bool,
-	changes ...func(*chaos.Test) error) error {
-	worst := chaos.Nothing
-	failed, tried := 0, 0
-	var notStarted error
-	for tried < count && ctx.Err() == nil && !(untilFail && failed > 0) {
-		unbuilt := *first
-		p := &unbuilt
-		var result chaos.Result
-		var err error
-		if first.Seed == "" && tried > 0 {
-			p, err = launch.Resolve(first.Request) // draws a new seed, unless the schedule file contains one
-		}
-		if err == nil {
-			result, err = execute(ctx, report, p, changes...)
-		}
-
-		if err != nil && result.Dir == "" {
-			notStarted = err
-			break
-		}
-
-		tried++
-		if result.Verdict == chaos.Fail {
-			failed++
-		}
-		worst = verdict.Worst(worst, result.Verdict)
-		fmt.Fprintf(stdout, "try %d of %d: %s  %s   %s\n", tried, count, result.Verdict, result.Reason, result.Dir)
-		if p.Reused && failed == 1 {
-			printStory(stdout, result.Dir, failure.Of(result))
-		}
-	}
-
-	if notStarted != nil && tried == 0 {
-		return notStarted
-	}
-	fmt.Fprintf(stdout, "failed %d of %s\n", failed, humanize.Count(tried, "try"))
-	if notStarted != nil {
-		return exit{exitFor(ended(ctx, verdict.Worst(worst, chaos.Environment))).code, notStarted}
-	}
-	return ended(ctx, worst)
-}
-
-// orderedOutput prints the output of several runs that execute at the same time, in the order of the runs. It prints the output of the
-// first unfinished run at once, and keeps the output of a later run until all earlier runs have finished.
-type orderedOutput struct {
-	mu       sync.Mutex
-	out      io.Writer
-	first    int            // index of the first unfinished run
-	kept     []bytes.Buffer // by run
-	finished []bool         // by run
-}
-
-func newOrderedOutput(out io.Writer, runs int) *orderedOutput {
-	return &orderedOutput{out: out, kept: make([]bytes.Buffer, runs), finished: make([]bool, runs)}
-}
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
-
-func (o *orderedOutput) writer(run int) io.Writer {
-	return writerFunc(func(b []byte) (int, error) {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		if run > o.first {
-			return o.kept[run].Write(b)
-		}
-		return o.out.Write(b)
-	})
-}
-
-func (o *orderedOutput) end(run int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.finished[run] = true
-	for o.first < len(o.finished) && o.finished[o.first] {
-		o.first++
-		if o.first < len(o.kept) {
-			o.kept[o.first].WriteTo(o.out)
-		}
-	}
 }

@@ -2,17 +2,16 @@ package main
 
 import (
 	"context"
-	"encoding/xml"
 	"io"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/internal/testenv"
@@ -22,17 +21,24 @@ import (
 // wantPage returns table.html, which must have this verdict.
 func wantPage(t *testing.T, out string, v chaos.Verdict) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(out, matrixHTML))
+	page, err := os.ReadFile(filepath.Join(out, batch.HTMLFile))
 	if !strings.Contains(string(page), "<title>"+string(v)) {
 		t.Errorf("the page must have the verdict %s (error %v):\n%.300s", v, err, page)
 	}
 	return string(page)
 }
 
+// simulated returns the row of the simulator.
+func simulated(t *testing.T, stdout io.Writer, p *launch.Plan, seeds int) batch.Row {
+	row := batch.NotRun(batch.Simulator(p, seeds))
+	simulate(t.Context(), stdout, &row)
+	return row
+}
+
 func TestTheSimulatorIsOneRowWithTheSeedOfTheRun(t *testing.T) {
 	out := t.TempDir()
-	row := simulate(t.Context(), io.Discard, parsed(t, "", "--seed", "41", "--out", out), 2)
-	err := printMatrix(io.Discard, out, []outcome{row})
+	row := simulated(t, io.Discard, parsed(t, "", "--seed", "41", "--out", out), 2)
+	err := batch.Table{row}.Write(out)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,11 +54,11 @@ func TestTheSimulatorIsOneRowWithTheSeedOfTheRun(t *testing.T) {
 func TestWithoutASeedTheSimulatorAlwaysRunsTheSameSeeds(t *testing.T) {
 	p := parsed(t, "", "--out", t.TempDir())
 	p.Schedule.Seed = 41 // as if the run had drawn it
-	row := simulate(t.Context(), io.Discard, p, 1)
+	row := simulated(t, io.Discard, p, 1)
 
 	first, err := sim.Run(0, sim.Options{})
-	if err != nil || row.Seed != 0 || row.simulated.Traces != first.TraceHash {
-		t.Errorf("the row has the seed %d and the trace %x, want 0 and %x: %v", row.Seed, row.simulated.Traces, first.TraceHash, err)
+	if err != nil || row.Seed != 0 || row.Simulated.Traces != first.TraceHash {
+		t.Errorf("the row has the seed %d and the trace %x, want 0 and %x: %v", row.Seed, row.Simulated.Traces, first.TraceHash, err)
 	}
 }
 
@@ -70,7 +76,7 @@ func TestASeedThatHangsIsNamedAndUnknown(t *testing.T) {
 	}
 
 	var said strings.Builder
-	row := simulate(t.Context(), &said, parsed(t, "", "--seed", "41", "--out", t.TempDir()), 3)
+	row := simulated(t, &said, parsed(t, "", "--seed", "41", "--out", t.TempDir()), 3)
 	if row.Verdict != chaos.Unknown || !strings.Contains(row.Reason, "seed 41") || !strings.Contains(said.String(), "sim --seed 41 --trace") {
 		t.Errorf("got %s, want UNKNOWN with the seed 41:\n%s", row.Verdict, said.String())
 	}
@@ -81,7 +87,7 @@ func TestASeedThatHangsIsNamedAndUnknown(t *testing.T) {
 }
 
 func TestABugOutsideOfTheTestedCodeGetsNoPass(t *testing.T) {
-	row := simulate(t.Context(), io.Discard, parsed(t, "", "--mutant", "local-read", "--out", t.TempDir()), 1)
+	row := simulated(t, io.Discard, parsed(t, "", "--mutant", "local-read", "--out", t.TempDir()), 1)
 	if row.Verdict != chaos.Nothing {
 		t.Errorf("the simulator says %s of local-read: %s", row.Verdict, row.Reason)
 	}
@@ -96,46 +102,9 @@ func TestABugOutsideOfTheTestedCodeGetsNoPass(t *testing.T) {
 
 func TestABugThatChangesNoEventGetsNoPass(t *testing.T) {
 	testenv.Long(t)
-	row := simulate(t.Context(), io.Discard, parsed(t, "", "--mutant", "second-new-command-accepted", "--out", t.TempDir()), 1)
+	row := simulated(t, io.Discard, parsed(t, "", "--mutant", "second-new-command-accepted", "--out", t.TempDir()), 1)
 	if row.Verdict != chaos.Nothing || !strings.Contains(row.Reason, "changed no event") {
 		t.Errorf("with the seed 0, the simulator says %s: %s", row.Verdict, row.Reason)
-	}
-}
-
-func TestTheJUnitFileOfTheTableHasACaseForEachRow(t *testing.T) {
-	rows := []outcome{{scenario: "default"}, {scenario: "default"}, {scenario: "kill-all"}, {scenario: simulatorRow, simulated: &simResult{}}}
-	for i, v := range []chaos.Verdict{chaos.Pass, chaos.Environment, chaos.Nothing, chaos.Fail} {
-		rows[i].system = "raftd"
-		rows[i].Verdict = v
-		rows[i].Seed = 41
-	}
-	out := t.TempDir()
-	var said strings.Builder
-	err := printMatrix(&said, out, rows)
-	if err != nil || !strings.Contains(said.String(), filepath.Join(out, matrixJUnit)) {
-		t.Fatalf("the console does not name the file (error %v):\n%s", err, said.String())
-	}
-
-	var suite struct {
-		Cases []struct {
-			Class string `xml:"classname,attr"`
-			Name  string `xml:"name,attr"`
-			Inner string `xml:",innerxml"`
-		} `xml:"testcase"`
-	}
-	text, err := os.ReadFile(filepath.Join(out, matrixJUnit))
-	if err == nil {
-		err = xml.Unmarshal(text, &suite)
-	}
-	var got []string
-	for _, c := range suite.Cases {
-		got = append(got, c.Class+": "+c.Name+regexp.MustCompile(`<(failure|error|skipped)`).FindString(c.Inner))
-	}
-
-	want := []string{"raftlab.table: default on raftd", "raftlab.table: default on raftd (2)<error",
-		"raftlab.table: kill-all on raftd<skipped", "raftlab.table: simulator on raftd<failure"}
-	if !slices.Equal(got, want) {
-		t.Errorf("got the cases %q, want %q: %v", got, want, err)
 	}
 }
 
@@ -149,7 +118,7 @@ func TestABugThatOnlyTheSimulatorFindsFailsThePageAndTheLastLine(t *testing.T) {
 	if got.code != verdict.ExitFail || !want.MatchString(got.stdout) {
 		t.Errorf("with the seed 1, exit code %d:\n%s%s", got.code, got.stdout, got.stderr)
 	}
-	if !strings.Contains(wantPage(t, out, chaos.Fail), simulatorHTML) {
+	if !strings.Contains(wantPage(t, out, chaos.Fail), batch.SimulatorPage) {
 		t.Error("the page does not link the timeline")
 	}
 }
@@ -163,9 +132,9 @@ func TestCheckOfTheRunsCountsTheVerdictOfTheSimulator(t *testing.T) {
 	savedHistory(t, string(honest), out, "1", "history.jsonl")
 
 	for _, v := range []chaos.Verdict{chaos.Fail, chaos.Environment, chaos.Pass} {
-		row := outcome{scenario: simulatorRow, simulated: &simResult{}}
+		row := batch.NotRun(batch.Simulator(parsed(t, ""), 1))
 		row.Verdict = v
-		err := printMatrix(io.Discard, out, []outcome{row})
+		err := batch.Table{row}.Write(out)
 		got := call(t, "check", out)
 		if err != nil || got.code != verdict.ExitCode(v) || !strings.Contains(got.stdout, "verdict of the simulator") {
 			t.Errorf("after a simulator with %s (error %v), the exit code is %d:\n%s%s", v, err, got.code, got.stdout, got.stderr)
@@ -178,7 +147,8 @@ func TestRunsThatAnInterruptPreventsAreUnknownOnThePage(t *testing.T) {
 	interrupt()
 	out := t.TempDir()
 
-	err := runMatrix(ctx, io.Discard, []*launch.Plan{parsed(t, "", "--out", out)}, 1, 1)
+	p := parsed(t, "", "--out", out)
+	err := runBatch(ctx, io.Discard, []batch.Request{batch.Of(p), batch.Simulator(p, 1)}, launch.NewFlags())
 	rows := strings.Count(wantPage(t, out, chaos.Unknown), "<td>not run</td>")
 	if exitFor(err).code != verdict.ExitInterrupted || rows != 2 {
 		t.Errorf("got the exit code %d and %d rows that were not run, want 130 and 2", exitFor(err).code, rows)

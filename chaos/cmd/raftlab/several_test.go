@@ -2,23 +2,19 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"raftlab/chaos"
-	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/internal/testenv"
-	"raftlab/linearizability"
 )
 
 func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
@@ -28,7 +24,7 @@ func TestEachTryOfAScheduleWithoutASeedHasANewSeed(t *testing.T) {
 	}
 	var said strings.Builder
 	o := parsed(t, "", "--schedule", file, "--backend", "process", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out)
-	repeat(t.Context(), &said, &said, o, 3, false)
+	runPlans(t.Context(), &said, 3, o)
 	seeds := map[string]bool{}
 	for _, found := range regexp.MustCompile(`seed=\d+`).FindAllString(said.String(), -1) {
 		seeds[found] = true
@@ -53,6 +49,11 @@ func parsed(t *testing.T, scenario string, args ...string) *launch.Plan {
 	return p
 }
 
+// runPlans executes each plan `count` times, one run at a time.
+func runPlans(ctx context.Context, stdout io.Writer, count int, plans ...*launch.Plan) error {
+	return runBatch(ctx, stdout, requestsOf(plans, count, batch.NewSeeds), &launch.Flags{Count: count, Parallel: 1})
+}
+
 type writer func()
 
 func (w writer) Write(text []byte) (int, error) { w(); return len(text), nil }
@@ -61,13 +62,13 @@ func TestNoFurtherRunStartsAfterAnInterrupt(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	o := parsed(t, "default", "--backend", "process", "--binary", "/usr/bin/false", "--out", t.TempDir())
 	var said strings.Builder
-	err := repeat(ctx, &said, writer(interrupt), o, 2, false) // the first line of output interrupts the first run
-	if exitFor(err).code != verdict.ExitInterrupted || strings.Count(said.String(), "try 1 of 2") != 1 || strings.Contains(said.String(), "try 2 of 2") {
-		t.Errorf("repeat returned the exit code %d, want %d after one try:\n%s", exitFor(err).code, verdict.ExitInterrupted, said.String())
+	err := runPlans(ctx, io.MultiWriter(&said, writer(interrupt)), 2, o) // the first line of output interrupts the first run
+	if exitFor(err).code != verdict.ExitInterrupted || strings.Count(said.String(), "run     default") != 1 {
+		t.Errorf("got the exit code %d, want %d after one run:\n%s", exitFor(err).code, verdict.ExitInterrupted, said.String())
 	}
 }
 
-var unstartedRows = regexp.MustCompile(`default +- +0 +- +ENVIRONMENT\nkill-leader +- +0 +- +ENVIRONMENT\n`)
+var unstartedRows = regexp.MustCompile(`default +\w+ +- +0 +- +ENVIRONMENT\nkill-leader +\w+ +- +0 +- +ENVIRONMENT\n`)
 
 // The program of the nodes is /usr/bin/false, so neither run can start its cluster. The table must still have a row for each run, and
 // the worst verdict sets the exit code.
@@ -83,7 +84,7 @@ func TestSeveralRunsEndWithATableAndTheWorstVerdict(t *testing.T) {
 		t.Errorf("the output must contain a table with ENVIRONMENT for both scenarios, and the reason for each:\n%s", got.stdout)
 	}
 	md, err := os.ReadFile(filepath.Join(out, "table.md"))
-	if err != nil || !strings.HasPrefix(string(md), "| verdict | run | faults |") || strings.Count(string(md), "ENVIRONMENT") != 2 {
+	if err != nil || !strings.HasPrefix(string(md), "| verdict | run | where | faults |") || strings.Count(string(md), "ENVIRONMENT") != 2 {
 		t.Errorf("table.md is missing or wrong: %v\n%s", err, md)
 	}
 }
@@ -104,9 +105,9 @@ func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 		parsed(t, "kill-leader", "--nodes", "3", "--binary", "/usr/bin/false", "--out", out),
 	}
 	var said strings.Builder
-	err := runMatrix(t.Context(), &said, runs, 1, 0)
+	err := runPlans(t.Context(), &said, 1, runs...)
 	if exitFor(err).code != verdict.ExitEnvironment || !unstartedRows.MatchString(said.String()) || !strings.Contains(said.String(), "default on raftd: ENVIRONMENT  ") {
-		t.Errorf("runMatrix returned %v; want a table with ENVIRONMENT for both scenarios:\n%s", err, said.String())
+		t.Errorf("got %v; want a table with ENVIRONMENT for both scenarios:\n%s", err, said.String())
 	}
 }
 
@@ -125,29 +126,11 @@ func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
 			_ = os.Remove(binary)
 		}
 	})
-	err := repeat(t.Context(), io.MultiWriter(&said, deletes), io.Discard, o, 3, false)
+	three := tries{stdout: io.MultiWriter(&said, deletes), count: 3}
+	three.execute = func(ctx context.Context, p *launch.Plan) (chaos.Result, error) { return execute(ctx, io.Discard, p) }
+	err := three.countFailures(t.Context(), o)
 	if e := exitFor(err); e.code != verdict.ExitFail || e.err == nil || !strings.Contains(said.String(), "failed 1 of 1 try") {
-		t.Errorf("repeat returned %v with exit code %d; want the error of the second try, and exit code %d:\n%s", e.err, e.code, verdict.ExitFail, said.String())
-	}
-}
-
-func TestTheTableHasARowPerScenarioAndAColumnPerSystem(t *testing.T) {
-	ended := func(v chaos.Verdict, reason string, n int) chaos.Result {
-		return chaos.Result{Summary: verdict.Summary{Verdict: v, Reason: reason}, Dir: fmt.Sprintf("runs/%d", n), Checks: []chaos.Check{{Name: "linearizable", Verdict: v}}}
-	}
-	var b strings.Builder
-	err := printMatrix(&b, t.TempDir(), []outcome{
-		{scenario: "a", system: "raftkv", Result: ended(chaos.Pass, "all well", 1)},
-		{scenario: "a", system: "etcd", Result: ended(chaos.Fail, "a stale read", 2)},
-		{scenario: "b", system: "raftkv", Result: ended(chaos.Unknown, "no evidence", 3)},
-	})
-	want := "SCENARIO  raftkv   etcd\n" +
-		"a         PASS     FAIL: linearizable\n" +
-		"b         UNKNOWN  not run\n" +
-		"a on etcd: FAIL  a stale read   runs/2\n" +
-		"b on raftkv: UNKNOWN  no evidence   runs/3\n"
-	if err != nil || !strings.HasPrefix(b.String(), want) {
-		t.Errorf("printMatrix returned the error %v, and printed\n%swant\n%s", err, b.String(), want)
+		t.Errorf("got %v with exit code %d; want the error of the second try, and exit code %d:\n%s", e.err, e.code, verdict.ExitFail, said.String())
 	}
 }
 
@@ -162,100 +145,6 @@ func TestSeveralDryRunsUseTheSameSeed(t *testing.T) {
 	}
 	if got.code != 0 || len(seeds) != 4 || seeds[0] != seeds[3] || !strings.Contains(got.stdout, "--system etcd\n") {
 		t.Errorf("exit code %d, want 0 and the same seed in every schedule:\n%s%s", got.code, got.stdout, got.stderr)
-	}
-}
-
-func TestParallelRunsPrintTheirOutputInOrder(t *testing.T) {
-	var out strings.Builder
-	ordered := newOrderedOutput(&out, 3)
-	var runs []io.Writer
-	for i := range 3 {
-		runs = append(runs, ordered.writer(i))
-	}
-	fmt.Fprint(runs[1], "b1 ")
-	fmt.Fprint(runs[0], "a1 ")
-	if out.String() != "a1 " {
-		t.Errorf("printed %q; want the output of the first run at once, and no other output", out.String())
-	}
-	fmt.Fprint(runs[2], "c1 ")
-	ordered.end(2)
-	ordered.end(0)
-	fmt.Fprint(runs[1], "b2 ")
-	ordered.end(1)
-	if want := "a1 b1 b2 c1 "; out.String() != want {
-		t.Errorf("printed %q; want %q", out.String(), want)
-	}
-}
-
-func TestTheRowOfAClusterHasItsProvenFaultsAndItsTimeWithoutAWrite(t *testing.T) {
-	o := outcome{scenario: "default"}
-	o.Verdict = chaos.Pass
-	o.Counts.Operations = 2485
-	o.WithoutWrite = 900 * time.Millisecond
-	o.Faults = []fault.Record{
-		{Fault: fault.Fault{Kind: fault.Crash}, Evidence: fault.Evidence{Outcome: fault.Verified}},
-		{Fault: fault.Fault{Kind: fault.Pause}, Evidence: fault.Evidence{Outcome: fault.Skipped}},
-	}
-
-	row := strings.Join(clusterRows([]outcome{o})[1], " ")
-	if strings.Join(strings.Fields(row), " ") != "default kill 2,485 900ms PASS" {
-		t.Errorf("got %q", row)
-	}
-}
-
-func TestSeveralRunsClaimOnlyWhatTheirCheckersHaveShown(t *testing.T) {
-	for check, want := range map[string]string{
-		"linearizable": "raftd stayed linearizable in 2 scenarios; porcupine checked 2 of 4 keys",
-		"sequential":   "2 of 2 runs passed",
-	} {
-		o := outcome{system: "raftd"}
-		o.Verdict = chaos.Pass
-		o.Checks = []chaos.Check{{Name: check, Verdict: chaos.Pass}}
-		o.Linearizable.Keys = []linearizability.KeyReport{{Porcupine: linearizability.Pass}, {Porcupine: linearizability.Undecided}}
-
-		if got := shownBy([]outcome{o, o}); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
-func TestOnePageLinksTheReportsWithTheirSeeds(t *testing.T) {
-	out := t.TempDir()
-	o := outcome{scenario: "<b>", system: "raftd"}
-	o.Verdict = chaos.Pass
-	o.Seed = 4711
-	o.Dir = filepath.Join(out, "run #1")
-	err := errors.Join(os.Mkdir(o.Dir, 0o700), os.WriteFile(filepath.Join(o.Dir, report.FileName), nil, 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	if err := printMatrix(io.Discard, out, []outcome{o}); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{matrixHTML, matrixMarkdown} {
-		page, _ := os.ReadFile(filepath.Join(out, name))
-		linked := regexp.MustCompile(`(?s)run%20%231/report.html.*4711`).Match(page)
-		if !linked || strings.Contains(string(page), "<b>") {
-			t.Errorf("%s must have the link, the seed, and the name as text:\n%s", name, page)
-		}
-	}
-}
-
-func TestThePagesOfSeveralRunsNameAPlantedBug(t *testing.T) {
-	out := t.TempDir()
-	o := outcome{scenario: "default", system: "raftd"}
-	o.Verdict = chaos.Fail
-	o.Options = map[string]any{"mutant": "local-read"}
-
-	if err := printMatrix(io.Discard, out, []outcome{o}); err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{matrixHTML, matrixMarkdown} {
-		page, _ := os.ReadFile(filepath.Join(out, name))
-		if !strings.Contains(string(page), "default on raftd with the planted bug local-read") {
-			t.Errorf("%s blames raftd itself:\n%s", name, page)
-		}
 	}
 }
 
@@ -285,6 +174,27 @@ func TestTheConsoleLeavesPlansAndProcessIDsToTheReport(t *testing.T) {
 	for _, detail := range []string{"plan=", ", pid "} {
 		if strings.Contains(got.stdout, detail) || !strings.Contains(string(page), detail) {
 			t.Errorf("with the seed 1, only the report may have %q:\n%s%s", detail, got.stdout, got.stderr)
+		}
+	}
+}
+
+func TestARedCaseOfTheTableHasItsTimeItsOperationsAndItsCommand(t *testing.T) {
+	saved := finishedRun(t, "../../internal/judge/verdict/testdata/saved/classic-local-read.tar.gz")
+	saved.Again = "raftlab run default --seed 41"
+	saved.Warnings = []string{"a weakness"}
+	b := batch.Batch{Requests: []batch.Request{batch.Of(parsed(t, "default", "--backend", "process"))}}
+	b.Execute = func(_ context.Context, _ io.Writer, row *batch.Row) error {
+		row.Result = saved
+		return nil
+	}
+
+	out := t.TempDir()
+	err := b.Run(t.Context(), io.Discard).Write(out)
+	junit, _ := os.ReadFile(filepath.Join(out, batch.JUnitFile))
+	red := regexp.MustCompile(`(?s)<testcase [^>]*time="[\d.]+">\s*<failure.*</failure>`).FindString(string(junit))
+	for _, want := range []string{"wrong reply: Get on ", "contradicts: ", "a weakness", report.FileName, "run again: " + saved.Again} {
+		if !strings.Contains(red, want) {
+			t.Errorf("the failure lacks %q (error %v):\n%s", want, err, junit)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/commands/campaign"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
@@ -38,7 +39,7 @@ type simOptions struct {
 	brief  bool
 
 	resultFile string
-	result     simResult
+	result     batch.Simulation
 }
 
 func simCommand(stdout io.Writer) *cobra.Command {
@@ -57,7 +58,7 @@ Seeds that pass with --mutant run again without the bug. If all events are the s
 		RunE: func(c *cobra.Command, _ []string) error {
 			err := o.run(c, stdout)
 			if o.resultFile != "" && o.result.Verdict != "" {
-				return cmp.Or(o.result.write(o.resultFile), err)
+				return cmp.Or(o.result.Write(o.resultFile), err)
 			}
 			return err
 		},
@@ -168,7 +169,7 @@ func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wr
 	if r.Failure != nil {
 		o.result.Title = r.Failure.Message
 		o.result.Story = options.Picture.Story(r)
-		o.result.printStory(stdout)
+		printSimulatedStory(stdout, o.result)
 		label := "trace   "
 		for _, line := range r.Story {
 			fmt.Fprintln(stdout, label+line)
@@ -202,7 +203,7 @@ func (o *simOptions) one(p sim.Plan, how string, first *sim.Result, stdout io.Wr
 	case r.Failure == nil && o.shrink && undrawn == nil:
 		return usage("--shrink needs a failing run, and this run passes")
 	case r.Failure == nil:
-		o.result = simResult{Verdict: chaos.Pass, Seeds: 1, Traces: r.TraceHash}
+		o.result = batch.Simulation{Verdict: chaos.Pass, Seeds: 1, Traces: r.TraceHash}
 		o.printPass(stdout)
 		return undrawn
 	}

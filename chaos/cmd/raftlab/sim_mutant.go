@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"raftlab/chaos"
+	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/commands/campaign"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
@@ -73,7 +74,7 @@ func (o *simOptions) simulateMutant(flags *pflag.FlagSet, stdout io.Writer) erro
 	planted.Stderr = standardError
 
 	err = planted.Run()
-	unread := o.result.read(resultFile) // a run that ends with an error may have no result
+	unread := o.result.Read(resultFile) // a run that ends with an error may have no result
 	var ended *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
@@ -90,7 +91,7 @@ func (o *simOptions) simulateMutant(flags *pflag.FlagSet, stdout io.Writer) erro
 func (o *simOptions) confirmPass(ctx context.Context, stdout io.Writer) error {
 	control, err := o.tracesWithoutBug(ctx)
 	if err != nil {
-		o.result = simResult{}
+		o.result = batch.Simulation{}
 		if ctx.Err() != nil {
 			return exit{code: verdict.ExitInterrupted}
 		}

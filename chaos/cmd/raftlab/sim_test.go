@@ -98,7 +98,7 @@ func TestAPlantedBugPassesOnlyIfItHasChangedAnEvent(t *testing.T) {
 		resultFile := filepath.Join(t.TempDir(), "result.json")
 		t.Setenv(simCommandVariable, "raftlab sim --mutant idle")
 		planted := call(t, strings.Fields("sim --html none --result "+resultFile+" "+flags)...)
-		err := o.result.read(resultFile)
+		err := o.result.Read(resultFile)
 		if err != nil || strings.Contains(planted.stdout, "PASS") {
 			t.Fatalf("%s: the program with the bug must write its result, and print no PASS: %v %s", flags, err, planted.stderr)
 		}

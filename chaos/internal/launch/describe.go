@@ -45,6 +45,19 @@ func (p *Plan) Title() string {
 	return text
 }
 
+// Where says in a word or two where the nodes run.
+func (p *Plan) Where() string {
+	switch p.backend.(type) {
+	case dockerBackend, composeBackend:
+		return "containers"
+	case processBackend:
+		return "processes"
+	case virtualBackend:
+		return "virtual time"
+	}
+	return "pods"
+}
+
 // Print prints the schedule in the format of --schedule. Comments say what else a run would do.
 func (p *Plan) Print(stdout io.Writer) {
 	for _, what := range p.Unsupported {

@@ -78,7 +78,7 @@ func (f *Flags) registerCommon(s *pflag.FlagSet) {
 	s.DurationVar(&f.For, "for", time.Minute, "length of a run with random faults: those of --faults, or else those of the scenario default")
 	s.StringVar(&f.ScheduleFile, "schedule", "",
 		"run the schedule in this file instead of a scenario, or each *.txt in this folder; to see an example of the format, use --dry-run")
-	s.IntVar(&f.Count, "count", 1, "number of runs; each run has a new seed, unless --seed is given")
+	s.IntVar(&f.Count, "count", 1, "number of runs of each scenario; each has a new seed, unless --seed is given")
 	s.StringVar(&f.Out, "out", "runs", "directory in which the run directory is made")
 	s.BoolVar(&f.DryRun, "dry-run", false, "print the schedule without building or running anything")
 }
@@ -119,9 +119,9 @@ func (f *Flags) registerClients(s *pflag.FlagSet) {
 }
 
 func (f *Flags) registerRepeats(s *pflag.FlagSet) {
-	s.BoolVar(&f.UntilFail, "until-fail", false, "with --count: stop at the first run that fails")
+	s.BoolVar(&f.UntilFail, "until-fail", false, "start no further run after one has failed")
 	s.IntVar(&f.Parallel, "parallel", 1,
-		"number of runs at the same time, if there are several scenarios or systems; 0 means as many as the cores and the load allow")
+		"number of runs at the same time, if there are several; 0 means as many as the cores and the load allow")
 }
 
 func (f *Flags) registerNodes(s *pflag.FlagSet) {

@@ -112,6 +112,21 @@ func Resolve(r Request) (*Plan, error) {
 	return p, nil
 }
 
+// WithSeed resolves the plan again, with another value of Request.Seed. Call it before Build.
+func (p *Plan) WithSeed(seed string) (*Plan, error) {
+	r := p.Request
+	r.Seed = seed
+	again, err := Resolve(r)
+	if err != nil {
+		return nil, err
+	}
+
+	again.Scenario = p.Scenario // a file in a folder of schedules gives its name to the run
+	again.Listed = p.Listed
+	again.KeepsFailure = p.KeepsFailure
+	return again, nil
+}
+
 func (p *Plan) checkRanges() error {
 	return cmp.Or(p.checkLoad(func(string) bool { return true }), Within("at-leader", p.AtLeader, 0, p.Clients),
 		Within("value-size", p.ValueSize, 0, 1<<20), Within("terms-max", p.Bounds.Terms, 0, CountMax), Within("port", p.Port, 0, 65535))

@@ -1,5 +1,5 @@
-// Package campaign runs many tests, or simulates many clusters, and adds up the results. The runs are divided into parts, and each
-// part is a process on this machine or a pod of a Kubernetes cluster.
+// Package campaign divides work into parts, and collects a short result of each. A part is a pod of a Kubernetes cluster, or for
+// the simulator also a process on this machine.
 package campaign
 
 import (
@@ -10,7 +10,8 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/child"
@@ -18,12 +19,12 @@ import (
 
 // Campaign describes all runs of a campaign. The number of a part determines its seeds, so another process can repeat the part.
 type Campaign struct {
-	Scenarios []string // scenarios to run with real clusters; if empty, the campaign simulates clusters
-	Runs      int      // number of simulated clusters, or of runs of each scenario
-	First     uint64   // seed of the first run
-	Parallel  int      // number of parts that run at the same time
-	Image     string   // image of the pods; empty: the parts are processes on this machine
-	Lab       string   // how the user starts raftlab, for example bin/raftlab; used to print the commands that repeat a run
+	Parts     int    // number of parts that are each a run or a hunt; zero: the campaign simulates clusters
+	Runs      int    // number of simulated clusters
+	First     uint64 // seed of the first run
+	Parallel  int    // number of parts that run at the same time
+	Image     string // image of the pods; empty: the parts are processes on this machine
+	Lab       string // how the user starts raftlab, for example bin/raftlab; used to print the commands that repeat a run
 	Progress  io.Writer
 	UntilFail bool // with Image: end all pods as soon as one part has a failed run
 
@@ -36,22 +37,19 @@ type Campaign struct {
 // if its pod is interrupted.
 const simulatedMax = 10_000
 
-// partSize returns the number of runs in each part. The last part may be smaller.
+// partSize returns the number of simulated clusters in each part. The last part may be smaller.
 func (c *Campaign) partSize() int {
-	if len(c.Scenarios) > 0 {
-		return 1
-	}
 	return min(simulatedMax, max(1, c.Runs/(8*c.Parallel)))
 }
 
 func (c *Campaign) parts() int {
-	if len(c.Scenarios) > 0 {
-		return len(c.Scenarios) * c.Runs
+	if c.Parts > 0 {
+		return c.Parts
 	}
 	return (c.Runs + c.partSize() - 1) / c.partSize()
 }
 
-// Run runs all parts, prints the results, and returns the worst verdict. If a part has no result, Run does not return PASS.
+// Run simulates all clusters, prints the results, and returns the worst verdict. If a part has no result, Run does not return PASS.
 func (c *Campaign) Run(ctx context.Context, stdout io.Writer) chaos.Verdict {
 	return c.runParts(ctx).report(stdout)
 }
@@ -61,6 +59,7 @@ func (c *Campaign) Results(ctx context.Context) (results []Result, err error) {
 	t := c.runParts(ctx)
 	for _, part := range slices.Sorted(maps.Keys(t.results)) {
 		r := t.results[part]
+		r.Part = part
 		r.LostPods = t.lostPods(part)
 		results = append(results, r)
 	}
@@ -81,24 +80,16 @@ func (c *Campaign) runParts(ctx context.Context) *totals {
 }
 
 func (c *Campaign) onThisMachine(ctx context.Context, t *totals) {
-	var workers sync.WaitGroup
-	next := make(chan int)
-	for range min(c.Parallel, c.parts()) {
-		workers.Go(func() {
-			for part := range next {
-				text, err := c.inProcess(ctx, part)
-				t.add(part, text, err)
-			}
+	var running errgroup.Group
+	running.SetLimit(c.Parallel)
+	for part := 0; part < c.parts() && ctx.Err() == nil; part++ {
+		running.Go(func() error {
+			text, err := c.inProcess(ctx, part)
+			t.add(part, text, err)
+			return nil
 		})
 	}
-	for part := range c.parts() {
-		select {
-		case next <- part:
-		case <-ctx.Done():
-		}
-	}
-	close(next)
-	workers.Wait()
+	running.Wait()
 }
 
 func (c *Campaign) inProcess(ctx context.Context, part int) (string, error) {

@@ -17,28 +17,24 @@ import (
 
 // Result summarizes the runs of one part.
 type Result struct {
-	Scenario string    `json:"scenario,omitempty"`
-	Runs     int       `json:"runs"`
-	Failed   int       `json:"failed"`
-	Unknown  int       `json:"unknown"`
-	Findings []finding `json:"findings,omitempty"` // at most findingsMax of the runs that did not pass
-	CPU      float64   `json:"cpu_seconds"`
-	Seconds  float64   `json:"seconds,omitempty"` // duration of the run; zero if the part simulated clusters
-	// Uncounted is the name of the backend if CPU lacks the CPU time of the nodes. The lab can measure this time only for the backend
-	// `process`, and Uncounted is then empty.
-	Uncounted string          `json:"uncounted,omitempty"`
-	Marks     []int           `json:"marks"` // rare events that occurred, as indexes in sim.AllMarks
-	Faults    sim.FaultCounts `json:"faults"`
-	Hunt      []byte          `json:"hunt,omitempty"` // the summary of a part of `raftlab hunt`, in a format that may change
-	// LostPods is the number of pods that had begun this part before, and have left no result. Campaign.Results sets it.
-	LostPods int `json:"-"`
+	Runs     int             `json:"runs"`
+	Failed   int             `json:"failed"`
+	Unknown  int             `json:"unknown"`
+	Findings []finding       `json:"findings,omitempty"` // at most findingsMax of the runs that did not pass
+	CPU      float64         `json:"cpu_seconds"`
+	Seconds  float64         `json:"seconds,omitempty"` // duration of the run; zero if the part simulated clusters
+	Marks    []int           `json:"marks"`             // rare events that occurred, as indexes in sim.AllMarks
+	Faults   sim.FaultCounts `json:"faults"`
+	Hunt     []byte          `json:"hunt,omitempty"` // the summary of a part of `raftlab hunt`, in a format that may change
+
+	// Campaign.Results sets these. LostPods counts the pods that had begun this part before, and have left no result.
+	Part, LostPods int `json:"-"`
 }
 
 type finding struct {
 	Verdict string `json:"verdict"`
 	Reason  string `json:"reason"`
-	Repeat  string `json:"repeat"`           // arguments of raftlab that repeat the run
-	Report  string `json:"report,omitempty"` // path of the report, on the machine that ran the part
+	Repeat  string `json:"repeat"` // arguments of raftlab that repeat a seed of the simulator
 }
 
 const (
@@ -49,11 +45,6 @@ const (
 
 // Add adds the verdict of one run to the Result.
 func (r *Result) Add(verdict chaos.Verdict, reason, repeat string) {
-	r.AddReported(verdict, reason, repeat, "")
-}
-
-// AddReported is Add for a run that has a report.
-func (r *Result) AddReported(verdict chaos.Verdict, reason, repeat, report string) {
 	switch r.Runs++; verdict {
 	case chaos.Pass:
 		return
@@ -63,8 +54,21 @@ func (r *Result) AddReported(verdict chaos.Verdict, reason, repeat, report strin
 		r.Unknown++
 	}
 	if len(r.Findings) < findingsMax {
-		r.Findings = append(r.Findings, finding{string(verdict), reason, repeat, report})
+		r.Findings = append(r.Findings, finding{string(verdict), reason, repeat})
 	}
+}
+
+// OfRun returns the verdict of a part that is one run. Only a result that counts one run, and no other verdict, is a PASS.
+func (r Result) OfRun() (v chaos.Verdict, reason string) {
+	switch {
+	case len(r.Findings) > 0:
+		return chaos.Verdict(r.Findings[0].Verdict), r.Findings[0].Reason
+	case r.Failed > 0:
+		return chaos.Fail, "the pod has returned no reason"
+	case r.Runs != 1 || r.Unknown > 0:
+		return chaos.Unknown, "the pod has returned no verdict"
+	}
+	return chaos.Pass, "no violation found"
 }
 
 // Write writes the result to a file, with the CPU time of this process and its children. If the result does not fit into

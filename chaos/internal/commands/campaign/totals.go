@@ -1,7 +1,6 @@
 package campaign
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -77,52 +76,36 @@ func (t *totals) missing() (parts []int) {
 
 func (t *totals) report(stdout io.Writer) chaos.Verdict {
 	var all Result
-	scenarios := []Result{}
 	for part := range t.c.parts() {
 		r, ok := t.results[part]
 		if !ok {
 			continue
 		}
-		r.Scenario = cmp.Or(r.Scenario, "the simulator")
-		at := slices.IndexFunc(scenarios, func(s Result) bool { return s.Scenario == r.Scenario })
-		if at < 0 {
-			at, scenarios = len(scenarios), append(scenarios, Result{Scenario: r.Scenario})
-		}
-		for _, sum := range []*Result{&all, &scenarios[at]} {
-			sum.Runs += r.Runs
-			sum.Failed += r.Failed
-			sum.Unknown += r.Unknown
-		}
+		all.Runs += r.Runs
+		all.Failed += r.Failed
+		all.Unknown += r.Unknown
 		all.LostPods += t.lostPods(part)
 		all.CPU += r.CPU
-		all.Seconds += r.Seconds
-		all.Uncounted = cmp.Or(all.Uncounted, r.Uncounted)
 		all.Marks = append(all.Marks, r.Marks...)
 		all.Faults.Add(r.Faults)
 		all.Findings = append(all.Findings, r.Findings...)
 	}
-	rows := [][]string{{"RUNS OF", "RUNS", "FAIL", "UNKNOWN"}}
-	for _, s := range scenarios {
-		rows = append(rows, []string{s.Scenario, fmt.Sprint(s.Runs), fmt.Sprint(s.Failed), fmt.Sprint(s.Unknown)})
-	}
-	if len(rows) > 1 {
-		fmt.Fprintln(stdout, humanize.Table(rows))
+	if all.Runs > 0 {
+		fmt.Fprintln(stdout, humanize.Table([][]string{
+			{"RUNS OF", "RUNS", "FAIL", "UNKNOWN"},
+			{"the simulator", fmt.Sprint(all.Runs), fmt.Sprint(all.Failed), fmt.Sprint(all.Unknown)},
+		}))
 	}
 	for _, f := range all.Findings {
 		fmt.Fprintf(stdout, "%-11s %s\n", f.Verdict, f.Reason)
-		if f.Report != "" && t.c.Image == "" { // the files of a pod are gone
-			fmt.Fprintf(stdout, "report      %s\n", f.Report)
-		}
 		fmt.Fprintf(stdout, "repeat      %s %s\n\n", t.c.Lab, f.Repeat)
 	}
 	if listed := len(all.Findings); listed < all.Failed+all.Unknown {
 		fmt.Fprintf(stdout, "not listed  %s that did not pass\n", humanize.Count(all.Failed+all.Unknown-listed, "run"))
 	}
 	fmt.Fprintf(stdout, "seeds       from %d\n", t.c.First)
-	if len(t.c.Scenarios) == 0 && all.Runs > 0 {
-		printCoverage(stdout, all)
-	}
 	if all.Runs > 0 {
+		printCoverage(stdout, all)
 		printSpeed(stdout, all)
 	}
 	if all.LostPods > 0 {
@@ -162,20 +145,12 @@ func printCoverage(stdout io.Writer, all Result) {
 	fmt.Fprintf(stdout, "\nfaults      %v\n", all.Faults.Most(6))
 }
 
-// printSpeed prints what a run costs. Only the simulator is fast enough for a million seeds.
 func printSpeed(stdout io.Writer, all Result) {
 	runs := float64(all.Runs)
-	switch {
-	case all.Seconds == 0:
-		hours := all.CPU / runs * 1e6 / 3600
-		cost := fmt.Sprintf("%.3g", hours)
-		if hours >= 100 {
-			cost = humanize.Thousands(int(hours))
-		}
-		fmt.Fprintf(stdout, "speed       %.3g seeds per second and core; one million seeds cost %s core hours\n", runs/all.CPU, cost)
-	case all.Uncounted == "":
-		fmt.Fprintf(stdout, "duration    %.1f s per run, with %.1f s of CPU time\n", all.Seconds/runs, all.CPU/runs)
-	default:
-		fmt.Fprintf(stdout, "duration    %.1f s per run\n", all.Seconds/runs)
+	hours := all.CPU / runs * 1e6 / 3600
+	cost := fmt.Sprintf("%.3g", hours)
+	if hours >= 100 {
+		cost = humanize.Thousands(int(hours))
 	}
+	fmt.Fprintf(stdout, "speed       %.3g seeds per second and core; one million seeds cost %s core hours\n", runs/all.CPU, cost)
 }

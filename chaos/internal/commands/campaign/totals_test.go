@@ -34,28 +34,20 @@ func TestACampaignCountsEachPartOnceAndNamesMissingParts(t *testing.T) {
 	}
 }
 
-func TestTheReportNamesTheCostOfARun(t *testing.T) {
-	for part, says := range map[string][]string{
-		`{"runs":1,"cpu_seconds":0.02}`:             {"50 seeds per second and core; one million seeds cost 5.56 core hours"},
-		`{"runs":1,"cpu_seconds":2,"seconds":36}`:   {"36.0 s per run, with 2.0 s of CPU time\nPASS"},
-		`{"runs":1,"seconds":9,"uncounted":"none"}`: {"9.0 s per run\nPASS"},
-	} {
-		totals := totals{c: &Campaign{Runs: 1, Parallel: 2, Progress: io.Discard}, results: map[int]Result{}}
-		totals.add(0, part, nil)
-		var said strings.Builder
-		totals.report(&said)
-		for _, text := range says {
-			if !strings.Contains(said.String(), text) {
-				t.Errorf("for the result %s, the report does not say %q:\n%s", part, text, said.String())
-			}
-		}
+func TestTheReportNamesTheCostOfASeed(t *testing.T) {
+	totals := totals{c: &Campaign{Runs: 1, Parallel: 2, Progress: io.Discard}, results: map[int]Result{}}
+	totals.add(0, `{"runs":1,"cpu_seconds":0.02}`, nil)
+	var said strings.Builder
+	totals.report(&said)
+	if !strings.Contains(said.String(), "50 seeds per second and core; one million seeds cost 5.56 core hours") {
+		t.Errorf("the report lacks the cost:\n%s", said.String())
 	}
 }
 
 // reportOf returns the output of a campaign with one failed run.
-func reportOf(t *testing.T, image, reason string) string {
+func reportOf(t *testing.T, reason string) string {
 	var r Result
-	r.AddReported(chaos.Fail, reason, "run default --seed 1", "runs/1/report.html")
+	r.Add(chaos.Fail, reason, "sim --seed 1")
 	path := filepath.Join(t.TempDir(), "result")
 	if err := r.Write(path); err != nil {
 		t.Fatal(err)
@@ -64,22 +56,22 @@ func reportOf(t *testing.T, image, reason string) string {
 	if err != nil || len(text) > resultMax {
 		t.Fatalf("the result has %d bytes, want at most %d: %v", len(text), resultMax, err)
 	}
-	totals := totals{c: &Campaign{Scenarios: []string{"default"}, Runs: 1, Image: image, Progress: io.Discard}, results: map[int]Result{}}
+	totals := totals{c: &Campaign{Runs: 1, Parallel: 1, Progress: io.Discard}, results: map[int]Result{}}
 	totals.add(0, string(text), nil)
 	var said strings.Builder
 	totals.report(&said)
 	return said.String()
 }
 
-func TestAFailedRunIsListedWithItsWholeReasonAndItsReport(t *testing.T) {
+func TestAFailedRunIsListedWithItsWholeReason(t *testing.T) {
 	reason := strings.Repeat("a stale read; ", 50) + "the end"
-	if said := reportOf(t, "", reason); !strings.Contains(said, reason+"\nreport      runs/1/report.html\n") {
-		t.Errorf("the reason or the report is missing:\n%s", said)
+	if said := reportOf(t, reason); !strings.Contains(said, reason+"\nrepeat ") {
+		t.Errorf("the reason is cut:\n%s", said)
 	}
 }
 
 func TestAReasonThatDoesNotFitIntoTheStatusOfAPodIsCutBetweenWords(t *testing.T) {
-	if said := reportOf(t, "image", strings.Repeat("unbroken ", 1000)); !strings.Contains(said, " unbroken ...\nrepeat ") {
-		t.Errorf("want whole words, a mark, and no path in a pod:\n%s", said)
+	if said := reportOf(t, strings.Repeat("unbroken ", 1000)); !strings.Contains(said, " unbroken ...\nrepeat ") {
+		t.Errorf("want whole words and a mark:\n%s", said)
 	}
 }

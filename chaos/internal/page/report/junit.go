@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/chaos/internal/judge/verdict"
 )
@@ -22,16 +23,13 @@ type (
 		Skipped    int        `xml:"skipped,attr"`
 		Seconds    string     `xml:"time,attr"`
 		Started    string     `xml:"timestamp,attr,omitempty"`
-		Properties []property `xml:"properties>property"`
+		Properties []Property `xml:"properties>property"`
 		Cases      []testCase `xml:"testcase"`
-	}
-	property struct {
-		Name  string `xml:"name,attr"`
-		Value string `xml:"value,attr"`
 	}
 	testCase struct {
 		Name    string   `xml:"name,attr"`
 		Class   string   `xml:"classname,attr"`
+		Seconds string   `xml:"time,attr,omitempty"`
 		Failure *problem `xml:"failure"`
 		Error   *problem `xml:"error"`
 		Skipped *problem `xml:"skipped"`
@@ -43,41 +41,79 @@ type (
 	}
 )
 
-// JUnit writes the run as a test suite with a test case for each check. FAIL becomes a failure, UNKNOWN an error, and NOTHING a
-// skipped test case. The class is the scenario, without a time or a seed, because a CI server follows a test by its class and its
-// name. ENVIRONMENT becomes an error if the whole run has this verdict, and otherwise a skipped test case. If no check
-// explains why the run did not pass, an additional test case contains the reason.
+// Suite is the content of a JUnit file.
+type Suite struct {
+	Name       string // also gives the class of the cases, so it has no time and no seed: a CI server follows a test by class and name
+	Started    time.Time
+	Took       time.Duration
+	Properties []Property
+	Cases      []Case
+}
+
+type Property struct {
+	Name  string `xml:"name,attr"`
+	Value string `xml:"value,attr"`
+}
+
+// Case is a test case. FAIL becomes a failure, UNKNOWN and ENVIRONMENT an error, and NOTHING a skipped case.
+type Case struct {
+	Name    string
+	Verdict verdict.Verdict
+	Took    *time.Duration // nil if the case has no time of its own
+	Message string         // why it did not pass, in one line
+	Details string         // of a failure or an error; some CI systems show only this
+	Out     string
+}
+
+// JUnit writes the run as a test suite with a test case for each check. ENVIRONMENT becomes an error if the whole run has this verdict,
+// because CI would show a success if all cases were skipped. If no check explains why the run did not pass, an additional test case
+// contains the reason.
 func (r Run) JUnit(w io.Writer) error {
-	s := suite{Name: r.Scenario, Seconds: fmt.Sprintf("%.3f", r.Took.Seconds()), Properties: []property{
+	s := Suite{Name: r.Scenario, Started: r.Started, Took: r.Took, Properties: []Property{
 		{"seed", fmt.Sprint(r.Seed)}, {"verdict", string(r.Verdict)}, {"backend", r.Backend}, {"system", r.System},
 		{"run again", r.Again}, {"raftlab", r.Versions["raftlab"]},
 	}}
-	if !r.Started.IsZero() {
-		s.Started = r.Started.UTC().Format("2006-01-02T15:04:05")
+	for _, c := range r.checksOrReason() {
+		test := Case{Name: c.Name, Verdict: c.Verdict, Message: c.Reason, Details: strings.TrimSpace(c.Reason + "\n" + c.Looked), Out: c.Looked}
+		if r.Again != "" {
+			test.Details += "\nrun again: " + r.Again
+		}
+		if r.skips(c) {
+			test.Verdict = verdict.Nothing
+		}
+		s.Cases = append(s.Cases, test)
+	}
+	return s.Write(w)
+}
+
+func junitTime(d time.Duration) string { return fmt.Sprintf("%.3f", d.Seconds()) }
+
+func (all Suite) Write(w io.Writer) error {
+	s := suite{Name: all.Name, Tests: len(all.Cases), Seconds: junitTime(all.Took), Properties: all.Properties}
+	if !all.Started.IsZero() {
+		s.Started = all.Started.UTC().Format("2006-01-02T15:04:05")
 	}
 
-	for _, c := range r.checksOrReason() {
-		test := testCase{Name: c.Name, Class: "raftlab." + cmp.Or(r.Scenario, "run"), Out: c.Looked}
-		p := &problem{Message: c.Reason, Text: strings.TrimSpace(c.Reason + "\n" + c.Looked)} // some CI systems show only the text
-		if r.Again != "" {
-			p.Text += "\nrun again: " + r.Again
+	for _, c := range all.Cases {
+		test := testCase{Name: c.Name, Class: "raftlab." + cmp.Or(all.Name, "run"), Out: c.Out}
+		if c.Took != nil {
+			test.Seconds = junitTime(*c.Took)
 		}
 
-		switch {
-		case c.Verdict == verdict.Pass:
-		case c.Verdict == verdict.Fail:
-			test.Failure = p
+		switch c.Verdict {
+		case verdict.Pass:
+		case verdict.Fail:
+			test.Failure = &problem{Message: c.Message, Text: c.Details}
 			s.Failures++
-		case r.skips(c):
-			test.Skipped = &problem{Message: c.Reason}
+		case verdict.Nothing:
+			test.Skipped = &problem{Message: c.Message}
 			s.Skipped++
-		default: // UNKNOWN, or ENVIRONMENT for the whole run: CI would show a success if all test cases were skipped
-			test.Error = p
+		default:
+			test.Error = &problem{Message: c.Message, Text: c.Details}
 			s.Errors++
 		}
 		s.Cases = append(s.Cases, test)
 	}
-	s.Tests = len(s.Cases)
 
 	if _, err := io.WriteString(w, xml.Header); err != nil {
 		return err

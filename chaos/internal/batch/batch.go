@@ -1,0 +1,156 @@
+// Package batch executes many runs, and shows them in one table and one JUnit file:
+//
+//	b := batch.Batch{Requests: []batch.Request{batch.Of(inContainers), batch.Of(inVirtualTime)}, Parallel: 2, Execute: execute}
+//	table := b.Run(ctx, stdout)
+//	table.Print(stdout)
+//	err := table.Write(out)
+//
+// Each request has its own plan, so the runs of a batch can differ in scenario, system, workload and backend. The rows and the output
+// have the order of the requests, however many runs execute at a time.
+package batch
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/page/report"
+)
+
+// Batch is a list of runs.
+type Batch struct {
+	Requests []Request
+	Parallel int // number of runs at a time
+
+	// Execute performs one run, and sets the result of its row. It may change the plan of the row, which is a copy.
+	Execute func(ctx context.Context, out io.Writer, row *Row) error
+	// Enough, if set, gets each row when its run has ended, one at a time. After it has returned true, no further run starts.
+	Enough func(Row) bool
+}
+
+// Row is a request with its result.
+type Row struct {
+	Request
+	chaos.Result
+	Simulated *Simulation // nil unless the simulator has run
+
+	Tried   bool          // false if an interrupt has prevented the run
+	Err     error         // of Execute
+	Elapsed time.Duration // in real time, with the build and the checks
+	IsBrief bool          // the run was in a pod, which returns only the verdict and its reason
+
+	story report.Story // of a failed run of a cluster
+}
+
+// NotRun returns the row of a request before its run. Its verdict keeps an interrupted table from saying PASS.
+func NotRun(r Request) Row {
+	row := Row{Request: r}
+	row.Verdict = chaos.Unknown
+	row.Reason = "not run"
+	row.Seed = r.seed()
+	return row
+}
+
+// CouldNotStart reports whether an error has ended the run before it had a directory.
+func (r Row) CouldNotStart() bool { return r.Err != nil && r.Dir == "" }
+
+// Run returns a row for each request, except for those that were not needed: the requests after Enough, and the further tries of
+// a plan that could not start. A run that could not start has the verdict ENVIRONMENT.
+func (b Batch) Run(ctx context.Context, stdout io.Writer) Table {
+	rows := make(Table, len(b.Requests))
+	ordered := newOrderedOutput(stdout, len(b.Requests))
+	slots := make(chan struct{}, max(1, b.Parallel))
+	needs := needs{enough: b.Enough, unstartable: map[*launch.Plan]bool{}}
+	var running sync.WaitGroup
+
+	for i, request := range b.Requests {
+		if request.WaitsForEarlier {
+			running.Wait()
+		}
+		slots <- struct{}{}
+		release := func() {
+			ordered.end(i)
+			<-slots
+		}
+
+		if !needs.has(request) {
+			release()
+			continue
+		}
+		rows[i] = NotRun(request)
+		if ctx.Err() != nil {
+			release()
+			continue
+		}
+
+		out := ordered.writer(i)
+		if b.Parallel <= 1 || request.WaitsForEarlier { // the status line of a run needs the terminal itself
+			out = stdout
+		}
+		running.Go(func() {
+			defer release()
+			b.perform(ctx, out, &rows[i])
+			needs.note(request, rows[i])
+		})
+	}
+
+	running.Wait()
+	return slices.DeleteFunc(rows, func(row Row) bool { return row.Verdict == "" })
+}
+
+func (b Batch) perform(ctx context.Context, out io.Writer, row *Row) {
+	began := time.Now()
+	row.Tried = true
+	row.Err = row.TakePlan()
+	hasPlan := row.Err == nil
+	seed := row.seed()
+	if hasPlan {
+		row.Seed = seed
+		row.Err = b.Execute(ctx, out, row)
+	}
+	row.Elapsed = time.Since(began)
+
+	if row.CouldNotStart() {
+		row.Verdict = chaos.Environment
+		row.Reason = humanize.OneLine(row.Err)
+	}
+	if row.CouldNotStart() && hasPlan {
+		row.Again = row.Plan.Command()
+	}
+	row.Seed = cmp.Or(row.Seed, seed)
+	row.Verdict = cmp.Or(row.Verdict, chaos.Unknown)
+	row.story = summary.StoryOfRun(row.Dir, failure.Of(row.Result))
+}
+
+// needs decides which requests must still run.
+type needs struct {
+	mu          sync.Mutex
+	enough      func(Row) bool
+	isOver      bool
+	unstartable map[*launch.Plan]bool
+}
+
+func (n *needs) has(r Request) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.isOver && !(r.Try > 0 && n.unstartable[r.Plan])
+}
+
+func (n *needs) note(r Request, ended Row) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if ended.CouldNotStart() {
+		n.unstartable[r.Plan] = true
+	}
+	if n.enough != nil && n.enough(ended) {
+		n.isOver = true
+	}
+}
