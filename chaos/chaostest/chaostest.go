@@ -96,6 +96,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/chaos/internal/run/backends"
 	"raftlab/chaos/schedule"
 	"raftlab/harness/cluster/process"
@@ -294,7 +295,7 @@ func explain(test chaos.Test, result chaos.Result, err error, timeout bool) stri
 
 	story := summary.StoryOfRun(result.Dir, failure.Of(result))
 	if story.Headline != "" {
-		text += "\n" + strings.Join(summary.StoryLines(story.Headline, story.Diagnosis), "\n")
+		text += "\n" + strings.Join(report.ConsoleLines(story.Headline, story.Diagnosis), "\n")
 	}
 
 	open := slices.DeleteFunc(slices.Clone(result.Checks), func(c chaos.Check) bool {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
-	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
 )
 
@@ -25,18 +25,18 @@ func (h *huntOptions) planList(p *launch.Plan, own *pflag.FlagSet) (err error) {
 		}
 	}
 
-	h.Until = summary.Until(h.until)
-	h.DemandsList = h.Until == summary.UntilList
+	h.Until = huntlist.Until(h.until)
+	h.DemandsList = h.Until == huntlist.UntilList
 	switch {
-	case own.Changed("until") && h.Until != summary.UntilFirstPass && h.Until != summary.UntilList:
-		return usage("--until %q is neither %s nor %s; for a time, use --for", h.until, summary.UntilFirstPass, summary.UntilList)
-	case h.Until == summary.UntilFirstPass && !p.Application():
+	case own.Changed("until") && h.Until != huntlist.UntilFirstPass && h.Until != huntlist.UntilList:
+		return usage("--until %q is neither %s nor %s; for a time, use --for", h.until, huntlist.UntilFirstPass, huntlist.UntilList)
+	case h.Until == huntlist.UntilFirstPass && !p.Application():
 		return usage("--until first-pass is for an application; for a cluster, use --until list")
 	case own.Changed("for"):
 	case own.Changed("until"):
 		h.lasts = longest
 	case p.Application():
-		h.Until = summary.UntilList
+		h.Until = huntlist.UntilList
 	}
 
 	if h.knownFile != "" {
@@ -66,7 +66,7 @@ func (h *huntOptions) length() string {
 	if h.CPU > 0 {
 		text += fmt.Sprintf(" or %v of CPU time", h.CPU)
 	}
-	if h.Until != summary.UntilDeadline {
+	if h.Until != huntlist.UntilDeadline {
 		text = fmt.Sprintf("until %s, at most %s", h.Until, text)
 	}
 	return text

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/page/report"
 )
 
 // printStory prints the title, the story and the causes of the first symptom of a cluster's run, as its report has them.
@@ -18,7 +19,7 @@ func printStory(stdout io.Writer, dir string, symptoms failure.Failure) {
 		return
 	}
 
-	for _, line := range summary.StoryLines(story.Headline, story.Diagnosis) {
+	for _, line := range report.ConsoleLines(story.Headline, story.Diagnosis) {
 		fmt.Fprintln(stdout, line)
 	}
 }

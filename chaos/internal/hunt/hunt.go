@@ -16,6 +16,8 @@ import (
 	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/apptable"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
@@ -57,8 +59,8 @@ type Hunt struct {
 	CPU       time.Duration // of all runs after the first: see budget.go; 0 means no limit
 	UntilFail bool          // end after the first finding
 
-	Until       summary.Until
-	DemandsList bool // see summary.List.Demanded
+	Until       huntlist.Until
+	DemandsList bool // see huntlist.List.Demanded
 	Shard       summary.Shard
 	Known       []known.Finding
 	Earlier     []string // the folders of earlier hunts
@@ -145,7 +147,7 @@ func (s *State) writeUnstarted(cause error, interrupted bool) error {
 	result.Interrupted = interrupted
 	result.Took = time.Since(s.Began)
 	if s.Unseen != nil {
-		result.Table = &summary.Table{List: s.NewList()}
+		result.Table = &apptable.Table{List: s.NewList()}
 	} else {
 		result.Scenarios = &summary.Scenarios{List: s.NewList()}
 	}
@@ -173,8 +175,8 @@ func (s *State) concluded(interrupted bool) summary.Summary {
 	result.Unreached = s.reached.unreached()
 	result.Code = codeOf(s.code, s.reached)
 
-	isUntried := func(c summary.Cell) bool { return c.Status == ledger.Untried }
-	endedWithList := s.Until == summary.UntilList && result.Scenarios != nil && !slices.ContainsFunc(result.Scenarios.Cells, isUntried)
+	isUntried := func(c huntlist.Cell) bool { return c.Status == ledger.Untried }
+	endedWithList := s.Until == huntlist.UntilList && result.Scenarios != nil && !slices.ContainsFunc(result.Scenarios.Cells, isUntried)
 	hadRunsLeft := !endedWithList && (s.Runs == 0 || result.Ended() <= s.Runs)
 	result.Pace.OutOfTime = hadRunsLeft && !interrupted && !result.GaveUp
 

@@ -5,21 +5,21 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/generate/ledger"
-	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/hunt/huntlist"
 )
 
 // NewList returns the stored list of a hunt that has tried nothing yet.
-func (s *State) NewList() summary.List {
-	list := summary.List{Until: s.Until, Demanded: s.DemandsList, Shard: s.Shard.String()}
+func (s *State) NewList() huntlist.List {
+	list := huntlist.List{Until: s.Until, Demanded: s.DemandsList, Shard: s.Shard.String()}
 	for _, f := range s.Known {
-		list.Known = append(list.Known, summary.KnownFinding{Finding: f, Expired: f.Expired(s.Began)})
+		list.Known = append(list.Known, huntlist.KnownFinding{Finding: f, Expired: f.Expired(s.Began)})
 	}
 	return list
 }
 
 // Tabulate makes the cells of a list from the ledger. `all` has the entries of all shards. It returns the number of untried entries that
 // come after the list.
-func (s *State) Tabulate(t *summary.List, books *ledger.Ledger, all []ledger.Entry) (alike int) {
+func (s *State) Tabulate(t *huntlist.List, books *ledger.Ledger, all []ledger.Entry) (alike int) {
 	t.Cells = nil
 	t.Elsewhere = nil
 
@@ -27,12 +27,12 @@ func (s *State) Tabulate(t *summary.List, books *ledger.Ledger, all []ledger.Ent
 	for i, e := range all {
 		positions[e.Name()] = i + 1
 		if e.Part != ledger.Alike && !s.Shard.Has(e) {
-			t.Elsewhere = append(t.Elsewhere, summary.CellOf(e, i+1, ledger.Tally{}))
+			t.Elsewhere = append(t.Elsewhere, huntlist.CellOf(e, i+1, ledger.Tally{}))
 		}
 	}
 
 	for e, tally := range books.All {
-		c := summary.CellOf(e, cmp.Or(positions[e.Name()], len(positions)+1), tally)
+		c := huntlist.CellOf(e, cmp.Or(positions[e.Name()], len(positions)+1), tally)
 		past := books.Earlier[e.Name()]
 		c.LastTried = s.Began.UTC().Truncate(time.Second)
 		c.FailedBefore = books.FailedBefore(e.Name()) && c.Status == ledger.Untried

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/child"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/page/document"
 )
 
 // The longest times in which the hunt of a cluster, and that of an application, print nothing into a log.
@@ -114,18 +115,18 @@ func (p *progress) remind() {
 	p.print(fmt.Sprintf("%6s  waiting for %s, at most until %v", time.Since(p.began).Round(time.Second),
 		humanize.Count(len(p.runs), "run"), p.runs[0].until.Round(time.Second)))
 	if p.status != "" {
-		p.print(summary.Indent + p.status)
+		p.print(document.Indent + p.status)
 	}
 	for _, run := range p.runs {
 		said := cmp.Or(run.output.String(), "it prepares its start")
-		p.print(summary.Indent + run.name + ": " + humanize.Shorten(said, summary.LineMax))
+		p.print(document.Indent + run.name + ": " + humanize.Shorten(said, summary.LineMax))
 	}
 }
 
 // Tell prints lines that belong to a finding.
 func (s *State) Tell(lines ...string) {
 	for _, line := range lines {
-		s.Say(summary.Indent + line)
+		s.Say(document.Indent + line)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/wire/steps"
@@ -277,7 +278,7 @@ func (a *app) hunt(t *testing.T, changes ...option) (s summary.Summary, dir stri
 
 	synctest.Test(t, func(t *testing.T) {
 		subject := swarm.Subject{Application: &a.Record, Possible: func(fault.Fault) error { return nil }}
-		h := hunt.Hunt{Dir: dir, Seed: 1, Parallel: 1, Until: summary.UntilList, Deadline: time.Now().Add(3 * time.Hour)}
+		h := hunt.Hunt{Dir: dir, Seed: 1, Parallel: 1, Until: huntlist.UntilList, Deadline: time.Now().Add(3 * time.Hour)}
 		h.Guided = a.guided
 		h.Say = func(line string) { a.said = append(a.said, line) }
 		h.Overloaded = func() bool { return false }
@@ -306,7 +307,7 @@ func lasting(d time.Duration) option {
 	return func(h *hunt.Hunt, _ *swarm.Subject) { h.Deadline = time.Now().Add(d) }
 }
 
-func untilFirstPass(h *hunt.Hunt, _ *swarm.Subject) { h.Until = summary.UntilFirstPass }
+func untilFirstPass(h *hunt.Hunt, _ *swarm.Subject) { h.Until = huntlist.UntilFirstPass }
 
 func (a *app) hasSaid(text string) bool { return strings.Contains(strings.Join(a.said, "\n"), text) }
 

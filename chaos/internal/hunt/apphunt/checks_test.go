@@ -22,7 +22,7 @@ import (
 
 func wantNotHeld(t *testing.T, s summary.Summary, why string) {
 	t.Helper()
-	if notes := strings.Join(s.Table.Coverage(), "\n"); strings.Contains(notes, "held") || !strings.Contains(notes, why) {
+	if notes := strings.Join(append(s.Table.UncoveredLines(), s.Table.DataText()), "\n"); strings.Contains(notes, "held") || !strings.Contains(notes, why) {
 		t.Errorf("the notes are\n%s", notes)
 	}
 }

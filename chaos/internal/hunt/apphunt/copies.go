@@ -8,7 +8,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/hunt"
-	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/internal/sets"
 )
 
@@ -171,11 +171,11 @@ func (l *listing) cpuUsedUp() bool {
 
 // through says how far the hunt goes now. What follows the list must not take a copy from it, or delay its last watch.
 func (l *listing) through() ledger.Urgency {
-	isOpen := func(c summary.Cell) bool { return c.Listed && c.Status == ledger.Untried }
+	isOpen := func(c huntlist.Cell) bool { return c.Listed && c.Status == ledger.Untried }
 	switch {
-	case l.Until == summary.UntilFirstPass:
+	case l.Until == huntlist.UntilFirstPass:
 		return ledger.ThroughFirstPass
-	case l.Until == summary.UntilList || slices.ContainsFunc(l.table.Cells, isOpen):
+	case l.Until == huntlist.UntilList || slices.ContainsFunc(l.table.Cells, isOpen):
 		return ledger.ThroughList
 	}
 	return ledger.ThroughAll

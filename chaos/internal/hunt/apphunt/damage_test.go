@@ -14,6 +14,8 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/apptable"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
@@ -41,8 +43,8 @@ func TestKnownLossesCostNoFurtherCopy(t *testing.T) {
 		s, _ := a.hunt(t, accepting(accepted))
 
 		wantResult(t, s, verdict.Pass)
-		lossy := len(summary.WithStatus(s.Table.Cells, ledger.Known))
-		passed := len(summary.WithStatus(s.Table.Cells, ledger.Passed))
+		lossy := len(huntlist.WithStatus(s.Table.Cells, ledger.Known))
+		passed := len(huntlist.WithStatus(s.Table.Cells, ledger.Passed))
 		if len(a.copies) != len(correct.copies) || lossy != len(manyLosses) || lossy+passed != len(s.Table.Cells) {
 			t.Errorf("%d copies instead of %d, with %v", len(a.copies), len(correct.copies), statusesOf(s))
 		}
@@ -214,7 +216,7 @@ func TestProbesLeaveACopyToTheFirstPass(t *testing.T) {
 	books.Add(&ledger.Try{Plan: paused, Results: []ledger.Result{{Outcome: ledger.Unjudged}}, Failures: []ledger.Failure{failure}})
 
 	for _, running := range []int{0, 1} {
-		l := &listing{State: &hunt.State{Space: &swarm.Space{}}, ledger: books, table: &summary.Table{}}
+		l := &listing{State: &hunt.State{Space: &swarm.Space{}}, ledger: books, table: &apptable.Table{}}
 		l.copies = slices.Repeat([]*copyRun{{plan: &ledger.Plan{}}}, running)
 		l.Space.Virtual = true
 		if plan := l.nextPlan(t.Context()); plan.IsProbe() != (running == 0) {

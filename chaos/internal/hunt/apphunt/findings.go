@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/apptable"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/internal/sets"
@@ -82,9 +83,11 @@ func (l *listing) describe(failed ledger.Failure, try *ledger.Try, o *hunt.Outco
 		After: time.Since(l.Began), CPU: l.Summary.CPU.Spent(), Excuse: o.Excuse,
 		Faults: hunt.FaultsOf(o.Run), Promise: hunt.PromiseOf(o.Run, len(o.Nodes)),
 		Schedule: o.Run.String(), Dir: o.Dir, Folder: l.Folder, ReplayFlags: l.ReplayFlags, Repeat: l.Command(o.ScheduleFile()),
+		Consequences: o.Application.Consequences(failed.Check),
+	}
+	f.OfApplication = summary.OfApplication{
 		Struck: o.Application.Struck(checks, o.Faults), Faultless: len(failed.Blamed) == 0, Step: stepStory(o, failed.Check),
-		Consequences: o.Application.Consequences(failed.Check), Follows: o.Application.Follows(failed.Check),
-		Fix: o.Application.FixFor(failed.Check, o.Application.Blamed(o.Faults)[failed.Check]),
+		Follows: o.Application.Follows(failed.Check), Fix: o.Application.FixFor(failed.Check, o.Application.Blamed(o.Faults)[failed.Check]),
 	}
 	if application.IsWorkCheck(failed.Check) && f.Step == nil && !l.Space.Virtual { // that run would not list the usual writes by itself
 		f.Repeat += " --baseline " + humanize.Quoted(filepath.Join(l.Dir, application.BaselineFile))
@@ -128,7 +131,7 @@ func (l *listing) updateFindings() {
 		seen := l.exampleOf(found).Application
 		for _, t := range seen.Troubles() {
 			if f.Standing == summary.Unconfirmed && t.Check() == f.Symptom && seen.Uncontrolled(t) {
-				l.table.OpenSigns = append(l.table.OpenSigns, summary.OpenSign{Trouble: t, After: humanize.List(f.Entries), Dir: f.Dir})
+				l.table.OpenSigns = append(l.table.OpenSigns, apptable.OpenSign{Trouble: t, After: humanize.List(f.Entries), Dir: f.Dir})
 			}
 		}
 	}

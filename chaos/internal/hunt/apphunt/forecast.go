@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/internal/sets"
 )
@@ -200,7 +201,7 @@ func (l *listing) noteProgress() {
 	}
 
 	for e, tally := range l.ledger.All {
-		if e.Part != ledger.Alike && (summary.IsDone(tally.Status()) || recovered[e.Name()]) {
+		if e.Part != ledger.Alike && (huntlist.IsDone(tally.Status()) || recovered[e.Name()]) {
 			l.done[e.Name()] = true
 		}
 	}
@@ -210,7 +211,7 @@ func (l *listing) noteProgress() {
 func (l *listing) status() string {
 	l.noteProgress()
 	rest := l.paced(l.costs.duration(l.left(), l.Workers))
-	if l.Until == summary.UntilDeadline || rest > time.Until(l.Deadline) {
+	if l.Until == huntlist.UntilDeadline || rest > time.Until(l.Deadline) {
 		rest = time.Until(l.Deadline)
 	}
 

@@ -14,6 +14,8 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/apptable"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/sets"
@@ -25,7 +27,7 @@ type listing struct {
 	*hunt.State
 	list   *applist.List
 	ledger ledger.Ledger
-	table  *summary.Table
+	table  *apptable.Table
 	costs  costs
 
 	copies     []*copyRun    // without the control
@@ -197,7 +199,7 @@ func (l *listing) hasBestEntry(f ledger.Finding) bool {
 		if isAsGood && slices.Contains(f.Entries(), e.Name()) {
 			return true
 		}
-		isOpen = isOpen || e.Part == wanted && !summary.IsDone(tally.Status())
+		isOpen = isOpen || e.Part == wanted && !huntlist.IsDone(tally.Status())
 	}
 	return !isOpen
 }
@@ -280,8 +282,8 @@ func (l *listing) announce() {
 		}
 	}
 
-	isOpen := func(c summary.Cell) bool { return c.Listed && !summary.IsDone(c.Status) }
-	firstPass := sets.Filter(l.table.Cells, func(c summary.Cell) bool { return c.FirstPass })
+	isOpen := func(c huntlist.Cell) bool { return c.Listed && !huntlist.IsDone(c.Status) }
+	firstPass := sets.Filter(l.table.Cells, func(c huntlist.Cell) bool { return c.FirstPass })
 	if len(firstPass) > 0 && !slices.ContainsFunc(firstPass, isOpen) {
 		l.eventOnce("the hunt has been through its first pass")
 	}

@@ -18,8 +18,10 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/schedule"
 )
 
@@ -52,9 +54,9 @@ func TestSeveralCopiesTryEachEntryOnceAndEndWithTheList(t *testing.T) {
 }
 
 func TestAHuntWithOnlyATimeGoesOnAfterItsList(t *testing.T) {
-	s, _ := newApp().hunt(t, lasting(40*time.Minute), func(h *hunt.Hunt, _ *swarm.Subject) { h.Until = summary.UntilDeadline })
+	s, _ := newApp().hunt(t, lasting(40*time.Minute), func(h *hunt.Hunt, _ *swarm.Subject) { h.Until = huntlist.UntilDeadline })
 
-	isRepeated := func(c summary.Cell) bool { return c.Proven > 1 }
+	isRepeated := func(c huntlist.Cell) bool { return c.Proven > 1 }
 	if s.Verdict != verdict.Pass || s.Table.Alike > 0 || !slices.ContainsFunc(s.Table.Cells, isRepeated) {
 		t.Errorf("%s, with %+v", s.Reason, s.Table)
 	}
@@ -87,7 +89,7 @@ func TestAFailedEntryIsConfirmedAloneAndTheRestGoesOn(t *testing.T) {
 	s, _ := a.hunt(t)
 
 	wantResult(t, s, verdict.Fail, deadWorker+" after kill at db")
-	if !slices.Equal(a.copies[1], []string{killOfDB}) || len(summary.WithStatus(s.Table.Cells, ledger.Passed)) != len(s.Table.Cells)-1 {
+	if !slices.Equal(a.copies[1], []string{killOfDB}) || len(huntlist.WithStatus(s.Table.Cells, ledger.Passed)) != len(s.Table.Cells)-1 {
 		t.Errorf("%s; the copies had %q", s.Reason, a.copies)
 	}
 }
@@ -165,7 +167,7 @@ func TestAFindingNamesTheOneStepOfItsBatchThatFailsAlone(t *testing.T) {
 	s, _ := newApp().withSteps().failing(after(lostUpdate), invariant).hunt(t)
 
 	wantResult(t, s, verdict.Fail, violated+" if UPDATE from api to db is lost with a reset")
-	if len(summary.WithStatus(s.Table.Cells, ledger.Passed)) != len(s.Table.Cells)-1 {
+	if len(huntlist.WithStatus(s.Table.Cells, ledger.Passed)) != len(s.Table.Cells)-1 {
 		t.Errorf("the entries are %v", statusesOf(s))
 	}
 }
@@ -365,8 +367,9 @@ func TestALogGetsTheProgressAndALegendOnlyTheSignsThatOccur(t *testing.T) {
 
 	size := len(s.Table.Listed())
 	hasOneSize := a.hasSaid(fmt.Sprintf("the whole list has %d entries", size)) && a.hasSaid(fmt.Sprintf(" of %d entries done, 0 findings", size))
-	if !hasOneSize || strings.Contains(s.Table.Text(), "FAIL") {
-		t.Errorf("the hunt said %q, and then\n%s", a.said, s.Table.Text())
+	tables := document.Console(s.Table.Blocks(func(huntlist.Cell) string { return "" })...)
+	if !hasOneSize || strings.Contains(tables, "FAIL") {
+		t.Errorf("the hunt said %q, and then\n%s", a.said, tables)
 	}
 }
 
@@ -375,7 +378,7 @@ func TestAPassNamesAConnectionOnWhichOnlyALaterCopyWasBlind(t *testing.T) {
 	a.later = func(r *application.Record) { r.Blind = []string{"api → db (TLS)"} }
 	s, _ := a.hunt(t, untilFirstPass)
 
-	if got := fmt.Sprint(s.Table.Coverage()); !strings.Contains(got, "api → db (TLS)") {
+	if got := fmt.Sprint(s.Table.UncoveredLines()); !strings.Contains(got, "api → db (TLS)") {
 		t.Errorf("the notes are %s", got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
@@ -49,7 +50,7 @@ func TestAMissingShardIsUnknown(t *testing.T) {
 
 func TestAnEntryThatItsOwnShardHasNotSeenIsUntried(t *testing.T) {
 	s, err := summary.Merge([]string{newApp().withSteps().shards(t, 2)[0], newApp().shards(t, 2)[1]}, t.TempDir())
-	if err != nil || len(summary.WithStatus(s.Table.Cells, ledger.Untried)) == 0 {
+	if err != nil || len(huntlist.WithStatus(s.Table.Cells, ledger.Untried)) == 0 {
 		t.Errorf("%s, with the error %v", s.Reason, err)
 	}
 }

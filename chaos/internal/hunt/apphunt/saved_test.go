@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
@@ -29,7 +30,7 @@ func TestShortHuntsInARowCoverTheListButCountOnlyTheirOwnEntries(t *testing.T) {
 
 	for day := range 6 {
 		s, dir = newApp().withSteps().hunt(t, continuing(day, dir, 7*time.Minute))
-		passed := summary.WithStatus(s.Table.Cells, ledger.Passed)
+		passed := huntlist.WithStatus(s.Table.Cells, ledger.Passed)
 		if s.Verdict != verdict.Pass || len(passed) == len(s.Table.Cells) {
 			t.Fatalf("day %d: %s %s", day, s.Verdict, s.Reason)
 		}

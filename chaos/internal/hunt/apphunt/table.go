@@ -7,13 +7,14 @@ import (
 	"raftlab/chaos/internal/generate/applist"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/hunt"
-	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/hunt/apptable"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
 )
 
-func storyOf(trial steps.Trial, r *application.Record) *summary.StepStory {
-	story := &summary.StepStory{Strike: trial.Strike, Condition: r.Condition(trial), Lines: trial.Lines}
+func storyOf(trial steps.Trial, r *application.Record) *apptable.StepStory {
+	story := &apptable.StepStory{Strike: trial.Strike, Condition: r.Condition(trial), Lines: trial.Lines}
 	if r.Baseline != nil && !trial.Strike.InBackground() {
 		request, _ := r.Baseline.Steps.Request(trial.Strike.Request)
 		story.Usual = request.Lines
@@ -23,9 +24,9 @@ func storyOf(trial steps.Trial, r *application.Record) *summary.StepStory {
 
 // stepStory returns the story of a run that has had only one fault, if this is at a step and has made the check fail. A hunt blames no
 // step before such a run, because earlier trials may have prepared the failure.
-func stepStory(o *hunt.Outcome, check string) *summary.StepStory {
+func stepStory(o *hunt.Outcome, check string) *apptable.StepStory {
 	if c, failed := o.Application.FailedStop(check); failed {
-		return &summary.StepStory{Condition: c.Replica + " is stopped during a request", Lines: c.Stops[0].Lines}
+		return &apptable.StepStory{Condition: c.Replica + " is stopped during a request", Lines: c.Stops[0].Lines}
 	}
 
 	trial, found := o.Application.Culprit(check, o.Faults)
@@ -35,9 +36,9 @@ func stepStory(o *hunt.Outcome, check string) *summary.StepStory {
 	return storyOf(trial, o.Application)
 }
 
-func newTable(list *applist.List, stored summary.List) *summary.Table {
+func newTable(list *applist.List, stored huntlist.List) *apptable.Table {
 	known := &list.Known
-	t := &summary.Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), List: stored}
+	t := &apptable.Table{Services: known.Services(), Links: known.Links, Steps: list.Steps(), List: stored}
 	t.Reservations = known.Reservations()
 	t.Load = known.Load
 	t.NoInvariant = len(known.Invariants) == 0
@@ -48,7 +49,7 @@ func newTable(list *applist.List, stored summary.List) *summary.Table {
 }
 
 // observe takes in what a run has seen beside its entries, and returns the suspicions that are new.
-func (l *listing) observe(plan *ledger.Plan, o *hunt.Outcome) (added []summary.Suspicion) {
+func (l *listing) observe(plan *ledger.Plan, o *hunt.Outcome) (added []apptable.Suspicion) {
 	if len(sets.Except(o.Symptoms.Names(), o.Application.OnlyDamaged())) == 0 {
 		l.updateData(o.Application)
 	}
@@ -62,7 +63,7 @@ func (l *listing) observe(plan *ledger.Plan, o *hunt.Outcome) (added []summary.S
 			continue
 		}
 
-		suspicion := summary.Suspicion{Container: seen.Container, Text: seen.Text, Check: seen.Check, Dir: o.Dir}
+		suspicion := apptable.Suspicion{Container: seen.Container, Text: seen.Text, Check: seen.Check, Dir: o.Dir}
 		if i := slices.IndexFunc(begun, func(e begunEntry) bool { return e.has(seen.Fault) }); i >= 0 {
 			suspicion.After = begun[i].Name()
 		}

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/liveness"
@@ -24,7 +25,7 @@ func burning(first, last int, deaf bool) func(*hunt.Hunt, *swarm.Subject, contex
 		subject.Virtual = true
 		h.CPU = 100 * time.Second
 		h.Parallel = 1
-		h.Until = summary.UntilList
+		h.Until = huntlist.UntilList
 		h.UntilFail = true
 
 		usual := h.Execute
@@ -57,7 +58,7 @@ func TestAnExpensiveRunIsEndedAndNamedAndTheListGoesOn(t *testing.T) {
 	s, _, _ := hunted(t, healthy, withList, burning(2, 2, false))
 	cells := s.Scenarios.Cells
 	named := strings.HasPrefix(cells[0].Evidence, "too expensive, and ended after 25s")
-	if !named || len(summary.WithStatus(cells, ledger.Passed)) != len(cells)-1 {
+	if !named || len(huntlist.WithStatus(cells, ledger.Passed)) != len(cells)-1 {
 		t.Errorf("seed 1:\n%s", s.Page())
 	}
 }
@@ -153,7 +154,7 @@ func TestAnExpensiveFindingLeavesTimeToShrinkALaterStorm(t *testing.T) {
 		s.Deadline = s.Began.Add(time.Hour)
 		s.Summary.CPU.Examining = c.all * time.Second
 
-		v := &Variant{Finding: summary.Finding{StormActions: c.actions}, cpu: c.own * time.Second}
+		v := &Variant{Finding: summary.Finding{OfCluster: summary.OfCluster{StormActions: c.actions}}, cpu: c.own * time.Second}
 		s.found.Findings = []*variantGroup{{Variants: []*Variant{v}}}
 		if got := s.affordsSmaller(v, cost{cpu: time.Second, clock: time.Second}); got != c.want {
 			t.Errorf("%s: got %t", name, got)

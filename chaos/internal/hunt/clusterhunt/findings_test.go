@@ -288,7 +288,7 @@ func TestAnExcusedWrongAnswerInARepetitionIsKeptAndCounted(t *testing.T) {
 }
 
 func TestAFindingWithoutFaultsDoesNotCrowdOutItsWorkload(t *testing.T) {
-	f := summary.Finding{Safety: true, Runs: 10, Workload: "watch"}
+	f := summary.Finding{Safety: true, Runs: 10, OfCluster: summary.OfCluster{Workload: "watch"}}
 	if wouldRecurIn(&f, schedule.Schedule{Workload: "watch"}, []string{"registers", "watch"}) {
 		t.Error("the other bugs of this workload would get fewer runs")
 	}

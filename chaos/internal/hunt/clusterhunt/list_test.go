@@ -15,6 +15,7 @@ import (
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/schedule"
@@ -27,7 +28,7 @@ func withList(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 	subject.Virtual = true
 	h.Shard = summary.Shard{}
 	h.Parallel = 1
-	h.Until = summary.UntilList
+	h.Until = huntlist.UntilList
 	h.Deadline = time.Now().Add(time.Hour)
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
-	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/hunt/huntlist"
 )
 
 // This file takes the runs of the search from a swarm.Queue. The caller of each method holds the lock.
@@ -72,7 +72,7 @@ func (s *searcher) isOpen(source swarm.Source, scenariosWait bool) bool {
 	switch {
 	case source == swarm.Scenarios:
 		return true
-	case s.Until == summary.UntilList:
+	case s.Until == huntlist.UntilList:
 		return source == swarm.Timed && s.needsSpare()
 	case source == swarm.Rounds:
 		return s.generating.generator != nil && !s.Space.NoElections && isAfter(scenariosBeforeRounds)

@@ -10,7 +10,7 @@ import (
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
-	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/testenv"
@@ -19,7 +19,7 @@ import (
 // withRounds lets a hunt go on for so many runs, in which each item of each chain meets its condition.
 func withRounds(runs int) func(*hunt.Hunt, *swarm.Subject, context.CancelFunc) {
 	return func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
-		h.Until = summary.UntilDeadline
+		h.Until = huntlist.UntilDeadline
 		h.Runs = runs
 		h.Parallel = 1
 

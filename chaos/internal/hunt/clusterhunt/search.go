@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/summary"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/host/ownname"
 )
@@ -204,6 +205,6 @@ func (s *searcher) count(o *hunt.Outcome) {
 		lines = append(lines, "no check failed, but some faults had no visible effect")
 	}
 	lines = append(lines, s.file(o, o.Symptoms, nil)...)
-	s.Say(strings.Join(lines, "\n"+summary.Indent))
+	s.Say(strings.Join(lines, "\n"+document.Indent))
 	s.Release(o)
 }

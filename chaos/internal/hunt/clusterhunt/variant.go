@@ -51,15 +51,14 @@ func (v *Variant) showsIn(o *hunt.Outcome) bool { return o.Shows(&v.Finding, v.f
 func (s *searcher) newVariant(o *hunt.Outcome, part findings.Part) *Variant {
 	v := &Variant{first: o, firstFailure: part.Symptoms, atFirstTry: s.isFirstTry(o)}
 	v.Finding = summary.Finding{
-		Symptom:      part.Symptom,
-		After:        time.Since(s.Began),
-		CPU:          s.Summary.CPU.Spent(),
-		Runs:         1,
-		Workload:     unusual(o.Run, s.Space.Workloads),
-		Folder:       s.Folder,
-		ReplayFlags:  s.ReplayFlags,
-		FirstDir:     o.Dir,
-		OnlyOrdinary: o.Replayed != "",
+		Symptom:     part.Symptom,
+		After:       time.Since(s.Began),
+		CPU:         s.Summary.CPU.Spent(),
+		Runs:        1,
+		Folder:      s.Folder,
+		ReplayFlags: s.ReplayFlags,
+		FirstDir:    o.Dir,
+		OfCluster:   summary.OfCluster{Workload: unusual(o.Run, s.Space.Workloads), OnlyOrdinary: o.Replayed != ""},
 	}
 	s.show(v, o, part.Symptoms)
 	v.ProvenFaults = s.refutedBy(o, part.Symptoms[0])

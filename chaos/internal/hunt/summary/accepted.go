@@ -3,7 +3,6 @@ package summary
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,13 +12,14 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/application"
-	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/schedule"
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -28,19 +28,8 @@ import (
 
 // This file says what became of the known findings, and writes the files that a team commits.
 
-// KnownFinding is a finding that the team has accepted.
-type KnownFinding struct {
-	known.Finding
-	Expired bool `json:"expired,omitempty"` // it accepts nothing any more
-	Runs    int  `json:"runs,omitempty"`    // of the search in a cluster, whose failure it has accepted
-
-	Consequences []string `json:"consequences,omitempty"` // the symptoms of these runs that it has accepted because they follow
-	Vaguer       []string `json:"vaguer,omitempty"`       // those that it has accepted because they show too little to tell them from it
-	Weaker       string   `json:"weaker_model,omitempty"` // by which the hunt has judged its runs since the finding occurred
-}
-
-// limit says what the acceptance of a cluster's finding may have hidden.
-func (f KnownFinding) limit() string {
+// limitOf says what the acceptance of a cluster's finding may have hidden.
+func limitOf(f huntlist.KnownFinding) string {
 	text := "; a second bug with this symptom would count as known too"
 	if failure.HasMessage(f.Check) {
 		text = "; a second bug with this message would count as known too"
@@ -64,7 +53,7 @@ func (f KnownFinding) limit() string {
 func (l *Scenarios) knownClause() string {
 	var weaker, classes []string
 	for _, f := range l.Known {
-		if f.Runs > 0 && f.acceptsClass() {
+		if f.Runs > 0 && acceptsClass(f) {
 			classes = sets.Union(classes, []string{strconv.Quote(f.Check)})
 		}
 		weaker = sets.Union(weaker, strings.FieldsFunc(f.Weaker, func(r rune) bool { return r == ',' }))
@@ -80,37 +69,9 @@ func (l *Scenarios) knownClause() string {
 	return text
 }
 
-// Accepts reports whether its check may fail under an entry.
-func (f KnownFinding) Accepts(entry string) bool { return !f.Expired && f.Lists(entry) }
-
 // acceptsClass reports whether the finding of a cluster would accept many other bugs, under the usual faults.
-func (f KnownFinding) acceptsClass() bool {
+func acceptsClass(f huntlist.KnownFinding) bool {
 	return failure.IsClass(f.Check) && len(f.Faults.Special()) == 0 && !f.Expired
-}
-
-// fate counts the entries of a known finding: all that the list has, those under which it has failed, and those that have passed.
-func (l *List) fate(f KnownFinding, load []application.Command) (listed, failed, passed int) {
-	for _, c := range slices.Concat(l.Cells, l.Elsewhere) {
-		if !f.Lists(c.Name()) || !c.Listed && c.Status == ledger.Untried {
-			continue
-		}
-
-		listed++
-		if len(sets.Intersect(c.Known, application.CoveredBy(f.Check, load))) > 0 {
-			failed++
-		} else if c.Status == ledger.Passed {
-			passed++
-		}
-	}
-	return listed, failed, passed
-}
-
-// knownChecks returns those that have failed as known.
-func (t *Table) knownChecks() (checks []string) {
-	for _, c := range t.Cells {
-		checks = sets.Union(checks, c.Known)
-	}
-	return checks
 }
 
 // KnownLines returns a sentence for each known finding.
@@ -126,7 +87,7 @@ func (s *Summary) KnownLines() (lines []string) {
 	}
 
 	for _, f := range l.Known {
-		listed, failed, passed := l.fate(f, load)
+		listed, failed, passed := l.Fate(f, load)
 		ofCluster := s.Table == nil // whose runs differ with each seed, so that no hunt shows a bug to be gone
 		failsElsewhere := func(found *Finding) bool { return found.Confirmed() && slices.Contains(found.Checks, f.Check) }
 
@@ -165,10 +126,10 @@ func (s *Summary) KnownLines() (lines []string) {
 			text = "under " + humanize.List(humanize.Strings(f.Faults)) + " " + text
 		}
 		if ofCluster && f.Runs > 0 {
-			text += f.limit()
+			text += limitOf(f)
 		}
 		switch {
-		case !ofCluster || !f.acceptsClass():
+		case !ofCluster || !acceptsClass(f):
 		case strings.HasSuffix(f.Check, ": "+string(linearizability.LostWrite)):
 			text += "; warning: it accepts every lost write, also that of a new bug, so name what it needs, such as faults: [power-cut]"
 		default:
@@ -312,20 +273,25 @@ func (f *Finding) confirmedSymptoms() (names []string) {
 	})
 }
 
-// printAccept says how to accept the doubts and the new findings.
-func (s *Summary) printAccept(stdout io.Writer, dir string) {
-	s.printDoubts(stdout)
+// acceptBlocks says how to accept the doubts and the new findings.
+func (s *Summary) acceptBlocks(dir string) []document.Block {
 	hasLines := slices.ContainsFunc(s.doubts(), func(d doubt) bool { return len(d.known) > 0 })
 	if s.list() == nil || !hasLines && !slices.ContainsFunc(s.Findings, (*Finding).isAcceptable) {
-		return
+		return nil
 	}
 
-	fmt.Fprintf(stdout, "accept  to accept the findings for now, commit %s, and name it with --known\n", filepath.Join(dir, known.FileName))
-	listsEntries := func(f *Finding) bool { return f.isAcceptable() && len(f.Losing) < len(f.Entries) }
-	isOpen := func(c Cell) bool { return !IsDone(c.Status) }
-	if s.Table != nil && slices.ContainsFunc(s.Findings, listsEntries) && slices.ContainsFunc(s.Table.Listed(), isOpen) {
-		paragraph(stdout, "", "It has only the entries that have failed so far. A hunt with --until list completes it.")
+	advice := fmt.Sprintf("to accept the findings for now, commit %s, and name it with --known", filepath.Join(dir, known.FileName))
+	blocks := []document.Block{
+		document.OnConsole{document.Command{Label: "accept", Text: advice}}, // its path may have spaces
+		document.OnPages{document.Say("accept", advice)},
 	}
+
+	listsEntries := func(f *Finding) bool { return f.isAcceptable() && len(f.Losing) < len(f.Entries) }
+	isOpen := func(c huntlist.Cell) bool { return !huntlist.IsDone(c.Status) }
+	if s.Table != nil && slices.ContainsFunc(s.Findings, listsEntries) && slices.ContainsFunc(s.Table.Listed(), isOpen) {
+		blocks = append(blocks, document.Say("", "It has only the entries that have failed so far. A hunt with --until list completes it."))
+	}
+	return blocks
 }
 
 // writeKnown writes the known findings as the team has written them, and the new ones. A hunt with other flags may still meet one that this
@@ -339,7 +305,7 @@ func (s *Summary) writeKnown(dir string) error {
 		all = append(all, d.known...)
 	}
 	if s.Table != nil {
-		all = append(all, s.Table.acceptingShadowed(all)...)
+		all = append(all, s.Table.AcceptingShadowed(all)...)
 	}
 	slices.SortStableFunc(all[len(s.list().Known):], func(a, b known.Finding) int { return strings.Compare(a.Check, b.Check) })
 

@@ -2,12 +2,12 @@ package summary
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/observe/panics"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/internal/sets"
 )
 
@@ -37,10 +37,10 @@ func withErrors(line known.Finding, present []known.Finding, errors []string) []
 	return []known.Finding{line}
 }
 
-// printKnownChanges prints the lines that the file of the team lacks. A team without a file takes the whole one.
-func (s *Summary) printKnownChanges(stdout io.Writer) {
+// knownChangeBlocks has the lines that the file of the team lacks. A team without a file takes the whole one.
+func (s *Summary) knownChangeBlocks() (blocks []document.Block) {
 	if s.Scenarios == nil || len(s.Scenarios.Known) == 0 {
-		return
+		return nil
 	}
 
 	listed := s.knownFindings()
@@ -50,9 +50,9 @@ func (s *Summary) printKnownChanges(stdout io.Writer) {
 	}
 
 	for _, line := range known.Merged(needed) {
-		paragraph(stdout, "accept", adviceFor(line, listed))
-		fmt.Fprintf(stdout, "%s  %s\n", Indent, known.Line(line))
+		blocks = append(blocks, document.Say("accept", adviceFor(line, listed)), document.Code{known.Line(line)})
 	}
+	return blocks
 }
 
 // adviceFor says how a needed line differs from the listed one that it resembles.

@@ -4,12 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 )
 
 func TestOnlyAKnownStallSaysThatItMayHideAnotherStall(t *testing.T) {
 	for check, want := range map[string]bool{"availability: stuck-follower: cannot apply": true, "linearizable: stale-read": false} {
-		limit := KnownFinding{Finding: known.Finding{Check: check}}.limit()
+		limit := limitOf(huntlist.KnownFinding{Finding: known.Finding{Check: check}})
 		if strings.Contains(limit, "another stall") != want {
 			t.Errorf("the limit of %q is %q", check, limit)
 		}

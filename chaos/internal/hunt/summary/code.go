@@ -3,9 +3,9 @@ package summary
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/page/document"
 )
 
 // Code says how much of a program's own module the runs have executed. It leaves out generated files.
@@ -47,24 +47,26 @@ func (c *Code) counts() string {
 	return fmt.Sprintf("%s functions, %s blocks, and %s handlers of errors", c.Functions, c.Blocks, c.Handlers)
 }
 
-// section returns the part of the page about the code.
-func (c *Code) section() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "\n## Code that no run has reached\n\nThe runs reached %s. Generated files do not count. ", c.counts())
-	b.WriteString("A process that exits by itself loses its counters, so what only such processes have executed is listed too.\n")
-
-	if len(c.Missed) > 0 {
-		b.WriteString("\n| function | place | not covered |\n|---|---|---|\n")
+// section is empty for nil.
+func (c *Code) section() document.OnPages {
+	if c == nil {
+		return nil
 	}
+
+	table := document.Table{Head: []string{"function", "place", "not covered"}}
 	for _, m := range c.Missed {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", humanize.Markdown(m.Function), humanize.Markdown(m.Place), m.what())
+		table.Rows = append(table.Rows, document.Row(m.Function, m.Place, m.what()))
+	}
+	if c.More > 0 {
+		table.Legend = "The table begins with code for recovery and errors, and leaves out " + humanize.Count(c.More, "further function") + "."
 	}
 
-	if c.More > 0 {
-		fmt.Fprintf(&b, "\nThe table begins with code for recovery and errors, and leaves out %s.\n",
-			humanize.Count(c.More, "further function"))
+	return document.OnPages{
+		document.Part("Code that no run has reached"),
+		document.Say("", "Generated files do not count.",
+			"A process that exits by itself loses its counters, so what only such processes have executed is listed too."),
+		table,
 	}
-	return b.String()
 }
 
 func (m Missed) what() string {

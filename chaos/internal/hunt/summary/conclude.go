@@ -74,17 +74,17 @@ func (s *Summary) doubt(tried string, unjudged int) string {
 
 	switch {
 	case s.Scenarios != nil && len(s.Scenarios.Missing) > 0:
-		return s.Scenarios.missingText()
+		return s.Scenarios.MissingText()
 	case s.Scenarios != nil && len(s.Scenarios.Stopped) > 0:
-		return s.Scenarios.stoppedText()
+		return s.Scenarios.StoppedText()
 	case s.Lost > 0:
 		return fmt.Sprintf("%s of the hunt left no result; the others found nothing in %s", humanize.Count(s.Lost, "part"), tried)
 	case open && !s.Findings[0].isUnexplained():
 		return s.Findings[0].openText()
 	case s.doubtsText() != "":
 		return s.doubtsText()
-	case s.list().unfinishedText() != "":
-		return s.list().unfinishedText()
+	case s.list().UnfinishedText() != "":
+		return s.list().UnfinishedText()
 	case expensive >= 0 && (s.Proven == 0 || unjudged >= s.judgedRuns() || mostlyWasted):
 		return "a run was " + s.Undecided[expensive].Reason
 	case s.Scenarios.mostlyMissed() != "":

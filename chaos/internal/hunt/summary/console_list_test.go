@@ -12,6 +12,8 @@ import (
 	"raftlab/chaos/internal/generate/rounds"
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/generate/scope"
+	"raftlab/chaos/internal/hunt/apptable"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/story/diagnosis"
 )
 
@@ -22,7 +24,7 @@ const screenLines = 50
 func afterTheList() *Summary {
 	s := &Summary{Runs: map[string]int{"PASS": 47, Partly: 3}, Faults: map[string]Injections{}, Scenarios: &Scenarios{}}
 	for _, scenario := range scenarios.All() {
-		s.Scenarios.Cells = append(s.Scenarios.Cells, Cell{Fault: scenario.Name, Listed: true, Status: ledger.Passed, Proven: 1, Evidence: "n1 led"})
+		s.Scenarios.Cells = append(s.Scenarios.Cells, huntlist.Cell{Fault: scenario.Name, Listed: true, Status: ledger.Passed, Proven: 1, Evidence: "n1 led"})
 	}
 	for _, kind := range fault.Kinds() {
 		s.Faults[string(kind)] = Injections{Proven: 5, Unproven: 1}
@@ -54,7 +56,7 @@ func TestTheEndOfAPassedHuntFitsOneScreenAndCutsNothingOff(t *testing.T) {
 
 func TestTheConsoleHasALineForEachSubjectAndNamesOnlyTheMissedScenario(t *testing.T) {
 	s := afterTheList()
-	missed := &s.Scenarios.Cells[slices.IndexFunc(s.Scenarios.Cells, func(c Cell) bool { return c.Name() == "paused-leader" })]
+	missed := &s.Scenarios.Cells[slices.IndexFunc(s.Scenarios.Cells, func(c huntlist.Cell) bool { return c.Name() == "paused-leader" })]
 	missed.Status = ledger.NotReached
 	missed.Evidence = "n1 never won"
 
@@ -69,7 +71,7 @@ func TestTheConsoleHasALineForEachSubjectAndNamesOnlyTheMissedScenario(t *testin
 func TestTheEndOfAHuntAnswersFourQuestionsInOrder(t *testing.T) {
 	cluster := afterTheList()
 	cluster.Scenarios.Cells[0].Status = ledger.Untried
-	application := &Summary{Table: &Table{List: cluster.Scenarios.List}}
+	application := &Summary{Table: &apptable.Table{List: cluster.Scenarios.List}}
 	order := regexp.MustCompile(`(?s)What is broken\n.+What was tested\n.+What was not covered\n.+What to do next\n.+--until list.+\nPASS `)
 
 	for _, s := range []*Summary{cluster, application} {

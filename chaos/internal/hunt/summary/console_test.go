@@ -6,20 +6,26 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/story/diagnosis"
 )
 
-func TestTheLongestFindingFitsIntoItsLinesWithAllItsParts(t *testing.T) {
-	long := strings.Repeat("word\n", 200)
-	lines := slices.Repeat([]diagnosis.Line{{Text: long}}, 11)
-	f := Finding{Safety: true, Reason: "a stale read", Dir: "runs/1", Send: "finding-1", Model: "eventual", Promise: "durability"}
-	f.Diagnosis = diagnosis.Diagnosis{Story: lines, Log: lines, Causes: make([]diagnosis.Cause, 3)}
+// consoleOf returns what the end of a hunt prints about these findings.
+func consoleOf(findings ...*Finding) string {
+	s := Summary{Findings: findings}
+	return document.Console(s.whatIsBroken()...)
+}
 
-	text := strings.Join(f.consoleLines(), "\n")
-	linesMax := findingLinesMax + (len(lines)+logLinesMax)*(storyRowsMax-1)
+func TestTheConsoleHasEachPartOfAFindingAndFewOfItsLogLines(t *testing.T) {
+	f := Finding{Safety: true, Reason: "a stale read", Dir: "runs/1", Repeat: "raftlab run", Send: "finding-1", Promise: "durability"}
+	f.Diagnosis.Story = slices.Repeat([]diagnosis.Line{{Text: "an event"}}, 11)
+	f.Diagnosis.Log = slices.Repeat([]diagnosis.Line{{Text: "a log line"}}, 11)
+	f.Diagnosis.Causes = make([]diagnosis.Cause, 3)
+
+	text := consoleOf(&f)
 	for _, label := range []string{"story", "logs", "likely", "note", "report", "repeat", "try fix", "send"} {
-		if strings.Count(text, "\n") >= linesMax || !strings.Contains(text, "\n"+label) {
-			t.Fatalf("want at most %d lines, with %q:\n%s", linesMax, label, text)
+		if strings.Count(text, "a log line") != logLinesMax || !strings.Contains(text, "\n"+label) {
+			t.Fatalf("want %d log lines, and %q:\n%s", logLinesMax, label, text)
 		}
 	}
 }
@@ -28,7 +34,7 @@ func TestALongLineOfAStoryKeepsItsEnd(t *testing.T) {
 	var f Finding
 	f.Diagnosis.Story = []diagnosis.Line{{Text: strings.Repeat("word ", 40) + "is lost"}}
 
-	text := strings.Join(f.consoleLines(), "\n")
+	text := consoleOf(&f)
 	if !strings.Contains(text, "is lost") {
 		t.Errorf("the end is cut off:\n%s", text)
 	}
@@ -40,7 +46,7 @@ func TestTheMostTellingLogLinesStandInTheOrderOfTime(t *testing.T) {
 		f.Diagnosis.Log = append(f.Diagnosis.Log, diagnosis.Line{At: second * time.Second, Text: "event"})
 	}
 
-	text := strings.Join(f.consoleLines(), "\n")
+	text := consoleOf(&f)
 	if !strings.Contains(text, "logs    2.000 s  event\n        3.000 s  event\n        4.000 s  event\n") {
 		t.Errorf("want the first three lines, by their time:\n%s", text)
 	}
@@ -55,7 +61,8 @@ func TestAdviceToDropAPromiseNeedsEachVariant(t *testing.T) {
 		"a partition loses them too":  {"linearizable: lost-write", "", false},
 		"nothing is lost":             {"linearizable: stale-read-at-new-leader", "durability", false},
 	} {
-		f := Finding{Symptom: c.symptom, Safety: true, Promise: "durability", Variants: []*Finding{{Safety: true, Promise: c.variantNeeds}}}
+		f := Finding{Symptom: c.symptom, Safety: true, Promise: "durability"}
+		f.Variants = []*Finding{{Safety: true, Promise: c.variantNeeds}}
 		if strings.Contains(f.Evidence(), "not-promised") != c.advised {
 			t.Errorf("%s: %s", name, f.Evidence())
 		}
@@ -63,11 +70,12 @@ func TestAdviceToDropAPromiseNeedsEachVariant(t *testing.T) {
 }
 
 func TestEachFindingSaysWhatFailedHoweverLongItsStoryIs(t *testing.T) {
-	f := Finding{Reason: strings.Repeat("word ", 200) + "quokka"}
+	f := Finding{Reason: strings.Repeat("word ", 2000) + "quokka"}
 	f.Diagnosis = diagnosis.Diagnosis{Story: make([]diagnosis.Line, 30), Causes: make([]diagnosis.Cause, 1)}
 
-	for _, lines := range [][]string{f.consoleLines(), f.briefLines()} {
-		if text := strings.Join(lines, "\n"); !strings.Contains(text, "quokka") {
+	s := Summary{Findings: []*Finding{&f, &f}}
+	for _, text := range []string{consoleOf(&f, &f), s.Page(), indexOf(t, s)} {
+		if strings.Count(text, "quokka") != 2 {
 			t.Errorf("the violation is cut off:\n%s", text)
 		}
 	}
@@ -78,7 +86,7 @@ func TestAFindingSplitsNoPath(t *testing.T) {
 	f := Finding{Reason: "see " + path + " too"}
 	f.Diagnosis = diagnosis.Diagnosis{Story: []diagnosis.Line{{Text: "n1 lacks " + path}}, Hints: []string{"Read " + path}}
 
-	if text := strings.Join(f.consoleLines(), "\n"); strings.Count(text, path) != 3 {
+	if text := consoleOf(&f); strings.Count(text, path) != 3 {
 		t.Errorf("got:\n%s", text)
 	}
 }

@@ -2,5 +2,6 @@
 // its verdict and its pages from the code that a live one uses.
 //
 // The verdict of a cluster follows from its findings and the counts of its runs (conclude.go), and that of an application from the statuses
-// of its entries (extent.go). Both need the doubts (doubts.go). Shards are joined in merge.go, and the pods of a hunt on Kubernetes in parts.go.
+// of its entries (extent.go). Both need the doubts (doubts.go). The console and both pages show one document (document.go).
+// Shards are joined in merge.go, and the pods of a hunt on Kubernetes in parts.go.
 package summary

@@ -3,15 +3,16 @@ package summary
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/harness"
 	"raftlab/internal/sets"
@@ -76,7 +77,7 @@ func (s *Summary) namedDoubts() []doubt {
 	if s.Scenarios == nil {
 		return doubts
 	}
-	for _, c := range sets.Filter(s.Scenarios.Cells, func(c Cell) bool { return c.Unjudged }) {
+	for _, c := range sets.Filter(s.Scenarios.Cells, func(c huntlist.Cell) bool { return c.Unjudged }) {
 		text := "no run of the scenario " + c.Name() + " had a verdict: " + c.Evidence
 		doubts = append(doubts, doubt{text: text, known: acceptingName("the scenario has no verdict", c.Name())})
 	}
@@ -138,12 +139,12 @@ func (s *Summary) accepts(d doubt) bool {
 	return s.list() != nil && slices.ContainsFunc(s.list().Known, d.isAcceptedBy)
 }
 
-func (d doubt) isAcceptedBy(f KnownFinding) bool {
+func (d doubt) isAcceptedBy(f huntlist.KnownFinding) bool {
 	return slices.ContainsFunc(d.known, func(needed known.Finding) bool { return f.Check == needed.Check && f.Accepts(needed.Entries[0]) })
 }
 
 // acceptsDoubt reports whether the hunt has a doubt for which a known finding stands.
-func (s *Summary) acceptsDoubt(f KnownFinding) bool {
+func (s *Summary) acceptsDoubt(f huntlist.KnownFinding) bool {
 	return slices.ContainsFunc(s.namedDoubts(), func(d doubt) bool { return d.isAcceptedBy(f) })
 }
 
@@ -185,28 +186,10 @@ func (d doubt) lines() (advice string, lines []string) {
 	return "To accept that for now, add this to the findings in your " + known.FileName + ":", lines
 }
 
-func (s *Summary) printDoubts(stdout io.Writer) {
-	for _, d := range s.doubts() {
-		paragraph(stdout, "doubt", d.text)
-		advice, lines := d.lines()
-		if advice != "" {
-			paragraph(stdout, "", advice)
-		}
-		for _, line := range lines {
-			fmt.Fprintf(stdout, "%s  %s\n", Indent, line)
-		}
-	}
-}
-
-// doubtsSection returns their part of summary.md.
-func (s *Summary) doubtsSection() string {
-	var b strings.Builder
+func (s *Summary) doubtBlocks() (blocks []document.Block) {
 	for _, d := range s.doubts() {
 		advice, lines := d.lines()
-		fmt.Fprintf(&b, "\n**Doubt:** %s. %s\n\n", markdown(d.text), advice)
-		for _, line := range lines {
-			fmt.Fprintf(&b, "    %s\n", line)
-		}
+		blocks = append(blocks, document.Say("doubt", d.text), document.Say("", advice), document.Code(lines))
 	}
-	return b.String()
+	return blocks
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/page/document"
 )
 
 func TestAHuntCountsEachRunOnceForEachExcuseWithoutAWarning(t *testing.T) {
@@ -13,10 +14,9 @@ func TestAHuntCountsEachRunOnceForEachExcuseWithoutAWarning(t *testing.T) {
 	s.AddExcuses("kill-all", []verdict.Excuse{silent, silent, {Cause: "a storm", Warning: "a stall"}})
 	s.AddExcuses("halves", []verdict.Excuse{silent})
 
-	var console strings.Builder
-	s.printUncovered(&console)
+	console := document.Console(s.whatWasNotCovered()...)
 	const want = "in 2 runs, because no node could lead; first in kill-all: no leader for 22s"
-	if !strings.HasPrefix(console.String(), "excused 1 kind of ") || !strings.Contains(s.head(), want) {
-		t.Errorf("got %q, and the page %q", console.String(), s.head())
+	if !strings.Contains(console, "\nexcused 1 kind of ") || !strings.Contains(s.Page(), want) {
+		t.Errorf("got %q, and the page %q", console, s.Page())
 	}
 }

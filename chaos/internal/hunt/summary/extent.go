@@ -10,6 +10,8 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/apptable"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/sets"
 )
@@ -24,15 +26,15 @@ func (s *Summary) decideApplication() (verdict.Verdict, string) {
 	if found == 0 {
 		findings = "no new finding"
 	}
-	if known := len(t.knownChecks()); known > 0 {
+	if known := len(t.KnownChecks()); known > 0 {
 		findings += fmt.Sprintf(", %d known", known)
 	}
 	if suspicions := len(t.Suspicions) + len(sets.Filter(s.Findings, (*Finding).IsDismissed)); suspicions > 0 && found == 0 {
 		findings += ", " + humanize.Count(suspicions, "suspicion")
 	}
 
-	entries := t.size("entry")
-	extent := fmt.Sprintf("; %d of %s passed in %v", len(WithStatus(t.Listed(), ledger.Passed)), entries, s.Took.Round(time.Second))
+	entries := t.Size("entry")
+	extent := fmt.Sprintf("; %d of %s passed in %v", len(huntlist.WithStatus(t.Listed(), ledger.Passed)), entries, s.Took.Round(time.Second))
 
 	switch {
 	case found > 0:
@@ -55,87 +57,65 @@ const useContainers = "the application fails in virtual time without any fault, 
 func (s *Summary) applicationDoubt() string {
 	t := s.Table
 	undecided := sets.Filter(s.Findings, func(f *Finding) bool { return !f.IsDismissed() && !f.isUnexplained() })
-	firstPass := sets.Filter(t.Cells, func(c Cell) bool { return c.FirstPass })
-	untried := WithStatus(firstPass, ledger.Untried)
-	noResult := WithStatus(firstPass, ledger.NoResult)
+	firstPass := sets.Filter(t.Cells, func(c huntlist.Cell) bool { return c.FirstPass })
+	untried := huntlist.WithStatus(firstPass, ledger.Untried)
+	noResult := huntlist.WithStatus(firstPass, ledger.NoResult)
 
 	// A small shard may have only entries that show nothing. The verdict of all shards decides then.
-	shardIsDone := t.Shard != "" && (t.Until == UntilFirstPass || len(WithStatus(t.Listed(), ledger.Untried)) == 0)
-	showsNothing := len(WithStatus(t.Cells, ledger.Passed))+len(WithStatus(t.Cells, ledger.Known)) == 0 && !shardIsDone
+	shardIsDone := t.Shard != "" && (t.Until == huntlist.UntilFirstPass || len(huntlist.WithStatus(t.Listed(), ledger.Untried)) == 0)
+	showsNothing := len(huntlist.WithStatus(t.Cells, ledger.Passed))+len(huntlist.WithStatus(t.Cells, ledger.Known)) == 0 && !shardIsDone
 
 	switch {
 	case len(t.Missing) > 0:
-		return t.missingText()
+		return t.MissingText()
 	case len(t.Stopped) > 0:
-		return t.stoppedText()
+		return t.StoppedText()
 	case len(undecided) > 0 && undecided[0].AwaitsContainers():
 		return "the application fails in virtual time without any fault, and this " + undecided[0].Ordinary.String()
 	case len(undecided) > 0:
 		return cmp.Or(Excuses[undecided[0].Excuse], "a failure is not confirmed yet, so give the hunt more time with --for")
 	case s.doubtsText() != "":
 		return s.doubtsText()
-	case len(t.unanswered()) > 0:
-		return "the invariant " + notJudgedLines(t.unanswered())[0]
+	case len(t.Unanswered()) > 0:
+		return "the invariant " + apptable.NotJudgedLines(t.Unanswered())[0]
 	case len(untried) > 0:
 		return fmt.Sprintf("the first pass lacks %s, and needs %s", humanize.Count(len(untried), "entry"), t.Needs)
 	case len(noResult) > 0 && noResult[0].Link:
 		return "the first pass is inconclusive for " + noResult[0].Name() + ", which needs a load that uses the connection"
 	case len(noResult) > 0:
 		return "the first pass is inconclusive for " + noResult[0].Name() + ", and the summary says why"
-	case showsNothing && len(WithStatus(t.Cells, ledger.NotObserved)) > 0:
+	case showsNothing && len(huntlist.WithStatus(t.Cells, ledger.NotObserved)) > 0:
 		return "no service shows a sign of work, so add a health check, a probe or a load"
 	case showsNothing:
 		return "each entry is inconclusive or not covered, so give the hunt more time"
 	case s.Interrupted:
 		return "no new finding so far, but the hunt has not come to its end"
 	}
-	return t.unfinishedText()
+	return t.UnfinishedText()
 }
 
-// Coverage returns sentences about what the passed entries show, and what they do not.
-func (t *Table) Coverage() []string {
-	return sets.Except(append(t.uncoveredLines(), t.dataText()), []string{""})
+// hasHeld reports whether some entry has judged a check, and none has failed it or left it open.
+func (s *Summary) hasHeld(check string) bool {
+	isOpen := func(open ledger.OpenCheck) bool { return open.Check == check }
+	lacks := func(c huntlist.Cell) bool {
+		return slices.Contains(c.Known, check) || slices.ContainsFunc(c.NotJudged, isOpen)
+	}
+	isJudged := func(c huntlist.Cell) bool { return c.Proven > 0 || c.Status == ledger.Known }
+	hasFailed := slices.ContainsFunc(s.Findings, func(f *Finding) bool { return slices.Contains(f.Checks, check) })
+
+	return !hasFailed && slices.ContainsFunc(s.Table.Cells, isJudged) && !slices.ContainsFunc(s.Table.Cells, lacks)
 }
 
-// testedText counts the entries that have passed, and says what an entry is.
-func (t *Table) testedText() string {
-	passed := WithStatus(t.Listed(), ledger.Passed)
-	return fmt.Sprintf("%d of %s passed; an entry is one fault at one service, connection or message", len(passed), t.size("entry"))
-}
-
-// dataText says what a PASS shows about the data. Without an invariant, uncoveredLines has that with its advice.
-func (t *Table) dataText() string {
-	if t.NoInvariant {
+// dataChecked returns Table.Data.
+func (s *Summary) dataChecked() string {
+	t := s.Table
+	if s.Verdict == verdict.Fail || s.Verdict == verdict.Environment {
 		return ""
 	}
-	return t.Data
-}
 
-func (t *Table) uncoveredLines() []string {
-	var rest []string
-	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NotObserved, ledger.NoResult, ledger.Untried} {
-		if n := len(WithStatus(t.Listed(), status)); n > 0 {
-			rest = append(rest, fmt.Sprintf("%d %s", n, status.Word()))
-		}
+	held := application.HeldText(len(sets.Filter(t.Invariants, s.hasHeld)), len(t.Invariants))
+	if len(t.Invariants) == 0 {
+		held = application.WithoutInvariants(t.Steps.HasEffects())
 	}
-
-	var lines []string
-	if len(rest) > 0 {
-		lines = append(lines, "entries that have not passed: "+humanize.List(rest))
-	}
-	if t.Alike > 0 {
-		lines = append(lines, "not in the list: "+humanize.Count(t.Alike, "further fault")+" like those in it")
-	}
-
-	if t.Data != "" {
-		lines = slices.Concat(lines, notJudgedLines(t.Cells), []string{t.Steps.UncheckedText()})
-	}
-	if t.NoInvariant && t.Data != "" {
-		advice := application.Advice
-		if t.Steps.HasEffects() {
-			advice = application.AdviceWithWork
-		}
-		lines = append(lines, advice, strings.Join(t.Reservations, "; "))
-	}
-	return sets.Except(append(lines, t.unlisted()), []string{""})
+	return strings.Join(append([]string{held}, t.Reservations...), "; ")
 }

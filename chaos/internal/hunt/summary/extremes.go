@@ -25,16 +25,13 @@ func (e Extremes) names(tried bool) []string {
 	return sets.Filter(slices.Sorted(maps.Keys(e)), func(name string) bool { return e[name] > 0 == tried })
 }
 
-// section returns a paragraph of the page.
-func (e Extremes) section() string {
+// String counts those that were tried.
+func (e Extremes) String() string {
 	var counts []string
 	for _, name := range e.names(true) {
 		counts = append(counts, fmt.Sprintf("%s (%d)", name, e[name]))
 	}
-	if len(counts) == 0 {
-		return ""
-	}
-	return "\nRandom faults, in extreme conditions: " + markdown(strings.Join(counts, "; ")) + ".\n"
+	return strings.Join(counts, "; ")
 }
 
 // notTried is for the hunt of a cluster.

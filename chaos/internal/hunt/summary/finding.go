@@ -5,6 +5,7 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/hunt/apptable"
 	"raftlab/chaos/internal/hunt/findings"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/story/diagnosis"
@@ -28,18 +29,45 @@ type Finding struct {
 	CPU        time.Duration `json:"cpu_ns,omitempty"`         // of the hunt until then: see CPU.spent
 	ExampleCPU time.Duration `json:"example_cpu_ns,omitempty"` // until the first run of the example, if another variant came earlier
 	Runs       int           `json:"runs"`                     // that showed it, without its own repetitions and shrinking
-	Unlisted   int           `json:"unlisted_runs,omitempty"`  // those of them for which no variant stands: see findings.Surplus
 
-	Tries    int    `json:"tries"`              // judged repetitions of the first run
-	Repeated int    `json:"repeated"`           // those that failed in the same way, without an excuse
-	Persists int    `json:"persists,omitempty"` // those that failed in the same way, alone, but with an excuse
-	Excuse   Excuse `json:"excuse,omitempty"`   // of the first run
-	Exact    bool   `json:"exact,omitempty"`    // a repetition in virtual time was the same up to the violation
-	Livelock bool   `json:"livelock,omitempty"` // the first run had a flood without progress, which no busy machine can cause
+	Tries    int       `json:"tries"`              // judged repetitions of the first run
+	Repeated int       `json:"repeated"`           // those that failed in the same way, without an excuse
+	Excuse   Excuse    `json:"excuse,omitempty"`   // of the first run
+	Ordinary *Ordinary `json:"ordinary,omitempty"` // only in virtual time
+
+	Faults   []string   `json:"faults"` // of the smallest schedule, until the violation: see faultsOf
+	Promise  string     `json:"promise,omitempty"`
+	Schedule string     `json:"schedule"`      // the smallest that failed
+	Dir      string     `json:"run,omitempty"` // of the run with this schedule
+	Repeat   string     `json:"repeat,omitempty"`
+	Send     string     `json:"send,omitempty"`      // its folder for others: see package parcel
+	Folder   string     `json:"folder,omitempty"`    // of the project, as a value of --system
+	FirstDir string     `json:"first_run,omitempty"` // of the run before shrinking
+	Below    []OtherRun `json:"below,omitempty"`     // a run of each further variant and of each consequence
+
+	// ReplayFlags ends each command `raftlab replay`. It begins with a space, unless it is empty.
+	ReplayFlags string `json:"replay_flags,omitempty"`
+
+	// The next fields tell the earliest violation of the run as its report does: see report.Story.
+	Title string   `json:"title,omitempty"`
+	Facts []string `json:"facts,omitempty"`
+
+	// A finding has one of these parts, and the other is zero. In JSON, their fields stand beside those above.
+	OfCluster
+	OfApplication
+}
+
+// OfCluster is the part of a finding that only a cluster has.
+type OfCluster struct {
+	Diagnosis diagnosis.Diagnosis `json:"diagnosis,omitzero"`
+
+	Persists int  `json:"persists,omitempty"` // those that failed in the same way, alone, but with an excuse
+	Exact    bool `json:"exact,omitempty"`    // a repetition in virtual time was the same up to the violation
+	Livelock bool `json:"livelock,omitempty"` // the first run had a flood without progress, which no busy machine can cause
 	// VirtualWait means that the hunt has ended before it could repeat a long wait in virtual time.
-	VirtualWait bool `json:"virtual_wait,omitempty"`
+	VirtualWait  bool `json:"virtual_wait,omitempty"`
+	OnlyOrdinary bool `json:"only_ordinary,omitempty"` // a try with ordinary builds has shown it, and no run in virtual time
 
-	Faults     []string `json:"faults"` // of the smallest schedule, until the violation: see faultsOf
 	Settings   []string `json:"settings,omitempty"`
 	Workload   string   `json:"workload,omitempty"`   // empty for the usual one
 	With       []string `json:"with,omitempty"`       // the commands and the settings that the schedule names
@@ -54,7 +82,9 @@ type Finding struct {
 	ValueSize   int  `json:"value_size,omitempty"`
 	NeedsValues bool `json:"needs_values,omitempty"`
 	// PosixDisk means that its power cuts hit a disk that keeps no name without an fsync of its directory.
-	PosixDisk bool `json:"posix_disk,omitempty"`
+	PosixDisk    bool   `json:"posix_disk,omitempty"`
+	Shrunk       string `json:"shrunk,omitempty"`
+	ShrinkingCut bool   `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
 
 	Needs known.Needs `json:"needs,omitempty"` // of all runs that count for it
 	// Errors has what the nodes of these runs have logged: see failure.Symptom.ErrorsIn.
@@ -66,48 +96,27 @@ type Finding struct {
 	// ExactNeeds is false in the hunts of earlier releases: see known.Finding.Exact.
 	ExactNeeds bool `json:"exact_needs,omitempty"`
 
-	Promise  string     `json:"promise,omitempty"`
-	Model    string     `json:"model,omitempty"`     // the value of --model that accepts the finding
-	JudgedBy string     `json:"judged_by,omitempty"` // the model that the hunt has chosen for its run
-	Schedule string     `json:"schedule"`            // the smallest that failed
-	Shrunk   string     `json:"shrunk,omitempty"`
-	Dir      string     `json:"run,omitempty"` // of the run with this schedule
-	Repeat   string     `json:"repeat,omitempty"`
-	Send     string     `json:"send,omitempty"`      // its folder for others: see package parcel
-	Folder   string     `json:"folder,omitempty"`    // of the project, as a value of --system
-	FirstDir string     `json:"first_run,omitempty"` // of the run before shrinking
-	Below    []OtherRun `json:"below,omitempty"`     // a run of each further variant and of each consequence
-	Ordinary *Ordinary  `json:"ordinary,omitempty"`  // only in virtual time
+	Model    string `json:"model,omitempty"`     // the value of --model that accepts the finding
+	JudgedBy string `json:"judged_by,omitempty"` // the model that the hunt has chosen for its run
 
-	// ReplayFlags ends each command `raftlab replay`. It begins with a space, unless it is empty.
-	ReplayFlags string `json:"replay_flags,omitempty"`
+	Variants []*Finding `json:"variants,omitempty"`      // without the example
+	Unlisted int        `json:"unlisted_runs,omitempty"` // the runs for which no variant stands: see findings.Surplus
+}
 
-	// The next fields tell the earliest violation of the run as its report does: see report.Story.
-	Title    string   `json:"title,omitempty"`
-	Facts    []string `json:"facts,omitempty"`
-	Commands []string `json:"commands,omitempty"`
-	Log      []string `json:"log,omitempty"`
-
-	Diagnosis diagnosis.Diagnosis `json:"diagnosis,omitzero"` // only for a cluster
-
-	// The next fields are only for an application.
-	Standing  Standing   `json:"standing,omitempty"`  // see ledger.Standing; empty in the hunts up to 7b0146f0
-	Alone     bool       `json:"alone,omitempty"`     // the first of the entries has shown it alone in a fresh copy
-	Entries   []string   `json:"entries,omitempty"`   // under which it fails, such as "kill at db"
-	Losing    []string   `json:"losing,omitempty"`    // those of them that lose only the requests which they hit
-	Struck    []string   `json:"struck,omitempty"`    // the services at which these have hit
-	Troubles  []string   `json:"troubles,omitempty"`  // how its services have failed: see application.Symptom
-	Faultless bool       `json:"faultless,omitempty"` // it fails without any fault
-	Step      *StepStory `json:"step,omitempty"`      // only after its fault has shown the finding alone in a fresh copy
+// OfApplication is the part of a finding that only an application has.
+type OfApplication struct {
+	Standing  Standing            `json:"standing,omitempty"`  // see ledger.Standing; empty in the hunts up to 7b0146f0
+	Alone     bool                `json:"alone,omitempty"`     // the first of the entries has shown it alone in a fresh copy
+	Entries   []string            `json:"entries,omitempty"`   // under which it fails, such as "kill at db"
+	Losing    []string            `json:"losing,omitempty"`    // those of them that lose only the requests which they hit
+	Struck    []string            `json:"struck,omitempty"`    // the services at which these have hit
+	Troubles  []string            `json:"troubles,omitempty"`  // how its services have failed: see application.Symptom
+	Faultless bool                `json:"faultless,omitempty"` // it fails without any fault
+	Step      *apptable.StepStory `json:"step,omitempty"`      // only after its fault has shown the finding alone in a fresh copy
 
 	Fix       application.Fix `json:"fix,omitzero"`
 	Follows   string          `json:"follows,omitempty"`   // see application.Record.Follows
 	Followers []*Finding      `json:"followers,omitempty"` // see OneForEachBug
-
-	OnlyOrdinary bool `json:"only_ordinary,omitempty"` // a try with ordinary builds has shown it, and no run in virtual time
-	ShrinkingCut bool `json:"shrinking_cut,omitempty"` // the time ended before the search for a smaller run
-
-	Variants []*Finding `json:"variants,omitempty"` // without the example
 }
 
 // OtherRun is a kept run that stands below a finding.

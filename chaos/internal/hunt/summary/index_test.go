@@ -15,6 +15,8 @@ import (
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/generate/scope"
+	"raftlab/chaos/internal/hunt/apptable"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/labtest/browser"
@@ -72,7 +74,7 @@ func (s *shopTrace) ship(api string) {
 	s.note(fmt.Sprintf("request %d succeeds", s.id))
 }
 
-func doubleCharge() *StepStory {
+func doubleCharge() *apptable.StepStory {
 	usual := shopTrace{id: 777000002}
 	usual.order("api-1")
 	usual.ship("api-1")
@@ -100,21 +102,21 @@ func doubleCharge() *StepStory {
 	s.ship("api-1")
 
 	strike := steps.NewStrike(steps.Step{Kind: steps.Kind{Sender: "api", Receiver: "db", Message: "COMMIT"}, Nth: 2}, steps.Late)
-	return &StepStory{Strike: strike, Condition: steps.Trial{Strike: strike, Lines: s.lines}.Condition(), Lines: s.lines, Usual: usual.lines}
+	return &apptable.StepStory{Strike: strike, Condition: steps.Trial{Strike: strike, Lines: s.lines}.Condition(), Lines: s.lines, Usual: usual.lines}
 }
 
 // shopHunt has tried the cheap faults at all steps, and has found the double charge.
 func shopHunt() Summary {
 	story := doubleCharge()
-	table := &Table{Services: []string{"api", "db", "proxy", "redis", "worker"}, Data: "2 invariants were checked"}
+	table := &apptable.Table{Services: []string{"api", "db", "proxy", "redis", "worker"}, Data: "2 invariants were checked"}
 	for _, link := range []string{"proxy api", "api db", "api redis", "worker db", "worker redis"} {
 		client, server, _ := strings.Cut(link, " ")
 		table.Links = append(table.Links, application.Link{Client: client, Server: server})
-		table.Cells = append(table.Cells, Cell{Target: client + " → " + server, Link: true, Fault: "reset", Listed: true, Proven: 1})
+		table.Cells = append(table.Cells, huntlist.Cell{Target: client + " → " + server, Link: true, Fault: "reset", Listed: true, Proven: 1})
 	}
 	for _, service := range table.Services {
-		table.Cells = append(table.Cells, Cell{Target: service, Fault: "kill", Listed: true, Proven: 1, Took: 2300 * time.Millisecond},
-			Cell{Target: service, Fault: "long pause", Listed: true})
+		table.Cells = append(table.Cells, huntlist.Cell{Target: service, Fault: "kill", Listed: true, Proven: 1, Took: 2300 * time.Millisecond},
+			huntlist.Cell{Target: service, Fault: "long pause", Listed: true})
 	}
 
 	var request steps.Request
@@ -130,7 +132,7 @@ func shopHunt() Summary {
 	for i, fault := range faults {
 		for _, step := range slices.Backward(request.Steps) {
 			strike := steps.NewStrike(step.Step, fault)
-			c := Cell{Target: step.String(), AtStep: true, Fault: strike.Label(), Listed: true}
+			c := huntlist.Cell{Target: step.String(), AtStep: true, Fault: strike.Label(), Listed: true}
 			switch {
 			case strike == story.Strike:
 				c.Failed = []string{"charged once"}
@@ -146,7 +148,7 @@ func shopHunt() Summary {
 
 	run := "runs/20260101-000000-hunt-7/runs/0012/20260101-000300-schedule-9"
 	f := &Finding{
-		Number: 1, Checks: []string{"charged once"}, Safety: true, Title: `the invariant "charged once" is violated`, Step: story,
+		Number: 1, Checks: []string{"charged once"}, Safety: true, Title: `the invariant "charged once" is violated`, OfApplication: OfApplication{Step: story},
 		Reason: `"charged once" is violated: 777000083`, After: 140 * time.Second, Runs: 1, Tries: 1, Repeated: 1,
 		Dir: run, FirstDir: run, Repeat: "raftlab replay " + run, Schedule: "at 0s step fault=late message=COMMIT nth=2",
 	}
@@ -154,7 +156,7 @@ func shopHunt() Summary {
 		System: "shop", Backend: "compose", Seed: 7, Parallel: 2, Took: 5 * time.Minute, Findings: []*Finding{f}, Table: table,
 		Runs: map[string]int{"PASS": 11, "FAIL": 1}, Faults: map[string]Injections{"step": {Proven: 180}, "crash": {Proven: 5}},
 	}
-	table.addStatuses(s.Findings)
+	addStatuses(table, s.Findings)
 	s.Conclude()
 	return s
 }
@@ -169,7 +171,7 @@ func indexOf(t *testing.T, s Summary) string {
 }
 
 func TestTheIndexTellsTheResultsAtStepsInWordsAndInTheOrderOfTheRequest(t *testing.T) {
-	_, table, _ := strings.Cut(indexOf(t, shopHunt()), `id="at-steps"`)
+	_, table, _ := strings.Cut(indexOf(t, shopHunt()), `id="faults-at-steps"`)
 	text := regexp.MustCompile(`(<[^>]*>)+`).ReplaceAllString(table, "|")
 
 	for _, row := range []string{
@@ -205,7 +207,7 @@ func TestAllNamesOfAnApplicationStayTextInTheIndex(t *testing.T) {
 	short := "<img>" // survives where a picture shortens names
 	step := steps.Step{Request: evil, Kind: steps.Kind{Sender: short, Receiver: evil, Message: evil}, Nth: 1}
 	lines := []steps.Line{{Sender: short, Receiver: evil, Message: short, Note: short, Fault: true}, {Note: evil}}
-	story := &StepStory{Strike: steps.NewStrike(step, steps.Reset), Condition: evil, Lines: lines, Usual: lines}
+	story := &apptable.StepStory{Strike: steps.NewStrike(step, steps.Reset), Condition: evil, Lines: lines, Usual: lines}
 	texts := []string{evil}
 
 	page := indexOf(t, Summary{
@@ -213,17 +215,17 @@ func TestAllNamesOfAnApplicationStayTextInTheIndex(t *testing.T) {
 		Gaps:      []scope.Gap{{What: evil, Why: evil}},
 		Undecided: []Undecided{{Outcome: evil, Reason: evil, Dir: "runs/0001/" + short}},
 		Findings: []*Finding{{
-			Title: evil, Reason: evil, Checks: texts, Safety: true, Facts: texts, Commands: texts, Log: texts, Schedule: evil, Repeat: evil,
-			Dir: `runs/0002/"><img>`, Below: []OtherRun{{Reason: evil, Dir: evil}}, Step: story,
+			Title: evil, Reason: evil, Checks: texts, Safety: true, Facts: texts, Schedule: evil, Repeat: evil,
+			Dir: `runs/0002/"><img>`, Below: []OtherRun{{Reason: evil, Dir: evil}}, OfApplication: OfApplication{Step: story},
 		}},
-		Scenarios: &Scenarios{List{Cells: []Cell{{Fault: evil, Evidence: evil}}, Shard: evil}, []scope.Gap{{What: evil, Why: evil}}},
-		Table: &Table{
+		Scenarios: &Scenarios{huntlist.List{Cells: []huntlist.Cell{{Fault: evil, Evidence: evil}}, Shard: evil}, []scope.Gap{{What: evil, Why: evil}}},
+		Table: &apptable.Table{
 			Services: []string{evil, short}, Links: []application.Link{{Client: evil, Server: short}}, Data: evil,
-			List: List{
-				Cells: []Cell{{Target: evil, Fault: evil, Failed: texts}, {Target: evil, Fault: short, AtStep: true}},
-				Known: []KnownFinding{{Finding: known.Finding{Check: evil, Reason: evil}}},
+			List: huntlist.List{
+				Cells: []huntlist.Cell{{Target: evil, Fault: evil, Failed: texts}, {Target: evil, Fault: short, AtStep: true}},
+				Known: []huntlist.KnownFinding{{Finding: known.Finding{Check: evil, Reason: evil}}},
 			},
-			Suspicions: []Suspicion{{Container: evil, Text: evil, After: evil, Step: story}},
+			Suspicions: []apptable.Suspicion{{Container: evil, Text: evil, After: evil, Step: story}},
 		},
 	})
 	if i := strings.Index(page, "<img"); i >= 0 {

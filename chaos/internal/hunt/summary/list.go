@@ -1,38 +1,21 @@
 package summary
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"raftlab/chaos/internal/generate/ledger"
-	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/apptable"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/sets"
 )
 
-// List is the stored ledger: the entries of an application, or the scenarios of a cluster.
-type List struct {
-	Cells []Cell         `json:"cells"`
-	Until Until          `json:"until,omitempty"`
-	Known []KnownFinding `json:"known,omitempty"`
-
-	// Demanded means that the user has asked for the whole list. An application also ends with its list by default.
-	Demanded bool `json:"demanded,omitempty"`
-	// SmokeTests names those that a demanded list still lacks: see swarm.SmokeTest.
-	SmokeTests []string `json:"smoke_tests,omitempty"`
-
-	Shard      string   `json:"shard,omitempty"`
-	Elsewhere  []Cell   `json:"other_shards,omitempty"`      // the entries that this shard leaves to the others
-	Missing    []string `json:"missing_shards,omitempty"`    // of a merged hunt
-	Stopped    []string `json:"stopped_shards,omitempty"`    // those that were interrupted
-	Unfinished []string `json:"unfinished_shards,omitempty"` // those that have not finished a demanded list
-}
+// This file connects the list of a hunt with its findings.
 
 // list is nil in the hunts of a cluster up to de35cb05.
-func (s *Summary) list() *List {
+func (s *Summary) list() *huntlist.List {
 	switch {
 	case s.Table != nil:
 		return &s.Table.List
@@ -42,73 +25,10 @@ func (s *Summary) list() *List {
 	return nil
 }
 
-// Until says where a hunt ends, if its time allows.
-type Until string
-
-const (
-	UntilDeadline  Until = "" // the search goes on after the list
-	UntilFirstPass Until = "first-pass"
-	UntilList      Until = "list"
-)
-
-// Cell is an entry of the ledger.
-type Cell struct {
-	Target    string `json:"target"`
-	Link      bool   `json:"link,omitempty"`
-	AtStep    bool   `json:"step,omitempty"`
-	Fault     string `json:"fault"`
-	Listed    bool   `json:"listed,omitempty"` // otherwise it comes after the list
-	FirstPass bool   `json:"first_pass,omitempty"`
-	Position  int    `json:"position,omitempty"` // in the list of all shards, from 1
-
-	Status ledger.Status `json:"status"`
-	Known  []string      `json:"known,omitempty"` // the checks that have failed as the team has accepted
-
-	NotJudged []ledger.OpenCheck `json:"not_judged,omitempty"`
-
-	// LastTried is the start of the latest hunt that has tried it. FailedBefore is the result of that hunt, unless it is this one.
-	LastTried    time.Time `json:"last_tried,omitzero"`
-	FailedBefore bool      `json:"failed_before,omitempty"`
-
-	Proven     int           `json:"proven"`               // number of tries with evidence and a recovery
-	Unobserved int           `json:"unobserved,omitempty"` // those in which the target has shown no sign of work
-	Unproven   int           `json:"unproven,omitempty"`   // number of tries without evidence
-	GivenUp    bool          `json:"given_up,omitempty"`   // its second try had no result either
-	Took       time.Duration `json:"took_ns"`              // the longest recovery that the lab has observed
-	Failed     []string      `json:"failed,omitempty"`     // names of checks; for a scenario, of symptoms
-	Suspect    bool          `json:"suspect,omitempty"`    // a check has failed, and this or another fault of the run is to blame
-
-	Evidence string `json:"evidence,omitempty"` // that the situation of a scenario arose, or why it has no result
-	Unjudged bool   `json:"unjudged,omitempty"` // a scenario of a demanded list has had all its runs, and none had a verdict
-	// WithoutWrite is the longest verdict.Summary.WithoutWrite of a scenario's runs, and Warning their first warning.
-	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
-	Warning      string        `json:"warning,omitempty"`
-}
-
-// CellOf returns the stored form of an entry.
-func CellOf(e ledger.Entry, position int, tally ledger.Tally) Cell {
-	return Cell{
-		Target: e.Target, Link: e.Place == ledger.AtLink, AtStep: e.Place == ledger.AtStep, Fault: e.Fault,
-		Listed: e.Part != ledger.Alike, FirstPass: e.Part == ledger.FirstPass, Position: position,
-		Status: tally.Status(), Known: tally.Known, Failed: tally.Failed, Suspect: len(tally.Failed)+len(tally.Suspected) > 0,
-		Proven: tally.Recovered, Unobserved: tally.Unobserved, Unproven: tally.Missed, Took: tally.Took,
-		GivenUp: tally.Status() == ledger.NoResult, NotJudged: tally.NotJudged,
-	}
-}
-
-// Name is that of its entry.
-func (c Cell) Name() string { return ledger.Entry{Fault: c.Fault, Target: c.Target}.Name() }
-
-// Listed returns the list. Its length is the one size that all results name.
-func (l *List) Listed() []Cell { return sets.Filter(l.Cells, func(c Cell) bool { return c.Listed }) }
-
-// IsDone reports whether an entry needs no further run.
-func IsDone(status ledger.Status) bool { return status != ledger.Untried && status != ledger.Suspected }
-
-// finding returns the finding that the fault has caused, or nil.
-func (c Cell) finding(findings []*Finding) *Finding {
-	if c.isScenario() {
-		return c.findingBySymptom(findings)
+// findingOf returns the finding that the fault has caused, or nil.
+func findingOf(c huntlist.Cell, findings []*Finding) *Finding {
+	if c.IsScenario() {
+		return findingBySymptom(c, findings)
 	}
 
 	var found *Finding
@@ -122,19 +42,14 @@ func (c Cell) finding(findings []*Finding) *Finding {
 	return found
 }
 
-// WithStatus returns the cells that have it.
-func WithStatus(cells []Cell, status ledger.Status) []Cell {
-	return sets.Filter(cells, func(c Cell) bool { return c.Status == status })
-}
-
-// tests returns a check for each entry of the list, and for each finding that none of these shows.
-func (l *List) tests(findings []*Finding) (checks []verdict.Check) {
+// testsOf returns a check for each entry of the list, and for each finding that none of these shows.
+func testsOf(l *huntlist.List, findings []*Finding) (checks []verdict.Check) {
 	for _, c := range l.Listed() {
-		checks = append(checks, c.test(findings))
+		checks = append(checks, testOf(c, findings))
 	}
 
 	for _, f := range findings {
-		shows := func(c Cell) bool { return c.Status == ledger.Failed && c.finding(findings) == f }
+		shows := func(c huntlist.Cell) bool { return c.Status == ledger.Failed && findingOf(c, findings) == f }
 		if !slices.ContainsFunc(l.Listed(), shows) {
 			checks = append(checks, f.test(f.Symptom))
 		}
@@ -142,114 +57,20 @@ func (l *List) tests(findings []*Finding) (checks []verdict.Check) {
 	return checks
 }
 
-func (c Cell) test(findings []*Finding) verdict.Check {
-	if f := c.finding(findings); f != nil && c.Status == ledger.Failed {
+func testOf(c huntlist.Cell, findings []*Finding) verdict.Check {
+	if f := findingOf(c, findings); f != nil && c.Status == ledger.Failed {
 		check := f.test(c.Name())
 		check.Reason = f.Subject() + ": " + f.Reason
 		return check
 	}
-	if c.isScenario() {
-		return c.scenarioTest()
+	if c.IsScenario() {
+		return scenarioTest(c)
 	}
 	if len(c.NotJudged) > 0 {
-		return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: c.Status.Word() + "; " + strings.Join(notJudgedLines([]Cell{c}), "; ")}
+		return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: c.Status.Word() + "; " + strings.Join(apptable.NotJudgedLines([]huntlist.Cell{c}), "; ")}
 	}
 	if c.Status == ledger.Passed {
 		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: fmt.Sprintf("all worked again after %.1f s", c.Took.Seconds())}
 	}
-	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: signOf(c.Status).means}
-}
-
-// addCells adds those that the table lacks.
-func (l *List) addCells(cells []Cell) {
-	has := map[string]bool{}
-	for _, c := range l.Cells {
-		has[c.Name()] = true
-	}
-	for _, c := range cells {
-		if !has[c.Name()] {
-			has[c.Name()] = true
-			l.Cells = append(l.Cells, c)
-		}
-	}
-}
-
-// join adds a shard.
-func (l *List) join(shard List) {
-	l.addCells(shard.Cells)
-	l.Elsewhere = append(l.Elsewhere, shard.Elsewhere...)
-	l.Missing = sets.Union(l.Missing, shard.Missing)
-	l.Stopped = sets.Union(l.Stopped, shard.Stopped)
-	l.Unfinished = sets.Union(l.Unfinished, shard.Unfinished)
-	if len(shard.rest()) > 0 {
-		l.Unfinished = sets.Union(l.Unfinished, []string{cmp.Or(shard.Shard, "1/1")})
-	}
-
-	for _, f := range shard.Known {
-		same := func(other KnownFinding) bool {
-			return other.Check == f.Check && other.Requests == f.Requests && slices.Equal(other.Entries, f.Entries) && slices.Equal(other.Faults, f.Faults)
-		}
-		if i := slices.IndexFunc(l.Known, same); i >= 0 {
-			l.Known[i].Runs += f.Runs
-			l.Known[i].Consequences = sets.Union(l.Known[i].Consequences, f.Consequences)
-			l.Known[i].Vaguer = sets.Union(l.Known[i].Vaguer, f.Vaguer)
-			l.Known[i].Weaker = cmp.Or(l.Known[i].Weaker, f.Weaker)
-		} else {
-			l.Known = append(l.Known, f)
-		}
-	}
-}
-
-// complete follows the last join. Each shard has its own first run, so one may lack an entry that another has left to it.
-func (l *List) complete() {
-	l.addCells(l.Elsewhere)
-	l.Elsewhere = nil
-	slices.SortStableFunc(l.Cells, func(a, b Cell) int { return a.Position - b.Position })
-}
-
-func (l *List) missingText() string {
-	return "missing: shard " + humanize.Shorten(humanize.List(l.Missing), LineMax)
-}
-
-func (l *List) stoppedText() string {
-	return "interrupted: shard " + humanize.Shorten(humanize.List(l.Stopped), LineMax)
-}
-
-// rest returns what a demanded list still has to run. A scenario whose situation did not arise has a second try.
-func (l *List) rest() (names []string) {
-	if !l.Demanded {
-		return nil
-	}
-	for _, c := range l.Listed() {
-		if c.Status == ledger.Untried || c.Status == ledger.NotReached && !c.GivenUp {
-			names = append(names, c.Name())
-		}
-	}
-	return append(names, l.SmokeTests...)
-}
-
-// wholeList are the flags with which a hunt finishes its list. They replace a field `for` of the project too.
-const wholeList = "--until list --for 24h"
-
-// unfinishedText is empty unless a list was demanded, and has not come to its end. The list may be nil.
-func (l *List) unfinishedText() string {
-	switch {
-	case l == nil:
-		return ""
-	case len(l.Unfinished) > 0:
-		return fmt.Sprintf("the list is not finished in shard %s; hunt again with --shard %s %s, and without --cpu or --count",
-			humanize.Shorten(humanize.List(l.Unfinished), LineMax), l.Unfinished[0], wholeList)
-	case len(l.rest()) > 0:
-		return "the list is not finished: the hunt ended before " + l.rest()[0]
-	}
-	return ""
-}
-
-// size counts the entries, as in "5 scenarios of shard 1/4".
-func (l *List) size(noun string) string {
-	text := humanize.Count(len(l.Listed()), noun)
-	if l.Shard != "" {
-		text += " of shard " + l.Shard
-	}
-	return text
+	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: c.Meaning()}
 }

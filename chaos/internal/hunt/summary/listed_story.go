@@ -3,18 +3,16 @@ package summary
 import (
 	"cmp"
 	"fmt"
-	"io"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/page/report"
+	"raftlab/chaos/internal/hunt/apptable"
 	"raftlab/internal/sets"
 )
 
-// This file has the words for the findings of an application, and the end of its hunt in a terminal.
+// This file has the words for the findings of an application.
 
 func (f *Finding) ofLedger() bool { return f.Standing != "" }
 
@@ -24,7 +22,7 @@ func (f *Finding) namesStep() bool {
 }
 
 // ownStep returns the story of the run that the title and the reason describe, or nil. The step of another run may be another bug.
-func (f *Finding) ownStep() *StepStory {
+func (f *Finding) ownStep() *apptable.StepStory {
 	if !f.ofLedger() || f.namesStep() || slices.Contains(f.Faults, string(fault.SecondCopy)) {
 		return f.Step
 	}
@@ -105,34 +103,6 @@ func (f *Finding) listedEvidence() string {
 
 	sentences = slices.Concat(sentences, []string{f.followersText()}, f.advice())
 	return strings.Join(sets.Except(sentences, []string{""}), " ")
-}
-
-// printApplication is the part of Print before the names of the pages.
-func (s *Summary) printApplicationFindings(stdout io.Writer) {
-	for i, f := range s.Findings {
-		if i > 0 {
-			fmt.Fprintln(stdout)
-		}
-		fmt.Fprintf(stdout, "%s\n", humanize.Printable(f.Heading()))
-		fmt.Fprint(stdout, f.ownStep().diagram(Indent))
-		paragraph(stdout, "", humanize.Shorten(f.Reason, 3*LineMax))
-		paragraph(stdout, "", f.Evidence())
-		if f.hint() != "" {
-			paragraph(stdout, "hint", f.hint())
-		}
-		fmt.Fprintf(stdout, "report  %s\n", filepath.Join(f.Dir, report.FileName))
-		if f.Send != "" {
-			fmt.Fprintln(stdout, f.sendLine())
-		}
-		fmt.Fprintf(stdout, "try fix %s\n", f.fixCommand(f.Dir))
-	}
-
-	for _, suspicion := range s.Table.Suspicions {
-		paragraph(stdout, "suspect", suspicion.String())
-		if suspicion.Dir != "" {
-			fmt.Fprintf(stdout, "report  %s\n", filepath.Join(suspicion.Dir, report.FileName))
-		}
-	}
 }
 
 // AfterEntries ends a sentence about a failure.

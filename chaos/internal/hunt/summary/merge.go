@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/apptable"
 	"raftlab/internal/sets"
 )
 
@@ -53,11 +54,11 @@ func Merge(dirs []string, out string) (Summary, error) {
 // complete follows the last join. It makes one finding of those that several shards or parts have.
 func (s *Summary) complete() {
 	if l := s.list(); l != nil {
-		l.complete()
+		l.Complete()
 	}
 
 	if s.Table != nil {
-		s.Findings = OneForEachBug(s.Table.oneForEachCheck(separated(s.Findings)))
+		s.Findings = OneForEachBug(oneForEachCheck(s.Table, separated(s.Findings)))
 	} else {
 		s.Findings = regroup(s.Findings)
 	}
@@ -100,7 +101,7 @@ func readShard(dir string) (*Summary, Shard, error) {
 	switch {
 	case err != nil:
 		return nil, shard, err
-	case s.list() == nil || s.Table != nil && s.Table.beforeLedger:
+	case s.list() == nil || s.Table != nil && s.Table.BeforeLedger:
 		return nil, shard, fmt.Errorf("a hunt of an earlier release, or one without a list, cannot be merged; its summary is %s", filepath.Join(dir, PageFile))
 	}
 
@@ -150,35 +151,11 @@ func (s *Summary) project() string {
 	return fmt.Sprintf("%s with %s (backend %s)", s.System, humanize.List(parts), s.Backend)
 }
 
-func (t *Table) join(shard *Table) {
-	if len(shard.Services) > 0 { // otherwise it has not started
-		t.Services = shard.Services
-		t.Invariants = shard.Invariants
-		t.NoInvariant = shard.NoInvariant
-		t.Load = shard.Load
-	}
-	t.FirstRun = cmp.Or(t.FirstRun, shard.FirstRun)
-	t.Needs = "more time with --for"
-	t.Links = sets.Union(t.Links, shard.Links)
-	t.OpenSigns = append(t.OpenSigns, shard.OpenSigns...)
-	t.Alike += shard.Alike
-	t.Reservations = sets.Union(t.Reservations, shard.Reservations)
-	if len(shard.Steps.All()) > len(t.Steps.All()) {
-		t.Steps = shard.Steps.WithoutVarying(t.Steps)
-	}
-	t.Steps = t.Steps.WithoutVarying(shard.Steps)
-
-	t.List.join(shard.List)
-	for _, s := range shard.Suspicions {
-		t.AddSuspicion(s)
-	}
-}
-
 // oneForEachCheck joins the findings of shards. It chooses the example as a ledger does.
-func (t *Table) oneForEachCheck(all []*Finding) (joined []*Finding) {
+func oneForEachCheck(t *apptable.Table, all []*Finding) (joined []*Finding) {
 	ranks := map[string][]int{}
 	for _, c := range t.Cells {
-		ranks[c.Name()] = ledger.Rarity(c.FirstPass, c.place(), c.Position)
+		ranks[c.Name()] = ledger.Rarity(c.FirstPass, c.Place(), c.Position)
 	}
 	rank := func(f *Finding) []int {
 		switch {

@@ -75,11 +75,11 @@ type Shrinks struct {
 	Finished int `json:"finished"`
 }
 
-// examiningText returns a sentence about the runs that have examined findings.
+// examiningText counts the runs that have examined findings.
 func (s *Summary) examiningText() string {
-	text := fmt.Sprintf("Further runs that repeated and shrank violations: %d", s.Examining)
+	text := fmt.Sprintf("%d repeated and shrank violations", s.Examining)
 	if s.CPU.Spent() > 0 {
 		text += fmt.Sprintf(", with %.0f %% of the CPU time", 100*s.CPU.Examining.Seconds()/s.CPU.Spent().Seconds())
 	}
-	return text + "."
+	return text
 }

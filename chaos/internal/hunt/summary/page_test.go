@@ -2,29 +2,49 @@ package summary
 
 import (
 	"encoding/json"
-	"fmt"
+	"html"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/story/diagnosis"
 )
 
-func TestAPageWithManyFindingsStaysShortAndNamesEach(t *testing.T) {
-	long := strings.Repeat("words of a reason ", 50)
-	var s Summary
-	for i := range 10 {
-		s.Findings = append(s.Findings, &Finding{
-			Number: i + 1, Safety: true, Reason: long, Repeat: fmt.Sprint("raftlab run ", i),
-			Schedule: strings.Repeat("at 1s crash n1\n", 40),
-			Log:      slices.Repeat([]string{long}, 10), Below: slices.Repeat([]OtherRun{{Reason: long, Dir: "runs/0001"}}, 7),
-		})
+func TestBothPagesHaveTheSameWords(t *testing.T) {
+	cluster := *afterTheList()
+	cluster.Extremes = Extremes{"a young cluster": 2}
+	cluster.Warnings = []Warning{{Run: "paused-leader", Text: "a stall", Dir: "runs/0003/a"}}
+	cluster.Code = &Code{Missed: []Missed{{Place: "wal.go:7", Function: "repair"}}}
+	for i := range 2 {
+		f := &Finding{Number: i + 1, Safety: true, Reason: "a write was lost", Dir: "runs/0001/a", Schedule: "at 1s crash n1"}
+		f.Diagnosis = diagnosis.Diagnosis{Story: []diagnosis.Line{{Text: "an event"}}, Log: []diagnosis.Line{{Text: "a line"}}}
+		cluster.Findings = append(cluster.Findings, f)
 	}
+	cluster.Conclude()
 
-	page := s.Page()
-	if len(page) > 15_000 || strings.Count(page, "## Finding") != 10 || strings.Count(page, "raftlab run") != 10 {
-		t.Errorf("the page has %d bytes:\n%s", len(page), page)
+	notInMarkdown := regexp.MustCompile(`(?s)<head>.*?</head>|<nav.*?</nav>\n(<ul>.*?</ul>)?|<footer>.*?</footer>|<[^>]*>`)
+	word := regexp.MustCompile(`[\pL\pN]+`)
+	inHTML := word.FindAllString(html.UnescapeString(notInMarkdown.ReplaceAllString(indexOf(t, cluster), " ")), -1)
+	inMarkdown := word.FindAllString(html.UnescapeString(cluster.Page()), -1)
+
+	// Markdown has the comment of a command above it.
+	slices.Sort(inHTML)
+	slices.Sort(inMarkdown)
+	if !slices.Equal(inHTML, inMarkdown) || !slices.Contains(inHTML, "young") {
+		t.Errorf("index.html has %q, and summary.md %q", inHTML, inMarkdown)
+	}
+}
+
+func TestASavedFindingKeepsItsCommandsAndLogLines(t *testing.T) {
+	s, err := Parse([]byte(`{"verdict": "FAIL", "states": {"plain": {"crash": 1}},
+		"findings": [{"survives_kill": true, "facts": ["a fact"], "commands": ["a command"], "log": ["a log line"]}]}`))
+	for _, want := range []string{"a fact", "a command", "a log line"} {
+		if err != nil || !strings.Contains(s.Page(), want) {
+			t.Errorf("%v: want %q in\n%s", err, want, s.Page())
+		}
 	}
 }
 
@@ -106,15 +126,9 @@ func TestAFindingIsNotSaidToHaveNoProvenFaults(t *testing.T) {
 
 func TestATitleNamesOnlyAFewSettings(t *testing.T) {
 	with := []string{"the setting --a", "the setting --b", "the setting --c"}
-	few, many := Finding{With: with[:2]}, Finding{With: with}
+	few := Finding{OfCluster: OfCluster{With: with[:2]}}
+	many := Finding{OfCluster: OfCluster{With: with}}
 	if !strings.Contains(few.Heading(), "--b") || strings.Contains(many.Heading(), "--") {
 		t.Errorf("the titles are %q and %q, want settings only in the first", few.Heading(), many.Heading())
-	}
-}
-
-func TestThePageShowsTheFactsOfTheReportAsText(t *testing.T) {
-	f := Finding{Facts: []string{"node roles: <b>n1 leader in term 2."}}
-	if want := "- node roles: &lt;b&gt;n1 leader in term 2.\n"; !strings.Contains(f.moment(), want) {
-		t.Errorf("got %q, want %q in it", f.moment(), want)
 	}
 }

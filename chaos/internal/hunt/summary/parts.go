@@ -14,6 +14,7 @@ import (
 
 	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/apptable"
 	"raftlab/chaos/internal/hunt/findings"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/declare"
@@ -74,7 +75,8 @@ func withoutFiles(all []*Finding) (copies []*Finding) {
 		short.Variants = withoutFiles(f.Variants)
 
 		short.Dir, short.FirstDir, short.Repeat = "", "", ""
-		short.Below, short.Facts, short.Commands, short.Log = nil, nil, nil, nil
+		short.Below = nil
+		short.Facts = nil
 		if f.Ordinary != nil {
 			short.Ordinary = new(*f.Ordinary)
 			short.Ordinary.Dir = ""
@@ -233,12 +235,12 @@ func (s *Summary) join(part Summary) {
 	s.Findings = append(s.Findings, part.Findings...)
 
 	if part.Table != nil {
-		s.Table = cmp.Or(s.Table, &Table{})
-		s.Table.join(part.Table)
+		s.Table = cmp.Or(s.Table, &apptable.Table{})
+		s.Table.Join(part.Table)
 	}
 	if part.Scenarios != nil {
 		s.Scenarios = cmp.Or(s.Scenarios, &Scenarios{})
-		s.Scenarios.join(part.Scenarios.List)
+		s.Scenarios.Join(part.Scenarios.List)
 		s.Scenarios.Unfit = sets.Union(s.Scenarios.Unfit, part.Scenarios.Unfit)
 	}
 

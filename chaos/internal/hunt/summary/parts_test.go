@@ -33,7 +33,7 @@ func TestAPartSendsItsOnlyFindingHoweverLongItsExplanationAndItsScheduleAre(t *t
 	noise := incompressible()
 	lines := []diagnosis.Line{{Text: noise}}
 	explained := diagnosis.Diagnosis{Title: "A write was lost", Story: lines, Log: lines, Diagram: &sequence.Cluster{Nodes: []string{noise}}}
-	part := Summary{Rounds: &rounds.Coverage{Missing: []string{noise}}, Findings: []*Finding{{Diagnosis: explained, Schedule: noise}}}
+	part := Summary{Rounds: &rounds.Coverage{Missing: []string{noise}}, Findings: []*Finding{{OfCluster: OfCluster{Diagnosis: explained}, Schedule: noise}}}
 
 	packed, err := part.Pack(2900)
 	if err != nil {

@@ -10,14 +10,6 @@ import (
 // HasRounds reports whether the hunt has judged a generated round.
 func (s *Summary) HasRounds() bool { return s.Rounds != nil && s.Rounds.Rounds > 0 }
 
-// roundsSection returns a paragraph of the page.
-func (s *Summary) roundsSection() string {
-	if !s.HasRounds() {
-		return ""
-	}
-	return fmt.Sprintf("\nRandom faults, one after another: %s.\n", s.Rounds)
-}
-
 // roundsNotTried returns what the generated rounds have not brought about.
 func (s *Summary) roundsNotTried() []string {
 	if !s.HasRounds() || len(s.Rounds.Missing) == 0 {
@@ -28,14 +20,6 @@ func (s *Summary) roundsNotTried() []string {
 
 // HasDisk reports whether the hunt has judged a trial of the sweep.
 func (s *Summary) HasDisk() bool { return s.Disk != nil && s.Disk.Trials > 0 }
-
-// diskSection returns a paragraph of the page. It names no file, because hunt.json has them all.
-func (s *Summary) diskSection() string {
-	if !s.HasDisk() {
-		return ""
-	}
-	return fmt.Sprintf("\nFaults at disk calls: %s.\n", s.Disk)
-}
 
 // diskNotTried returns what the sweep has left out in the hunt of a cluster.
 func (s *Summary) diskNotTried() (lines []string) {

@@ -10,21 +10,19 @@ import (
 	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/internal/host/ownname"
 	"raftlab/internal/sets"
 )
 
 // Scenarios is the list of a cluster.
 type Scenarios struct {
-	List
+	huntlist.List
 	Unfit []scope.Gap `json:"unfit,omitempty"` // the scenarios that are not in the list, grouped by the reason
 }
 
-func (c Cell) isScenario() bool { return c.Target == "" }
-
 // findingBySymptom prefers the finding that is named after a symptom of the scenario to one that has it as a consequence.
-func (c Cell) findingBySymptom(findings []*Finding) (found *Finding) {
+func findingBySymptom(c huntlist.Cell, findings []*Finding) (found *Finding) {
 	shares := func(v *Finding) bool { return len(sets.Intersect(v.AllSymptoms(), c.Failed)) > 0 }
 	for _, f := range sets.Filter(findings, (*Finding).Confirmed) {
 		if slices.Contains(c.Failed, f.Symptom) || len(f.Symptoms) > 0 && slices.Contains(c.Failed, f.Symptoms[0]) {
@@ -37,8 +35,8 @@ func (c Cell) findingBySymptom(findings []*Finding) (found *Finding) {
 	return found
 }
 
-// note says what stands behind the status of a scenario.
-func (c Cell) note() string {
+// noteOf says what stands behind the status of a scenario.
+func noteOf(c huntlist.Cell) string {
 	switch c.Status {
 	case ledger.Failed:
 		return humanize.List(c.Failed)
@@ -53,8 +51,8 @@ func (c Cell) note() string {
 	return c.Evidence
 }
 
-// withoutWrite is a dash if no run has measured it.
-func (c Cell) withoutWrite() string {
+// outageOf is a dash if no run has measured it.
+func outageOf(c huntlist.Cell) string {
 	if c.WithoutWrite == 0 {
 		return "–"
 	}
@@ -64,16 +62,16 @@ func (c Cell) withoutWrite() string {
 // FindingsBesideList returns the confirmed findings of a cluster that no scenario has shown.
 func (s *Summary) FindingsBesideList() []*Finding {
 	return sets.Filter(s.Findings, func(f *Finding) bool {
-		shows := func(c Cell) bool { return c.findingBySymptom([]*Finding{f}) != nil }
+		shows := func(c huntlist.Cell) bool { return findingBySymptom(c, []*Finding{f}) != nil }
 		return f.Confirmed() && !slices.ContainsFunc(s.Scenarios.Cells, shows)
 	})
 }
 
-func (c Cell) scenarioTest() verdict.Check {
+func scenarioTest(c huntlist.Cell) verdict.Check {
 	if c.Status == ledger.Passed {
 		return verdict.Check{Name: c.Name(), Verdict: verdict.Pass, Looked: c.Evidence}
 	}
-	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: strings.TrimSuffix(c.Status.Word()+": "+c.note(), ": ")}
+	return verdict.Check{Name: c.Name(), Verdict: verdict.Nothing, Reason: strings.TrimSuffix(c.Status.Word()+": "+noteOf(c), ": ")}
 }
 
 // mostlyReached reports whether at least half of all scenarios have been judged in their situations.
@@ -81,7 +79,7 @@ func (l *Scenarios) mostlyReached() bool {
 	if l == nil {
 		return false
 	}
-	reached := sets.Filter(l.Cells, func(c Cell) bool { return c.Proven > 0 })
+	reached := sets.Filter(l.Cells, func(c huntlist.Cell) bool { return c.Proven > 0 })
 	return 2*len(reached) >= len(scenarios.All())
 }
 
@@ -90,16 +88,16 @@ func (l *Scenarios) mostlyMissed() string {
 	if l == nil {
 		return ""
 	}
-	tried := len(l.Cells) - len(WithStatus(l.Cells, ledger.Untried))
-	missed := WithStatus(l.Cells, ledger.NotReached)
+	tried := len(l.Cells) - len(huntlist.WithStatus(l.Cells, ledger.Untried))
+	missed := huntlist.WithStatus(l.Cells, ledger.NotReached)
 	if 2*len(missed) <= tried {
 		return ""
 	}
 
-	frequency := func(c Cell) int {
-		return len(sets.Filter(missed, func(other Cell) bool { return alike(other.Evidence, c.Evidence) }))
+	frequency := func(c huntlist.Cell) int {
+		return len(sets.Filter(missed, func(other huntlist.Cell) bool { return alike(other.Evidence, c.Evidence) }))
 	}
-	usual := slices.MaxFunc(missed, func(a, b Cell) int { return frequency(a) - frequency(b) })
+	usual := slices.MaxFunc(missed, func(a, b huntlist.Cell) int { return frequency(a) - frequency(b) })
 	return fmt.Sprintf("%d of %s inconclusive, such as %s: %s", len(missed), humanize.Count(tried, "tried scenario"), usual.Name(),
 		humanize.Shorten(usual.Evidence, LineMax/2))
 }
@@ -135,7 +133,7 @@ func (l *Scenarios) occurred() int {
 	if l == nil {
 		return 0
 	}
-	return len(sets.Filter(l.Known, func(f KnownFinding) bool { return f.Runs > 0 }))
+	return len(sets.Filter(l.Known, func(f huntlist.KnownFinding) bool { return f.Runs > 0 }))
 }
 
 // Extent says how far the hunt has come, as in "17 of 20 scenarios passed, 1 inconclusive, 2 not covered". It is empty if no scenario fits.
@@ -144,12 +142,12 @@ func (l *Scenarios) Extent() string {
 		return ""
 	}
 
-	passed := fmt.Sprintf("%d of %s passed", len(WithStatus(l.Cells, ledger.Passed)), l.size("scenario"))
+	passed := fmt.Sprintf("%d of %s passed", len(huntlist.WithStatus(l.Cells, ledger.Passed)), l.Size("scenario"))
 	return strings.Join(append([]string{passed}, countsBesidePassed(l.Cells)...), ", ")
 }
 
 // countsBesidePassed returns a text such as "2 not covered" for each other status that a cell has.
-func countsBesidePassed(cells []Cell) (counts []string) {
+func countsBesidePassed(cells []huntlist.Cell) (counts []string) {
 	for _, status := range []ledger.Status{ledger.Failed, ledger.Suspected, ledger.Known, ledger.NoResult, ledger.Untried} {
 		if n := len(shownAs(cells, status)); n > 0 {
 			counts = append(counts, fmt.Sprintf("%d %s", n, status.Word()))
@@ -159,12 +157,12 @@ func countsBesidePassed(cells []Cell) (counts []string) {
 }
 
 // shownAs returns the cells whose status has the same word as this one.
-func shownAs(cells []Cell, status ledger.Status) []Cell {
-	return sets.Filter(cells, func(c Cell) bool { return c.Status.Word() == status.Word() })
+func shownAs(cells []huntlist.Cell, status ledger.Status) []huntlist.Cell {
+	return sets.Filter(cells, func(c huntlist.Cell) bool { return c.Status.Word() == status.Word() })
 }
 
-// subject is "other" for a scenario of another release.
-func (c Cell) subject() string {
+// subjectOf is "other" for a scenario of another release.
+func subjectOf(c huntlist.Cell) string {
 	scenario, _ := scenarios.Named(c.Name())
 	return cmp.Or(scenario.Subject, "other")
 }
@@ -172,36 +170,14 @@ func (c Cell) subject() string {
 // subjects returns those of the list, in its order.
 func (l *Scenarios) subjects() (subjects []string) {
 	for _, c := range l.Cells {
-		subjects = sets.Union(subjects, []string{c.subject()})
+		subjects = sets.Union(subjects, []string{subjectOf(c)})
 	}
 	return subjects
 }
 
 // about returns the scenarios of a subject.
-func (l *Scenarios) about(subject string) []Cell {
-	return sets.Filter(l.Cells, func(c Cell) bool { return c.subject() == subject })
-}
-
-// scenarioRow is a row of the table on both pages.
-type scenarioRow struct {
-	Subject, Name, WithoutWrite, Note string
-	Result                            gridCell
-}
-
-// scenarioRows groups the scenarios by their subjects.
-func (s *Summary) scenarioRows() (rows []scenarioRow) {
-	if s.Scenarios == nil {
-		return nil
-	}
-
-	for _, subject := range s.Scenarios.subjects() {
-		for _, c := range s.Scenarios.about(subject) {
-			result := c.inGrid(s.Findings)
-			result.Text = c.Status.Word()
-			rows = append(rows, scenarioRow{Subject: subject, Name: c.Name(), WithoutWrite: c.withoutWrite(), Note: c.note(), Result: result})
-		}
-	}
-	return rows
+func (l *Scenarios) about(subject string) []huntlist.Cell {
+	return sets.Filter(l.Cells, func(c huntlist.Cell) bool { return subjectOf(c) == subject })
 }
 
 // notTried names the scenarios that have no verdict. The section on the scenarios has the reasons.
@@ -239,19 +215,4 @@ func (l *Scenarios) unfitLines() (lines []string) {
 		lines = append(lines, gap.What+": "+gap.Why)
 	}
 	return lines
-}
-
-// scenariosSection returns the part of summary.md about the list of a cluster.
-func (s *Summary) scenariosSection() string {
-	var b strings.Builder
-	if extent := s.Scenarios.Extent(); extent != "" {
-		fmt.Fprintf(&b, "\n## Scenarios\n\n%s. `%s list NAME` explains one, and %s says all that happened in it.\n\n",
-			markdown(extent), ownname.Command(), IndexFile)
-		b.WriteString("| subject | scenario | result | longest outage | what happened |\n|---|---|---|--:|---|\n")
-	}
-	for _, row := range s.scenarioRows() {
-		b.WriteString(markdownRow([]string{row.Subject, row.Name, row.Result.Text, row.WithoutWrite, humanize.Shorten(row.Note, LineMax/2)}))
-	}
-
-	return b.String() + markdownList("Scenarios that cannot run here", s.Scenarios.unfitLines())
 }

@@ -28,11 +28,3 @@ func (s Storms) String() string {
 	}
 	return text
 }
-
-// section returns a paragraph of the page.
-func (s Storms) section() string {
-	if s.Executed == 0 {
-		return ""
-	}
-	return fmt.Sprintf("\nRandom faults, overlapping: %s.\n", s)
-}

@@ -10,6 +10,7 @@ import (
 	"raftlab/chaos/internal/generate/rounds"
 	"raftlab/chaos/internal/generate/scope"
 	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/chaos/internal/hunt/apptable"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/calls"
 	"raftlab/chaos/internal/record/declare"
@@ -52,16 +53,16 @@ type Summary struct {
 	Undeclared []declare.Missing     `json:"undeclared,omitempty"` // by any run
 	Undecided  []Undecided           `json:"undecided,omitempty"`
 
-	Gaps        []scope.Gap `json:"not_possible,omitempty"`
-	NotPromised []string    `json:"not_promised,omitempty"`
-	Functions   []string    `json:"functions,omitempty"` // of the client program, if the user has listed them
-	NotChecked  []string    `json:"not_checked,omitempty"`
-	Uncompared  bool        `json:"replicas_not_compared,omitempty"`
-	Limits      []string    `json:"limits,omitempty"`    // see control.Lenient
-	Unreached   []string    `json:"unreached,omitempty"` // assertions
-	Code        *Code       `json:"code,omitempty"`
-	Table       *Table      `json:"application,omitempty"`
-	Scenarios   *Scenarios  `json:"scenarios,omitempty"`
+	Gaps        []scope.Gap     `json:"not_possible,omitempty"`
+	NotPromised []string        `json:"not_promised,omitempty"`
+	Functions   []string        `json:"functions,omitempty"` // of the client program, if the user has listed them
+	NotChecked  []string        `json:"not_checked,omitempty"`
+	Uncompared  bool            `json:"replicas_not_compared,omitempty"`
+	Limits      []string        `json:"limits,omitempty"`    // see control.Lenient
+	Unreached   []string        `json:"unreached,omitempty"` // assertions
+	Code        *Code           `json:"code,omitempty"`
+	Table       *apptable.Table `json:"application,omitempty"`
+	Scenarios   *Scenarios      `json:"scenarios,omitempty"`
 
 	Warnings         []Warning `json:"warnings,omitempty"`
 	UnlistedWarnings int       `json:"unlisted_warnings,omitempty"`

@@ -1,9 +1,7 @@
 package summary
 
 import (
-	"cmp"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 )
@@ -24,19 +22,8 @@ func (w Warning) String() string {
 	return w.Run + ": " + w.Text
 }
 
-// withRun also says where the run is.
-func (w Warning) withRun() string {
-	if w.Dir == "" {
-		return w.String()
-	}
-	return w.String() + "; see " + w.Dir
-}
-
-// warningsMax limits the runs that a hunt keeps for its warnings, and warningsShown keeps its verdict on the screen.
-const (
-	warningsMax   = 32
-	warningsShown = 8
-)
+// warningsMax limits the runs that a hunt keeps for its warnings.
+const warningsMax = 32
 
 var figure = regexp.MustCompile(`\w*\d[\w.,µ]*`)
 
@@ -60,15 +47,4 @@ func (s *Summary) Warn(w Warning) (isFirst bool) {
 		return true
 	}
 	return false
-}
-
-// printWarnings begins with the rarest, because a deliberate exit repeats, and a bug may show once.
-func (s *Summary) printWarnings(stdout io.Writer) {
-	sorted := slices.SortedStableFunc(slices.Values(s.Warnings), func(a, b Warning) int { return cmp.Compare(a.More, b.More) })
-	for _, w := range sorted[:min(len(sorted), warningsShown)] {
-		paragraph(stdout, "warning", w.withRun())
-	}
-	if len(sorted) > warningsShown {
-		paragraph(stdout, "warning", fmt.Sprintf("%s has %d more", PageFile, len(sorted)-warningsShown))
-	}
 }

@@ -11,7 +11,7 @@ func TestOnlyTheFirstOfLikeWarningsNeedsItsRun(t *testing.T) {
 	second := s.Warn(Warning{Text: "s2 has exited; its last line: cannot write 01b3.wal", Dir: "b"})
 	other := s.Warn(Warning{Text: "n1 has exited; its last line: wrong offset", Dir: "c"})
 
-	if !first || second || !other || !strings.HasSuffix(s.Warnings[0].withRun(), "(2 times); see a") {
+	if !first || second || !other || !strings.Contains(s.Page(), "(2 times); see a\n") {
 		t.Errorf("got %v, %v, %v and %+v", first, second, other, s.Warnings)
 	}
 }

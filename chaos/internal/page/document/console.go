@@ -58,6 +58,8 @@ func onConsole(block Block) (lines []string) {
 		return []string{humanize.Printable(b.Text)}
 	case Paragraph:
 		return labelled(b.Label, b.wrapped())
+	case Statement:
+		return wrapped(string(b), humanize.LineMax)
 	case List:
 		for _, item := range b.Items {
 			lines = append(lines, labelled(b.Label, wrapped(item, textWidth))...)

@@ -58,6 +58,9 @@ type Paragraph struct {
 	See   Link
 }
 
+// Statement is a short sentence that answers its heading. The console does not indent it.
+type Statement string
+
 // Link names a file or a directory. A browser opens URL in its place, unless that is empty.
 type Link struct{ Path, URL string }
 
@@ -154,6 +157,7 @@ func (b OnPages) isEmpty() bool   { return len(b) == 0 }
 func (b OnConsole) isEmpty() bool { return len(b) == 0 }
 func (h Heading) isEmpty() bool   { return h.Text == "" }
 func (p Paragraph) isEmpty() bool { return len(p.Texts) == 0 }
+func (s Statement) isEmpty() bool { return s == "" }
 func (l List) isEmpty() bool      { return len(l.Items) == 0 }
 func (l Lines) isEmpty() bool     { return len(l.Lines) == 0 }
 func (c Code) isEmpty() bool      { return len(c) == 0 }

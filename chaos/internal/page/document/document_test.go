@@ -11,7 +11,7 @@ import (
 // everyPlace has a text in each place that a block has for one.
 func everyPlace(text func() string) []Block {
 	return []Block{
-		Section(text()), Part(text()), Say("", text()), Heading{Level: OfFinding, Text: text()},
+		Section(text()), Part(text()), Say("", text()), Statement(text()), Heading{Level: OfFinding, Text: text()},
 		Say(text(), text(), text()).Seeing(Link{Path: text(), URL: "report.html"}),
 		List{Items: []string{text(), text()}},
 		Lines{Label: text(), Lines: []string{text(), text()}},

@@ -152,6 +152,8 @@ func (w *htmlWriter) block(block Block) {
 		w.heading(b)
 	case Paragraph:
 		w.paragraph(b)
+	case Statement:
+		w.printf("<p>%s</p>", b)
 	case List:
 		for _, item := range b.Items {
 			w.printf("<li>%s</li>\n", item)

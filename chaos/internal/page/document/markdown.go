@@ -57,6 +57,8 @@ func asMarkdown(block Block) string {
 			return prose(text)
 		}
 		return bold(b.Label) + " " + inline(text)
+	case Statement:
+		return prose(string(b))
 	case List:
 		return "- " + strings.Join(each(b.Items, prose), "\n- ")
 	case Lines:

@@ -1,14 +1,14 @@
-package summary
+package apptable
 
 import (
 	"cmp"
 	"fmt"
 	"strings"
 
-	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/page/document"
+	"raftlab/chaos/internal/story/sequence"
 	"raftlab/chaos/internal/wire/steps"
-	"raftlab/internal/sets"
 )
 
 // This file tells what the faults at the steps of an application have shown.
@@ -21,17 +21,13 @@ type StepStory struct {
 	Usual     []steps.Line `json:"without_fault,omitempty"` // empty for a step in the background
 }
 
-// diagram returns the lines of the sequence diagram as text. It is empty for a nil story.
-func (s *StepStory) diagram(indent string) string {
-	if s == nil {
-		return ""
+// Picture returns the sequence diagram of a story, which may be nil.
+func (t *Table) Picture(story *StepStory) document.Block {
+	if story == nil {
+		return document.Picture{}
 	}
-
-	var b strings.Builder
-	for _, row := range steps.Diagram(s.Lines) {
-		b.WriteString(indent + row + "\n")
-	}
-	return b.String()
+	pair := sequence.Pair{Strike: story.Strike, Lines: story.Lines, Usual: story.Usual, Services: t.Services}
+	return document.Picture{Draw: pair.HTML, Text: steps.Diagram(story.Lines)}
 }
 
 // StepsText counts the steps, as in "one request has 11 steps, and the background 2". It is empty if there are none.
@@ -74,24 +70,4 @@ func (t *Table) unlisted() string {
 		return ""
 	}
 	return "no steps are known of " + humanize.List(names) + ", which did not succeed alone, or sent no message to a service"
-}
-
-// stepsSection returns the part of the page about steps. Its table has only the steps with a failure or a miss.
-func (t *Table) stepsSection() string {
-	cells := t.at(ledger.AtStep)
-	if len(cells) == 0 {
-		return ""
-	}
-
-	notable := map[string]bool{}
-	for _, c := range cells {
-		notable[c.Target] = notable[c.Target] || c.Status != ledger.Passed && c.Status != ledger.Untried
-	}
-	cells = sets.Filter(cells, func(c Cell) bool { return notable[c.Target] })
-
-	text := "\n## Steps\n\nThe file index.html has all entries at steps: " + cmp.Or(t.StepsText(), "no step is known") + ".\n"
-	if len(cells) > 0 {
-		text += "\n" + markdownTable(rowsOf(cells)) + "\n" + legendOf(cells) + "\n"
-	}
-	return text
 }

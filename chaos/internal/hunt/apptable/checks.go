@@ -1,19 +1,18 @@
-package summary
+package apptable
 
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/sets"
 )
 
-// This file reads the table of an application by its checks: which have held, and which were not judged.
+// This file reads the table by its checks: which have held, and which were not judged.
 
 // AcceptedUnder implements ledger.Ledger.Known.
 func (t *Table) AcceptedUnder(entry string) (all []ledger.Acceptance) {
@@ -33,11 +32,19 @@ func (t *Table) AcceptedUnder(entry string) (all []ledger.Acceptance) {
 
 // AcceptsAnywhere reports whether the team knows that a check fails, under whichever entry. `isHit` is ledger.Failure.Hit.
 func (t *Table) AcceptsAnywhere(check string, isHit bool) bool {
-	return slices.ContainsFunc(t.Known, func(f KnownFinding) bool { return !f.Expired && f.Check == check && (isHit || !f.OnlyHit()) })
+	return slices.ContainsFunc(t.Known, func(f huntlist.KnownFinding) bool { return !f.Expired && f.Check == check && (isHit || !f.OnlyHit()) })
 }
 
-// unanswered returns the cells that keep a hunt from passing, each with only those invariants that lack both a result and an excuse.
-func (t *Table) unanswered() (cells []Cell) {
+// KnownChecks returns those that have failed as known.
+func (t *Table) KnownChecks() (checks []string) {
+	for _, c := range t.Cells {
+		checks = sets.Union(checks, c.Known)
+	}
+	return checks
+}
+
+// Unanswered returns the cells that keep a hunt from passing, each with only those invariants that lack both a result and an excuse.
+func (t *Table) Unanswered() (cells []huntlist.Cell) {
 	for _, c := range t.Cells {
 		c.NotJudged = sets.Filter(c.NotJudged, func(open ledger.OpenCheck) bool {
 			needsResult := open.Cause != ledger.Ignored && slices.Contains(t.Invariants, open.Check)
@@ -51,9 +58,9 @@ func (t *Table) unanswered() (cells []Cell) {
 	return cells
 }
 
-// acceptingShadowed returns the known findings for the invariants that nobody can judge until a finding is mended.
-func (t *Table) acceptingShadowed(listed []known.Finding) (added []known.Finding) {
-	cells := sets.Filter(t.Cells, func(c Cell) bool { return c.Status == ledger.Failed || c.Status == ledger.Known })
+// AcceptingShadowed returns the known findings for the invariants that nobody can judge until a finding is mended.
+func (t *Table) AcceptingShadowed(listed []known.Finding) (added []known.Finding) {
+	cells := sets.Filter(t.Cells, func(c huntlist.Cell) bool { return c.Status == ledger.Failed || c.Status == ledger.Known })
 
 	for _, name := range t.Invariants {
 		f := known.Finding{Check: name, Reason: "it cannot be judged while another check fails"}
@@ -73,8 +80,8 @@ func (t *Table) acceptingShadowed(listed []known.Finding) (added []known.Finding
 	return added
 }
 
-// notJudgedLines returns a sentence for each check that one of the cells lacks.
-func notJudgedLines(cells []Cell) (lines []string) {
+// NotJudgedLines returns a sentence for each check that one of the cells lacks.
+func NotJudgedLines(cells []huntlist.Cell) (lines []string) {
 	var first []ledger.OpenCheck
 	entries := map[string][]string{}
 	for _, c := range cells {
@@ -95,28 +102,4 @@ func notJudgedLines(cells []Cell) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%q was not judged after %s: %s", open.Check, after, humanize.Printable(open.Why)))
 	}
 	return lines
-}
-
-// hasHeld reports whether some entry has judged a check, and none has failed it or left it open.
-func (s *Summary) hasHeld(check string) bool {
-	isOpen := func(open ledger.OpenCheck) bool { return open.Check == check }
-	lacks := func(c Cell) bool { return slices.Contains(c.Known, check) || slices.ContainsFunc(c.NotJudged, isOpen) }
-	isJudged := func(c Cell) bool { return c.Proven > 0 || c.Status == ledger.Known }
-	hasFailed := slices.ContainsFunc(s.Findings, func(f *Finding) bool { return slices.Contains(f.Checks, check) })
-
-	return !hasFailed && slices.ContainsFunc(s.Table.Cells, isJudged) && !slices.ContainsFunc(s.Table.Cells, lacks)
-}
-
-// dataChecked returns Table.Data.
-func (s *Summary) dataChecked() string {
-	t := s.Table
-	if s.Verdict == verdict.Fail || s.Verdict == verdict.Environment {
-		return ""
-	}
-
-	held := application.HeldText(len(sets.Filter(t.Invariants, s.hasHeld)), len(t.Invariants))
-	if len(t.Invariants) == 0 {
-		held = application.WithoutInvariants(t.Steps.HasEffects())
-	}
-	return strings.Join(append([]string{held}, t.Reservations...), "; ")
 }

@@ -1,21 +1,42 @@
-package summary
+package apptable
 
 import (
 	"fmt"
+	"html/template"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/page/document"
 )
 
-// serviceMap is the picture of an application in index.html. The services stand in one row, clients before their servers. A link to another
+// servicesPart is empty without services, which the oldest hunts do not list.
+func (t *Table) servicesPart() document.OnPages {
+	if len(t.Services) == 0 {
+		return nil
+	}
+
+	var links []string
+	for _, link := range t.Links {
+		links = append(links, link.String())
+	}
+	caption := "The lab has seen no connection."
+	if len(links) > 0 {
+		caption = "An arrow leads from a client to its server: " + humanize.List(links) + "."
+	}
+
+	draw := func() (template.HTML, error) { return newServiceMap(t.Services, t.Links).svg(), nil }
+	return document.OnPages{document.Part("Services"), document.Picture{Draw: draw, Text: []string{humanize.List(t.Services)}}, document.Say("", caption)}
+}
+
+// serviceMap is the picture of an application. The services stand in one row, clients before their servers. A link to another
 // than the next one is an arc, so that no line passes behind a service. Lengths are in pixels, from the middle of the row.
 type serviceMap struct {
 	Top, Width, Height int
 	Boxes              []serviceBox
 	Arrows             []string // paths
-	Links              []application.Link
 }
 
 type serviceBox struct {
@@ -23,15 +44,10 @@ type serviceBox struct {
 	Left, Middle, Width int
 }
 
-// newServiceMap returns nil without services, which the hunts of 5f4722a8 do not list.
 func newServiceMap(services []string, links []application.Link) *serviceMap {
 	const gap, half, letter, nameMax = 44, 17, 8, 24
 
-	if len(services) == 0 {
-		return nil
-	}
-
-	m := &serviceMap{Links: links}
+	m := &serviceMap{}
 	services = clientsFirst(services, links)
 	for _, name := range services {
 		short := humanize.Shorten(humanize.Printable(name), nameMax)
@@ -73,6 +89,23 @@ func newServiceMap(services []string, links []application.Link) *serviceMap {
 	m.Top = -above - 2
 	m.Height = above + below + 4
 	return m
+}
+
+func (m *serviceMap) svg() template.HTML {
+	var b strings.Builder
+	fmt.Fprintf(&b, `<div class="scroll" tabindex="0"><svg class="services" width="%d" viewBox="0 %d %[1]d %[3]d"`, m.Width, m.Top, m.Height)
+	b.WriteString(` role="group" aria-label="The services and their connections">`)
+	b.WriteString(`<marker id="head" viewBox="0 -4 8 8" refX="8" markerWidth="7" markerHeight="7" orient="auto">`)
+	b.WriteString(`<polygon points="0,-4 8,0 0,4"/></marker>`)
+
+	for _, arrow := range m.Arrows {
+		fmt.Fprintf(&b, `<path d="%s" marker-end="url(#head)"/>`, arrow)
+	}
+	for _, box := range m.Boxes {
+		fmt.Fprintf(&b, `<g><title>%s</title><rect x="%d" y="-17" width="%d" height="34" rx="7"/><text x="%d" y="5">%s</text></g>`,
+			template.HTMLEscapeString(box.Name), box.Left, box.Width, box.Middle, template.HTMLEscapeString(box.Short))
+	}
+	return template.HTML(b.String() + "</svg></div>")
 }
 
 // clientsFirst sorts services so that each comes after its clients, as far as cycles allow.

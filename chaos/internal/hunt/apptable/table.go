@@ -1,18 +1,22 @@
-package summary
+// Package apptable is the part of a hunt's result that only an application has: how it has recovered from each fault at each service, link
+// and step, which of its checks were judged, and the tables and pictures that show this.
+package apptable
 
 import (
+	"cmp"
 	"slices"
 
 	"raftlab/chaos/internal/application"
 	"raftlab/chaos/internal/generate/ledger"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/wire/steps"
 	"raftlab/internal/sets"
 )
 
 // Table says how an application has recovered from each fault at each service, link and step.
 type Table struct {
-	List
+	huntlist.List
 
 	Services []string           `json:"services,omitempty"`
 	Links    []application.Link `json:"links,omitempty"`
@@ -32,7 +36,7 @@ type Table struct {
 	Load         []application.Command `json:"load,omitempty"`
 	Reservations []string              `json:"reservations,omitempty"` // the end of Data
 
-	beforeLedger bool // see addStatuses
+	BeforeLedger bool `json:"-"` // the saved hunt had only counts, and no statuses
 }
 
 // OpenSign is a trouble that counts only if the control lacks it, and the control has not become as old. It is in an unconfirmed finding too.
@@ -60,19 +64,9 @@ func (s Suspicion) String() string {
 	return humanize.Printable(text)
 }
 
-func (c Cell) place() ledger.Place {
-	switch {
-	case c.AtStep:
-		return ledger.AtStep
-	case c.Link:
-		return ledger.AtLink
-	}
-	return ledger.AtService
-}
-
 // at returns the cells of one table.
-func (t *Table) at(place ledger.Place) []Cell {
-	return sets.Filter(t.Cells, func(c Cell) bool { return c.place() == place && (c.Listed || c.Status != ledger.Untried) })
+func (t *Table) at(place ledger.Place) []huntlist.Cell {
+	return sets.Filter(t.Cells, func(c huntlist.Cell) bool { return c.Place() == place && (c.Listed || c.Status != ledger.Untried) })
 }
 
 // AddSuspicion adds one unless the table has its like.
@@ -84,4 +78,29 @@ func (t *Table) AddSuspicion(s Suspicion) (isNew bool) {
 		t.Suspicions = append(t.Suspicions, s)
 	}
 	return isNew
+}
+
+// Join adds a shard.
+func (t *Table) Join(shard *Table) {
+	if len(shard.Services) > 0 { // otherwise it has not started
+		t.Services = shard.Services
+		t.Invariants = shard.Invariants
+		t.NoInvariant = shard.NoInvariant
+		t.Load = shard.Load
+	}
+	t.FirstRun = cmp.Or(t.FirstRun, shard.FirstRun)
+	t.Needs = "more time with --for"
+	t.Links = sets.Union(t.Links, shard.Links)
+	t.OpenSigns = append(t.OpenSigns, shard.OpenSigns...)
+	t.Alike += shard.Alike
+	t.Reservations = sets.Union(t.Reservations, shard.Reservations)
+	if len(shard.Steps.All()) > len(t.Steps.All()) {
+		t.Steps = shard.Steps.WithoutVarying(t.Steps)
+	}
+	t.Steps = t.Steps.WithoutVarying(shard.Steps)
+
+	t.List.Join(shard.List)
+	for _, s := range shard.Suspicions {
+		t.AddSuspicion(s)
+	}
 }
