@@ -9,7 +9,6 @@ import (
 
 	"raftlab/chaos"
 	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/internal/sets"
 )
@@ -73,7 +72,7 @@ func (r Row) testCase(out string) report.Case {
 func (r Row) facts() []string {
 	lines := []string{r.Reason}
 	if r.story.Headline != "" {
-		lines = append(lines, summary.StoryLines(r.story.Headline, r.story.Diagnosis)...)
+		lines = append(lines, report.ConsoleLines(r.story.Headline, r.story.Diagnosis)...)
 	}
 	for _, fact := range r.story.Facts {
 		lines = append(lines, fact.Label+": "+fact.Text)

@@ -378,7 +378,7 @@ func TestAPassNamesAConnectionOnWhichOnlyALaterCopyWasBlind(t *testing.T) {
 	a.later = func(r *application.Record) { r.Blind = []string{"api → db (TLS)"} }
 	s, _ := a.hunt(t, untilFirstPass)
 
-	if got := fmt.Sprint(s.Table.UncoveredLines()); !strings.Contains(got, "api → db (TLS)") {
+	if got := s.Table.DataText(); !strings.Contains(got, "api → db (TLS)") {
 		t.Errorf("the notes are %s", got)
 	}
 }

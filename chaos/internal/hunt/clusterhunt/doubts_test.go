@@ -171,7 +171,7 @@ func TestADoubtAboutWhatTheProjectDeclaresPrintsTheFieldWithoutIt(t *testing.T) 
 
 	page := read(t, dir, summary.PageFile)
 	for _, line := range []string{"functions: get,put,status", "not-promised: clocks,leave,add,remove,replace,transfer"} {
-		if s.Verdict != verdict.Unknown || !strings.Contains(page, "    "+line+"\n") {
+		if s.Verdict != verdict.Unknown || !strings.Contains(page, "\n"+line+"\n") {
 			t.Errorf("no line %q in:\n%s", line, page)
 		}
 	}
@@ -188,7 +188,7 @@ func TestTheKillsOfAllRunsShareOneLineEvenIfTheseRunsCountAsJudged(t *testing.T)
 	}))
 
 	page := read(t, dir, summary.PageFile)
-	if s.Verdict != verdict.Unknown || !strings.Contains(page, "    exits: 'declared|first|second'\n") {
+	if s.Verdict != verdict.Unknown || !strings.Contains(page, "\nexits: 'declared|first|second'\n") {
 		t.Error(page)
 	}
 }

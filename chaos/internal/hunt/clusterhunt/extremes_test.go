@@ -61,7 +61,7 @@ func TestAFailureThatNeedsTheStrictDiskIsADoubtUnlessItIsPromised(t *testing.T) 
 		}
 		s, dir, err := hunted(t, store, withList, withRounds(40), withBothDisks(c.promised))
 
-		doubts := strings.Contains(read(t, dir, summary.PageFile), "    not-promised: posix-disks\n")
+		doubts := strings.Contains(read(t, dir, summary.PageFile), "\nnot-promised: posix-disks\n")
 		namesIt := strings.Contains(read(t, dir, "summary.md"), "(names=posix)")
 		if err != nil || s.Verdict != c.want || doubts != c.doubts || namesIt != c.namesIt {
 			t.Errorf("seed 1, %s: %v: %s: %s; a doubt: %v; the finding names the disk: %v", c.name, err, s.Verdict, s.Reason, doubts, namesIt)
