@@ -1,5 +1,5 @@
 # A GitHub workflow that tests your application with raftlab. Copy it to .github/workflows/raftlab.yml of your repository.
-# harness/docs/guides/ci.md explains it, and says what to change for a cluster.
+# harness/docs/guides/ci.md explains it. For a cluster, replace --until first-pass by --until list.
 #
 # The exit code of raftlab is the verdict: 0 PASS, 1 FAIL, 2 UNKNOWN, 3 ENVIRONMENT (this machine could not run the test).
 name: raftlab

@@ -25,8 +25,8 @@ func stdSource(t *testing.T) string {
 var tested = map[string]string{"go1.26": "go1.26.8", "go1.27": "go1.27.3"}
 
 func TestTheWorkflowsInstallATestedToolchain(t *testing.T) {
-	for _, file := range []string{"../../../.github/actions/check/action.yml", "../../../.github/workflows/full.yml", "../../../harness/examples/ci.yml"} {
-		text, err := os.ReadFile(file)
+	for _, file := range []string{".github/actions/check/action.yml", ".github/workflows/full.yml", "harness/examples/ci.yml", "harness/docs/guides/ci.md"} {
+		text, err := os.ReadFile("../../../" + file)
 		want := "go-version: " + strings.TrimPrefix(tested["go1.26"], "go")
 		if !strings.Contains(string(text), want) {
 			t.Errorf("%s lacks %q (error: %v)", file, want, err)
