@@ -1,0 +1,3 @@
+module example.com/maelstrom
+
+go 1.26.0
