@@ -120,7 +120,7 @@ func excused(result chaos.Result) (why string) {
 	}
 
 	tested := func(f fault.Record) bool { return f.Evidence.Outcome == fault.Verified && f.Fault.Kind != fault.Idle }
-	if !swarm.Partly(result) || !slices.ContainsFunc(fault.Injections(result.Faults...), tested) {
+	if !swarm.Partly(result) || !slices.ContainsFunc(result.Timeline().Injections, tested) {
 		return ""
 	}
 	return why

@@ -18,7 +18,7 @@ func TestLeaderCannotReceiveFindsAMissingCheckQuorum(t *testing.T) {
 		r, output := scenarioResult(t, storeWithClassicBugs, "leader-cannot-receive", "--promised", promised)
 
 		var got []fault.Mechanism
-		for _, f := range fault.Injections(r.Faults...) {
+		for _, f := range r.Timeline().Injections {
 			got = append(got, f.Mechanism)
 		}
 		hasBoth := slices.Equal(got, []fault.Mechanism{fault.DropsPackets, fault.HoldsMessages})

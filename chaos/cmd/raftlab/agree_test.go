@@ -3,6 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -202,8 +205,27 @@ func TestTheReportDrawsTheAnomalyThatTheRunHasStored(t *testing.T) {
 	if err != nil || run.Cause == nil || run.Cause.KnownAs != "lost-write" {
 		t.Fatalf("seed 7: the run has the cause %v, and the error %v", run.Cause, err)
 	}
-	earlier := report.Run{Summary: stored.Summary, Checks: stored.Checks, History: stored.History} // as an earlier release stored it
-	stored.History.Operations = nil                                                                // so that nothing can be judged again
+	stored.History.Operations = nil // so that nothing can be judged again
+
+	// Leave the files as an earlier release has stored them.
+	for file, fields := range map[string][]string{"run.json": {"format"}, "check.json": {"cause", "violation", "violations", "sentences"}} {
+		var content map[string]json.RawMessage
+		path := filepath.Join(run.Dir, file)
+		text, unread := os.ReadFile(path)
+		unparsed := json.Unmarshal(text, &content)
+		for _, field := range fields {
+			delete(content, field)
+		}
+		text, err = json.Marshal(content)
+		if err := errors.Join(unread, unparsed, err, os.WriteFile(path, text, 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	earlier, err := report.Read(run.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for name, r := range map[string]report.Run{"today": stored, "earlier": earlier} {
 		if drawn := r.Contradictions(); len(drawn) != 1 || drawn[0].Text != run.Cause.Text || strings.HasPrefix(r.Story().Headline, "The check") {
 			t.Errorf("seed 7, %s: the report has the headline %q and %d drawings, want one of %q", name, r.Story().Headline, len(drawn), run.Cause.Text)

@@ -21,7 +21,7 @@ func LoadCheck(c Command, load []Command) Trouble {
 	return t
 }
 
-// LoadChecks returns the names of the checks of the load beside a service. A record of de35cb05 has one trouble for all its requests.
+// LoadChecks returns the names of the checks of the load beside a service. A trouble without a request stands for all of them.
 func (r *Record) LoadChecks(service string) (names []string) {
 	for _, t := range r.Troubles() {
 		if t.Symptom == LoadFails && t.Service == service && t.Request == "" {

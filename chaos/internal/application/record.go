@@ -48,7 +48,7 @@ type Record struct {
 	Overtime time.Duration `json:"overtime_ns,omitempty"`
 
 	Suspicions []Suspicion `json:"suspicions,omitempty"`
-	// Baseline has all that this run, its control and the runs before it have seen without faults. It is nil in the records of 5f4722a8.
+	// Baseline has all that this run, its control and the runs before it have seen without faults. It may be nil.
 	Baseline *Baseline `json:"baseline,omitempty"`
 }
 

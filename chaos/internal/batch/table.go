@@ -147,7 +147,7 @@ func (t Table) figures() []string {
 		if row.Simulated != nil && row.Simulated.Faults > 0 {
 			kinds = append(kinds, humanize.Count(row.Simulated.Faults, "simulated fault"))
 		}
-		for _, f := range fault.Injections(row.Faults...) {
+		for _, f := range row.Timeline().Injections {
 			if f.Evidence.Outcome == fault.Verified {
 				kinds = sets.Union(kinds, []string{flat.Kind(f)})
 			}

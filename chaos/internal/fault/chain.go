@@ -117,6 +117,7 @@ func (c *chained) Apply(_ context.Context, i *Injection) (err error) {
 
 func (c *chained) Act(ctx context.Context, i *Injection) (err error) {
 	i.Chain, err = c.chain.Run(ctx, int(i.Fault.Value("rounds")))
+	i.Parts = c.stage.records() // the judge may read the record before the heal
 	return err
 }
 

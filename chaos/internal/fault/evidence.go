@@ -48,9 +48,9 @@ type Evidence struct {
 	Waits bool `json:"waits,omitempty"`
 	// Unreached is true if the fault waited in vain for a file system call, and then ended the nodes anyway.
 	Unreached bool `json:"unreached,omitempty"`
-	// At lists the targets at which the lab has observed the fault. Runs of db393ea3 and earlier lack it.
+	// At lists the targets at which the lab has observed the fault.
 	At []string `json:"observed_at,omitempty"`
-	// Harm says what a disk fault did to which file. Runs of 126c3f8e and earlier lack it.
+	// Harm says what a disk fault did to which file.
 	Harm []string `json:"harm,omitempty"`
 	// IgnoresTerm is true if a target did not end in time after its stop signal, so that the lab killed it.
 	IgnoresTerm bool `json:"ignores_term,omitempty"`

@@ -114,6 +114,9 @@ func (i Impact) HealsAlone() bool {
 // Directs returns Impact.Directs of the type.
 func (f Fault) Directs() bool { return types[f.Kind].Impact.Directs }
 
+// EndsNodesLater returns Impact.Later of the type.
+func (f Fault) EndsNodesLater() bool { return types[f.Kind].Impact.Later }
+
 // MayRestart reports whether the fault or its heal may restart the target nodes.
 func (f Fault) MayRestart() bool {
 	impact := f.Kind.Type().Impact

@@ -55,11 +55,11 @@ type Record struct {
 	Executions []Execution `json:"executions,omitempty"`
 	// Chain lists the leaders of the fault `chain`, and what happened under each.
 	Chain *chain.Record `json:"chain,omitempty"`
-	// Parts are the faults that a chain has injected, each with the Number of the chain. Read them with Injections.
+	// Parts are the faults that a chain has injected, each with the Number of the chain. Read them from a record.Timeline.
 	Parts []Record `json:"parts,omitzero"`
 	// Place is zero unless the fault is such a part.
 	Place chain.Place `json:"place,omitzero"`
-	// Mechanism says how a partition has cut its links. It is empty for other faults, and in runs of 4b77d795 and earlier.
+	// Mechanism says how a partition has cut its links. It is empty for other faults.
 	Mechanism Mechanism `json:"mechanism,omitempty"`
 	// Effect is the effect of this fault alone. The field With is the combined effect of all faults in force when this fault
 	// began.

@@ -134,9 +134,7 @@ func (s *stage) cutsAtGate() bool {
 	return slices.ContainsFunc(s.parts, func(p *part) bool { return p.order.Gate != nil })
 }
 
-// records is never nil, which tells it from the record of an earlier release.
-func (s *stage) records() []Record {
-	records := []Record{}
+func (s *stage) records() (records []Record) {
 	for _, p := range s.parts {
 		isVoid := p.Place.Word == chain.Bare && p.To <= p.From+1 // the heal of the round has followed at once
 		if !isVoid {

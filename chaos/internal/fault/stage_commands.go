@@ -14,15 +14,9 @@ import (
 
 // announce implements chain.Config.Announce.
 func (s *stage) announce(round int, e chain.Event) (number int) {
-	f, _ := s.whole.Fault.faultOf(chain.Step{Does: e.What})
-	nodes := []string{subjectOf(e, control.Names(s.whole.Cluster))}
-	f.Target = Named(nodes)
-
-	now := s.now()
-	s.commands = append(s.commands, Record{
-		Number: s.whole.Number, Fault: f, Text: f.String(), Nodes: nodes, Place: chain.Place{Round: round, Word: e.What},
-		From: now, InForce: now, To: now + 1, Evidence: Evidence{Says: e.String()},
-	})
+	e.At = s.now()
+	command, _ := s.whole.PartAt(round, e, []string{e.Subject(control.Names(s.whole.Cluster))})
+	s.commands = append(s.commands, command)
 	return len(s.commands)
 }
 
@@ -37,7 +31,7 @@ func (s *stage) verifiedCommands() (records []Record) {
 		}
 
 		if r.RemovesNodes() { // even without a success, it may take effect until the heal of the round has restored the members
-			r.To = max(r.To, s.whole.endOfRound(r.Place.Round))
+			r.To = max(r.To, s.whole.EndOfRound(r.Place.Round))
 		}
 
 		found := Findings{seen: []string{r.Evidence.Says}}

@@ -53,7 +53,7 @@ var targetOfWord = map[chain.Word]Target{
 }
 
 // Planned returns the faults that f may inject: those in the plan of a chain, or else f itself. It is for decisions before a run.
-// After a run, use Injections.
+// After a run, use a record.Timeline.
 func (f Fault) Planned() (all []Fault) {
 	if f.Kind != Chain {
 		return []Fault{f}

@@ -89,7 +89,7 @@ func (s *State) AddRun(o *Outcome) (word string) {
 
 // countKinds adds `run` once to each type of fault that the run has injected.
 func (s *State) countKinds(o *Outcome, run summary.Injections) {
-	injections := fault.Injections(o.Faults...)
+	injections := o.Timeline().Injections
 	for kind, n := range s.Summary.Faults {
 		injected := func(f fault.Record) bool { return string(f.Fault.Kind) == kind }
 		if slices.ContainsFunc(injections, injected) {

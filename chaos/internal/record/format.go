@@ -14,6 +14,9 @@ type Versioned struct {
 // Current is for a file that is being written.
 func Current() Versioned { return Versioned{Format} }
 
+// IsOld reports whether the file must be converted when it is opened.
+func (v Versioned) IsOld() bool { return v.Format < Format }
+
 // Check refuses a file of a later release, whose fields this lab could misread.
 func (v Versioned) Check() error {
 	if v.Format > Format {

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record/records"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -24,6 +25,15 @@ type Run struct {
 
 	history func() historyFile
 	samples func() (map[string][]monitoring.Sample, error)
+	logs    sync.Map // by node: func() Log
+}
+
+// Log is what a node or a service has written.
+type Log struct {
+	Text  string // up to containers.LogMax bytes
+	Size  int    // of the whole file
+	Times string // see records.LogTimes
+	Err   error
 }
 
 // historyFile is what one look at history.jsonl gives.
@@ -51,6 +61,15 @@ func (r *Run) History() (linearizability.History, error) {
 
 // Samples returns the statuses of each node, in the order of their times.
 func (r *Run) Samples() (map[string][]monitoring.Sample, error) { return r.samples() }
+
+// Log returns the log of a node or a service.
+func (r *Run) Log(node string) Log {
+	read, _ := r.logs.LoadOrStore(node, sync.OnceValue(func() Log {
+		text, size, err := records.ReadLog(r.Dir, node)
+		return Log{Text: string(text), Size: size, Times: records.LogTimes(r.Dir, node), Err: err}
+	}))
+	return read.(func() Log)()
+}
 
 // HistoryChanged says why the history does not have this Digest. The result is empty if it has, or if the digest is empty.
 func (r *Run) HistoryChanged(digest string) string {

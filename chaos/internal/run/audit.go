@@ -7,6 +7,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/observe/pending"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sleep"
 )
@@ -42,7 +43,7 @@ func (p *run) audit(ctx context.Context, restartFollows bool) {
 
 	isSnapshot := func(c operator.Command) bool { return c.Name == operator.Snapshot }
 	breaksDisk := func(f fault.Record) bool { return f.Fault.Kind != fault.PowerCut && f.Fault.BreaksDisk() }
-	if slices.ContainsFunc(p.commands.Record().Commands, isSnapshot) || slices.ContainsFunc(fault.Injections(past...), breaksDisk) {
+	if slices.ContainsFunc(p.commands.Record().Commands, isSnapshot) || slices.ContainsFunc(record.TimelineOf(past...).Injections, breaksDisk) {
 		sender.AuditSnapshots(ctx, !restartFollows)
 	}
 	sender.AuditTransfers(ctx, func(ctx context.Context) bool { return p.awaitWrite(ctx, sender.Meanwhile) })

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 )
 
@@ -18,7 +19,7 @@ func (p *run) backOff() time.Duration {
 
 // resentAt returns fault.Record.ResentAt for a fault that has just been healed.
 func (p *run) resentAt(healed fault.Record) time.Duration {
-	dropsPackets := slices.ContainsFunc(fault.Injections(healed), func(f fault.Record) bool {
+	dropsPackets := slices.ContainsFunc(record.TimelineOf(healed).Injections, func(f fault.Record) bool {
 		kind := f.Fault.Kind
 		return kind.Type().Impact.Cut != nil || kind == fault.PowerCut || kind == fault.BitFlip
 	})

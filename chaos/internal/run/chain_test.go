@@ -26,7 +26,7 @@ func TestEachFaultOfAChainHasARecordWithEvidence(t *testing.T) {
 	r := judged(t, chainTest(t, plan))
 
 	var got []fault.Kind
-	for _, f := range fault.Injections(r.Faults...) {
+	for _, f := range r.Timeline().Injections {
 		if f.Evidence.Outcome == fault.Verified && f.Done() {
 			got = sets.Union(got, []fault.Kind{f.Fault.Kind})
 		}

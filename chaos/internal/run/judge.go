@@ -91,7 +91,7 @@ const drawnKeysMax = 5
 func (r *Recorded) draw(ctx context.Context, result *verdict.Result) {
 	failing := result.Linearizable.Failing()
 	var windows []linearizability.Window
-	for _, f := range flat.Faults(result.Faults) {
+	for _, f := range result.Timeline().Listed {
 		if f.Done() {
 			windows = append(windows, linearizability.Window{
 				Name:   fmt.Sprintf("#%d %s", f.Number, flat.Name(f)),

@@ -143,7 +143,7 @@ func (t *Test) tolerated() []string {
 
 // mayStall reports whether the store has not promised to serve during the faults in force.
 func (p *run) mayStall() bool {
-	return slices.ContainsFunc(liveness.Needed(p.active.now()), func(needed liveness.Promise) bool {
+	return slices.ContainsFunc(liveness.NeededDuring(p.active.now()...), func(needed liveness.Promise) bool {
 		return needed != liveness.RemovedNodes && slices.Contains(p.tolerated(), string(needed))
 	})
 }

@@ -15,7 +15,7 @@ import (
 // Record is what a chain has done and seen. Its times are on the clock of the history.
 type Record struct {
 	Rounds []Round `json:"rounds"`
-	// Election is the time that a majority needed for a new leader at the first plain failover. Earlier releases recorded the longest.
+	// Election is the time that a majority needed for a new leader at the first plain failover.
 	Election time.Duration `json:"election_ns,omitempty"`
 	// SnapshotEvery is the smallest number of entries after which a node took a snapshot by itself, if the chain has seen that.
 	SnapshotEvery uint64 `json:"snapshot_every,omitempty"`
@@ -27,9 +27,6 @@ type Record struct {
 	SlowStatus time.Duration `json:"slow_status_ns,omitempty"`
 	// Broken means that the cluster did not recover after the heal of a round.
 	Broken bool `json:"broken,omitempty"`
-	// Stall is a time in which a majority ran and was connected, and elected nobody, although the store holds elections.
-	// Only the records of earlier releases have it, in place of Spans.
-	Stall *control.Interval `json:"stall,omitempty"`
 	// Spans tell the rule of progress who was connected. They are in order and apart. Between them, the chain passed single messages
 	// or changed the cluster, so that it may itself have kept the store from serving.
 	Spans []Span `json:"spans,omitempty"`
@@ -54,7 +51,7 @@ type Span struct {
 // Round is one execution of the plan.
 type Round struct {
 	From   time.Duration `json:"from_ns"`
-	To     time.Duration `json:"to_ns,omitempty"` // when its heal began; b8737008 has not recorded this
+	To     time.Duration `json:"to_ns,omitempty"` // when its heal began
 	Reigns []Reign       `json:"reigns"`
 	Missed string        `json:"missed,omitempty"` // why the situation of the plan did not arise; empty if it did
 	// Met says for each item that was executed whether its condition came true.
@@ -122,20 +119,11 @@ func (r *Record) BrokeOff() bool {
 	return r != nil && r.Broken && slices.ContainsFunc(r.Rounds, func(round Round) bool { return len(round.Met) > 0 })
 }
 
-// Leaderless returns the times in which a majority ran and had not elected its leader yet. The record may be nil.
-func (r *Record) Leaderless() (gaps []control.Interval) {
-	if r == nil {
-		return nil
-	}
-	if r.Stall != nil {
-		gaps = append(gaps, *r.Stall)
-	}
-
-	for _, round := range r.Rounds {
-		for n, reign := range round.Reigns {
-			if n > 0 && reign.Term > round.Reigns[n-1].Term && reign.Elected > reign.From {
-				gaps = append(gaps, control.Interval{From: reign.From, To: reign.Elected})
-			}
+// Leaderless returns the times in which a majority ran and had not elected its leader yet.
+func (r Round) Leaderless() (gaps []control.Interval) {
+	for n, reign := range r.Reigns {
+		if n > 0 && reign.Term > r.Reigns[n-1].Term && reign.Elected > reign.From {
+			gaps = append(gaps, control.Interval{From: reign.From, To: reign.Elected})
 		}
 	}
 	return gaps
@@ -167,6 +155,14 @@ type Event struct {
 	Count int           `json:"count,omitempty"` // of writes, of disk calls, or of the pieces of a transfer
 	Fault string        `json:"fault,omitempty"` // as in a schedule, if a step has named its type
 	When  string        `json:"when,omitempty"`  // the moment of a fault, such as "at disk call 2 of its vote"
+}
+
+// Subject returns the node that a command was about, or else the node of the event.
+func (e Event) Subject(members []string) string {
+	if e.What == Transfer && !slices.Contains(members, e.Peer) { // the leader has chosen
+		return e.Node
+	}
+	return cmp.Or(e.Peer, e.Node)
 }
 
 // Removals are the events in which a leader is asked to remove a node.

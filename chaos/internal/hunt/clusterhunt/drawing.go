@@ -183,7 +183,7 @@ func (s *drawing) addDrawn(o *hunt.Outcome) {
 	}
 
 	skipped := sets.Filter(o.Faults, func(f fault.Record) bool { return f.Evidence.Outcome == fault.Skipped })
-	for _, f := range append(fault.Injections(o.Faults...), skipped...) {
+	for _, f := range append(o.Timeline().Injections, skipped...) {
 		n, drawn := s.Summary.Faults[string(f.Fault.Kind)]
 		if !drawn && !f.IsPart() || f.Number < 1 || f.Number > len(o.Run.Events) {
 			continue

@@ -20,7 +20,7 @@ func (s *drawing) learn(o *hunt.Outcome) {
 	ignored := func(f fault.Record) bool { // a service says nothing about the nodes
 		return f.Evidence.IgnoresTerm && (len(o.Nodes) == 0 || len(sets.Except(f.Nodes, o.Services)) > 0)
 	}
-	if !s.Space.OnlyKills && slices.ContainsFunc(fault.Injections(o.Faults...), ignored) {
+	if !s.Space.OnlyKills && slices.ContainsFunc(o.Timeline().Injections, ignored) {
 		s.Space.OnlyKills = true
 		s.giveUp("clean stops", fault.ErrIgnoresTerm.Error())
 	}

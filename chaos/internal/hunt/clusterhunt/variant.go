@@ -17,6 +17,7 @@ import (
 	"raftlab/chaos/internal/hunt/shrinking"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/host/ownname"
@@ -109,7 +110,7 @@ func (s *searcher) show(v *Variant, o *hunt.Outcome, symptoms failure.Failure) {
 func (v *Variant) describeRound(o *hunt.Outcome, at time.Duration) {
 	v.RoundFaults = nil
 	records := diagnosis.WithoutOtherRounds(o.Faults, at)
-	steps := sets.Filter(fault.Injections(records...), func(r fault.Record) bool { return r.IsPart() && (at == 0 || r.From <= at) })
+	steps := sets.Filter(record.TimelineOf(records...).Injections, func(r fault.Record) bool { return r.IsPart() && (at == 0 || r.From <= at) })
 	if len(v.Faults) > 1 || len(steps) == 0 {
 		return
 	}

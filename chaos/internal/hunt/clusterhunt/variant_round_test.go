@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 )
 
 // roundsOfTwoSteps returns rounds of one second each, in which a third step begins only at the end.
@@ -35,6 +36,7 @@ func roundsOfTwoSteps(plans ...string) (records []fault.Record) {
 				round.Reigns = append(round.Reigns, chain.Reign{From: round.Began[n], Majority: r.Members[:2]})
 			}
 		}
+		r.Parts = record.PartsFromEvents(r)
 		records = append(records, r)
 	}
 	return records

@@ -13,6 +13,7 @@ import (
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/panics"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/sets"
@@ -33,7 +34,7 @@ type Symptom struct {
 	Callers []string // the functions on the stack of an endless loop
 }
 
-// Name tells the symptoms of one run apart. Up to 4b77d795, it was also the identity.
+// Name tells the symptoms of one run apart.
 func (s Symptom) Name() string {
 	if s.Kind == "" {
 		return s.Check.Name
@@ -210,7 +211,7 @@ func failsByExit(r verdict.Result) bool {
 	return slices.ContainsFunc(r.Checks, failed) && slices.ContainsFunc(r.Exits, diagnosis.Exit.IsSymptom)
 }
 
-// stallsOf returns a kind for each stall. The runs of 94f2b095 and earlier have only the whole check.
+// stallsOf returns a kind for each stall.
 func stallsOf(whole Symptom, r verdict.Result) (kinds Failure) {
 	for _, s := range r.Stalls {
 		if s.Check == whole.Check.Name {
@@ -292,14 +293,8 @@ func (f Failure) EndIn(r verdict.Result) time.Duration {
 }
 
 // Commands returns the names of the commands that a run has begun until a time, the latest first. Zero means the whole run.
-func Commands(faults []fault.Record, until time.Duration) (names []string) {
-	var all []fault.Execution
-	for _, f := range fault.Injections(faults...) {
-		all = append(all, f.Executions...)
-	}
-	slices.SortStableFunc(all, func(a, b fault.Execution) int { return cmp.Compare(b.From, a.From) })
-
-	for _, e := range all {
+func Commands(t record.Timeline, until time.Duration) (names []string) {
+	for _, e := range slices.Backward(t.Executions) {
 		if until == 0 || e.From <= until {
 			names = sets.Union(names, []string{e.Name})
 		}

@@ -51,16 +51,6 @@ func TestAFailureRecursOnlyWithItsGravestSymptom(t *testing.T) {
 	}
 }
 
-func TestAnOldGapInARunOfAnEarlierReleaseRecurs(t *testing.T) {
-	const sentence = "the stream went back: watch after 2 (#3 at n1) began again at position 1, although the watcher had reached position 2"
-	earlier, now := failing("streams"), failing("streams")
-	earlier.Evidence.Sentences = map[linearizability.Pattern]string{"repeated-event": sentence}
-	now.Evidence.Sentences = map[linearizability.Pattern]string{"old-gap": sentence}
-	if !Of(earlier).Recurs(Of(now)) {
-		t.Errorf("%q does not recur as %q, so `raftlab shrink` cannot use the run", Of(earlier).Names(), Of(now).Names())
-	}
-}
-
 func TestAcceptedStaleReadsLeaveEachLossOfTheSameRun(t *testing.T) {
 	r := failing("linearizable")
 	r.Moments = []verdict.Moment{{Check: "linearizable"}, {Check: "linearizable", Kind: "stale-read-at-follower"}}

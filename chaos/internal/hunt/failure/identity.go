@@ -214,11 +214,8 @@ func (f Failure) Recurs(other Failure) bool {
 }
 
 func (s Symptom) recursAs(other Symptom) bool {
-	// The runs of db393ea3 and earlier have no classes, and count an old gap as a repeated event.
-	renamed := s.Check.Class == "" && s.Kind == "repeated-event" && other.Kind == "old-gap"
-
 	likeness := Compare(s.Identity(), other)
-	return likeness == Same || likeness == Sharper || renamed
+	return likeness == Same || likeness == Sharper
 }
 
 // Kept returns the symptoms with which a smaller run keeps the failure, or nothing. A panic must keep its message. A stale read may become

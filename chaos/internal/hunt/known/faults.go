@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/sets"
 )
@@ -17,7 +18,7 @@ type Faults []fault.Kind
 
 // Injected returns the types that a run has begun until a time; zero means the whole run.
 func Injected(records []fault.Record, until time.Duration) (kinds Faults) {
-	for _, r := range fault.Injections(records...) {
+	for _, r := range record.TimelineOf(records...).Injections {
 		if until == 0 || r.From <= until {
 			kinds = sets.Union(kinds, Faults{r.Fault.Kind})
 		}

@@ -61,7 +61,7 @@ func isAfter(at, violation time.Duration) bool { return violation > 0 && at > vi
 
 // needsOfChain has a need for each round that had begun.
 func needsOfChain(f fault.Record, until time.Duration) (needs []schedule.Need) {
-	lacksItems := !slices.ContainsFunc(f.Chain.Rounds, func(r chain.Round) bool { return len(r.Met) > 0 }) // as in old records
+	lacksItems := !slices.ContainsFunc(f.Chain.Rounds, func(r chain.Round) bool { return len(r.Met) > 0 })
 	if f.Fault.Plan().HasStorm() || lacksItems && f.Evidence.Outcome == fault.Verified {
 		return []schedule.Need{{Chain: f.Number}}
 	}

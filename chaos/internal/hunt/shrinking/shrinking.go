@@ -14,6 +14,7 @@ import (
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/retest"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/sets"
 )
@@ -290,7 +291,7 @@ func (s *Search) dropLastRestart(ctx context.Context) error {
 // reduce tries so many candidates of a Shrinker, or all if that is zero. Those of a storm are parts of what `base` returns.
 func (s *Search) reduce(ctx context.Context, try attempt, most int, base func() (schedule.Candidate, time.Duration)) error {
 	_, at := base()
-	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Quick: s.Quick, Commands: failure.Commands(s.Best.Faults, at), Try: try}
+	shrinker := schedule.Shrinker{Tries: 1, Rate: 1, Quick: s.Quick, Commands: failure.Commands(record.TimelineOf(s.Best.Faults...), at), Try: try}
 	if s.Quick {
 		shrinker.Commands = shrinker.Commands[:min(len(shrinker.Commands), commandsMax)]
 	}

@@ -122,7 +122,7 @@ func (j *judge) checkServices(a *application.Record) {
 	}
 }
 
-// checkService passes only a service that the lab has seen at work. The records of 5f4722a8 have no baseline, and are judged as they were.
+// checkService passes only a service that the lab has seen at work. Only a baseline tells that.
 func (j *judge) checkService(a *application.Record, name, service string) Check {
 	replicas := a.Of(service)
 	c := j.checkRecovery(a, name, replicas[0].Watched())

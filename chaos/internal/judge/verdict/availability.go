@@ -134,8 +134,8 @@ func (p *progress) withNeedlessTerms(c Check) Check {
 		}
 
 		s := liveness.Stall{Interval: control.Interval{From: f.From, To: f.To}, Check: checklist.Availability, Symptom: liveness.EndlessElections}
-		during := p.spanAt(middle(s.Interval))
-		s.Connected = during.connected()
+		during := p.stateAt(middle(s.Interval))
+		s.Connected = during.Connected()
 		s.Beside = p.needs(during)
 		s.Sentence = fmt.Sprintf("%s in %v of fault #%d (%s), although the leader %s could reach a majority; the bound is %d",
 			newTerms, humanize.Duration(f.To-f.From), f.Number, f.Fault, f.Leader, p.Bounds.Terms)

@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -34,7 +35,7 @@ func lively() (Record, []linearizability.Operation) {
 func availabilityOf(b Bounds, r Record, clients []int, ops []linearizability.Operation) Check {
 	r.Bounds, r.TryAll, r.History.Operations = b, clients, ops
 	j := &judge{Record: r}
-	j.result.Gaps = timesWithoutLeader(r.Faults, r.Observed)
+	j.result.Gaps = timesWithoutLeader(record.TimelineOf(r.Faults...), r.Observed)
 	return j.checkAvailability()
 }
 

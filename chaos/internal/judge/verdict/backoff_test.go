@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
@@ -17,7 +18,7 @@ func TestAMajorityIsMissingUntilTCPHasNoticedTheHeal(t *testing.T) {
 		Fault: fault.Fault{Kind: fault.Partition}, Members: members, Effect: fault.Effect{Cut: []control.Link{{From: "n1", To: "n2"}, {From: "n2", To: "n1"}}},
 		From: time.Second, To: 31 * time.Second, HealedAt: 31 * time.Second, ResentAt: 53 * time.Second,
 	}
-	if got := withoutMajority([]fault.Record{cut}, possible); !slices.Equal(got, []control.Interval{{From: cut.From, To: cut.ResentAt}}) {
+	if got := withoutMajority(record.States(record.TimelineOf(cut).Effects)); !slices.Equal(got, []control.Interval{{From: cut.From, To: cut.ResentAt}}) {
 		t.Errorf("the times without a majority are %v, want 1s to 53s", got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 )
 
@@ -49,24 +50,24 @@ func (j *judge) bursts() (moments []control.Interval) {
 
 // hurried reports whether the schedule gave the store no chance to serve clients during a fault. The fault was brief, or short and
 // too slow for a majority, or other faults began, ended, slowed a majority down or stopped the clients in every part of it that is long
-// enough. The spans are the timeline of the phase `atWorst`.
-func (j *judge) hurried(f fault.Record, spans []span) bool {
+// enough. The states are those at worst.
+func (j *judge) hurried(f fault.Record, states []record.State) bool {
 	from := max(f.From, f.InForce)
 	idle := j.idle()
 	if f.Brief || f.To-from >= serviceMin && !overlapped(f, j.Faults) {
 		return f.Brief
 	}
 
-	return !slices.ContainsFunc(spans, func(s span) bool {
+	return !slices.ContainsFunc(states, func(s record.State) bool {
 		part := control.Interval{From: max(s.From, from), To: min(s.To, f.To)}
-		return s.quorum() && longestOutside(part, idle) >= min(serviceMin, f.To-from)
+		return s.Quorum() && longestOutside(part, idle) >= min(serviceMin, f.To-from)
 	})
 }
 
 // proven is the check "every fault proven". Faults that met no traffic do not count if another fault took effect.
 func proven(faults []fault.Record) Check {
 	faults = slices.Clone(faults)
-	for n, f := range faults { // in runs from 17e18f77 to db393ea3, a fault at a service lost its target, and counted as verified
+	for n, f := range faults { // a fault that has hit no node proves nothing, whatever its probes say
 		if f.Evidence.Outcome == fault.Verified && len(f.Nodes) == 0 {
 			faults[n].Evidence = fault.Evidence{Outcome: fault.Indeterminate, Says: "the fault has no target"}
 		}

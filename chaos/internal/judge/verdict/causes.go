@@ -17,14 +17,6 @@ import (
 
 // This file says when the general causes in the table of excuses were present.
 
-// injections returns the one flat list of the faults, in which a chain is replaced by its parts.
-func (j *judge) injections() []fault.Record {
-	if j.flattened == nil {
-		j.flattened = fault.Injections(j.Faults...)
-	}
-	return j.flattened
-}
-
 // whole returns an interval that contains the whole run if the cause was present, and otherwise nothing.
 func whole(present bool) []control.Interval {
 	if !present {
@@ -63,7 +55,7 @@ func (j *judge) notHealed() []control.Interval {
 }
 
 func (j *judge) slowed() []control.Interval {
-	return merged(slices.Concat(withoutMajority(j.Faults, atWorst), j.slowLeaders(), j.starved(), j.saturated()))
+	return merged(slices.Concat(withoutMajority(j.statesAtWorst()), j.slowLeaders(), j.starved(), j.saturated()))
 }
 
 // saturated returns the times in which the padded values of the clients alone took half of a limited bandwidth. With their encoding, the
@@ -162,5 +154,5 @@ func (j *judge) reign(from, to time.Duration, term uint64) control.Interval {
 // leaderless returns the times in which no store could serve clients: no majority of the nodes could reach each other, or the leader was
 // down and the store has no failover.
 func (j *judge) leaderless() []control.Interval {
-	return merged(slices.Concat(withoutMajority(j.withExits(), possible), j.withoutFailover()))
+	return merged(slices.Concat(withoutMajority(j.statesWithExits()), j.withoutFailover()))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
@@ -13,22 +14,17 @@ import (
 
 // directed returns the times of chains outside of their spans. A chain then passes single messages, holds the clients back or runs a
 // storm, so it may itself keep the store from serving.
-func (j *judge) directed() []control.Interval {
-	return merged(timesOf(effects(j.Faults), liveness.IsDirected))
-}
-
-// storms returns the times of all storms, in order.
-func (j *judge) storms() (times []control.Interval) {
-	for _, f := range j.Faults {
-		if f.Chain == nil {
-			continue
-		}
-		for _, round := range f.Chain.Rounds {
-			times = append(times, round.Storms...)
+func (j *judge) directed() (times []control.Interval) {
+	for _, e := range j.timeline().Effects {
+		if e.IsDirected {
+			times = append(times, e.Interval)
 		}
 	}
 	return merged(times)
 }
+
+// storms returns the times of all storms, in order.
+func (j *judge) storms() []control.Interval { return merged(slices.Clone(j.timeline().Storms)) }
 
 // staged returns the directed times outside of storms.
 func (j *judge) staged() (times []control.Interval) {
@@ -66,13 +62,21 @@ func (j *judge) warnOfStorm(s sighting) warning {
 }
 
 // leaderCutOff returns the times between the spans of chains in which cuts kept the latest leader from a majority.
-func leaderCutOff(faults []fault.Record, elections []monitoring.Election) (gaps []control.Interval) {
-	for _, s := range timeline(faults, possible) {
+func leaderCutOff(t record.Timeline, elections []monitoring.Election) (gaps []control.Interval) {
+	for _, s := range record.States(t.Effects) {
 		leader, untilNext := liveness.LeaderAt(elections, s.Interval)
-		cuts := fault.Effect{Cut: s.lost.Cut}
-		if s.isDirected && slices.Contains(s.members, leader) && cuts.Loses(leader, s.members) {
+		cuts := fault.Effect{Cut: s.Lost.Cut}
+		if s.IsDirected && slices.Contains(s.Voters, leader) && cuts.Loses(leader, s.Voters) {
 			gaps = append(gaps, untilNext)
 		}
+	}
+	return gaps
+}
+
+// electionsOfPlans returns the times in which plans have waited for a leader.
+func electionsOfPlans(t record.Timeline) (gaps []control.Interval) {
+	for _, round := range t.Rounds {
+		gaps = append(gaps, round.Leaderless()...)
 	}
 	return gaps
 }

@@ -26,7 +26,7 @@ func classOf(check string) Class { return Class(checklist.Named(check).Class) }
 // Is reports whether the check has one of the classes.
 func (c Check) Is(wanted ...Class) bool {
 	for _, class := range wanted {
-		if class == cmp.Or(c.Class, classOf(c.Name)) { // runs of db393ea3 and earlier have only names
+		if class == cmp.Or(c.Class, classOf(c.Name)) {
 			return true
 		}
 	}

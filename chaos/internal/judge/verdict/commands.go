@@ -179,7 +179,7 @@ func (j *judge) checkCommands(writes load) Check {
 		last := tries[len(tries)-1]
 
 		isOther := func(f fault.Record) bool { return f.Number != first.Fault && f.Done() }
-		for _, calm := range outside(control.Interval{From: first.From, To: last.To}, merged(timesOf(j.withExits(), isOther))) {
+		for _, calm := range outside(control.Interval{From: first.From, To: last.To}, merged(append(timesOf(j.Faults, isOther), j.deaths()...))) {
 			served := writes.succeeded(control.Interval{From: middle(calm), To: calm.To}) // otherwise the rule of progress reports it
 			if calm.To-calm.From <= bound || !served {
 				continue
@@ -223,7 +223,7 @@ func (j *judge) mayBePreferred(s sighting) bool {
 // withoutFault is for the excuses: a fault does not excuse its own commands.
 func (j *judge) withoutFault(number int) *judge {
 	rest := *j
-	rest.flattened = nil
+	rest.built = nil
 	rest.causes = nil
 	rest.Faults = slices.DeleteFunc(slices.Clone(j.Faults), func(f fault.Record) bool {
 		return f.Number == number && !f.Unhealed && !f.Evidence.Waits

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
@@ -25,7 +26,7 @@ type coverage struct {
 	load    []linearizability.Operation // in the order of loadgen.LoadByReturn
 	calm    calm
 	reads   map[string][]time.Duration // by node: when clients sent reads to it
-	inForce []span                     // the timeline of this phase
+	inForce []record.State             // the states of this phase
 	missing []string
 
 	exempt    []string // faults during which no node could lead
@@ -51,7 +52,7 @@ type coverage struct {
 // completed operations of each kind before the first fault and after the last one.
 func (j *judge) checkCoverage() Check {
 	load := loadgen.LoadByReturn(j.History.Operations)
-	v := &coverage{judge: j, load: load, calm: withoutFault(j.Faults, load), reads: j.readTimes(load), inForce: timeline(j.Faults, inForce)}
+	v := &coverage{judge: j, load: load, calm: withoutFault(j.Faults, load), reads: j.readTimes(load), inForce: statesIn(inForce, j.Faults)}
 	v.missing = append(neverInjected(j.Planned, j.Faults), missedLeader(j.Faults)...)
 	v.examineFaults()
 
@@ -85,10 +86,10 @@ func (j *judge) checkCoverage() Check {
 
 // examineFaults notes for each fault why it is exempt, or what is missing during it.
 func (v *coverage) examineFaults() {
-	spans := timeline(v.Faults, injected)
-	reached := timeline(v.Faults, unreached)
-	resent := timeline(v.Faults, backingOff)
-	worst := timeline(v.Faults, atWorst)
+	states := statesIn(injected, v.Faults)
+	reached := statesIn(unreached, v.Faults)
+	resent := statesIn(backingOff, v.Faults)
+	worst := v.statesAtWorst()
 	unpromised := v.unpromised()
 	shortOfVoters := v.shortOfVoters()
 
@@ -98,7 +99,7 @@ func (v *coverage) examineFaults() {
 		case f.Fault.Directs():
 			v.countChain(f)
 		case f.Evidence.Outcome != fault.Verified, isIdle(f): // faultsProven reports a fault without evidence
-		case !couldServe(f, spans), !couldServe(f, resent) && v.unserved(f) != "":
+		case !couldServe(f, states), !couldServe(f, resent) && v.unserved(f) != "":
 			v.exempt = append(v.exempt, name)
 		case !couldServe(f, reached) && v.unserved(f) != "":
 			v.cutOff = append(v.cutOff, name)
@@ -127,8 +128,11 @@ func (v *coverage) examineFaults() {
 
 // countChain demands nothing, because a chain sends its own operations, and its evidence says whether its situation arose.
 func (v *coverage) countChain(f fault.Record) {
-	verified, _ := flat.Count([]fault.Record{f})
-	v.ofChains += verified
+	for _, part := range v.timeline().Listed {
+		if part.Number == f.Number && part.Evidence.Outcome == fault.Verified {
+			v.ofChains++
+		}
+	}
 
 	ok, _ := okBetween(v.Functions, f.From, f.To, v.load)
 	v.served += ok
@@ -136,7 +140,7 @@ func (v *coverage) countChain(f fault.Record) {
 
 // looked describes what examineFaults has found.
 func (v *coverage) looked() string {
-	verified, _ := flat.Count(v.Faults)
+	verified := v.timeline().Verified()
 	examined := v.faults + v.ofChains
 	faults := humanize.Count(verified, "fault")
 	if examined < verified {
@@ -402,7 +406,7 @@ func faultsProven(faults []fault.Record) Check {
 
 // probed counts the faults for the check "every fault proven".
 func probed(faults []fault.Record) string {
-	faults = flat.Faults(faults)
+	faults = record.TimelineOf(faults...).Listed
 	outcomes := map[fault.Outcome]int{}
 	for _, f := range faults {
 		outcomes[f.Evidence.Outcome]++

@@ -249,7 +249,7 @@ func TestAnElectionIsExpectedOnlyIfTheLeaderWasLostForLongEnough(t *testing.T) {
 		first.SetEffects(five, fault.Effect{})
 		second := fault.Record{Number: 2, Fault: fault.Fault{Kind: fault.Partition}, Nodes: []string{c.nodes}, Leader: "n1", Term: 3, From: 12 * sec, InForce: 12 * sec, To: c.end, Evidence: installed}
 		second.SetEffects(five, first.Effect)
-		if got := expectsElection(second, timeline([]fault.Record{first, second}, inForce)); got != c.owed {
+		if got := expectsElection(second, statesIn(inForce, []fault.Record{first, second})); got != c.owed {
 			t.Errorf("%s: expectsElection returned %v, want %v", name, got, c.owed)
 		}
 	}

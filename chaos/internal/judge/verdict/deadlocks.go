@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
@@ -15,22 +16,13 @@ import (
 
 // This file excuses the stall that a correct store may have if a storm meets a change between two voters and one: see chain.Deadlock.
 
-func (j *judge) deadlocks() (all []chain.Deadlock) {
-	for _, f := range j.Faults {
-		if f.Chain != nil {
-			all = append(all, f.Chain.Deadlocks...)
-		}
-	}
-	return all
-}
-
 func timeOfDeadlock(d chain.Deadlock) control.Interval {
 	return control.Interval{From: d.From, To: cmp.Or(d.To, always.To/2)}
 }
 
 // deadlocked leaves out a stall under a leader. In the deadlock of a correct store, no node can get the votes that it needs.
 func (j *judge) deadlocked() (times []control.Interval) {
-	for _, d := range j.deadlocks() {
+	for _, d := range j.timeline().Deadlocks {
 		if !j.keptLeader(timeOfDeadlock(d)) {
 			times = append(times, timeOfDeadlock(d))
 		}
@@ -56,16 +48,16 @@ func (j *judge) keptLeader(during control.Interval) bool {
 		}
 	}
 
-	spans := timeline(j.withExits(), possible)
+	states := j.statesWithExits()
 	for node, samples := range j.samples {
 		late := sets.Filter(samples, func(s monitoring.Sample) bool { return during.From <= s.At && s.At <= during.To })
 		doesNotLead := func(s monitoring.Sample) bool {
 			return s.Status == nil || s.Status.Role != "leader" || s.Status.Term != highest
 		}
-		cutsOff := func(s span) bool {
-			return overlap(s.Interval, during) && !s.isDirected && s.lost.Loses(node, s.members)
+		cutsOff := func(s record.State) bool {
+			return overlap(s.Interval, during) && !s.IsDirected && s.Lost.Loses(node, s.Voters)
 		}
-		if len(late) > 1 && !slices.ContainsFunc(late, doesNotLead) && !slices.ContainsFunc(spans, cutsOff) {
+		if len(late) > 1 && !slices.ContainsFunc(late, doesNotLead) && !slices.ContainsFunc(states, cutsOff) {
 			return true
 		}
 	}
@@ -73,7 +65,7 @@ func (j *judge) keptLeader(during control.Interval) bool {
 }
 
 func (j *judge) warnOfDeadlock(s sighting) warning {
-	for _, d := range j.deadlocks() {
+	for _, d := range j.timeline().Deadlocks {
 		if overlap(timeOfDeadlock(d), s.Interval) {
 			return warning{text: fmt.Sprintf("the stall from %v on does not count, because random faults met %s, a change between two voters and one; "+
 				"a correct store can then stop for good, so keep three voters", humanize.Duration(d.From), d.Command)}

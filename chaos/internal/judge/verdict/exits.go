@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/record/declare"
@@ -21,7 +20,7 @@ import (
 
 // diagnosed returns the record without its logs, as package diagnosis needs it.
 func (j *judge) diagnosed() diagnosis.Run {
-	return diagnosis.Run{Operations: j.History.Operations, Samples: j.samples, Faults: j.Faults}
+	return diagnosis.Run{Operations: j.History.Operations, Samples: j.samples, Timeline: *j.timeline()}
 }
 
 func (j *judge) logTexts() map[string]string {
@@ -99,7 +98,7 @@ func (j *judge) exits() (all []diagnosis.Exit) {
 	return append(all, j.unrecordedExits()...)
 }
 
-// unrecordedExits returns the dead nodes that only the last look shows, as in the runs of earlier releases.
+// unrecordedExits returns the dead nodes that only the last look shows.
 func (j *judge) unrecordedExits() (all []diagnosis.Exit) {
 	logs := j.logTexts()
 	for _, n := range j.lastLook().Nodes {
@@ -222,18 +221,15 @@ func warningKind(e exits.Judged) string {
 	return fmt.Sprintf("%s, code %d: %s", e.Cause.Kind, e.Code, reason)
 }
 
-// withExits returns the faults, and a crash without an end for each node that has ended by itself. Such a node fails the check "everything
-// healed", and is no part of a majority that could have served clients.
-func (j *judge) withExits() []fault.Record {
-	all := slices.Clone(j.Faults)
+// timeOfDeath has no end, because the lab does not rely on a node that has ended by itself.
+func (j *judge) timeOfDeath(exit diagnosis.Exit) control.Interval {
+	return control.Interval{From: cmp.Or(exit.At, j.diagnosed().LastAnswer(exit.Node)), To: math.MaxInt64 / 2}
+}
+
+// deaths returns the timeOfDeath of each exit.
+func (j *judge) deaths() (times []control.Interval) {
 	for _, exit := range j.result.Exits {
-		all = append(all, fault.Record{
-			Fault:   fault.Fault{Kind: fault.Crash},
-			Members: j.Nodes,
-			From:    cmp.Or(exit.At, j.diagnosed().LastAnswer(exit.Node)),
-			To:      math.MaxInt64 / 2,
-			Effect:  fault.Effect{Down: []string{exit.Node}},
-		})
+		times = append(times, j.timeOfDeath(exit))
 	}
-	return all
+	return times
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/inferred"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
@@ -52,22 +53,22 @@ func (j *judge) withoutFailover() (times []control.Interval) {
 		return nil
 	}
 
-	for _, f := range effects(j.Faults) {
-		for _, gap := range liveness.Leaderless(f, j.Observed) {
+	for _, e := range j.timeline().Effects {
+		for _, gap := range liveness.Leaderless(e, j.Observed) {
 			if liveness.Campaigns(j.Observed, gap) == 0 {
 				times = append(times, gap)
 			}
 		}
 
-		began := max(f.From, f.InForce)
-		if f.To-began < j.Bounds.Leader || f.Fault.Directs() {
+		f := e.Fault
+		if f == nil || f.To-f.Began() < j.Bounds.Leader {
 			continue
 		}
 
-		idle := f.HitLeader && j.termsDuring(f) == 0
+		idle := f.HitLeader && j.termsDuring(*f) == 0
 		if j.NoMonitor != "" { // the system reports no elections, but a successful operation shows that another node took over
 			idle = !slices.ContainsFunc(j.History.Operations, func(op operation) bool {
-				return op.Outcome == linearizability.OK && !listened(op) && op.Call >= began && op.Return <= f.To
+				return op.Outcome == linearizability.OK && !listened(op) && op.Call >= f.Began() && op.Return <= f.To
 			})
 		}
 		if idle {
@@ -104,7 +105,9 @@ func (j *judge) slowElection(w wait) time.Duration {
 
 		gap.From = j.measured.down[returned].To
 		isElected := slices.ContainsFunc(j.Observed.Elections, func(e monitoring.Election) bool { return e.At == gap.To })
-		isHelped := slices.ContainsFunc(j.measured.spans, func(s span) bool { return gap.From < s.To && s.To < gap.To || gap.From < s.From && s.From < gap.To })
+		isHelped := slices.ContainsFunc(j.measured.states, func(s record.State) bool {
+			return gap.From < s.To && s.To < gap.To || gap.From < s.From && s.From < gap.To
+		})
 		if isElected && !isHelped && gap.To-gap.From <= electionMax && liveness.Campaigns(j.Observed, gap) <= j.Bounds.Terms {
 			return gap.To - gap.From
 		}

@@ -53,14 +53,14 @@ func (p *progress) lags() (lags []pending.Wait) {
 			continue
 		}
 
-		during := p.spanAt(s.At)
+		during := p.stateAt(s.At)
 		demand := pending.Demand{Since: apartAt[s.Node], Nodes: []string{s.Node}, Witnesses: stateless}
-		if during.ofChain { // only a chain knows that a new node has become a member
-			demand.Witnesses = sets.Intersect(stateless, p.spans[0].nodes())
+		if during.OfPlan { // only a chain knows that a new node has become a member
+			demand.Witnesses = sets.Intersect(stateless, p.states[0].Members())
 		}
 
 		for _, w := range tracker.Pending(demand) {
-			if w.Leader == "" || !during.replicates(w.Leader, w.Node) {
+			if w.Leader == "" || !replicates(during, w.Leader, w.Node) {
 				apartAt[s.Node] = s.At
 			} else if w.To-w.From >= noticedWithin {
 				isEarlier := func(o pending.Wait) bool { return o.Node == w.Node && o.Lack == w.Lack && o.From == w.From }
@@ -94,8 +94,8 @@ func (p *progress) stateless() (nodes []string) {
 func (j *judge) absence(seen sighting) []control.Interval {
 	lag := seen.wait.lag
 	var apart []control.Interval
-	for _, s := range j.measured.spans {
-		mayBeApart := s.isDirected || !liveness.Connects(s.lost, lag.Leader, lag.Node)
+	for _, s := range j.measured.states {
+		mayBeApart := s.IsDirected || !liveness.Connects(s.Lost, lag.Leader, lag.Node)
 		if s.From <= lag.From && mayBeApart {
 			apart = append(apart, s.Interval)
 		}

@@ -22,7 +22,7 @@ import (
 func (j *judge) addFunctions() {
 	p := j.progress()
 	disturbed := slices.Concat(p.uncounted(), p.afterEnd(), p.notHealed())
-	for _, s := range p.spans {
+	for _, s := range p.states {
 		disturbed = append(disturbed, s.Interval)
 	}
 	calmTimes := outside(always, merged(disturbed))

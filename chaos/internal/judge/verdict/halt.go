@@ -11,7 +11,7 @@ import (
 type Halt struct {
 	At   time.Duration `json:"at_ns"`
 	Loop string        `json:"loop,omitempty"` // names the process that was computing without a wait, if any
-	// Computed is the CPU time of that loop. It is zero for an image, and in runs of 126c3f8e and earlier.
+	// Computed is the CPU time of that loop. It is zero for an image.
 	Computed  time.Duration `json:"computed_ns,omitempty"`
 	Endless   bool          `json:"endless,omitempty"`   // the loop has ended the run, and fails it
 	Functions string        `json:"functions,omitempty"` // on the stack of such a loop, the innermost first, with spaces between them

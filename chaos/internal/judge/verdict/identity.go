@@ -1,8 +1,6 @@
 package verdict
 
 import (
-	"strings"
-
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/story/diagnosis"
 )
@@ -24,14 +22,7 @@ func (j *judge) identify() {
 				reports = append(reports, r.Text)
 			}
 		}
-
-		lines := records.WithTimes([]byte(log.text), []byte(log.times), j.History.Header.Started)
-		if len(lines) == 0 {
-			for line := range strings.Lines(log.text) {
-				lines = append(lines, records.LogLine{Text: strings.TrimSpace(line)})
-			}
-		}
-		run.Logs[log.Node] = lines
+		run.Logs[log.Node] = records.Lines(log.text, log.times, j.History.Header.Started)
 	}
 
 	j.result.LoggedErrors = diagnosis.ErrorsOf(run.Logs, j.result.Exits, reports)

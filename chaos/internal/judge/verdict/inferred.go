@@ -29,7 +29,7 @@ func (j judge) withInferred() *judge {
 	if j.result.Observed.Inferred {
 		j.Observed = j.result.Observed
 		j.Faults = j.result.Faults
-		j.flattened = nil
+		j.built = nil
 		j.causes = nil
 	}
 	return &j

@@ -11,8 +11,8 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/observe/exits"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/calls"
-	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/story/diagnosis"
@@ -44,10 +44,10 @@ type judge struct {
 	result  Result
 
 	// These are filled when they are first needed.
-	flattened []fault.Record
-	measured  *progress
-	causes    map[*rule][]control.Interval
-	warned    []warning
+	built    *record.Timeline
+	measured *progress
+	causes   map[*rule][]control.Interval
+	warned   []warning
 }
 
 // Judge returns the verdict of a run, with the result of each check. Judge changes no file, and reads none. If ctx ends, unfinished
@@ -68,11 +68,11 @@ func Judge(ctx context.Context, r Record) Result {
 	}
 	s.Exits = j.exits()
 	s.Bugs = bugsOf(j.NodeLogs, s.Exits...)
-	s.Gaps = timesWithoutLeader(r.Faults, r.Observed)
+	s.Gaps = timesWithoutLeader(s.Timeline(), r.Observed) // with the leaders that are only inferred
 	s.Leaderless = total(s.Gaps)
 	s.Elections = len(r.Observed.Elections)
 	j.measureOutages()
-	for _, f := range flat.Faults(r.Faults) {
+	for _, f := range j.timeline().Listed {
 		if f.Mechanism != fault.HoldsMessages {
 			s.Dropped += f.Evidence.Dropped
 		}

@@ -12,6 +12,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/harness"
 	"raftlab/internal/backend/containers"
@@ -50,15 +51,14 @@ type logReport struct {
 // isAfter is true if the backend knows no times of the log.
 func (r *logReport) isAfter(at time.Duration) bool { return !r.isTimed || r.at >= at }
 
-func (j *judge) readNodeLogs(dir string) (logs []NodeLog) {
+func (j *judge) readNodeLogs(run *record.Run) (logs []NodeLog) {
 	for _, node := range j.Logged {
-		text, size, err := records.ReadLog(dir, node)
-		log := NodeLog{Node: node, Bytes: len(text), Error: humanize.Error(err), text: string(text)}
-		if size > len(text) && err == nil {
+		file := run.Log(node)
+		log := NodeLog{Node: node, Bytes: len(file.Text), Error: humanize.Error(file.Err), text: file.Text, times: file.Times}
+		if file.Size > len(file.Text) && file.Err == nil {
 			log.Error = fmt.Sprintf("%s has logged more than %d MiB, and the lab reads no further; let it log less, or shorten the run",
 				node, containers.LogMax>>20)
 		}
-		log.times = string(records.LogTimes(dir, node))
 		log.found = new(j.reportsIn(log))
 		logs = append(logs, log)
 	}
@@ -71,7 +71,7 @@ func (j *judge) reportsIn(log NodeLog) (reports []logReport) {
 		return nil
 	}
 
-	timeAt := records.TimesOf([]byte(log.times))
+	timeAt := records.TimesOf(log.times)
 	for _, r := range found {
 		at, isTimed := timeAt(r.Offset)
 		reports = append(reports, logReport{Report: r, at: at, isTimed: isTimed})

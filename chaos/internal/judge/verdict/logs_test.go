@@ -46,7 +46,7 @@ func harmless(t *testing.T, text string) *regexp.Regexp {
 // judgeOfLogs returns a judge that has read some logs, and excused their reports.
 func judgeOfLogs(dir string, nodes []string, faults []fault.Record, ends ...exits.Judged) *judge {
 	j := &judge{Record: Record{Summary: Summary{Faults: faults}, Logged: nodes}, ends: ends}
-	j.NodeLogs = j.readNodeLogs(dir)
+	j.NodeLogs = j.readNodeLogs(record.Open(dir))
 	j.excuseReports()
 	return j
 }

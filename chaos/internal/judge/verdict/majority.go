@@ -114,7 +114,7 @@ func (j *judge) firstDoubts() map[string]time.Duration {
 			doubts[node] = min(at, from)
 		}
 	}
-	for _, f := range fault.Injections(j.Faults...) {
+	for _, f := range j.injections() {
 		if f.RemovesNodes() || f.Fault.Kind.Type().Impact.Members == fault.Rejoins {
 			for _, node := range f.Nodes {
 				doubt(node, f.From)

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/declare"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
@@ -35,8 +36,8 @@ func (j *judge) votersUnknown() (times []control.Interval) {
 	}
 
 	writes := loadOf(j.History.Operations).only(liveness.IsWrite)
-	for _, s := range timeline(j.withExits(), possible) {
-		if !s.quorum() || len(s.connected()) == len(s.members) {
+	for _, s := range j.statesWithExits() {
+		if !s.Quorum() || len(s.Connected()) == len(s.Voters) {
 			continue
 		}
 
@@ -68,13 +69,13 @@ func (j *judge) saidToLackVoters() (times []control.Interval) {
 	}
 	slices.Sort(edges)
 
-	for _, s := range timeline(j.withExits(), possible) {
-		if !s.quorum() {
+	for _, s := range j.statesWithExits() {
+		if !s.Quorum() {
 			continue
 		}
 		for _, part := range divided(s.Interval, edges) {
 			resting := unready.during(part)
-			if s.lacksVoters(j.Members.Known(part.From), resting) || s.lacksVoters(j.Members.Possible(part.From), resting) {
+			if lacksVoters(s, j.Members.Known(part.From), resting) || lacksVoters(s, j.Members.Possible(part.From), resting) {
 				times = append(times, part)
 			}
 		}
@@ -82,16 +83,16 @@ func (j *judge) saidToLackVoters() (times []control.Interval) {
 	return times
 }
 
-// lacksVoters reports whether a span has no majority after some changes, and without the nodes that are not ready. These count only if a
+// lacksVoters reports whether a state has no majority after some changes, and without the nodes that are not ready. These count only if a
 // fault has taken a voter away, and another one is ready. Otherwise, "not ready" may be no more than the store's word for its stall.
-func (s span) lacksVoters(changes roster.Record, unready []string) bool {
-	s.members = changes.Apply(s.members)
+func lacksVoters(s record.State, changes roster.Record, unready []string) bool {
+	s.Voters = changes.Apply(s.Voters)
 
-	connected := s.connected()
-	if len(connected) < len(s.members) && len(sets.Except(connected, unready)) > 0 {
-		s.lost = s.lost.And(fault.Effect{Down: unready})
+	connected := s.Connected()
+	if len(connected) < len(s.Voters) && len(sets.Except(connected, unready)) > 0 {
+		s.Lost = s.Lost.And(fault.Effect{Down: unready})
 	}
-	return !s.quorum()
+	return !s.Quorum()
 }
 
 // divided cuts an interval at some times, which must be in order.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record/liveness"
@@ -35,15 +34,15 @@ func (p *progress) abnormalities() (warnings []string) {
 
 // healedTimes returns the times after the first fault in which no fault was in force, and no command ran.
 func (p *progress) healedTimes() []control.Interval {
-	if len(p.spans) == 0 {
+	if len(p.states) == 0 {
 		return nil
 	}
 
-	disturbed := slices.Concat(timesOf(p.withExits(), func(fault.Record) bool { return true }), p.uncounted(), p.slowed(), p.notHealed())
+	disturbed := slices.Concat(timesOf(p.Faults, anyFault), p.deaths(), p.uncounted(), p.slowed(), p.notHealed())
 	for _, c := range p.Commands.Commands {
 		disturbed = append(disturbed, control.Interval{From: c.From, To: c.To + noticedWithin})
 	}
-	return outside(control.Interval{From: p.spans[0].From, To: whole(true)[0].To}, merged(disturbed))
+	return outside(control.Interval{From: p.states[0].From, To: whole(true)[0].To}, merged(disturbed))
 }
 
 // needlessElections counts leaders, because the rule of progress judges the campaigns that elect none.

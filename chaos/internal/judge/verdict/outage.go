@@ -21,7 +21,7 @@ func (j *judge) measureOutages() {
 // withoutWrite returns the longest part of an outage in which a connected majority owed a write, outside of some further times.
 func (j *judge) withoutWrite(exempt ...control.Interval) (longest time.Duration) {
 	warmUp := []control.Interval{{To: j.ScheduleFrom}}
-	exempt = merged(slices.Concat(exempt, warmUp, withoutMajority(j.Faults, possible), j.directed(), j.idle(), j.interrupted()))
+	exempt = merged(slices.Concat(exempt, warmUp, withoutMajority(j.statesOfFaults()), j.directed(), j.idle(), j.interrupted()))
 	for _, outage := range j.outages {
 		longest = max(longest, longestOutside(outage, exempt))
 	}

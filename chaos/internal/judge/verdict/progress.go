@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/observe/pending"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
@@ -20,9 +21,9 @@ import (
 type progress struct {
 	*judge
 	load, writes load
-	spans        []span   // the timeline of the phase `possible`
-	waits        []wait   // as the record shows them; each kind before those that it can cause
-	rulings      []ruling // on their parts that count
+	states       []record.State // with the exits
+	waits        []wait         // as the record shows them; each kind before those that it can cause
+	rulings      []ruling       // on their parts that count
 
 	untried       []control.Interval // no client had an operation
 	down          []control.Interval // no node could lead
@@ -36,7 +37,7 @@ func (j *judge) progress() *progress {
 		return j.measured
 	}
 
-	p := &progress{judge: j, load: loadOf(j.History.Operations), spans: timeline(j.withExits(), possible)}
+	p := &progress{judge: j, load: loadOf(j.History.Operations), states: j.statesWithExits()}
 	p.writes = p.load.only(liveness.IsWrite)
 	p.untried = j.idleIn(p.load)
 	p.down = merged(slices.Concat(j.leaderless(), j.directed()))
@@ -195,27 +196,27 @@ func (p *progress) triedEachVoter(w wait, wanted func(*operation) bool) bool {
 			tried = sets.Union(tried, []string{op.Node})
 		}
 	}
-	return len(tried) > 0 && len(sets.Except(p.spanAt(half).connected(), tried)) == 0
+	return len(tried) > 0 && len(sets.Except(p.stateAt(half).Connected(), tried)) == 0
 }
 
-// spanAt returns the state of the cluster at a time. Between faults, the members are those that the next one has found.
-func (p *progress) spanAt(at time.Duration) span {
-	i := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].To > at })
+// stateAt returns the state of the cluster at a time. Between faults, the members are those that the next one has found.
+func (p *progress) stateAt(at time.Duration) record.State {
+	i := sort.Search(len(p.states), func(i int) bool { return p.states[i].To > at })
 	switch {
-	case i == len(p.spans):
-		return span{members: p.Nodes}
-	case at < p.spans[i].From:
-		return span{members: p.spans[i].members, learners: p.spans[i].learners}
+	case i == len(p.states):
+		return record.State{Voters: p.Nodes}
+	case at < p.states[i].From:
+		return record.State{Voters: p.states[i].Voters, Learners: p.states[i].Learners}
 	}
-	return p.spans[i]
+	return p.states[i]
 }
 
 // stallOf describes a wait that is too long.
 func (p *progress) stallOf(w wait) liveness.Stall {
-	during := p.spanAt(middle(w.Interval))
+	during := p.stateAt(middle(w.Interval))
 	s := liveness.Stall{
 		Interval: w.Interval, Check: checklist.Availability, Symptom: w.lack, Sentence: w.String(),
-		Connected: during.connected(), Follower: w.lag.Node, Command: w.refusal.Command, Beside: p.needs(during), Flood: p.floodOf(w),
+		Connected: during.Connected(), Follower: w.lag.Node, Command: w.refusal.Command, Beside: p.needs(during), Flood: p.floodOf(w),
 	}
 	if w.isFinal {
 		s.Check = checklist.Converged
@@ -332,9 +333,9 @@ func (w wait) String() string {
 	return text
 }
 
-// needs returns the promises without which a store need not serve in a span. A removed node can disturb the others only by elections.
-func (j *judge) needs(s span) []liveness.Promise {
-	return slices.DeleteFunc(liveness.Needed(s.faults), func(p liveness.Promise) bool {
+// needs returns the promises without which a store need not serve in a state. A removed node can disturb the others only by elections.
+func (j *judge) needs(s record.State) []liveness.Promise {
+	return slices.DeleteFunc(liveness.Needed(s.Effects), func(p liveness.Promise) bool {
 		return p == liveness.RemovedNodes && j.leaderKnown() && liveness.Campaigns(j.Observed, s.Interval) < 2
 	})
 }
@@ -343,7 +344,7 @@ func (j *judge) tolerates(p liveness.Promise) bool { return slices.Contains(j.To
 
 // unpromised returns the times in which an outage is only a warning.
 func (j *judge) unpromised() (times []control.Interval) {
-	for _, s := range timeline(j.Faults, possible) {
+	for _, s := range j.statesOfFaults() {
 		if slices.ContainsFunc(j.needs(s), j.tolerates) {
 			times = append(times, s.Interval)
 		}
@@ -356,7 +357,7 @@ func (j *judge) unpromisedFor(s sighting) []control.Interval {
 	if s.wait != nil {
 		return j.measured.tolerated
 	}
-	return whole(slices.ContainsFunc(j.needs(j.progress().spanAt(middle(s.Interval))), j.tolerates))
+	return whole(slices.ContainsFunc(j.needs(j.progress().stateAt(middle(s.Interval))), j.tolerates))
 }
 
 // warnOfUnpromised warns of the first outage in each situation that the store need not survive.
@@ -371,8 +372,8 @@ func (j *judge) warnOfUnpromised(s sighting) warning {
 		what = fmt.Sprintf("%s for %v", p.stallOf(*s.wait).Symptom.Words(), humanize.Duration(s.To-s.From))
 	}
 
-	needed := j.needs(p.spanAt(middle(s.Interval)))
-	for _, during := range p.spans {
+	needed := j.needs(p.stateAt(middle(s.Interval)))
+	for _, during := range p.states {
 		if overlap(during.Interval, s.Interval) {
 			needed = append(needed, j.needs(during)...)
 		}

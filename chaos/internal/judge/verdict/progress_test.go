@@ -149,7 +149,6 @@ func campaigning(s *harness.Status) {
 func without(node string) chain.Span { return chain.Span{Down: []string{node}} }
 
 func TestEachStallHasItsSymptomAlthoughTheStoreRecoversLater(t *testing.T) {
-	oldStall := func(r *Record) { r.Faults[0].Chain.Stall = &troubled }
 	failedHeal := func(r *Record) {
 		r.Faults[0].Unhealed = true
 		r.Healed = &Healed{Problems: []string{"add n3: refused"}}
@@ -158,10 +157,9 @@ func TestEachStallHasItsSymptomAlthoughTheStoreRecoversLater(t *testing.T) {
 
 	for symptom, runs := range map[liveness.Symptom]map[string]*cluster{
 		liveness.NoLeader: {
-			"no follower campaigns":  healthy(t).inject("crash n1").refuseWrites(),
-			"in a chain":             healthy(t).chain(without("n1")).refuseWrites(),
-			"the term jumps once":    healthy(t).inject("crash n1").jumpTerm("n2").refuseWrites(),
-			"in a chain of 94f2b095": healthy(t).chain().with(oldStall).refuseWrites(),
+			"no follower campaigns": healthy(t).inject("crash n1").refuseWrites(),
+			"in a chain":            healthy(t).chain(without("n1")).refuseWrites(),
+			"the term jumps once":   healthy(t).inject("crash n1").jumpTerm("n2").refuseWrites(),
 		},
 		liveness.EndlessElections: {"terms rise": healthy(t).inject("partition n1").report("n2", campaigning).refuseWrites()},
 		liveness.NoCommit: {

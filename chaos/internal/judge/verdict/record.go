@@ -68,7 +68,7 @@ type Record struct {
 	Tolerated []string `json:"tolerated,omitempty"`
 	// Harmless matches the lines of the logs that only look like reports of bugs. It may be nil.
 	Harmless *regexp.Regexp `json:"harmless,omitempty"`
-	// OperationTimeout is zero in runs of db393ea3 and earlier, whose operations had OperationMax.
+	// OperationTimeout is the time that a client had for one operation. Zero means OperationMax.
 	OperationTimeout time.Duration `json:"operation_timeout_ns,omitempty"`
 
 	Observed      monitoring.Observed `json:"observed"`
@@ -78,11 +78,11 @@ type Record struct {
 	Interruptions []control.Interval  `json:"interruptions,omitempty"` // times in which the lab did not forward the connections of clients
 	Work          liveness.Work       `json:"work,omitzero"`
 
-	// Commands is empty in runs of b8737008 and earlier.
+	// Commands has what the lab has sent as an administrator, and the answers.
 	Commands operator.Record `json:"commands,omitzero"`
-	// Ends has the exits of the nodes. It is nil for an application, and in runs of 4b77d795 and earlier.
+	// Ends has the exits of the nodes. It is nil if the run has not recorded them, as for an application.
 	Ends *exits.Record `json:"exits,omitempty"`
-	// Members has what the store has said about its voters. It is empty in runs of 4b77d795 and earlier.
+	// Members has what the store has said about its voters.
 	Members   roster.Record `json:"roster,omitempty"`
 	Autopilot bool          `json:"autopilot,omitempty"` // the system declares that it changes its own voters
 	Unjoined  []string      `json:"unjoined,omitempty"`  // nodes that had not joined when the faults began
@@ -101,7 +101,7 @@ type Record struct {
 	// Beside has the services beside a cluster that passed a health check before the faults.
 	Beside *application.Record `json:"beside,omitempty"`
 
-	// ClientEnds says how often the client program has ended by itself, and how. It is empty in runs of 126c3f8e and earlier.
+	// ClientEnds says how often the client program has ended by itself, and how.
 	ClientEnds string `json:"client_ends,omitempty"`
 
 	Written linearizability.Counts `json:"written"` // operations that the recorder has counted
@@ -207,6 +207,10 @@ func ReadMeasurements(dir string) (Record, error) {
 	if err != nil {
 		return Record{}, FileError{recordFile, err}
 	}
+
+	if saved.IsOld() {
+		saved.upgrade(readFormer(dir, recordFile))
+	}
 	return saved.Record, nil
 }
 
@@ -252,7 +256,7 @@ func (r *Record) ReadFiles(run *record.Run) {
 	}
 
 	j := &judge{Record: *r, ends: r.judgedExits()}
-	j.NodeLogs = j.readNodeLogs(run.Dir)
+	j.NodeLogs = j.readNodeLogs(run)
 	j.excuseReports() // for NodeLog.Bug; Judge records the excuses
 	r.NodeLogs = j.NodeLogs
 

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/monitoring"
 )
 
@@ -73,6 +74,7 @@ func TestAChainExplainsALowerTermOnlyAtANodeThatItHasRemoved(t *testing.T) {
 	reign := chain.Reign{Events: []chain.Event{{What: chain.Shrink, Node: "n1", Peer: "n2"}}}
 	f := fault.Record{Fault: fault.Fault{Kind: fault.Chain}, Nodes: []string{"n1", "n2"}}
 	f.Chain = &chain.Record{Rounds: []chain.Round{{Reigns: []chain.Reign{reign}}}}
+	f.Parts = record.PartsFromEvents(f)
 	for node, want := range map[string]bool{"n1": false, "n2": true} {
 		left, _ := unexcused(Record{Summary: Summary{Faults: []fault.Record{f}}}, []monitoring.Finding{{Rule: monitoring.TermMonotonic, Node: node}})
 		if got := len(left) == 0; got != want {

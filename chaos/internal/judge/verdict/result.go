@@ -1,7 +1,6 @@
 package verdict
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"time"
@@ -79,17 +78,17 @@ type Summary struct {
 	Counts     linearizability.Counts `json:"operations"`
 	Calls      calls.Counts           `json:"calls,omitempty"`  // of the functions and commands of a cluster
 	Limits     []string               `json:"limits,omitempty"` // how the backend was kinder than real machines: see control.Lenient
-	// WithoutWrite is the longest outage of a cluster, and equals Served.LongestGap. Runs of 4b77d795 and earlier left out some times.
+	// WithoutWrite is the longest outage of a cluster, and equals Served.LongestGap.
 	WithoutWrite time.Duration `json:"without_write_ns,omitempty"`
 	// Warnings has a sentence for each weakness that does not change the verdict, such as an outage during a partial partition.
 	Warnings []string `json:"warnings,omitempty"`
 	// Undeclared has the fields of x-raftlab without which the run cannot pass.
 	Undeclared []declare.Missing `json:"undeclared,omitempty"`
-	// Excuses has each excuse that has changed a result. It is empty in runs of 126c3f8e and earlier.
+	// Excuses has each excuse that has changed a result.
 	Excuses []Excuse `json:"excuses,omitempty"`
 	// WarningKinds has, for each warning of an excuse, a text that is equal for the same cause and reason in any run.
 	WarningKinds map[string]string `json:"warning_kinds,omitempty"`
-	// Overlaps is empty in the runs of 5f4722a8 and earlier.
+	// Overlaps has those that the schedule has planned.
 	Overlaps []Overlap `json:"overlaps,omitempty"`
 	// ScheduleFrom is the end of the warm-up, from which the times of the schedule count.
 	ScheduleFrom time.Duration `json:"schedule_from_ns,omitempty"`
@@ -103,7 +102,7 @@ type Summary struct {
 	Halt *Halt `json:"halt,omitempty"`
 	// Obstacle is empty unless the lab knows what kept the run from a verdict.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
-	// Signalled describes the first exit of a node by a signal that the lab has not sent. It is empty in runs of 126c3f8e and earlier.
+	// Signalled describes the first exit of a node by a signal that the lab has not sent.
 	Signalled string `json:"signalled,omitempty"`
 	// Overload is the last sign that the machine was overloaded during the run.
 	Overload overload.Sign `json:"overload,omitzero"`
@@ -119,9 +118,6 @@ type Summary struct {
 	// Speed is nil unless the nodes were programs in virtual time.
 	Speed *control.Speed `json:"speed,omitempty"`
 	About
-
-	// World contained the name of the backend in runs of December 2026 and earlier.
-	World string `json:"world,omitempty"`
 }
 
 // About describes how a run was started.
@@ -202,7 +198,8 @@ func (e FileError) Unwrap() error { return e.Err }
 // ReadResult reads the result of a finished run. Every error is a FileError. If only check.json cannot be read, the Summary is complete.
 func ReadResult(dir string) (r Result, err error) {
 	r.Dir = dir
-	r.Summary, err = ReadSummary(dir)
+	saved, err := readSummary(dir)
+	r.Summary = saved.Summary
 	if err != nil {
 		return r, FileError{summaryFile, err}
 	}
@@ -231,19 +228,28 @@ func ReadResult(dir string) (r Result, err error) {
 	r.Exits = c.Exits
 	r.Exceptions = c.Exceptions
 	r.LoggedErrors = c.Logged
+	if saved.IsOld() {
+		r.upgrade()
+	}
 	return r, err
 }
 
 // ReadSummary reads run.json.
 func ReadSummary(dir string) (Summary, error) {
-	var s savedSummary
-	err := readJSON(dir, summaryFile, &s)
-	if newer := s.Check(); newer != nil {
-		return Summary{}, newer
+	saved, err := readSummary(dir)
+	return saved.Summary, err
+}
+
+func readSummary(dir string) (saved savedSummary, err error) {
+	err = readJSON(dir, summaryFile, &saved)
+	if newer := saved.Check(); newer != nil {
+		return savedSummary{}, newer
 	}
 
-	s.Backend = cmp.Or(s.Backend, s.World)
-	return s.Summary, err
+	if saved.IsOld() {
+		saved.upgrade(readFormer(dir, summaryFile))
+	}
+	return saved, err
 }
 
 func readJSON(dir, name string, into any) error {

@@ -80,9 +80,8 @@ func (r Result) reason(intact bool) string {
 	case r.Verdict == Pass && len(r.Faults) == 0:
 		return fmt.Sprintf("the store and its client work: %s, no faults yet", humanize.Count(r.Counts.Operations, "operation"))
 	case r.Verdict == Pass:
-		verified, _ := flat.Count(r.Faults)
 		return fmt.Sprintf("no violation found in %s and %s", humanize.Count(r.Counts.Operations, "operation"),
-			humanize.Count(verified, "fault"))
+			humanize.Count(r.Timeline().Verified(), "fault"))
 	}
 	return "no check applied to this run"
 }
@@ -99,9 +98,9 @@ func (r Result) unshown() (sentences []string) {
 		return nil
 	}
 
-	verified, all := flat.Count(r.Faults)
-	if verified < all {
-		sentences = append(sentences, humanize.Count(all-verified, "further fault")+" had no visible effect")
+	timeline := r.Timeline()
+	if idle := len(timeline.Listed) - timeline.Verified(); idle > 0 {
+		sentences = append(sentences, humanize.Count(idle, "further fault")+" had no visible effect")
 	}
 	unreached := sets.Filter(r.Faults, func(f fault.Record) bool { return f.Chain != nil && f.Evidence.Outcome != fault.Verified })
 	if len(unreached) > 0 {
@@ -215,6 +214,7 @@ func (r Result) checkLines() []string {
 
 func (r Result) faultLines() []string {
 	var lines []string
+	injections := r.Timeline().Injections
 	for _, f := range r.Faults {
 		line := fmt.Sprintf("%6.1fs  fault #%d %s", f.Began().Seconds(), f.Number, flat.Name(f))
 		if f.Evidence.Outcome != fault.Skipped {
@@ -222,7 +222,8 @@ func (r Result) faultLines() []string {
 		}
 		lines = append(lines, fmt.Sprintf("%s; %s: %s", line, f.Evidence.Outcome.Word(), f.Evidence.Says))
 
-		for _, part := range sets.Filter(fault.Injections(f), fault.Record.IsPart) {
+		isOwn := func(part fault.Record) bool { return part.IsPart() && part.Number == f.Number }
+		for _, part := range sets.Filter(injections, isOwn) {
 			lines = append(lines, fmt.Sprintf("%6.1fs    %s for %v; %s: %s", part.Began().Seconds(), flat.Name(part),
 				humanize.Duration(flat.End(part)-part.Began()), part.Evidence.Outcome.Word(), part.Evidence.Says))
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 )
@@ -14,24 +15,24 @@ import (
 func TestTimeWithoutALeaderCountsFromTheFaultAtTheLeader(t *testing.T) {
 	faults, _, elections := honest() // n1 is isolated at 10 s, n2 is elected at 11 s, and a follower is paused at 30 s
 	seen := monitoring.Observed{Elections: elections}
-	if got := total(timesWithoutLeader(faults, seen)); got != time.Second {
+	if got := total(timesWithoutLeader(record.TimelineOf(faults...), seen)); got != time.Second {
 		t.Errorf("the time without a leader is %v, want 1s", got)
 	}
 	seen.Leaderless = []control.Interval{{From: 10500 * time.Millisecond, To: 11 * time.Second}, {From: 0, To: 2 * time.Second}}
-	if got := total(timesWithoutLeader(faults, seen)); got != 3*time.Second {
+	if got := total(timesWithoutLeader(record.TimelineOf(faults...), seen)); got != 3*time.Second {
 		t.Errorf("the time without a leader is %v; want 3s: 1s from the fault to the election, and 2s that the monitor reported at the start of the run", got)
 	}
 	seen.Elections = elections[:1]
-	if got := total(timesWithoutLeader(faults, seen)); got != 12*time.Second {
+	if got := total(timesWithoutLeader(record.TimelineOf(faults...), seen)); got != 12*time.Second {
 		t.Errorf("no node was elected after the fault, so want 12s without a leader: 10s during the fault and 2s before it; got %v", got)
 	}
 	seen = monitoring.Observed{Elections: elections}
 	faults[0].InForce = faults[0].From + 600*time.Millisecond
-	if got := total(timesWithoutLeader(faults, seen)); got != 400*time.Millisecond {
+	if got := total(timesWithoutLeader(record.TimelineOf(faults...), seen)); got != 400*time.Millisecond {
 		t.Errorf("the leader was isolated 400ms before the election, but the time without a leader is %v", got)
 	}
 	seen.Elections = []monitoring.Election{elections[0], {Term: 2, At: faults[0].To + time.Minute}}
-	if got, want := total(timesWithoutLeader(faults, seen)), faults[0].To-faults[0].InForce; got != want {
+	if got, want := total(timesWithoutLeader(record.TimelineOf(faults...), seen)), faults[0].To-faults[0].InForce; got != want {
 		t.Errorf("the old leader led again from the heal until an election a minute later, so want %v without a leader, got %v", want, got)
 	}
 }
@@ -43,7 +44,7 @@ func TestALeaderThatTheKernelKilledLaterAddsNoTimeWithoutALeader(t *testing.T) {
 	become(&w, fault.Memory, fault.Leader, "n1")
 	w.Effect.Down, w.HitLeader = []string{"n1"}, true
 	seen := monitoring.Observed{Elections: []monitoring.Election{{Term: 2, At: 19 * time.Second}}}
-	if gaps := timesWithoutLeader([]fault.Record{w}, seen); len(gaps) > 0 {
+	if gaps := timesWithoutLeader(record.TimelineOf(w), seen); len(gaps) > 0 {
 		t.Errorf("the monitor reports when the leader is gone, so the fault must add no time without a leader; got %v", gaps)
 	}
 }

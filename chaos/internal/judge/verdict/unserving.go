@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sort"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/roster"
 	"raftlab/chaos/internal/record/liveness"
@@ -19,8 +18,7 @@ import (
 // unservingNode warns of the first function that has stopped working at one node, in a time without a fault, also inside of a chain.
 // Beyond the bound, addFunctions fails it.
 func (p *progress) unservingNode() []string {
-	faults := timesOf(fault.Injections(p.withExits()...), func(fault.Record) bool { return true })
-	disturbed := merged(slices.Concat(faults, p.interrupted(), p.afterEnd(), p.notHealed()))
+	disturbed := merged(slices.Concat(timesOf(p.injections(), anyFault), p.deaths(), p.interrupted(), p.afterEnd(), p.notHealed()))
 
 	for _, calm := range outside(always, disturbed) {
 		for _, tries := range p.triesInVain(calm, atItsNode) {
@@ -139,7 +137,7 @@ func (p *progress) standOut(tries load, isNormal func(*operation) bool) bool {
 // sinceRemoval returns the time before some tries since the lab or the store last took the vote of a node. A former member need not serve.
 func (p *progress) sinceRemoval(node string, tries control.Interval) control.Interval {
 	since := control.Interval{To: tries.From}
-	for _, f := range fault.Injections(p.Faults...) {
+	for _, f := range p.injections() {
 		if f.RemovesNodes() && slices.Contains(f.Nodes, node) && f.From < tries.To {
 			since.From = max(f.To, f.HealedAt) + noticedWithin
 		}

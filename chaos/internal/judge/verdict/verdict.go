@@ -7,7 +7,7 @@
 // virtual time and `raftlab check` therefore judge a run in the same way, and a run can be judged again at any time.
 //
 // Each check reports all that it sees. The table of excuses in excuses.go then says whether the lab or a fault may have caused a
-// failure, and Summary.Excuses records each such decision. The timeline in timeline.go says which nodes were down, cut off or slow, and when.
+// failure, and Summary.Excuses records each such decision. The record.Timeline says which nodes were down, cut off or slow, and when.
 package verdict
 
 import (
@@ -33,7 +33,7 @@ type Check struct {
 	Verdict Verdict `json:"verdict"`
 	Looked  string  `json:"looked_at"`        // what the check examined, with counts
 	Reason  string  `json:"reason,omitempty"` // why the verdict is not PASS
-	Class   Class   `json:"class,omitempty"`  // empty in the runs of earlier releases, so ask Is
+	Class   Class   `json:"class,omitempty"`  // empty for that of its name, so ask Is
 	// CheckedBy says who has decided a check of linearizability, such as "21 of 21 keys checked by porcupine".
 	CheckedBy string `json:"checked_by,omitempty"`
 	// Excused is true if the check has failed, but has another verdict, because the system may not be to blame.

@@ -231,17 +231,19 @@ func (p *progress) clientWaits() (waits []wait) {
 
 // commandWaits returns the times in which the lab repeated a command in vain.
 func (p *progress) commandWaits() (waits []wait) {
-	for _, f := range effects(p.Faults) {
-		refusal := f.Refused
-		span, _ := liveness.SpanOf(f)
-		if span.Refused != "" {
-			refusal = fault.RefusedCommand{Interval: span.Interval, Command: span.Refused}
+	for _, e := range p.timeline().Effects {
+		var refusal fault.RefusedCommand
+		switch {
+		case e.Fault != nil:
+			refusal = e.Fault.Refused
+		case e.Span != nil:
+			refusal = fault.RefusedCommand{Interval: e.Span.Interval, Command: e.Span.Refused}
 		}
 		if refusal.Command == "" {
 			continue
 		}
 
-		waits = append(waits, wait{Interval: refusal.Interval, lack: liveness.RefusedCommand, bound: p.Bounds.Client, refusal: refusal, fault: f.Number})
+		waits = append(waits, wait{Interval: refusal.Interval, lack: liveness.RefusedCommand, bound: p.Bounds.Client, refusal: refusal, fault: e.Number})
 	}
 	return waits
 }

@@ -9,9 +9,11 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -31,14 +33,9 @@ const failuresMin = 3
 // failingCommands warns of each command that never worked in a chain. This is no violation, because the client may send it wrongly.
 func (j *judge) failingCommands() (warnings []string) {
 	errorsOf := map[chain.Word][]string{}
-	for _, f := range j.Faults {
-		if f.Chain == nil {
-			continue
-		}
-		for _, round := range f.Chain.Rounds {
-			for _, answer := range round.Answers {
-				errorsOf[answer.Command] = append(errorsOf[answer.Command], answer.Error)
-			}
+	for _, round := range j.timeline().Rounds {
+		for _, answer := range round.Answers {
+			errorsOf[answer.Command] = append(errorsOf[answer.Command], answer.Error)
 		}
 	}
 
@@ -112,7 +109,8 @@ func (p *progress) electionStorm() string {
 // hadFastClock counts the whole time of a chain that has a fast clock in some span or storm.
 func (p *progress) hadFastClock(at time.Duration) bool {
 	return slices.ContainsFunc(p.Faults, func(f fault.Record) bool {
-		return f.From <= at && at <= f.To && slices.Contains(liveness.Needed(append(liveness.Parts(f), f.Parts...)), liveness.FastClocks)
+		own := sets.Filter(p.timeline().Effects, func(e record.Effect) bool { return e.Number == f.Number })
+		return f.From <= at && at <= f.To && slices.Contains(liveness.Needed(own), liveness.FastClocks)
 	})
 }
 
@@ -125,12 +123,12 @@ const (
 
 // slowWrites compares the writes before the first fault with those in the second half of the time after the last heal.
 func (p *progress) slowWrites() string {
-	if len(p.spans) == 0 || !p.Overload.IsZero() {
+	if len(p.states) == 0 || !p.Overload.IsZero() {
 		return ""
 	}
 
-	healed := control.Interval{From: p.spans[len(p.spans)-1].To, To: p.load.end()}
-	before, knowsBefore := p.writes.median(control.Interval{To: p.spans[0].From})
+	healed := control.Interval{From: p.states[len(p.states)-1].To, To: p.load.end()}
+	before, knowsBefore := p.writes.median(control.Interval{To: p.states[0].From})
 	after, knowsAfter := p.writes.median(control.Interval{From: max(healed.From+settlesWithin, middle(healed)), To: healed.To})
 	if !knowsBefore || !knowsAfter || after < slowdownFactor*before || after < before+slowdownMin {
 		return ""

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 )
 
 // This file learns of each harm behind the back of the lab. The node writes to one named pipe, and waits at another. Meanwhile, the
@@ -131,7 +132,7 @@ func (f firing) readRun() (harmedRun, error) {
 		latest[e.Number] = e.Record
 	}
 
-	run.faults = fault.Injections(slices.Collect(maps.Values(latest))...)
+	run.faults = record.TimelineOf(slices.Collect(maps.Values(latest))...).Injections
 	return run, nil
 }
 

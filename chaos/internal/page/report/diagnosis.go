@@ -37,7 +37,7 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 		v.Symptom = diagnosis.Symptom(m.Kind)
 	}
 
-	run := diagnosis.Run{System: r.System, Samples: r.Samples, Faults: r.Faults, Logs: r.timedLogs, Exceptions: r.exceptions}
+	run := diagnosis.Run{System: r.System, Samples: r.Samples, Timeline: r.Summary.Timeline(), Logs: r.timedLogs, Exceptions: r.exceptions}
 	run.Commands = r.record.Commands.Commands
 	run.Roster = r.record.Members
 	run.Findings = r.Observed.Findings

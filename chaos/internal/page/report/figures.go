@@ -7,7 +7,6 @@ import (
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/record/flat"
 	"raftlab/linearizability"
 )
 
@@ -20,7 +19,9 @@ func (r Run) figures() []Figure {
 		return nil
 	}
 
-	verified, faults := flat.Count(r.Faults)
+	done := r.Summary.Timeline()
+	verified := done.Verified()
+	faults := len(done.Listed)
 	passed, applicable := 0, 0
 	for _, c := range r.Checks {
 		if c.Verdict == verdict.Pass {

@@ -9,7 +9,9 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/records"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -76,12 +78,8 @@ func (r Run) earlier() []Fact {
 }
 
 // executions returns those of all commands that overlap with a time, in the order of their starts.
-func (r Run) executions(from, to time.Duration) (all []fault.Execution) {
-	for _, f := range fault.Injections(r.Faults...) {
-		all = append(all, f.Executions...)
-	}
-	slices.SortStableFunc(all, func(a, b fault.Execution) int { return cmp.Compare(a.From, b.From) })
-	return slices.DeleteFunc(all, func(e fault.Execution) bool { return e.To < from || e.From > to })
+func (r Run) executions(from, to time.Duration) []fault.Execution {
+	return sets.Filter(r.Summary.Timeline().Executions, func(e fault.Execution) bool { return from <= e.To && e.From <= to })
 }
 
 func executionText(e fault.Execution) string {
@@ -132,19 +130,17 @@ func (t *timeline) commands(all []fault.Execution) track {
 	}}
 }
 
-func (r *Run) readTimedLogs(dir string) {
+func (r *Run) readTimedLogs(opened *record.Run) {
 	if r.Verdict != verdict.Fail || r.Application != nil { // the story of an application has its own lines
 		return
 	}
 	r.timedLogs = map[string][]records.LogLine{}
 	r.output = map[string]string{}
-	r.waits = records.Waits(dir)
+	r.waits = records.Waits(opened.Dir)
 	for _, log := range r.logs {
-		r.output[log.Owner] = records.Log(dir, log.Owner)
-		r.timedLogs[log.Owner] = records.TimedLog(dir, log.Owner, r.History.Header.Started)
-		if len(r.timedLogs[log.Owner]) == 0 {
-			r.timedLogs[log.Owner] = records.UntimedLog(dir, log.Owner)
-		}
+		file := opened.Log(log.Owner)
+		r.output[log.Owner] = file.Text
+		r.timedLogs[log.Owner] = records.Lines(file.Text, file.Times, r.History.Header.Started)
 	}
 }
 

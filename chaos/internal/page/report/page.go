@@ -251,7 +251,7 @@ func (r Run) functions() template.FuncMap {
 		"some":     Measured,
 		"name":     flat.Name,
 		"healed":   flat.End,
-		"injected": func(f fault.Record) []fault.Record { return flat.Faults([]fault.Record{f}) },
+		"injected": func(f fault.Record) []fault.Record { return record.TimelineOf(f).Listed },
 		"outage":   Availability.outage,
 		"rate":     func(s Service) string { return dash(s.To > s.From, fmt.Sprintf("%.0f", s.PerSecond())) },
 		"bytes": func(n int64) string {

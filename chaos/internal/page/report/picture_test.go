@@ -20,7 +20,11 @@ func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, drawings := range map[string]int{"strictly serializable": 1, "strong-snapshot-isolation": 1, "availability": 0} {
+	for name, drawings := range map[string]int{"strictly serializable": 1, "availability": 0} {
+		r.cause = nil
+		if drawings > 0 {
+			r.cause = judged.Cause()
+		}
 		r.Checks = []verdict.Check{{Name: name, Verdict: verdict.Fail, Reason: judged.Reason}}
 		var page bytes.Buffer
 		if err := r.HTML(&page); err != nil {

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -80,7 +79,7 @@ func read(opened *record.Run) (Run, error) {
 	if r.Served == (verdict.Served{}) { // the run ended before the checks
 		r.Served = WholeRun(history.Operations)
 	}
-	if len(history.Operations) > 0 { // earlier releases had another definition, which would contradict the chart
+	if len(history.Operations) > 0 { // the figure must agree with the chart
 		r.Served.LongestGap, r.Served.GapFrom = r.outages().Longest()
 	}
 
@@ -92,7 +91,7 @@ func read(opened *record.Run) (Run, error) {
 	}
 	r.Files = list(dir)
 	r.logs = readLogs(dir)
-	r.readTimedLogs(dir)
+	r.readTimedLogs(opened)
 	if r.Verdict == verdict.Fail {
 		r.record, _ = verdict.ReadMeasurements(dir) // without it, a story only lacks the answers, the exits and the voters
 	}
@@ -113,9 +112,6 @@ func (r *Run) judged(result verdict.Result) {
 	r.stalls = result.Stalls
 	r.bugs = result.Bugs
 	r.exits, r.exceptions = result.Exits, result.Exceptions
-	if r.Gaps == nil {
-		r.Gaps = r.Observed.Leaderless
-	}
 	if r.Changed != "" && !slices.Contains(r.Missing, r.Changed) {
 		r.Missing = append(r.Missing, r.Changed)
 	}
@@ -156,7 +152,7 @@ func begun(s *verdict.Summary, dir string, h linearizability.Header) (running bo
 	s.Started = h.Started
 	s.Scenario = h.Meta["scenario"]
 	s.System = h.Meta["system"]
-	s.Backend = cmp.Or(h.Meta["backend"], h.Meta["world"])
+	s.Backend = verdict.BackendIn(h)
 	return running
 }
 

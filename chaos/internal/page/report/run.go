@@ -67,7 +67,7 @@ func (r Run) faultsDuring(from, to time.Duration) []fault.Record {
 }
 
 // injected returns the faults that the page counts and draws.
-func (r Run) injected() []fault.Record { return flat.Faults(r.Faults) }
+func (r Run) injected() []fault.Record { return r.Summary.Timeline().Listed }
 
 // node returns the name of the node with this address, or the address if the node is unknown.
 func (r Run) node(address string) string {

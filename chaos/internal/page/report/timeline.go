@@ -128,7 +128,7 @@ func tickText(t time.Duration) string {
 // until the heal is complete.
 func (t *timeline) shades(top, bottom float64) {
 	t.open("g", "clip-path", "url(#plot)")
-	for _, f := range fault.Injections(t.run.Faults...) {
+	for _, f := range t.run.Summary.Timeline().Injections {
 		inForce := f.Began()
 		if inForce > f.From {
 			t.span("rect", f.From, inForce, "class", "shade pale", "y", top, "height", bottom-top)

@@ -1,5 +1,4 @@
-// Package flat lists the faults of a run as its reader sees them: one list, in which a chain is replaced by the faults that it has
-// injected. The counts of the console and of the page, and all charts, read this list.
+// Package flat gives the faults in the flat lists of a record.Timeline the names and the times that a user sees.
 package flat
 
 import (
@@ -11,29 +10,6 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/internal/sets"
 )
-
-// Faults is like fault.Injections, but keeps the order of the records, and the lines that the lab has skipped.
-func Faults(records []fault.Record) (all []fault.Record) {
-	for _, r := range records {
-		if r.Chain == nil && len(r.Parts) == 0 {
-			all = append(all, r)
-		} else {
-			all = append(all, fault.Injections(r)...)
-		}
-	}
-	return all
-}
-
-// Count returns how many faults have evidence, and how many there are.
-func Count(records []fault.Record) (verified, all int) {
-	faults := Faults(records)
-	for _, f := range faults {
-		if f.Evidence.Outcome == fault.Verified {
-			verified++
-		}
-	}
-	return verified, len(faults)
-}
 
 // End returns when the heal of a fault was complete. A killed node is down until then.
 func End(f fault.Record) time.Duration { return max(f.To, f.HealedAt) }
@@ -68,7 +44,7 @@ func Kind(f fault.Record) string {
 	return kind
 }
 
-// PlannedKinds returns the kinds that the faults of a chain will have in the list.
+// PlannedKinds returns the kinds that the faults of a chain will have in the timeline.
 func PlannedKinds(f fault.Fault) (kinds []string) {
 	for _, part := range f.Planned() {
 		if part.Kind != fault.Leave && part.Kind != fault.Replace { // these stand for all commands

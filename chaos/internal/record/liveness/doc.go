@@ -10,7 +10,7 @@
 //   - Under the lines of a schedule, it applies during the whole run. The run delays heals and new faults during a stall, except faults
 //     that last less than a second or wait for an event.
 //   - Under a plan, it applies while the plan waits for the store: at the actions serve, need and calm, at each election, and after each
-//     round. In between, the lab itself holds back clients and messages (chain.go).
+//     round. In between, the lab itself holds back clients and messages.
 //   - Under a storm, it applies only afterwards. A stall during the storm is a warning.
 //
 // The first fault waits until each node has the leader's term, and has a log entry or a vote. If the cluster takes longer than its bound

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/promise"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
@@ -59,29 +61,43 @@ func NamedBy(faults ...fault.Fault) (promises []Promise) {
 	return promises
 }
 
-// Needed returns the promises without which a store need not serve while these faults are in force together.
-func Needed(faults []fault.Record) (promises []Promise) {
+// NeededDuring is Needed for faults that are in force together.
+func NeededDuring(faults ...fault.Record) []Promise {
+	var effects []record.Effect
+	for _, f := range faults {
+		effects = append(effects, record.EffectOf(f))
+	}
+	return Needed(effects)
+}
+
+// Needed returns the promises without which a store need not serve while these effects are in force together.
+func Needed(effects []record.Effect) (promises []Promise) {
 	var lost fault.Effect
 	var members []string
-	for _, f := range faults {
-		lost = lost.And(f.Effect)
-		members = sets.Union(members, f.Members)
-		if f.Fault.Kind.Type().Impact.Cut == nil { // cuts count together
-			promises = withNames(promises, promise.ExtrasFor(f.Fault))
+	for _, e := range effects {
+		lost = lost.And(e.Lost)
+		members = sets.Union(members, e.Members())
+		if e.Fault != nil && e.Fault.Fault.Kind.Type().Impact.Cut == nil { // cuts count together
+			promises = withNames(promises, promise.ExtrasFor(e.Fault.Fault))
 		}
-
-		span, _ := SpanOf(f)
-		if len(span.Fast) > 0 {
-			promises = sets.Union(promises, []Promise{FastClocks})
-		}
-		if len(span.BadDisks) > 0 {
-			promises = sets.Union(promises, []Promise{BadDisks})
-		}
-		if len(span.Removed) > 0 {
-			promises = sets.Union(promises, []Promise{RemovedNodes})
+		if e.Span != nil {
+			promises = sets.Union(promises, ofSpan(*e.Span))
 		}
 	}
 	return append(ofLinks(lost.Cut, sets.Except(members, lost.Down)), promises...)
+}
+
+func ofSpan(s chain.Span) (promises []Promise) {
+	if len(s.Fast) > 0 {
+		promises = append(promises, FastClocks)
+	}
+	if len(s.BadDisks) > 0 {
+		promises = append(promises, BadDisks)
+	}
+	if len(s.Removed) > 0 {
+		promises = append(promises, RemovedNodes)
+	}
+	return promises
 }
 
 func withNames(promises []Promise, names []string) []Promise {

@@ -1,7 +1,6 @@
 package records
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"io/fs"
@@ -66,24 +65,17 @@ func ReadLog(run, node string) (log []byte, size int, err error) {
 	return log[:read], int(info.Size()), err
 }
 
-// TimedLog returns the lines of a log whose times are known. Without the times of the lab, it takes those that the lines show, and counts
-// them from `zero`, unless that is zero. A line without a time belongs to the line before it.
-func TimedLog(run, node string, zero time.Time) []LogLine {
-	log, _, _ := ReadLog(run, node) // the check of the logs reports an error
-	return WithTimes(log, LogTimes(run, node), zero)
-}
-
 // LogTimes returns the times that the lab has stored for a log, or nothing.
-func LogTimes(run, node string) []byte {
+func LogTimes(run, node string) string {
 	stored, _ := harness.ReadFile(run, filepath.Join("nodes", node, timesFile))
-	return stored
+	return string(stored)
 }
 
 // TimesOf returns the function that tells from the LogTimes of a log when a position was written.
-func TimesOf(stored []byte) func(offset int) (at time.Duration, isKnown bool) {
+func TimesOf(stored string) func(offset int) (at time.Duration, isKnown bool) {
 	var offsets []int
 	var times []time.Duration
-	for marks := bytes.NewReader(stored); ; {
+	for marks := strings.NewReader(stored); ; {
 		var offset int
 		var at time.Duration
 		_, err := fmt.Fscanln(marks, &offset, &at)
@@ -103,14 +95,27 @@ func TimesOf(stored []byte) func(offset int) (at time.Duration, isKnown bool) {
 	}
 }
 
-// WithTimes is like TimedLog for a log and its LogTimes.
-func WithTimes(log, stored []byte, zero time.Time) (lines []LogLine) {
-	marks := bytes.NewReader(stored)
+// Lines returns the lines of a log whose times are known, or else all its lines with the time zero. Without the LogTimes of the lab, it takes
+// those that the lines show, and counts them from `zero`, unless that is zero. A line without a time belongs to the line before it.
+func Lines(log, stored string, zero time.Time) []LogLine {
+	lines := timedLines(log, stored, zero)
+	if len(lines) > 0 {
+		return lines
+	}
+
+	for line := range strings.Lines(log) {
+		lines = append(lines, LogLine{Text: strings.TrimSpace(mask.Plain(line))})
+	}
+	return lines
+}
+
+func timedLines(log, stored string, zero time.Time) (lines []LogLine) {
+	marks := strings.NewReader(stored)
 	var at, nextAt time.Duration
 	var known bool
 	var offset, next int
 	_, end := fmt.Fscanln(marks, &next, &nextAt)
-	for line := range bytes.Lines(log) {
+	for line := range strings.Lines(log) {
 		for end == nil && next <= offset {
 			at, known = nextAt, true
 			_, end = fmt.Fscanln(marks, &next, &nextAt)
@@ -121,18 +126,9 @@ func WithTimes(log, stored []byte, zero time.Time) (lines []LogLine) {
 			}
 		}
 		if known {
-			lines = append(lines, LogLine{at, strings.TrimSpace(mask.Plain(string(line)))})
+			lines = append(lines, LogLine{at, strings.TrimSpace(mask.Plain(line))})
 		}
 		offset += len(line)
-	}
-	return lines
-}
-
-// UntimedLog returns all lines of a log, each with the time zero.
-func UntimedLog(run, node string) (lines []LogLine) {
-	log, _, _ := ReadLog(run, node) // the check of the logs reports an error
-	for line := range bytes.Lines(log) {
-		lines = append(lines, LogLine{Text: strings.TrimSpace(mask.Plain(string(line)))})
 	}
 	return lines
 }
@@ -141,13 +137,13 @@ func UntimedLog(run, node string) (lines []LogLine) {
 var stamp = regexp.MustCompile(`(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)[.,](\d+)(?:Z|([+-]\d\d):?(\d\d))?`)
 
 // timeIn returns the first time in a line. Without a zone it is UTC, as in most containers.
-func timeIn(line []byte) (time.Time, bool) {
-	m := stamp.FindSubmatch(line)
+func timeIn(line string) (time.Time, bool) {
+	m := stamp.FindStringSubmatch(line)
 	if m == nil {
 		return time.Time{}, false
 	}
 	zone := "Z"
-	if m[6] != nil {
+	if m[6] != "" {
 		zone = fmt.Sprintf("%s:%s", m[6], m[7])
 	}
 	t, err := time.Parse(time.RFC3339Nano, fmt.Sprintf("%s-%s-%sT%s.%s%s", m[1], m[2], m[3], m[4], m[5], zone))

@@ -1,7 +1,6 @@
 package records
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -23,11 +22,10 @@ func TestALogLineHasTheTimeOfTheLabOrElseItsOwn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		dir, err := run.Node("n1")
 		times := []time.Time{zero.Add(time.Second), zero.Add(9 * time.Second)}
-		err = errors.Join(err, harness.ReplaceFile(dir, "log", []byte(log)), WriteLogTimes(run, "n1", c.offsets, times, zero))
+		err = WriteLogTimes(run, "n1", c.offsets, times, zero)
 		var got []time.Duration
-		for _, line := range TimedLog(run.Dir(), "n1", zero) {
+		for _, line := range Lines(log, LogTimes(run.Dir(), "n1"), zero) {
 			got = append(got, line.At)
 		}
 		if err != nil || fmt.Sprint(got) != c.want {

@@ -11,12 +11,6 @@ import (
 // waitsFile has what a node has printed about its goroutines or threads, when a repetition of the run was stopped during its stall.
 const waitsFile = "waits"
 
-// Log returns the log of a node, as far as it is readable.
-func Log(run, node string) string {
-	log, _ := harness.ReadFile(run, filepath.Join("nodes", node, "log")) // the check of the logs reports an error
-	return string(log)
-}
-
 // Waits returns the files that WriteWaits has stored, by node.
 func Waits(run string) map[string]string {
 	all := map[string]string{}
@@ -32,7 +26,8 @@ func Waits(run string) map[string]string {
 // WriteWaits stores in a run what the nodes have printed at the end of its stopped repetition.
 func WriteWaits(run, stopped string) error {
 	for _, node := range nodesOf(stopped) {
-		err := harness.ReplaceFile(filepath.Join(run, "nodes", node), waitsFile, []byte(stacks.AtQuit(Log(stopped, node))))
+		log, _ := harness.ReadFile(stopped, filepath.Join("nodes", node, "log")) // a node without a log has printed nothing
+		err := harness.ReplaceFile(filepath.Join(run, "nodes", node), waitsFile, []byte(stacks.AtQuit(string(log))))
 		if err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ type Cause struct {
 
 func (c Cause) String() string { return c.Bug + " (" + c.Source + ")." }
 
-// Observation returns Seen as a sentence. The causes of earlier releases have none.
+// Observation returns Seen as a sentence, or nothing.
 func (c Cause) Observation() string {
 	if c.Seen == "" {
 		return ""

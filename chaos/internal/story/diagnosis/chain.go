@@ -9,7 +9,6 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
-	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -39,19 +38,6 @@ var lateMessages = []chain.Word{chain.Vote, chain.LateRequest, chain.LateSnapsho
 // bookkeeping has the notes that only say what the lab has demanded, or has not done.
 var bookkeeping = chain.Item{chain.Read, chain.Spared, chain.Heal, chain.Depend, chain.Calm}
 
-// reignsOf returns those of all chains, in order.
-func reignsOf(faults ...fault.Record) (all []chain.Reign) {
-	for _, f := range faults {
-		if f.Chain == nil {
-			continue
-		}
-		for _, round := range f.Chain.Rounds {
-			all = append(all, round.Reigns...)
-		}
-	}
-	return all
-}
-
 func hasLeader(r chain.Reign) bool { return r.Leader != "" && !r.Item.Has(chain.Vote) }
 
 // endOf includes the reads at the deposed leader, which a chain sends before it connects the next majority.
@@ -66,11 +52,10 @@ func endOf(r chain.Reign) time.Duration {
 
 // addReigns adds the leaders that chains have seen. Many of them lead for less than the time between two samples. Without a
 // status, they are only inferred, and no symptom may rest on them.
-func (t *timeline) addReigns() {
-	t.reigns = reignsOf(t.Faults...)
+func (t *trace) addReigns() {
 	t.Samples = maps.Clone(t.Samples)
 
-	for _, r := range t.reigns {
+	for _, r := range t.Reigns {
 		if !hasLeader(r) || t.Samples == nil {
 			continue
 		}
@@ -82,14 +67,12 @@ func (t *timeline) addReigns() {
 	}
 }
 
-// notesOf returns the events of a chain that no injection tells as well.
-func notesOf(f fault.Record, sent []operator.Command) (all []event) {
-	injections := fault.Injections(f)
-	for _, seen := range f.Chain.Events() {
+// notesOf returns the events of plans that no injection tells as well.
+func notesOf(run Run) (all []event) {
+	for _, seen := range run.Notes {
 		command := commandNames[seen.What]
-		isInjection := slices.ContainsFunc(injections, func(i fault.Record) bool { return i.Place.Word == seen.What })
 		isRoutine := bookkeeping.Has(seen.What)
-		if isRoutine || seen.What == chain.Injected || isInjection && command == "" {
+		if isRoutine || seen.What == chain.Injected || seen.IsInjected && command == "" {
 			continue
 		}
 
@@ -99,7 +82,7 @@ func notesOf(f fault.Record, sent []operator.Command) (all []event) {
 		if slices.Contains(lateMessages, seen.What) {
 			e.name = "late message"
 		}
-		answer, text := answerTo(seen, sent)
+		answer, text := answerTo(seen.Event, run.Commands)
 		e.answer = answer
 		e.text += text
 		all = append(all, e)
@@ -115,15 +98,13 @@ type reignPartition struct {
 }
 
 // reignEvents returns one event for each leader, or only for its partition if it was elected after `until`.
-func (t *timeline) reignEvents(until time.Duration) (all []event) {
+func (t *trace) reignEvents(until time.Duration) (all []event) {
 	var nodes []string
-	for _, f := range t.Faults {
-		if f.Chain != nil {
-			nodes = sets.Union(nodes, f.Nodes)
-		}
+	for _, round := range t.Rounds {
+		nodes = sets.Union(nodes, round.Plan.Nodes)
 	}
 
-	for _, round := range t.rounds() {
+	for _, round := range t.Rounds {
 		for i, r := range round.Reigns {
 			from := max(r.From, r.Elected)
 			if elected := t.leaderOf(r.Term); elected.Node == r.Leader && elected.At > r.From {
@@ -168,7 +149,7 @@ func partitionStarts(told []weighedLine) (starts []weighedLine) {
 }
 
 // reignText leaves out an inferred term, which may differ from that in the logs.
-func (t *timeline) reignText(r chain.Reign, endsRound bool) string {
+func (t *trace) reignText(r chain.Reign, endsRound bool) string {
 	term := ""
 	if len(t.reports) > 0 && r.Term > 0 {
 		term = fmt.Sprintf(" in term %d", r.Term)

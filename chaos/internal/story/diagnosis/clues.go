@@ -29,8 +29,8 @@ const (
 	forgotVote         // the status of a node had another vote in one term after its restart
 	ackedAlone         // the node that acknowledged the write was cut off from all others
 	stateWentBack      // the applied index of a node fell without a restart
-	hadWrite           // see timeline.hadWrite
-	missedOwnWrite     // see timeline.missesOwnWrite
+	hadWrite           // see trace.hadWrite
+	missedOwnWrite     // see trace.missesOwnWrite
 	readsExpired       // the deposed leader later refused reads, although it still took itself for the leader
 	readWhileCut       // the node with the wrong reply was cut off, so it has asked no new leader
 	refusedWhenDeposed // the node that refused a write had led at the call, in a term that was over at the reply
@@ -141,7 +141,7 @@ func changesVote(before, now harness.Status) bool {
 }
 
 // refusedReadsAfter reports whether the server of a read later failed its reads while it still led the same term.
-func (t *timeline) refusedReadsAfter(read operation) (refused bool) {
+func (t *trace) refusedReadsAfter(read operation) (refused bool) {
 	for _, op := range t.Operations {
 		later := isRead(op) && op.Call > read.Call && t.server(op) == t.server(read)
 		if later && t.before(op).Term == t.before(read).Term && t.calledLeader(op) && t.lastedOut(op) {
@@ -152,16 +152,16 @@ func (t *timeline) refusedReadsAfter(read operation) (refused bool) {
 }
 
 // lastedOut reports whether the server ran from the call to the reply.
-func (t *timeline) lastedOut(op operation) bool {
+func (t *trace) lastedOut(op operation) bool {
 	return !t.happened(restarted, t.server(op), op.Call, end(op)) && !t.happened(paused, t.server(op), op.Call, end(op))
 }
 
-func (t *timeline) acknowledgedAlone(write operation) bool {
+func (t *trace) acknowledgedAlone(write operation) bool {
 	return wrote(write) && write.Return < t.isolatedUntil(write) && t.ledThroughout(write)
 }
 
 // cutThroughout reports whether a fault kept the server of an operation cut off until its reply.
-func (t *timeline) cutThroughout(op operation) bool {
+func (t *trace) cutThroughout(op operation) bool {
 	return slices.ContainsFunc(t.events, func(e event) bool {
 		return e.clues.has(cutOff) && slices.Contains(e.nodes, t.server(op)) && e.From <= op.Call && end(op) <= e.To
 	})

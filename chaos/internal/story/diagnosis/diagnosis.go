@@ -17,11 +17,11 @@ import (
 	"slices"
 	"time"
 
-	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/operator"
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/record/traffic"
@@ -35,10 +35,10 @@ type operation = linearizability.Operation
 
 // Run is what a run has recorded. All times are on the clock of its history.
 type Run struct {
+	record.Timeline
 	System     string
 	Operations []operation // ServedBy counts only if it is the name of a node
 	Samples    map[string][]monitoring.Sample
-	Faults     []fault.Record
 	Commands   []operator.Command
 	Logs       map[string][]records.LogLine // a line has the time zero if its time is not known
 	Exceptions []Exception
@@ -164,7 +164,7 @@ func (l Line) String() string {
 
 // Explain returns the diagnosis of a violation.
 func Explain(run Run, v Violation) Diagnosis {
-	c := newIncident(newTimeline(run), v)
+	c := newIncident(newTrace(run), v)
 	origin := c.origin()
 	if origin != c {
 		text := fmt.Sprintf("replicas already differ, at index %d", origin.states[1].Status.Applied)

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -77,7 +78,7 @@ func failover(ops ...operation) Run {
 
 	cut := injected(fault.Partition, "n1", 1000, 4000)
 	cut.Effect.Cut = fault.Partition.Type().Impact.Cut(cut.Fault, cut.Nodes, members)
-	run.Faults = []fault.Record{cut}
+	run.Timeline = record.TimelineOf(cut)
 	return run
 }
 
@@ -180,7 +181,7 @@ func TestAStoryLeadsFromTheOldLeaderToTheWrongRead(t *testing.T) {
 func TestALongStoryKeepsItsProofsAndSaysWhatItLeavesOut(t *testing.T) {
 	run := failover(put("n1", "b", 500), final("a"))
 	for i := range time.Duration(20) {
-		run.Faults = append(run.Faults, injected(fault.Crash, "n3", 600+100*i, 650+100*i))
+		run = run.with(injected(fault.Crash, "n3", 600+100*i, 650+100*i))
 	}
 
 	lines := explained(t, run).StoryLines()
@@ -202,7 +203,14 @@ func reign(node string, term uint64, at time.Duration, words ...chain.Word) chai
 func chainOf(reigns ...chain.Reign) fault.Record {
 	f := injected(fault.Chain, "n1", 100, 5000)
 	f.Chain = &chain.Record{Rounds: []chain.Round{{From: f.From, Reigns: reigns}}}
+	f.Parts = record.PartsFromEvents(f)
 	return f
+}
+
+// with returns the run with a further fault.
+func (r Run) with(f fault.Record) Run {
+	r.Timeline = record.TimelineOf(append(r.Scheduled, f)...)
+	return r
 }
 
 func TestWhatTheLabHasInjectedIsNoCauseOfALoss(t *testing.T) {
@@ -219,7 +227,7 @@ func TestWhatTheLabHasInjectedIsNoCauseOfALoss(t *testing.T) {
 
 	for _, f := range faults {
 		run := failover(put("n1", "b", 500), final("a"))
-		run.Faults = []fault.Record{f}
+		run.Timeline = record.TimelineOf(f)
 
 		d := explained(t, run)
 		if len(d.Causes) > 0 {
@@ -246,7 +254,7 @@ func TestOnlyTheRestartOfTheVoterShowsAVolatileVote(t *testing.T) {
 		run := failover()
 		run.Samples["n3"][25].Status.Vote = &members[1]
 		run.Samples["n3"][26].Status.Vote = &members[0]
-		run.Faults = []fault.Record{injected(fault.Crash, node, 2610, 2650)}
+		run.Timeline = record.TimelineOf(injected(fault.Crash, node, 2610, 2650))
 
 		got := firstCause(Explain(run, Violation{Symptom: TwoVotes, At: 2700 * ms}))
 		if got != want {
@@ -273,7 +281,7 @@ func TestATitleBlamesARestartOnlyIfTheNodeNeverAnsweredAfterIt(t *testing.T) {
 	for samples, want := range map[int]string{20: "n3 does not restart: bad log", 40: "n3 ended by itself: bad log"} {
 		run := failover()
 		run.Samples["n3"] = run.Samples["n3"][:samples]
-		run.Faults = []fault.Record{injected(fault.Crash, "n3", 2050, 2500)}
+		run.Timeline = record.TimelineOf(injected(fault.Crash, "n3", 2050, 2500))
 
 		d := Explain(run, Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "bad log"}})
 		if d.Title != want {
@@ -287,7 +295,7 @@ func TestATitleBlamesNoRestartForACrashDuringTheStop(t *testing.T) {
 	stop.InForce = 2100 * ms
 	run := failover()
 	run.Samples["n3"] = run.Samples["n3"][:20]
-	run.Faults = []fault.Record{stop}
+	run.Timeline = record.TimelineOf(stop)
 
 	for at, want := range map[time.Duration]string{2060 * ms: "n3 ended by itself: bad log", 2510 * ms: "n3 does not restart: bad log"} {
 		d := Explain(run, Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "bad log", At: at}})
@@ -312,7 +320,7 @@ func TestAnEarlyAcknowledgementIsNamedWithoutAStatus(t *testing.T) {
 		run := failover(put("n1", "b", 500), get(reader, "a", 510), get(reader, "b", 600))
 		run.Samples = nil
 
-		d := Explain(run, newTimeline(run).check(t.Context(), run.Operations)[0])
+		d := Explain(run, newTrace(run).check(t.Context(), run.Operations)[0])
 		if (firstCause(d) == ackBeforeApply.name) != want {
 			t.Errorf("after reads at %s, got %q with %v", reader, d.Title, d.Causes)
 		}
@@ -322,7 +330,7 @@ func TestAnEarlyAcknowledgementIsNamedWithoutAStatus(t *testing.T) {
 func TestAnEarlyAcknowledgementIsNamedBehindRedirectsAndWithoutAStatus(t *testing.T) {
 	run := failover(put("n2", "b", 500), get("n3", "a", 600))
 	run.Samples = nil
-	run.Faults = nil
+	run.Timeline = record.Timeline{}
 	for i := range run.Operations {
 		run.Operations[i].ServedBy = "n1"
 	}

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"time"
 
-	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/story/sequence"
 	"raftlab/internal/harness/control"
 )
@@ -32,7 +31,7 @@ func (c *incident) diagram() *sequence.Cluster {
 			note(sequence.Fault, e.To, e.heal, e.nodes...)
 		}
 	}
-	for _, round := range c.rounds() {
+	for _, round := range c.Rounds {
 		for i, r := range round.Reigns {
 			if !hasLeader(r) {
 				note(sequence.Fault, max(r.From, r.Elected), c.reignText(r, false))
@@ -55,20 +54,10 @@ func (c *incident) diagram() *sequence.Cluster {
 	return scene.Diagram()
 }
 
-// rounds returns those of all chains.
-func (t *timeline) rounds() (all []chain.Round) {
-	for _, f := range t.Faults {
-		if f.Chain != nil {
-			all = append(all, f.Chain.Rounds...)
-		}
-	}
-	return all
-}
-
 // prelude returns when the situation at the start of the story arose: with the round of a chain, or with a recent election and its fault.
 func (c *incident) prelude() time.Duration {
 	from := c.window.From
-	for _, round := range c.rounds() {
+	for _, round := range c.Rounds {
 		if n := len(round.Reigns); n > 0 && round.From <= from && from <= round.Reigns[n-1].To+sampleLag {
 			return round.From
 		}

@@ -42,7 +42,7 @@ func (e event) toldAt() time.Duration { return max(e.From, e.began) }
 func (e event) overlaps(from, to time.Duration) bool { return e.From <= to && from <= e.To }
 
 // happened reports whether a node had such an event at any time between two others.
-func (t *timeline) happened(what clue, node string, from, to time.Duration) bool {
+func (t *trace) happened(what clue, node string, from, to time.Duration) bool {
 	return slices.ContainsFunc(t.events, func(e event) bool {
 		return e.clues.has(what) && slices.Contains(e.nodes, node) && e.overlaps(from, to)
 	})
@@ -62,14 +62,12 @@ const exitLag = time.Second
 
 // eventsOf leaves the partitions of reigns to reignEvents, and the commands of chains to notesOf.
 func eventsOf(run Run) (all []event) {
-	for _, f := range joined(fault.Injections(run.Faults...)) {
+	for _, f := range joined(run.Injections) {
 		if f.Place.Word != chain.Bare && commandNames[f.Place.Word] == "" {
 			all = append(all, eventOf(f))
 		}
 	}
-	for _, f := range run.Faults {
-		all = append(all, notesOf(f, run.Commands)...)
-	}
+	all = append(all, notesOf(run)...)
 
 	for i, e := range all {
 		endsNode := func(exit exits.Judged) bool {

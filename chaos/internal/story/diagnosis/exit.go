@@ -29,7 +29,7 @@ type Exit struct {
 	Function string `json:"function,omitempty"`
 	// Calls are the frames that have led to os.Exit, if the lab has seen them.
 	Calls []stacks.Frame `json:"calls,omitempty"`
-	// At is zero in runs of 4b77d795 and earlier, which recorded no exits.
+	// At is zero if only the last look at the nodes shows the exit.
 	At time.Duration `json:"at_ns,omitempty"`
 }
 

@@ -43,7 +43,7 @@ func (c *incident) hints(hasCause bool) (hints []string) {
 // it replays its log looks like one that hangs.
 func (c *incident) isSilentSinceRestart(node string) bool {
 	_, reported := c.lastReport(node, c.stalledUntil())
-	return slices.ContainsFunc(fault.Injections(c.Faults...), func(f fault.Record) bool {
+	return slices.ContainsFunc(c.Injections, func(f fault.Record) bool {
 		hasEnded := f.Fault.Kind.Type().Impact.Nodes == fault.Ended && slices.Contains(f.Nodes, node)
 		return hasEnded && reported <= f.To && f.To < c.stalledUntil()
 	})

@@ -23,7 +23,7 @@ const (
 
 // incident is a violation with what the record shows around it.
 type incident struct {
-	*timeline
+	*trace
 	Violation
 
 	title  string
@@ -39,8 +39,8 @@ type incident struct {
 	states *[2]monitoring.Sample // nil unless replicas differ; the earlier sample comes first
 }
 
-func newIncident(t *timeline, v Violation) *incident {
-	c := &incident{timeline: t, Violation: v, places: map[Line]string{}}
+func newIncident(t *trace, v Violation) *incident {
+	c := &incident{trace: t, Violation: v, places: map[Line]string{}}
 	m, isMiss := t.missOf(v)
 	refused, isRefusal := t.refusalOf(v)
 
@@ -88,8 +88,8 @@ func (c *incident) describeOther() {
 	c.beginWithRound(c.At, c.At-lookBack)
 }
 
-func (t *timeline) lastHeal() (at time.Duration) {
-	for _, f := range t.Faults {
+func (t *trace) lastHeal() (at time.Duration) {
+	for _, f := range t.Scheduled {
 		at = max(at, f.From, f.To, f.HealedAt)
 	}
 	return at
@@ -245,7 +245,7 @@ func (c *incident) describeRivals() {
 }
 
 // divergence returns the first two samples with one applied index and different hashes, or nil.
-func (t *timeline) divergence() *[2]monitoring.Sample {
+func (t *trace) divergence() *[2]monitoring.Sample {
 	firsts := map[uint64]monitoring.Sample{}
 	for _, s := range t.reports {
 		first, known := firsts[s.Status.Applied]
@@ -266,7 +266,7 @@ func (c *incident) origin() *incident {
 	if c.missed == nil || !slices.Contains(damage, c.Symptom) || states == nil || states[1].At > c.At {
 		return c
 	}
-	return newIncident(c.timeline, Violation{Symptom: Diverged, At: states[1].At})
+	return newIncident(c.trace, Violation{Symptom: Diverged, At: states[1].At})
 }
 
 func (c *incident) describeStates() {

@@ -45,7 +45,7 @@ func changesOf(before, after harness.Status, indexes ...index) string {
 }
 
 // reportsAround returns the last status of a node until one time, and its first one after another. Each may be nil.
-func (t *timeline) reportsAround(node string, from, to time.Duration) (before, after *monitoring.Sample) {
+func (t *trace) reportsAround(node string, from, to time.Duration) (before, after *monitoring.Sample) {
 	for i, s := range t.reports {
 		switch {
 		case s.Node != node:
@@ -66,7 +66,7 @@ type restart struct {
 }
 
 // restarts returns those with a status on both sides, by time. Of several between the same two statuses, it returns the last.
-func (t *timeline) restarts() (all []restart) {
+func (t *trace) restarts() (all []restart) {
 	seen := map[*monitoring.Sample]int{}
 	add := func(node string, ended, started time.Duration) {
 		before, after := t.reportsAround(node, ended, max(ended, started))
@@ -189,7 +189,7 @@ func (c *incident) snapshotLines() (lines []weighedLine) {
 }
 
 // logBefore returns the end of a sentence about a new leader, or nothing.
-func (t *timeline) logBefore(node string, elected time.Duration) string {
+func (t *trace) logBefore(node string, elected time.Duration) string {
 	before, _ := t.reportsAround(node, elected-1, elected)
 	if before == nil || before.Status.LastIndex == 0 {
 		return ""

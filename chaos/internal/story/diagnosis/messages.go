@@ -194,7 +194,7 @@ func (c *incident) findUnmatchedCommit(appends []appendRequest, lines map[clue]L
 }
 
 // leftWrites reports whether the leader of a term got writes that it did not answer in that term.
-func (t *timeline) leftWrites(node string, term uint64) bool {
+func (t *trace) leftWrites(node string, term uint64) bool {
 	return slices.ContainsFunc(t.Operations, func(op operation) bool {
 		return !isRead(op) && t.server(op) == node && t.before(op).Term == term && (!succeeded(op) || t.outdated(op))
 	})

@@ -19,7 +19,7 @@ type miss struct {
 }
 
 // missOf relies on the order in which each pattern lists its operations.
-func (t *timeline) missOf(v Violation) (m miss, isMiss bool) {
+func (t *trace) missOf(v Violation) (m miss, isMiss bool) {
 	ids := v.Operations
 	if len(ids) < 2 {
 		return m, false
@@ -54,7 +54,7 @@ func (t *timeline) missOf(v Violation) (m miss, isMiss bool) {
 }
 
 // writeOf returns the write whose value a read has returned. For any other operation, it returns that operation.
-func (t *timeline) writeOf(read operation) operation {
+func (t *trace) writeOf(read operation) operation {
 	if !isRead(read) || read.Got == nil {
 		return read
 	}
@@ -67,7 +67,7 @@ func (t *timeline) writeOf(read operation) operation {
 }
 
 // sightings returns the operations that saw the value of a write. No read shows which delete it saw.
-func (t *timeline) sightings(write operation) (ops []operation) {
+func (t *trace) sightings(write operation) (ops []operation) {
 	for _, op := range t.byKey[write.Key] {
 		if left(write).exists && saw(op, left(write)) {
 			ops = append(ops, op)
@@ -78,7 +78,7 @@ func (t *timeline) sightings(write operation) (ops []operation) {
 
 // comeback returns an operation that saw the missed value after the wrong read, and in its term. Another term does not count, because its
 // leader may have another log. The same node comes first.
-func (t *timeline) comeback(m miss) (back operation, cameBack bool) {
+func (t *trace) comeback(m miss) (back operation, cameBack bool) {
 	for _, op := range t.sightings(m.write) {
 		switch {
 		case !isRead(m.wrong) || !m.wrong.Before(&op) || t.after(op).Term != t.after(m.wrong).Term:
@@ -92,13 +92,13 @@ func (t *timeline) comeback(m miss) (back operation, cameBack bool) {
 }
 
 // contested reports whether the term of an operation had two leaders. Their replies differ whatever their reads do.
-func (t *timeline) contested(op operation) bool {
+func (t *trace) contested(op operation) bool {
 	first := t.leaderOf(t.after(op).Term)
 	return slices.ContainsFunc(t.elections, func(e monitoring.Election) bool { return e.Term == first.Term && e != first })
 }
 
 // readAtDeposedLeader reports whether a leader missed a write of a later term. If it still acknowledges writes too, its reads are not the bug.
-func (t *timeline) readAtDeposedLeader(m miss) bool {
+func (t *trace) readAtDeposedLeader(m miss) bool {
 	term := t.before(m.wrong).Term
 	superseded := t.leaderAt(m.wrong.Return).Term > term && t.after(m.proof).Term > term
 	if !isRead(m.wrong) || !superseded || !t.calledLeader(m.wrong) {
@@ -110,7 +110,7 @@ func (t *timeline) readAtDeposedLeader(m miss) bool {
 }
 
 // writeAtDeposedLeader needs a reply that cannot be stale, because the successor may have committed the write.
-func (t *timeline) writeAtDeposedLeader(m miss) bool {
+func (t *trace) writeAtDeposedLeader(m miss) bool {
 	if t.voidWrite(m.wrong) {
 		return true
 	}
@@ -121,7 +121,7 @@ func (t *timeline) writeAtDeposedLeader(m miss) bool {
 }
 
 // voidWrite reports whether a leader took a write, and acknowledged it as it learned of its successor, and no client ever saw the value.
-func (t *timeline) voidWrite(op operation) bool {
+func (t *trace) voidWrite(op operation) bool {
 	term := t.before(op).Term
 	successor := t.leaderAt(op.Return)
 	deposed := successor.Term > term && successor.Node != t.server(op) && t.after(op).Term > term
@@ -129,7 +129,7 @@ func (t *timeline) voidWrite(op operation) bool {
 	return wrote(op) && deposed && t.calledLeader(op) && len(t.sightings(op)) == 0
 }
 
-func (t *timeline) readAtNewLeader(m miss) bool {
+func (t *trace) readAtNewLeader(m miss) bool {
 	_, cameBack := t.comeback(m)
 	term := t.after(m.wrong).Term
 	elected := t.leaderOf(term).Node != "" && t.before(m.proof).Term < term
@@ -140,14 +140,14 @@ func (t *timeline) readAtNewLeader(m miss) bool {
 }
 
 // hadWrite reports whether the node that missed a write has shown later that it was in its log.
-func (t *timeline) hadWrite(m miss) bool {
+func (t *trace) hadWrite(m miss) bool {
 	back, cameBack := t.comeback(m)
 	return cameBack && t.server(back) == t.server(m.wrong) || t.inherited(m)
 }
 
 // inherited reports whether the leader of the wrong read had the missed write in its log, although clients have replaced the value since.
 // This is so if it has a later entry of the same term: see the Log Matching Property in Figure 3 of the paper.
-func (t *timeline) inherited(m miss) bool {
+func (t *trace) inherited(m miss) bool {
 	return t.divergence() == nil && slices.ContainsFunc(t.Operations, func(read operation) bool {
 		if !isRead(read) || read.Got == nil || !m.wrong.Before(&read) || t.after(read).Term != t.after(m.wrong).Term {
 			return false
@@ -159,7 +159,7 @@ func (t *timeline) inherited(m miss) bool {
 }
 
 // precedesWrites reports whether no write of the operation's term had been acknowledged at its call.
-func (t *timeline) precedesWrites(op operation) bool {
+func (t *trace) precedesWrites(op operation) bool {
 	term := t.after(op).Term
 	if t.firstWrites == nil {
 		t.findFirstWrites()
@@ -169,7 +169,7 @@ func (t *timeline) precedesWrites(op operation) bool {
 	return !written || !first.Before(&op)
 }
 
-func (t *timeline) findFirstWrites() {
+func (t *trace) findFirstWrites() {
 	t.firstWrites = map[uint64]operation{}
 	for _, op := range t.Operations {
 		term := t.before(op).Term
@@ -181,7 +181,7 @@ func (t *timeline) findFirstWrites() {
 }
 
 // readAtLeader reports whether a leader showed a write of its own term only some time after the acknowledgement.
-func (t *timeline) readAtLeader(m miss) bool {
+func (t *trace) readAtLeader(m miss) bool {
 	_, cameBack := t.comeback(m)
 	ownWrite := wrote(m.proof) && t.before(m.proof).Term == t.before(m.wrong).Term
 
@@ -190,14 +190,14 @@ func (t *timeline) readAtLeader(m miss) bool {
 
 // missesOwnWrite reports whether a node missed a write that it had acknowledged, before any fault or change of the leader. Unlike
 // readAtLeader, it needs no roles, and no later read.
-func (t *timeline) missesOwnWrite(m miss) bool {
-	calm := !slices.ContainsFunc(t.Faults, func(f fault.Record) bool { return f.From <= m.wrong.Return })
+func (t *trace) missesOwnWrite(m miss) bool {
+	calm := !slices.ContainsFunc(t.Scheduled, func(f fault.Record) bool { return f.From <= m.wrong.Return })
 	oneTerm := t.before(m.proof).Term == t.after(m.wrong).Term
 
 	return wrote(m.proof) && isRead(m.wrong) && t.server(m.proof) == t.server(m.wrong) && calm && oneTerm
 }
 
-func (t *timeline) readAtFollower(m miss) bool {
+func (t *trace) readAtFollower(m miss) bool {
 	back, cameBack := t.comeback(m)
 	follows := t.before(m.wrong).Role == "follower" && t.after(m.wrong).Role == "follower"
 	leaderIsSound := !t.outdated(m.wrong) && !t.contested(m.wrong) && !t.precedesWrites(m.wrong)
@@ -207,7 +207,7 @@ func (t *timeline) readAtFollower(m miss) bool {
 
 // lost reports whether the value never came back, and is missing where a stale read cannot explain it: in all final reads, or at a later
 // leader that has applied its log.
-func (t *timeline) lost(m miss) bool {
+func (t *trace) lost(m miss) bool {
 	old, shown := found(m.wrong)
 	cameBack := slices.ContainsFunc(t.sightings(m.write), func(op operation) bool { return m.wrong.Before(&op) })
 	mayBeStale := isRead(m.write) // it found nothing, and may itself be the wrong read
@@ -236,7 +236,7 @@ func (t *timeline) lost(m miss) bool {
 
 // replaced reports whether the missed write came after the old value, even if reads are stale. Of two concurrent writes, a follower can
 // show the earlier one after the leader has shown the later one.
-func (t *timeline) replaced(m miss, old content) bool {
+func (t *trace) replaced(m miss, old content) bool {
 	if !old.exists || !m.restsOnStaleRead || saw(m.write, old) {
 		return true
 	}
@@ -246,7 +246,7 @@ func (t *timeline) replaced(m miss, old content) bool {
 }
 
 // atCurrentState reports whether the current leader answered after it had applied an entry of its own term, and thus all earlier ones.
-func (t *timeline) atCurrentState(op operation) bool {
+func (t *trace) atCurrentState(op operation) bool {
 	if !t.ledThroughout(op) || t.outdated(op) {
 		return false
 	}

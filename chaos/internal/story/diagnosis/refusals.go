@@ -15,10 +15,10 @@ func IsRefusedWrite(op operation) bool {
 }
 
 // mayBeLogged reports whether a leader has refused the write, so that it may have appended it first.
-func (t *timeline) mayBeLogged(op operation) bool { return IsRefusedWrite(op) && t.calledLeader(op) }
+func (t *trace) mayBeLogged(op operation) bool { return IsRefusedWrite(op) && t.calledLeader(op) }
 
 // refusalExplains reports whether the wrong reply would be right if such a write had taken effect.
-func (t *timeline) refusalExplains(m miss) bool {
+func (t *trace) refusalExplains(m miss) bool {
 	held, shown := found(m.wrong)
 	return slices.ContainsFunc(t.byKey[m.wrong.Key], func(op operation) bool {
 		between := end(op) >= m.write.Call && op.Call <= m.wrong.Return
@@ -27,7 +27,7 @@ func (t *timeline) refusalExplains(m miss) bool {
 }
 
 // refusalOf returns the refused write of a violation in which a reply has its value.
-func (t *timeline) refusalOf(v Violation) (write operation, found bool) {
+func (t *trace) refusalOf(v Violation) (write operation, found bool) {
 	if v.Pattern != linearizability.PhantomFailure || len(v.Operations) != 2 {
 		return write, false
 	}

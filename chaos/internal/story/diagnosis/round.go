@@ -6,7 +6,6 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
-	"raftlab/internal/harness/control"
 )
 
 // A run has many generated rounds, and the cluster recovers after each. This file finds the one that matters for a violation.
@@ -36,29 +35,9 @@ func WithoutOtherRounds(faults []fault.Record, at time.Duration) []fault.Record 
 	return slices.DeleteFunc(slices.Clone(faults), func(f fault.Record) bool { return found && f.Chain != nil && f.Chain != failed.Chain })
 }
 
-// roundAt returns the time of the round that ran at a time, or from which the cluster had not recovered by then.
-func (t *timeline) roundAt(at time.Duration) (during control.Interval, found bool) {
-	for _, f := range t.Faults {
-		if f.Chain == nil || !f.Chain.Broken && at > max(f.To, f.HealedAt) {
-			continue
-		}
-
-		during.To = max(f.To, f.HealedAt, at)
-		for _, round := range slices.Backward(f.Chain.Rounds) {
-			hasBegun := len(round.Met) > 0 || len(round.Reigns) > 0
-			if round.From <= at && hasBegun {
-				during.From = round.From
-				return during, true
-			}
-			during.To = max(round.From, at)
-		}
-	}
-	return during, false
-}
-
 // beginWithRound begins the story with the round that has failed at a time, or else at a guess.
 func (c *incident) beginWithRound(at, guess time.Duration) {
-	round, found := c.roundAt(at)
+	round, found := c.RoundAt(at)
 	if !found {
 		round.From = guess
 	}

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/record"
 )
 
 // roundAt returns a round with one event each second.
@@ -22,13 +23,14 @@ func roundAt(from time.Duration, events ...chain.Word) (f fault.Record) {
 		f.To += time.Second
 	}
 	f.Chain = &chain.Record{Rounds: []chain.Round{round}}
+	f.Parts = record.PartsFromEvents(f)
 	return f
 }
 
 func TestAStoryHasAllStepsOfTheFailedRoundAndNamesEarlierFaults(t *testing.T) {
 	for _, steps := range []int{1, 14} {
 		failed := roundAt(2*time.Second, slices.Repeat([]chain.Word{chain.Transfer}, steps)...)
-		run := Run{Faults: []fault.Record{roundAt(time.Second, chain.Power), failed}}
+		run := Run{Timeline: record.TimelineOf(roundAt(time.Second, chain.Power), failed)}
 
 		story := strings.Join(Explain(run, Violation{At: failed.To}).StoryLines(), "\n")
 		if strings.Count(story, "transfer") != steps || !strings.Contains(story, "power") {
@@ -45,7 +47,7 @@ func TestALongStoryTellsAnOldFailedFsyncOnlyIfItsNodeLosesPower(t *testing.T) {
 		failed.To = 2 * time.Second
 		cut := roundAt(time.Minute, slices.Repeat([]chain.Word{chain.Power}, faultsToldMax)...)
 
-		story := strings.Join(Explain(Run{Faults: []fault.Record{failed, cut}}, Violation{At: cut.To}).StoryLines(), "\n")
+		story := strings.Join(Explain(Run{Timeline: record.TimelineOf(failed, cut)}, Violation{At: cut.To}).StoryLines(), "\n")
 		if strings.Contains(story, "each fsync fails") != want {
 			t.Errorf("after a failed fsync at %s, the story is:\n%s", node, story)
 		}

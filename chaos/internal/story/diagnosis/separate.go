@@ -22,18 +22,18 @@ const (
 // signature recognizes a symptom.
 type signature struct {
 	symptom  Symptom
-	shows    func(*timeline, miss) bool
-	explains func(*timeline, operation) bool // whether the bug behind it may have spoiled a reply
+	shows    func(*trace, miss) bool
+	explains func(*trace, operation) bool // whether the bug behind it may have spoiled a reply
 }
 
 // signatures begins with the symptoms that explain the fewest replies. After a lost write, any reply may be wrong.
 var signatures = []signature{
-	{DeposedRead, (*timeline).readAtDeposedLeader, func(t *timeline, op operation) bool { return isRead(op) && t.outdated(op) }},
-	{DeposedWrite, (*timeline).writeAtDeposedLeader, func(t *timeline, op operation) bool { return !isRead(op) && t.outdated(op) }},
-	{NewLeaderRead, (*timeline).readAtNewLeader, func(t *timeline, op operation) bool { return isRead(op) && t.precedesWrites(op) }},
-	{LostWrite, (*timeline).lost, func(*timeline, operation) bool { return false }},
-	{LeaderRead, (*timeline).readAtLeader, anyRead},
-	{FollowerRead, (*timeline).readAtFollower, func(t *timeline, op operation) bool { return isRead(op) && !t.ledThroughout(op) }},
+	{DeposedRead, (*trace).readAtDeposedLeader, func(t *trace, op operation) bool { return isRead(op) && t.outdated(op) }},
+	{DeposedWrite, (*trace).writeAtDeposedLeader, func(t *trace, op operation) bool { return !isRead(op) && t.outdated(op) }},
+	{NewLeaderRead, (*trace).readAtNewLeader, func(t *trace, op operation) bool { return isRead(op) && t.precedesWrites(op) }},
+	{LostWrite, (*trace).lost, func(*trace, operation) bool { return false }},
+	{LeaderRead, (*trace).readAtLeader, anyRead},
+	{FollowerRead, (*trace).readAtFollower, func(t *trace, op operation) bool { return isRead(op) && !t.ledThroughout(op) }},
 }
 
 // Separate returns a violation for each symptom in a history of registers whose check has this report. It returns nothing if no node has
@@ -45,7 +45,7 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 	if len(report.Failing()) == 0 {
 		return nil
 	}
-	t := newTimeline(run)
+	t := newTrace(run)
 	if len(t.elections) == 0 {
 		return nil
 	}
@@ -53,7 +53,7 @@ func Separate(ctx context.Context, run Run, report linearizability.Report) []Vio
 	ctx, cancel := context.WithTimeout(ctx, roundsWithin)
 	defer cancel()
 
-	s := separation{timeline: t, aside: map[int64]bool{}}
+	s := separation{trace: t, aside: map[int64]bool{}}
 	open := t.violationsOf(report)
 	for round := 0; round < roundsMax && len(open) > 0; round++ {
 		if !s.recognizeRefusal(open) && !s.recognize(open) {
@@ -115,14 +115,14 @@ func (s *separation) findConflict(ctx context.Context, failed []Violation) {
 	}
 }
 
-func anyRead(_ *timeline, op operation) bool { return isRead(op) }
+func anyRead(_ *trace, op operation) bool { return isRead(op) }
 
-func (t *timeline) check(ctx context.Context, ops []operation) []Violation {
+func (t *trace) check(ctx context.Context, ops []operation) []Violation {
 	return t.violationsOf(linearizability.Check(ctx, ops, linearizability.Options{MemoryBytes: roundBytes}))
 }
 
 // violationsOf returns those of all failed keys, the earliest first, and without symptoms.
-func (t *timeline) violationsOf(report linearizability.Report) (all []Violation) {
+func (t *trace) violationsOf(report linearizability.Report) (all []Violation) {
 	for _, k := range report.Failing() {
 		if k.Explanation == nil || len(k.Explanation.Operations) == 0 {
 			continue
@@ -141,7 +141,7 @@ func (t *timeline) violationsOf(report linearizability.Report) (all []Violation)
 
 // separation is the state of one call of Separate.
 type separation struct {
-	*timeline
+	*trace
 	aside map[int64]bool
 	named []Violation
 }
@@ -162,7 +162,7 @@ func (s *separation) recognize(open []Violation) bool {
 	for _, sign := range signatures {
 		for _, v := range open {
 			m, isMiss := s.missOf(v)
-			if !isMiss || s.has(sign.symptom) || !sign.shows(s.timeline, m) {
+			if !isMiss || s.has(sign.symptom) || !sign.shows(s.trace, m) {
 				continue
 			}
 
@@ -176,14 +176,14 @@ func (s *separation) recognize(open []Violation) bool {
 
 // setAside keeps the final reads that are Settled, because they show what is lost. It also keeps each read of a value that no write can have left by then,
 // because no lag explains that.
-func (s *separation) setAside(open []Violation, explains func(*timeline, operation) bool) {
+func (s *separation) setAside(open []Violation, explains func(*trace, operation) bool) {
 	ops := s.rest(open)
 	offered := firstOffers(ops)
 
 	for _, op := range ops {
 		since, written := offered[keyValue{op.Key, left(op).value}]
 		invented := isRead(op) && op.Got != nil && (!written || op.Return < since)
-		if succeeded(op) && op.Phase != harness.FinalReads && !invented && explains(s.timeline, op) {
+		if succeeded(op) && op.Phase != harness.FinalReads && !invented && explains(s.trace, op) {
 			s.aside[op.ID] = true
 		}
 	}
@@ -256,7 +256,7 @@ func (s *separation) result() []Violation {
 
 // followsFromDamage reports whether the bug that has lost a write can explain a stale read too. A deposed leader that has changed the members
 // may have a majority of its own. A new leader may lack the write for good, unless it has returned it later.
-func (t *timeline) followsFromDamage(v Violation) bool {
+func (t *trace) followsFromDamage(v Violation) bool {
 	m, _ := t.missOf(v)
 	node := t.server(m.wrong)
 	if v.Symptom == DeposedRead {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/record/traffic"
@@ -138,7 +139,7 @@ func TestOnlyANodeThatIsSilentSinceItsRestartMayStartSlowly(t *testing.T) {
 
 	for lastStatus, want := range map[time.Duration]bool{4 * time.Second: true, 8 * time.Second: false} {
 		sample := monitoring.Sample{At: lastStatus, Node: "n1", Status: &harness.Status{Role: "follower"}}
-		run := Run{System: "raft", Faults: []fault.Record{crash}, Samples: map[string][]monitoring.Sample{"n1": {sample}}}
+		run := Run{System: "raft", Timeline: record.TimelineOf(crash), Samples: map[string][]monitoring.Sample{"n1": {sample}}}
 
 		hints := Explain(run, Violation{Symptom: Stalled, Stall: &stall}).Hints
 		if strings.Contains(fmt.Sprint(hints), "--recovery") != want {

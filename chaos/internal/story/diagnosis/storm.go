@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
@@ -22,12 +23,12 @@ const (
 	sendingMax = 100 * time.Millisecond
 )
 
-func hasStorm(r chain.Round) bool { return len(r.Storms) > 0 }
+func hasStorm(r record.Round) bool { return len(r.Storms) > 0 }
 
 // isCrowded reports whether storms had too many actions before the violation to tell them all.
 func (c *incident) isCrowded() bool {
 	actions := 0
-	for _, round := range sets.Filter(c.rounds(), hasStorm) {
+	for _, round := range sets.Filter(c.Rounds, hasStorm) {
 		actions += len(sets.Filter(round.Began, func(at time.Duration) bool { return at <= c.window.To }))
 	}
 	return actions > chain.FewActions

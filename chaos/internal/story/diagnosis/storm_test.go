@@ -9,6 +9,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/record"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
@@ -22,7 +23,7 @@ func pausedUnderTransfers(count int) Run {
 	for _, e := range round.Steps {
 		round.Began = append(round.Began, e.At)
 	}
-	return Run{Faults: []fault.Record{f}}
+	return Run{Timeline: record.TimelineOf(f)}
 }
 
 func TestTheStoryOfAStormHasEndsAndAnswers(t *testing.T) {
@@ -49,7 +50,7 @@ func TestTheStoryOfALongStormHasItsEndAndTheFaultsInForce(t *testing.T) {
 
 func TestTheStoryOfALongStormHasAnEarlyAcceptedCommandAndTheLastRestart(t *testing.T) {
 	run := pausedUnderTransfers(60)
-	for _, asked := range run.Faults[0].Chain.Rounds[0].Steps[1:] {
+	for _, asked := range run.Scheduled[0].Chain.Rounds[0].Steps[1:] {
 		run.Commands = append(run.Commands, operator.Command{
 			Request:  operator.Request{Name: harness.TransferTask, At: "n1"},
 			Interval: control.Interval{From: asked.At, To: asked.At + ms},
@@ -57,7 +58,7 @@ func TestTheStoryOfALongStormHasAnEarlyAcceptedCommandAndTheLastRestart(t *testi
 		})
 	}
 	run.Commands[0].Outcome = linearizability.OK
-	run.Faults = append(run.Faults, injected(fault.Crash, "n2", 3000, 3500))
+	run = run.with(injected(fault.Crash, "n2", 3000, 3500))
 
 	requireTold(t, Explain(run, Violation{At: 61 * time.Second}), "ok at 2.001 s", "the lab kills n2, until 3.500 s")
 }

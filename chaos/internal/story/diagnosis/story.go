@@ -161,7 +161,7 @@ func (c *incident) circumstances(victims []string) []weighedLine {
 	whole := *c
 	var rounds []control.Interval
 	for _, proof := range c.proofs {
-		round, found := c.roundAt(proof.At)
+		round, found := c.RoundAt(proof.At)
 		if found {
 			rounds = append(rounds, round)
 			whole.beginAt(round.From)
@@ -184,7 +184,7 @@ func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []we
 	events := sets.Filter(slices.Concat(c.reignEvents(c.window.To), c.events), func(e event) bool { return e.From <= c.window.To && !e.isIdle })
 	areFew := len(sets.Filter(events, func(e event) bool { return e.name != "" })) <= faultsToldMax
 	exposed := c.exposedSyncs()
-	overlap := slices.ContainsFunc(c.rounds(), hasStorm)
+	overlap := slices.ContainsFunc(c.Rounds, hasStorm)
 	lasting := c.lasting(events, victims)
 
 	for i, e := range events {
@@ -232,7 +232,7 @@ func (c *incident) faultLines(victims []string, lives []weighedLine) (lines []we
 func (c *incident) electionLines() (lines []weighedLine) {
 	add := func(e monitoring.Election, text string) {
 		namesIt := func(r chain.Reign) bool { return r.Leader == e.Node && r.Term == e.Term && r.From <= c.window.To }
-		if !slices.ContainsFunc(c.reigns, namesIt) {
+		if !slices.ContainsFunc(c.Reigns, namesIt) {
 			lines = append(lines, weighedLine{Line: Line{e.At, text}, weight: turning, series: "leader " + e.Node})
 		}
 	}
@@ -244,7 +244,7 @@ func (c *incident) electionLines() (lines []weighedLine) {
 		}
 	}
 
-	inferred := incident{timeline: newTimeline(Run{Samples: c.Inferred}), window: c.window}
+	inferred := incident{trace: newTrace(Run{Samples: c.Inferred}), window: c.window}
 	for _, e := range inferred.leaders() {
 		add(e, e.Node+" leads (inferred)")
 	}

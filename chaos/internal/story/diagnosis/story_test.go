@@ -6,6 +6,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/internal/harness/control"
@@ -29,10 +30,10 @@ func withoutStatus(run Run) Run {
 
 func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
 	run := withoutStatus(failover(put("n2", "b", 2500), get("n1", "a", 2600)))
-	staleRead := newTimeline(run).check(t.Context(), run.Operations)[0]
+	staleRead := newTrace(run).check(t.Context(), run.Operations)[0]
 	requireTold(t, Explain(run, staleRead), "a partition cuts off n1", "n2 leads (inferred)")
 
-	run.Faults = []fault.Record{chainOf(reign("n1", 1, 100), reign("n2", 2, 2000))}
+	run.Timeline = record.TimelineOf(chainOf(reign("n1", 1, 100), reign("n2", 2, 2000)))
 	requireTold(t, Explain(run, staleRead), "n1 leads with n3, and is cut off at 0.900 s", "n2 leads with n3")
 
 	stall := liveness.Stall{Symptom: liveness.NoCommit, Interval: control.Interval{From: 3000 * ms, To: 5000 * ms}}
@@ -41,17 +42,17 @@ func TestAStoryWithoutAStatusHasItsCutsAndLeaders(t *testing.T) {
 
 func TestAStoryHasAFaultThatWasHealedBeforeTheLostWrite(t *testing.T) {
 	run := failover(put("n2", "b", 4500), final("a"))
-	run.Faults = append(run.Faults, injected(fault.PowerCut, "n3", 300, 400))
+	run = run.with(injected(fault.PowerCut, "n3", 300, 400))
 	requireTold(t, explained(t, run), "0.300 s  a power cut at n3", "0.400 s  the lab restarts n3")
 }
 
 func TestAViolationWithoutATimeHasAllFaultsInItsStory(t *testing.T) {
-	run := Run{Faults: []fault.Record{chainOf(reign("n1", 1, 100, chain.Power))}}
+	run := Run{Timeline: record.TimelineOf(chainOf(reign("n1", 1, 100, chain.Power)))}
 	requireTold(t, Explain(run, Violation{Symptom: Stalled}), "a power cut at n3")
 }
 
 func TestTheStoryOfADeadFollowerWithoutAStatusHasTheFaultThatEndedIt(t *testing.T) {
-	run := Run{Faults: []fault.Record{injected(fault.PowerCut, "n3", 4000, 4500)}}
+	run := Run{Timeline: record.TimelineOf(injected(fault.PowerCut, "n3", 4000, 4500))}
 	exit := Violation{Symptom: Crashed, Exit: &Exit{Node: "n3", Line: "EOF"}}
 	requireTold(t, Explain(run, exit), "a power cut at n3", "the lab restarts n3")
 
@@ -92,7 +93,7 @@ func TestAStoryTellsEachPartitionOnceFromItsStart(t *testing.T) {
 	second.From = 900 * ms
 	f := chainOf(reign("n1", 1, 100), second)
 	f.Nodes = []string{"n1", "n2", "n3"}
-	run := Run{Faults: []fault.Record{f}}
+	run := Run{Timeline: record.TimelineOf(f)}
 	requireTold(t, Explain(run, Violation{At: 1500 * ms}), "0.900 s  a partition cuts off n1")
 
 	whole := Explain(run, Violation{At: 3000 * ms})

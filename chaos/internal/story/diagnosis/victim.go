@@ -85,11 +85,11 @@ func (c *incident) suspect(node string, since time.Duration) {
 // voterLines names the members at the end of the story, if they have changed.
 func (c *incident) voterLines() []weighedLine {
 	changes := c.Roster.Known(c.window.To)
-	if len(changes) == 0 || len(c.Faults) == 0 {
+	if len(changes) == 0 || len(c.Scheduled) == 0 {
 		return nil
 	}
 
-	voters := changes.Apply(c.Faults[0].Voters())
+	voters := changes.Apply(c.Scheduled[0].Voters())
 	text := "the voters are now " + cmp.Or(humanize.List(slices.Sorted(slices.Values(voters))), "unknown")
 	if learners := changes.With(slices.Sorted(maps.Keys(c.Samples)), roster.Learner); len(learners) > 0 {
 		text += "; without a vote: " + humanize.List(learners)

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/roster"
+	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/traffic"
 	"raftlab/harness"
@@ -39,7 +40,7 @@ func stuckFollower() Violation {
 
 func TestAStoryHasTheIndexesOfAVictimBeforeAndAfterItsRestart(t *testing.T) {
 	run := failover()
-	run.Faults = append(run.Faults, injected(fault.Crash, "n3", 310, 390))
+	run = run.with(injected(fault.Crash, "n3", 310, 390))
 	changing(run, "n3", 0, func(s *harness.Status) { s.LastIndex = 20 })
 	changing(run, "n3", 400, func(s *harness.Status) { s.LastIndex = 12 })
 	changing(run, "n3", 800, func(s *harness.Status) { s.Snapshot = 10 })
@@ -59,7 +60,7 @@ func TestAStorySaysWhatADiskFaultDidAndWhetherTheNodeWentOn(t *testing.T) {
 	failed := injected(fault.DiskError, "n3", 4300, 4400)
 	failed.Evidence.Harm = []string{"an fsync of log failed"}
 	run := failover()
-	run.Faults = append(run.Faults, failed)
+	run = run.with(failed)
 
 	run.Exits = []exits.Judged{}
 	requireTold(t, Explain(run, stuckFollower()), "an fsync of log failed; the process goes on")
@@ -74,13 +75,14 @@ func TestAStoryLeavesOutAFaultWithoutAnEffect(t *testing.T) {
 	idle := injected(fault.Pause, "n3", 4300, 4400)
 	idle.Evidence.Outcome = fault.Unmet
 	run := failover()
-	run.Faults = append(run.Faults, idle)
+	run = run.with(idle)
 	requireUntold(t, Explain(run, stuckFollower()), "pauses")
 }
 
 func TestAStoryDatesAFaultByTheTimeAtWhichItWasInForce(t *testing.T) {
 	run := failover(put("n2", "b", 2500), get("n1", "a", 2600))
-	run.Faults[0].InForce = 1700 * ms
+	run.Scheduled[0].InForce = 1700 * ms
+	run.Timeline = record.TimelineOf(run.Scheduled...)
 	requireTold(t, explained(t, run), "1.700 s  a partition cuts off n1")
 }
 

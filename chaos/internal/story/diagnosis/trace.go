@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/fault/chain"
 	"raftlab/harness"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/linearizability"
@@ -16,13 +15,12 @@ import (
 
 const leaderRole = "leader"
 
-// timeline knows who led when, and what the faults did.
-type timeline struct {
+// trace adds to a run who led when, and the words for what the faults did.
+type trace struct {
 	Run
 	reports   []monitoring.Sample   // the samples of all nodes that have a status, by time
 	elections []monitoring.Election // by time; a term has two if it had two leaders
 	events    []event               // by time
-	reigns    []chain.Reign
 	byID      map[int64]operation
 	byKey     map[string][]operation
 	asked     map[string]bool // the nodes to which clients have sent operations
@@ -30,9 +28,9 @@ type timeline struct {
 	firstWrites map[uint64]operation // of each term; nil until precedesWrites needs them
 }
 
-func newTimeline(run Run) *timeline {
+func newTrace(run Run) *trace {
 	run.Operations = Settled(run.Operations)
-	t := &timeline{Run: run, events: eventsOf(run), byID: map[int64]operation{}, byKey: map[string][]operation{}}
+	t := &trace{Run: run, events: eventsOf(run), byID: map[int64]operation{}, byKey: map[string][]operation{}}
 	t.asked = map[string]bool{}
 	for _, op := range run.Operations {
 		t.asked[op.Node] = true
@@ -61,7 +59,7 @@ func newTimeline(run Run) *timeline {
 	return t
 }
 
-func (t *timeline) noteLeader(e monitoring.Election) {
+func (t *trace) noteLeader(e monitoring.Election) {
 	i := slices.IndexFunc(t.elections, func(known monitoring.Election) bool { return known.Node == e.Node && known.Term == e.Term })
 	if i < 0 {
 		t.elections = append(t.elections, e)
@@ -71,7 +69,7 @@ func (t *timeline) noteLeader(e monitoring.Election) {
 }
 
 // leaderOf returns the first election of a term, or the zero value.
-func (t *timeline) leaderOf(term uint64) monitoring.Election {
+func (t *trace) leaderOf(term uint64) monitoring.Election {
 	for _, e := range t.elections {
 		if e.Term == term {
 			return e
@@ -81,7 +79,7 @@ func (t *timeline) leaderOf(term uint64) monitoring.Election {
 }
 
 // leaderAt returns the election with the highest term until a time, or the zero value.
-func (t *timeline) leaderAt(at time.Duration) (latest monitoring.Election) {
+func (t *trace) leaderAt(at time.Duration) (latest monitoring.Election) {
 	for _, e := range t.elections {
 		if e.At <= at && e.Term >= latest.Term {
 			latest = e
@@ -91,7 +89,7 @@ func (t *timeline) leaderAt(at time.Duration) (latest monitoring.Election) {
 }
 
 // rivals returns the last two leaders of one term until a time.
-func (t *timeline) rivals(until time.Duration) (first, second monitoring.Election, found bool) {
+func (t *trace) rivals(until time.Duration) (first, second monitoring.Election, found bool) {
 	for _, e := range slices.Backward(t.elections) {
 		first = t.leaderOf(e.Term)
 		if e.At <= until && e.Term > 0 && first != e {
@@ -102,7 +100,7 @@ func (t *timeline) rivals(until time.Duration) (first, second monitoring.Electio
 }
 
 // server returns the node that answered, as far as the client has said. That node may have asked another one.
-func (t *timeline) server(op operation) string {
+func (t *trace) server(op operation) string {
 	if t.Samples[op.ServedBy] != nil || t.asked[op.ServedBy] {
 		return op.ServedBy
 	}
@@ -110,14 +108,14 @@ func (t *timeline) server(op operation) string {
 }
 
 // samplesAround divides the samples of a node at a time.
-func (t *timeline) samplesAround(node string, at time.Duration) (before, after []monitoring.Sample) {
+func (t *trace) samplesAround(node string, at time.Duration) (before, after []monitoring.Sample) {
 	all := t.Samples[node]
 	i := sort.Search(len(all), func(i int) bool { return all[i].At > at })
 	return all[:i], all[i:]
 }
 
 // lastReport returns the last status of a node until a time. Without one, the status is zero.
-func (t *timeline) lastReport(node string, at time.Duration) (harness.Status, time.Duration) {
+func (t *trace) lastReport(node string, at time.Duration) (harness.Status, time.Duration) {
 	before, _ := t.samplesAround(node, at)
 	for _, s := range slices.Backward(before) {
 		if s.Status != nil {
@@ -128,14 +126,14 @@ func (t *timeline) lastReport(node string, at time.Duration) (harness.Status, ti
 }
 
 // before returns the last status of the server before the call.
-func (t *timeline) before(op operation) harness.Status {
+func (t *trace) before(op operation) harness.Status {
 	status, _ := t.lastReport(t.server(op), op.Call)
 	return status
 }
 
 // after returns the status of the server right after the reply, or else the last one before it. The next sample of an isolated node may
 // be from after the heal.
-func (t *timeline) after(op operation) harness.Status {
+func (t *trace) after(op operation) harness.Status {
 	_, later := t.samplesAround(t.server(op), end(op))
 	if len(later) > 0 && later[0].Status != nil && t.isolatedUntil(op) < end(op) {
 		return *later[0].Status
@@ -146,7 +144,7 @@ func (t *timeline) after(op operation) harness.Status {
 
 // calledLeader reports whether the server took itself for the leader at the call. The lab only samples the role, so the next sample must
 // agree, unless the node was paused or isolated, and could learn nothing.
-func (t *timeline) calledLeader(op operation) bool {
+func (t *trace) calledLeader(op operation) bool {
 	node := t.server(op)
 	status, at := t.lastReport(node, op.Call)
 	if status.Role != leaderRole || t.happened(restarted, node, at, op.Call) {
@@ -159,18 +157,18 @@ func (t *timeline) calledLeader(op operation) bool {
 }
 
 // ledThroughout reports whether the server led one term from the call to the reply.
-func (t *timeline) ledThroughout(op operation) bool {
+func (t *trace) ledThroughout(op operation) bool {
 	before, after := t.before(op), t.after(op)
 	return before.Role == leaderRole && after.Role == leaderRole && before.Term == after.Term
 }
 
 // outdated reports whether the server's term at the call was over at the reply.
-func (t *timeline) outdated(op operation) bool {
+func (t *trace) outdated(op operation) bool {
 	return t.before(op).Term < max(t.leaderAt(end(op)).Term, t.after(op).Term)
 }
 
 // writeAfterDeposal returns a write that the leader of a term took and acknowledged in that term, although a later term had a leader.
-func (t *timeline) writeAfterDeposal(term uint64) (operation, bool) {
+func (t *trace) writeAfterDeposal(term uint64) (operation, bool) {
 	for _, op := range t.Operations {
 		if wrote(op) && t.before(op).Term == term && t.leaderAt(op.Call).Term > term && t.ledThroughout(op) {
 			return op, true
@@ -180,15 +178,15 @@ func (t *timeline) writeAfterDeposal(term uint64) (operation, bool) {
 }
 
 // isolatedUntil returns the end of the proven partition that kept the server from a majority at the call, or zero.
-func (t *timeline) isolatedUntil(op operation) time.Duration {
-	for _, f := range t.Faults {
+func (t *trace) isolatedUntil(op operation) time.Duration {
+	for _, f := range t.Scheduled {
 		during := f.Evidence.Outcome == fault.Verified && f.Began() < op.Call && op.Call < f.To
 		if during && f.Fault.Kind == fault.Partition && f.Effect.Loses(t.server(op), f.Members) {
 			return f.To
 		}
 	}
 
-	for _, r := range t.reigns {
+	for _, r := range t.Reigns {
 		if r.From < op.Call && op.Call < endOf(r) && !slices.Contains(r.Majority, t.server(op)) {
 			return endOf(r)
 		}

@@ -1,0 +1,68 @@
+package verdict
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"raftlab/chaos/internal/record/liveness"
+	"raftlab/linearizability"
+)
+
+// oldRun returns a run directory whose files have no format version.
+func oldRun(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestTheStallOfAnOldChainStillFails(t *testing.T) {
+	run := healthy(t).chain().refuseWrites()
+	var old former
+	err := json.Unmarshal(fmt.Appendf(nil, `{"faults": [{"chain": {"stall": {"from_ns": %d, "to_ns": %d}}}]}`, troubled.From, troubled.To), &old)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run.upgrade(old)
+
+	r, c := run.judged()
+	if c.Verdict != Fail || len(r.Stalls) != 1 || r.Stalls[0].Symptom != liveness.NoLeader {
+		t.Errorf("got %+v with %+v", c, r.Stalls)
+	}
+}
+
+func TestAnOldChainGetsItsPartsInBothFiles(t *testing.T) {
+	const text = `{"world": "docker", "faults": [{"what": {"kind": "chain"},
+		"chain": {"rounds": [{"steps": [{"what": "kill", "node": "n1"}]}]}}]}`
+	dir := oldRun(t, map[string]string{summaryFile: text, recordFile: text})
+
+	summary, unreadSummary := ReadSummary(dir)
+	measured, unreadRecord := ReadMeasurements(dir)
+	for _, s := range []Summary{summary, measured.Summary} {
+		injections := s.Timeline().Injections
+		if s.Backend != "docker" || len(injections) != 1 || injections[0].Name() != "crash n1" {
+			t.Errorf("got %q with %+v (%v, %v)", s.Backend, injections, unreadSummary, unreadRecord)
+		}
+	}
+}
+
+func TestOnlyAnOldGapGetsItsOwnKind(t *testing.T) {
+	for sentence, want := range map[string]linearizability.Pattern{
+		"the stream went back: watch after 2 (#3 at n1) began again at position 1": "old-gap",
+		"the stream went back: watch after 2 (#3 at n1) delivered a at position 1": "repeated-event",
+	} {
+		checked := fmt.Sprintf(`{"sentences": {"repeated-event": %q}}`, sentence)
+		r, err := ReadResult(oldRun(t, map[string]string{summaryFile: "{}", checksFile: checked}))
+		if err != nil || len(r.Evidence.Sentences) != 1 || r.Evidence.Sentences[want] != sentence {
+			t.Errorf("got %q and %v, want %s", r.Evidence.Sentences, err, want)
+		}
+	}
+}
