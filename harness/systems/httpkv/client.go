@@ -1,6 +1,7 @@
 package httpkv
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,9 +9,11 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"raftlab/harness"
 	"raftlab/harness/attempt"
+	"raftlab/internal/text/mask"
 	"raftlab/linearizability"
 )
 
@@ -62,72 +65,112 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 		return attempt.Failed("%v", err)
 	}
 
-	target := "http://" + endpoint + c.system.keyPath(op.Key)
-	if op.Kind == Post {
-		target = "http://" + endpoint + op.Key
-	} else if c.system.Vary != nil {
+	result, _ := c.execute(ctx, endpoint, op, redirectsMax)
+	return result
+}
+
+// DoAt executes an operation that belongs to no client, and follows no redirect. The lab finds the leader of a store without a status so.
+func (s *System) DoAt(ctx context.Context, endpoint string, op linearizability.Operation, timeout time.Duration) linearizability.Result {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	op.ID = time.Now().UnixMicro() // a store may drop a request whose number it has seen
+	result, _ := (&client{system: s, sender: s.sender()}).execute(ctx, endpoint, op, 1)
+	return result
+}
+
+// execute sends at most so many requests for an operation. It also returns the last reply, which is nil if the node did not answer.
+func (c *client) execute(ctx context.Context, endpoint string, op linearizability.Operation, requestsMax int) (linearizability.Result, *reply) {
+	r, header := c.system.requestFor(op)
+	target := "http://" + endpoint + r.path
+	if c.system.Vary != nil && op.Kind != Post {
 		u, err := url.Parse(target)
 		if err != nil {
-			return attempt.Failed("%v", err)
+			return attempt.Failed("%v", err), nil
 		}
 		c.system.Vary(op, u)
 		target = u.String()
 	}
 
-	for range redirectsMax {
-		resp, result := c.send(ctx, op, target)
-		redirected := resp != nil && resp.StatusCode >= 300 && resp.StatusCode < 400 && resp.Header.Get("Location") != ""
+	for sent := 1; ; sent++ {
+		resp, got, result := c.send(ctx, op, r, target, header.Clone())
+		redirected := got != nil && got.isRedirect() && resp.Header.Get("Location") != ""
 		if !redirected || result.Outcome != linearizability.Failed {
-			return result
+			if sent > 1 && result.ServedBy == "" {
+				result.ServedBy = c.system.nodeAt(ctx, target)
+			}
+			return result, got
 		}
+		if sent == requestsMax {
+			return attempt.Failed("gave up after %d redirects", sent), got
+		}
+
+		var err error
 		if target, err = c.system.follow(ctx, resp, target); err != nil {
-			return attempt.Failed("%s: %v", resp.Status, err)
+			return attempt.Failed("%s: %v", resp.Status, err), got
 		}
 	}
-	return attempt.Failed("gave up after %d redirects", redirectsMax)
 }
 
-// If the node did not answer, send returns a nil response.
-func (c *client) send(ctx context.Context, op linearizability.Operation, target string) (*http.Response, linearizability.Result) {
-	method := http.MethodGet
-	var value []byte
-	header := c.system.header()
-	header.Set("X-Request-Id", strconv.FormatInt(op.ID, 10))
-	switch op.Kind {
-	case linearizability.Put, linearizability.CAS:
-		method = http.MethodPut
-		value = []byte(op.Value)
-		header.Set("Content-Type", "text/plain")
-		if c.system.JSON {
-			value, _ = json.Marshal(op.Value) // cannot fail for a string
-			header.Set("Content-Type", "application/json")
-		}
-	case linearizability.Delete:
-		method = http.MethodDelete
-	case Post:
-		method = http.MethodPost
-		value = []byte(op.Value)
-		header.Set("Content-Type", "application/json")
+// formOf returns the request for a function, with its placeholders.
+func (s *System) formOf(kind linearizability.Kind) request {
+	if kind == linearizability.CAS && s.usesETags() {
+		kind = linearizability.Put
+	}
+	if line := s.Requests[kind]; line != "" {
+		return parseRequest(line)
 	}
 
+	path := cmp.Or(s.KeyPath, "/{key}")
+	switch {
+	case kind == linearizability.Put && s.JSON:
+		return request{method: http.MethodPut, path: path, body: `"{value}"`}
+	case kind == linearizability.Put:
+		return request{method: http.MethodPut, path: path, body: "{value}"}
+	case kind == linearizability.Delete:
+		return request{method: http.MethodDelete, path: path}
+	}
+	return request{method: http.MethodGet, path: path}
+}
+
+func (s *System) requestFor(op linearizability.Operation) (request, http.Header) {
+	header := s.header()
+	header.Set("X-Request-Id", strconv.FormatInt(op.ID, 10))
 	if op.Once != "" {
 		header.Set("Idempotency-Key", op.Once)
 	}
-	if op.Kind == linearizability.CAS {
+	if op.Kind == Post {
+		header.Set("Content-Type", jsonType)
+		return request{method: http.MethodPost, path: op.Key, body: op.Value}, header
+	}
+
+	form := s.formOf(op.Kind)
+	if form.body != "" {
+		header.Set("Content-Type", form.contentType())
+	}
+	s.firstID.CompareAndSwap(0, time.Now().UnixMicro()) // a running project remembers the numbers of an earlier run
+	id := strconv.FormatInt(s.firstID.Load()+op.ID, 10)
+	return form.fill("{key}", op.Key, "{value}", op.Value, "{expect}", op.Expect, "{id}", id), header
+}
+
+// If the node did not answer, send returns a nil response and a nil reply.
+func (c *client) send(ctx context.Context, op linearizability.Operation, r request, target string,
+	header http.Header) (*http.Response, *reply, linearizability.Result) {
+	if op.Kind == linearizability.CAS && c.system.usesETags() {
 		etag, ok := c.system.etags.Load(keyValue{op.Key, op.Expect})
 		if !ok {
-			return nil, attempt.Failed("cannot send If-Match: no reply has contained the ETag of the value %q", op.Expect)
+			return nil, nil, attempt.Failed("cannot send If-Match: no reply has contained the ETag of the value %q", op.Expect)
 		}
 		header.Set("If-Match", etag.(string))
 	}
-	if method == http.MethodPut { // remove the ETag of an earlier write of the same value, for example by an earlier run
+	if op.Kind == linearizability.Put || op.Kind == linearizability.CAS { // remove the ETag of an earlier write of the same value, for example by an earlier run
 		c.system.etags.Delete(keyValue{op.Key, op.Value})
 	}
 
 	refused, _ := c.system.refused.Load(op.Key)
-	resp, body, failure := c.sender.Send(ctx, op.Kind, method, target, header, value)
+	resp, body, failure := c.sender.Send(ctx, op.Kind, r.method, target, header, []byte(r.body))
 	if resp == nil {
-		return nil, failure
+		return nil, nil, failure
 	}
 	if op.Kind == linearizability.Get && refused == resp.Header.Get("ETag") {
 		c.system.weak.Store(true)
@@ -137,28 +180,45 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, target 
 	if tag := header.Get("If-Match"); strings.HasPrefix(tag, "W/") {
 		c.system.compared(op.Key, tag, resp, &result)
 	}
-	return resp, result
+	return resp, &reply{resp.StatusCode, body}, result
 }
 
-func (s *System) result(op linearizability.Operation, resp *http.Response, body []byte) linearizability.Result {
-	decide := s.Outcome
-	if decide == nil {
-		decide = Outcome
+// decide returns the result that the function Outcome gives to a reply.
+func (s *System) decide(op linearizability.Operation, resp *http.Response, body []byte) linearizability.Result {
+	outcome := s.Outcome
+	if outcome == nil {
+		outcome = Outcome
 	}
 
-	result := linearizability.Result{Outcome: decide(op, resp.StatusCode, body)}
-	value := op.Value
+	result := linearizability.Result{Outcome: outcome(op, resp.StatusCode, body)}
 	found := resp.StatusCode < 300
 	switch {
 	case result.Outcome != linearizability.OK:
-		result.Error = fmt.Sprintf("%s: %.200s", resp.Status, body)
+		result.Error = fmt.Sprintf("%s: %.200s", resp.Status, mask.Text(string(body)))
 	case op.Kind == Post:
 		result.Got = linearizability.Value(string(body))
 	case op.Kind == linearizability.Get && found:
-		value = s.text(body)
-		result.Got = &value
+		result.Got = linearizability.Value(s.text(body))
 	case op.Kind == linearizability.CAS:
 		result.Swapped = found
+	}
+	return result
+}
+
+func (s *System) result(op linearizability.Operation, resp *http.Response, body []byte) (result linearizability.Result) {
+	switch {
+	case s.Replies == nil || op.Kind == Post:
+		result = s.decide(op, resp, body)
+	case op.Kind == linearizability.Get:
+		result = s.read(op.Key, reply{resp.StatusCode, body})
+	default:
+		result = s.written(op, reply{resp.StatusCode, body})
+	}
+
+	value := op.Value
+	found := resp.StatusCode < 300 && (op.Kind != linearizability.CAS || result.Swapped)
+	if op.Kind == linearizability.Get && result.Got != nil {
+		value = *result.Got
 	}
 
 	etag := resp.Header.Get("ETag")
@@ -175,7 +235,13 @@ func (s *System) result(op linearizability.Operation, resp *http.Response, body 
 	return result
 }
 
+// text returns the value in the reply to a get. It is empty if the reply has none.
 func (s *System) text(body []byte) string {
+	if s.Paths.Value != "" {
+		value, _ := parseDocument(body).text(s.Paths.Value)
+		return value
+	}
+
 	var value string
 	if s.JSON && json.Unmarshal(body, &value) == nil {
 		return value

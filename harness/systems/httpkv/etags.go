@@ -1,7 +1,6 @@
 package httpkv
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 
@@ -12,15 +11,29 @@ import (
 // untaggedMax is the number of gets without an ETag after which the adapter concludes that the store sends no ETags.
 const untaggedMax = 10
 
+// usesETags reports whether a cas is a put with the header If-Match.
+func (s *System) usesETags() bool {
+	line := s.Requests[linearizability.CAS]
+	return line == "" || line == IfMatch
+}
+
 // checkETags returns an error if clients cannot execute a cas, because the store sends no ETags or refuses its own.
 func (s *System) checkETags() error {
-	if n := s.untagged.Load(); n >= untaggedMax && !s.tagged.Load() && slices.Contains(s.Functions, linearizability.CAS) {
-		return fmt.Errorf("%s: the adapter sends a cas with the ETag of the old value, but no reply to %d gets contained an ETag; "+
-			"send ETags, or remove cas from Functions", s.Name(), n)
+	if !s.usesETags() || !slices.Contains(s.Kinds(), linearizability.CAS) {
+		return nil
+	}
+
+	without := "remove cas from Functions"
+	if len(s.Requests) > 0 {
+		without = "delete this request"
+	}
+	if n := s.untagged.Load(); n >= untaggedMax && !s.tagged.Load() {
+		return s.wrong("cas", "the adapter sends a cas with the ETag of the old value, but no reply to %d gets contained an ETag; "+
+			"send ETags, or %s", n, without)
 	}
 	if s.weak.Load() && !s.matched.Load() {
-		return fmt.Errorf(`%s: the store sends weak ETags such as W/"1", and If-Match never matches them (RFC 9110, section 13.1.1), so every cas is refused; `+
-			"send strong ETags, or remove cas from Functions; a proxy that compresses replies also makes ETags weak", s.Name())
+		return s.wrong("cas", `the store sends weak ETags such as W/"1", and If-Match never matches them (RFC 9110, section 13.1.1), so every cas is refused; `+
+			"send strong ETags, or %s; a proxy that compresses replies also makes ETags weak", without)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@
 //	}
 //
 // A client sends GET, PUT and DELETE to /{key}, with the value as the body. A follower may redirect the client to the
-// leader.
+// leader. For another API, set the fields Requests, Replies and Paths. The field http of a compose file fills these too.
 package httpkv
 
 import (
@@ -15,12 +15,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,7 +28,8 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/attempt"
-	"raftlab/internal/text/suggest"
+	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -52,6 +51,7 @@ type System struct {
 	//	{peers}          the other nodes, separated by commas, each in the format of Peer
 	//	{nodes}          all nodes, separated by commas, each in the format of Peer
 	//	{first}          the address of a node to join; empty for n1, which starts first
+	//	{first2}         the same address with the second port; {firsthost} is its host
 	//	{proxy}          host:port of an HTTP CONNECT proxy for connections to other nodes; empty in containers
 	//
 	// The lab omits an argument if one of its placeholders is empty. With "--join={first}", for example, the first node
@@ -59,6 +59,20 @@ type System struct {
 	Args []string
 	Env  []string // KEY=value
 	Peer string   // format of a node in {peers} and {nodes}, such as "{name}=http://{address}" or "{address2}"; default "{address}"
+
+	// Requests has the requests for get, put, and perhaps delete and cas, in place of KeyPath, JSON and Functions. Each is a method, a path
+	// and perhaps a body, which is JSON, a form or plain text. The adapter escapes {key}, {value} and {expect}. {id} is a unique number.
+	//
+	//	linearizability.Get: "GET /get?key={key}",
+	//	linearizability.Put: `POST /set {"key":"{key}","value":"{value}"}`,
+	//	linearizability.CAS: "PUT /kv/{key}?expect={expect} {value}", // or IfMatch
+	Requests map[linearizability.Kind]string
+	Replies  *Replies // what the replies mean, in place of Outcome
+	Paths    Paths    // where JSON replies have the value, the status and the voters
+	// Reconnect opens a connection for each request. It is for a store in which an idle connection occupies one of a few threads.
+	Reconnect bool
+	// Places says where the user has written each field, such as "put": "compose.yml, line 7". Errors then begin with this place.
+	Places map[string]string
 
 	KeyPath string // path of a key in the URL, with the placeholder {key}; default "/{key}"
 	// ReadyPath is the path of a readiness check. A node is ready when it answers a GET of this path with a status below
@@ -70,14 +84,14 @@ type System struct {
 	// ParseStatus, if set, reads a status of another form. It must return at least Role and Term.
 	ParseStatus func(body []byte) (harness.Status, error)
 	// Tasks has the requests that change the members, for the faults add, remove, replace and leave: see harness.Administrator. Each is a
-	// method, a path and perhaps a body. {name}, {address}, {host}, {port}, {address2} and {port2} are those of the node that it concerns:
+	// method, a path and perhaps a body. {name}, {address}, {host}, {port}, {address2} and {port2} are those of the node that it concerns,
+	// and {number} has the digits at the end of its name:
 	//
 	//	harness.AddTask:    `POST /join {"id":"{name}","addr":"{address2}"}`,
 	//	harness.RemoveTask: "DELETE /members/{name}",
 	//	harness.MemberTask: "GET /members/{name}", // 200 for a voter, otherwise 404
 	//
-	// A status below 300 is a success. A follower may redirect or refuse. If the store has only a list of all its members, embed *System in
-	// a type that implements harness.Administrator with the method Call.
+	// A status below 300 is a success. A follower may redirect or refuse. If the store has only a list of all its members, set Paths.Voter.
 	Tasks map[harness.Task]string
 
 	JSON bool // true: the body contains the value as a JSON string; false: the body is the value itself
@@ -107,6 +121,9 @@ type System struct {
 	weak      atomic.Bool     // whether the store has refused the ETag that the value still has, because it is weak
 	matched   atomic.Bool     // whether the store has accepted a weak ETag, contrary to RFC 9110
 
+	seen    seen
+	firstID atomic.Int64 // to which {id} adds the number of an operation
+
 	refusesStrangers atomic.Bool // whether the task member has failed for a node that does not exist
 }
 
@@ -128,6 +145,9 @@ const Post linearizability.Kind = "post"
 func (s *System) Name() string { return path.Base(cmp.Or(s.Binary, s.Image, "httpkv")) }
 
 func (s *System) Kinds() []linearizability.Kind {
+	if len(s.Requests) > 0 {
+		return sets.Filter(workload.Registers.Functions, func(kind linearizability.Kind) bool { return s.Requests[kind] != "" })
+	}
 	if len(s.Functions) == 0 {
 		return []linearizability.Kind{linearizability.Get, linearizability.Put, linearizability.Delete}
 	}
@@ -156,6 +176,11 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 	} else if self.Name != all[0].Name {
 		first = all[0].Address
 	}
+	firstHost, _, _ := net.SplitHostPort(first)
+	first2 := ""
+	if i := slices.IndexFunc(all, func(n harness.Node) bool { return n.Address == first }); i >= 0 {
+		first2 = second(all[i], first)
+	}
 
 	values := []string{
 		"{name}", self.Name,
@@ -167,6 +192,8 @@ func (s *System) Spec(self harness.Node, all []harness.Node) harness.Spec {
 		"{peers}", strings.Join(peers, ","),
 		"{nodes}", strings.Join(nodes, ","),
 		"{first}", first,
+		"{first2}", first2,
+		"{firsthost}", firstHost,
 		"{proxy}", self.PeerProxy,
 		"{listen2}", second(self, self.Listen),
 		"{address2}", second(self, self.Address),
@@ -205,53 +232,6 @@ func expand(args, values []string) []string {
 	return full
 }
 
-var (
-	placeholder = regexp.MustCompile(`\{[a-z]+[0-9]?\}`)
-	listens     = regexp.MustCompile(`\{(listen|address|port|nodes)\}`) // the placeholders that contain the port of the node
-)
-
-// Validate returns an error if a placeholder does not exist, if KeyPath has no {key}, if the arguments do not tell a local process
-// on which port it must listen, or if a store sends no ETags, or useless ones, although clients need them for a cas.
-func (s *System) Validate() error {
-	for _, field := range []struct {
-		texts []string
-		known string
-	}{
-		{slices.Concat(s.Args, s.Env), "{name} {listen} {address} {host} {port} {data} {peers} {nodes} {first} {proxy} {listen2} {address2} {port2}"},
-		{[]string{s.Peer}, "{name} {address} {address2}"},
-		{[]string{s.KeyPath}, "{key}"},
-		{slices.Sorted(maps.Values(s.Tasks)), "{name} {address} {host} {port} {address2} {port2}"},
-	} {
-		known := strings.Fields(field.known)
-		for _, text := range field.texts {
-			for _, found := range placeholder.FindAllString(text, -1) {
-				if !slices.Contains(known, found) {
-					return fmt.Errorf("%s: %q has the placeholder %s, which does not exist; %s",
-						s.Name(), text, found, suggest.Hint(found, known, ""))
-				}
-			}
-		}
-	}
-
-	if s.KeyPath != "" && !strings.Contains(s.KeyPath, "{key}") {
-		return fmt.Errorf("%s: KeyPath %q has no {key}, so all keys would have the same URL; use a path such as %q",
-			s.Name(), s.KeyPath, strings.TrimSuffix(s.KeyPath, "/")+"/{key}")
-	}
-	hasStatus := s.StatusPath != "" || s.ParseStatus != nil
-	if hasStatus && !strings.HasPrefix(s.StatusPath, "/") {
-		return fmt.Errorf("%s: StatusPath %q must be a path such as \"/status\"", s.Name(), s.StatusPath)
-	}
-	if err := cmp.Or(s.checkTasks(), s.checkETags()); err != nil {
-		return err
-	}
-
-	tellsPort := func(text string) bool { return listens.MatchString(text) }
-	if s.Image == "" && len(s.Args) > 0 && !slices.ContainsFunc(slices.Concat(s.Args, s.Env), tellsPort) {
-		return fmt.Errorf("%s: no argument contains {listen}, the address on which the node must listen", s.Name())
-	}
-	return nil
-}
-
 // Ready requests ReadyPath or the status, or reads a key that no client writes.
 func (s *System) Ready(ctx context.Context, endpoint string) error {
 	s.probed.Store(endpoint, true)
@@ -264,7 +244,8 @@ func (s *System) Ready(ctx context.Context, endpoint string) error {
 		return hinted(err)
 	}
 
-	resp, body, err := s.ask(ctx, http.MethodGet, endpoint, s.keyPath("raftlab-ready"))
+	read, header := s.requestFor(linearizability.Operation{Kind: linearizability.Get, Key: "raftlab-ready"})
+	resp, body, err := s.ask(ctx, endpoint, read, header)
 	// A lower status, such as 404 or a redirect, also shows that the node is ready.
 	if err == nil && resp.StatusCode >= http.StatusInternalServerError {
 		err = fmt.Errorf("%s: %s: %.200s", s.Name(), resp.Status, body)
@@ -278,8 +259,4 @@ func hinted(err error) error {
 		return fmt.Errorf("%w; check that the node listens on the address {listen}", err)
 	}
 	return err
-}
-
-func (s *System) keyPath(key string) string {
-	return strings.ReplaceAll(cmp.Or(s.KeyPath, "/{key}"), "{key}", url.PathEscape(key))
 }

@@ -70,6 +70,16 @@ func (s *System) locate(ctx context.Context, location *url.URL) (string, error) 
 	return "", fmt.Errorf("the lab does not follow the redirect to %s, which is no node of the cluster", location.Host)
 }
 
+// nodeAt returns the node to which a URL leads, or an empty string.
+func (s *System) nodeAt(ctx context.Context, target string) string {
+	for node := range s.endpoints.Range {
+		if endpoint, err := s.endpointOf(ctx, node.(string), ""); err == nil && strings.HasPrefix(target, "http://"+endpoint+"/") {
+			return node.(string)
+		}
+	}
+	return ""
+}
+
 // endpointOf returns `otherwise` for a node that has no client yet.
 func (s *System) endpointOf(ctx context.Context, node, otherwise string) (string, error) {
 	find, hasClient := s.endpoints.Load(node)

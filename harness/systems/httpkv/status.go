@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/harness"
@@ -41,18 +44,17 @@ func (i inspector) ReportsApplied() bool { return i.store.applied.Load() }
 
 func (i inspector) Inspect(ctx context.Context, endpoint string) (harness.Status, error) {
 	s := i.store
-	body, err := s.Call(ctx, http.MethodGet, endpoint, s.StatusPath)
+	got, err := s.askStatus(ctx, endpoint)
 	if err != nil {
 		return harness.Status{}, err
 	}
-
-	parse := s.ParseStatus
-	if parse == nil {
-		parse = parseStatus
+	if got.status >= 300 {
+		return harness.Status{}, s.wrong("status", "GET %s: %s", s.StatusPath, got)
 	}
-	status, err := parse(body)
+
+	status, err := s.readStatus(*got)
 	if err != nil {
-		return harness.Status{}, fmt.Errorf("%s: cannot read the status %.200q: %w", s.Name(), body, err)
+		return harness.Status{}, err
 	}
 
 	status.Role = strings.ToLower(status.Role)
@@ -60,6 +62,90 @@ func (i inspector) Inspect(ctx context.Context, endpoint string) (harness.Status
 		s.applied.Store(true)
 	}
 	return status, nil
+}
+
+func (s *System) askStatus(ctx context.Context, endpoint string) (*reply, error) {
+	resp, body, err := s.ask(ctx, endpoint, request{method: http.MethodGet, path: s.StatusPath}, s.header())
+	if err != nil {
+		return nil, err
+	}
+	return &reply{resp.StatusCode, body}, nil
+}
+
+func (s *System) readStatus(got reply) (harness.Status, error) {
+	if s.Paths.Role != "" {
+		status, found := s.Paths.status(got.body)
+		s.seen.noteStatus(got, status.Role, found)
+		for _, required := range []namedPath{{"role", s.Paths.Role}, {"term", s.Paths.Term}} {
+			if !slices.Contains(found, required.name) {
+				return harness.Status{}, s.wrong(required.name, "the status has no fitting value at %s: %s", required.path, got)
+			}
+		}
+		return status, nil
+	}
+
+	parse := s.ParseStatus
+	if parse == nil {
+		parse = parseStatus
+	}
+	status, err := parse(got.body)
+	if err != nil {
+		return harness.Status{}, fmt.Errorf("%s: cannot read the status %.200q: %w", s.Name(), got.body, err)
+	}
+	return status, nil
+}
+
+// status returns what the paths select in a body, and the names of those that have selected a value of the right type.
+func (p Paths) status(body []byte) (status harness.Status, found []string) {
+	numbers := map[string]*uint64{
+		"term": &status.Term, "commit": &status.Commit, "applied": &status.Applied, "snapshot": &status.Snapshot,
+		"last-index": &status.LastIndex,
+	}
+
+	d := parseDocument(body)
+	for _, field := range p.ofStatus() {
+		if field.path == "" {
+			continue
+		}
+		text, fits := d.text(field.path)
+		if !fits {
+			continue
+		}
+
+		switch field.name {
+		case "role":
+			status.Role = roleOf(text)
+			fits = text != ""
+		case "hash":
+			status.Hash = text
+		case "vote":
+			status.Vote = &text
+			if text == "0" || text == "-1" { // stores with numbered nodes write "no vote" so
+				status.Vote = new("")
+			}
+		default:
+			number, err := strconv.ParseInt(text, 10, 64)
+			*numbers[field.name] = uint64(max(0, number)) // an empty log may have the index -1
+			fits = err == nil
+		}
+		if fits {
+			found = append(found, field.name)
+		}
+	}
+	return status, found
+}
+
+// rolePrefix matches the beginning of StateLeader and Role.LEADER.
+var rolePrefix = regexp.MustCompile(`^state|.*\.`)
+
+func roleOf(text string) string {
+	switch text {
+	case "true":
+		return "leader"
+	case "false":
+		return "follower"
+	}
+	return rolePrefix.ReplaceAllString(strings.ToLower(text), "")
 }
 
 // parseStatus is the default of System.ParseStatus.
@@ -74,7 +160,7 @@ func parseStatus(body []byte) (harness.Status, error) {
 		err = errors.New(`it lacks "role" or "term"`)
 	}
 	if err != nil {
-		return harness.Status{}, fmt.Errorf("%w; for another form, set ParseStatus", err)
+		return harness.Status{}, fmt.Errorf("%w; for another form, set ParseStatus or Paths", err)
 	}
 
 	return harness.Status{

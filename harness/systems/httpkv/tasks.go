@@ -1,9 +1,7 @@
 package httpkv
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
@@ -14,6 +12,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/text/mask"
 )
 
 // administrator is a store with Tasks.
@@ -28,25 +27,32 @@ func (a administrator) Unwrap() harness.System { return a.store.inspector() }
 
 func (a administrator) Performs(t harness.Task) bool { return a.store.Tasks[t] != "" }
 
-var (
-	knownTasks  = []harness.Task{harness.AddTask, harness.RemoveTask, harness.MemberTask, harness.LearnerTask, harness.TransferTask}
-	taskRequest = regexp.MustCompile(`(?s)^([A-Z]+) +(/\S*)\s*(.*)$`) // method, path, body
-)
+// stranger is a node that no cluster has.
+var stranger = harness.Node{Name: "n9999", Address: "n9999.invalid:1"}
 
-func (s *System) checkTasks() error {
-	for _, t := range slices.Sorted(maps.Keys(s.Tasks)) {
-		if !slices.Contains(knownTasks, t) {
-			return fmt.Errorf("%s: Tasks has the key %q, which is none of %q", s.Name(), t, knownTasks)
-		}
-		if !taskRequest.MatchString(s.Tasks[t]) {
-			return fmt.Errorf(`%s: the task %s is %q; it must be a request such as "PUT /members/{name}"`, s.Name(), t, s.Tasks[t])
-		}
+var endingDigits = regexp.MustCompile(`\d*$`)
+
+// valuesOf returns the placeholders of a task, each followed by its value.
+func valuesOf(node harness.Node) []string {
+	host, port, _ := net.SplitHostPort(node.Address)
+	_, port2, _ := net.SplitHostPort(second(node, node.Address))
+	return []string{
+		"{name}", node.Name, "{number}", endingDigits.FindString(node.Name), "{address}", node.Address, "{host}", host, "{port}", port,
+		"{address2}", second(node, node.Address), "{port2}", port2,
 	}
-	return nil
 }
 
-// stranger is a node that no cluster has.
-var stranger = harness.Node{Name: "n0", Address: "n0.invalid:1"}
+func nodePlaceholders() (names []string) {
+	for pair := range slices.Chunk(valuesOf(stranger), 2) {
+		names = append(names, pair[0])
+	}
+	return names
+}
+
+// voterPath needs no escapes, because the name of a host has no quotes.
+func (s *System) voterPath(node harness.Node) string {
+	return strings.NewReplacer(valuesOf(node)...).Replace(s.Paths.Voter)
+}
 
 func (a administrator) Perform(ctx context.Context, c harness.Cluster, t harness.Task, node, other string) error {
 	s := a.store
@@ -74,7 +80,8 @@ func (a administrator) Perform(ctx context.Context, c harness.Cluster, t harness
 
 	status, err = s.perform(ctx, c, t, node, stranger)
 	if err == nil {
-		return fmt.Errorf("%w: %q also succeeds for a node that does not exist; it must answer 404 then", harness.ErrUnsupported, s.Tasks[t])
+		return fmt.Errorf("%w: %q also succeeds for a node that does not exist; it must answer 404 then, or have the path of a voter",
+			harness.ErrUnsupported, mask.Text(s.Tasks[t]))
 	}
 	s.refusesStrangers.Store(status != 0)
 	return nil
@@ -82,56 +89,74 @@ func (a administrator) Perform(ctx context.Context, c harness.Cluster, t harness
 
 // perform sends the request of a task to a node, and follows redirects. The status is zero if there was no reply.
 func (s *System) perform(ctx context.Context, c harness.Cluster, t harness.Task, node string, other harness.Node) (status int, err error) {
-	host, port, _ := net.SplitHostPort(other.Address)
-	_, port2, _ := net.SplitHostPort(second(other, other.Address))
-	placeholders := strings.NewReplacer("{name}", other.Name, "{address}", other.Address, "{host}", host, "{port}", port,
-		"{address2}", second(other, other.Address), "{port2}", port2)
-
-	request := taskRequest.FindStringSubmatch(placeholders.Replace(s.Tasks[t]))
-	if request == nil {
+	form := parseRequest(s.Tasks[t])
+	if form.method == "" {
 		return 0, fmt.Errorf("%w: %s has no task %s", harness.ErrUnsupported, s.Name(), t)
 	}
-	method := request[1]
-	path := request[2]
-	body := []byte(request[3])
+	r := form.fill(valuesOf(other)...)
 
 	header := s.header()
-	if json.Valid(body) {
-		header.Set("Content-Type", "application/json")
-	} else if len(body) > 0 {
-		header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if form.body != "" {
+		header.Set("Content-Type", form.contentType())
 	}
 
 	endpoint, err := c.Endpoint(ctx, node)
 	if err != nil {
 		return 0, err
 	}
-	target := "http://" + endpoint + path
+	target := "http://" + endpoint + r.path
 	for redirects := 0; ; redirects++ {
-		resp, reply, err := s.sender().Fetch(ctx, method, target, header.Clone(), body)
+		resp, body, err := s.sender().Fetch(ctx, r.method, target, header.Clone(), []byte(r.body))
 		if err != nil {
-			return 0, fmt.Errorf("%s: %s %s: %w", s.Name(), method, path, err)
+			return 0, fmt.Errorf("%s: %w", r, err)
 		}
 
-		status = resp.StatusCode
-		if status < 300 {
-			return status, nil
-		}
-		if status < 400 && redirects < redirectsMax {
+		got := reply{resp.StatusCode, body}
+		if got.isRedirect() && redirects < redirectsMax {
 			target, err = s.follow(ctx, resp, target)
-			if err == nil {
-				continue
+			if err != nil {
+				return got.status, fmt.Errorf("%s: %s: %w", r, resp.Status, err)
 			}
-			return status, fmt.Errorf("%s: %s %s: %s: %w", s.Name(), method, path, resp.Status, err)
+			continue
 		}
 
-		err = fmt.Errorf("%s: %s %s: %s: %.200s", s.Name(), method, path, resp.Status, bytes.TrimSpace(reply))
-		if status == http.StatusMethodNotAllowed || status == http.StatusNotImplemented {
-			err = fmt.Errorf("%w: %w", harness.ErrUnsupported, err)
+		if err := s.taskError(r, got); err != nil {
+			return got.status, err
 		}
-		return status, err
+		isListed := t != harness.MemberTask || s.Paths.Voter == "" || len(parseDocument(body).selected(s.voterPath(other))) > 0
+		if !isListed {
+			return http.StatusNotFound, fmt.Errorf("%s: the reply has nothing at %s: %s", r, s.voterPath(other), got)
+		}
+		return got.status, nil
 	}
 }
+
+// taskError returns nil if the reply confirms a task.
+func (s *System) taskError(r request, got reply) error {
+	isConfirmed := got.status < 300
+	m := undeclared
+	if s.Replies != nil {
+		m, _ = s.Replies.match(got, notExecuted)
+		isConfirmed = got.isSuccess() && m != notExecuted && !got.reportsError()
+	}
+	if isConfirmed {
+		return nil
+	}
+
+	err := fmt.Errorf("%s: %s", r, got)
+	switch {
+	case got.status == http.StatusMethodNotAllowed || got.status == http.StatusNotImplemented:
+		return fmt.Errorf("%w: %w", harness.ErrUnsupported, err)
+	case m == notExecuted:
+		return refusedTask{err}
+	}
+	return err
+}
+
+// refusedTask tells the judge of commands that the request is no longer on its way.
+type refusedTask struct{ error }
+
+func (refusedTask) Refused() {}
 
 // leader returns the node with the highest term among those that claim to lead, or an empty string.
 func (s *System) leader(ctx context.Context, c harness.Cluster) (leader string) {

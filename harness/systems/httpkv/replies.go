@@ -1,0 +1,197 @@
+package httpkv
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/harness/attempt"
+	"raftlab/internal/text/mask"
+	"raftlab/linearizability"
+)
+
+// Replies says what the replies of a store mean. After any other reply to a write, the outcome is unknown.
+//
+// Each item is a status code, and perhaps a text that the body must contain, such as "404" or "503 no leader". If several items match a
+// reply, the one with the longest text counts.
+type Replies struct {
+	// Confirmed means that the write is committed. The default is 200, 201 and 204, unless the body is JSON that reports an error.
+	Confirmed []string
+	// Missing means that the key does not exist. It is required. "200" alone means such a reply without a value, or with an empty one.
+	Missing []string
+	// Mismatch means that a cas has found another value. The default for IfMatch is 412.
+	Mismatch []string
+	// NotExecuted means that the request has had no effect, and never will. A write follows only a redirect that is listed here.
+	NotExecuted []string
+}
+
+// meaning is a field of Replies, with the name that it has in errors.
+type meaning string
+
+const (
+	undeclared  meaning = ""
+	confirmed   meaning = "confirmed"
+	missing     meaning = "missing"
+	mismatch    meaning = "mismatch"
+	notExecuted meaning = "not-executed"
+)
+
+func (r *Replies) items(m meaning) []string {
+	switch {
+	case m == confirmed && len(r.Confirmed) == 0:
+		return []string{"200", "201", "204"}
+	case m == confirmed:
+		return r.Confirmed
+	case m == missing:
+		return r.Missing
+	case m == mismatch && len(r.Mismatch) == 0:
+		return []string{"412"}
+	case m == mismatch:
+		return r.Mismatch
+	}
+	return r.NotExecuted
+}
+
+var replyItem = regexp.MustCompile(`^[2-5]\d\d( .+)?$`)
+
+// reply is the answer of a node.
+type reply struct {
+	status int
+	body   []byte
+}
+
+func (r reply) String() string {
+	return strings.TrimSpace(fmt.Sprintf("status %d %.300s", r.status, mask.Text(string(bytes.TrimSpace(r.body)))))
+}
+
+func (r reply) isSuccess() bool { return r.status < 300 && r.status != http.StatusAccepted }
+
+func (r reply) isRedirect() bool { return r.status >= 300 && r.status < 400 }
+
+// reportsError is for the stores that send their errors with the status 200.
+func (r reply) reportsError() bool {
+	if !bytes.HasPrefix(bytes.TrimSpace(r.body), []byte("{")) {
+		return false
+	}
+	d := parseDocument(r.body)
+	if d == nil {
+		return false
+	}
+
+	fields := d.root.(map[string]any)
+	message, _ := fields["error"].(string)
+	return message != "" || fields["ok"] == false || fields["success"] == false
+}
+
+// match returns that of the candidates which has the most exact item for the reply, and the text of this item. Among equals, the first wins.
+func (r *Replies) match(got reply, candidates ...meaning) (best meaning, bestText string) {
+	status := strconv.Itoa(got.status)
+	for _, m := range candidates {
+		for _, item := range r.items(m) {
+			code, text, _ := strings.Cut(item, " ")
+			isBetter := best == undeclared || len(text) > len(bestText)
+			if code == status && isBetter && bytes.Contains(got.body, []byte(text)) {
+				best = m
+				bestText = text
+			}
+		}
+	}
+
+	if best != notExecuted && bestText == "" && got.isSuccess() && got.reportsError() {
+		return undeclared, ""
+	}
+	return best, bestText
+}
+
+// read returns the result of a get.
+func (s *System) read(key string, got reply) linearizability.Result {
+	m, text := s.Replies.match(got, notExecuted, missing)
+	isValueReply := got.isSuccess() && m != notExecuted && text == ""
+	if isValueReply {
+		value := s.text(got.body)
+		if value != "" && !got.reportsError() {
+			s.seen.noteWorking(linearizability.Get)
+			return linearizability.Result{Outcome: linearizability.OK, Got: &value}
+		}
+	}
+
+	// With a wrong route or a wrong path, each key would seem to be lost.
+	if m == missing && !s.seen.isUnreadYet(key) {
+		s.seen.noteMissing()
+		return linearizability.Result{Outcome: linearizability.OK}
+	}
+
+	mayLackKey := got.isSuccess() && !got.reportsError() || got.status == http.StatusNotFound
+	if m == missing || m == undeclared && mayLackKey {
+		s.seen.noteUnreadable(key, got)
+	}
+	return attempt.Failed("%s", got)
+}
+
+// written returns the result of a put, a delete or a cas.
+func (s *System) written(op linearizability.Operation, got reply) linearizability.Result {
+	candidates := []meaning{notExecuted, confirmed}
+	switch op.Kind {
+	case linearizability.Delete:
+		candidates = append(candidates, missing)
+	case linearizability.CAS:
+		candidates = append(candidates, mismatch, missing)
+	}
+
+	m, _ := s.Replies.match(got, candidates...)
+	switch {
+	case m == confirmed:
+		s.seen.noteWrite(op)
+		return linearizability.Result{Outcome: linearizability.OK, Swapped: op.Kind == linearizability.CAS}
+	case m == mismatch:
+		return linearizability.Result{Outcome: linearizability.OK}
+	case m == missing && s.seen.hasWorked(op.Kind): // until then, a 404 may mean that the route does not exist
+		return linearizability.Result{Outcome: linearizability.OK}
+	case m == notExecuted:
+		return attempt.Failed("%s", got)
+	}
+	return attempt.Unknown("%s", got)
+}
+
+// checkReplies returns an error if an item has a wrong form, or has two meanings that contradict each other.
+func (s *System) checkReplies() error {
+	r := s.Replies
+	if r == nil && (len(s.Requests) > 0 || s.Paths.Value != "") {
+		return fmt.Errorf("%s: Requests and Paths.Value need Replies, with at least the field Missing", s.Name())
+	}
+	if r == nil {
+		return nil
+	}
+	if s.Outcome != nil {
+		return fmt.Errorf("%s: set only one of Replies and Outcome", s.Name())
+	}
+
+	for _, m := range []meaning{confirmed, missing, mismatch, notExecuted} {
+		for _, item := range r.items(m) {
+			code, _, _ := strings.Cut(item, " ")
+			switch {
+			case !replyItem.MatchString(item):
+				return s.wrong(string(m), "%q must be a status code, and perhaps a text in the body, such as 404 or \"503 no leader\"", item)
+			case m == confirmed && code >= "300":
+				return s.wrong(string(m), "%s cannot confirm a write", item)
+			case m != confirmed && m != missing && slices.Contains(r.items(confirmed), item):
+				return s.wrong(string(m), "%s also confirms a write; add a text of the body that tells the replies apart", item)
+			case m == notExecuted && (slices.Contains(r.Missing, item) || slices.Contains(r.Mismatch, item)):
+				return s.wrong(string(m), "%s is also in missing or mismatch; add a text of the body that tells the replies apart", item)
+			}
+		}
+	}
+
+	cas := s.Requests[linearizability.CAS]
+	if cas != "" && cas != IfMatch && len(r.Mismatch) == 0 {
+		return s.wrong("cas", "it needs the field mismatch, with the reply if the key has another value, such as 409")
+	}
+	if len(r.Missing) == 0 {
+		return s.wrong("get", "it needs the field missing, with the reply if the key does not exist, such as 404")
+	}
+	return nil
+}

@@ -1,0 +1,121 @@
+package httpkv
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftlab/internal/text/mask"
+)
+
+// This file turns a line such as `PUT /kv/{key} {value}` into a request.
+
+// IfMatch is the request of a cas that is a put with the header If-Match. The replies of the store must then contain an ETag.
+const IfMatch = "If-Match"
+
+const (
+	jsonType = "application/json"
+	formType = "application/x-www-form-urlencoded"
+	textType = "text/plain"
+)
+
+type request struct {
+	method, path, body string
+}
+
+var (
+	requestLine = regexp.MustCompile(`(?s)^([A-Z]+) +(/\S*)\s*(.*)$`)
+	jsonStart   = regexp.MustCompile(`^(\{\s*["}]|\[|")`)
+	// numeric matches the placeholders that may stand in JSON without quotes.
+	numeric = regexp.MustCompile(`\{(id|number|port|port2)\}`)
+)
+
+// parseRequest returns the zero value for a line that checkRequest refuses.
+func parseRequest(line string) request {
+	parts := requestLine.FindStringSubmatch(line)
+	if parts == nil {
+		return request{}
+	}
+	return request{method: parts[1], path: parts[2], body: parts[3]}
+}
+
+// checkRequest returns an error unless the line is a request with all the required placeholders, and perhaps the optional ones.
+func checkRequest(line, example string, required, optional []string) error {
+	r := parseRequest(line)
+	if r.method == "" {
+		return fmt.Errorf("%q must be a request such as %q", line, example)
+	}
+	if err := checkPlaceholders(line, slices.Concat(required, optional)); err != nil {
+		return err
+	}
+	for _, name := range required {
+		if !strings.Contains(line, name) {
+			return fmt.Errorf("%q lacks %s; write a request such as %q", line, name, example)
+		}
+	}
+
+	if _, err := url.ParseRequestURI(r.path); err != nil {
+		return fmt.Errorf("%q has no valid path: %w", line, errors.Unwrap(err))
+	}
+	if r.contentType() == jsonType && !json.Valid([]byte(numeric.ReplaceAllString(r.body, "1"))) {
+		return fmt.Errorf(`the body %s is no valid JSON; a placeholder stands in quotes, as in {"value":"{value}"}`, r.body)
+	}
+	return nil
+}
+
+// contentType must see the body before its placeholders are filled, because a value may look like JSON or like a form.
+func (r request) contentType() string {
+	switch {
+	case r.body == "":
+		return ""
+	case jsonStart.MatchString(r.body):
+		return jsonType
+	case strings.Contains(r.body, "="):
+		return formType
+	}
+	return textType
+}
+
+// fill replaces the placeholders, which come in pairs with their values. Each value is escaped for its place, so it stays text.
+func (r request) fill(pairs ...string) request {
+	replace := func(text string, escape func(string) string) string {
+		return placeholder.ReplaceAllStringFunc(text, func(found string) string {
+			for pair := range slices.Chunk(pairs, 2) {
+				if pair[0] == found {
+					return escape(pair[1])
+				}
+			}
+			return found
+		})
+	}
+
+	filled := request{method: r.method}
+	path, query, hasQuery := strings.Cut(r.path, "?")
+	filled.path = replace(path, url.PathEscape)
+	if hasQuery {
+		filled.path += "?" + replace(query, url.QueryEscape)
+	}
+
+	switch r.contentType() {
+	case jsonType:
+		filled.body = replace(r.body, escapeJSON)
+	case formType:
+		filled.body = replace(r.body, url.QueryEscape)
+	default:
+		filled.body = replace(r.body, func(value string) string { return value })
+	}
+	return filled
+}
+
+func escapeJSON(text string) string {
+	quoted, _ := json.Marshal(text) // cannot fail for a string
+	return string(quoted[1 : len(quoted)-1])
+}
+
+func (r request) String() string {
+	return strings.TrimSpace(mask.Text(r.method + " " + r.path + " " + r.body))
+}

@@ -1,0 +1,302 @@
+package httpkv_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"raftlab/harness"
+	"raftlab/harness/systems/httpkv"
+	"raftlab/internal/text/mask"
+	"raftlab/linearizability"
+)
+
+// described returns a store with a thin description.
+func described() *httpkv.System {
+	return &httpkv.System{
+		Requests: map[linearizability.Kind]string{
+			linearizability.Get: "GET /kv/{key}", linearizability.Put: "PUT /kv/{key} {value}", linearizability.Delete: "DELETE /kv/{key}",
+			linearizability.CAS: "PUT /kv/{key}?expect={expect} {value}",
+		},
+		Replies:   &httpkv.Replies{Missing: []string{"404"}, Mismatch: []string{"409"}},
+		Reconnect: true,
+	}
+}
+
+func listen(t *testing.T, handler http.HandlerFunc) string {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
+}
+
+func send(t *testing.T, store *httpkv.System, op linearizability.Operation, handler http.HandlerFunc) linearizability.Result {
+	endpoint := listen(t, handler)
+	client, _ := store.Dial("n1", func(context.Context) (string, error) { return endpoint, nil })
+	defer client.Close()
+	return client.Do(t.Context(), op)
+}
+
+// replying returns a node that answers with a line such as "404 no key".
+func replying(line string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		var status int
+		fmt.Sscan(line, &status)
+		w.WriteHeader(status)
+		io.WriteString(w, strings.TrimSpace(line[3:]))
+	}
+}
+
+func operation(kind linearizability.Kind) linearizability.Operation {
+	return linearizability.Operation{Kind: kind, Key: "k", Value: "new", Expect: "old"}
+}
+
+func TestKeysAndValuesStayTextInEachPlaceOfARequest(t *testing.T) {
+	const key, value = `a/b?c#d&e=f g{value}`, `"},"x":"\ &=+%{key}`
+	fromForm := func(r *http.Request) (string, string) { return r.FormValue("k"), r.FormValue("v") }
+	for line, read := range map[string]func(*http.Request) (string, string){
+		"POST /set?k={key}&v={value}": fromForm,
+		"POST /set k={key}&v={value}": fromForm,
+		"PUT /{key} {value}": func(r *http.Request) (string, string) {
+			body, _ := io.ReadAll(r.Body)
+			return r.URL.Path[1:], string(body)
+		},
+		`POST /set {"k":"{key}","v":"{value}","seq":{id}}`: func(r *http.Request) (string, string) {
+			var body struct{ K, V string }
+			json.NewDecoder(r.Body).Decode(&body)
+			return body.K, body.V
+		},
+	} {
+		store := described()
+		store.Requests[linearizability.Put] = line
+		var gotKey, gotValue string
+		send(t, store, linearizability.Operation{Kind: linearizability.Put, Key: key, Value: value}, func(_ http.ResponseWriter, r *http.Request) {
+			gotKey, gotValue = read(r)
+			if len(r.TransferEncoding) > 0 {
+				t.Errorf("%s: the body is %s", line, r.TransferEncoding)
+			}
+		})
+
+		if err := store.Validate(); err != nil || gotKey != key || gotValue != value {
+			t.Errorf("%s: the store got %q and %q (%v)", line, gotKey, gotValue, err)
+		}
+	}
+}
+
+func TestAWriteWithAnUndeclaredReplyHasAnUnknownOutcome(t *testing.T) {
+	for _, line := range []string{"202", "302", "307", "400", "404", "503 not the leader", `200 {"error":"lost"}`, `200 {"success":false}`} {
+		for _, kind := range []linearizability.Kind{linearizability.Put, linearizability.Delete, linearizability.CAS} {
+			if got := send(t, described(), operation(kind), replying(line)); got.Outcome != linearizability.Unknown {
+				t.Errorf("a %s with the reply %s is %+v", kind, line, got)
+			}
+		}
+	}
+}
+
+func TestTheItemWithTheLongestTextGivesAReplyItsMeaning(t *testing.T) {
+	for _, c := range []struct {
+		kind        linearizability.Kind
+		reply, want string
+	}{
+		{linearizability.Put, `200 {"index":503}`, "ok"},
+		{linearizability.Put, "200 not leader", "failed"},
+		{linearizability.Put, "503 busy", "failed"},
+		{linearizability.CAS, `200 {"swapped":true}`, "ok swapped"},
+		{linearizability.CAS, `200 {"swapped":false}`, "ok"},
+		{linearizability.Get, `200 {"data":{"value":"v"}}`, "ok v"},
+		{linearizability.Get, `200 {"data":{"value":""}}`, "ok"},
+		{linearizability.Get, `200 {"error":"busy"}`, "failed"},
+		{linearizability.Get, "200 not leader", "failed"},
+		{linearizability.Get, "404 no key", "ok"},
+		{linearizability.Get, "404 no leader", "failed"},
+	} {
+		store := described()
+		store.Paths.Value = "data.value"
+		store.Replies = &httpkv.Replies{
+			Missing: []string{"404", "200"}, Mismatch: []string{`200 "swapped":false`},
+			NotExecuted: []string{"503", "200 not leader", "404 no leader"},
+		}
+
+		result := send(t, store, operation(c.kind), replying(c.reply))
+		got := string(result.Outcome)
+		if result.Swapped {
+			got += " swapped"
+		} else if result.Got != nil {
+			got += " " + *result.Got
+		}
+		if got != c.want {
+			t.Errorf("a %s with the reply %s is %q, want %q", c.kind, c.reply, got, c.want)
+		}
+	}
+}
+
+func TestAMissingKeyConfirmsADeleteOnceItsRouteHasWorked(t *testing.T) {
+	store := described()
+	send(t, store, operation(linearizability.Delete), replying("204"))
+
+	if got := send(t, store, operation(linearizability.Delete), replying("404")); got.Outcome != linearizability.OK {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAWrongRouteOfGetLosesNoKeyAndEndsInAnError(t *testing.T) {
+	store := described()
+	store.Places = map[string]string{"get": "compose.yml, line 7"}
+	send(t, store, operation(linearizability.Put), replying("200"))
+	for range 10 {
+		if got := send(t, store, operation(linearizability.Get), replying("404 no route")); got.Outcome == linearizability.OK {
+			t.Fatalf("the key counts as lost: %+v", got)
+		}
+	}
+
+	err := store.Validate()
+	if err == nil || !strings.HasPrefix(err.Error(), "compose.yml, line 7: get: ") || !strings.Contains(err.Error(), "404 no route") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestAKeyIsLostIfAGetHasWorkedBefore(t *testing.T) {
+	store := described()
+	send(t, store, operation(linearizability.Put), replying("200"))
+	send(t, store, operation(linearizability.Get), replying("200 new"))
+
+	if got := send(t, store, operation(linearizability.Get), replying("404")); got.Outcome != linearizability.OK || got.Got != nil {
+		t.Errorf("got %+v, want a missing key", got)
+	}
+}
+
+func TestADeclaredRedirectStaysInTheCluster(t *testing.T) {
+	outside := listen(t, func(http.ResponseWriter, *http.Request) { t.Error("a request has left the cluster") })
+	store := described()
+	store.Replies.NotExecuted = []string{"307"}
+
+	got := send(t, store, operation(linearizability.Put), http.RedirectHandler("http://"+outside+"/kv/k", 307).ServeHTTP)
+	if got.Outcome != linearizability.Failed {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAReplyThatQuotesASecretIsMasked(t *testing.T) {
+	mask.Add("made-up-4711")
+
+	got := send(t, described(), operation(linearizability.Put), replying("401 made-up-4711 has expired"))
+	if got.Error != "status 401 ************ has expired" {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestPathsFindTheStatus(t *testing.T) {
+	store := &httpkv.System{Paths: httpkv.Paths{Role: "raft.state", Term: "raft.term", Commit: "['commit-index']", Vote: "vote"}}
+	got, err := inspect(t, store, `{"raft":{"state":"StateLeader","term":"7"},"commit-index":9007199254740993,"vote":-1,"applied":3}`)
+
+	if err != nil || got.Role != "leader" || got.Term != 7 || got.Commit != 9007199254740993 || *got.Vote != "" || got.Applied != 0 {
+		t.Errorf("got %+v and the error %v", got, err)
+	}
+}
+
+func TestAPathFindsAVoterInTheListOfMembers(t *testing.T) {
+	list := listen(t, replying(`200 {"servers":[{"id":1,"voter":true},{"id":2,"voter":false}]}`))
+	store := described()
+	store.Tasks = map[harness.Task]string{harness.MemberTask: "GET /members"}
+	store.Paths.Voter = "servers[?@.id=={number} && @.voter==true]"
+	administrator, _ := harness.Capability[harness.Administrator](store)
+
+	for node, want := range map[string]bool{"n1": true, "n2": false} {
+		err := administrator.Perform(t.Context(), twoNodes{endpoints: map[string]string{"n1": list}}, harness.MemberTask, "n1", node)
+		if isVoter := err == nil; isVoter != want {
+			t.Errorf("for %s, the task member returned %v", node, err)
+		}
+	}
+}
+
+func TestANodeCanJoinByTheHostOrTheSecondPortOfTheFirst(t *testing.T) {
+	store := &httpkv.System{Image: "db", Args: []string{"--host={firsthost}", "--raft={first2}"}}
+	nodes := twoNodes{}.Nodes()
+
+	got := fmt.Sprint(store.Spec(nodes[0], nodes).Args, store.Spec(nodes[1], nodes).Args)
+	if err := store.Validate(); err != nil || got != "[] [--host=10.0.0.1 --raft=10.0.0.1:8001]" {
+		t.Errorf("got the arguments %s and the error %v", got, err)
+	}
+}
+
+// inMemory returns a node with the API of `described`, and a status.
+func inMemory() http.HandlerFunc {
+	var data sync.Map
+	routes := http.NewServeMux()
+	routes.Handle("GET /status", replying(`200 {"state":"Leader","term":1}`))
+	routes.HandleFunc("DELETE /kv/{key}", func(_ http.ResponseWriter, r *http.Request) { data.Delete(r.PathValue("key")) })
+	routes.HandleFunc("GET /kv/{key}", func(w http.ResponseWriter, r *http.Request) {
+		if value, exists := data.Load(r.PathValue("key")); exists {
+			fmt.Fprintf(w, `{"value":%q}`, value)
+		} else {
+			http.Error(w, "no key", http.StatusNotFound)
+		}
+	})
+	routes.HandleFunc("PUT /kv/{key}", func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if expect := r.URL.Query().Get("expect"); expect == "" {
+			data.Store(r.PathValue("key"), string(body))
+		} else if !data.CompareAndSwap(r.PathValue("key"), expect, string(body)) {
+			w.WriteHeader(http.StatusConflict)
+		}
+	})
+	return routes.ServeHTTP
+}
+
+func fitting() *httpkv.System {
+	store := described()
+	store.StatusPath = "/status"
+	store.Paths = httpkv.Paths{Value: "value", Role: "state", Term: "term"}
+	return store
+}
+
+func TestTryShowsTheFirstRequestThatDoesNotFitWithItsReply(t *testing.T) {
+	for want, change := range map[string]func(*httpkv.System){
+		"<nil>": func(*httpkv.System) {},
+		"put: no node confirms a put · request to n1: PUT /set/raftlab-": func(s *httpkv.System) {
+			s.Requests[linearizability.Put] = "PUT /set/{key} {value}"
+		},
+		"-absent · reply: status 404 no key":  func(s *httpkv.System) { s.Replies.Missing = []string{"410"} },
+		"value: write the path":               func(s *httpkv.System) { s.Paths.Value = "" },
+		"mismatch: it does not match":         func(s *httpkv.System) { s.Replies.Mismatch = []string{"412"} },
+		"delete: it was not confirmed":        func(s *httpkv.System) { s.Requests[linearizability.Delete] = "DELETE /{key}" },
+		"term: no status has a fitting value": func(s *httpkv.System) { s.Paths.Term = "state" },
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			node := listen(t, inMemory())
+			store := fitting()
+			change(store)
+
+			_, err := store.Try(t.Context(), twoNodes{endpoints: map[string]string{"n1": node, "n2": node}})
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("got the error %v", err)
+			}
+		})
+	}
+}
+
+func TestTryFindsARefusalThatLooksLikeASuccess(t *testing.T) {
+	t.Parallel()
+	c := twoNodes{endpoints: map[string]string{"n1": listen(t, inMemory()), "n2": listen(t, replying("200 ask the leader"))}}
+
+	_, err := fitting().Try(t.Context(), c)
+	if !strings.Contains(fmt.Sprint(err), "not-executed: ") || !strings.Contains(err.Error(), "status 200 ask the leader") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestTryLetsTheCallerWaitForALeader(t *testing.T) {
+	node := listen(t, replying("400 no leader"))
+
+	_, err := fitting().Try(t.Context(), twoNodes{endpoints: map[string]string{"n1": node, "n2": node}})
+	if !errors.Is(err, httpkv.ErrNoWrite) {
+		t.Errorf("got the error %v", err)
+	}
+}

@@ -1,0 +1,181 @@
+package httpkv
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftlab/harness"
+	"raftlab/internal/text/mask"
+	"raftlab/internal/text/suggest"
+	"raftlab/linearizability"
+)
+
+var (
+	placeholder = regexp.MustCompile(`\{[a-zA-Z][\w-]*\}`)
+	// ofArguments is narrower, because an argument may have braces of its own, as in ${HOME}.
+	ofArguments = regexp.MustCompile(`\{[a-z]+[0-9]?\}`)
+	listens     = regexp.MustCompile(`\{(listen|address|port|nodes)\}`) // the placeholders that contain the port of the node
+)
+
+// Validate returns an error if a field has a wrong form, or a placeholder that does not exist. It also returns one if the replies so far
+// do not fit the fields, for example because they have nothing at a path, or no ETag for a cas.
+func (s *System) Validate() error {
+	return cmp.Or(s.checkArguments(), s.checkRequests(), s.checkStatus(), s.checkTasks(), s.checkPaths(), s.checkReplies(),
+		s.checkETags(), s.checkSeen())
+}
+
+// wrong returns an error about a field.
+func (s *System) wrong(field, format string, args ...any) error {
+	return errors.New(mask.Text(fmt.Sprintf("%s: %s: %s", cmp.Or(s.Places[field], s.Name()), field, fmt.Sprintf(format, args...))))
+}
+
+func checkPlaceholders(text string, known []string) error {
+	return checkFound(text, placeholder, known)
+}
+
+func checkFound(text string, form *regexp.Regexp, known []string) error {
+	for _, found := range form.FindAllString(text, -1) {
+		switch {
+		case len(known) == 0:
+			return fmt.Errorf("%q has the placeholder %s, but can have none", text, found)
+		case !slices.Contains(known, found):
+			return fmt.Errorf("%q has the placeholder %s, which does not exist; %s", text, found, suggest.Hint(found, known, ""))
+		}
+	}
+	return nil
+}
+
+func (s *System) checkArguments() error {
+	for _, field := range []struct {
+		texts []string
+		known string
+	}{
+		{slices.Concat(s.Args, s.Env),
+			"{name} {listen} {address} {host} {port} {data} {peers} {nodes} {first} {proxy} {listen2} {address2} {port2} {first2} {firsthost}"},
+		{[]string{s.Peer}, "{name} {address} {address2}"},
+		{[]string{s.KeyPath}, "{key}"},
+	} {
+		for _, text := range field.texts {
+			if err := checkFound(text, ofArguments, strings.Fields(field.known)); err != nil {
+				return fmt.Errorf("%s: %w", s.Name(), err)
+			}
+		}
+	}
+
+	if s.KeyPath != "" && !strings.Contains(s.KeyPath, "{key}") {
+		return fmt.Errorf("%s: KeyPath %q has no {key}, so all keys would have the same URL; use a path such as %q",
+			s.Name(), s.KeyPath, strings.TrimSuffix(s.KeyPath, "/")+"/{key}")
+	}
+	if s.Image == "" && len(s.Args) > 0 && !slices.ContainsFunc(slices.Concat(s.Args, s.Env), listens.MatchString) {
+		return fmt.Errorf("%s: no argument contains {listen}, the address on which the node must listen", s.Name())
+	}
+	return nil
+}
+
+// requestForms has an example for each key of Requests. A request needs all placeholders of its example.
+var requestForms = map[linearizability.Kind]string{
+	linearizability.Get:    "GET /kv/{key}",
+	linearizability.Put:    "PUT /kv/{key} {value}",
+	linearizability.Delete: "DELETE /kv/{key}",
+	linearizability.CAS:    "PUT /kv/{key}?expect={expect} {value}",
+}
+
+func (s *System) checkRequests() error {
+	if len(s.Requests) == 0 {
+		return nil
+	}
+	if s.KeyPath != "" || s.JSON || s.Functions != nil {
+		return fmt.Errorf("%s: Requests replaces KeyPath, JSON and Functions, so leave these out", s.Name())
+	}
+
+	for _, kind := range slices.Sorted(maps.Keys(s.Requests)) {
+		example, known := requestForms[kind]
+		if !known {
+			return fmt.Errorf("%s: Requests has the key %q, which is none of get, put, delete and cas", s.Name(), kind)
+		}
+		if kind == linearizability.CAS && s.Requests[kind] == IfMatch {
+			continue
+		}
+		if err := checkRequest(s.Requests[kind], example, placeholder.FindAllString(example, -1), []string{"{id}"}); err != nil {
+			return s.wrong(string(kind), "%v", err)
+		}
+	}
+
+	for _, kind := range []linearizability.Kind{linearizability.Get, linearizability.Put} {
+		if s.Requests[kind] == "" {
+			return s.wrong(string(kind), "the lab needs this request, such as %q", requestForms[kind])
+		}
+	}
+	return nil
+}
+
+func (s *System) checkStatus() error {
+	p := s.Paths
+	for _, field := range p.ofStatus() {
+		switch {
+		case field.path == "":
+		case s.StatusPath == "":
+			return s.wrong(field.name, "it needs the request for the status, such as GET /status")
+		case p.Role == "" || p.Term == "":
+			return s.wrong(field.name, "a status needs the paths of both role and term")
+		case field.name == "hash" && p.Applied == "":
+			return s.wrong(field.name, "it needs the path of applied, the index to which the hash belongs")
+		}
+	}
+
+	hasStatus := s.StatusPath != "" || s.ParseStatus != nil
+	if hasStatus && !strings.HasPrefix(s.StatusPath, "/") {
+		return fmt.Errorf("%s: StatusPath %q must be a path such as \"/status\"", s.Name(), s.StatusPath)
+	}
+	if err := checkPlaceholders(s.StatusPath, nil); err != nil {
+		return s.wrong("status", "%v", err)
+	}
+	return nil
+}
+
+var knownTasks = []harness.Task{harness.AddTask, harness.RemoveTask, harness.MemberTask, harness.LearnerTask, harness.TransferTask}
+
+func (s *System) checkTasks() error {
+	for _, t := range slices.Sorted(maps.Keys(s.Tasks)) {
+		if !slices.Contains(knownTasks, t) {
+			return fmt.Errorf("%s: Tasks has the key %q, which is none of %q", s.Name(), t, knownTasks)
+		}
+		if err := checkRequest(s.Tasks[t], "PUT /members/{name}", nil, nodePlaceholders()); err != nil {
+			return s.wrong(string(t), "%v", err)
+		}
+	}
+	return nil
+}
+
+func (s *System) checkPaths() error {
+	for _, field := range append(s.Paths.ofStatus(), namedPath{"value", s.Paths.Value}) {
+		if field.path == "" {
+			continue
+		}
+		_, err := parsePath(field.path)
+		if err := cmp.Or(checkPlaceholders(field.path, nil), err); err != nil {
+			return s.wrong(field.name, "%v", err)
+		}
+	}
+
+	voter := s.Paths.Voter
+	switch {
+	case voter == "":
+		return nil
+	case s.Tasks[harness.MemberTask] == "":
+		return s.wrong("voter", "it needs the request member, whose reply lists the members")
+	case !placeholder.MatchString(voter + s.Tasks[harness.MemberTask]):
+		return s.wrong("voter", "%q does not name the node; write a path such as members[?@.id=='{name}']", voter)
+	}
+
+	_, err := parsePath(s.voterPath(stranger))
+	if err := cmp.Or(checkPlaceholders(voter, nodePlaceholders()), err); err != nil {
+		return s.wrong("voter", "%v", err)
+	}
+	return nil
+}
