@@ -162,6 +162,10 @@ func (p *Plan) prepareFolder() error {
 // connect adds the client program in --client, if any, to the system. The program writes its standard error to client.log.
 func (p *Plan) connect(system harness.System, dir *harness.RunDir,
 	broken context.CancelCauseFunc) (_ harness.System, disconnect func(), err error) {
+	if p.Described() {
+		system, err = p.withDescription(system)
+		return system, func() { closeSystem(system) }, err
+	}
 	if p.Client == "" {
 		return system, func() {}, nil
 	}

@@ -40,6 +40,9 @@ func (p *Plan) ClientProgram() (client program.Options, err error) {
 
 // withClient lets the program in --client, if any, execute the operations of the system.
 func (p *Plan) withClient(system harness.System, options program.Options) (harness.System, error) {
+	if p.Described() {
+		return p.withDescription(system)
+	}
 	if p.Client == "" && p.LeaderLog != "" {
 		return nil, usage("--leader-log has no effect without a client program")
 	}
@@ -85,25 +88,33 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 	if err != nil {
 		return nil, err
 	}
-	return p.withLeader(s, reportsLeader)
+	if reportsLeader {
+		return &program.LeaderSystem{System: s}, p.checkLeaderLog(true)
+	}
+	return p.withInferredLeader(s)
 }
 
-// withLeader decides how a run learns the leader. Without failover, nothing is inferred: the leader then decides which outage is excused.
-func (p *Plan) withLeader(s *program.System, hasStatus bool) (_ harness.System, err error) {
-	hasPattern := p.LeaderLog != "" && p.LeaderLog != inferred.Off
+func (p *Plan) hasLeaderLog() bool { return p.LeaderLog != "" && p.LeaderLog != inferred.Off }
+
+func (p *Plan) checkLeaderLog(hasStatus bool) error {
 	switch {
-	case hasPattern && hasStatus:
-		return nil, usage("--leader-log has no effect, because the client has the function status")
-	case hasPattern && p.Pace.NoFailover:
-		return nil, usage("--leader-log has no effect with --no-failover")
-	case hasStatus:
-		return &program.LeaderSystem{System: s}, nil
-	case p.Pace.NoFailover || p.LeaderLog == inferred.Off:
-		return s, nil
+	case p.hasLeaderLog() && hasStatus:
+		return usage("--leader-log has no effect, because the client has the function status")
+	case p.hasLeaderLog() && p.Pace.NoFailover:
+		return usage("--leader-log has no effect with --no-failover")
+	}
+	return nil
+}
+
+// withInferredLeader is for a client that declares no status. Without failover, nothing is inferred: the leader then decides which outage
+// is excused.
+func (p *Plan) withInferredLeader(s inferred.Client) (_ harness.System, err error) {
+	if p.Pace.NoFailover || p.LeaderLog == inferred.Off {
+		return s, p.checkLeaderLog(false)
 	}
 
 	finder := inferred.NewFinder(s)
-	if hasPattern {
+	if p.hasLeaderLog() {
 		finder.LeaderLog, err = inferred.Compile(p.LeaderLog)
 	}
 	if err != nil {

@@ -105,7 +105,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 	s.NoFailover = p.Pace.NoFailover
 	s.Commands = harness.Commands(system)
 	_, s.Leader = harness.Capability[harness.Inspector](system)
-	s.Leader = s.Leader || p.Client != "" // only a run shows whether the client program has the function status
+	s.Leader = s.Leader || p.Client != "" || p.Described() // only a run shows whether the leader is reported, or can be inferred
 
 	switch {
 	case s.Resizes:

@@ -92,7 +92,7 @@ func Resolve(r Request) (*Plan, error) {
 	}
 
 	steps := []func() error{
-		p.checkRanges, p.findWorkload, p.findSystem, p.checkPromises, p.checkApplication, p.readToken,
+		p.checkRanges, p.findWorkload, p.findSystem, p.checkDescription, p.checkPromises, p.checkApplication, p.readToken,
 		p.findMutant, p.resolveBackend, p.checkCommands, p.checkClients,
 	}
 	for _, step := range steps {

@@ -74,11 +74,12 @@ func (s Settings) checkLoad(set func(flag string) bool) error {
 	return nil
 }
 
-// standardLoad returns the load of the schedule file or of the scenario. With --client, each client is a process, so a scenario
-// gets the smaller default load. The same share of the clients then queries only the leader.
+// standardLoad returns the load of the schedule file or of the scenario. The loads of the scenarios are for raftd, so another
+// store gets the smaller default load. The same share of the clients then queries only the leader.
 func (p *Plan) standardLoad() schedule.Load {
 	planned := p.Schedule.Load.Or(applist.LoadFor(humanize.SplitList(p.Faults, fault.NodeName)))
-	if a, _ := findAdapter(p.System); a.isApplication() { // findSystem reports an error
+	a, _ := findAdapter(p.System) // findSystem reports an error
+	if a.isApplication() {
 		return planned.Or(application.Load)
 	}
 	if p.ScheduleFile != "" || p.Faults != "" {
@@ -87,7 +88,8 @@ func (p *Plan) standardLoad() schedule.Load {
 
 	scenario, _ := scenarios.Named(p.Scenario) // makeSchedule reports an unknown scenario
 	load := scenario.Load()
-	if p.Client != "" && !scenario.IsHunted() {
+	isForeign := p.Client != "" || a.folder != nil
+	if isForeign && !scenario.IsHunted() {
 		share := load.AtLeaderOf(schedule.DefaultLoad.Clients)
 		load = schedule.DefaultLoad
 		load.AtLeader = share

@@ -257,7 +257,11 @@ func (p *Plan) openAdapter(image, binary string) harness.System {
 	if p.adapter.name == raftd.name {
 		return raftkv.New(raftkv.Options{Image: image, Binary: binary, NoLab: p.lacksLab != nil && p.lacksLab(), Token: p.token})
 	}
-	return p.adapter.open(image, binary)
+	system := p.adapter.open(image, binary)
+	if p.Described() {
+		return describedStore{Server: program.Server{Title: system.Name()}, store: p.NewStore()}
+	}
+	return system
 }
 
 // readToken reads the file that --token-file names, if any.

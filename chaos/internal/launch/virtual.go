@@ -22,6 +22,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/cluster/virtual"
+	"raftlab/harness/systems/httpkv"
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/setting"
 	"raftlab/internal/harness/control"
@@ -443,6 +444,14 @@ type services struct {
 }
 
 func (s *services) Unwrap() harness.System { return s.System }
+
+// ConnectWith also connects the adapter, if that opens connections itself.
+func (s *services) ConnectWith(dial harness.DialFunc) {
+	s.Connector.ConnectWith(dial)
+	if store, is := harness.Capability[*httpkv.System](s.System); is {
+		store.ConnectWith(dial)
+	}
+}
 
 // Ready returns nil if the port accepts a connection. An application decides for itself.
 func (s *services) Ready(ctx context.Context, endpoint string) error {

@@ -54,6 +54,14 @@ func fieldExamples() string {
 	return page.String()
 }
 
+func httpTable() string {
+	page := head("field", "meaning", "example")
+	for _, f := range xraftlab.HTTP {
+		page += row(code(f.Name), f.About, code(f.Example))
+	}
+	return page
+}
+
 func flagTable() string {
 	var page strings.Builder
 	page.WriteString(head("subject", "fields"))

@@ -29,6 +29,7 @@ func Files(folder fs.FS) (map[string]string, error) {
 
 	files := map[string]string{schemaFile: schema}
 	for name, parts := range map[string][]string{
+		"client.md":    {httpTable()},
 		"faults.md":    {types, listedTable()},
 		"plans.md":     {wordTables()},
 		"projects.md":  {fieldExamples(), flagTable()},

@@ -39,6 +39,7 @@ var ownForms = map[string]schema{
 	"prepare":      single,
 	"known":        single,
 	"environment":  anyOf(byName(single), listOf(single)),
+	"http":         httpForm(),
 	"commands":     byName(reference("command")),
 	"setup":        byName(reference("command")),
 	"load":         byName(anyOf(reference("command"), reference("serviceAndCommand"))),
@@ -46,6 +47,18 @@ var ownForms = map[string]schema{
 	"eventually":   byName(reference("serviceAndCommand")),
 	"alternatives": byName(listOf(single)),
 	"variants":     byName(reference("variant")),
+}
+
+func httpForm() schema {
+	fields := schema{}
+	for _, f := range xraftlab.HTTP {
+		form := single
+		if f.Form == xraftlab.Replies {
+			form = anyOf(single, listOf(single))
+		}
+		fields[f.Name] = form.with("description", f.About)
+	}
+	return byName(false).with("properties", fields)
 }
 
 func flagForm(name string) schema {

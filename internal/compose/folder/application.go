@@ -21,23 +21,31 @@ type Placed struct {
 }
 
 // Application reports whether the folder describes services of different kinds, and no cluster with a client.
-func (d Description) Application() bool { return d.Flags["client"] == "" }
+func (d Description) Application() bool { return d.Flags["client"] == "" && d.HTTP == nil }
 
 // clusterFields are the flags that only a project with a client can use.
 var clusterFields = []string{"nodes", "port", "functions", "client-commands", "workload", "level", "model", "go", "go-client"}
 
+// programFields are the flags that concern a client program.
+var programFields = []string{"client", "functions", "client-commands", "go-client"}
+
 // mixedKinds says why the description is neither that of an application nor that of a cluster, or returns an empty string.
 func (d Description) mixedKinds() string {
 	if !d.Application() && len(d.placed()) > 0 {
-		return "names a client, which tests a cluster, and also load, always or eventually, which test an application; " +
+		return "has client or http, which test a cluster, and also load, always or eventually, which test an application; " +
 			"put one of the two into a variant: see `" + ownname.Command() + " help applications`"
 	}
 	if d.Application() && len(d.Alternatives) > 0 {
-		return "does not name a client in x-raftlab, which its field alternatives needs: see `" + ownname.Command() + " help client`"
+		return "does not name a client in x-raftlab, which its field alternatives needs; add client or http: see `" + ownname.Command() + " help client`"
+	}
+	for _, name := range programFields {
+		if d.HTTP != nil && d.Flags[name] != "" {
+			return "has the field " + name + " in x-raftlab, which is for a client program, and has no effect with http"
+		}
 	}
 	for _, name := range clusterFields {
 		if d.Application() && d.Flags[name] != "" {
-			return "does not name a client in x-raftlab, which its field " + name + " needs: see `" + ownname.Command() + " help client`"
+			return "does not name a client in x-raftlab, which its field " + name + " needs; add client or http: see `" + ownname.Command() + " help client`"
 		}
 	}
 

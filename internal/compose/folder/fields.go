@@ -47,6 +47,8 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 			d.Prepare = r.text(f)
 		case f.Name == "environment":
 			d.Environment = r.environment(f)
+		case f.Name == "http":
+			d.HTTP = r.api(f)
 		case f.Name == "commands":
 			d.Commands = r.commands(f)
 		case f.Name == "setup":
@@ -72,6 +74,8 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 			d.Flags[f.Name] = r.flag(f)
 		case slices.Contains(xraftlab.HuntOnly, f.Name):
 			r.refuse(f, "%s is no field of x-raftlab; give --%[1]s on the command line of `%[2]s hunt`", f.Name, ownname.Command())
+		case slices.Contains(xraftlab.HTTPNames(), f.Name):
+			r.refuse(f, "%s has no effect here; indent it below http", f.Name)
 		case forInvariants.MatchString(f.Name):
 			r.refuse(f, "x-raftlab has the unknown field %q; write invariants below always or eventually", f.Name)
 		default:
@@ -79,6 +83,10 @@ func (r *fieldReader) description(found composefile.Field, variant bool) Descrip
 				", or the name of a flag of `" + ownname.Command() + " run`, such as client or nodes"
 			r.refuse(f, "x-raftlab has the unknown field %q; %s", f.Name, suggest.Hint(f.Name, r.fieldNames(), advice))
 		}
+	}
+
+	if d.HTTP != nil && d.Flags["client"] != "" {
+		r.refuse(found.Get("http"), "http takes the place of a client program; delete one of the fields http and client")
 	}
 	return d
 }

@@ -1,5 +1,5 @@
 // Package folder reads the description of a system from a folder, so that a new system needs no adapter in Go. The
-// docker-compose.yml in the folder starts the nodes, and its field x-raftlab names the client program. See
+// docker-compose.yml in the folder starts the nodes, and its field x-raftlab describes its API or names the client program. See
 // harness/docs/reference/projects.md.
 package folder
 
@@ -36,6 +36,7 @@ type Description struct {
 	About       string
 	Prepare     string            // shell command that builds the client and the files of the images
 	Environment map[string]string // environment variables of docker compose, of Prepare and of the client
+	HTTP        *API              // nil unless the lab itself sends the requests of the clients
 	// Commands are commands of an administrator, by name. They run in the container of a node.
 	Commands map[string]Command
 	// Load has the command that runs again and again beside each service of an application. Always and Eventually have its invariants, by name.
@@ -119,8 +120,16 @@ func (d Description) with(v Description) Description {
 		d.Eventually = nil
 	} else if len(v.placed()) > 0 {
 		d.Alternatives = nil
+		d.HTTP = nil
 		d.Flags = maps.Clone(d.Flags)
 		maps.DeleteFunc(d.Flags, func(name, _ string) bool { return name == "client" || slices.Contains(clusterFields, name) })
+	}
+
+	if v.Flags["client"] != "" {
+		d.HTTP = nil
+	} else if v.HTTP != nil {
+		d.Flags = maps.Clone(d.Flags)
+		maps.DeleteFunc(d.Flags, func(name, _ string) bool { return slices.Contains(programFields, name) })
 	}
 
 	if v.Setup != nil {
@@ -133,6 +142,7 @@ func (d Description) with(v Description) Description {
 		Prepare:      cmp.Or(v.Prepare, d.Prepare),
 		Variants:     d.Variants,
 		Environment:  merged(d.Environment, v.Environment),
+		HTTP:         d.HTTP.with(v.HTTP),
 		Commands:     merged(d.Commands, v.Commands),
 		Flags:        merged(d.Flags, v.Flags),
 		Load:         merged(d.Load, v.Load),
@@ -168,7 +178,7 @@ func (f *Folder) Values() map[string]string {
 	own := filepath.Join(f.Dir, values["client"])
 	_, err := os.Stat(own)
 	inFolder := err == nil || strings.HasPrefix(values["client"], ".")
-	if !f.Application() && inFolder {
+	if values["client"] != "" && inFolder {
 		values["client"] = own
 	}
 

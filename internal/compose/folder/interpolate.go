@@ -56,6 +56,13 @@ func (f *Folder) interpolate() error {
 		}
 	}
 
+	if f.HTTP != nil {
+		err := f.HTTP.interpolate(func(what, text string) string { return substitute(what, text, variables.Resolve) })
+		if err != nil {
+			return cmp.Or(failed, err)
+		}
+	}
+
 	inCommand := func(name string) (string, bool) {
 		if strings.HasPrefix(name, "RAFTLAB_NODE") || strings.HasPrefix(name, "RAFTLAB_OTHER") { // known only when the command runs
 			return "${" + name + "}", true

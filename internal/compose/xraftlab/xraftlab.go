@@ -16,6 +16,8 @@ var Own = []Field{
 		"go build -o bin/client ."},
 	{"environment", "Variables for the compose file, for `prepare` and for the client. They can refer to those of your shell or of `.env`.",
 		"SYNC: always\nPASSWORD: ${DB_PASSWORD:-test}\n"},
+	{"http", "For a cluster with an HTTP API: its requests, and what its replies mean. The lab then needs no client program.",
+		"get: GET /kv/{key}\nput: PUT /kv/{key} {value}\nmissing: 404\n"},
 	{"commands", "Commands of an administrator, by name. The fault `command` repeats them in the container of a node. " +
 		"`transfer`, `add`, `remove`, `learner` and `member` concern another node; `member` must fail for a learner.",
 		"compact: dbctl compact\n"},

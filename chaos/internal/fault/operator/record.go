@@ -34,7 +34,7 @@ type Command struct {
 	Request
 	control.Interval
 	Fault int `json:"fault"`
-	// Outcome is Failed only if the client program has said so. After any other error, the command may take effect at any time.
+	// Outcome is Failed only if the client program or the description of the store has said so. After any other error, the command may take effect at any time.
 	Outcome linearizability.Outcome `json:"outcome"`
 	Error   string                  `json:"error,omitempty"`
 	// Final means that an audit has given up after this try. A later success does not count, because a restart may have caused it.

@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"raftlab/harness"
-	"raftlab/harness/systems/program"
 	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
@@ -23,9 +22,17 @@ const Caveat = "the leader was only inferred, so Raft's rules were not checked; 
 // nodesMin is the size of the smallest cluster that can elect another leader.
 const nodesMin = 3
 
-// Finder is a client program whose status is inferred if it has none.
+// Client is a system whose operations a client program executes, or the adapter for HTTP.
+type Client interface {
+	harness.System
+	harness.Limited
+	asker
+	Close()
+}
+
+// Finder is a Client whose status is inferred if it has none.
 type Finder struct {
-	*program.System
+	Client
 	LeaderLog *regexp.Regexp // the user's pattern for the line of a new leader; nil tries the usual phrases
 	// Found, if set, learns that the leader of a cluster is inferred, and with which pattern. Without one, the writes show the leader.
 	Found func(c harness.Cluster, pattern *regexp.Regexp)
@@ -34,11 +41,13 @@ type Finder struct {
 }
 
 // NewFinder returns a Finder for one run.
-func NewFinder(client *program.System) Finder { return Finder{System: client, answers: newAnswers()} }
+func NewFinder(client Client) Finder { return Finder{Client: client, answers: newAnswers()} }
+
+func (f Finder) Unwrap() harness.System { return f.Client }
 
 // Dial returns a client whose acknowledged writes correct the logs.
 func (f Finder) Dial(node string, lookup func(context.Context) (string, error)) (harness.Client, error) {
-	client, err := f.System.Dial(node, lookup)
+	client, err := f.Client.Dial(node, lookup)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +56,11 @@ func (f Finder) Dial(node string, lookup func(context.Context) (string, error)) 
 
 // FindLeader implements harness.LeaderFinder. A LeaderLog without an effect is a control.ErrOption.
 func (f Finder) FindLeader(ctx context.Context, c harness.Cluster) (harness.System, error) {
-	reporting, noStatus := f.System.FindLeader(ctx, c)
+	var reporting harness.System
+	noStatus := fmt.Errorf("%w: x-raftlab has no request for the status", harness.ErrUnsupported)
+	if program, mayReport := f.Client.(harness.LeaderFinder); mayReport {
+		reporting, noStatus = program.FindLeader(ctx, c)
+	}
 	if noStatus == nil && f.LeaderLog != nil {
 		return nil, fmt.Errorf("%w: leader-log has no effect, because the client reports a status; delete it", control.ErrOption)
 	}
@@ -64,7 +77,7 @@ func (f Finder) FindLeader(ctx context.Context, c harness.Cluster) (harness.Syst
 
 	var written *writes
 	if slices.Contains(f.Kinds(), linearizability.Put) {
-		written = findByWrites(ctx, c, f.System)
+		written = findByWrites(ctx, c, f.Client)
 	}
 
 	logged, err := findInLogs(ctx, c, f.answers, patterns...)
@@ -86,7 +99,7 @@ func (f Finder) following(c harness.Cluster, from source, pattern *regexp.Regexp
 	if f.Found != nil {
 		f.Found(c, pattern)
 	}
-	return &system{System: f.System, cluster: c, source: from}
+	return &system{Client: f.Client, cluster: c, source: from}
 }
 
 // source tells the role and the term of a node that runs. Its String continues "inferred from".
@@ -97,7 +110,7 @@ type source interface {
 
 // system is a harness.LeaderReporter that asks a source instead of the nodes.
 type system struct {
-	*program.System
+	Client
 	cluster harness.Cluster
 	source  source
 }
@@ -110,6 +123,8 @@ func Source(s harness.System) string {
 	}
 	return own.source.String()
 }
+
+func (s *system) Unwrap() harness.System { return s.Client }
 
 func (*system) ReportsOnlyLeader() {}
 

@@ -1,0 +1,166 @@
+package launch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/generate/swarm"
+	"raftlab/harness"
+	"raftlab/harness/systems/httpkv"
+	"raftlab/harness/systems/program"
+	"raftlab/internal/compose/folder"
+	"raftlab/internal/compose/xraftlab"
+	"raftlab/internal/harness/control"
+	"raftlab/linearizability"
+)
+
+// This file fills the adapter httpkv from the field http of x-raftlab.
+
+// Described reports whether the field http takes the place of a client program.
+func (p *Plan) Described() bool {
+	return p.adapter.folder != nil && p.adapter.folder.HTTP != nil && p.Client == ""
+}
+
+// NewStore returns a new adapter for the field http of the plan.
+func (p *Plan) NewStore() *httpkv.System { return storeOf(p.adapter.folder.HTTP) }
+
+func storeOf(api *folder.API) *httpkv.System {
+	s := &httpkv.System{
+		Requests: map[linearizability.Kind]string{}, Tasks: map[harness.Task]string{}, Places: map[string]string{},
+		Token: api.Text("token"), Reconnect: true,
+	}
+	_, s.StatusPath, _ = strings.Cut(api.Text("status"), " ")
+	s.StatusPath = strings.TrimSpace(s.StatusPath)
+
+	s.Requests[linearizability.Get] = api.Text("get")
+	s.Requests[linearizability.Put] = api.Text("put")
+	for _, kind := range []linearizability.Kind{linearizability.Delete, linearizability.CAS} {
+		if line := api.Text(string(kind)); line != "" {
+			s.Requests[kind] = line
+		}
+	}
+	for _, task := range []harness.Task{harness.AddTask, harness.RemoveTask, harness.MemberTask, harness.LearnerTask, harness.TransferTask} {
+		if line := api.Text(string(task)); line != "" {
+			s.Tasks[task] = line
+		}
+	}
+
+	s.Replies = &httpkv.Replies{
+		Confirmed: api.Fields["confirmed"].Values, Missing: api.Fields["missing"].Values, Mismatch: api.Fields["mismatch"].Values,
+		NotExecuted: api.Fields["not-executed"].Values,
+	}
+	s.Paths = httpkv.Paths{
+		Value: api.Text("value"), Role: api.Text("role"), Term: api.Text("term"), Commit: api.Text("commit"), Applied: api.Text("applied"),
+		Hash: api.Text("hash"), Snapshot: api.Text("snapshot"), LastIndex: api.Text("last-index"), Vote: api.Text("vote"),
+		Voter: api.Text("voter"),
+	}
+
+	for _, name := range xraftlab.HTTPNames() {
+		s.Places[name] = cmp.Or(api.Fields[name].Place, api.Place)
+	}
+	return s
+}
+
+// neededWith lists the fields below http that would have no effect without another one.
+var neededWith = [][2]string{
+	{"status", "role"}, {"mismatch", "cas"}, {"remove", "add"}, {"add", "member"}, {"learner", "add"}, {"transfer", "status"},
+}
+
+// checkDescription returns the first mistake in the field http, with its line.
+func (p *Plan) checkDescription() error {
+	if !p.Described() {
+		return nil
+	}
+
+	f := p.adapter.folder
+	api := f.HTTP
+	status := strings.Fields(api.Text("status"))
+	isGet := len(status) == 2 && status[0] == "GET" && strings.HasPrefix(status[1], "/")
+	if len(status) > 0 && !isGet {
+		return usage("%s: status: it must be a request such as \"GET /status\"", api.Fields["status"].Place)
+	}
+
+	for _, pair := range neededWith {
+		hasOther := api.Text(pair[1]) != "" || f.Commands[pair[1]] != nil
+		if api.Text(pair[0]) != "" && !hasOther {
+			other, _ := xraftlab.FindHTTP(pair[1])
+			return usage("%s: %s: it needs the field %s, such as %[3]s: %s", api.Fields[pair[0]].Place, pair[0], other.Name, other.Example)
+		}
+	}
+	for name := range f.Commands {
+		if field, _ := xraftlab.FindHTTP(name); field.Form == xraftlab.Request && api.Text(name) != "" {
+			return usage("%s: %s: the field commands has it too; delete one of the two", api.Fields[name].Place, name)
+		}
+	}
+
+	if err := p.NewStore().Validate(); err != nil {
+		return usage("%w", err)
+	}
+	return nil
+}
+
+// describedStore is the system of a folder with the field http. The project starts its nodes.
+type describedStore struct {
+	program.Server
+	store *httpkv.System
+}
+
+func (d describedStore) Unwrap() harness.System { return d.store }
+
+func (d describedStore) Dial(node string, endpoint func(context.Context) (string, error)) (harness.Client, error) {
+	return d.store.Dial(node, endpoint)
+}
+
+// Err ends a run without a verdict if its replies show that the description is wrong. A brief warm-up cannot show this.
+func (d describedStore) Err() error {
+	if err := d.store.Validate(); err != nil {
+		return fmt.Errorf("%w: %w", control.ErrOption, err)
+	}
+	return nil
+}
+
+// describedClient stands where a client program would: around the system with its commands.
+type describedClient struct {
+	harness.System
+	store *httpkv.System
+}
+
+func (c describedClient) Unwrap() harness.System        { return c.System }
+func (c describedClient) Kinds() []linearizability.Kind { return c.store.Kinds() }
+func (c describedClient) Close()                        { c.store.Close() }
+
+func (c describedClient) DoAt(ctx context.Context, endpoint string, op linearizability.Operation, timeout time.Duration) linearizability.Result {
+	return c.store.DoAt(ctx, endpoint, op, timeout)
+}
+
+// withDescription is withClient for a system that has the field http.
+func (p *Plan) withDescription(system harness.System) (harness.System, error) {
+	store, _ := harness.Capability[*httpkv.System](system)
+	client := describedClient{System: system, store: store}
+	if store.StatusPath == "" {
+		return p.withInferredLeader(client)
+	}
+	return client, p.checkLeaderLog(true)
+}
+
+// MemberChange returns a fault, with its target, that sends all requests of the field http that change the members. It returns an empty
+// string if that needs a spare node, and the project has none.
+func (p *Plan) MemberChange() string {
+	removes := p.adapter.folder.HTTP.Text("remove") != ""
+	notPromised, _ := swarm.ParseExceptions(p.notPromised()) // Resolve has checked the text
+	hasSpare := len(p.spares().services) > 0
+
+	switch {
+	case hasSpare && removes:
+		return "replace one"
+	case hasSpare:
+		return "add one"
+	case removes && !slices.Contains(notPromised, "leave"):
+		return "leave one"
+	}
+	return ""
+}

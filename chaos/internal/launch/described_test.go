@@ -1,0 +1,73 @@
+package launch
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"raftlab/harness"
+	"raftlab/internal/text/mask"
+)
+
+// thinAPI has the lines 3 to 6 of the file that writeFolder writes.
+const thinAPI = "  http:\n    get: GET /kv/{key}\n    put: PUT /kv/{key} {value}\n    missing: 404\n"
+
+func TestAMistakeInTheFieldHTTPGetsOneErrorWithItsLine(t *testing.T) {
+	for lines, want := range map[string]string{
+		"delte: DELETE /{key}":                         "did you mean delete?",
+		"delete: DELETE /{kye}":                        "placeholder {kye}",
+		"delete: DELETE /keys":                         "lacks {key}",
+		"delete: DELETE http://example.com/{key}":      "must be a request",
+		`delete: POST /del {"key":{key}}`:              "stands in quotes",
+		"cas: PUT /{key}/{expect} {value}":             "needs the field mismatch",
+		"value: data[":                                 "is no path",
+		"value: $.data":                                `without "$."`,
+		"value: [a]":                                   "put it in quotes",
+		"not-executed: no leader":                      "must be a status code",
+		"not-executed: [503, 200]":                     "also confirms a write",
+		"not-executed: 404":                            "also in missing",
+		"status: /status":                              `such as "GET /status"`,
+		"status: GET /status":                          "needs the field role",
+		"term: term":                                   "needs the request for the status",
+		"add: PUT /members/{name}":                     "needs the field member",
+		"member: GET /members/{key}":                   "placeholder {key}",
+		"voter: ids[?@=='{nme}']\n    member: GET /ms": "did you mean {name}?",
+		"token: ${RAFTLAB_TEST_UNSET}":                 "needs the variable",
+	} {
+		_, err := parsed(t, "no-faults --system "+writeFolder(t, thinAPI+"    "+lines)).Plan()
+		if got := fmt.Sprint(err); !strings.Contains(got, ", line 7: ") || !strings.Contains(got, want) || strings.Contains(got, "\n") {
+			t.Errorf("%s: got the error %v, want line 7 and %q", lines, err, want)
+		}
+	}
+}
+
+func TestTheFieldHTTPGivesASystemItsFunctionsItsStatusAndItsTasks(t *testing.T) {
+	more := "    status: GET /status\n    role: role\n    term: term\n    member: GET /members/{name}\n  commands: {add: dbctl add}"
+	p := planned(t, "no-faults --system "+writeFolder(t, thinAPI+more))
+	system, err := p.withDescription(p.open("", ""))
+
+	_, inspects := harness.Capability[harness.Inspector](system)
+	changesMembers := harness.Performs(system, harness.AddTask) && harness.Performs(system, harness.MemberTask)
+	if kinds := harness.Kinds(system); err != nil || len(kinds) != 2 || !inspects || !changesMembers {
+		t.Errorf("got the functions %v, a status: %t, tasks: %t, and the error %v", kinds, inspects, changesMembers, err)
+	}
+}
+
+func TestTheTokenOfTheFieldHTTPIsASecret(t *testing.T) {
+	p := planned(t, "no-faults --system "+writeFolder(t, thinAPI+"    token: made-up-0815"))
+
+	if token := p.NewStore().Token; token != "made-up-0815" || mask.Text(token) == token {
+		t.Errorf("the token is shown as %q", mask.Text(token))
+	}
+}
+
+func TestAVariantChoosesBetweenTheFieldHTTPAndAClientProgram(t *testing.T) {
+	dir := writeFolder(t, thinAPI+"  variants: {own: {client: client}, other: {http: {missing: 410}}}")
+
+	if planned(t, "no-faults --system "+dir+":own").Described() {
+		t.Error("the client of the variant has no effect")
+	}
+	if store := planned(t, "no-faults --system "+dir+":other").NewStore(); store.Replies.Missing[0] != "410" || len(store.Kinds()) != 2 {
+		t.Errorf("the variant has the replies %+v and the functions %v", store.Replies, store.Kinds())
+	}
+}
