@@ -21,7 +21,6 @@ type Proposal struct {
 	Prepare string
 	// Go and GoClient name the source of the nodes and of the client for the backend virtual, if it is known.
 	Go, GoClient string
-	Slow         bool // the client needs a low load
 	// Environment has the variables of the client. A value can refer to variables of the compose file, such as ${PASSWORD}.
 	Environment map[string]string
 	// Missing has variables of the client whose values are in other files, with the variables of the containers, such as
@@ -37,6 +36,7 @@ type Proposal struct {
 	// Users are the user's own services that use the nodes of a cluster. The project can then be tested as an application too.
 	Users []string
 
+	api           string // the text of the field http, if there is no client
 	alternatives  string // the text of this field
 	loadAt, sqlAt string // services for the examples in the section of an application
 }
@@ -129,16 +129,17 @@ func lookUp(login map[string]string, nodes []Service) (values map[string]string,
 // compiles it.
 const Program = "raftlab-client"
 
-// Write selects the language of the client: python, go or sh. In go and sh, there are only clients for the HTTP API of raftd.
+// Write selects the language of the client: python or go. In go, there is only a client for HTTP.
 func (p *Proposal) Write(language string) error {
-	file, known := map[string]string{"python": p.Client, "go": "go/client.go", "sh": "client.sh"}[language]
+	file, known := map[string]string{"python": p.Client, "go": "go/client.go"}[language]
 	if !known {
-		return fmt.Errorf("%q is not known; use python, go or sh", language)
+		return fmt.Errorf("%q is not known; use python or go", language)
 	}
 	if file != p.Client && p.Client != unknown.client {
 		p.Known = false
 	}
-	if p.Client, p.Slow = file, language == "sh"; language == "go" {
+	p.Client = file
+	if language == "go" {
 		p.Prepare = fmt.Sprintf("go build -o %s %s.go", Program, Program)
 	}
 	return nil

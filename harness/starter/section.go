@@ -33,7 +33,9 @@ func (p Proposal) Section(client string) string {
 	if p.Prepare != "" {
 		line("prepare", p.Prepare)
 	}
-	line("client", client)
+	if p.api == "" {
+		line("client", client)
+	}
 	if p.Go != "" {
 		line("go", p.Go)
 	}
@@ -62,12 +64,10 @@ func (p Proposal) Section(client string) string {
 	} else if p.Ports != "" {
 		line("port", p.Ports)
 	}
-	if p.Slow {
-		b.WriteString("  clients: 4 # a shell script starts several programs for each operation\n  rate: 20\n")
-	}
 	if p.NoFailover {
 		b.WriteString("  no-failover: \"true\" # delete this line if another node takes over when the primary is down\n")
 	}
+	b.WriteString(p.api)
 	b.WriteString(p.alternatives)
 	if len(p.Environment)+len(p.Missing) > 0 {
 		b.WriteString("  environment:\n")

@@ -33,7 +33,7 @@ const rootAbout = `A Raft key-value store in Go, and a Jepsen-style chaos testin
 a system, injects kills, pauses and network partitions, and checks that the answers are linearizable and that everything works again.`
 
 const rootExamples = `  raftlab hunt .                     # search for bugs in the compose project
-  raftlab init                       # for a cluster: write its client first
+  raftlab init                       # for a cluster: describe it first
   raftlab hunt . --backend virtual   # then test your Raft
   raftlab run partition-leader       # try it on raftd, the store of the lab`
 
@@ -54,7 +54,7 @@ func topics() []*cobra.Command {
 	}
 	return []*cobra.Command{
 		topic("applications", "How to test the services of any compose project, with or without a load", harness.ApplicationManual),
-		topic("client", "How to write a client program, in any language", harness.ClientManual),
+		topic("client", "How to describe an HTTP API, or write a client program", harness.ClientManual),
 		topic("schedule", "How to write down which faults a run injects, and when", harness.ScheduleManual, "schedules"),
 	}
 }

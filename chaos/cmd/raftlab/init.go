@@ -46,16 +46,18 @@ func initCommand(stdout io.Writer) *cobra.Command {
 		Long: `Adds the section x-raftlab at the end of the compose file in FOLDER (default: the working directory). The project is an
 application, unless its files show replication, or it has only databases: see raftlab help applications.
 
-For a cluster, or with --nodes, the section names the services that are nodes, and init writes a client program. The client works with PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey, etcd and
-raftd. For other systems, you write the routes of your HTTP API at its top, or with --protocol the calls of your library.
+For a cluster, or with --nodes, the section names the services that are nodes. A store with an HTTP API needs no code: you write its
+requests into the field http. For PostgreSQL, MySQL, MariaDB, CockroachDB, Redis, Valkey and etcd, init writes a complete client program.
+For any other store, it writes a template: give --protocol, or --language for an HTTP API that the field http cannot describe.
 A line that begins with "unsure" names what the files do not show.
-If the nodes are built from a Go module, the section also names their package for --backend virtual, or init says what to add. A client
-in Go is cheapest there: --language go. A store in Go needs no compose file: give --command for each node.
+If the nodes are built from a Go module, the section also names their package for --backend virtual, or init says what to add.
+A store in Go needs no compose file: give --command for each node.
 
-Then init starts a copy of the project, asks its containers for their ports and roles, and corrects its own guesses. It tests the client, and
-runs it for 15 seconds without faults. It starts a copy, so your own containers and data stay as they are.
-If the system lacks cas or delete, init adds the field functions. Without Docker, it runs Go source in virtual time instead.
-If the client has no status, init isolates the inferred leader once in its copy, and adds the fields leader-log and election.
+Then init starts a copy of the project, so your own containers and data stay as they are. It asks the containers for their ports and roles,
+and corrects its own guesses. It tries each request, and shows the first that does not fit, with its reply. It tests a client program,
+and adds the field functions if that lacks cas or delete. Then it runs the store for 15 seconds without faults.
+Without Docker, it runs Go source in virtual time instead.
+If there is no status, init isolates the inferred leader once in its copy, and adds the fields leader-log and election.
 
 All else stays as it is. After a change, run init again: it then only tests. The last lines say what to run next.`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -95,7 +97,7 @@ All else stays as it is. After a change, run init again: it then only tests. The
 		"names of the services that are nodes, such as db1,db2,db3 or db* (default: init chooses them)")
 	c.Flags().StringSliceVar(&o.profiles, "profile", nil, "enable this profile of the project; can be repeated")
 	c.Flags().StringVar(&o.language, "language", "python",
-		"language of the client program: python, go or sh; with --command, or for the library of a store in Go, the default is go")
+		"write a client program in python or go, also for HTTP; for the library of a store in Go, the default is go")
 	c.Flags().StringVar(&o.protocol, "protocol", "",
 		"what clients speak: "+strings.Join(protocols, ", ")+" (default: what the Go source shows, or http)")
 	c.Flags().StringArrayVar(&o.commands, "command", nil,
@@ -234,12 +236,14 @@ func servicesOf(f *folder.Folder) ([]starter.Service, error) {
 	return project.Services, err
 }
 
-// writeProposal writes the client program, and adds the section to the compose file, whose content is `text`. It returns true if the user
+// writeProposal writes the client program, if any, and adds the section to the compose file, whose content is `text`. It returns true if the user
 // must first adapt one of them.
 func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Proposal, o initOptions) (adapt bool, err error) {
-	client, err := writeClient(stdout, dir, p.Client, o.protocol)
-	if err != nil {
-		return false, err
+	client := ""
+	if p.Client != "" {
+		if client, err = writeClient(stdout, dir, p.Client, o.protocol); err != nil {
+			return false, err
+		}
 	}
 
 	program := filepath.Join(dir, client)
@@ -257,13 +261,16 @@ func writeProposal(stdout io.Writer, dir, path string, text []byte, p starter.Pr
 		return false, err
 	}
 
+	if p.Client == "" {
+		if !p.Known {
+			fmt.Fprintf(stdout, "adapt   the field http in %s: write the requests of your store; init --protocol is for a store without HTTP\n", path)
+		}
+		return !p.Known, nil
+	}
 	if !p.Known {
 		advice := "write the routes of your HTTP API into the settings at its top; init --protocol writes a client for another protocol"
 		if o.usesLibrary() {
 			advice = "fill in connect, get and put with the library of your store; status, command, del and cas are optional"
-		}
-		if filepath.Ext(program) == ".sh" {
-			advice = "it uses the HTTP API of raftd; replace its requests by those of your system"
 		}
 		fmt.Fprintf(stdout, "adapt   %s: %s\n", program, advice)
 		return true, nil
@@ -383,10 +390,15 @@ func tryFolder(stdout io.Writer, dir string, named bool) error {
 				return err
 			}
 		}
+		if p.Described() {
+			if err := tryMembership(ctx, stdout, p, calm()); err != nil {
+				return err
+			}
+		}
 		fmt.Fprintf(stdout, "next    %s run %s --system %s\n", ownname.Command(), firstFaults(p.Services), system)
 		fmt.Fprintf(stdout, "        %s hunt %s --for 10m    # tries every fault that fits\n", ownname.Command(), system)
 		fields := p.Folder().Flags
-		if fields["go"] != "" && fields["go-client"] != "" && !p.Virtual() {
+		if fields["go"] != "" && (fields["go-client"] != "" || p.Described()) && !p.Virtual() {
 			fmt.Fprintf(stdout, "        %s hunt %s --for 10m --backend virtual    # the same in virtual time\n",
 				ownname.Command(), humanize.Quoted(dir))
 		}

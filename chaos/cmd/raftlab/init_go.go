@@ -40,7 +40,7 @@ func proposeGo(stdout io.Writer, p *starter.Proposal, mains []string, sure bool)
 
 	if p.Prepare != "" {
 		p.GoClient = "./" + starter.Program + ".go"
-	} else if len(mains) > 0 {
+	} else if len(mains) > 0 && p.Client != "" {
 		fmt.Fprintln(stdout, "        a client in Go, named in go-client, is cheaper there; "+
 			"init --language go writes one if the file has no x-raftlab")
 	}
@@ -58,7 +58,7 @@ func sayMissingGo(stdout io.Writer, f *folder.Folder) {
 		}
 		missing = append(missing, "go: "+cmp.Or(someOf(mains), anyGo))
 	}
-	if f.Flags["go-client"] == "" {
+	if f.Flags["go-client"] == "" && f.HTTP == nil {
 		missing = append(missing, "go-client: the package or file of a client in Go; init writes one if you delete the section")
 	}
 	if len(missing) > 0 {

@@ -36,7 +36,7 @@ func TestInitNamesTheGoPackageOfTheNodesOnlyIfTheFilesShowIt(t *testing.T) {
 			}
 		}
 		services, err := starter.Services([]byte("services: {n1: {" + c.service + "}}"))
-		p := starter.Proposal{Nodes: []string{"n1"}}
+		p := starter.Proposal{Nodes: []string{"n1"}, Client: "client.py"}
 		if err != nil || p.Write(c.language) != nil {
 			t.Fatal(err)
 		}

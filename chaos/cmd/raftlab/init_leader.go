@@ -52,7 +52,7 @@ func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.
 	}
 
 	fmt.Fprintln(stdout, "check   init isolates the leader once, to see whether the lab finds its successor")
-	p, result, err := isolateLeader(ctx, flags)
+	p, result, err := injectOnce(ctx, flags, onePartition)
 	if err != nil {
 		return err
 	}
@@ -89,16 +89,16 @@ func (i inference) propose(ctx context.Context, stdout io.Writer, flags *launch.
 	return nil
 }
 
-// isolateLeader returns a result with one fault, or an error.
-func isolateLeader(ctx context.Context, flags *launch.Flags) (p *launch.Plan, result chaos.Result, err error) {
+// injectOnce runs a schedule. It returns a result with one fault, or an error.
+func injectOnce(ctx context.Context, flags *launch.Flags, schedule string) (p *launch.Plan, result chaos.Result, err error) {
 	temp, err := scratch.Make()
 	if err != nil {
 		return nil, result, err
 	}
 	defer temp.Close()
 
-	file := filepath.Join(temp.Path(), "partition.txt")
-	if err := os.WriteFile(file, []byte(onePartition), 0o600); err != nil {
+	file := filepath.Join(temp.Path(), "schedule.txt")
+	if err := os.WriteFile(file, []byte(schedule), 0o600); err != nil {
 		return nil, result, err
 	}
 	flags.Scenario = ""
@@ -111,7 +111,7 @@ func isolateLeader(ctx context.Context, flags *launch.Flags) (p *launch.Plan, re
 
 	result, err = execute(ctx, io.Discard, p)
 	if err == nil && len(result.Faults) == 0 {
-		err = exit{verdict.ExitUnknown, fmt.Errorf("the run %s ended before the partition: %s", result.Dir, result.Reason)}
+		err = exit{verdict.ExitUnknown, fmt.Errorf("the run %s ended before its fault: %s", result.Dir, result.Reason)}
 	}
 	return p, result, errors.Join(err, context.Cause(ctx))
 }

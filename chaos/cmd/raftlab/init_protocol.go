@@ -27,13 +27,13 @@ func (o initOptions) checkProtocol() error {
 	switch {
 	case o.protocol != "" && !slices.Contains(protocols, o.protocol):
 		return usage("--protocol %q is not known; use %s", o.protocol, strings.Join(protocols, ", "))
-	case o.usesLibrary() && o.language == "sh", o.protocol == "net/rpc" && o.hasLanguage && o.language != "go":
+	case o.protocol == "net/rpc" && o.hasLanguage && o.language != "go":
 		return usage("--protocol %s has no client in %s; use --language go", o.protocol, o.language)
 	}
 	return nil
 }
 
-// chooseClient selects the template. For a store in Go, it completes the options from the source of the package `main`.
+// chooseClient selects the template, or the field http. For a store in Go, it completes the options from the source of the package `main`.
 func (o *initOptions) chooseClient(stdout io.Writer, p *starter.Proposal, main string) error {
 	mayBeGo := !o.hasLanguage || o.language == "go"
 	if o.protocol == "" && main != "" && mayBeGo && !p.Known {
@@ -41,6 +41,12 @@ func (o *initOptions) chooseClient(stdout io.Writer, p *starter.Proposal, main s
 		if o.usesLibrary() {
 			fmt.Fprintf(stdout, "found   a server for %s in the source; if clients use another protocol, give --protocol\n", o.protocol)
 		}
+	}
+
+	speaksHTTP := o.protocol == "http" || o.protocol == "" && p.SpeaksHTTP()
+	if speaksHTTP && !o.hasLanguage {
+		p.Describe()
+		return nil
 	}
 
 	prefersGo := o.usesLibrary() && main != "" || o.protocol == "net/rpc" || len(o.commands) > 0

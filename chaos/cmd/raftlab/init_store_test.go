@@ -90,7 +90,7 @@ func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testi
 		`import "net/rpc"`:                                         "rpc.Dial(",
 		`var d = grpc.ServiceDesc{}`:                               "grpc.NewClient(",
 		`var s = grpc.NewServer()`:                                 "grpc.NewClient(",
-		`var s, h = grpc.NewServer(), mux.Handle("PUT /kv/{key}")`: "net/http",
+		`var s, h = grpc.NewServer(), mux.Handle("PUT /kv/{key}")`: "\n  http:",
 	} {
 		enterFiles(t, map[string]string{"go.mod": "module example.com/kv\n", "api/api.go": "package api\n" + source,
 			"cmd/kv/main.go": `package main; import "example.com/kv/api"`, "cmd/ui/main.go": `package main; var h = mux.Handle("/")`})
@@ -102,8 +102,8 @@ func TestAStoreInGoNeedsOnlyItsCommandLinesAndGetsAClientForItsProtocol(t *testi
 			t.Fatalf("got the exit code %d and the file\n%s\n%s", code, file, &said)
 		}
 		client, _ := os.ReadFile("raftlab-client.go")
-		for _, sign := range []string{"rpc.Dial(", "grpc.NewClient(", "net/http"} {
-			if strings.Contains(string(client), sign) != (sign == want) {
+		for _, sign := range []string{"rpc.Dial(", "grpc.NewClient(", "\n  http:"} {
+			if strings.Contains(string(client)+string(file), sign) != (sign == want) {
 				t.Errorf("%s: the client must have only %s, but is wrong about %s", source, want, sign)
 			}
 		}

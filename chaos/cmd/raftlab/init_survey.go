@@ -107,11 +107,16 @@ func withSurvey(p *launch.Plan, named bool) func(*chaos.Test) error {
 		guess, _ := starter.Propose(services, nil) // without a guess, the user has named the nodes
 		s.Named = named || !survey.Marked(text) || p.Services != strings.Join(guess.Nodes, ",")
 		s.Dial = func(name, endpoint string) (harness.Client, error) {
+			lookup := func(context.Context) (string, error) { return endpoint, nil }
+			if p.Described() {
+				return p.NewStore().Dial(name, lookup)
+			}
+
 			system, err := program.New(program.Server{Title: name}, client)
 			if err != nil {
 				return nil, err
 			}
-			return system.Dial(name, func(context.Context) (string, error) { return endpoint, nil })
+			return system.Dial(name, lookup)
 		}
 		t.Backend = surveyor{Backend: t.Backend, Survey: s, file: file, guessed: survey.Marked(text), say: t.Say}
 		return err

@@ -43,7 +43,7 @@ func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
 	testenv.Require(t, err)
 	dir, file := userFolder(t)
 	before, _ := os.ReadFile(file)
-	got := invoke(t, nil, "init", dir, "--write-only")
+	got := invoke(t, nil, "init", dir, "--write-only", "--language", "python")
 	first, err := os.ReadFile(file)
 	if got.code != verdict.ExitPass || err != nil || !strings.HasPrefix(string(first), string(before)) || !strings.Contains(string(first), "\n  nodes: db1,db2,db3\n") {
 		t.Fatalf("exit code %d (error %v), want the old text and the section x-raftlab in\n%s\n%s%s", got.code, err, first, got.stdout, got.stderr)
@@ -58,7 +58,7 @@ func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
 	if got.code != verdict.ExitPass || string(second) != string(first) || !strings.Contains(string(program), "changed by the user") {
 		t.Errorf("the second call changed a file (exit code %d): %s%s", got.code, got.stdout, got.stderr)
 	}
-	if got = invoke(t, nil, "init", dir, "--write-only", "--language", "pyhton"); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "use python, go or sh") {
+	if got = invoke(t, nil, "init", dir, "--write-only", "--language", "pyhton"); got.code != verdict.ExitUsage || !strings.Contains(got.stderr, "use python or go") {
 		t.Errorf("exit code %d, want %d for a wrong language also in a prepared folder: %s", got.code, verdict.ExitUsage, got.stderr)
 	}
 	got = invoke(t, nil, "run", "no-faults", "--system", dir, "--seed", "1", "--dry-run")
@@ -188,9 +188,7 @@ func TestInitPrintsTheSectionThatItCannotAdd(t *testing.T) {
 
 func TestInitLeadsToAVerdictWithFaults(t *testing.T) {
 	testenv.Long(t)
-	_, err := exec.LookPath("python3")
-	testenv.Require(t, err)
-	_, err = docker.FindImage(t.Context(), raftkv.DefaultImage)
+	_, err := docker.FindImage(t.Context(), raftkv.DefaultImage)
 	testenv.Require(t, err)
 	dir, file := userFolder(t)
 	text, _ := os.ReadFile(file)
@@ -200,7 +198,7 @@ func TestInitLeadsToAVerdictWithFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := invoke(t, nil, "init", dir)
-	if text, _ = os.ReadFile(file); !strings.HasSuffix(string(text), "  nodes: backup,db1,db2\n  port: backup=8000,db1=8001,db2=8000\n") {
+	if text, _ = os.ReadFile(file); !strings.Contains(string(text), "  nodes: backup,db1,db2\n  port: backup=8000,db1=8001,db2=8000\n") {
 		t.Errorf("want the nodes and ports of the running project in\n%s\n%s%s", text, got.stdout, got.stderr)
 	}
 	next := regexp.MustCompile(`\nnext    raftlab (run .*)\n`).FindStringSubmatch(got.stdout)

@@ -18,6 +18,7 @@ import (
 	"raftlab/chaos/internal/launch/survey"
 	"raftlab/chaos/internal/run/dead"
 	"raftlab/harness"
+	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/systems/program"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
@@ -28,7 +29,8 @@ import (
 type trial struct {
 	harness.Backend
 	client program.Options
-	file   string // the compose file with the section
+	store  *httpkv.System // takes the place of the client if it is not nil
+	file   string         // the compose file with the section
 	say    func(string)
 }
 
@@ -41,9 +43,14 @@ func (t trial) Start(ctx context.Context, system harness.System, nodes int, run 
 	if adopted, ok := c.(control.Adopter); ok && !adopted.Started() {
 		t.say("the field project of x-raftlab selects running containers, and faults will hit them; without it, the lab starts a copy")
 	}
+
+	test := t.test
+	if t.store != nil {
+		test = t.tryRequests
+	}
 	return c, t.await(ctx, launch.ReadyTimeout, func() error {
-		err := t.test(ctx, c)
-		if errors.As(err, new(program.NotReady)) {
+		err := test(ctx, c)
+		if errors.As(err, new(program.NotReady)) || errors.As(err, new(misfit)) {
 			return cmp.Or(dead.CheckMajority(ctx, c), err)
 		}
 		return err
@@ -207,6 +214,11 @@ func (t trial) report(node string, claims []program.Claim) error {
 // withTrial adds the test of the client program to a run, for `raftlab init`.
 func withTrial(p *launch.Plan) func(*chaos.Test) error {
 	return func(t *chaos.Test) error {
+		if store, isDescribed := harness.Capability[*httpkv.System](t.System); isDescribed && p.Described() {
+			t.Backend = trial{Backend: t.Backend, store: store, say: t.Say}
+			return nil
+		}
+
 		client, err := p.ClientProgram()
 		client.Functions = harness.Kinds(t.System)
 		_, hasField := p.Folder().Flags["functions"]

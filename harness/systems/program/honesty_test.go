@@ -39,7 +39,7 @@ func claims(t *testing.T, command ...string) []Claim {
 
 func TestTheExampleClientsPassTheClientTest(t *testing.T) {
 	testenv.Long(t)
-	for file, programs := range map[string][]string{"client.py": {"python3"}, "client.sh": {"curl", "sed"}, "go/client.go": {"go"}} {
+	for file, programs := range map[string][]string{"client.py": {"python3"}, "go/client.go": {"go"}} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
 			needs(t, programs...)

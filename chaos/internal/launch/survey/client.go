@@ -41,6 +41,9 @@ type answer struct {
 // Group Replication.
 var failoverAdvice = regexp.MustCompile(`, so delete no-failover.*`)
 
+// wrongRequest matches the replies of an HTTP API that no wait will change.
+var wrongRequest = regexp.MustCompile(`^status (2..|40[0145]|415|501)\b`)
+
 const operationTimeout = 2 * time.Second
 
 func do(ctx context.Context, client harness.Client, kind linearizability.Kind, key, value string) linearizability.Result {
@@ -108,6 +111,8 @@ func (s *Survey) ask(ctx context.Context, p Project, c *container) error {
 			c.answer = answer{role: replica, port: port, client: client}
 		case strings.HasPrefix(r.Error, linearizability.NothingSent) && c.hasPort(), r.Error == "unknown function":
 			return errors.New("the client program does not execute a put: " + r.Error)
+		case c.hasPort() && wrongRequest.MatchString(r.Error):
+			return errors.New("the store does not execute the put: " + r.Error)
 		default:
 			c.why = fmt.Sprintf("%.200s", humanize.OneLine(errors.New(cmp.Or(r.Error, "the outcome was "+string(r.Outcome)))))
 			continue

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"raftlab/chaos"
+	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/fault/operator"
+	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/launch"
+	"raftlab/harness"
+	"raftlab/harness/systems/httpkv"
+	"raftlab/harness/systems/program"
+	"raftlab/internal/harness/control"
+	"raftlab/internal/sets"
+)
+
+// This file tries the requests in the field http of x-raftlab.
+
+// tryRequests is trial.test for a store without a client program.
+func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
+	notes, err := t.store.Try(ctx, c)
+	switch {
+	case errors.Is(err, httpkv.ErrNoWrite):
+		return program.NotReady{Answer: err.Error(), Cause: fmt.Errorf("either the system has not started "+
+			"(see nodes/*/log in the directory of the run), or the field put does not fit it: %w", err)}
+	case err != nil && ctx.Err() == nil:
+		return misfit{err}
+	case err != nil:
+		return err
+	}
+
+	t.say("http    the replies fit the requests in x-raftlab")
+	for _, note := range notes {
+		t.say("note    " + note)
+	}
+	return nil
+}
+
+// misfit is a control.ErrOption whose text is complete.
+type misfit struct{ error }
+
+func (misfit) Is(target error) bool { return target == control.ErrOption }
+
+// tryMembership sends the requests add and remove in a run of their own, because they change the cluster.
+func tryMembership(ctx context.Context, stdout io.Writer, calm *launch.Plan, flags *launch.Flags) error {
+	api := calm.Folder().HTTP
+	change := calm.MemberChange()
+	if api.Text("add") == "" {
+		return nil
+	}
+	if change == "" {
+		fmt.Fprintln(stdout, "unsure  init has not tried the request add, because that needs a spare node, a service with the profile raftlab-spare")
+		return nil
+	}
+
+	fmt.Fprintf(stdout, "check   init changes the members once, with the fault %s\n", change)
+	_, result, err := injectOnce(ctx, flags, fmt.Sprintf("at 1s %s for 1s\nend 3s\n", change))
+	if err != nil {
+		return err
+	}
+	if result.Verdict == chaos.Fail {
+		fmt.Fprintf(stdout, "note    this run has shown a violation, which a hunt will explain: see %s\n", result.Dir)
+	}
+	if result.Faults[0].Evidence.Outcome == fault.Verified {
+		fmt.Fprintln(stdout, "        the store has changed its members")
+		return nil
+	}
+
+	record, err := verdict.ReadMeasurements(result.Dir)
+	if err != nil {
+		return err
+	}
+	name, answer := unconfirmedChange(record.Commands.Commands)
+	return exit{verdict.ExitUsage, fmt.Errorf("%s: %s: the members did not change as requested · %s · see %s",
+		api.Fields[name].Place, name, cmp.Or(answer, result.Reason), result.Dir)}
+}
+
+// unconfirmedChange returns the first request that no node has confirmed, with the answer of each node. If all were confirmed, the request
+// member has not shown their effect.
+func unconfirmedChange(sent []operator.Command) (name, answers string) {
+	for _, c := range sent {
+		isConfirmed := slices.ContainsFunc(sent, func(other operator.Command) bool { return other.Name == c.Name && other.Acknowledged() })
+		if isConfirmed {
+			continue
+		}
+
+		var errs []string
+		for _, other := range sent {
+			if other.Name == c.Name {
+				errs = sets.Union(errs, []string{fmt.Sprintf("request to %s: %s", other.At, other.Error)})
+			}
+		}
+		return string(c.Name), strings.Join(errs[:min(len(errs), 3)], " · ")
+	}
+	return string(harness.MemberTask), ""
+}

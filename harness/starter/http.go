@@ -1,0 +1,47 @@
+package starter
+
+// anyAPI is the field http for a store that raftlab does not know. It declares no refusal, because a wrong guess could give a false FAIL.
+const anyAPI = `  http: # write the requests of your store; raftlab help client explains the fields
+    get: GET /kv/{key}
+    put: PUT /kv/{key} {value} # or such as: POST /set {"key":"{key}","value":"{value}"}
+    delete: DELETE /kv/{key}
+    missing: 404 # the reply if the key does not exist
+    # value: data.value # if the reply to a get is JSON
+    # not-executed: [307, 503 no leader] # replies after which a write never takes effect
+    # status: GET /status # with it, the lab aims at the leader
+    # role: state
+    # term: term
+    # add: PUT /members/{name} # with these, it changes the members
+    # remove: DELETE /members/{name}
+    # member: GET /members
+    # voter: members[?@.id=='{name}']
+`
+
+// raftdAPI follows node/API.md.
+const raftdAPI = `  http:
+    get: GET /v1/kv/{key}
+    put: PUT /v1/kv/{key} {value}
+    delete: DELETE /v1/kv/{key}
+    cas: If-Match
+    missing: 404 key_not_found
+    not-executed: [307, 429, 503]
+    status: GET /__pyraft/status
+    role: role
+    term: term
+    applied: applied
+    hash: hash
+    snapshot: snapshot
+`
+
+// SpeaksHTTP reports whether the template for HTTP is the only client that raftlab has for the system.
+func (p *Proposal) SpeaksHTTP() bool { return p.Client == unknown.client }
+
+// Describe gives the section the field http in place of a client program.
+func (p *Proposal) Describe() {
+	p.Known = p.Known && p.SpeaksHTTP()
+	p.Client = ""
+	p.api = anyAPI
+	if p.Known {
+		p.api = raftdAPI
+	}
+}
