@@ -26,6 +26,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
+	"raftlab/chaos/internal/page/report"
 	"raftlab/internal/compose/xraftlab"
 )
 
@@ -147,7 +148,7 @@ func explain(result chaos.Result, err error) string {
 
 	lines := append([]string{summary.ReasonBesideStory(result)}, result.Remarks()...)
 	if story := summary.StoryOfRun(result.Dir, failure.Of(result)); story.Headline != "" {
-		lines = append(lines, summary.StoryLines(story.Headline, story.Diagnosis)...)
+		lines = append(lines, report.ConsoleLines(story.Headline, story.Diagnosis)...)
 	}
 	return strings.Join(lines, "\n")
 }

@@ -27,9 +27,9 @@ import (
 func (t trial) tryRequests(ctx context.Context, c harness.Cluster) error {
 	notes, err := t.store.Try(ctx, c)
 	switch {
-	case errors.Is(err, httpkv.ErrNoWrite):
+	case errors.Is(err, httpkv.ErrNotServed):
 		return program.NotReady{Answer: err.Error(), Cause: fmt.Errorf("either the system has not started "+
-			"(see nodes/*/log in the directory of the run), or the field put does not fit it: %w", err)}
+			"(see nodes/*/log in the directory of the run), or the field http does not fit it: %w", err)}
 	case err != nil && ctx.Err() == nil:
 		return misfit{err}
 	case err != nil:

@@ -296,7 +296,25 @@ func TestTryLetsTheCallerWaitForALeader(t *testing.T) {
 	node := listen(t, replying("400 no leader"))
 
 	_, err := fitting().Try(t.Context(), twoNodes{endpoints: map[string]string{"n1": node, "n2": node}})
-	if !errors.Is(err, httpkv.ErrNoWrite) {
+	if !errors.Is(err, httpkv.ErrNotServed) {
+		t.Errorf("got the error %v", err)
+	}
+}
+
+func TestTryDoesNotBlameARequestThatADeposedLeaderRefuses(t *testing.T) {
+	serve := inMemory()
+	node := listen(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete {
+			replying("503")(w, r)
+		} else {
+			serve(w, r)
+		}
+	})
+	store := fitting()
+	store.Replies.NotExecuted = []string{"503"}
+
+	_, err := store.Try(t.Context(), twoNodes{endpoints: map[string]string{"n1": node, "n2": node}})
+	if !errors.Is(err, httpkv.ErrNotServed) {
 		t.Errorf("got the error %v", err)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"raftlab/linearizability"
 )
 
-// ErrNoWrite is an error of Try: no node has confirmed a put, but a cluster that still starts may do so later.
-var ErrNoWrite = errors.New("no node confirms a put")
+// ErrNotServed is an error of Try: a node has refused a request or not answered, but a cluster that still elects its leader may serve later.
+var ErrNotServed = errors.New("the request was not served")
 
 // Try sends each request that does not change the members to a cluster without faults. Its error shows the first request that does not
 // fit the fields, with the reply. The notes have one line for each thing that a user should know. Try needs Replies, and writes only keys
@@ -28,7 +28,7 @@ func (s *System) Try(ctx context.Context, c harness.Cluster) (notes []string, er
 		s.endpoints.Store(node, func(ctx context.Context) (string, error) { return c.Endpoint(ctx, node) })
 	}
 
-	steps := []func(context.Context) error{t.findWriter, t.tryGet, t.tryCAS, t.tryDelete, t.tryOtherNodes, t.tryStatus, t.tryMember}
+	steps := []func(context.Context) error{t.findWriter, t.tryFunctions, t.tryOtherNodes, t.tryStatus, t.tryMember}
 	for _, step := range steps {
 		err := step(ctx)
 		if ctx.Err() != nil {
@@ -49,6 +49,7 @@ type trial struct {
 	value   string // that the key has
 	writer  string // the node that has confirmed a put
 	count   int64
+	last    exchange
 	notes   []string
 }
 
@@ -88,9 +89,10 @@ func (t *trial) do(ctx context.Context, node string, op linearizability.Operatio
 	endpoint, err := t.cluster.Endpoint(ctx, node)
 	if err != nil {
 		e.Error = err.Error()
-		return e
+	} else {
+		e.Result, e.reply = t.client.execute(ctx, endpoint, op, redirectsMax)
 	}
-	e.Result, e.reply = t.client.execute(ctx, endpoint, op, redirectsMax)
+	t.last = e
 	return e
 }
 
@@ -135,25 +137,49 @@ func (t *trial) findWriter(ctx context.Context) error {
 	}
 
 	// Only the leader may look at the request, while its followers refuse any.
-	if i := slices.IndexFunc(refusals, exchange.blamesRequest); i >= 0 {
+	if i := slices.IndexFunc(refusals, t.blamesRequest); i >= 0 {
 		field := "put"
 		if refusals[i].reply.status < 300 {
 			field = string(confirmed)
 		}
 		return t.store.wrong(field, "no node confirms a put · %s", refusals[i])
 	}
-	return fmt.Errorf("%w · %s", ErrNoWrite, refusals[0])
+	return fmt.Errorf("%w · %s", ErrNotServed, refusals[0])
 }
 
-// blamesRequest reports whether a wait is unlikely to change the reply.
-func (e exchange) blamesRequest() bool {
-	if e.reply == nil || e.Outcome == linearizability.Failed || strings.Contains(strings.ToLower(string(e.reply.body)), "leader") {
+// mayLackLeader reports whether an election can explain why an operation has not succeeded.
+func (t *trial) mayLackLeader(e exchange) bool {
+	if e.reply == nil {
+		return true
+	}
+	m, _ := t.store.Replies.match(*e.reply, notExecuted)
+	speaksOfLeader := e.Outcome == linearizability.Unknown && strings.Contains(strings.ToLower(string(e.reply.body)), "leader")
+	return !e.isOK() && (m == notExecuted || speaksOfLeader)
+}
+
+// blamesRequest reports whether a wait is unlikely to change the reply to a put.
+func (t *trial) blamesRequest(e exchange) bool {
+	if t.mayLackLeader(e) {
 		return false
 	}
 	return e.reply.status < 300 || slices.Contains([]int{
 		http.StatusBadRequest, http.StatusUnauthorized, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusUnsupportedMediaType,
 		http.StatusUnprocessableEntity, http.StatusNotImplemented,
 	}, e.reply.status)
+}
+
+// tryFunctions sends the requests of clients to the writer.
+func (t *trial) tryFunctions(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{t.tryGet, t.tryCAS, t.tryDelete} {
+		err := step(ctx)
+		if err != nil && t.mayLackLeader(t.last) {
+			return fmt.Errorf("%w · %s", ErrNotServed, t.last)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (t *trial) tryGet(ctx context.Context) error {
@@ -214,7 +240,7 @@ func (t *trial) tryOtherNodes(ctx context.Context) error {
 	for _, node := range control.Names(t.cluster) {
 		put, value := t.write(ctx, node, linearizability.Put, "")
 		if put.Outcome == linearizability.Unknown && put.reply != nil {
-			unknown = &put
+			unknown = new(put)
 		}
 		if !put.isOK() {
 			put, value = t.write(ctx, t.writer, linearizability.Put, "")
