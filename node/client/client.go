@@ -13,6 +13,20 @@
 // three seconds, the write fails with the code "disk_full" or "memory_full".
 //
 // The examples show configuration with Watch, service discovery with a TTL, Lock, Elect, and a counter.
+//
+// # Limits
+//
+// The pages of a list show the state of the first one, or the call fails with list_changed.
+//
+// An attempt ends after 2 s of silence. It goes on while a value moves, and for 5 s at a node that is ready, so a proxy should pass
+// /readyz. A lock holds while writes need less than a third of its TTL. An upload needs a link of about 16 KiB/s, because a node waits a
+// minute at most. A write that gets disk_full or memory_full fails with this reason after 3 s, or before its deadline. Close ends the
+// leases of a client; their keys expire. A client renews 64 leases at a time, which limits it to 64 renewals in each round trip.
+//
+// # Rights
+//
+// Before a write, the Go client lists the first of all keys, to learn an index. Without the right, this one request gets its forbidden with
+// the status 400 and a Raft-Index.
 package client
 
 import (

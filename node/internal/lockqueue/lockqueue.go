@@ -22,6 +22,7 @@ const (
 )
 
 // HeaderOptional marks a watch that its client can do without, such as that of a holder on its own key. Its value is "true".
+// Such a watch gets 429 if more than a quarter of the node's watches are in use.
 const HeaderOptional = "Raft-Optional"
 
 // Encode returns the value of a contender. The token is 0 in the first write. Each token gives the same length, because a full disk or memory
