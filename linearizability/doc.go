@@ -27,4 +27,21 @@
 //
 // To explain a FAIL, a direct search looks for two or three operations that contradict each other. It requires unique values;
 // explain.go lists the violations. README.md has the formats, the speed and the limits.
+//
+// # Limits of the search
+//
+// A step is no time, so the result is the same on each machine and for any number of cores, unless a timeout ends the check. After a round
+// with a FAIL, the keys without a verdict stay UNKNOWN.
+//
+// The search for repeated values has a budget, which grows with the memory. A key with dozens of values, many cas and many unknown outcomes
+// can take seconds, or be UNKNOWN.
+//
+// These need the general search of porcupine, in which a very long or busy key can be UNKNOWN:
+//
+//   - banks, strings, and CheckModel;
+//   - versions with deletes, and unique values whose refused cas leave more than 128 orders open at one time;
+//   - the check "replies", unless the versions give the order; --map version=ignore checks the values alone;
+//   - a counter whose additions have different amounts; --model counter checks the bounds alone.
+//
+// Other counters, queues, locks and transactions have only checkers of raftlab.
 package linearizability

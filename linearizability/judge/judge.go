@@ -6,6 +6,17 @@
 //
 // The functions and results in a history, such as enqueue and dequeue, show its model, and with it the checkers. Each model has a
 // file of its own. The workloads of raftlab get their checkers from Checkers, so a run and a later check of its history agree.
+//
+// # Rules for files
+//
+//   - A history without a visible change is UNKNOWN, for example if no transaction reads a key after a write to it.
+//   - A history that has reads is UNKNOWN if none of them counts, because each has failed or has an unknown outcome. A run, and a test of
+//     Jepsen that has passed by its results.edn, keep their verdicts.
+//   - If a file has two readings, such as the keys 1.1 and 1.10, both are judged. If they disagree, the verdict is UNKNOWN.
+//   - A version must be a number. An ETag that is a text is named as unused, and so is a version in an event.
+//   - In records, an empty value is an absent key, unless a field found or a read of null tells them apart.
+//   - A counter is linearizable by default. But in Jepsen's events and in a run it has the model counter, as its own test had.
+//   - The order of a drain counts if it returns a list, and not a set.
 package judge
 
 import (

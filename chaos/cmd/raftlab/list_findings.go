@@ -30,7 +30,11 @@ func planRows() [][]string {
 	rows := [][]string{{"WORD", "IN A PLAN", "MEANING"}}
 	add := func(form string, words []chain.Meaning) {
 		for _, m := range words {
-			rows = append(rows, []string{string(m.Word), fmt.Sprintf(form, m.Word), m.Text})
+			text := m.Text
+			if m.Needs&chain.Messages != 0 {
+				text += " (needs virtual time)"
+			}
+			rows = append(rows, []string{string(m.Word), fmt.Sprintf(form, m.Word), text})
 		}
 	}
 

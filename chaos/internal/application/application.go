@@ -6,6 +6,22 @@
 // fault, the baseline must come back, and the user's load and invariants must succeed.
 //
 // Package watch looks at the live containers, and returns a Record. Package verdict judges only this record.
+//
+// # What a PASS can miss
+//
+// harness/docs/guides/applications.md has the usual gaps. These are rarer:
+//
+//   - The checks of lost and doubled work ignore the writes to a queue, an outbox or a cache, and those with a name such as audit, log,
+//     session or stats. They cannot tell whether a repeated POST is idempotent, or whether a nightly sweeper would repair a job.
+//   - A hunt runs a health check only when it needs the result, so it misses one that fails only for a moment. The random faults after the
+//     list run with all checks at their full rate.
+//   - If a request reads 40 rows and then writes one, the list has a fault at only one of these reads. A hunt with --for, and without
+//     --until, tries them all after the list.
+//   - Without an invariant, the lab follows a write to MongoDB only if it gets a reply, and has the id of a request in itself, its reply or
+//     its transaction. An update by ObjectId alone has none. The driver must be for MongoDB 3.6 or later.
+//   - An idle connection that does not come back is only a suspicion, because a pool may wait for its next request. A load decides it.
+//   - A write that only an empty store needs, such as a migration, does not come again at a restart, so its entry is inconclusive. A
+//     container that ends by itself, such as a job migrate, gets no faults.
 package application
 
 import (

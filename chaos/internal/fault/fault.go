@@ -5,6 +5,14 @@
 //
 // To add a fault, copy pause.go. That file registers a Type. It also implements the Action that injects the fault, heals it, and checks
 // its evidence.
+//
+// # Disks
+//
+//   - In the last 0.4 s before a power cut, the disk blocks every fsync of new data. A system that does not wait for fsync acknowledges
+//     writes in this time, and then loses them.
+//   - The sectors of a failed fsync are lost at the next power cut, unless the program writes them again. A second fsync alone does not
+//     save them.
+//   - Space that a program has reserved with fallocate can still be written when the disk is full.
 package fault
 
 import (

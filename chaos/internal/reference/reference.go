@@ -31,7 +31,6 @@ func Files(folder fs.FS) (map[string]string, error) {
 	for name, parts := range map[string][]string{
 		"client.md":    {httpTable()},
 		"faults.md":    {types, listedTable()},
-		"plans.md":     {wordTables()},
 		"projects.md":  {fieldExamples(), flagTable()},
 		"scenarios.md": {scenarioTables()},
 	} {

@@ -20,3 +20,10 @@ func scenarioTables() string {
 	}
 	return page.String()
 }
+
+func marked(name string, onlyVirtual bool) string {
+	if onlyVirtual {
+		return code(name) + " †"
+	}
+	return code(name)
+}

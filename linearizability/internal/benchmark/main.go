@@ -1,4 +1,4 @@
-// Benchmark prints the table of speeds in linearizability/README.md:
+// Benchmark measures the speeds of which linearizability/README.md shows some:
 //
 //	go run ./linearizability/internal/benchmark [-seed N] [-only TEXT] [-limit 10s]
 //

@@ -65,4 +65,13 @@
 // revisions. Each other request is named. --ignore leaves out those that change nothing, such as range-of-keys; a stale list then goes
 // unseen. A report with leaseRevoke or a transaction on several keys is refused. Watches, Count, the returned key and a condition on Version
 // are not checked.
+//
+// # Records of porcupine
+//
+// Operations of porcupine have one record each: a saved porcupine.Operation, or flat fields with these or similar names.
+//
+//	{"client":0,"op":"put","key":"x","value":"1","call":10,"return":20,"status":"ok"}
+//
+// A cas adds expected and swapped. After an error, or without return, the outcome is unknown. As in porcupine's key-value model, an empty
+// text is an absent key, and the functions 0, 1 and 2 are get, put and append. A read of null has found nothing.
 package jepsen

@@ -75,4 +75,28 @@
 //
 // If the only fault in force is a line that leaves the leader its majority, and the nodes still begin more than --terms-max new terms, the
 // run fails even without a stall. During a step, such elections fail the run only together with a stall.
+//
+// # Parameters
+//
+// Clients send only the operations that the plan needs. With the parameter clients=mixed, a third of the clients keeps sending its usual
+// operations during the whole plan.
+//
+// After a round, the lab adds each removed node again. With the parameter removed=replaced, a spare node takes the place of the removed
+// node. If no spare node is left, the cluster stays smaller.
+//
+// # The line needs
+//
+// The schedule of a finding can also count a round that comes only as far as the failed one did. Its line needs chain 1 ++- crash is about
+// the first fault of the schedule. Each sign stands for one item that the plan must execute. With +, the condition of the item must come
+// true, and with - it need not. The types of faults after the signs, here crash, must be verified.
+//
+// # Limits of storms
+//
+//   - The lab leaves an action out if its node is dead, or already has a fault that cannot be combined with the action. It also leaves out
+//     a command that would remove or demote the last voter.
+//   - Only in a storm, cut:b@c cuts just the link between these two nodes, and so do deaf and mute.
+//   - In virtual time, clock-skew:b+by=-90s sets the wall clock of any program back, and other actions may pause or kill the node meanwhile.
+//   - Types of faults that wait for the cluster, such as rolling and bit-flip, cannot be part of a storm.
+//   - Of the moments, a storm can have only @call and @rare, as in fail:b@call-3+at=1s.
+//   - In real time, the lab can need seconds to inject or heal a fault. The clock of the storm stops meanwhile.
 package chain

@@ -44,4 +44,26 @@
 //     with the oldest snapshot, and those whose last one failed.
 //   - It compares each node with itself before the fault, and with its peers (normal.go, leak.go). Raft forbids no such difference, so
 //     these are warnings.
+//
+// # Measured elections
+//
+// Unless the store declares its election, the lab measures it. A failover after SIGTERM or a removal counts only if it takes more than 2 s.
+// In a run without a failover, one election of up to 30 s after a restart of the majority is UNKNOWN.
+//
+// # Functions that die
+//
+// The rule accepts any write and any read, at any node. So the lab also follows each function, such as cas, at each node. One that has
+// worked must not fail each time while no fault is in force: at all nodes for longer than --served-within, or at one node for longer than a
+// follower may be stuck. If a function fails after the last heal, the clients go on until it works or its bound has passed.
+//
+// Followers may refuse what only leaders have served. A function that often fails anyway, such as a contended transaction, needs so many
+// failures in a row that chance cannot explain them.
+//
+// # What the rule does not demand
+//
+//   - While a fault takes a voter away, a node with "ready":false in its status counts for no majority. If no connected voter is ready, the
+//     lab still demands progress.
+//   - A node that does not answer status makes the run UNKNOWN, unless a client hung at that node.
+//   - If a random fault hits during the change between two voters and one, a correct store can stop for good. The stall is a warning, and
+//     the run is UNKNOWN unless the cluster recovers.
 package liveness

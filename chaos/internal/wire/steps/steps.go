@@ -6,6 +6,26 @@
 //
 // This package has only data: the Catalog of the steps, the Strike that a schedule plans, and the Trial that a run records. Package protocol
 // names the messages, and package tap lists and strikes them in a live project, for both backends.
+//
+// # The errors of refuse
+//
+//   - HTTP/1: 500, 503, and 429 with Retry-After: 1.
+//   - Redis: MISCONF, READONLY, BUSY.
+//   - PostgreSQL: 57014 (cancelled), 40P01 (deadlock), and 40001 in a transaction that is SERIALIZABLE.
+//   - MySQL: 1205 (lock wait timeout), 1213 (deadlock).
+//
+// The connection to a store lives on, so a missing ROLLBACK shows. PostgreSQL logs an error about refused_by_raftlab, with which the lab
+// aborts the transaction.
+//
+// A hunt tries single errors and rows of them. A row ends after 12 errors or 10 s, or after 30 s for a poll. So a queue that gives a job up
+// within 10 s can break an invariant. The lab refuses nothing under TLS, in HTTP/2 or in other protocols.
+//
+// # The fault mute
+//
+// If the client had logged in on the silent connection, or kept it in a pool, its next new connection is silent too. All others work.
+//
+// A client that only listens, as with BLPOP jobs 0, gives at most a suspicion. So does one that waits for a result from PostgreSQL, because
+// libpq has no timeout for that wait. A login without connect_timeout is not excused.
 package steps
 
 import (

@@ -3,6 +3,34 @@
 // A verdict is worth less if the program has asked for something that the lab only pretends to have. So the code that meets such a case
 // adds a sentence to the Set of the run, and the verdict prints each sentence once. A sentence says what was different, and what the user
 // can do. A difference that no program has met is not added: it would hide those that matter.
+//
+// # Rare differences
+//
+// harness/docs/guides/virtual-time.md has the differences that most users meet. These hold for all programs:
+//
+//   - Threads switch at system calls. Goroutines switch where they wait, and at some locks. In a third of the processes, such a switch can
+//     take up to 20 ms, as on a busy machine.
+//   - A connect, an fsync or a message to localhost can take up to 0.25 ms longer, because the lab runs each service for this long before
+//     it delivers anything.
+//   - A stopped service refuses connections.
+//   - A power cut never undoes a change of the permissions or times of a file. A restart changes the numbers of inodes.
+//
+// These hold for images, beside the gaps in the table of package kernel:
+//
+//   - A cluster's node gets GOMAXPROCS=1 in three of four starts, because a Go program with one thread costs the lab less CPU time. If the
+//     service sets GOMAXPROCS itself, the lab keeps that value.
+//   - Another processor or kernel can keep a seed from repeating.
+//   - Each run repeats the first start, such as initdb.
+//   - A health check is not repeated after it has passed once. The test of an application executes it whenever it needs the result.
+//   - A service sees wrong times for the files of another in a shared volume, and inotify reports them up to 50 ms late.
+//   - The events of Linux AIO come only from io_getevents, and never from the ring in memory.
+//   - /proc and /sys show an idle machine, and /proc is read-only. A filter of seccomp has no effect.
+//
+// These hold for Go programs:
+//
+//   - A kill by the real machine, as for lack of memory, counts as a crash of the program.
+//   - runtime/metrics, addresses in memory, and system calls from the program's own assembly code are real, and can keep a seed from
+//     repeating.
 package limit
 
 import (
