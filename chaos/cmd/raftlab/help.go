@@ -32,10 +32,13 @@ const toolsTitle = "Tools"
 const rootAbout = `A Raft key-value store in Go, and a Jepsen-style chaos testing lab for it and for your own systems. raftlab is the lab: it starts
 a system, injects kills, pauses and network partitions, and checks that the answers are linearizable and that everything works again.`
 
-const rootExamples = `  raftlab hunt .                     # search for bugs in the compose project
-  raftlab init                       # for a cluster: describe it first
-  raftlab hunt . --backend virtual   # then test your Raft
-  raftlab run partition-leader       # try it on raftd, the store of the lab`
+const rootExamples = `  docker compose up -d                # in a clone: start five nodes of raftd
+  make chaos                          # test raftd under faults
+  make chaos BACKEND=docker           # the same in CI; writes runs/junit.xml
+  curl -X PUT localhost:8000/k -d v   # write a key to the five nodes
+  raftlab init                        # describe your own cluster
+  raftlab hunt .                      # search for bugs in your compose project
+  raftlab run partition-leader        # one scenario, on raftd`
 
 // addHelpFlags gives every command the flags --help and --help-all. They share a variable, because cobra prints the help only if the
 // value of --help is true (Command.execute).

@@ -32,9 +32,9 @@ func helpOf(t *testing.T, command ...string) string {
 	return outputOf(t, append(command, "--help-all")...)
 }
 
-func TestEachShortHelpFitsOnOneScreenAndBeginsWithAnApplication(t *testing.T) {
+func TestEachShortHelpFitsOnOneScreenAndBeginsWithItsMainUse(t *testing.T) {
 	t.Parallel()
-	for name, example := range map[string]string{"": "hunt . ", "hunt": "hunt . ", "run": "run . --faults"} {
+	for name, example := range map[string]string{"": "docker compose up", "hunt": "raftlab hunt . ", "run": "raftlab run . --faults"} {
 		help := outputOf(t, strings.Fields(name+" --help")...)
 		if other := outputOf(t, strings.Fields("help "+name)...); other != help {
 			t.Errorf("raftlab help %s differs from --help:\n%s", name, other)
@@ -48,7 +48,7 @@ func TestEachShortHelpFitsOnOneScreenAndBeginsWithAnApplication(t *testing.T) {
 		if long := regexp.MustCompile(`.{81,}`).FindString(help); long != "" {
 			t.Errorf("raftlab %s --help has a line of more than 80 columns: %s", name, long)
 		}
-		for _, want := range []string{"Examples:\n  raftlab " + example, " --help-all lists all "} {
+		for _, want := range []string{"Examples:\n  " + example, " --help-all lists all "} {
 			if !strings.Contains(help, want) {
 				t.Errorf("raftlab %s --help lacks %q:\n%s", name, want, help)
 			}

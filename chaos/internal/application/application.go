@@ -22,6 +22,13 @@
 //   - An idle connection that does not come back is only a suspicion, because a pool may wait for its next request. A load decides it.
 //   - A write that only an empty store needs, such as a migration, does not come again at a restart, so its entry is inconclusive. A
 //     container that ends by itself, such as a job migrate, gets no faults.
+//
+// # Commands
+//
+//   - If a working directory is read-only, the files of a command are in /raftlab-files, and the lab changes their names in the command.
+//   - The lab keeps a small process of its own in the containers, /raftlab-files/.lab. If it ends during a check, the check runs again. So
+//     a check should only read.
+//   - A load has no time limit, but the lab kills a copy that still hangs long after a heal.
 package application
 
 import (

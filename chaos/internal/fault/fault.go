@@ -13,6 +13,13 @@
 //   - The sectors of a failed fsync are lost at the next power cut, unless the program writes them again. A second fsync alone does not
 //     save them.
 //   - Space that a program has reserved with fallocate can still be written when the disk is full.
+//
+// # Spare nodes
+//
+//   - If a spare node exits because it could not join, the lab warns, and starts it again.
+//   - Each joins once in a run. So a hunt draws no more membership faults than there are spare nodes, and raftlab run names the faults
+//     that it leaves out.
+//   - The heal of the fault add removes the new node again. Without the command remove, it stays.
 package fault
 
 import (

@@ -35,4 +35,10 @@
 // they are known (earlier.go). Its rounds aim at the pairs and disk calls that no hunt has reached, and its storms grow longer sooner.
 // From a hunt with another backend, only the order of the scenarios carries over. A hunt with --until list runs no rounds, but passes on
 // how far they have come.
+//
+// # Budgets
+//
+// --cpu does not count the first run, which builds the store. It does count the runs that repeat and shrink a finding. In virtual time, a
+// hunt exceeds a budget by at most a tenth, or by five seconds if that is more. In containers it can end later, because it waits until they
+// are removed.
 package clusterhunt

@@ -29,7 +29,7 @@
 //
 // A stall, a class of wrong answers or an exit code fits many bugs: see failure.IsClass. Such a finding accepts a symptom only if it lists
 // each error that the nodes have logged until then. An error is the words of its line that are the same in each run: see
-// diagnosis.ErrorsOf.
+// diagnosis.ErrorsOf. Errors of the network and of a failed disk do not count.
 //
 // # Versions
 //
@@ -43,4 +43,12 @@
 // The older values of the field check work in each version, such as "converged" or "linearizable: stale-read-at-follower". A message of
 // the store without a function accepts that message in any function. A message of the language accepts only a report without a stack then.
 // A stall with an error, such as "availability: no-commit: log not found", accepts each stall with this error.
+//
+// # Applications
+//
+// Each named load is a check, such as "the load of api succeeds for buy". The name "the load of api succeeds" accepts all loads of this
+// service. A failure that needs no fault cannot be accepted.
+//
+// "requests: hit" works for invariants, for "accepted work is done" and for "work is done once". On any other check, a finding with this
+// field accepts nothing.
 package known

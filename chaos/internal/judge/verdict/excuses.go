@@ -6,8 +6,9 @@ import (
 	"raftlab/chaos/internal/record/liveness"
 )
 
-// excuses is the table "cause × kind of failure → verdict". chaos/README.md shows it. The first rule that explains a sighting decides. So
-// a rule that warns follows the silent ones, and a rule that leaves a doubt follows those that leave none.
+// excuses is the table "cause × kind of failure → verdict". The first rule that explains a sighting decides. So a rule that warns follows
+// the silent ones, and a rule that leaves a doubt follows those that leave none. A wait that an excuse turns into a PASS begins anew after
+// the excused time. A connected follower must advance even then, unless the rule has a verdict for its lag.
 var excuses []rule
 
 // The table is no plain variable, because some of its causes depend on waits, to which it applies.

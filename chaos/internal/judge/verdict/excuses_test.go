@@ -1,16 +1,10 @@
 package verdict
 
 import (
-	"cmp"
-	"maps"
-	"os"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/harness"
 	"raftlab/internal/harness/control"
@@ -107,53 +101,6 @@ func TestEachCauseExcusesOnlyTheFailuresThatItCanExplain(t *testing.T) {
 			if c := verdictOf(Judge(t.Context(), r), planted.check); c.Verdict != row.want[k] {
 				t.Errorf("%s, and the planted failure is %q: want %s, got %+v", row.cause, planted.name, row.want[k], c)
 			}
-		}
-	}
-}
-
-func TestTheREADMEShowsTheTableOfExcuses(t *testing.T) {
-	readme, err := os.ReadFile("../../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	words := map[Verdict]string{Fail: "FAIL", Pass: "not counted", Unknown: "UNKNOWN", Environment: "ENVIRONMENT", Nothing: "not checked"}
-	subjects := map[checklist.Failure]string{
-		checklist.Waits: "a wait of clients", checklist.Terms: "new terms", checklist.Converges: "converged", lag: "stuck-follower",
-		logged: "a line in a log", brokenRule: "a status", lostChange: "members", refusedTransfer: "transfer", failedCheck: "a whole check",
-	}
-	header := "| cause |"
-	for _, f := range failures {
-		header += " " + f.name + " |"
-	}
-	lines := []string{header, "|---" + strings.Repeat("|---", int(checklist.FailureCount)) + "|"}
-	narrow := []string{"| cause | of | result |", "|---|---|---|"}
-	for _, e := range excuses {
-		if e.during != nil && e.lacks == nil && e.verdicts[lag] != Pass {
-			line := "| " + e.cause + " |"
-			for kind := range checklist.FailureCount {
-				line += " " + words[cmp.Or(e.verdicts[kind], Fail)] + " |"
-			}
-			lines = append(lines, line)
-			continue
-		}
-
-		kinds := slices.Sorted(maps.Keys(e.verdicts))
-		of := humanize.Strings(e.lacks)
-		for _, kind := range kinds {
-			if e.lacks == nil {
-				of = append(of, subjects[kind])
-			}
-		}
-		result := words[e.verdicts[kinds[0]]]
-		if e.warn != nil {
-			result = "warning"
-		}
-		narrow = append(narrow, "| "+e.cause+" | "+strings.Join(of, ", ")+" | "+result+" |")
-	}
-
-	for _, table := range []string{strings.Join(lines, "\n"), strings.Join(narrow, "\n")} {
-		if !strings.Contains(string(readme), table) {
-			t.Errorf("chaos/README.md must contain this table:\n%s", table)
 		}
 	}
 }
