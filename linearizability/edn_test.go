@@ -41,7 +41,7 @@ func TestAHistoryIsTheSameAfterExportToEDN(t *testing.T) {
 			t.Fatal(err)
 		}
 		faults := strings.Count(b.String(), ":process :nemesis")
-		again, err := ReadJepsen(&b)
+		again, err := readForeign(b.String())
 		if err != nil || len(again.Operations) != len(ops) || faults != 2 {
 			t.Fatalf("%s: the export contains %d of %d operations and %d fault events; want all operations and 2 fault events (error %v)", name, len(again.Operations), len(ops), faults, err)
 		}

@@ -3,7 +3,6 @@ package linearizability
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -54,16 +53,6 @@ func unchangedRecord(path string) *os.File {
 	}
 	file, _ := os.Open(path) // the other way of reading reports the error
 	return file
-}
-
-// ReadJepsen reads a history that another tool has recorded; the package jepsen lists the formats. FromJepsen describes the functions
-// that it supports.
-func ReadJepsen(r io.Reader) (History, error) {
-	text, err := source.Read(r)
-	if err != nil {
-		return History{}, fmt.Errorf("%w: %w", ErrHistory, err)
-	}
-	return readForeign(text)
 }
 
 func readText(text string) (History, error) {

@@ -49,14 +49,14 @@ func TestAFailedCasOfJepsenDidNotHappen(t *testing.T) {
 		for _, event := range []string{":invoke\t:write\t1", ":ok\t:write\t1", ":invoke\t:cas\t[1 2]", ":fail\t:cas\t[1 2]" + end, ":invoke\t:read\tnil", ":ok\t:read\t1"} {
 			fmt.Fprintf(&log, "INFO  jepsen.util - 0\t%s\n", event)
 		}
-		h, err := ReadJepsen(strings.NewReader(log.String()))
+		h, err := readForeign(log.String())
 		if r := Check(t.Context(), h.Operations, Options{}); err != nil || r.Verdict != want {
 			t.Errorf("the key had the expected value, and the cas failed with the error %q: the verdict is %s, want %s: %v %s", end, r.Verdict, want, err, r.Message)
 		}
 	}
 }
 
-func TestReadJepsenReadsHistoriesInEDN(t *testing.T) {
+func TestHistoriesInEDNAreRead(t *testing.T) {
 	for _, c := range []struct {
 		name, text string
 		want       Verdict
@@ -78,9 +78,9 @@ func TestReadJepsenReadsHistoriesInEDN(t *testing.T) {
 		{"two mutexes, each held once", `{:process 0, :type :invoke, :f :acquire, :value [1 nil]} {:process 0, :type :ok, :f :acquire, :value [1 nil]}
 			{:process 1, :type :invoke, :f :acquire, :value [2 nil]} {:process 1, :type :ok, :f :acquire, :value [2 nil]}`, Pass},
 	} {
-		h, err := ReadJepsen(strings.NewReader(c.text))
+		h, err := readForeign(c.text)
 		if err != nil {
-			t.Errorf("%s: ReadJepsen returned the error %v", c.name, err)
+			t.Errorf("%s: readForeign returned the error %v", c.name, err)
 			continue
 		}
 		r := Check(t.Context(), h.Operations, Options{})
@@ -96,8 +96,8 @@ func TestReadJepsenReadsHistoriesInEDN(t *testing.T) {
 		`{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write, :value 2}`:             "line 1: the write was called with 1, but returned with 2 in line 1",
 		`{:process 0, :type :invoke, :f :cas, :value [5 [1 2]]} {:process 0, :type :ok, :f :cas, :value [5 [1 3]]}`: "the cas was called with [1 2], but returned with [1 3]",
 	} {
-		if _, err := ReadJepsen(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("ReadJepsen(%q) returned the error %v, want %q", text, err, want)
+		if _, err := readForeign(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("readForeign(%q) returned the error %v, want %q", text, err, want)
 		}
 	}
 }
@@ -107,10 +107,10 @@ func TestAPairIsATupleOnlyIfEveryCallHasAPair(t *testing.T) {
 		{"[0 nil]", "[0 #{1}]", "0", "1", `["1"]`},
 		{"nil", "#{[0 1]}", "x", "[0 1]", `["[0 1]"]`},
 	} {
-		h, err := ReadJepsen(strings.NewReader(`{:process 0, :type :invoke, :f :add, :value [0 1]} {:process 0, :type :ok, :f :add, :value [0 1]}
-			{:process 0, :type :invoke, :f :read, :value ` + c.read + `} {:process 0, :type :ok, :f :read, :value ` + c.returned + `}`))
+		h, err := readForeign(`{:process 0, :type :invoke, :f :add, :value [0 1]} {:process 0, :type :ok, :f :add, :value [0 1]}
+			{:process 0, :type :invoke, :f :read, :value ` + c.read + `} {:process 0, :type :ok, :f :read, :value ` + c.returned + `}`)
 		if err != nil || len(h.Operations) != 2 {
-			t.Fatalf("ReadJepsen returned %d operations and the error %v, want 2 operations", len(h.Operations), err)
+			t.Fatalf("readForeign returned %d operations and the error %v, want 2 operations", len(h.Operations), err)
 		}
 		add, read := h.Operations[0], h.Operations[1]
 		if add.Key != c.key || read.Key != c.key || add.Value != c.element || read.Got == nil || *read.Got != c.elements {

@@ -66,14 +66,9 @@ func draws(t fault.Type) (faults []fault.Fault) {
 	return faults
 }
 
-// ParseFaults parses a list such as `partition,crash leader,delay all delay=80ms,pause n1,n2`. A fault type without a target,
-// such as `partition`, stands for all faults that fault.Type.Draws lists for this type.
-func ParseFaults(list string) (faults []fault.Fault, err error) {
-	return ParseSupportedFaults(list, func(fault.Fault) error { return nil })
-}
-
-// ParseSupportedFaults is like ParseFaults, but a fault type without a target stands only for those of its faults for which `supports`
-// returns nil. If there is none, it stands for all, so that the run refuses them with the reason.
+// ParseSupportedFaults parses a list such as `partition,crash leader,delay all delay=80ms,pause n1,n2`. A fault type without a target, such
+// as `partition`, stands for those faults of fault.Type.Draws for which `supports` returns nil. If there is none, it stands for all, so that
+// the run refuses them with the reason.
 func ParseSupportedFaults(list string, supports func(fault.Fault) error) (faults []fault.Fault, err error) {
 	for _, item := range humanize.SplitList(list, fault.NodeName) {
 		kind, isType := fault.KindOf(item)

@@ -142,12 +142,12 @@ func TestTheScenarioEverythingDrawsAllSupportedFaults(t *testing.T) {
 }
 
 func TestAFaultInAListMayOmitItsTarget(t *testing.T) {
-	got, err := ParseFaults("ring, crash n1,n3,delay all delay=80ms")
+	got, err := parseFaults("ring, crash n1,n3,delay all delay=80ms")
 	if err != nil || len(got) != 3 || got[0].String() != "ring all" || got[1].String() != "crash n1,n3" || got[2].String() != "delay all delay=80ms" {
-		t.Errorf("ParseFaults returned %v (error %v), want the faults ring, crash and delay", got, err)
+		t.Errorf("parseFaults returned %v (error %v), want the faults ring, crash and delay", got, err)
 	}
 	for _, bad := range []string{"", "crsh", "crash,", "n1,n2", "ring,,pause"} {
-		if got, err := ParseFaults(bad); err == nil {
+		if got, err := parseFaults(bad); err == nil {
 			t.Errorf("want an error for the list %q, got %v", bad, got)
 		}
 	}
@@ -326,4 +326,8 @@ func TestOnlySchedulesWithDiskFaultsNeedSimulatedDisks(t *testing.T) {
 			t.Errorf("for the scenario %s, BreaksDisks returned %v; want true only for scenarios with disk faults", s.Name, got)
 		}
 	}
+}
+
+func parseFaults(list string) ([]fault.Fault, error) {
+	return ParseSupportedFaults(list, func(fault.Fault) error { return nil })
 }

@@ -89,14 +89,6 @@ func (p Proposal) Section(client string) string {
 	return b.String()
 }
 
-// HasSection reports whether the compose file has the field x-raftlab.
-func HasSection(text []byte) (bool, error) {
-	var fields map[string]yaml.Node
-	err := yaml.Unmarshal(text, &fields)
-	_, has := fields[field]
-	return has, err
-}
-
 // ErrNotAppended means that the section cannot stand at the end of this compose file. Inline returns the text that the user can add.
 var ErrNotAppended = errors.New("the section cannot be added at the end of the file, so add it yourself")
 

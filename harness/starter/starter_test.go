@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 )
 
 func propose(t *testing.T, file string, nodes ...string) Proposal {
@@ -129,7 +131,9 @@ func TestAppendKeepsEveryByteOfTheFile(t *testing.T) {
 			continue
 		}
 		after, err := os.ReadFile(path)
-		if has, invalid := HasSection(after); err != nil || invalid != nil || !has || !strings.HasPrefix(string(after), before) {
+		var fields map[string]any
+		invalid := yaml.Unmarshal(after, &fields)
+		if err != nil || invalid != nil || fields[field] == nil || !strings.HasPrefix(string(after), before) {
 			t.Errorf("%q became %q (errors %v, %v), want the same text and the section after it", before, after, err, invalid)
 		}
 		if strings.Contains(before, "\r") && strings.Count(string(after), "\n") != strings.Count(string(after), "\r\n") {

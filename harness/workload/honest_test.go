@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -250,9 +252,13 @@ func TestAHistoryHasTheSameVerdictAfterExportToEDN(t *testing.T) {
 			if err := linearizability.WriteEDN(&exported, ops, "", nil); err != nil {
 				t.Fatal(err)
 			}
-			again, err := linearizability.ReadJepsen(&exported)
+			path := filepath.Join(t.TempDir(), "history.edn")
+			if err := os.WriteFile(path, exported.Bytes(), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			again, err := linearizability.ReadAny(path)
 			if err != nil {
-				t.Errorf("%s: ReadJepsen cannot read the export: %v", w.Name, err)
+				t.Errorf("%s: ReadAny cannot read the export: %v", w.Name, err)
 				continue
 			}
 			before, after := worstFinding(t, w, ops), worstFinding(t, w, again.Operations)

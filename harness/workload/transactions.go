@@ -133,9 +133,3 @@ func text(value json.RawMessage) string {
 	s, _ := decode[string](string(value))
 	return s
 }
-
-// TransactionHistory converts the transactions of a recorded history, for transactions.Check. The ID of a transaction is that of its
-// operation.
-func TransactionHistory(history []linearizability.Operation) (*transactions.History, error) {
-	return judge.TransactionHistory(history)
-}

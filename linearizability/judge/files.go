@@ -27,15 +27,6 @@ import (
 // ErrSeparateTests means that each of several files is a whole history, and needs a verdict of its own.
 var ErrSeparateTests = errors.New("the files are separate tests")
 
-// Files judges the files of several clients as one history; see jepsen.ScanFiles.
-func Files(ctx context.Context, paths []string, o Options) (Result, error) {
-	r, err := o.Scan(paths...)
-	if err != nil {
-		return Result{}, err
-	}
-	return r.Judge(ctx, o)
-}
-
 // etcdClients returns the files with the operations in a report of etcd's robustness tests; see persistClientReports in their
 // report/client.go. It returns nil for any other path.
 func etcdClients(report string) (paths []string) {

@@ -145,7 +145,8 @@ func spellings(t *testing.T, steps []step) map[string]string {
 		"old.log":       lines(logLine, "INFO  jepsen.util - ", "\n"),
 		"jepsen.log":    lines(logLine, "2025-06-23 13:09:52,409{GMT}\tINFO\t[jepsen worker 0] jepsen.util: ", "\r\n"),
 	}
-	recorded, err := jepsen.Read(all["history.edn"])
+	recorded, err := jepsen.Scan(all["history.edn"])
+	recorded = recorded.Expanded()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,8 @@ func judgeText(t *testing.T, name, text string, o Options) Result {
 // exported judges the history that `raftlab export --edn` writes of a text.
 func exported(t *testing.T, text string, o Options) Result {
 	t.Helper()
-	recorded, err := jepsen.Read(text)
+	recorded, err := jepsen.Scan(text)
+	recorded = recorded.Expanded()
 	var b strings.Builder
 	if err == nil {
 		err = Recorded{Other: recorded}.WriteEDN(&b)

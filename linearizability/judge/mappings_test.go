@@ -23,7 +23,7 @@ func inTurn(operations ...string) (text string) {
 
 func TestTheResultSaysHowTheFileWasRead(t *testing.T) {
 	text := inTurn(`set a "status":"stored","output":17,"meta":{"space":1,"hops":2}`, `get a "status":"ok","latency":3,"meta":{"space":1}`)
-	r, err := Files(t.Context(), filesWith(t, text), Options{Map: "status:stored=ok, meta.space=key"})
+	r, err := judgeFiles(t.Context(), filesWith(t, text), Options{Map: "status:stored=ok, meta.space=key"})
 	want := &Mapping{
 		Form:   "one record for each operation",
 		Fields: strings.Fields("client=client key=key call=call return=return op=op value=value status=status output=output meta.space=key"),
@@ -284,14 +284,14 @@ func TestASecondTestNeitherHidesNorCausesAViolation(t *testing.T) {
 		"one only reads":                 {inTurn("get _", "get _", "get a"), late, "", "PASS"},
 		"one only writes":                {inTurn("put c", "put b", "get a"), inTurn("put d", "put a"), "", "PASS"},
 	} {
-		r, err := Files(t.Context(), filesWith(t, c.first, c.second), Options{Assume: c.assume})
+		r, err := judgeFiles(t.Context(), filesWith(t, c.first, c.second), Options{Assume: c.assume})
 		if string(r.Verdict) != c.want {
 			t.Errorf("%s: got %s with %q and the error %v, want %s", name, r.Verdict, r.Reason, err, c.want)
 		}
 	}
 
 	whole := strings.Join(threeOperations(flatRecord, "2"), "")
-	_, err := Files(t.Context(), filesWith(t, whole, whole), Options{})
+	_, err := judgeFiles(t.Context(), filesWith(t, whole, whole), Options{})
 	if !errors.Is(err, ErrSeparateTests) {
 		t.Errorf("for two files with the same clients, the error is %v, want ErrSeparateTests", err)
 	}

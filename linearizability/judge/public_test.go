@@ -147,7 +147,8 @@ func TestThePublicHistoriesFailIfRightVerdictsBecomeUndecided(t *testing.T) {
 // refutes reports whether a solver confirms the verdict against the source. Without options, Elle's checker of registers assumes only that the
 // initial state precedes all writes (version-graphs in src/elle/rw_register.clj), so it misses most violations.
 func refutes(t *testing.T, path string, v linearizability.Verdict) bool {
-	h, err := jepsen.ReadFile(path)
+	h, err := jepsen.ScanFile(path)
+	h = h.Expanded()
 	if err != nil {
 		t.Fatal(err)
 	}

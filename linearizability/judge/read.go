@@ -32,10 +32,8 @@ type Recorded struct {
 	mapping string
 }
 
-// Read reads a history file, or a store directory of Jepsen. The path "-" means standard input.
-func Read(path string) (Recorded, error) { return Options{}.Read(path) }
-
-// Read is the function Read with Options.Map. Several paths are the files of the clients of one test.
+// Read reads a history file, or a store directory of Jepsen, with Options.Map. The path "-" means standard input. Several paths are the
+// files of the clients of one test.
 func (o Options) Read(paths ...string) (Recorded, error) {
 	r, err := o.Scan(paths...)
 	if r.scanned != nil {
@@ -46,9 +44,6 @@ func (o Options) Read(paths ...string) (Recorded, error) {
 
 // Scan is Read for a history that is only judged, and only once. Other stays empty, and Judge frees the text before the checkers need
 // their memory.
-func Scan(path string) (Recorded, error) { return Options{}.Scan(path) }
-
-// Scan is to Options.Read what the function Scan is to Read.
 func (o Options) Scan(paths ...string) (Recorded, error) {
 	r, err := o.scanPaths(paths)
 	var read mapping.Reading

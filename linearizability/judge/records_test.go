@@ -2,6 +2,7 @@ package judge
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -54,12 +55,20 @@ func TestEachFormOfAHistoryShowsAStaleReadAlsoInSeveralFiles(t *testing.T) {
 			for i := range records {
 				records[i] = form.head + records[i] + form.tail
 			}
-			r, err := Files(t.Context(), filesWith(t, records...), Options{})
+			r, err := judgeFiles(t.Context(), filesWith(t, records...), Options{})
 			if string(r.Verdict) != want {
 				t.Errorf("%s in three files: got %s and %v, want %s", form.record, r.Verdict, err, want)
 			}
 		}
 	}
+}
+
+func judgeFiles(ctx context.Context, paths []string, o Options) (Result, error) {
+	r, err := o.Scan(paths...)
+	if err != nil {
+		return Result{}, err
+	}
+	return r.Judge(ctx, o)
 }
 
 func filesWith(t *testing.T, texts ...string) (paths []string) {
@@ -145,7 +154,7 @@ func TestFilesThatMayNotBeOneHistoryAreRefused(t *testing.T) {
 		"client1 has no operation": {whole, ""},
 		"client1: line 2":          {whole, at(1) + "\n{}"},
 	} {
-		_, err := Files(t.Context(), filesWith(t, texts...), Options{})
+		_, err := judgeFiles(t.Context(), filesWith(t, texts...), Options{})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}

@@ -66,7 +66,7 @@ func TestARefusalShowsTheRecordIfItIsNotOneLine(t *testing.T) {
 func TestARefusalOfSeveralFilesShowsTheLineOfItsFile(t *testing.T) {
 	for _, odd := range []string{`get a "cached":true`, "lookup a"} {
 		second := strings.ReplaceAll(inTurn("get a", odd), `"client":0`, `"client":1`)
-		_, err := Files(t.Context(), filesWith(t, inTurn("put a", "put b"), second), Options{})
+		_, err := judgeFiles(t.Context(), filesWith(t, inTurn("put a", "put b"), second), Options{})
 		refusal, found := errors.AsType[*advice.Refusal](err)
 		if !found || refusal.Text != strings.Split(second, "\n")[1] {
 			t.Errorf("%s: the refusal is %+v, want the last line", odd, refusal)

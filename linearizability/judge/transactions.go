@@ -121,16 +121,6 @@ func transactionCheckers(o Options) ([]Checker, error) {
 	}}}, nil
 }
 
-// Transactions judges the transactions of a Jepsen test.
-func Transactions(ctx context.Context, recorded jepsen.History, o Options) (Result, error) {
-	h, err := transactions.FromJepsen(recorded)
-	if err != nil {
-		return Result{}, err
-	}
-	result, err := Isolated(ctx, h, o)
-	return result.cutOff(recorded.Torn), err
-}
-
 // recordedTransactions judges the transactions of a run of raftlab.
 func recordedTransactions(ctx context.Context, recorded linearizability.History, o Options) (Result, error) {
 	h, err := TransactionHistory(recorded.Operations)

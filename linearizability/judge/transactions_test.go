@@ -105,7 +105,8 @@ func TestACommittedTransactionMustHaveTheOperationsOfItsCall(t *testing.T) {
 		"[[:append x 2] [:r x [2]]]": "the transaction was called with [[:append x 1] [:r x nil]], but returned with [[:append x 2] [:r x [2]]] in line 2",
 		"[[:append x 1]]":            "the transaction was called with",
 	} {
-		recorded, err := jepsen.Read(call + "\n{:type :ok, :process 0, :f :txn, :value " + done + "}")
+		recorded, err := jepsen.Scan(call + "\n{:type :ok, :process 0, :f :txn, :value " + done + "}")
+		recorded = recorded.Expanded()
 		if err == nil {
 			_, err = Recorded{Other: recorded}.Judge(t.Context(), Options{})
 		}
@@ -144,7 +145,7 @@ func TestTransactionsAreExportedForElle(t *testing.T) {
 	if err := os.WriteFile(path, []byte(skew["history.json"]), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h, err := Read(path)
+	h, err := Options{}.Read(path)
 	if err != nil {
 		t.Fatal(err)
 	}

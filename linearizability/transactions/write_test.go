@@ -17,7 +17,8 @@ func TestAnExportedHistoryIsReadBackUnchanged(t *testing.T) {
 	if err := h.WriteEDN(&first); err != nil {
 		t.Fatal(err)
 	}
-	recorded, err := jepsen.Read(first.String())
+	recorded, err := jepsen.Scan(first.String())
+	recorded = recorded.Expanded()
 	if err != nil {
 		t.Fatal(err)
 	}

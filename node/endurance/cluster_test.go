@@ -30,6 +30,7 @@ import (
 	"raftlab/harness/systems/raftkv"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/harness/polling"
@@ -203,7 +204,7 @@ func (w *cluster) eventually(limit time.Duration, done func() (bool, string)) {
 func (w *cluster) settle() (linearizability.Counts, monitoring.Observed) {
 	w.t.Helper()
 	w.must(w.load.Stop())
-	statuses, err := polling.AwaitConverged(patient(w.t), w, w.system)
+	statuses, err := kvdtest.AwaitConverged(patient(w.t), w, w.system)
 	w.must(err)
 	_, err = loadgen.ReadAll(patient(w.t), w, w.system, w.recorder, w.generator, 1000, time.Second, patience)
 	w.must(err)

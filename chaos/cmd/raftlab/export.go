@@ -116,7 +116,7 @@ func writeEDN(w io.Writer, ops []linearizability.Operation, key string, windows 
 		return usage("export: %w", errTransactions)
 	}
 
-	txns, err := workload.TransactionHistory(ops)
+	txns, err := judge.TransactionHistory(ops)
 	if err != nil {
 		return usage("export: %w", err)
 	}

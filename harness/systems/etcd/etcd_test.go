@@ -61,7 +61,7 @@ func TestAdapterAgainstTheRealEtcd(t *testing.T) {
 		t.Fatalf("AwaitLeader returned %q with the status %+v and the error %v, want a leader with a term and an id", leader, status, err)
 	}
 	ops := kvdtest.AskEverything(t, s, dial(t, s, c, other(c, leader)))
-	statuses, err := polling.AwaitConverged(kvdtest.Deadline(t, 20*time.Second), c, s)
+	statuses, err := kvdtest.AwaitConverged(kvdtest.Deadline(t, 20*time.Second), c, s)
 	if err != nil || statuses["n1"].Hash == "" {
 		t.Fatalf("AwaitConverged returned %+v and the error %v, want statuses with a hash", statuses, err)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftlab/harness"
-	"raftlab/internal/harness/polling"
+	"raftlab/internal/harness/kvdtest"
 	"raftlab/linearizability"
 )
 
@@ -56,7 +56,7 @@ func TestTheStatesOfNodesThatReportOnlyTheirLeaderAreNotCompared(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := polling.AwaitConverged(t.Context(), nil, &LeaderSystem{System: s}); !errors.Is(err, harness.ErrUnsupported) {
+	if _, err := kvdtest.AwaitConverged(t.Context(), nil, &LeaderSystem{System: s}); !errors.Is(err, harness.ErrUnsupported) {
 		t.Errorf("AwaitConverged returned %v, want ErrUnsupported", err)
 	}
 }

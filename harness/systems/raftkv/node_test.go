@@ -77,7 +77,7 @@ func TestAdapterAgainstTheRealNode(t *testing.T) {
 		before = got.Index
 	}
 
-	if _, err := polling.AwaitConverged(kvdtest.Deadline(t, 10*time.Second), c, s); err != nil {
+	if _, err := kvdtest.AwaitConverged(kvdtest.Deadline(t, 10*time.Second), c, s); err != nil {
 		t.Fatal(err)
 	}
 	logs, failed, err := polling.ReadLogs(kvdtest.Deadline(t, 5*time.Second), c, s)
@@ -96,7 +96,7 @@ func TestAdapterAgainstTheRealNode(t *testing.T) {
 	}
 
 	cutOff(t, c, client, follower)
-	statuses, err := polling.AwaitConverged(kvdtest.Deadline(t, 10*time.Second), c, s)
+	statuses, err := kvdtest.AwaitConverged(kvdtest.Deadline(t, 10*time.Second), c, s)
 	if err != nil || statuses["n1"].Applied < before {
 		t.Fatalf("after the isolated follower was connected again, AwaitConverged returned %+v and the error %v; want n1 to have applied entry %d", statuses, err, before)
 	}

@@ -24,7 +24,6 @@ import (
 	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/monitoring"
-	"raftlab/internal/harness/polling"
 	"raftlab/internal/testenv"
 	"raftlab/linearizability"
 )
@@ -154,7 +153,7 @@ func TestTheHistoryOfALoadWithAKilledNodeIsComplete(t *testing.T) {
 		t.Fatal(err)
 	}
 	counts := load.Counts()
-	statuses, err := polling.AwaitConverged(withDeadline(t, time.Minute), c, system)
+	statuses, err := kvdtest.AwaitConverged(withDeadline(t, time.Minute), c, system)
 	if err != nil || len(statuses) != 3 {
 		t.Fatalf("AwaitConverged returned %v and the error %v, want three statuses", statuses, err)
 	}

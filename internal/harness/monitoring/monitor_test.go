@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/kvdtest"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/harness/polling"
 )
@@ -332,16 +333,16 @@ func TestAwaitConvergedNamesTheNodesThatDiffer(t *testing.T) {
 		s := newScripted("n1", "n2")
 		s.say("n1", &harness.Status{Applied: 5, Commit: 5, Hash: "aa"})
 		s.say("n2", &harness.Status{Applied: 5, Commit: 5, Hash: "bb"})
-		_, err := polling.AwaitConverged(withDeadline(t, 120*time.Millisecond), s, s)
+		_, err := kvdtest.AwaitConverged(withDeadline(t, 120*time.Millisecond), s, s)
 		if !errors.Is(err, polling.ErrNotInTime) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "hash bb") {
 			t.Fatalf("with different hashes, AwaitConverged returned %v, want ErrNotInTime with hash bb", err)
 		}
 		s.say("n2", nil)
-		if _, err := polling.AwaitConverged(withDeadline(t, 120*time.Millisecond), s, s); err == nil || !strings.Contains(err.Error(), "n2: no answer") {
+		if _, err := kvdtest.AwaitConverged(withDeadline(t, 120*time.Millisecond), s, s); err == nil || !strings.Contains(err.Error(), "n2: no answer") {
 			t.Fatalf("without an answer of n2, AwaitConverged returned %v, want an error that contains `n2: no answer`", err)
 		}
 		s.say("n2", &harness.Status{Applied: 5, Commit: 5, Hash: "aa"})
-		if statuses, err := polling.AwaitConverged(withDeadline(t, 5*time.Second), s, s); err != nil || len(statuses) != 2 {
+		if statuses, err := kvdtest.AwaitConverged(withDeadline(t, 5*time.Second), s, s); err != nil || len(statuses) != 2 {
 			t.Fatalf("with equal hashes, AwaitConverged returned %v and the error %v, want two statuses", statuses, err)
 		}
 	})
@@ -370,7 +371,7 @@ type mute struct{ harness.System }
 func TestWaitingForALeaderNeedsAnInspector(t *testing.T) {
 	s := newScripted("n1", "n2")
 	began := time.Now()
-	if _, err := polling.AwaitConverged(withDeadline(t, 15*time.Second), s, mute{s}); !errors.Is(err, harness.ErrUnsupported) || errors.Is(err, polling.ErrNotInTime) {
+	if _, err := kvdtest.AwaitConverged(withDeadline(t, 15*time.Second), s, mute{s}); !errors.Is(err, harness.ErrUnsupported) || errors.Is(err, polling.ErrNotInTime) {
 		t.Errorf("AwaitConverged returned %v, want ErrUnsupported", err)
 	}
 	if _, _, err := polling.AwaitLeader(withDeadline(t, 15*time.Second), s, mute{s}); !errors.Is(err, harness.ErrUnsupported) {
@@ -386,14 +387,14 @@ func TestTheErrorOfAFailedWaitBeginsWithItsCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScripted("n1", "n2")
 		s.say("n2", nil)
-		_, err := polling.AwaitConverged(withDeadline(t, 120*time.Millisecond), s, s)
+		_, err := kvdtest.AwaitConverged(withDeadline(t, 120*time.Millisecond), s, s)
 		if err == nil || !strings.HasPrefix(err.Error(), "n1: ") || !strings.HasSuffix(err.Error(), "n2: no answer (the lab was waiting for this condition: all nodes have converged)") {
 			t.Errorf("after a deadline, the error is %v; want an error that begins with n1 and says that n2 did not answer", err)
 		}
 		cause := errors.New("n1 ended with code 7")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(cause)
-		_, err = polling.AwaitConverged(ctx, s, s)
+		_, err = kvdtest.AwaitConverged(ctx, s, s)
 		if !errors.Is(err, cause) || !errors.Is(err, polling.ErrNotInTime) || err.Error() != "n1 ended with code 7 (the lab was waiting for this condition: all nodes have converged)" {
 			t.Errorf("after a cancellation, the error is %v; want its cause: n1 ended with code 7", err)
 		}

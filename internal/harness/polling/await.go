@@ -85,7 +85,7 @@ func AwaitReady(ctx context.Context, c harness.Cluster, s harness.System, nodes 
 		_, failed := AskAll(ctx, c, nodes, func(ctx context.Context, endpoint string) (struct{}, error) {
 			return struct{}{}, s.Ready(ctx, endpoint)
 		})
-		return len(failed) == 0, describe(nil, failed), nil
+		return len(failed) == 0, Describe(nil, failed), nil
 	})
 }
 
@@ -96,7 +96,7 @@ func AwaitLeader(ctx context.Context, c harness.Cluster, s harness.System) (node
 	err = Await(ctx, "a leader that a majority follows", func(ctx context.Context) (bool, string, error) {
 		statuses, failed, err := InspectAll(ctx, c, s)
 		node, status = leaderOf(c, statuses, onlyLeader)
-		return node != "", describe(statuses, failed), err
+		return node != "", Describe(statuses, failed), err
 	})
 	if err != nil {
 		return "", harness.Status{}, err
@@ -126,38 +126,6 @@ func leaderOf(c harness.Cluster, statuses map[string]harness.Status, onlyLeader 
 		}
 	}
 	return "", harness.Status{}
-}
-
-// AwaitConverged returns when all nodes report the same applied index and state hash, and no node has a committed entry
-// that it has not applied. If the nodes do not report their state, AwaitConverged returns ErrUnsupported at once.
-func AwaitConverged(ctx context.Context, c harness.Cluster, s harness.System) (map[string]harness.Status, error) {
-	if err := ReportsState(s); err != nil {
-		return nil, err
-	}
-	// The applied index of a client program may count only writes, and so stay below the commit index.
-	_, mayTrail := harness.Capability[harness.LeaderReporter](s)
-
-	var statuses map[string]harness.Status
-	err := Await(ctx, "all nodes have converged", func(ctx context.Context) (bool, string, error) {
-		var failed map[string]error
-		var err error
-		statuses, failed, err = InspectAll(ctx, c, s)
-		return err == nil && len(failed) == 0 && converged(statuses, mayTrail), describe(statuses, failed), err
-	})
-	return statuses, err
-}
-
-func converged(statuses map[string]harness.Status, mayTrail bool) bool {
-	var first *harness.Status
-	for _, st := range statuses {
-		if first == nil {
-			first = &st
-		}
-		if st.Applied != first.Applied || st.Hash != first.Hash || st.Commit > st.Applied && !mayTrail {
-			return false
-		}
-	}
-	return first != nil
 }
 
 // InspectAll returns the status of each node, and the error of each node that did not answer. If the System does not
@@ -201,7 +169,8 @@ func AskAll[T any](ctx context.Context, c harness.Cluster, nodes []string, ask f
 	return answers, failed
 }
 
-func describe(statuses map[string]harness.Status, failed map[string]error) string {
+// Describe says what each node has answered, for the error of a wait.
+func Describe(statuses map[string]harness.Status, failed map[string]error) string {
 	var parts []string
 	for node, st := range statuses {
 		text := fmt.Sprintf("%s: %s term %d", node, st.Role, st.Term)

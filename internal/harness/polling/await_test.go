@@ -11,7 +11,7 @@ import (
 )
 
 func TestAStatusInAnErrorHasOnlyTheFieldsThatTheNodeReported(t *testing.T) {
-	got := describe(map[string]harness.Status{
+	got := Describe(map[string]harness.Status{
 		"n1": {Role: "leader", Term: 3}, "n2": {Role: "follower", Leader: "n1:80", Term: 3, Commit: 7, Applied: 6, Hash: "ab"},
 	}, map[string]error{"n3": errors.New("no answer")})
 	if want := "n1: leader term 3; n2: follower term 3 leader n1:80 commit 7 applied 6 hash ab; n3: no answer"; got != want {

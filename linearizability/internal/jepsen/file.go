@@ -31,13 +31,7 @@ type History struct {
 	table *table
 }
 
-// ReadFile reads a file, or the store directory of a Jepsen test, such as store/latest.
-func ReadFile(path string) (History, error) {
-	h, err := ScanFile(path)
-	return h.Expanded(), err
-}
-
-// ScanFile is to ReadFile what Scan is to Read.
+// ScanFile is Scan for a file, or the store directory of a Jepsen test, such as store/latest.
 func ScanFile(path string) (History, error) { return Mapping("").ScanFile(path) }
 
 // ScanFile is the function ScanFile with this mapping.
@@ -145,13 +139,8 @@ func stored(dir string) (string, error) {
 // ErrEmpty means that the text is a list without elements. Unlike an empty file, it is a complete history.
 var ErrEmpty = errors.New("it has no operation")
 
-// Read reads the text of a history. Its beginning shows the format.
-func Read(text string) (History, error) {
-	h, err := Scan(text)
-	return h.Expanded(), err
-}
-
-// Scan is Read for long histories. It leaves Events and Calls empty, which saves three quarters of the memory; use EachCall and EachEvent.
+// Scan reads the text of a history, whose beginning shows the format. It leaves Events and Calls empty, which saves three quarters of the
+// memory; use EachCall and EachEvent, or Expanded.
 func Scan(text string) (History, error) { return Mapping("").Scan(text) }
 
 // Scan is the function Scan with this mapping.

@@ -25,7 +25,7 @@ func TestValuesOfEDNAndJSONAreReadWithoutLoss(t *testing.T) {
 		{`#jepsen.history.Op{:type :invoke, :f :x, :value #inst "2020"}`, "2020"},
 		{"0\t:invoke\t:x\t[:a \"b c\"]", `[:a "b c"]`},
 	} {
-		h, err := Read(c.text)
+		h, err := expandedText(c.text)
 		if err != nil || len(h.Events) != 1 || Text(h.Events[0].Value()) != c.want {
 			t.Errorf("Read(%s) returned %+v and the error %v, want the value %s", c.text, h.Events, err, c.want)
 		}
@@ -37,7 +37,7 @@ func TestAHistoryMayBeAFieldOfAnObject(t *testing.T) {
 		`{"name": "a", "history": [{"type": "invoke", "f": "read", "process": 0},` + "\n" + `{"type": "ok", "f": "read", "process": 0, "value": 5}], "valid": [true]}`,
 		"{:history [{:type :invoke :f :read :process 0}\n #_ 7 {:type :ok :f :read :process 0 :value 5}] :valid? {}}",
 	} {
-		h, err := Read(text)
+		h, err := expandedText(text)
 		if err != nil || len(h.Calls) != 1 || h.Calls[0].Line != 1 || h.Calls[0].Done.Line != 2 || Text(h.Calls[0].Done.Value()) != "5" {
 			t.Errorf("Read returned %+v and the error %v, want a read of 5 for\n%s", h.Calls, err, text)
 		}
@@ -45,14 +45,14 @@ func TestAHistoryMayBeAFieldOfAnObject(t *testing.T) {
 }
 
 func TestATimeWithAFractionIsInSeconds(t *testing.T) {
-	h, err := Read(`{"type": "invoke", "f": "read", "time": 1797957300.25} {"type": "ok", "f": "read", "time": 1797957301}`)
+	h, err := expandedText(`{"type": "invoke", "f": "read", "time": 1797957300.25} {"type": "ok", "f": "read", "time": 1797957301}`)
 	if err != nil || len(h.Events) != 2 || h.Events[1].Time-h.Events[0].Time != 750*time.Millisecond {
 		t.Errorf("Read returned %+v and the error %v, want events that are 750ms apart", h.Events, err)
 	}
 }
 
 func TestACallFindsItsCompletionWithoutProcesses(t *testing.T) {
-	h, err := Read(`{:type :invoke :f :read} {:type :invoke :f :write :value 1} {:type :invoke :f :write :value 2}
+	h, err := expandedText(`{:type :invoke :f :read} {:type :invoke :f :write :value 1} {:type :invoke :f :write :value 2}
 		{:type :ok :f :write :value 2} {:type :ok :f :read :value 2} {:type :info :f :write :value 1}`)
 	if err != nil || len(h.Calls) != 3 || h.Calls[0].Outcome() != OK || h.Calls[1].Outcome() != Info || h.Calls[2].Outcome() != OK {
 		t.Errorf("Read returned %+v and the error %v, want the outcomes ok, info and ok", h.Calls, err)
@@ -91,7 +91,7 @@ func TestABrokenHistoryIsRefusedWithItsLineAndCause(t *testing.T) {
 		strings.Repeat(call+done, 5) + strings.ReplaceAll(strings.Repeat(call+done, 5), "ess 0", "ess 1"):                                       "line 11: the operations of process 1 come after all those of process 0, as in joined files",
 		strings.ReplaceAll(strings.Repeat(call+done, 5)+strings.ReplaceAll(strings.Repeat(call+done, 5), "ess 0", "ess 1"), "}", ", :time -1}"): "line 11: the operations of process 1",
 	} {
-		if _, err := Read(text); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := expandedText(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Read(%.80q) returned the error %v, want one with %q", text, err, want)
 		}
 	}
@@ -101,7 +101,7 @@ func TestReadingKeepsLongValuesOnlyAsText(t *testing.T) {
 	text := strings.Repeat("{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :value ["+strings.Repeat("12345 ", 5000)+"]}\n", 100)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	if _, err := Read(text); err != nil {
+	if _, err := expandedText(text); err != nil {
 		t.Fatal(err)
 	}
 	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > uint64(len(text)/2) {
@@ -123,7 +123,7 @@ func TestAHistoryWithoutTimesIsReadIfItsOrderIsCredible(t *testing.T) {
 		ops("0", 9, "ok") + ops("1", 9, "ok") + ops("0", 1, "ok"),
 		"[" + ops("0", 4, "ok") + "]\n; the end",
 	} {
-		if _, err := Read(text); err != nil {
+		if _, err := expandedText(text); err != nil {
 			t.Errorf("Read returned the error %v for\n%s", err, text)
 		}
 	}
@@ -135,7 +135,7 @@ func TestTheMostExactFileOfAStoreDirectoryIsRead(t *testing.T) {
 	if err := errors.Join(os.Mkdir(test, 0o755), os.Symlink("20250623T130952", filepath.Join(store, "latest"))); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ReadFile(store); !errors.Is(err, ErrNoHistory) {
+	if _, err := expandedFile(store); !errors.Is(err, ErrNoHistory) {
 		t.Errorf("for a directory without a history, ReadFile returned %v, want ErrNoHistory", err)
 	}
 	for _, file := range []struct{ name, text string }{ // the least exact first
@@ -147,7 +147,7 @@ func TestTheMostExactFileOfAStoreDirectoryIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, dir := range []string{store, test} {
-			if h, err := ReadFile(dir); err != nil || len(h.Calls) != 1 || filepath.Base(h.File) != file.name {
+			if h, err := expandedFile(dir); err != nil || len(h.Calls) != 1 || filepath.Base(h.File) != file.name {
 				t.Errorf("ReadFile read %q with %d calls and the error %v, want %s", h.File, len(h.Calls), err, file.name)
 			}
 		}
@@ -168,4 +168,14 @@ func TestTheTablesOfMeaningsAreThoseOfTheReader(t *testing.T) {
 			t.Errorf("the table has %v, but the reader knows %v", listed, c.known)
 		}
 	}
+}
+
+func expandedText(text string) (History, error) {
+	h, err := Scan(text)
+	return h.Expanded(), err
+}
+
+func expandedFile(path string) (History, error) {
+	h, err := ScanFile(path)
+	return h.Expanded(), err
 }

@@ -18,11 +18,11 @@ func allocated(do func()) uint64 {
 
 func TestTagsCountAsLevelsOfNesting(t *testing.T) {
 	for _, prefix := range []string{"#a ", "#_", "#a [", "#{"} {
-		if _, err := Read("{:type :invoke :value " + strings.Repeat(prefix, 101) + "1}"); err == nil || !strings.Contains(err.Error(), "deeper than 100") {
+		if _, err := expandedText("{:type :invoke :value " + strings.Repeat(prefix, 101) + "1}"); err == nil || !strings.Contains(err.Error(), "deeper than 100") {
 			t.Errorf("for 101 times %q, Read returned the error %v, want the limit of nesting", prefix, err)
 		}
 	}
-	h, err := Read("{:type :invoke :value [" + strings.Repeat("#_ 1 ", 500) + "#_ #_ 1 1 2 #_ 3]}")
+	h, err := expandedText("{:type :invoke :value [" + strings.Repeat("#_ 1 ", 500) + "#_ #_ 1 1 2 #_ 3]}")
 	if err != nil || Text(h.Events[0].Value()) != "[2]" {
 		t.Errorf("for hidden values in a row, Read returned %+v and the error %v, want the value [2]", h.Events, err)
 	}
@@ -37,7 +37,7 @@ func TestAFileBeyondTheLimitIsRefusedBeforeItIsRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if took := allocated(func() { _, err = ReadFile(path) }); took > 1<<20 || err == nil || !strings.Contains(err.Error(), "larger than 1024 MiB") {
+	if took := allocated(func() { _, err = expandedFile(path) }); took > 1<<20 || err == nil || !strings.Contains(err.Error(), "larger than 1024 MiB") {
 		t.Errorf("ReadFile took %d bytes and returned the error %v, want a refusal by the size", took, err)
 	}
 }

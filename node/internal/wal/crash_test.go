@@ -72,7 +72,7 @@ func (m *model) step(rng *rand.Rand, l *Log) error {
 		m.dropping = true
 		err := l.DropPrefix(m.drop)
 		if err == nil {
-			m.synced, m.floor = len(m.states)-1, l.Base().Index
+			m.synced, m.floor = len(m.states)-1, l.base.Index
 		}
 		return err
 	case rng.IntN(25) == 0:

@@ -70,7 +70,7 @@ func (l *Log) addReset(more bool) {
 }
 
 // DropPrefix makes all appended data durable, and removes the entries up to the given index. It removes only whole files, so the
-// log may keep some of these entries. Afterwards, l.Base() is the position of the last removed entry. If a file cannot be
+// log may keep some of these entries. Afterwards, l.base is the position of the last removed entry. If a file cannot be
 // removed, the next DropPrefix tries again.
 func (l *Log) DropPrefix(to raft.Index) error {
 	if err := l.Sync(); err != nil {
@@ -94,9 +94,6 @@ func (l *Log) DropPrefix(to raft.Index) error {
 	}
 	return l.removeDropped()
 }
-
-// Base returns the position of the entry before the first one in the log, or zero if the log begins with entry 1.
-func (l *Log) Base() Position { return l.base }
 
 // removeDropped removes the files before begins[0], the oldest first. Each removal is durable before the next one begins, so a crash
 // never leaves a gap between files. Open can therefore report each gap as damage.

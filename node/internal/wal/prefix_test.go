@@ -107,7 +107,7 @@ func TestOpenFinishesAnInterruptedDrop(t *testing.T) {
 	if err := l.DropPrefix(9); !errors.Is(err, faultfs.ErrCrashed) {
 		t.Fatalf("DropPrefix could not remove a file and returned %v, want ErrCrashed", err)
 	}
-	base := l.Base()
+	base := l.base
 	before := len(snapshot(t, mem))
 	crash = -1
 	must(t, l.lock.Close())
@@ -131,8 +131,8 @@ func TestOpenFinishesAnInterruptedDrop(t *testing.T) {
 		t.Fatal("after DropPrefix(11), the log must have at most 2 files, but it has", len(names))
 	}
 	_, r = reopen(t, fsys, tiny)
-	if r.Base != l.Base() || string(r.Entries[len(r.Entries)-1].Data) != "after the drop" {
-		t.Fatalf("the reopened log has %+v; want it to begin after %+v and to end with \"after the drop\"", r, l.Base())
+	if r.Base != l.base || string(r.Entries[len(r.Entries)-1].Data) != "after the drop" {
+		t.Fatalf("the reopened log has %+v; want it to begin after %+v and to end with \"after the drop\"", r, l.base)
 	}
 }
 
@@ -146,14 +146,14 @@ func TestDropKeepsAFileThatALaterTruncationNeeds(t *testing.T) {
 	must(t, l.Append(nil, entries(2, 4, "d", "e")))
 	must(t, l.Sync())
 	must(t, l.DropPrefix(5))
-	if l.Base() != (Position{}) {
-		t.Fatalf("DropPrefix must keep the first file, which is still needed, but the log begins after %+v", l.Base())
+	if l.base != (Position{}) {
+		t.Fatalf("DropPrefix must keep the first file, which is still needed, but the log begins after %+v", l.base)
 	}
 	must(t, l.Append(nil, entries(2, 6, strings.Repeat("f", 700)))) // the second file ends with entry 6
 	must(t, l.Sync())
 	must(t, l.DropPrefix(6))
-	if l.Base() != (Position{6, 2}) {
-		t.Fatalf("after DropPrefix(6), the log begins after %+v, want entry 6 of term 2", l.Base())
+	if l.base != (Position{6, 2}) {
+		t.Fatalf("after DropPrefix(6), the log begins after %+v, want entry 6 of term 2", l.base)
 	}
 	must(t, l.Close())
 	if _, r := reopen(t, fsys, tiny); r.Base != (Position{6, 2}) || len(r.Entries) != 0 {
@@ -223,7 +223,7 @@ func TestLogOfTheFirstReleaseCanBeOpened(t *testing.T) {
 	}
 	must(t, l.Append(nil, entries(5, 26, "by this version")))
 	must(t, l.DropPrefix(25))
-	if l.Base().Index == 0 {
+	if l.base.Index == 0 {
 		t.Fatal("DropPrefix(25) removed no file")
 	}
 	must(t, l.Reset(100, 6))

@@ -6,12 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/schedule"
 )
 
 func TestARunTakesEachNameOfTheList(t *testing.T) {
+	parse := func(list string) ([]fault.Fault, error) {
+		return schedule.ParseSupportedFaults(list, func(fault.Fault) error { return nil })
+	}
+
 	for _, name := range OwnNames() {
-		run, err := InTurn([]string{name, "pause db"}, shop, schedule.ParseFaults, time.Minute, 1)
+		run, err := InTurn([]string{name, "pause db"}, shop, parse, time.Minute, 1)
 		if err == nil {
 			_, err = schedule.ParseSchedule(strings.NewReader(run.String()))
 		}

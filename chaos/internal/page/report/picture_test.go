@@ -2,6 +2,8 @@ package report
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -48,7 +50,11 @@ func TestAnyHistoryIsDrawnAndItsTextStaysText(t *testing.T) {
 		"no violation": {`{:process 0 :type :invoke :f :write :value "V"} {:process 0 :type :ok :f :write :value "V"} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value "V"}`, "The history is correct as the model registers.", "The first 2 operations"},
 		"a counter":    {`{:process 0 :type :invoke :f :add :value 2} {:process 0 :type :ok :f :add :value 2} {:process 0 :type :invoke :f :read} {:process 0 :type :ok :f :read :value 1}`, "The history is not correct as the model counter.", "the acknowledged additions give at least 2"},
 	} {
-		h, err := linearizability.ReadJepsen(strings.NewReader(strings.ReplaceAll(c.history, "V", evil)))
+		path := filepath.Join(t.TempDir(), "history.edn")
+		if err := os.WriteFile(path, []byte(strings.ReplaceAll(c.history, "V", evil)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		h, err := linearizability.ReadAny(path)
 		if err != nil {
 			t.Fatal(err)
 		}
