@@ -78,6 +78,9 @@ func (s *session) deleteTree(ctx context.Context, deletion client.Op) error {
 	if result.Kept > 0 {
 		s.warn(fmt.Errorf("the keys of locks stay (%d); to break a lock, delete its key by name", result.Kept))
 	}
+	if s.json && result.Kept > 0 { // as in the reply of the HTTP API
+		return printJSON(s.stdout, map[string]any{"prefix": s.prefix(), "deleted": result.Deleted, "kept": result.Kept})
+	}
 	return s.printNumber("deleted", result.Deleted)
 }
 

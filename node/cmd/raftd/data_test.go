@@ -88,6 +88,7 @@ func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
 		{line: "put abc v"},
 		{line: "delete ab --json", stdout: `\{"deleted":false,"key":"ab"\}\n`},
 		{line: "lock abc -- " + program + " delete --prefix abc", stdout: `1\n`, stderr: "keys of locks stay"},
+		{line: "lock abc -- " + program + " delete --prefix abc --json", stdout: `\{"deleted":0,"kept":1,"prefix":"abc"\}\n`, stderr: "keys of locks stay"},
 		{line: "delete --prefix a/", stdout: `3\n`},
 		{line: "delete --all --json", stdout: `\{"deleted":1,"prefix":""\}\n`},
 	} {

@@ -114,7 +114,7 @@ func TestBadInputGetsOneClearError(t *testing.T) {
 		"unknown wal command":          {[]string{"wal", "mend", foreign}, 64, "raftd wal dump DIR", ""},
 		"wal without a log":            {[]string{"wal", "verify", foreign}, 1, "", ""},
 		"health without a node":        {[]string{"health", "--url", "http://127.0.0.1:1"}, 1, "connection refused", ""},
-		"health of an unready node":    {[]string{"health", "--ready", "--url", notReady.URL}, 1, "503 Service Unavailable; leader failed: none known", ""},
+		"health of an unready node":    {[]string{"health", "--ready", "--url", notReady.URL}, 1, "not ready: leader failed: none known", ""},
 		"health, unknown flag":         {[]string{"health", "--deep"}, 64, "flag not known: --deep", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -36,7 +37,23 @@ func TestStatusShowsTheNodesThatAnswerAndFailsForTheOthers(t *testing.T) {
 	m, dead := start(t, "", t.TempDir()), freeAddress(t)
 
 	printed := expectCommand(t, exitFailure, "status", "--nodes", m.address+","+dead)
-	expectText(t, printed, m.address+"  leader  yes", dead, "connection refused")
+	expectText(t, printed, m.address+"  leader  yes", dead+": cannot connect (connection refused)")
+}
+
+func TestStatusSaysWhyANodeIsUnready(t *testing.T) {
+	t.Parallel()
+	unready := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/readyz" {
+			io.WriteString(w, `{"role":"follower"}`)
+			return
+		}
+		w.WriteHeader(http.StatusServiceUnavailable)
+		io.WriteString(w, "[-]leader failed: none known\n[+]disk ok\nnot ready\n")
+	}))
+	defer unready.Close()
+
+	address := unready.Listener.Addr().String()
+	expectText(t, expectCommand(t, exitOK, "status", "--nodes", address), address+": not ready: leader failed: none known\n")
 }
 
 func TestStatusPrintsTheReplyOfTheRouteAsJSON(t *testing.T) {

@@ -130,7 +130,7 @@ func (n *remote) send(request *http.Request, proxy *url.URL) (*http.Response, er
 
 	reply, err := authorized.Send(client.Do, request, n.tokens.tokens)
 	if err != nil {
-		return nil, fmt.Errorf("%w%s", err, adviceFor(err))
+		return nil, unanswered(err)
 	}
 	if reply.StatusCode == http.StatusOK {
 		return reply, nil
@@ -196,6 +196,31 @@ func (n *remote) reloadingTLS() (func() *tls.Config, error) {
 func isPipe(file string) bool {
 	info, err := os.Stat(file)
 	return err == nil && !info.Mode().IsRegular()
+}
+
+// unanswered describes the error of a request by its node and its cause, without the route and the system call.
+func unanswered(err error) error {
+	failed, isRequest := errors.AsType[*url.Error](err)
+	if !isRequest {
+		return err
+	}
+	target, unparsed := url.Parse(failed.URL) // after a redirect, that of the leader
+	if unparsed != nil {
+		return err
+	}
+
+	dial, isNetwork := errors.AsType[*net.OpError](err)
+	if isNetwork && dial.Op == "dial" {
+		cause := dial.Err
+		if call, ok := errors.AsType[*os.SyscallError](cause); ok {
+			cause = call.Err
+		}
+		return fmt.Errorf("%s: cannot connect (%w); check the address, and that raftd runs there", target.Host, cause)
+	}
+	if failed.Timeout() {
+		return fmt.Errorf("%s: no answer in time (%w)", target.Host, failed.Err)
+	}
+	return fmt.Errorf("%s: %w%s", target.Host, failed.Err, adviceFor(err))
 }
 
 // adviceFor returns what to append to the error of a connection.

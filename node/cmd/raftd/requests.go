@@ -128,13 +128,17 @@ func refusal(reply *http.Response, useTLS string) *refusedError {
 	case said:
 		return &refusedError{reason: reply.Status + ": " + body.Message, final: final}
 	}
-	reason := "the reply has the status " + reply.Status
+
+	var failed []string
 	for line := range strings.Lines(string(text)) {
-		if check, failed := strings.CutPrefix(line, "[-]"); failed { // /readyz marks each failed check with [-]
-			reason += "; " + strings.TrimSpace(check)
+		if check, ok := strings.CutPrefix(line, "[-]"); ok { // /readyz marks each failed check with [-]
+			failed = append(failed, strings.TrimSpace(check))
 		}
 	}
-	return &refusedError{reason: reason}
+	if len(failed) > 0 {
+		return &refusedError{reason: "not ready: " + strings.Join(failed, "; ")}
+	}
+	return &refusedError{reason: "the reply has the status " + reply.Status}
 }
 
 // answer is the reply of one node to a request for server.IdentityPath, or the error of the request.

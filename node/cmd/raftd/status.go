@@ -125,8 +125,45 @@ func showStatus(s *session) error {
 	return s.request("[--nodes HOST:PORT,...] [--json]", 0, 0, func(ctx context.Context) error {
 		statuses := s.askStatuses(ctx)
 		answered := slices.DeleteFunc(slices.Clone(statuses), func(n nodeStatus) bool { return n.err != nil })
-		return inOneLine(s.printStatuses(answered), statusErrors(statuses), oneCluster(statuses))
+		printed := s.printStatuses(answered)
+		s.warnOfUnready(ctx, answered)
+		return inOneLine(printed, statusErrors(statuses), oneCluster(statuses))
 	})
+}
+
+// warnOfUnready asks each unready node for the checks that it fails.
+func (s *session) warnOfUnready(ctx context.Context, statuses []nodeStatus) {
+	var unready []string
+	for _, n := range statuses {
+		if !n.Ready {
+			unready = append(unready, n.host)
+		}
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	for _, err := range s.probe(ctx, unready, "/readyz") {
+		if err != nil {
+			s.warn(err)
+		}
+	}
+}
+
+// probe asks the nodes at once, and returns an error or nil for each.
+func (n *remote) probe(ctx context.Context, hosts []string, path string) []error {
+	errs := make([]error, len(hosts))
+	var asking sync.WaitGroup
+	for i, host := range hosts {
+		asking.Go(func() {
+			reply, err := n.ask(ctx, http.MethodGet, host, path)
+			if err == nil {
+				reply.Body.Close()
+			}
+			errs[i] = err
+		})
+	}
+	asking.Wait()
+	return errs
 }
 
 func (s *session) printStatuses(statuses []nodeStatus) error {
@@ -188,20 +225,7 @@ func health(s *session) error {
 			path = "/readyz"
 		}
 
-		errs := make([]error, len(s.hosts))
-		var asking sync.WaitGroup
-		for i, host := range s.hosts {
-			asking.Go(func() {
-				reply, err := s.ask(ctx, http.MethodGet, host, path)
-				if err == nil {
-					reply.Body.Close()
-				}
-				errs[i] = err
-			})
-		}
-		asking.Wait()
-
-		err := inOneLine(errs...)
+		err := inOneLine(s.probe(ctx, s.hosts, path)...)
 		if err != nil {
 			return fmt.Errorf("health: %w", err)
 		}
