@@ -46,8 +46,10 @@ func (p part) searchInTurns(ctx context.Context, options Options) decision {
 	general := pausedSearch{part: p, options: options}
 	defer general.stop()
 
-	n, round := int64(len(p.ops)), 0
+	n := int64(len(p.ops))
+	round := 0
 	budget := func(first int64) int64 { return first << min(round, 30) }
+
 	var why error
 	nextRound := func() {
 		round++
@@ -107,7 +109,8 @@ func (p part) searchJIT(ctx context.Context, options Options, proceed func(steps
 		}
 		d.verdict, d.steps = replay(p.model, p.ops, d.line)
 	case jit.Fail:
-		d.verdict, d.fails = Fail, span{r.FailsAt, r.FailsAt}
+		d.verdict = Fail
+		d.fails = span{r.FailsAt, r.FailsAt}
 		for _, op := range ops {
 			if op.Kind == jit.Refusal && op.Call <= r.FailsAt { // until it returns, it may have swapped
 				d.fails.ret = max(d.fails.ret, op.Return)
@@ -118,19 +121,26 @@ func (p part) searchJIT(ctx context.Context, options Options, proceed func(steps
 }
 
 func jitOperation(op *porcupine.Operation) jit.Operation {
-	s, during := op.Input.(*step), spanOf(op)
+	s := op.Input.(*step)
+	during := spanOf(op)
+
 	o := jit.Operation{Call: during.call, Return: during.ret}
 	switch {
 	case s.kind == Get:
-		o.Kind, o.Expect = jit.Read, s.got.id
+		o.Kind = jit.Read
+		o.Expect = s.got.id
 	case s.kind == Put:
-		o.Kind, o.Value = jit.Put, s.value.id
+		o.Kind = jit.Put
+		o.Value = s.value.id
 	case s.kind == Delete:
 		o.Kind = jit.Put
 	case s.refused():
-		o.Kind, o.Expect = jit.Refusal, s.expect.id
+		o.Kind = jit.Refusal
+		o.Expect = s.expect.id
 	default:
-		o.Kind, o.Expect, o.Value = jit.Swap, s.expect.id, s.value.id
+		o.Kind = jit.Swap
+		o.Expect = s.expect.id
+		o.Value = s.value.id
 	}
 	return o
 }

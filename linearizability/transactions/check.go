@@ -31,7 +31,8 @@ func (r *Report) Verdict(l Level) Verdict { return r.levels[l.Order][l.Isolation
 func (r *Report) Holds(order Order) (strongest Isolation, ok bool) {
 	for i := range Isolation(isolations) {
 		if r.levels[order][i] == Pass {
-			strongest, ok = i, true
+			strongest = i
+			ok = true
 		}
 	}
 	return strongest, ok
@@ -42,12 +43,14 @@ func (r *Report) Strongest() string {
 	if r.Verdict(StrictSerializable) == Pass {
 		return "strict-serializable"
 	}
+
 	names := [orders]string{"none", "none", "none"}
 	for order := range names {
 		if held, ok := r.Holds(Order(order)); ok {
 			names[order] = held.String()
 		}
 	}
+
 	text := names[Plain]
 	if names[Session] != text || names[RealTime] != text {
 		text += "; with the order of each client: " + names[Session] + "; in real time: " + names[RealTime]
@@ -95,6 +98,7 @@ func (limits Limits) Check(ctx context.Context, h *History) (*Report, error) {
 	if err := memory.Room(versionBytes*int64(len(h.ops)) + clockBytes*int64(len(h.txns))); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrHistory, err)
 	}
+
 	v, err := readVersions(h)
 	if err != nil {
 		return nil, err
@@ -103,22 +107,10 @@ func (limits Limits) Check(ctx context.Context, h *History) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	j := judge{versions: v, clock: c, limits: limits, r: &Report{Transactions: len(h.txns), Anomalies: v.found.list, text: h.text}}
-	for t := range h.txns {
-		if h.txns[t].outcome == Aborted {
-			j.r.Aborted++
-		}
-		if h.txns[t].outcome != Committed {
-			continue
-		}
-		j.r.Committed++
-		ops, _ := h.operations(int32(t))
-		for _, o := range ops {
-			if o.kind != Append && o.kind != Write {
-				j.r.Reads++
-			}
-		}
-	}
+	j.r.count(h)
+
 	for _, a := range v.found.list {
 		j.set(a.Breaks, Fail)
 	}
@@ -126,17 +118,44 @@ func (limits Limits) Check(ctx context.Context, h *History) (*Report, error) {
 		j.answers[Plain][ConsistentView] = v.lostUpdate(lost[0], lost[1], lost[2])
 		j.set(Level{Isolation: ConsistentView}, Fail)
 	}
+
 	j.judge(ctx)
 	j.explain(ctx)
 	j.r.noRoom = cmp.Or(j.noRoom, j.r.noRoom)
 	return j.r, nil
 }
 
+// count sets the numbers of committed and aborted transactions, and of reads.
+func (r *Report) count(h *History) {
+	for t := range h.txns {
+		if h.txns[t].outcome == Aborted {
+			r.Aborted++
+		}
+		if h.txns[t].outcome != Committed {
+			continue
+		}
+
+		r.Committed++
+		ops, _ := h.operations(int32(t))
+		for _, o := range ops {
+			if o.kind != Append && o.kind != Write {
+				r.Reads++
+			}
+		}
+	}
+}
+
 // lostUpdate returns the cycle of two transactions that replaced the same version of a key. The later one did not see the other one.
 func (v *versions) lostUpdate(a, b, key int32) answer {
-	first, second := v.installed(a, key), v.installed(b, key)
+	first := v.installed(a, key)
+	second := v.installed(b, key)
 	mutual := v.free[first] && v.free[second]
-	if mutual && v.h.txns[a].end > v.h.txns[b].end || !mutual && first > second {
+
+	aIsLater := first > second
+	if mutual {
+		aIsLater = v.h.txns[a].end > v.h.txns[b].end
+	}
+	if aIsLater {
 		a, b = b, a
 	}
 	return answer{verdict: Fail, mutual: mutual, cycle: []link{{b, edge{to: a, kind: rw, key: key}}, {a, edge{to: b, kind: ww, key: key}}}}
@@ -169,11 +188,13 @@ func (j *judge) decide(ctx context.Context, l Level) {
 	if j.r.Verdict(l) != Undecided {
 		return
 	}
+
 	a := j.answer(ctx, l)
 	j.answers[l.Order][l.Isolation] = a
 	if a.verdict != Undecided {
 		j.set(l, a.verdict)
 	}
+
 	if a.proven { // the cycle is also the proof for the weakest level that forbids it
 		weakest := j.h.weakest(a.cycle)
 		j.answers[weakest.Order][weakest.Isolation] = a
@@ -198,6 +219,7 @@ func (j *judge) explain(ctx context.Context) {
 		if slices.ContainsFunc(j.r.Anomalies, func(a Anomaly) bool { return a.Breaks == l }) && l.Isolation != ReadUncommitted {
 			continue
 		}
+
 		a := j.answers[l.Order][l.Isolation]
 		if a.verdict != Fail { // a single read has broken the level, and a cycle may break it too
 			a = j.answer(ctx, l)
@@ -207,10 +229,12 @@ func (j *judge) explain(ctx context.Context) {
 		}
 	}
 	j.explainOthers(ctx)
+
 	for i := range j.r.Anomalies {
 		a := &j.r.Anomalies[i]
 		a.Explanation += " " + j.r.contrast(a.Breaks)
 	}
+
 	slices.SortStableFunc(j.r.Anomalies, func(a, b Anomaly) int {
 		return cmp.Or(cmp.Compare(a.Breaks.Isolation, b.Breaks.Isolation), cmp.Compare(a.Breaks.Order, b.Breaks.Order))
 	})
@@ -227,6 +251,7 @@ func (j *judge) explainOthers(ctx context.Context) {
 			j.r.Anomalies = append(j.r.Anomalies, j.describe(l, known))
 			continue
 		}
+
 		if !j.hasRoom() {
 			return
 		}
@@ -235,6 +260,7 @@ func (j *judge) explainOthers(ctx context.Context) {
 		if rest == nil {
 			continue
 		}
+
 		var best []link
 		newSearch(ctx, n, rest, min(searchSteps/10, j.budgetOf(l).cycleSteps)).find(func(cycle []link) int {
 			if j.h.weakest(cycle) != l {

@@ -48,12 +48,16 @@ func (p *pairs) forbid(c clause) {
 			x = &variable{order: pair}
 			x.problem = &problem{variables: []*variable{x}}
 			p.variables[unordered(pair)] = x
-			p.of[pair[0]], p.of[pair[1]] = append(p.of[pair[0]], x), append(p.of[pair[1]], x)
+			p.of[pair[0]] = append(p.of[pair[0]], x)
+			p.of[pair[1]] = append(p.of[pair[1]], x)
 		}
 		joint = join(joint, x.problem)
 	}
-	if joint.clauses = append(joint.clauses, c); !joint.changed {
-		joint.changed, p.changed = true, append(p.changed, joint)
+
+	joint.clauses = append(joint.clauses, c)
+	if !joint.changed {
+		joint.changed = true
+		p.changed = append(p.changed, joint)
 	}
 }
 
@@ -74,10 +78,12 @@ func join(a, b *problem) *problem {
 	if len(a.variables) < len(b.variables) {
 		a, b = b, a
 	}
+
 	for _, x := range b.variables {
 		x.problem = a
 	}
-	a.variables, a.clauses = append(a.variables, b.variables...), append(a.clauses, b.clauses...)
+	a.variables = append(a.variables, b.variables...)
+	a.clauses = append(a.clauses, b.clauses...)
 	*b = problem{}
 	return a
 }
@@ -89,10 +95,12 @@ func (p *pairs) solve(steps *int) (swapped []int32, unsolvable *problem) {
 		if !q.changed {
 			continue // it has joined another problem
 		}
+
 		q.changed = false
 		for i, x := range q.variables {
 			x.number = i + 1
 		}
+
 		// A variable is false for the present order, because the solver prefers false and so changes as little as possible.
 		clauses := make([][]int, len(q.clauses))
 		for i, c := range q.clauses {
@@ -108,6 +116,7 @@ func (p *pairs) solve(steps *int) (swapped []int32, unsolvable *problem) {
 				}
 			}
 		}
+
 		s := solver.New(solver.ParseSliceNb(clauses, len(q.variables)))
 		if s.Solve() != solver.Sat {
 			return swapped, q
@@ -119,6 +128,7 @@ func (p *pairs) solve(steps *int) (swapped []int32, unsolvable *problem) {
 			}
 		}
 	}
+
 	p.changed = p.changed[:0]
 	return swapped, nil
 }
@@ -131,10 +141,12 @@ func (p *pairs) arrange(order []int32, first int32) ([]int32, bool) {
 	sorted := make([]int32, 0, len(order))
 	var path []int32
 	var circles []clause
+
 	var visit func(int32)
 	visit = func(v int32) {
 		path = append(path, v)
 		state[v-first] = open
+
 		for _, x := range p.of[v] {
 			switch before := x.order[0]; {
 			case before == v:
@@ -149,10 +161,12 @@ func (p *pairs) arrange(order []int32, first int32) ([]int32, bool) {
 				visit(before)
 			}
 		}
+
 		path = path[:len(path)-1]
 		state[v-first] = done
 		sorted = append(sorted, v)
 	}
+
 	for _, v := range order {
 		if state[v-first] == 0 {
 			visit(v)

@@ -41,17 +41,20 @@ func Recover(fsys vfs.FS, dir, address string, random raft.ClusterID, machine Re
 		return r, err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
+
 	if found.Identity.Cluster == 0 {
 		return r, ErrNeverJoined
 	}
-	refusal, err := lineage.Refusal(fsys, filepath.Join(dir, wal.SnapshotDir), found.Identity.Cluster)
+	snapshots := filepath.Join(dir, wal.SnapshotDir)
+	refusal, err := lineage.Refusal(fsys, snapshots, found.Identity.Cluster)
 	if err != nil {
 		return r, err
 	}
 	if refusal != "" && !acceptOlderCopy {
 		return r, fmt.Errorf("%w: %s", ErrExcluded, refusal)
 	}
-	store, err := snapshot.Open(fsys, filepath.Join(dir, wal.SnapshotDir))
+
+	store, err := snapshot.Open(fsys, snapshots)
 	if err != nil {
 		return r, err
 	}
@@ -60,11 +63,13 @@ func Recover(fsys vfs.FS, dir, address string, random raft.ClusterID, machine Re
 	if err != nil {
 		return r, err
 	}
+
 	r = Recovered{ID: found.Identity.ID, OldCluster: found.Identity.Cluster, Old: latest.Configuration,
 		Last: wal.Position{Index: latest.Index, Term: latest.Term}, Committed: latest.Index}
 	if err := r.replay(store, latest, entries, machine); err != nil {
 		return r, err
 	}
+
 	// The new configuration is an entry of the next term, as if this node had won an election in that term.
 	term := max(found.HardState.Term, r.Last.Term) + 1
 	data, err := soleMember(r.ID, address).AppendBinary(nil)
@@ -72,6 +77,7 @@ func Recover(fsys vfs.FS, dir, address string, random raft.ClusterID, machine Re
 		return r, err
 	}
 	next := raft.Entry{Term: term, Index: r.Last.Index + 1, Type: raft.EntryConfiguration, Data: data}
+
 	if reset {
 		if err := log.Reset(r.Last.Index, r.Last.Term); err != nil {
 			return r, err
@@ -80,16 +86,18 @@ func Recover(fsys vfs.FS, dir, address string, random raft.ClusterID, machine Re
 	if err := store.Reserve(0, 0); err != nil { // the disk may be full; the node reserves the space again when it starts
 		return r, err
 	}
+
 	succession := lineage.Succession{
 		Old: r.OldCluster, New: lineage.SuccessorID(r.OldCluster, random), Members: r.Old, Address: address, First: firstIndex(next.Index),
 	}
-	if err := lineage.WriteLevel(fsys, filepath.Join(dir, wal.SnapshotDir), levelOf(found.Entries, machine)); err != nil {
+	if err := lineage.WriteLevel(fsys, snapshots, levelOf(found.Entries, machine)); err != nil {
 		return r, err
 	}
 	r.Cluster = succession.New
-	if err := succession.Write(fsys, filepath.Join(dir, wal.SnapshotDir)); err != nil {
+	if err := succession.Write(fsys, snapshots); err != nil {
 		return r, err
 	}
+
 	if err := log.MoveToCluster(r.Cluster, raft.HardState{Term: term, Vote: r.ID}, []raft.Entry{next}); err != nil {
 		return r, err
 	}
@@ -108,6 +116,7 @@ func continueAt(log *wal.Log, store *snapshot.Store, machine Renumberer, next ra
 	if err := store.Take(first, machine.Freeze()); err != nil {
 		return fmt.Errorf("%w; remove the cause, and run raftd recover again", err)
 	}
+
 	if err := log.Reset(first.Index, first.Term); err != nil {
 		return err
 	}
@@ -132,8 +141,17 @@ func entriesAfter(s raft.Snapshot, found wal.Recovered) (entries []raft.Entry, r
 		return nil, false, fmt.Errorf("the log begins after entry %d, but the latest snapshot ends at entry %d: "+
 			"the data between them is lost; recover from the directory of another node, or restore a backup with raftd restore", found.Base.Index, s.Index)
 	}
+
 	n := int(s.Index - found.Base.Index)
-	if n > len(found.Entries) || n == 0 && found.Base.Term != s.Term || n > 0 && found.Entries[n-1].Term != s.Term {
+	if n > len(found.Entries) {
+		return nil, true, nil
+	}
+
+	termInLog := found.Base.Term
+	if n > 0 {
+		termInLog = found.Entries[n-1].Term
+	}
+	if termInLog != s.Term {
 		return nil, true, nil
 	}
 	return found.Entries[n:], false, nil
@@ -150,6 +168,7 @@ func (r *Recovered) replay(store *snapshot.Store, s raft.Snapshot, entries []raf
 			return fmt.Errorf("snapshot of entries up to %d: %w", s.Index, err)
 		}
 	}
+
 	for _, e := range entries {
 		if e.Type == raft.EntryConfiguration {
 			if err := r.Old.UnmarshalBinary(e.Data); err != nil {

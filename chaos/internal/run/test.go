@@ -121,9 +121,11 @@ func (t Test) execute(ctx context.Context, baseline *application.Baseline) (*run
 		p.measureFirstElection()
 		stopAsking := p.watchMembers(ctx)
 		stopReviving := p.watchExits(ctx)
+
 		undecided, stopJudging := p.untilDecided(ctx)
 		p.runSchedule(undecided)
 		p.settle(ctx)
+
 		stopJudging()
 		stopAsking()
 		stopReviving()
@@ -151,14 +153,22 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	if t.System == nil {
 		return nil, errors.New("chaos: Test.System is missing: set it to an adapter, such as httpkv.System")
 	}
+
 	load := schedule.Load{Clients: t.Clients, Keys: t.Keys, Rate: t.Rate, ValueSize: t.ValueSize}.Or(t.Schedule.Load).Or(schedule.DefaultLoad)
 	load.AtLeader = cmp.Or(t.AtLeader, t.Schedule.Load.AtLeaderOf(load.Clients))
-	t.Clients, t.Keys, t.Rate, t.AtLeader, t.ValueSize = load.Clients, load.Keys, load.Rate, load.AtLeader, load.ValueSize
+	t.Clients = load.Clients
+	t.Keys = load.Keys
+	t.Rate = load.Rate
+	t.AtLeader = load.AtLeader
+	t.ValueSize = load.ValueSize
+
 	t.Nodes = cmp.Or(t.Nodes, backends.Nodes(t.Backend), t.Schedule.Nodes, 5)
 	t.WarmUp = cmp.Or(t.WarmUp, usualWarmUp(t.Schedule.Events, load))
 	t.StartTimeout = cmp.Or(t.StartTimeout, max(time.Minute, 3*newPace(t.Pace, t.System).now().Recovery))
 	t.OperationTimeout = cmp.Or(t.OperationTimeout, operationMax)
-	t.Scenario, t.Out = cmp.Or(t.Scenario, t.System.Name()), cmp.Or(t.Out, "runs")
+	t.Scenario = cmp.Or(t.Scenario, t.System.Name())
+	t.Out = cmp.Or(t.Out, "runs")
+
 	if isApplication(t.System) {
 		t.Workload = application.Workload
 	} else if t.Workload.New == nil {
@@ -170,6 +180,7 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 			return nil, fmt.Errorf("%w: %w", schedule.ErrSchedule, err)
 		}
 	}
+
 	if t.Began.IsZero() {
 		t.Began = time.Now()
 	}
@@ -179,6 +190,7 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	if err := t.checkOptions(); err != nil {
 		return nil, err
 	}
+
 	if len(t.Schedule.Events) == 0 && t.Schedule.End == 0 {
 		scenario, err := schedule.FindScenario(t.defaultScenario(ctx))
 		if err != nil {
@@ -188,12 +200,14 @@ func (t *Test) prepare(ctx context.Context) (lock *scratch.Dir, err error) {
 	}
 	t.Schedule.Load = load
 	t.describeInSchedule()
+
 	if err := t.Schedule.Validate(); err != nil {
 		return nil, err
 	}
 	if err := t.fits(ctx); err != nil {
 		return nil, err
 	}
+
 	if t.Dir == nil {
 		if t.Dir, err = harness.CreateRunDir(t.Out, t.Scenario, int64(t.Schedule.Seed), t.Began); err != nil {
 			return nil, fmt.Errorf("chaos: %w", err)
@@ -237,9 +251,11 @@ func (t *Test) defaultScenario(ctx context.Context) string {
 	if _, inspects := harness.Capability[harness.Inspector](t.System); inspects {
 		return "default"
 	}
+
 	able, ok := t.Backend.(control.Able)
 	if t.Cluster != nil {
-		able, ok = control.AbleOf(t.Cluster), true
+		able = control.AbleOf(t.Cluster)
+		ok = true
 	}
 	if ok && (fault.Fault{Kind: fault.Partition, Target: fault.Leader}).PossibleOn(ctx, able, t.System) == nil {
 		return "each-node"
@@ -255,13 +271,16 @@ func (t *Test) checkOptions() error {
 
 	pace := newPace(t.Pace, t.System).now()
 	if err := cmp.Or(
-		notNegative("Nodes", t.Nodes), notNegative("Clients", t.Clients), notNegative("Keys", t.Keys), notNegative("Rate", t.Rate), notNegative("AtLeader", t.AtLeader),
-		notNegative("OperationTimeout", t.OperationTimeout),
-		notNegative("WarmUp", t.WarmUp), notNegative("StartTimeout", t.StartTimeout), notNegative("Pace.Election", pace.Election), notNegative("Pace.Recovery", pace.Recovery),
-		notNegative("Bounds.Leader", t.Bounds.Leader), notNegative("Bounds.Client", t.Bounds.Client), notNegative("Bounds.Converge", t.Bounds.Converge), notNegative("Bounds.Terms", t.Bounds.Terms),
+		notNegative("Nodes", t.Nodes), notNegative("Clients", t.Clients), notNegative("Keys", t.Keys),
+		notNegative("Rate", t.Rate), notNegative("AtLeader", t.AtLeader),
+		notNegative("OperationTimeout", t.OperationTimeout), notNegative("WarmUp", t.WarmUp), notNegative("StartTimeout", t.StartTimeout),
+		notNegative("Pace.Election", pace.Election), notNegative("Pace.Recovery", pace.Recovery),
+		notNegative("Bounds.Leader", t.Bounds.Leader), notNegative("Bounds.Client", t.Bounds.Client),
+		notNegative("Bounds.Converge", t.Bounds.Converge), notNegative("Bounds.Terms", t.Bounds.Terms),
 	); err != nil {
 		return err
 	}
+
 	if _, err := liveness.Parse(t.Promised...); err != nil {
 		return fmt.Errorf("%w: Promised: %w", control.ErrOption, err)
 	}
@@ -271,12 +290,14 @@ func (t *Test) checkOptions() error {
 	if _, err := t.harmlessLines(); err != nil {
 		return err
 	}
+
 	if t.ValueSize < 0 || t.ValueSize > valueSizeMax {
 		return fmt.Errorf("%w: ValueSize is %d; it must be from 0 to %d", control.ErrOption, t.ValueSize, valueSizeMax)
 	}
 	if t.AtLeader > t.Clients {
 		return fmt.Errorf("%w: AtLeader is %d, but there are only %d clients", control.ErrOption, t.AtLeader, t.Clients)
 	}
+
 	if err := t.checkAdapter(); err != nil {
 		return err
 	}
@@ -311,6 +332,7 @@ func (t *Test) fits(ctx context.Context) error {
 	if t.Cluster != nil {
 		return nil
 	}
+
 	if _, ok := t.Backend.(process.Backend); ok { // other backends know their nodes only after the start
 		var nodes []string
 		for n := range t.Nodes {
@@ -321,6 +343,7 @@ func (t *Test) fits(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if backend, ok := t.Backend.(control.Able); ok {
 		backend = control.Remember(backend)
 		return t.supported(func(f fault.Fault) error { return f.PossibleOn(ctx, backend, t.System) })

@@ -9,6 +9,7 @@ import (
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -27,20 +28,24 @@ func Prepare(s harness.System, w workload.Workload, objects int) (Clients, error
 	if w.Repeats && !harness.HasSessions(s) {
 		return Clients{}, fmt.Errorf("%w: workload %q repeats writes, but %s does not support idempotency keys", harness.ErrUnsupported, w.Name, s.Name())
 	}
-	c, supported := Clients{System: s}, harness.Kinds(s)
+
+	c := Clients{System: s}
+	supported := harness.Kinds(s)
 	has := func(function linearizability.Kind) bool { return slices.Contains(supported, function) }
 	if w.Apply != nil && !slices.ContainsFunc(w.Functions, has) {
 		if !has(linearizability.Get) || !has(linearizability.Put) || !has(linearizability.CAS) {
 			return c, fmt.Errorf("%w: workload %q needs clients that execute %v, or get, put and cas; %s executes %v",
 				harness.ErrUnsupported, w.Name, w.Functions, s.Name(), supported)
 		}
-		c.System, supported = newOnRegisters(s, w.Apply), w.Functions
+		c.System = newOnRegisters(s, w.Apply)
+		supported = w.Functions
 	}
+
 	var err error
 	if c.Generator, err = w.New(workload.Config{Keys: objects, Functions: supported}); err != nil {
 		return c, fmt.Errorf("%w: cannot run workload %q on %s: %w", harness.ErrUnsupported, w.Name, s.Name(), err)
 	}
-	c.Functions = slices.DeleteFunc(slices.Concat(w.Functions, w.Optional), func(f linearizability.Kind) bool { return !slices.Contains(supported, f) })
+	c.Functions = sets.Intersect(slices.Concat(w.Functions, w.Optional), supported)
 	return c, nil
 }
 
@@ -82,12 +87,14 @@ func (c registerClient) Do(ctx context.Context, op linearizability.Operation) li
 	if register == "" {
 		return failure
 	}
+
 	for attempt := 1; ; attempt++ {
 		read := c.Client.Do(ctx, linearizability.Operation{ID: op.ID, Client: op.Client, Kind: linearizability.Get, Key: register})
 		if read.Outcome != linearizability.OK {
 			return failed(read, "read the register")
 		}
-		value, state := "", ""
+
+		var value, state string
 		if read.Got != nil {
 			value = *read.Got
 			_, state, _ = strings.Cut(value, " ")
@@ -99,6 +106,7 @@ func (c registerClient) Do(ctx context.Context, op linearizability.Operation) li
 		if read.Got == nil { // the store has lost the register, and the checker finds this violation in later reads
 			return linearizability.Result{Outcome: linearizability.Failed, Error: "the register " + register + " is gone"}
 		}
+
 		// Each value has a unique prefix, so a compare-and-set succeeds only if no other client has written since the read.
 		swap := c.Client.Do(ctx, linearizability.Operation{ID: op.ID, Client: op.Client, Kind: linearizability.CAS, Key: register,
 			Expect: value, Value: fmt.Sprintf("%d.%d %s", op.ID, attempt, next)})
@@ -110,6 +118,7 @@ func (c registerClient) Do(ctx context.Context, op linearizability.Operation) li
 		case swap.Swapped:
 			return linearizability.Result{Outcome: linearizability.OK, Got: got, ServedBy: swap.ServedBy}
 		}
+
 		if ctx.Err() != nil {
 			return linearizability.Result{Outcome: linearizability.Failed, Error: "timeout: after each read, another client changed the register before this client could write"}
 		}
@@ -126,12 +135,14 @@ func (c registerClient) register(ctx context.Context, op linearizability.Operati
 		c.system.objects[op.Key] = o
 	}
 	c.system.mu.Unlock()
+
 	select {
 	case o.creating <- struct{}{}:
 		defer func() { <-o.creating }()
 	case <-ctx.Done():
 		return "", linearizability.Result{Outcome: linearizability.Failed, Error: "timeout: another client is still creating the register"}
 	}
+
 	if o.register == "" {
 		o.attempts++
 		name := fmt.Sprintf("%s.%d", op.Key, o.attempts)

@@ -145,18 +145,34 @@ func Watch(ctx context.Context, c harness.Cluster, s harness.System, config Moni
 	if err != nil {
 		return nil, err
 	}
-	config.Interval, config.Timeout = cmp.Or(config.Interval, 100*time.Millisecond), cmp.Or(config.Timeout, polling.InspectTimeout)
+
+	config.Interval = cmp.Or(config.Interval, 100*time.Millisecond)
+	config.Timeout = cmp.Or(config.Timeout, polling.InspectTimeout)
 	if config.Now == nil {
 		began := time.Now()
 		config.Now = func() time.Duration { return time.Since(began) }
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
-	m := &Monitor{cluster: c, inspector: inspector, config: config, cancel: cancel, open: true,
-		seen:  Observed{Last: map[string]Sample{}, Leaderless: []control.Interval{{From: config.Now()}}},
-		terms: map[string]uint64{}, hashes: map[uint64]hashAt{}, applied: map[uint64]bool{},
-		states: map[string]bool{}, claims: map[string]claim{}, hidden: map[string]bool{}, lives: map[string]life{},
-		series: map[string]series{}, reigns: map[uint64][]*reign{}, before: map[string]harness.Status{}, ballots: map[string]ballot{},
-		inherited: map[uint64]uint64{}}
+	m := &Monitor{
+		cluster: c, inspector: inspector, config: config, cancel: cancel,
+
+		seen: Observed{Last: map[string]Sample{}, Leaderless: []control.Interval{{From: config.Now()}}},
+		open: true,
+
+		terms:     map[string]uint64{},
+		hashes:    map[uint64]hashAt{},
+		applied:   map[uint64]bool{},
+		states:    map[string]bool{},
+		claims:    map[string]claim{},
+		hidden:    map[string]bool{},
+		lives:     map[string]life{},
+		series:    map[string]series{},
+		reigns:    map[uint64][]*reign{},
+		before:    map[string]harness.Status{},
+		ballots:   map[string]ballot{},
+		inherited: map[uint64]uint64{},
+	}
 	_, m.readApart = harness.Capability[harness.LeaderReporter](s)
 	m.termsMayLag = m.readApart
 
@@ -184,6 +200,7 @@ func (m *Monitor) follow(ctx context.Context, watched map[string]context.CancelF
 			delete(watched, node)
 		}
 	}
+
 	for _, node := range members {
 		if watched[node] != nil {
 			continue
@@ -234,11 +251,14 @@ func (m *Monitor) Led() string {
 func (m *Monitor) Observed() Observed {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	o := m.seen
-	o.Elections, o.Terms = slices.Clone(o.Elections), slices.Clone(o.Terms)
+	o.Elections = slices.Clone(o.Elections)
+	o.Terms = slices.Clone(o.Terms)
 	o.Leaderless = slices.Clone(o.Leaderless)
 	o.Findings = slices.Clone(o.Findings)
 	o.Last = maps.Clone(o.Last)
+
 	for _, gap := range o.Leaderless {
 		to := gap.To
 		if to == 0 {
@@ -253,10 +273,12 @@ func (m *Monitor) watch(ctx context.Context, node string) {
 	var started time.Time // start time of the node's process; zero if unknown
 	ticker := time.NewTicker(m.config.Interval)
 	defer ticker.Stop()
+
 	for {
 		if started.IsZero() {
 			started = m.born(ctx, node)
 		}
+
 		status, err := m.ask(ctx, node)
 		if ctx.Err() != nil {
 			return
@@ -268,6 +290,7 @@ func (m *Monitor) watch(ctx context.Context, node string) {
 		if err != nil {
 			started = time.Time{}
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -309,6 +332,7 @@ func (m *Monitor) wentBack(node string, status harness.Status) bool {
 func (m *Monitor) take(node string, started time.Time, status harness.Status, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
 	now := m.config.Now()
 	sample := Sample{At: now, Node: node}
 	m.seen.Samples++
@@ -334,6 +358,7 @@ func (m *Monitor) take(node string, started time.Time, status harness.Status, er
 		}
 		m.judgeSeries(now, node, started, status)
 	}
+
 	m.judgeAvailability(now)
 	m.seen.Last[node] = sample
 	if m.config.Sample != nil {
@@ -342,16 +367,19 @@ func (m *Monitor) take(node string, started time.Time, status harness.Status, er
 }
 
 func (m *Monitor) judgeAvailability(now time.Duration) {
-	led, reached := false, uint64(0)
+	var reached uint64
 	if n := len(m.seen.Terms); n > 0 {
 		reached = m.seen.Terms[n-1].Term
 	}
+
+	led := false
 	for _, c := range m.claims {
 		led = led || c.term >= reached
 	}
 	for _, hidden := range m.hidden {
 		led = led || hidden // this node may be the leader
 	}
+
 	switch {
 	case led && m.open:
 		m.closeLeaderless(now)
