@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"testing"
 
 	"raftlab/node/internal/format"
@@ -60,5 +61,21 @@ func TestAPeerOlderThanThePreviousReleaseGetsNoMessages(t *testing.T) {
 	eventually(t, "n1 logs the reason", func() bool { return one.log.count("upgrade one release at a time") > 0 })
 	if got := one.peer(2); got.Connects != 0 {
 		t.Errorf("n1 has opened a stream to the older node: %+v", got)
+	}
+}
+
+func TestAPeerOlderThanThePreviousReleaseLearnsWhyItIsRefused(t *testing.T) {
+	one, two := newNode(t, 1, nil), newNode(t, 2, nil)
+	header := one.handshakeHeader(2, ours, "")
+	header.Set(format.Header, fmt.Sprint(format.Previous-1))
+	conn, err := one.dial(t.Context(), two.address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	_, err = one.handshake(conn, two.address, header, Protocol)
+	if err == nil || !strings.Contains(err.Error(), "upgrade one release at a time") {
+		t.Errorf("the handshake returned %v, want a refusal that says what to do", err)
 	}
 }
