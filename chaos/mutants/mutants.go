@@ -70,7 +70,7 @@ func All() ([]Mutant, error) {
 		}
 		m, err := parse(strings.TrimSuffix(name, ".patch"), string(raw))
 		if err != nil {
-			return nil, fmt.Errorf("mutants: %s: %w", name, err)
+			return nil, fmt.Errorf("planted bug %s: %w", name, err)
 		}
 		all = append(all, m)
 	}
@@ -89,7 +89,7 @@ func Find(id string) (Mutant, error) {
 		}
 	}
 
-	hint := "`" + ownname.Command() + " list mutants` prints all planted bugs; to add one, write its file and run `make build`"
+	hint := "`" + ownname.Command() + " list bugs` prints all planted bugs; to add one, write its file and run `make build`"
 	meant := resembling(id, all)
 	if len(meant) > 0 {
 		hint = "did you mean " + strings.Join(meant, " or ") + "?"
@@ -195,10 +195,10 @@ func (m Mutant) Apply(root string) (map[string]string, error) {
 	for _, file := range m.Patch {
 		text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(file.Path)))
 		if err != nil {
-			return nil, fmt.Errorf("mutants: %s: %w", m.ID, err)
+			return nil, fmt.Errorf("planted bug %s: %w", m.ID, err)
 		}
 		if changed[file.Path], err = file.Apply(string(text)); err != nil {
-			return nil, fmt.Errorf("mutants: %s: %w", m.ID, err)
+			return nil, fmt.Errorf("planted bug %s: %w", m.ID, err)
 		}
 	}
 	return changed, nil

@@ -30,7 +30,7 @@ func readFindings(root string) (map[string][]Finding, error) {
 		err = json.Unmarshal(raw, &kept)
 	}
 	if err != nil {
-		return kept, fmt.Errorf("mutants: %s: %w", findingsFile(root), err)
+		return kept, fmt.Errorf("the results of the planted bugs in %s: %w", findingsFile(root), err)
 	}
 	return kept, nil
 }

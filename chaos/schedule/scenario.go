@@ -34,7 +34,7 @@ const (
 	durationsRound = 10 * time.Millisecond // random times are rounded to multiples of this duration
 )
 
-// Scenarios are the built-in scenarios, in the order in which `raftlab list` prints them.
+// Scenarios are the built-in scenarios with drawn times. `raftlab list scenarios` prints them, among the short ones of a hunt.
 //
 // After the loss of a leader, an election takes about 0.75 s, which is 1.5 times the default election timeout of raftd. Faults at
 // the leader last several times as long as an election, so that clients also use the new leader. Each pause lasts longer than the
@@ -145,8 +145,6 @@ var Scenarios = []Scenario{
 			"partition follower for 9s-10s", "overlap 7s replace leader for 3s-4s"}},
 	{Name: "wipe-rejoin", Shows: "delete the data of a follower, of the leader, then of two nodes at once; they join again as new nodes",
 		Steps: []string{"wipe follower for 3s-4s", "wipe leader for 3s-4s", "wipe minority for 3s-4s"}},
-	{Name: "grow-shrink", Shows: "add two nodes, then remove two others, twice; works with --nodes 3 too",
-		Steps: repeat(2, "add all count=2 for 3s-4s", "remove minority for 3s-4s")},
 	{Name: "replace-all", Shows: "replace all five nodes, one after the other, including the leader",
 		Steps: []string{"replace n1 for 3s-4s", "replace n2 for 3s-4s", "replace n3 for 3s-4s",
 			"replace n4 for 3s-4s", "replace n5 for 3s-4s"}},

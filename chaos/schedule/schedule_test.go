@@ -295,7 +295,7 @@ func TestAScheduleWithAnImpossibleMembershipChangeIsRefused(t *testing.T) {
 			t.Errorf("%s: want an error because the fault leaves no majority, got %v", text, err)
 		}
 	}
-	for _, name := range []string{"member-churn", "replace-under-partition", "wipe-rejoin", "grow-shrink", "replace-all"} {
+	for _, name := range []string{"member-churn", "replace-under-partition", "wipe-rejoin", "replace-all"} {
 		s, err := FindScenario(name)
 		if err != nil {
 			t.Fatal(err)

@@ -37,7 +37,7 @@ func bugsCommand(stdout io.Writer) *cobra.Command {
 		Use:   "bugs [ID]...",
 		Short: "Run the mutation suite: plant bugs, and report which layer of the lab finds them",
 		Long: "Plants one bug at a time in a copy of the source, and runs the tests of this project on it.\n" +
-			"Without an ID, it plants all bugs of `raftlab list mutants`.\n" +
+			"Without an ID, it plants all bugs of `raftlab list bugs`.\n" +
 			"The tests are divided into layers, from the unit tests to real clusters: see chaos/mutants/README.md.\n" +
 			"Exit codes: 0 all bugs were found and no harmless change was reported, 1 otherwise, 3 a layer could not run.",
 		ValidArgsFunction: mutantWords,

@@ -25,7 +25,11 @@ import (
 	"raftlab/internal/text/suggest"
 )
 
-const namesMax = 60 // of a longer list, only the number of names is printed
+const (
+	namesMax      = 60 // of a longer list, only the number of names is printed
+	subjectColumn = "SUBJECT"
+	bugsList      = "bugs"
+)
 
 // catalog is one table of `raftlab list`. The first row is the header, and the first cell of each other row is a name.
 type catalog struct {
@@ -71,14 +75,30 @@ func catalogs() ([]catalog, error) {
 	}
 
 	return []catalog{
-		{"raft", "the short scenarios with which the hunt of a cluster begins: " + ownname.Command() + " run NAME", huntedScenarios()},
-		{"scenarios", "longer schedules for single runs: " + ownname.Command() + " run NAME", timedScenarios()},
+		{"scenarios", ownname.Command() + " run NAME", scenarioRows()},
 		{"faults", ownname.Command() + " run --faults NAME,NAME", faults},
 		{"application", "the faults in the hunt of an application: --faults NAME,NAME of hunt or run", hunted},
 		{"workloads", ownname.Command() + " run --workload NAME", workloads},
 		{"systems", ownname.Command() + " run --system NAME, or your own system: " + ownname.Command() + " init", systems},
-		{"mutants", "planted bugs of raftd: " + ownname.Command() + " run --mutant NAME", planted},
+		{bugsList, "planted bugs of raftd: " + ownname.Command() + " run --mutant NAME", planted},
 	}, nil
+}
+
+func scenarioRows() [][]string {
+	rows := [][]string{{"SCENARIO", subjectColumn, "IN A HUNT", "WHAT IT DOES"}}
+	for _, s := range scenarios.Runnable() {
+		inHunt := "no"
+		does := s.Does
+		if s.IsHunted() {
+			inHunt = "yes"
+			does += " (" + s.Source + ")"
+		}
+		if s.OnlyVirtual() {
+			does += "; needs --backend virtual"
+		}
+		rows = append(rows, []string{s.Name, s.Subject, inHunt, does})
+	}
+	return rows
 }
 
 func listCommand(stdout io.Writer) *cobra.Command {
@@ -144,6 +164,9 @@ func (c catalog) names() (text string) {
 // describe prints the rows of these names, subjects and lists, or all rows if `names` is empty.
 func describe(stdout io.Writer, lists []catalog, names []string) error {
 	names = splitSymptoms(names)
+	if i := slices.Index(names, "mutants"); i >= 0 { // the list of the values of --mutant
+		names[i] = bugsList
+	}
 	isAsked := func(name string) bool { return slices.Contains(names, name) }
 
 	var known []string

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/internal/testenv"
 )
 
@@ -25,6 +26,38 @@ func TestListGroupsTheScenariosBySubject(t *testing.T) {
 
 	if got := listed(t, "reads"); !strings.Contains(got, "paused-leader") || strings.Contains(got, "figure-8") {
 		t.Errorf("raftlab list reads prints %s", got)
+	}
+}
+
+func TestListAndTheManualHaveEachScenarioThatRunTakes(t *testing.T) {
+	page, err := os.ReadFile("../../../harness/docs/reference/scenarios.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := outputOf(t, "list", "scenarios")
+
+	names := []string{"figure-8", "leader-chain", "kill-all"}
+	for _, s := range scenarios.Runnable() {
+		names = append(names, s.Name)
+	}
+	for _, name := range names {
+		_, isTaken := scenarios.Named(name)
+		isListed := strings.Count(table, "\n"+name+" ") == 1
+		isInManual := strings.Contains(string(page), "\n| `"+name+"` ")
+		if !isTaken || !isListed || !isInManual {
+			t.Errorf("%s: run takes it: %t; list has it once: %t; the manual has it: %t", name, isTaken, isListed, isInManual)
+		}
+	}
+}
+
+func TestListHasOneWordForRaftdForChurnAndForAPlantedBug(t *testing.T) {
+	for _, all := range []string{listed(t), listed(t, "scenarios", "systems", "faults", "workloads"), helpOf(t), helpOf(t, "run"), helpOf(t, "hunt")} {
+		if other := regexp.MustCompile(`(?i)raftkv|\smutants?\s|\schurn\s`).FindString(strings.ReplaceAll(all, "membership churn", "")); other != "" {
+			t.Errorf("%q is in: %s", other, all)
+		}
+	}
+	if listed(t, "mutants") != listed(t, "bugs") {
+		t.Error("raftlab list mutants must print the planted bugs")
 	}
 }
 

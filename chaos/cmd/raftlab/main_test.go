@@ -416,7 +416,7 @@ func TestListPrintsEveryNameWithinTwoScreens(t *testing.T) {
 	if lines := strings.Count(got.stdout, "\n"); got.code != 0 || lines > 65 {
 		t.Errorf("raftlab list: exit code %d, want 0; %d lines, want at most 65", got.code, lines)
 	}
-	for _, want := range []string{"default", "partition-leader", "disk-hang", "registers", "etcd", "raftlab list mutants"} {
+	for _, want := range []string{"default", "partition-leader", "disk-hang", "registers", "etcd", "raftlab list bugs"} {
 		if !strings.Contains(got.stdout, want) {
 			t.Errorf("raftlab list does not print %s:\n%s", want, got.stdout)
 		}

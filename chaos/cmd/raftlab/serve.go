@@ -16,12 +16,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/chaos/internal/commands/serve"
+	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/mutants"
-	"raftlab/chaos/schedule"
 	"raftlab/harness/cluster/process"
 	"raftlab/harness/systems/raftkv"
 	"raftlab/internal/host/scratch"
+	"raftlab/internal/sets"
 )
 
 const (
@@ -118,9 +119,11 @@ func newStarter(runs string) (*serve.Starter, error) {
 	if err != nil {
 		return nil, err
 	}
-	var scenarios []string
-	for _, s := range schedule.Scenarios {
-		scenarios = append(scenarios, s.Name)
+	names := []string{"default"} // the form selects the first
+	for _, s := range scenarios.Runnable() {
+		if !s.OnlyVirtual() {
+			names = sets.Union(names, []string{s.Name})
+		}
 	}
 
 	planted := []string{""}
@@ -135,7 +138,7 @@ func newStarter(runs string) (*serve.Starter, error) {
 	}
 
 	return &serve.Starter{Command: []string{self, "run", "--out", runs}, Options: []serve.Option{
-		{Name: "scenario", Values: scenarios}, {Name: "system", Flag: "--system", Values: launch.SystemNames()},
+		{Name: "scenario", Values: names}, {Name: "system", Flag: "--system", Values: launch.SystemNames()},
 		{Name: "workload", Flag: "--workload", Values: launch.WorkloadNames()},
 		{Name: "backend", Flag: "--backend", Values: []string{"auto", "docker", "process"}},
 		{Name: "planted bug", Flag: "--mutant", Values: planted},

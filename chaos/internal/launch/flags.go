@@ -126,7 +126,7 @@ func (f *Flags) registerRepeats(s *pflag.FlagSet) {
 
 func (f *Flags) registerNodes(s *pflag.FlagSet) {
 	s.StringVar(&f.Backend, "backend", auto, "where the nodes run: "+strings.Join(BackendNames(), ", "))
-	s.StringVar(&f.Mutant, "mutant", "", "plant this bug in raftd, to see whether the run finds it; raftlab list mutants prints all bugs")
+	s.StringVar(&f.Mutant, "mutant", "", "plant this bug in raftd, to see whether the run finds it; raftlab list bugs prints all bugs")
 	s.StringVar(&f.TokenFile, "token-file", "", "file with the token that the nodes of raftd demand (default: the variable RAFTLAB_TOKEN)")
 }
 

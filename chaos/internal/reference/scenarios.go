@@ -1,15 +1,13 @@
 package reference
 
 import (
-	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/generate/scenarios"
 )
 
 func scenarioTables() string {
-	all := scenarios.All()
-	slices.SortStableFunc(all, func(a, b scenarios.Scenario) int { return strings.Compare(a.Subject, b.Subject) })
+	all := scenarios.Runnable()
 
 	var page strings.Builder
 	for i, s := range all {

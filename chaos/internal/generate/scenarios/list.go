@@ -150,10 +150,10 @@ var rarer = []Scenario{
 		Does: "like figure-8, but with entries so large that the old ones may arrive without the leader's no-op",
 		plan: "elected+pile,elected+pile,commit+back,write", rounds: 2, load: largePile, needs: largeEntries},
 
-	{Name: "leader-chain", Subject: "churn", Source: paper + "§5.4",
+	{Name: "leader-chain", Subject: "elections", Source: paper + "§5.4",
 		Does: "a new leader follows as fast as elections allow, each with a bare majority",
 		plan: "write+pile,elected,write+kill,write,write", rounds: 1, mixed: true},
-	{Name: "short-terms", Subject: "churn", Source: paper + "§5.3, Figure 7",
+	{Name: "short-terms", Subject: "replication", Source: paper + "§5.3, Figure 7",
 		Does: "each leader is cut off after a few messages, so that the logs differ in many terms",
 		plan: "append,append,append+restart,append,commit,append,append+restart,write", rounds: 2},
 	{Name: "isolated-node", Subject: "elections", Source: paper + "§5.2",
@@ -162,7 +162,7 @@ var rarer = []Scenario{
 			at 400ms partition leader for 2s
 			at 3s partition leader for 2s
 			end 6s`},
-	{Name: "lossy-restarts", Subject: "churn", Source: paper + "§5.5",
+	{Name: "lossy-restarts", Subject: "network", Source: paper + "§5.5",
 		Does: "all links lose a quarter of their packets, and one node after the other restarts quickly",
 		lines: `
 			at 100ms loss all loss=25% for 7s
@@ -174,12 +174,4 @@ var rarer = []Scenario{
 			at 5000ms crash one for 100ms
 			at 5900ms crash one for 100ms
 			end 8s`},
-}
-
-// timed returns the scenarios that package schedule offers to Go programs. They are too long for a hunt, whose random runs have their faults.
-func timed() (all []Scenario) {
-	for _, s := range schedule.Scenarios {
-		all = append(all, Scenario{Name: s.Name, Does: s.Shows, load: s.Load, template: &s})
-	}
-	return all
 }

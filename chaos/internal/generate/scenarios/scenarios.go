@@ -1,5 +1,8 @@
-// Package scenarios has the list of all that `raftlab run NAME` accepts. Those with a subject are the situations in which implementations
-// of Raft usually go wrong, and the hunt of a cluster begins with them. A scenario is a plan for the fault chain, or a schedule.
+// Package scenarios is the one catalogue of all that `raftlab run NAME` accepts. `raftlab list`, the manual, the completion and
+// `raftlab serve` read it. A scenario is a plan for the fault chain, or a schedule.
+//
+// The short scenarios are the situations in which implementations of Raft usually go wrong, and the hunt of a cluster begins with them.
+// To add one, add it to list.go. To add a longer one with drawn times, add it to schedule.Scenarios.
 package scenarios
 
 import (
@@ -22,7 +25,7 @@ import (
 type Scenario struct {
 	Name, Subject string
 	Does          string
-	Source        string // where the rule stands that the scenario tests
+	Source        string // where the rule stands that the scenario tests; empty for a longer one
 
 	plan     string
 	rounds   int                // more if the situation depends on who wins an election
@@ -50,7 +53,7 @@ const (
 func All() []Scenario { return sets.Filter(list, Scenario.IsHunted) }
 
 // IsHunted reports whether the scenario is one of All.
-func (s Scenario) IsHunted() bool { return s.Subject != "" }
+func (s Scenario) IsHunted() bool { return s.plan != "" || s.lines != "" }
 
 // Named returns the scenario with this name.
 func Named(name string) (Scenario, bool) {
@@ -63,7 +66,7 @@ func Named(name string) (Scenario, bool) {
 
 // OfPlans returns a scenario without a name, which executes each plan once.
 func OfPlans(plans ...string) Scenario {
-	return Scenario{Subject: "rounds", plan: plans[0], sequels: plans[1:]}
+	return Scenario{plan: plans[0], sequels: plans[1:]}
 }
 
 // WithLoad returns the scenario with other clients.
@@ -72,8 +75,10 @@ func (s Scenario) WithLoad(load schedule.Load) Scenario {
 	return s
 }
 
-// Runnable returns the whole list.
-func Runnable() []Scenario { return slices.Clone(list) }
+// Runnable returns the whole catalogue, by subject.
+func Runnable() []Scenario {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b Scenario) int { return strings.Compare(a.Subject, b.Subject) })
+}
 
 // Cluster is what decides whether a scenario fits.
 type Cluster struct {

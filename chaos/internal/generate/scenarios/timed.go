@@ -1,36 +1,17 @@
-package main
+package scenarios
 
 import (
-	"slices"
-	"strings"
-
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/generate/scenarios"
 	"raftlab/chaos/schedule"
 	"raftlab/internal/sets"
 )
 
-const subjectColumn = "SUBJECT"
-
-func huntedScenarios() [][]string {
-	rows := [][]string{{"SCENARIO", subjectColumn, "WHAT IT DOES", "SOURCE"}}
-	for _, s := range scenarios.All() {
-		rows = append(rows, []string{s.Name, s.Subject, s.Does, s.Source})
-	}
-	return sortedBySubject(rows)
-}
-
-func timedScenarios() [][]string {
-	rows := [][]string{{"SCENARIO", subjectColumn, "WHAT IT DOES"}}
+// timed returns the scenarios that package schedule offers to Go programs. They are too long for a hunt, whose random runs have their faults.
+func timed() (all []Scenario) {
 	for _, s := range schedule.Scenarios {
-		rows = append(rows, []string{s.Name, subjectOfTimed(s), s.Shows})
+		all = append(all, Scenario{Name: s.Name, Subject: subjectOfTimed(s), Does: s.Shows, load: s.Load, template: &s})
 	}
-	return sortedBySubject(rows)
-}
-
-func sortedBySubject(rows [][]string) [][]string {
-	slices.SortStableFunc(rows[1:], func(a, b []string) int { return strings.Compare(a[1], b[1]) })
-	return rows
+	return all
 }
 
 // subjectOfTimed returns the subject that all faults of the scenario share.
