@@ -65,11 +65,6 @@ func topics() []*cobra.Command {
 // printHelp prints the help text of a command: its short help if it has one, and with --help-all the whole text, wrapped at
 // humanize.LineMax. Without `sections`, all flags are in one.
 func printHelp(c *cobra.Command, sections ...launch.Section) {
-	system := c.Flags().Lookup("system")
-	if system != nil {
-		system.DefValue = humanize.System(system.DefValue)
-	}
-
 	short, hasShort := shortHelps[c.CommandPath()]
 	if hasShort && !c.Flags().Changed("help-all") {
 		short.print(c)

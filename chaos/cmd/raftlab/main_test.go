@@ -140,8 +140,8 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"run --for 1s", nil, verdict.ExitUsage, "--for 1s must be from 5s"},
 		{"run kill-all --for 20s --dry-run", nil, verdict.ExitUsage, "has its own length"},
 		{"run default kill-leader --schedule x", nil, verdict.ExitUsage, "give only one of these"},
-		{"run --system raftkv,etdc", nil, verdict.ExitUsage, `--system "etdc" is not known; did you mean etcd?`},
-		{"run --system raftkv,etcd --binary /usr/bin/true", nil, verdict.ExitUsage, "--system raftkv,etcd lists several systems"},
+		{"run --system raftd,etdc", nil, verdict.ExitUsage, `--system "etdc" is not known; did you mean etcd?`},
+		{"run --system raftd,etcd --binary /usr/bin/true", nil, verdict.ExitUsage, "--system raftd,etcd lists several systems"},
 		{"run --seed x", nil, verdict.ExitUsage, `--seed "x" is not a whole number`},
 		{"run --seed -1", nil, verdict.ExitUsage, `--seed "-1" is not a whole number`},
 		{"run --seed 99999999999999999999", nil, verdict.ExitUsage, "is not a whole number from 0 to 2^63-1"},
@@ -229,14 +229,14 @@ func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
 		{"completion tcsh", nil, verdict.ExitUsage, `shell "tcsh" is not supported; use bash, zsh, fish or powershell`},
 		{"run --workload nonsense", nil, verdict.ExitUsage, `--workload: workload "nonsense" is not known; use one of registers, `},
 		{"run --system etdc", nil, verdict.ExitUsage, `--system "etdc" is not known; did you mean etcd?`},
-		{"run --system mystore", nil, verdict.ExitUsage, `use raftkv, etcd, etcd-serializable, pyraft, or a folder with a compose file, such as --system .`},
+		{"run --system mystore", nil, verdict.ExitUsage, `use raftd, etcd, etcd-serializable, pyraft, or a folder with a compose file, such as --system .`},
 		{"run --system etcd --mutant local-read", nil, verdict.ExitUsage, "--mutant local-read changes raftd, but --system selects etcd"},
 		{"run --system pyraft --backend process", nil, verdict.ExitUsage, "--system pyraft needs --image or --binary"},
 		{"run --system etcd --backend process", nil, verdict.ExitEnvironment, "cannot compile etcd: "},
 		{"run --backend docker", noDocker, verdict.ExitEnvironment, "no Docker engine answered"},
 		{"report", nil, verdict.ExitUsage, "no run in runs/latest: it does not exist"},
 		{"run --workload sessions --system etcd", nil, verdict.ExitUsage, `--workload sessions, --system etcd: not supported: workload "sessions" repeats writes, but etcd does not support idempotency keys`},
-		{"run --workload lists --system raftkv,pyraft", nil, verdict.ExitUsage, `workload "lists" needs clients that execute`},
+		{"run --workload lists --system raftd,pyraft", nil, verdict.ExitUsage, `workload "lists" needs clients that execute`},
 		{"run --compose c.yml --nodes a,b,c", nil, verdict.ExitUsage, "a compose project needs a client for your system: --client PROGRAM"},
 		{"run --compose c.yml --nodes 3 --client true", nil, verdict.ExitUsage, "--nodes 3 must be a list of services, such as db1,db2,db3"},
 		{"run --compose c.yml --client true --dry-run", nil, verdict.ExitUsage, "c.yml: no such file"},
@@ -381,7 +381,7 @@ func TestADryRunWithAComposeFileCanDelayPackets(t *testing.T) {
 	if err := os.WriteFile(file, []byte("version: '2.4'\nservices: {n1: {image: none}}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	said := invoke(t, nil, "run", "--faults", "delay all", "--compose", file, "--system", "raftkv", "--dry-run")
+	said := invoke(t, nil, "run", "--faults", "delay all", "--compose", file, "--system", "raftd", "--dry-run")
 	if said.code != verdict.ExitPass || !strings.Contains(said.stdout, "delay all") {
 		t.Errorf("exit code %d, want 0 and a schedule that contains `delay all`:\n%s%s", said.code, said.stdout, said.stderr)
 	}

@@ -74,7 +74,7 @@ func TestEachClassicBugFailsItsScenario(t *testing.T) {
 
 func TestCorrectStoresPassTheListAndReachFourInFiveScenarios(t *testing.T) {
 	testenv.Long(t)
-	for name, system := range map[string]string{"raftd": "raftkv", "example": storeWithClassicBugs} {
+	for name, system := range map[string]string{"raftd": "raftd", "example": storeWithClassicBugs} {
 		t.Run(name, func(t *testing.T) {
 			code, said := withSeedOne(t, "hunt", "--system", system, "--until", "list", "--for", "1h", "--parallel", "1")
 			counts := regexp.MustCompile(`(\d+) of (\d+) scenarios passed`).FindStringSubmatch(said)

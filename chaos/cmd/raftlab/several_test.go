@@ -135,7 +135,7 @@ func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
 }
 
 func TestSeveralDryRunsUseTheSameSeed(t *testing.T) {
-	got := invoke(t, nil, "run", "default", "kill-all", "--dry-run", "--system", "raftkv,etcd")
+	got := invoke(t, nil, "run", "default", "kill-all", "--dry-run", "--system", "raftd,etcd")
 	lines := strings.Split(got.stdout, "\n")
 	var seeds []string
 	for _, line := range lines {
@@ -196,5 +196,11 @@ func TestARedCaseOfTheTableHasItsTimeItsOperationsAndItsCommand(t *testing.T) {
 		if !strings.Contains(red, want) {
 			t.Errorf("the failure lacks %q (error %v):\n%s", want, err, junit)
 		}
+	}
+}
+
+func TestACommandOfASavedRunMayCallRaftdByItsAdapter(t *testing.T) {
+	if p := parsed(t, "default", "--system", "raftkv", "--backend", "process"); p.Subject() != "raftd" || strings.Contains(p.Command(), "raftkv") {
+		t.Errorf("got the system %s, and the command %s", p.Subject(), p.Command())
 	}
 }

@@ -218,7 +218,7 @@ func OneLine(err error) string {
 	return Printable(strings.Join(strings.Fields(strings.ReplaceAll(text, "\n", "; ")), " "))
 }
 
-// System returns the name by which users know a system. Flags and stored runs call raftd by the name of its adapter.
+// System returns the name of a system that a saved run or hunt has stored. Those up to 770ae26e call raftd by the package of its adapter.
 func System(name string) string {
 	if name == "raftkv" {
 		return "raftd"

@@ -178,6 +178,9 @@ func (f Flags) Plan() (_ *Plan, err error) {
 			return nil, err
 		}
 	}
+	if f.given("system") {
+		f.System = typedSystem(f.System)
+	}
 	a, err := findAdapter(f.System)
 	if err != nil {
 		return nil, err

@@ -233,7 +233,7 @@ func wholeName(system string) string {
 // With returns the plan of the same schedule file against another system, program or image. The keys of `changes` are names of flags.
 // The fields of x-raftlab count as they are today.
 func (p *Plan) With(changes map[string]string) (*Plan, error) {
-	a, _ := findAdapter(changes["system"]) // the new plan reports an error
+	a, _ := findAdapter(typedSystem(changes["system"])) // the new plan reports an error
 	built := []string{"mutant", "binary", "image", "baseline"}
 	if changes["system"] != "" && wholeName(a.name) != wholeName(p.System) {
 		built = append(built, "compose", "project", "client", "functions", "port", "profile", "go", "go-client", "client-commands", "leader-log", "exits", "harmless",

@@ -265,5 +265,5 @@ func (p *Plan) Adopted() bool { return p.backend.owner() != "" }
 
 // Subject returns the name of the system. If there is no --system, Subject returns the name of the project or of the pods.
 func (p *Plan) Subject() string {
-	return cmp.Or(humanize.System(p.System), p.Project, p.Compose, p.Selector)
+	return cmp.Or(p.System, p.Project, p.Compose, p.Selector)
 }

@@ -59,7 +59,7 @@ func TestMain(m *testing.M) {
 func TestTheCommandThatRepeatsARunHasTheSameSettings(t *testing.T) {
 	for _, flags := range []string{
 		"--backend kubernetes --delete-volumes", "--backend kubernetes --selector app=raftd --client /usr/bin/true", "--selector app=db --client /usr/bin/true --port 5432",
-		"--selector app=db --system raftkv", "--selector app=db --system etcd --namespace shop", "--in-cluster raftlab/lab:dev",
+		"--selector app=db --system raftd", "--selector app=db --system etcd --namespace shop", "--in-cluster raftlab/lab:dev",
 		"--backend process --nodes 3 --at-leader 2 --leader-within 1m", "--image mine:1 --system etcd --keys 3",
 	} {
 		first := planned(t, "any-node --seed 1 "+flags)

@@ -44,7 +44,7 @@ type adapter struct {
 
 // raftd is the default system. Plan.open opens it, because it takes more settings than the others.
 var raftd = adapter{
-	name: "raftkv", about: "raftd, the node of this project; --system raftd means the same",
+	name: "raftd", about: "the Raft store of this project",
 	image: NodeImage, program: carried.Node, module: ".", pkg: RaftdPackage,
 }
 
@@ -175,11 +175,7 @@ func isLocal(name string) bool {
 
 // findAdapter reads the description of a system, and executes nothing.
 func findAdapter(name string) (adapter, error) {
-	if name == "raftd" {
-		if _, err := openFolder("./raftd"); err != nil { // a folder of the user with this name wins
-			return raftd, nil
-		}
-	}
+	name = humanize.System(name) // saved runs and hunts have commands
 	if i := slices.IndexFunc(adapters, func(a adapter) bool { return a.name == name }); i >= 0 {
 		return adapters[i], nil
 	}
@@ -293,4 +289,15 @@ func TokenIn(file string) (string, error) {
 		return "", usage("--token-file: %w", err)
 	}
 	return token, nil
+}
+
+// typedSystem returns what a user means by a value of --system: a project in the folder raftd wins over the store of the lab.
+func typedSystem(name string) string {
+	if name != raftd.name {
+		return name
+	}
+	if _, err := openFolder(AsPath(name)); err != nil {
+		return name
+	}
+	return AsPath(name)
 }

@@ -47,7 +47,7 @@ func TestAFailedMembershipChangeMakesTheRunUnknown(t *testing.T) {
 		outcome fault.Outcome
 		want    string
 	}{
-		"unsupported": {func(x *chaos.Test, _ cluster) { x.System = withoutMembership{x.System, x.System.(harness.Inspector)} }, fault.Skipped, "raftkv has no way to add and remove members"},
+		"unsupported": {func(x *chaos.Test, _ cluster) { x.System = withoutMembership{x.System, x.System.(harness.Inspector)} }, fault.Skipped, "raftd has no way to add and remove members"},
 		"failed":      {func(x *chaos.Test, c cluster) { x.Cluster = failingAdds{c} }, fault.Indeterminate, "no address is left"},
 	} {
 		t.Run(name, func(t *testing.T) {

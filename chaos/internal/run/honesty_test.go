@@ -29,7 +29,7 @@ end 10s`)
 	}
 	for _, check := range []string{"converged", "one leader per term"} {
 		c := verdictOf(t, result, check)
-		if c.Verdict != chaos.Nothing || !strings.HasPrefix(c.Looked, "not checked: ") || !strings.Contains(c.Looked, "raftkv has no Inspect method") {
+		if c.Verdict != chaos.Nothing || !strings.HasPrefix(c.Looked, "not checked: ") || !strings.Contains(c.Looked, "raftd has no Inspect method") {
 			t.Errorf("the check %q needs the leader, which is unknown: want the verdict NOTHING (does not apply), got %s: %q", check, c.Verdict, c.Looked)
 		}
 	}

@@ -85,7 +85,7 @@ func New(o Options) *System {
 	return s
 }
 
-func (s *System) Name() string { return "raftkv" }
+func (s *System) Name() string { return "raftd" }
 
 // Sessions returns true: if a client repeats one of the newest 10,000 writes, raftd does not execute it again.
 func (s *System) Sessions() bool { return true }

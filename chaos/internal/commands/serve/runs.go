@@ -32,7 +32,7 @@ var (
 	serveCSS string
 
 	pages = template.Must(template.New("pages").Funcs(template.FuncMap{
-		"mark": document.Mark, "lower": document.Lower, "system": humanize.System, "short": report.Short, "raftlab": ownname.Command,
+		"mark": document.Mark, "lower": document.Lower, "short": report.Short, "raftlab": ownname.Command,
 		"date": func(t time.Time) string {
 			if t.IsZero() {
 				return "–"
@@ -101,7 +101,7 @@ const trendMax = 30
 func trends(runs []listed) []trend {
 	var all []trend
 	for _, run := range runs {
-		title := strings.Join([]string{run.Scenario, humanize.System(run.System), run.Backend}, " · ")
+		title := strings.Join([]string{run.Scenario, run.System, run.Backend}, " · ")
 		if run.Mutant() != "" {
 			title += " · planted bug " + run.Mutant()
 		}
@@ -129,7 +129,7 @@ func (s *Server) index(w http.ResponseWriter, r *http.Request) {
 
 	shown := slices.DeleteFunc(slices.Clone(all), func(run listed) bool {
 		text := strings.ToLower(fmt.Sprint(run.Name, " ", run.Scenario, " ", run.Seed, " ", run.Reason, " ",
-			run.Backend, " ", humanize.System(run.System), " ", run.Mutant()))
+			run.Backend, " ", run.System, " ", run.Mutant()))
 		return wanted != "" && run.Verdict != wanted ||
 			slices.ContainsFunc(strings.Fields(strings.ToLower(words)), func(word string) bool { return !strings.Contains(text, word) })
 	})
@@ -200,7 +200,7 @@ func rows(a, b report.Run) []row {
 	group = "Test"
 	both("scenario", func(r report.Run) string { return r.Scenario })
 	both("seed", func(r report.Run) string { return fmt.Sprint(r.Seed) })
-	both("system", func(r report.Run) string { return humanize.System(r.System) })
+	both("system", func(r report.Run) string { return r.System })
 	both("backend", func(r report.Run) string { return r.Backend })
 	both("nodes", func(r report.Run) string { return strings.Join(r.Nodes, " ") })
 	merged(a.Options, b.Options, func(name string, x, y any) { add(strings.ReplaceAll(name, "_", " "), text(x), text(y)) })

@@ -39,7 +39,7 @@ func (s *Summary) HTML() ([]byte, error) {
 func (s *Summary) document(dir string) document.Document {
 	return document.Document{
 		Verdict: s.Verdict,
-		Title:   "hunt in " + humanize.System(s.System),
+		Title:   "hunt in " + s.System,
 		Lead:    s.Reason + ".",
 		Blocks:  slices.Concat(s.besideVerdict(), s.whatIsBroken(), s.whatWasTested(), s.whatWasNotCovered(), s.whatToDoNext(dir)),
 	}

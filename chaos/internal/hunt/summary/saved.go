@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftlab/chaos/internal/generate/ledger"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/apptable"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/story/diagnosis"
@@ -82,6 +83,7 @@ func Parse(data []byte) (s Summary, err error) {
 		return Summary{}, fmt.Errorf("%s cannot be read: %w", DataFile, err)
 	}
 
+	s.System = humanize.System(s.System)
 	addFormerFacts(s.Findings, data)
 	if s.Table != nil {
 		addStatuses(s.Table, s.Findings)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault/chain"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
@@ -45,6 +46,11 @@ func readFormer(dir, name string) (f former) {
 func BackendIn(h linearizability.Header) string { return cmp.Or(h.Meta["backend"], h.Meta["world"]) }
 
 func (s *Summary) upgrade(old former) {
+	s.System = humanize.System(s.System)
+	if name, isText := s.Options["system"].(string); isText {
+		s.Options["system"] = humanize.System(name)
+	}
+
 	s.Backend = cmp.Or(s.Backend, old.World)
 
 	for i, f := range s.Faults {

@@ -86,9 +86,14 @@ func TestAFaultIsShadedFromTheTimeAtWhichItIsInForce(t *testing.T) {
 	}
 }
 
-func TestThePageCallsRaftdByItsName(t *testing.T) {
-	r := passing(t)
-	r.Options = map[string]any{"system": r.System}
+func TestThePageOfAnOldRunCallsRaftdByItsName(t *testing.T) {
+	old := passing(t)
+	old.System = "raftkv"
+	old.Options = map[string]any{"system": old.System}
+	r, err := Read(writeRun(t, old))
+	if err != nil {
+		t.Fatal(err)
+	}
 
 	page := rendered(t, r)
 	if strings.Contains(page, "raftkv") || !strings.Contains(page, "nodes of raftd") {

@@ -84,7 +84,7 @@ func (m *maker) stale() {
 func (m *maker) run(t testing.TB) Run {
 	t.Helper()
 	r := Run{Name: "20260102-030405-made-7", Summary: verdict.Summary{
-		Verdict: verdict.Pass, Reason: "no violation found in 300 operations and 1 fault", Scenario: "made", Seed: 7, System: "raftkv", Backend: "process", Took: 12 * second,
+		Verdict: verdict.Pass, Reason: "no violation found in 300 operations and 1 fault", Scenario: "made", Seed: 7, System: "raftd", Backend: "process", Took: 12 * second,
 		Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Nodes: []string{"n1", "n2", "n3", "n4", "n5"},
 		Addresses: map[string]string{"n1": "127.0.0.1:8001", "n3": "127.0.0.1:8003"},
 		About:     verdict.About{Again: "raftlab run made --seed 7", Options: map[string]any{"keys": 10, "at_leader": 0}, Versions: map[string]string{"raftlab": "abc"}}, Schedule: []string{"seed 7", "at 2s partition leader for 4s", "end 10s"},

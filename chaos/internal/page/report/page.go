@@ -166,7 +166,7 @@ func (r Run) cluster() string {
 	if nodes == 0 {
 		nodes = len(r.nodes())
 	}
-	text := humanize.System(strings.TrimSpace(r.System))
+	text := strings.TrimSpace(r.System)
 	if nodes > 0 {
 		text = humanize.Count(nodes, "node") + " of " + text
 	}
@@ -185,12 +185,8 @@ func (r Run) details() []Fact {
 		}
 	}
 
-	options := optionTexts(r.Options)
-	if name, has := options["system"]; has {
-		options["system"] = humanize.System(name)
-	}
 	add("", r.Origin)
-	add("", options)
+	add("", optionTexts(r.Options))
 	add("tested ", r.Tested)
 	add("", r.Versions)
 	add("node ", groupByValue(r.Claims))

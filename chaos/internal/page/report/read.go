@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/chaos/internal/fault"
+	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record"
 	"raftlab/chaos/internal/record/traffic"
@@ -151,7 +152,7 @@ func begun(s *verdict.Summary, dir string, h linearizability.Header) (running bo
 	s.Seed = uint64(h.Seed)
 	s.Started = h.Started
 	s.Scenario = h.Meta["scenario"]
-	s.System = h.Meta["system"]
+	s.System = humanize.System(h.Meta["system"])
 	s.Backend = verdict.BackendIn(h)
 	return running
 }
