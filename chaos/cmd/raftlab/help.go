@@ -21,7 +21,7 @@ import (
 
 // commandGroups is the order of the commands in the help. A command that is not listed is a tool.
 var commandGroups = []struct{ title, names string }{
-	{"Test a system", "hunt init run list doctor"},
+	{"Test a system", "run init hunt list doctor"},
 	{"Study a result", "report check replay shrink serve export"},
 	{toolsTitle, ""},
 	{"Test raftd and the lab itself", "sim bugs reproduce"},
@@ -32,13 +32,15 @@ const toolsTitle = "Tools"
 const rootAbout = `A Raft key-value store in Go, and a Jepsen-style chaos testing lab for it and for your own systems. raftlab is the lab: it starts
 a system, injects kills, pauses and network partitions, and checks that the answers are linearizable and that everything works again.`
 
-const rootExamples = `  docker compose up -d                # in a clone: start five nodes of raftd
-  make chaos                          # test raftd under faults
-  make chaos BACKEND=docker           # the same in CI; writes runs/junit.xml
-  curl -X PUT localhost:8000/k -d v   # write a key to the five nodes
-  raftlab init                        # describe your own cluster
-  raftlab hunt .                      # search for bugs in your compose project
-  raftlab run partition-leader        # one scenario, on raftd`
+// rootExamples begins with the uses of raftd, goes on with the user's own store, and ends with any other project.
+const rootExamples = `  docker compose up -d               # in a clone: start five nodes of raftd
+  raftlab run --project raftlab      # check that cluster under faults
+  make chaos                         # test new clusters under many faults
+  make chaos BACKEND=docker          # in CI; then collect runs/junit.xml
+  curl -X PUT localhost:8000/k -d 1  # write a key to the running cluster
+  raftlab init                       # your own store: write its client first
+  raftlab hunt . --backend virtual   # then search for bugs in its Raft
+  raftlab hunt .                     # any other compose project`
 
 // addHelpFlags gives every command the flags --help and --help-all. They share a variable, because cobra prints the help only if the
 // value of --help is true (Command.execute).

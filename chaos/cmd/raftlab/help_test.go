@@ -86,6 +86,16 @@ func TestTheShortHelpBeginsWithTheProductAndShowsTenCommands(t *testing.T) {
 	}
 }
 
+func TestTheHelpShowsTheUsesOfRaftdBeforeAnyOtherStore(t *testing.T) {
+	t.Parallel()
+	order := regexp.MustCompile(`(?s)Examples:\n  docker compose up .* run --project raftlab .*make chaos .* CI.*curl .* init .*hunt \. .*Test a system`)
+	for _, help := range []string{outputOf(t, "--help"), helpOf(t)} {
+		if !order.MatchString(help) {
+			t.Errorf("want the order %s in:\n%s", order, help)
+		}
+	}
+}
+
 func TestWhatTheShortHelpOmitsIsInTheWholeHelpTheCompletionAndTheManPages(t *testing.T) {
 	t.Parallel()
 	share := t.TempDir()
@@ -118,8 +128,8 @@ func TestWhatTheShortHelpOmitsIsInTheWholeHelpTheCompletionAndTheManPages(t *tes
 
 func TestTheHelpBeginsWithExamplesAndListsEachCommandOnce(t *testing.T) {
 	help := helpOf(t)
-	if !regexp.MustCompile(`(?s)hunt \. .*Test a system:\n  hunt .*\n  init .*\n  run .*Study a result:.*Tools:\n  campaign .*\n  bugs `).MatchString(help) {
-		t.Errorf("want examples, and then the groups, with hunt, init and run first:\n%s", help)
+	if !regexp.MustCompile(`(?s)hunt \. .*Test a system:\n  run .*\n  init .*\n  hunt .*Study a result:.*Tools:\n  campaign .*\n  bugs `).MatchString(help) {
+		t.Errorf("want examples, and then the groups, with run, init and hunt first:\n%s", help)
 	}
 	for _, name := range commandNames(command(io.Discard, io.Discard)) {
 		if n := strings.Count(help, "\n  "+name+" "); n != 1 {
