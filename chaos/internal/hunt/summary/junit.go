@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
@@ -44,6 +45,9 @@ func (s *Summary) asRun() (r report.Run) {
 func (f *Finding) test(name string) verdict.Check {
 	c := verdict.Check{Name: name, Verdict: verdict.Fail, Reason: f.Reason}
 	c.Looked = "checks: " + humanize.List(f.Checks) + "\nrepeat: " + f.Repeat + "\n" + f.Schedule
+	if told := slices.Concat(f.Diagnosis.StoryLines(), f.Facts); len(told) > 0 {
+		c.Looked = strings.Join(told, "\n") + "\n" + c.Looked
+	}
 	if f.hint() != "" {
 		c.Looked = "hint: " + f.hint() + "\n" + c.Looked
 	}
