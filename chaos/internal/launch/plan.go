@@ -20,7 +20,6 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/generate/swarm"
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record/liveness"

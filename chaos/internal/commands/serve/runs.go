@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/internal/page/report"
