@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -33,12 +34,12 @@ const rootAbout = `A Raft key-value store in Go, and a Jepsen-style chaos testin
 a system, injects kills, pauses and network partitions, and checks that the answers are linearizable and that everything works again.`
 
 // rootExamples begins with the uses of raftd, goes on with the user's own store, and ends with any other project.
-const rootExamples = `  docker compose up -d               # in a clone: start five nodes of raftd
+const rootExamples = `  docker compose up -d               # in a clone: start five raftd nodes
   raftlab run --project raftlab      # check that cluster under faults
   make chaos                         # test new clusters under many faults
   make chaos BACKEND=docker          # in CI; then collect runs/junit.xml
   curl -X PUT localhost:8000/k -d 1  # write a key to the running cluster
-  raftlab init                       # your own store: write its client first
+  raftlab init                       # your own store: write its client
   raftlab hunt . --backend virtual   # then search for bugs in its Raft
   raftlab hunt .                     # any other compose project`
 
@@ -112,9 +113,18 @@ func printHead(c *cobra.Command, about string) {
 // exampleStart matches the program of an example. The examples name it as it is in PATH, because the man pages have them too.
 var exampleStart = regexp.MustCompile(`(?m)^  raftlab\b`)
 
-// asTyped returns examples as this user must type them.
+// beforeComment matches the spaces that align the comment of an example.
+var beforeComment = regexp.MustCompile(` {2,}# `)
+
+// asTyped returns examples as this user must type them, with their comments in one column.
 func asTyped(examples string) string {
-	return exampleStart.ReplaceAllLiteralString(examples, "  "+ownname.Command())
+	typed := exampleStart.ReplaceAllLiteralString(examples, "  "+ownname.Command())
+
+	var aligned strings.Builder
+	columns := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
+	io.WriteString(columns, beforeComment.ReplaceAllLiteralString(typed, "\t# "))
+	columns.Flush() // a Builder returns no error
+	return aligned.String()
 }
 
 // typedPath returns what this user types to execute a command.
