@@ -28,6 +28,7 @@ import (
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/internal/compose/xraftlab"
+	"raftlab/internal/host/ownname"
 )
 
 // Test is one run of a project. Without a Scenario and a Schedule, it has the faults that x-raftlab names, or the default ones.
@@ -106,7 +107,7 @@ func run(t *testing.T, test Test, want chaos.Verdict) chaos.Result {
 func (test Test) plan(temp string) (*launch.Plan, error) {
 	flags := launch.NewFlags()
 	if err := flags.Set.Parse(test.Flags); err != nil {
-		return nil, launch.FlagError("raftlab run", err)
+		return nil, launch.FlagError(ownname.Command()+" run", err)
 	}
 	if flags.Set.NArg() > 0 {
 		return nil, fmt.Errorf("composetest: Flags has %q, which is no flag", flags.Set.Arg(0))
