@@ -36,7 +36,7 @@ func (s *Summary) whatIsBroken() []document.Block {
 			blocks = append(blocks, clusterFinding(f, i == 0)...)
 		}
 		blocks = append(blocks, f.commands(s.runLink(f.Dir))...)
-		blocks = append(blocks, s.furtherCommands(f), s.otherRuns(f))
+		blocks = append(blocks, s.otherReports(f), furtherCommands(f), s.otherRuns(f))
 	}
 
 	blocks = append(blocks, s.suspicionBlocks()...)
@@ -133,7 +133,7 @@ func (f *Finding) fixCommand(run string) string {
 }
 
 // furtherCommands ends with the schedule.
-func (s *Summary) furtherCommands(f *Finding) (blocks document.OnPages) {
+func furtherCommands(f *Finding) (blocks document.OnPages) {
 	if f.ofLedger() || !f.Confirmed() {
 		return nil
 	}
@@ -156,13 +156,18 @@ func (s *Summary) furtherCommands(f *Finding) (blocks document.OnPages) {
 	return blocks
 }
 
-func (s *Summary) otherRuns(f *Finding) (blocks document.OnPages) {
+func (s *Summary) otherReports(f *Finding) (blocks document.OnPages) {
 	if f.FirstDir != f.Dir {
 		blocks = append(blocks, reportLine(s.runLink(f.FirstDir), "of the run that showed it first"))
 	}
 	if f.Ordinary != nil {
 		blocks = append(blocks, reportLine(s.runLink(f.Ordinary.Dir), "of the try in real time"))
 	}
+	return blocks
+}
+
+// otherRuns has the variants and the consequences.
+func (s *Summary) otherRuns(f *Finding) (blocks document.OnPages) {
 	for _, run := range f.Below {
 		blocks = append(blocks, document.Say("other run", run.Reason).Seeing(s.runLink(run.Dir)))
 	}

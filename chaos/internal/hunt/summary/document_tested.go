@@ -19,15 +19,15 @@ import (
 
 func (s *Summary) whatWasTested() []document.Block {
 	blocks := []document.Block{document.Section("What was tested")}
-	runs := document.OnPages{document.Part("Runs"), s.outcomeTable()}
+	runs := document.OnPages{document.Part("Runs"), s.outcomeTable(), document.Say("verified faults", s.faultCounts())}
+	faults := document.OnConsole{document.Say("faults", s.faultCounts())}
 
 	if s.Table != nil {
 		blocks = append(blocks, s.Table.Blocks(s.anchorOf)...)
-		blocks = append(blocks, runs, document.Say("list", s.Table.TestedText()), document.Say("faults", s.faultCounts()))
-		blocks = append(blocks, document.Say("note", s.Table.DataText()))
+		blocks = append(blocks, runs, document.Say("list", s.Table.TestedText()), faults, document.Say("note", s.Table.DataText()))
 	} else {
 		blocks = append(blocks, s.scenarioTable(), s.subjectTable())
-		blocks = append(blocks, runs, document.OnConsole{document.Say("runs", s.runCounts())}, document.Say("faults", s.faultCounts()))
+		blocks = append(blocks, runs, document.OnConsole{document.Say("runs", s.runCounts())}, faults)
 	}
 
 	if s.Code != nil {
