@@ -133,7 +133,9 @@ func (s *Sender) Do(req *http.Request, body []byte) (resp *http.Response, sent b
 	// GetBody prevents the repetition, even if it is empty (see Request.isReplayable and persistConn.shouldRetryRequest in
 	// net/http).
 	req.Body, req.ContentLength, req.GetBody = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
-	if len(body) == 0 && req.Header.Get("Connection") == "close" {
+	// With the header alone, the transport keeps the connection unless the reply has this header too (persistConn.readLoop).
+	req.Close = req.Close || req.Header.Get("Connection") == "close"
+	if len(body) == 0 && req.Close {
 		// Simple servers cannot read the chunks in which an empty Body is sent. RoundTrip repeats nothing on a new connection.
 		req.Body = http.NoBody
 	}

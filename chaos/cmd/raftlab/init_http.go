@@ -67,6 +67,7 @@ func tryMembership(ctx context.Context, stdout io.Writer, calm *launch.Plan, fla
 	}
 	if result.Verdict == chaos.Fail {
 		fmt.Fprintf(stdout, "note    this run has shown a violation, which a hunt will explain: see %s\n", result.Dir)
+		return nil
 	}
 	if result.Faults[0].Evidence.Outcome == fault.Verified {
 		fmt.Fprintln(stdout, "        the store has changed its members")

@@ -56,7 +56,7 @@ func TestInitPassesTheDescriptionOfTheTutorialAndChangesTheMembers(t *testing.T)
 
 func TestInitShowsTheLineTheRequestAndTheReplyThatDoNotFit(t *testing.T) {
 	testenv.Long(t)
-	for route, want := range map[string]string{"PUT /kv/": "line 20: put: ", "DELETE /members/": "line 28: remove: "} {
+	for route, want := range map[string]string{"PUT /kv/": "line 19: put: ", "DELETE /members/": "line 27: remove: "} {
 		wrong := strings.Replace(route, "/", "/v2/", 1)
 		output, code := initWithDescription(t, route, wrong)
 

@@ -171,6 +171,23 @@ func TestAKeyIsLostIfAGetHasWorkedBefore(t *testing.T) {
 	}
 }
 
+func TestReconnectUsesNoConnectionTwiceEvenIfTheReplyAllowsIt(t *testing.T) {
+	endpoint := listen(t, func(w http.ResponseWriter, _ *http.Request) {
+		conn, _, _ := http.NewResponseController(w).Hijack()
+		defer conn.Close()
+		io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+		conn.Read(make([]byte, 1)) // a second request gets no reply
+	})
+	client, _ := described().Dial("n1", func(context.Context) (string, error) { return endpoint, nil })
+	defer client.Close()
+
+	for range 2 {
+		if got := client.Do(t.Context(), operation(linearizability.Put)); got.Outcome != linearizability.OK {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
+
 func TestADeclaredRedirectStaysInTheCluster(t *testing.T) {
 	outside := listen(t, func(http.ResponseWriter, *http.Request) { t.Error("a request has left the cluster") })
 	store := described()
