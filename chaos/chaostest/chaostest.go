@@ -288,12 +288,12 @@ func conclude(ctx context.Context, t *testing.T, test chaos.Test, want chaos.Ver
 
 // explain says why the run has its verdict.
 func explain(test chaos.Test, result chaos.Result, err error, timeout bool) string {
-	text := strings.Join(append([]string{summary.ReasonBesideStory(result)}, result.Remarks()...), "\n")
+	text := strings.Join(append([]string{result.Reason}, result.Remarks()...), "\n")
 	if err != nil {
 		text = err.Error()
 	}
 
-	story := summary.StoryOfRun(result.Dir, failure.Of(result))
+	story := summary.StoryOfRun(result, failure.Of(result))
 	if story.Headline != "" {
 		text += "\n" + strings.Join(report.ConsoleLines(story.Headline, story.Diagnosis), "\n")
 	}

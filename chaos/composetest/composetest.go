@@ -147,8 +147,8 @@ func explain(result chaos.Result, err error) string {
 		return err.Error()
 	}
 
-	lines := append([]string{summary.ReasonBesideStory(result)}, result.Remarks()...)
-	if story := summary.StoryOfRun(result.Dir, failure.Of(result)); story.Headline != "" {
+	lines := append([]string{result.Reason}, result.Remarks()...)
+	if story := summary.StoryOfRun(result, failure.Of(result)); story.Headline != "" {
 		lines = append(lines, report.ConsoleLines(story.Headline, story.Diagnosis)...)
 	}
 	return strings.Join(lines, "\n")

@@ -97,6 +97,7 @@ func finishedRun(t *testing.T, archive string) verdict.Result {
 
 	result := verdict.Judge(t.Context(), measured)
 	result.Dir = dir.Dir()
+	result.Opened = opened
 	err = cmp.Or(result.Write(dir), report.WriteOpened(opened))
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +121,7 @@ func TestSavedRunsKeepTheirGoldenIdentitiesStoriesAndPages(t *testing.T) {
 			newConsole(&said).result(result.Verdict, result.Reason)
 			printRemarks(&said, result.Warnings)
 			if result.Verdict == verdict.Fail {
-				printStory(&said, result.Dir, symptoms)
+				printStory(&said, result, symptoms)
 			}
 			expectGolden(t, "runs/"+name, strings.ReplaceAll(said.String(), result.Dir, "DIR"))
 		})

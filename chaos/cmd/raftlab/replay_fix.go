@@ -351,10 +351,10 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 	isOther := failure.AnyOf(x.others)
 	for _, s := range symptoms {
 		if failure.Compare(test.Symptom, s) == failure.Same || test.IsShownBy(s) && !isOther(s) {
-			if failure.Compare(failure.Widened(test.Symptom), s) != failure.Same {
+			if failure.Compare(failure.Parse(test.Symptom).Widened().String(), s) != failure.Same {
 				x.similar = s.Identity()
 			}
-			printStory(x.stdout, result.Dir, failure.Failure{s})
+			printStory(x.stdout, result, failure.Failure{s})
 			return true
 		}
 	}
@@ -367,7 +367,7 @@ func (x *fixTest) tell(result chaos.Result, test *retest.Test) (recurs bool) {
 	further := symptoms.Primary().Without(accepted.Names())
 	if len(further) > 0 {
 		printOtherSymptom(x.stdout, further[0].Identity(), test.Symptom)
-		printStory(x.stdout, result.Dir, further)
+		printStory(x.stdout, result, further)
 	}
 	for _, s := range further {
 		x.others = sets.Union(x.others, []string{s.Identity()})

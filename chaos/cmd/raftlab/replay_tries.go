@@ -60,7 +60,7 @@ func (t tries) countFailures(ctx context.Context, p *launch.Plan) error {
 
 	failed := table.With(chaos.Fail)
 	if len(failed) > 0 {
-		printStory(t.stdout, failed[0].Dir, failure.Of(failed[0].Result))
+		printStory(t.stdout, failed[0].Result, failure.Of(failed[0].Result))
 	}
 	if t.count > 1 && ran > 0 {
 		if err := writeTable(t.stdout, table); err != nil {

@@ -87,7 +87,7 @@ func replayExactly(ctx context.Context, stdout, report io.Writer, f former, p *l
 	if f.testsFix() && len(symptoms) > 0 && !f.failure.Recurs(symptoms) {
 		printOtherSymptom(stdout, symptoms[0].Identity(), f.failure[0].Identity())
 	}
-	printStory(stdout, result.Dir, symptoms)
+	printStory(stdout, result, symptoms)
 
 	switch before := f.judged; {
 	case result.Interrupted || result.Verdict == chaos.Environment:

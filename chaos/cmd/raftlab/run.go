@@ -21,7 +21,6 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/retest"
-	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/harness"
@@ -213,12 +212,12 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	}
 
 	if !p.Reused || p.Listed {
-		printStory(stdout, result.Dir, failure.Of(result))
+		printStory(stdout, result, failure.Of(result))
 	}
 	for _, line := range result.Lines() {
 		fmt.Fprintln(stdout, line)
 	}
-	c.result(result.Verdict, summary.ReasonBesideStory(result))
+	c.result(result.Verdict, result.Reason)
 	printRemarks(stdout, result.Remarks())
 	for _, text := range clientProblems(p.Client, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])

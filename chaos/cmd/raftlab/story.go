@@ -4,17 +4,18 @@ import (
 	"fmt"
 	"io"
 
+	"raftlab/chaos"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/page/report"
 )
 
 // printStory prints the title, the story and the causes of the first symptom of a cluster's run, as its report has them.
-func printStory(stdout io.Writer, dir string, symptoms failure.Failure) {
+func printStory(stdout io.Writer, result chaos.Result, symptoms failure.Failure) {
 	if stdout == io.Discard {
 		return
 	}
-	story := summary.StoryOfRun(dir, symptoms)
+	story := summary.StoryOfRun(result, symptoms)
 	if story.Headline == "" {
 		return
 	}

@@ -127,7 +127,8 @@ func (b Batch) perform(ctx context.Context, out io.Writer, row *Row) {
 	}
 	row.Seed = cmp.Or(row.Seed, seed)
 	row.Verdict = cmp.Or(row.Verdict, chaos.Unknown)
-	row.story = summary.StoryOfRun(row.Dir, failure.Of(row.Result))
+	row.story = summary.StoryOfRun(row.Result, failure.Of(row.Result))
+	row.Opened = nil // the batch keeps all its rows
 }
 
 // needs decides which requests must still run.

@@ -100,7 +100,7 @@ func Narrate(f *summary.Finding, symptoms failure.Failure) {
 
 	var story report.Story
 	if run, err := report.Read(f.Dir); err == nil { // otherwise the title has only the checks
-		story = run.StoryOf(first.Check.Name, first.Kind)
+		story = run.StoryOf(verdict.Violation(first))
 	}
 
 	f.Title = cmp.Or(first.Title, story.Headline)

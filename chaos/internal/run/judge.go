@@ -66,6 +66,9 @@ func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 	}
 
 	err := errors.Join(unwritten, r.write(result, opened))
+	if result.Verdict == verdict.Fail {
+		result.Opened = opened
+	}
 	if r.own && result.Verdict == verdict.Pass {
 		err = errors.Join(err, os.RemoveAll(r.test.Dir.Path("data")))
 	}

@@ -29,7 +29,7 @@ func (s *searcher) compareDisks(ctx context.Context, strict *hunt.Outcome) *hunt
 	s.Lock()
 	defer s.Unlock()
 	failsAnyway := slices.ContainsFunc(usual.Symptoms, func(other failure.Symptom) bool {
-		return failure.Compare(strict.Symptoms[0].Identity(), other) != failure.Different
+		return strict.Symptoms[0].Resembles(other) != failure.Different
 	})
 	if s.Space.PromisesPosixDisks && !failsAnyway {
 		s.examined(usual, nil)

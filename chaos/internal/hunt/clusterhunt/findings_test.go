@@ -165,9 +165,9 @@ func TestAPanicInEachRunHidesNoOtherPanic(t *testing.T) {
 		execute := h.Execute
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
 			r, err := execute(ctx, file, out, within)
-			r.Bugs = map[string]string{"panic harmless": "n1: panic: harmless"}
+			r.Bugs = []verdict.Bug{{Kind: "panic harmless", Node: "n1", Line: "panic: harmless"}}
 			if slices.ContainsFunc(r.Faults, func(f fault.Record) bool { return f.Fault.Kind == fault.Pause }) {
-				r.Bugs["panic nil map"] = "n2: panic: nil map"
+				r.Bugs = append(r.Bugs, verdict.Bug{Kind: "panic nil map", Node: "n2", Line: "panic: nil map"})
 			}
 			return r, err
 		}

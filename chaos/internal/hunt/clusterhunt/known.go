@@ -134,7 +134,7 @@ func (s *searcher) needs(ctx context.Context, first *hunt.Outcome, symptom failu
 		defer s.Unlock()
 		s.examined(o, nil)
 		return slices.ContainsFunc(slices.Concat(o.Symptoms, o.Accepted), func(other failure.Symptom) bool {
-			return failure.Compare(symptom.Identity(), other) != failure.Different
+			return symptom.Resembles(other) != failure.Different
 		}), ctx.Err()
 	})
 	return needed

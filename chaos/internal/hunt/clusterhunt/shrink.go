@@ -181,7 +181,7 @@ func (s *reduction) shownBy(o *hunt.Outcome) failure.Failure {
 	// A sharper symptom gets a finding of its own. A service has one check, whether it has ended for good or is only late.
 	first := v.firstFailure[0]
 	own := s.driver.Kept(sets.Filter(unfiled, func(symptom failure.Symptom) bool {
-		isSharper := failure.Compare(first.Identity(), symptom) == failure.Sharper && !slices.Contains(v.AllSymptoms(), symptom.Name())
+		isSharper := first.Resembles(symptom) == failure.Sharper && !slices.Contains(v.AllSymptoms(), symptom.Name())
 		return !isSharper && (symptom.Check.Is(verdict.Safety) || !first.Check.Is(verdict.Safety))
 	}))
 

@@ -81,7 +81,7 @@ func TestAKnownPanicNeedsNoFaultThatCameAfterIt(t *testing.T) {
 	var o hunt.Outcome
 	o.Verdict = verdict.Fail
 	o.Checks = []verdict.Check{{Name: verdict.PanicsCheck, Verdict: verdict.Fail}}
-	o.Bugs = map[string]string{"panic boom": "n1: panic: boom"}
+	o.Bugs = []verdict.Bug{{Kind: "panic boom", Node: "n1", Line: "panic: boom"}}
 	o.Moments = []verdict.Moment{{Check: verdict.PanicsCheck, At: inSecondRound}}
 	o.Faults = roundsOfTwoSteps("cut:b", "cut:a", "power:b")
 

@@ -7,8 +7,8 @@
 //	}
 //
 // A verdict has checks, but one check can fail in ways that have nothing to do with each other: a stream may miss an event, or repeat one.
-// So the unit here is the symptom, which is a check or one kind of violation within it. Its identity has only what the store has shown,
-// and no fault, node, key or time (identity.go). Within one run, some symptoms follow from others (consequence.go).
+// So the unit here is the symptom, a verdict.Violation: a check or one kind of violation within it. Its identity has only what the store has shown,
+// and no fault, node, key or time (name.go). Within one run, some symptoms follow from others (consequence.go).
 //
 // # Identities
 //

@@ -2,243 +2,41 @@ package failure
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/internal/fault"
-	"raftlab/chaos/internal/humanize"
-	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record"
-	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
-// Symptom is a check that has failed. A check that tells kinds of violations apart has a symptom for each kind.
-type Symptom struct {
-	Check  verdict.Check
-	Kind   string // a pattern such as missed-event, or the message of an assertion; empty for the check as a whole
-	Reason string
-	Title  string         // says what has failed, in the same words in each run; only the checks of an application have one
-	Moment verdict.Moment // zero if the run does not show when it began
-
-	Stall *liveness.Stall // nil unless the rule of progress has a record of the wait
-	Exit  *diagnosis.Exit // nil unless a node has ended by itself with this kind, or without a reason
-
-	Callers []string // the functions on the stack of an endless loop
-}
+// Symptom is a violation, with what a hunt asks about it.
+type Symptom verdict.Violation
 
 // Name tells the symptoms of one run apart.
-func (s Symptom) Name() string {
-	if s.Kind == "" {
-		return s.Check.Name
-	}
-	return s.Check.Name + ": " + s.Kind
-}
-
-// ofRegisters begins the names of the symptoms that package diagnosis tells apart.
-const ofRegisters = "linearizable: "
-
-// Diagnosed returns the kind in the name of such a symptom, and nothing for any other name.
-func Diagnosed(name string) diagnosis.Symptom {
-	kind, found := strings.CutPrefix(name, ofRegisters)
-	if !found {
-		return ""
-	}
-	return diagnosis.Symptom(kind)
-}
+func (s Symptom) Name() string { return s.name().String() }
 
 // Diagnosed returns the kind of a violation in a history of registers, or nothing.
-func (s Symptom) Diagnosed() diagnosis.Symptom { return Diagnosed(s.Name()) }
+func (s Symptom) Diagnosed() diagnosis.Symptom { return verdict.Violation(s).Diagnosed() }
 
 // Coincides reports whether two runs have shown their symptoms at the same moment, and with the same operations.
 func (s Symptom) Coincides(other Symptom) bool {
 	return s.Moment.At > 0 && s.Moment.At == other.Moment.At && slices.Equal(s.Moment.Operations, other.Moment.Operations)
 }
 
-// Failure lists the symptoms of a run, the gravest first: those of safety come before long waits, and otherwise in the order of the checks.
+// Failure lists the symptoms of a run, the gravest first.
 type Failure []Symptom
 
 // Of returns the symptoms of a run. It has at least one if the verdict is FAIL, and otherwise none.
-func Of(r verdict.Result) Failure {
-	if r.Verdict != verdict.Fail {
-		return nil
+func Of(r verdict.Result) (all Failure) {
+	for _, v := range r.Violations() {
+		all = append(all, Symptom(v))
 	}
-
-	var all Failure
-	for _, c := range r.Checks {
-		if c.Verdict == verdict.Fail {
-			all = append(all, symptomsOf(c, r, len(all) == 0)...)
-		}
-	}
-	if len(all) == 0 {
-		return Failure{wholeRun(r)}
-	}
-
-	for i, s := range all {
-		if first := firstMoment(s, r.Moments); first >= 0 {
-			all[i].Moment = r.Moments[first]
-		}
-	}
-	return append(all.Of(verdict.Safety), all.Of(verdict.Waiting, verdict.Recovery, verdict.Testing)...)
-}
-
-// wholeRun is the symptom of a run of which only run.json could be read.
-func wholeRun(r verdict.Result) Symptom {
-	c := verdict.Check{Name: "run", Verdict: verdict.Fail, Class: verdict.Recovery}
-	if r.Failure == string(verdict.Safety) {
-		c.Class = verdict.Safety
-	}
-	return Symptom{Check: c, Reason: r.Reason}
-}
-
-// firstMoment returns the position of the symptom among the moments, or -1.
-func firstMoment(s Symptom, moments []verdict.Moment) int {
-	return slices.IndexFunc(moments, func(m verdict.Moment) bool { return m.Check == s.Check.Name && m.Kind == s.Kind })
-}
-
-// symptomsOf splits a failed check. The evidence of a result is that of the first one, because the checkers of the history come first.
-func symptomsOf(c verdict.Check, r verdict.Result, hasEvidence bool) Failure {
-	whole := Symptom{Check: c, Reason: c.Name + ": " + c.Reason}
-	kind := func(pattern linearizability.Pattern) Symptom {
-		return Symptom{Check: c, Kind: string(pattern), Reason: whole.Reason}
-	}
-	title := cmp.Or(r.Application, r.BesideCluster).Title(c.Name)
-	separated := separatedOf(c, r)
-
-	switch {
-	case title != "":
-		return Failure{{Check: c, Title: title, Reason: title + ": " + c.Reason}}
-	case c.Name == verdict.AssertionsCheck && len(r.Violated) > 0:
-		return kindsOf(c, r.Violated)
-	case c.Name == verdict.PanicsCheck && len(r.Bugs) == 0 && failsByExit(r):
-		return nil
-	case c.Name == verdict.PanicsCheck:
-		return withMessages(whole, r.Bugs)
-	case c.Name == verdict.ServerErrorsCheck:
-		return withMessages(whole, r.ServerErrors)
-	case c.Name == verdict.HealedCheck:
-		return exitsOf(whole, r.Exits)
-	case c.Name == checklist.Loops && r.Halt != nil:
-		return Failure{loopOf(whole, *r.Halt)}
-	case c.Name == checklist.Availability:
-		return stallsOf(whole, r)
-	case c.Name == checklist.Converged:
-		whole.Stall = stallsOf(whole, r)[0].Stall
-	case len(separated) > 0:
-		return separated
-	case hasEvidence && len(r.Evidence.Sentences) > 0:
-		kinds := kindsOf(c, r.Evidence.Sentences)
-		slices.SortStableFunc(kinds, func(a, b Symptom) int { return firstMoment(a, r.Moments) - firstMoment(b, r.Moments) })
-		return kinds
-	case hasEvidence && r.Cause != nil && r.Evidence.Violation != nil:
-		// The whole check comes first, because one bug of transactions shows as several anomalies. The cause is the gravest of a run.
-		return Failure{whole, kind(r.Evidence.Violation.Pattern)}
-	case hasEvidence && len(r.Missed.Lost) > 0:
-		// One bug of registers has many patterns, so they are no kinds. But old reads must not hide that writes are gone.
-		return Failure{kind(linearizability.LostWrite), whole}
-	}
-	return Failure{whole}
-}
-
-// separatedOf returns the symptoms that package diagnosis has told apart in a history of registers, those with lost writes first.
-func separatedOf(c verdict.Check, r verdict.Result) Failure {
-	var losses, others Failure
-	for _, m := range r.Moments {
-		s := Symptom{Check: c, Kind: m.Kind, Reason: humanize.Printable(c.Name + ": " + m.Key + ": " + m.Sentence)}
-		switch {
-		case m.Check != c.Name || s.Diagnosed() == "":
-		case s.Diagnosed().Loses():
-			losses = append(losses, s)
-		default:
-			others = append(others, s)
-		}
-	}
-
-	onlyFinalReadsShowLoss := len(others) > 0 && len(losses) == 0 && len(r.Missed.Lost) > 0
-	if onlyFinalReadsShowLoss {
-		losses = Failure{{Check: c, Kind: string(diagnosis.LostWrite), Reason: c.Name + ": " + c.Reason}}
-	}
-	return append(losses, others...)
-}
-
-// exitsOf returns a kind for each reason of dead nodes, and then the whole check, which stands for the first exit without a word. A panic
-// of Go has a check of its own.
-func exitsOf(whole Symptom, exits []diagnosis.Exit) (kinds Failure) {
-	for _, exit := range exits {
-		s := Symptom{Check: whole.Check, Kind: humanize.Printable(panics.Named(exit.Kind(), exit.Function)), Exit: &exit}
-		s.Reason = humanize.Printable(s.Check.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line)
-		s.Moment = verdict.Moment{Check: s.Check.Name, Kind: s.Kind, At: exit.At}
-
-		all := append(slices.Clone(kinds), whole)
-		hasNewName := !slices.Contains(all.Names(), s.Name())
-		hasNewCode := s.isWordless() && len(all.Like(s.Identity())) == 0
-
-		switch {
-		case exit.Kind() == "" && whole.Exit == nil:
-			whole.Exit = &exit
-			whole.Moment = s.Moment
-		case exit.IsSymptom() && hasNewName:
-			kinds = append(kinds, s)
-		case hasNewCode && !hasNewName: // the name must tell it from the earlier exit
-			s.Kind = codeOf(exit)
-			s.Reason = humanize.Printable(s.Check.Name + ": " + exit.Node + " ended by itself with " + s.Kind)
-			kinds = append(kinds, s)
-		}
-	}
-	return append(kinds, whole)
-}
-
-// loopOf names an endless loop by its innermost function.
-func loopOf(whole Symptom, halt verdict.Halt) Symptom {
-	whole.Callers = strings.Fields(halt.Functions)
-	if len(whole.Callers) > 0 {
-		whole.Kind = humanize.Printable(whole.Callers[0])
-	}
-	whole.Moment = verdict.Moment{Check: whole.Check.Name, Kind: whole.Kind, At: halt.At}
-	return whole
-}
-
-// failsByExit reports whether the reason of a dead node is a symptom of the run.
-func failsByExit(r verdict.Result) bool {
-	failed := func(c verdict.Check) bool { return c.Name == verdict.HealedCheck && c.Verdict == verdict.Fail }
-	return slices.ContainsFunc(r.Checks, failed) && slices.ContainsFunc(r.Exits, diagnosis.Exit.IsSymptom)
-}
-
-// stallsOf returns a kind for each stall.
-func stallsOf(whole Symptom, r verdict.Result) (kinds Failure) {
-	for _, s := range r.Stalls {
-		if s.Check == whole.Check.Name {
-			kinds = append(kinds, Symptom{Check: whole.Check, Kind: s.Kind(), Reason: s.Check + ": " + s.Sentence, Stall: &s})
-		}
-	}
-	if len(kinds) == 0 {
-		return Failure{whole}
-	}
-	return kinds
-}
-
-// withMessages adds a kind for each message. The whole check comes first, because a message may differ in a repetition.
-func withMessages(whole Symptom, messages map[string]string) Failure {
-	symptoms := Failure{whole}
-	for _, kind := range kindsOf(whole.Check, messages) {
-		kind.Reason = whole.Check.Name + ": " + kind.Reason
-		symptoms = append(symptoms, kind)
-	}
-	return symptoms
-}
-
-func kindsOf[K ~string](c verdict.Check, reasons map[K]string) (symptoms Failure) {
-	for _, kind := range slices.Sorted(maps.Keys(reasons)) {
-		symptoms = append(symptoms, Symptom{Check: c, Kind: humanize.Printable(string(kind)), Reason: humanize.Printable(reasons[kind])})
-	}
-	return symptoms
+	return all
 }
 
 // ByTime returns the symptoms in the order in which the run has shown them. Those without a moment come last.
@@ -276,7 +74,7 @@ func (f Failure) TimeIn(r verdict.Result) time.Duration {
 		return (s.From + s.To) / 2
 	}
 
-	others := sets.Filter(Of(r), func(s Symptom) bool { return s.Check.Name == first.Check.Name && s.Kind != first.Kind })
+	others := sets.Filter(Of(r), func(s Symptom) bool { return s.Check.Name == first.Check.Name && s.Name() != first.Name() })
 	if len(others) == 1 && others[0].Kind == "" {
 		return others[0].Moment.At
 	}

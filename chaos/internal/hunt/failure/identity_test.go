@@ -51,7 +51,7 @@ func TestStallsAreTheSameByTheirStateWhateverTheNodesHaveLogged(t *testing.T) {
 func TestAnAssertionIsTheSameWhetherOrNotItsNodeHasEnded(t *testing.T) {
 	ended, logged := failing(verdict.HealedCheck), failing(verdict.PanicsCheck)
 	ended.Exits = []diagnosis.Exit{{Node: "n1", Line: "server: node.c:88: step: Assertion `refs == 0' failed."}}
-	logged.Bugs = map[string]string{"Assertion refs failed": "", "Assertion timer failed": ""}
+	logged.Bugs = []verdict.Bug{{Kind: "Assertion refs failed"}, {Kind: "Assertion timer failed"}}
 
 	want := []string{verdict.PanicsCheck + ": Assertion refs failed"}
 	if got := Of(logged).Like(Of(ended)[0].Identity()).Names(); !slices.Equal(got, want) {
@@ -108,7 +108,7 @@ func TestAnAcceptedLossExplainsDifferentReplicasButNoStaleRead(t *testing.T) {
 func TestARecoveredPanicExplainsOnlyAStallThatBeginsSoon(t *testing.T) {
 	for from, want := range map[time.Duration]int{1: 2, 33: 1, 60: 2} {
 		r := failing(verdict.PanicsCheck, "availability")
-		r.Bugs = map[string]string{"panic serving boom": ""}
+		r.Bugs = []verdict.Bug{{Kind: "panic serving boom"}}
 		r.Moments = []verdict.Moment{{Check: verdict.PanicsCheck, At: 30 * time.Second}}
 		r.Stalls = []liveness.Stall{stall(liveness.NoCommit, from, from+20, "leader")}
 
@@ -157,7 +157,7 @@ func TestTheFormerNameOfAnExitAcceptsEachCode(t *testing.T) {
 
 func TestAMessageOfTheLanguageIsKnownByItsFunction(t *testing.T) {
 	panicked, ended := failing(verdict.PanicsCheck), failing(verdict.HealedCheck)
-	panicked.Bugs = map[string]string{"panic runtime error invalid memory address or nil (in apply)": ""}
+	panicked.Bugs = []verdict.Bug{{Kind: "panic runtime error invalid memory address or nil", Function: "apply"}}
 	ended.Exits = []diagnosis.Exit{{Node: "n1", Line: "IndexError: list index out of range", Function: "apply"}}
 
 	for _, symptom := range []Symptom{Of(panicked)[1], Of(ended)[0]} {
@@ -167,7 +167,7 @@ func TestAMessageOfTheLanguageIsKnownByItsFunction(t *testing.T) {
 				t.Errorf("%q and %q: got %d, want %d", identity, symptom.Identity(), got, want)
 			}
 		}
-		if !IsClass(former) || IsClass(symptom.Identity()) {
+		if !Parse(former).IsClass() || Parse(symptom.Identity()).IsClass() {
 			t.Errorf("only %q should be a class, and not %q", former, symptom.Identity())
 		}
 	}
@@ -180,6 +180,20 @@ func TestALoopIsKnownByAFunctionOnItsStack(t *testing.T) {
 	for function, want := range map[string]Likeness{"main.encode": Same, "main.apply": Same, "main.vote": Different} {
 		if got := Compare("no endless loop: "+function, Of(r)[0]); got != want {
 			t.Errorf("%s: got %d, want %d", function, got, want)
+		}
+	}
+}
+
+func TestAStoredNameKeepsItsTextAndGivesItsParts(t *testing.T) {
+	for text, want := range map[string]Name{
+		"converged": {Check: "converged"},
+		"no panic in any log: panic nil (in main.apply)": {Check: "no panic in any log", Kind: "panic nil", Function: "main.apply"},
+		"availability: no-leader (no status)":            {Check: "availability", Kind: "no-leader", State: "no status"},
+		"availability: no-commit: log not found":         {Check: "availability", Kind: "no-commit", Error: "log not found"},
+		"availability: no-leader (candidate":             {Check: "availability: no-leader (candidate"},
+	} {
+		if got := Parse(text); got != want || got.String() != text {
+			t.Errorf("%q: got %#v", text, got)
 		}
 	}
 }

@@ -64,13 +64,13 @@ func (s *Set[V]) Find(symptom string) *Finding[V] {
 // explaining returns the finding for which the runs with a vague symptom count, or nil. Replicas that may only be behind explain nothing,
 // because the hunt would not fail for them.
 func (s *Set[V]) explaining(symptom string) *Finding[V] {
-	if !failure.Diagnosed(symptom).Vague() {
+	if !failure.Parse(symptom).Diagnosed().Vague() {
 		return nil
 	}
 
 	for _, f := range s.Findings {
 		damaged := f.Symptom == ReplicasDiffer && f.Example().Traits().Status >= Repeated
-		if damaged || failure.Diagnosed(f.Symptom).Explains(failure.Diagnosed(symptom)) {
+		if damaged || failure.Parse(f.Symptom).Diagnosed().Explains(failure.Parse(symptom).Diagnosed()) {
 			return f
 		}
 	}
@@ -140,7 +140,7 @@ func (s *Set[V]) heirOf(f *Finding[V], variant V) (heir V, found bool) {
 	}
 
 	for _, loss := range s.Findings {
-		if f.Symptom != ReplicasDiffer || failure.Diagnosed(loss.Symptom) != diagnosis.LostWrite {
+		if f.Symptom != ReplicasDiffer || failure.Parse(loss.Symptom).Diagnosed() != diagnosis.LostWrite {
 			continue
 		}
 		for _, other := range loss.Ranked() {

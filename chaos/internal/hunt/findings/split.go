@@ -26,7 +26,7 @@ func (p Part) isPanic() bool { return isPanic(p.Symptoms[0]) }
 func (s *Set[V]) standsAlone(p Part) bool {
 	first := p.Symptoms[0]
 	if precise := s.explaining(p.Symptom); precise != nil {
-		return failure.Diagnosed(precise.Symptom).Independent()
+		return failure.Parse(precise.Symptom).Diagnosed().Independent()
 	}
 	return first.Diagnosed().Independent() || isExit(first) || first.Stall != nil || first.Check.Name == checklist.Loops
 }

@@ -75,7 +75,9 @@ func (t Traits) standsFor(other Traits) bool {
 
 // hasRoleOf is false if the other variant has its wrong answer at a node in another role, and no likely cause in common.
 func (t Traits) hasRoleOf(other Traits) bool {
-	isOtherRole := func(name string) bool { return failure.Widened(name) != name && !slices.Contains(t.Symptoms, name) }
+	isOtherRole := func(name string) bool {
+		return failure.Parse(name).Widened().String() != name && !slices.Contains(t.Symptoms, name)
+	}
 	return !slices.ContainsFunc(other.Symptoms, isOtherRole) || t.hasCauseOf(other) || len(t.Faults) == 0
 }
 

@@ -8,6 +8,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
 )
@@ -95,7 +96,8 @@ func TestAnOlderLineForACrashAcceptsItOnlyIfItAcceptsNoOtherBug(t *testing.T) {
 		{ofSanitizer, ofSanitizer + " (in log_get)", true},
 	} {
 		run := failing(checklist.Panics)
-		run.Bugs = map[string]string{c.shown: "n1: a report"}
+		kind, function := panics.Unnamed(c.shown)
+		run.Bugs = []verdict.Bug{{Kind: kind, Function: function, Node: "n1", Line: "a report"}}
 		for _, version := range versions {
 			if accepts(t, version, "check: '"+checklist.Panics+": "+c.line+"'", run) != c.want {
 				t.Errorf("%s %+v", version, c)

@@ -68,7 +68,7 @@ func (f Faults) Special() Faults {
 // Unnamed returns those faults of a run that would tell another bug from the finding, if the run needs them. A message names its bug under
 // any fault, and so did a finding without faults before version 3.
 func (f Finding) Unnamed(faults Faults) Faults {
-	if failure.HasMessage(f.Check) || !f.Complete && len(f.Faults) == 0 {
+	if failure.Parse(f.Check).HasMessage() || !f.Complete && len(f.Faults) == 0 {
 		return nil
 	}
 	return faults.without(f.Faults...)
@@ -105,7 +105,7 @@ func (f Faults) telling() Faults {
 // Covers reports whether the finding of a cluster stands for a symptom of a run.
 func (f Finding) Covers(s failure.Symptom, run verdict.Result) bool {
 	isFormerlyApart := !f.Complete && s.Diagnosed() == diagnosis.DeposedWrite && f.Check != s.Name() // from other lost writes
-	mayBeOtherBug := failure.LacksFunction(f.Check, s) || len(f.Unlisted(s.ErrorsIn(run))) > 0
+	mayBeOtherBug := failure.Parse(f.Check).LacksFunction(s) || len(f.Unlisted(s.ErrorsIn(run))) > 0
 	if f.OnlyHit() || failure.Compare(f.Check, s) < failure.Vaguer || isFormerlyApart || mayBeOtherBug {
 		return false
 	}

@@ -61,7 +61,7 @@ func anyMatches(patterns []string, text string) bool {
 
 // Unlisted returns those errors of a run that tell another bug from the finding. Only a finding that fits many bugs needs to list any.
 func (f Finding) Unlisted(errors []string) []string {
-	if !failure.IsClass(f.Check) {
+	if !failure.Parse(f.Check).IsClass() {
 		return nil
 	}
 	return sets.Filter(errors, func(words string) bool { return !anyMatches(f.Errors, words) })

@@ -83,7 +83,7 @@ type Test struct {
 
 // IsShownBy reports whether a symptom is that of the finding, or may be, because one of the two is vague.
 func (t *Test) IsShownBy(s failure.Symptom) bool {
-	return failure.Compare(failure.Widened(t.Symptom), s) != failure.Different
+	return failure.Compare(failure.Parse(t.Symptom).Widened().String(), s) != failure.Different
 }
 
 // Totals adds up all situations.

@@ -17,7 +17,6 @@ import (
 	"raftlab/chaos/internal/hunt/huntlist"
 	"raftlab/chaos/internal/hunt/known"
 	"raftlab/chaos/internal/hunt/retest"
-	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/page/document"
 	"raftlab/chaos/schedule"
@@ -31,10 +30,10 @@ import (
 // limitOf says what the acceptance of a cluster's finding may have hidden.
 func limitOf(f huntlist.KnownFinding) string {
 	text := "; a second bug with this symptom would count as known too"
-	if failure.HasMessage(f.Check) {
+	if failure.Parse(f.Check).HasMessage() {
 		text = "; a second bug with this message would count as known too"
 	}
-	if strings.HasPrefix(f.Check, checklist.Availability+": ") {
+	if failure.Parse(f.Check).IsStall() {
 		text += ", and so would another stall near this one, or a later one of this kind in the same run"
 	}
 	if len(f.Consequences) > 0 {
@@ -71,7 +70,7 @@ func (l *Scenarios) knownClause() string {
 
 // acceptsClass reports whether the finding of a cluster would accept many other bugs, under the usual faults.
 func acceptsClass(f huntlist.KnownFinding) bool {
-	return failure.IsClass(f.Check) && len(f.Faults.Special()) == 0 && !f.Expired
+	return failure.Parse(f.Check).IsClass() && len(f.Faults.Special()) == 0 && !f.Expired
 }
 
 // KnownLines returns a sentence for each known finding.
@@ -130,7 +129,7 @@ func (s *Summary) KnownLines() (lines []string) {
 		}
 		switch {
 		case !ofCluster || !acceptsClass(f):
-		case strings.HasSuffix(f.Check, ": "+string(linearizability.LostWrite)):
+		case failure.Parse(f.Check).Kind == string(linearizability.LostWrite):
 			text += "; warning: it accepts every lost write, also that of a new bug, so name what it needs, such as faults: [power-cut]"
 		default:
 			text += "; warning: it accepts this whole class of failures, also those of a new bug that logs no other error"
@@ -216,9 +215,9 @@ func (l *Scenarios) HasAccepted(f *Finding) bool {
 // nameBeside returns the identity of a symptom. The role of its node stays if the team has accepted its class only in another role, or if
 // the file is too old to know that all lost writes are one class.
 func nameBeside(listed []known.Finding, symptom string) string {
-	class := failure.Widened(symptom)
+	class := failure.Parse(symptom).Widened().String()
 	narrows := func(other known.Finding) bool {
-		return other.Check != class && failure.Widened(other.Check) == class || !other.Complete && failure.Diagnosed(symptom).Loses()
+		return other.Check != class && failure.Parse(other.Check).Widened().String() == class || !other.Complete && failure.Parse(symptom).Diagnosed().Loses()
 	}
 	if slices.ContainsFunc(listed, narrows) {
 		return symptom
@@ -267,8 +266,10 @@ func (f *Finding) confirmedSymptoms() (names []string) {
 
 	all := slices.Clone(names)
 	return slices.DeleteFunc(names, func(name string) bool {
-		isWholeCheck := !f.ProvesNeeds && strings.HasPrefix(f.Symptom, name+": ")
-		explains := func(other string) bool { return failure.Diagnosed(other).Explains(failure.Diagnosed(name)) }
+		isWholeCheck := !f.ProvesNeeds && name != f.Symptom && name == failure.Parse(f.Symptom).Check
+		explains := func(other string) bool {
+			return failure.Parse(other).Diagnosed().Explains(failure.Parse(name).Diagnosed())
+		}
 		return isWholeCheck || slices.ContainsFunc(all, explains)
 	})
 }

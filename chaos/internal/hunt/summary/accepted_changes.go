@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/known"
-	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/page/document"
 	"raftlab/internal/sets"
 )
@@ -57,7 +57,7 @@ func (s *Summary) knownChangeBlocks() (blocks []document.Block) {
 
 // adviceFor says how a needed line differs from the listed one that it resembles.
 func adviceFor(line known.Finding, listed []known.Finding) string {
-	message, function := panics.Unnamed(line.Check)
+	needed := failure.Parse(line.Check)
 
 	for _, old := range listed {
 		if old.IsLike(line) && len(old.Unlisted(line.Errors)) > 0 {
@@ -67,8 +67,8 @@ func adviceFor(line known.Finding, listed []known.Finding) string {
 	}
 
 	for _, old := range listed {
-		oldMessage, _ := panics.Unnamed(old.Check)
-		isRenamed := function != "" && old.Check != line.Check && strings.HasPrefix(message, oldMessage)
+		was := failure.Parse(old.Check)
+		isRenamed := needed.Function != "" && was != needed && was.Check == needed.Check && strings.HasPrefix(needed.Kind, was.Kind)
 		if isRenamed {
 			return fmt.Sprintf("%q does not name the function in which the store has failed. If this is the bug that you have accepted, "+
 				"replace it with:", old.Check)

@@ -236,9 +236,9 @@ func (f *Finding) advice() (sentences []string) {
 func (f *Finding) needsPromise() bool {
 	showsWithout := func(v *Finding) bool { return v.Confirmed() && v.Promise != f.Promise }
 	isIndependent := func(name string) bool {
-		return failure.Widened(name) == f.Symptom && failure.Diagnosed(name).Independent()
+		return failure.Parse(name).Widened().String() == f.Symptom && failure.Parse(name).Diagnosed().Independent()
 	}
-	onlyElection := (failure.Diagnosed(f.Symptom).Independent() || slices.ContainsFunc(f.Symptoms, isIndependent)) && f.Promise != "clocks"
+	onlyElection := (failure.Parse(f.Symptom).Diagnosed().Independent() || slices.ContainsFunc(f.Symptoms, isIndependent)) && f.Promise != "clocks"
 
 	return f.Promise != "" && !onlyElection && !slices.ContainsFunc(f.Variants, showsWithout)
 }

@@ -33,37 +33,36 @@ func kindOf(message string) string {
 
 func quoted(line string) string { return line[:min(len(line), fault.QuotedMax)] }
 
-// bugReport is the first line of a log that has a kind.
-type bugReport struct{ kind, line string }
+// Bug is the first report of its kind in the logs, such as a panic or a data race.
+type Bug struct {
+	Kind     string `json:"kind"`
+	Function string `json:"function,omitempty"`
+	Node     string `json:"node"`
+	Line     string `json:"line"`
+}
 
-// bugReports has the reports of a log in their order. The unused elements are zero.
-type bugReports [kindsMax]bugReport
+func (b Bug) isLike(other Bug) bool { return b.Kind == other.Kind && b.Function == other.Function }
 
-func firstOfEachKind(all []panics.Report) (reports bugReports) {
-	seen := map[string]bool{}
+// firstOfEachKind returns the reports of one log in their order.
+func firstOfEachKind(node string, all []panics.Report) (bugs []Bug) {
 	for _, report := range all {
-		kind := panics.Named(kindOf(report.Message), report.Function)
-		if seen[kind] || strings.HasPrefix(kind, "goroutine") || len(seen) == kindsMax { // a stack belongs to the report before it
-			continue
+		b := Bug{Kind: kindOf(report.Message), Function: report.Function, Node: node, Line: quoted(report.Text)}
+		isStack := strings.HasPrefix(b.Kind, "goroutine") // it belongs to the report before it
+		if !isStack && len(bugs) < kindsMax && !slices.ContainsFunc(bugs, b.isLike) {
+			bugs = append(bugs, b)
 		}
-		reports[len(seen)] = bugReport{kind, quoted(report.Text)}
-		seen[kind] = true
 	}
-	return reports
+	return bugs
 }
 
 // bugsOf returns Result.Bugs, without the reports for which an exit stands.
-func bugsOf(logs []NodeLog, exits ...diagnosis.Exit) (bugs map[string]string) {
+func bugsOf(logs []NodeLog, exits ...diagnosis.Exit) (bugs []Bug) {
 	for _, log := range logs {
-		for _, report := range log.reports {
-			standsForIt := func(exit diagnosis.Exit) bool { return exit.IsSymptom() && exit.HasReason(log.Node, report.line) }
-			if report.kind == "" || bugs[report.kind] != "" || slices.ContainsFunc(exits, standsForIt) {
-				continue
+		for _, b := range log.reports {
+			standsForIt := func(exit diagnosis.Exit) bool { return exit.IsSymptom() && exit.HasReason(b.Node, b.Line) }
+			if b.Kind != "" && !slices.ContainsFunc(bugs, b.isLike) && !slices.ContainsFunc(exits, standsForIt) {
+				bugs = append(bugs, b)
 			}
-			if bugs == nil {
-				bugs = map[string]string{}
-			}
-			bugs[report.kind] = log.Node + ": " + report.line
 		}
 	}
 	return bugs

@@ -16,11 +16,15 @@ func TestReportsOfBugsHaveOneKindForEachMessage(t *testing.T) {
 	const first = "10:00:01 http: panic serving 10.0.0.1:4711: no key k7\ngoroutine 7 [running]:\n"
 	const later = "10:00:09 http: panic serving 10.0.0.2:4999: no key k9\npanic: index out of range [5]\nWARNING: DATA RACE\n"
 	bugs := bugsOf([]NodeLog{
-		{Node: "n1", reports: firstOfEachKind(panics.Find(first))},
-		{Node: "n2", reports: firstOfEachKind(panics.Find(later))},
+		{Node: "n1", reports: firstOfEachKind("n1", panics.Find(first))},
+		{Node: "n2", reports: firstOfEachKind("n2", panics.Find(later))},
 	})
-	want := []string{"WARNING DATA RACE", "panic index out of range", "panic serving no key"}
-	if !slices.Equal(slices.Sorted(maps.Keys(bugs)), want) || bugs[want[1]] != "n2: panic: index out of range [5]" {
+	var kinds []string
+	for _, b := range bugs {
+		kinds = append(kinds, b.Kind)
+	}
+	want := []string{"panic serving no key", "panic index out of range", "WARNING DATA RACE"}
+	if !slices.Equal(kinds, want) || bugs[1].Node != "n2" || bugs[1].Line != "panic: index out of range [5]" {
 		t.Errorf("got %q, want the kinds %q", bugs, want)
 	}
 }
@@ -44,7 +48,7 @@ func TestAnExitStandsForItsOwnReportUnlessThatIsOfGo(t *testing.T) {
 		log  string
 		want int
 	}{{rustPanic, 0}, {"panic: no entry\n", 1}, {"AssertionError: other\n" + rustPanic, 1}} {
-		got := bugsOf([]NodeLog{{Node: "n1", reports: firstOfEachKind(panics.Find(c.log))}}, diagnosis.ExitOf("n1", c.log))
+		got := bugsOf([]NodeLog{{Node: "n1", reports: firstOfEachKind("n1", panics.Find(c.log))}}, diagnosis.ExitOf("n1", c.log))
 		if len(got) != c.want {
 			t.Errorf("got %q from %q", got, c.log)
 		}

@@ -207,11 +207,3 @@ func TestAStatusThatTheLabCannotReadFromAWorkingNodeIsNoFailure(t *testing.T) {
 		}
 	}
 }
-
-func TestTheReasonBeginsWithReplicasThatDiffer(t *testing.T) {
-	r := Result{Summary: Summary{Verdict: Fail}, Checks: []Check{
-		{Name: "linearizable", Verdict: Fail, Reason: "reads were old"}, {Name: string(monitoring.EqualStateHash), Verdict: Fail, Reason: "n1 and n2 differ"}}}
-	if got, want := r.reason(false), string(monitoring.EqualStateHash)+": n1 and n2 differ · linearizable: reads were old"; got != want {
-		t.Errorf("the reason is %q, want %q", got, want)
-	}
-}

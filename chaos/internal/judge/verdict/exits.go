@@ -31,8 +31,8 @@ func (j *judge) logTexts() map[string]string {
 	return texts
 }
 
-// judgedExits leaves out the kills with which the lab has halted the run.
-func (r Record) judgedExits() []exits.Judged {
+// JudgedExits leaves out the kills with which the lab has halted the run.
+func (r Record) JudgedExits() []exits.Judged {
 	return sets.Filter(r.Ends.Judge(), func(e exits.Judged) bool { return r.Halt == nil || e.At < r.Halt.At })
 }
 

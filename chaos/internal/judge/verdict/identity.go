@@ -17,10 +17,8 @@ func (j *judge) identify() {
 	run.Logs = map[string][]records.LogLine{}
 	var reports []string
 	for _, log := range j.NodeLogs {
-		if log.found != nil {
-			for _, r := range *log.found {
-				reports = append(reports, r.Text)
-			}
+		for _, r := range log.found {
+			reports = append(reports, r.Text)
 		}
 		run.Logs[log.Node] = records.Lines(log.text, log.times, j.History.Header.Started)
 	}

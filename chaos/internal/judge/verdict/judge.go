@@ -59,7 +59,7 @@ func Judge(ctx context.Context, r Record) Result {
 	r.WarningKinds = nil
 	hidden := r.NoMonitor != "" && !r.Observed.Inferred
 	j := &judge{Record: r.withoutInferred(), result: Result{Summary: r.Summary, Observed: r.Observed, LeaderHidden: hidden}}
-	j.ends = r.judgedExits()
+	j.ends = r.JudgedExits()
 	s := &j.result
 	s.BesideCluster = r.Beside
 	j.excuseFindings()

@@ -33,8 +33,8 @@ type NodeLog struct {
 
 	text    string
 	times   string        // see records.LogTimes
-	found   *[]logReport  // all reports; behind a pointer, because programs may compare two values of NodeLog
-	reports bugReports    // those without an excuse
+	found   []logReport   // all reports
+	reports []Bug         // those without an excuse
 	bugAt   time.Duration // when the node wrote the line Bug; zero if unknown
 }
 
@@ -59,7 +59,7 @@ func (j *judge) readNodeLogs(run *record.Run) (logs []NodeLog) {
 			log.Error = fmt.Sprintf("%s has logged more than %d MiB, and the lab reads no further; let it log less, or shorten the run",
 				node, containers.LogMax>>20)
 		}
-		log.found = new(j.reportsIn(log))
+		log.found = j.reportsIn(log)
 		logs = append(logs, log)
 	}
 	return logs
@@ -124,13 +124,13 @@ func (j *judge) excuseReports() {
 	j.NodeLogs = slices.Clone(j.NodeLogs)
 	for i := range j.NodeLogs {
 		log := &j.NodeLogs[i]
-		if log.found == nil || len(*log.found) == 0 {
+		if len(log.found) == 0 {
 			continue
 		}
 
 		var left []panics.Report
 		log.bugAt = 0
-		for _, r := range *log.found {
+		for _, r := range log.found {
 			if j.excuse(r.sighting(log.Node))[0].verdict == Pass {
 				continue
 			}
@@ -141,7 +141,7 @@ func (j *judge) excuseReports() {
 		}
 
 		log.Bug = ""
-		log.reports = firstOfEachKind(left)
+		log.reports = firstOfEachKind(log.Node, left)
 		if len(left) > 0 {
 			log.Bug = mask.Plain(quoted(left[0].Text))
 		}

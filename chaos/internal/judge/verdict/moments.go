@@ -20,8 +20,19 @@ type Moment struct {
 	Kind  string        `json:"kind,omitempty"` // a pattern such as missed-event; empty for the check as a whole
 	At    time.Duration `json:"at_ns"`
 	Key   string        `json:"key,omitempty"`
+	Node  string        `json:"node,omitempty"` // whose log has Line
+	Line  string        `json:"line,omitempty"` // that reports a bug; empty for the other checks
 	// Explanation has the operations that show the violation, if clients have seen it.
 	linearizability.Explanation
+}
+
+// loggedBy returns the moment of a report in a log, without its time.
+func loggedBy(node, line string) Moment {
+	return Moment{Check: PanicsCheck, Node: node, Line: line, Explanation: linearizability.Explanation{Sentence: node + ": " + line}}
+}
+
+func (h Halt) moment() Moment {
+	return Moment{Check: checklist.Loops, At: h.At, Explanation: linearizability.Explanation{Sentence: h.Loop}}
 }
 
 // noteFinding adds the moments of a checker of the history.
@@ -102,14 +113,14 @@ func (j *judge) completeMoments() {
 	}
 	for _, log := range j.NodeLogs {
 		if log.bugAt > 0 {
-			shown := linearizability.Explanation{Sentence: log.Node + ": " + log.Bug}
-			r.Moments = append(r.Moments, Moment{Check: PanicsCheck, At: log.bugAt, Explanation: shown})
+			m := loggedBy(log.Node, log.Bug)
+			m.At = log.bugAt
+			r.Moments = append(r.Moments, m)
 		}
 	}
 
 	if j.Halt != nil && j.Halt.Endless {
-		shown := linearizability.Explanation{Sentence: j.Halt.Loop}
-		r.Moments = append(r.Moments, Moment{Check: checklist.Loops, At: j.Halt.At, Explanation: shown})
+		r.Moments = append(r.Moments, j.Halt.moment())
 	}
 
 	ops := j.History.Operations

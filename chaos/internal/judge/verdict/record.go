@@ -255,7 +255,7 @@ func (r *Record) ReadFiles(run *record.Run) {
 		r.Changed = run.HistoryChanged(r.Digest)
 	}
 
-	j := &judge{Record: *r, ends: r.judgedExits()}
+	j := &judge{Record: *r, ends: r.JudgedExits()}
 	j.NodeLogs = j.readNodeLogs(run)
 	j.excuseReports() // for NodeLog.Bug; Judge records the excuses
 	r.NodeLogs = j.NodeLogs

@@ -20,7 +20,7 @@ import (
 	judging "raftlab/linearizability/judge"
 )
 
-// Result is a judged run. The run directory contains it as run.json (the Summary) and check.json (the other fields).
+// Result is a judged run. Its method Violations says what has failed. The run directory contains it as run.json (the Summary) and check.json (the other fields).
 type Result struct {
 	Summary
 	Dir          string // path of the run directory
@@ -33,7 +33,7 @@ type Result struct {
 	Evidence     judging.Result    // of the checkers of the history; check.json contains only its violations
 	Cause        *judging.Cause    // the anomaly of transactions that broke the isolation level
 	Violated     map[string]string // see Assertions.Violations
-	Bugs         map[string]string // the first line of the logs with each kind of panic, data race or other report of a bug
+	Bugs         []Bug             // in the logs, without an excuse
 	ServerErrors map[string]string // the first reply with each kind of internal error
 	Moments      []Moment          // the earliest first
 	Drawings     []string          // for each failing key, or else for one that passed: the path of its drawing, or why the drawing failed
@@ -44,6 +44,10 @@ type Result struct {
 	Exceptions []diagnosis.Exception // in the logs of a cluster, unless the run has passed
 
 	LoggedErrors []diagnosis.LoggedError // likewise
+
+	// Opened has the files that the judge of a failed run has loaded, so that its story needs no second look. It is nil for a result that
+	// was read. Clear it before you keep many results.
+	Opened *record.Run `json:"-"`
 }
 
 // Summary is the content of run.json.
@@ -163,7 +167,7 @@ type checks struct {
 	Sentences  map[linearizability.Pattern]string `json:"sentences,omitempty"`
 	Cause      *judging.Cause                     `json:"cause,omitempty"`
 	Violated   map[string]string                  `json:"violated_assertions,omitempty"`
-	Bugs       map[string]string                  `json:"bugs_in_logs,omitempty"`
+	Bugs       []Bug                              `json:"bugs,omitempty"`
 	Errors     map[string]string                  `json:"server_errors,omitempty"`
 	Moments    []Moment                           `json:"moments,omitempty"`
 	Exits      []diagnosis.Exit                   `json:"exits,omitempty"`
@@ -229,7 +233,7 @@ func ReadResult(dir string) (r Result, err error) {
 	r.Exceptions = c.Exceptions
 	r.LoggedErrors = c.Logged
 	if saved.IsOld() {
-		r.upgrade()
+		r.upgrade(readFormer(dir, checksFile))
 	}
 	return r, err
 }

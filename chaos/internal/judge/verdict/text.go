@@ -11,7 +11,6 @@ import (
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/record/flat"
 	"raftlab/chaos/internal/record/inferred"
-	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 )
 
@@ -37,13 +36,17 @@ func (r Result) onlyStalled() bool {
 	return r.Failure == "liveness" && slices.ContainsFunc(r.Checks, ofCluster)
 }
 
-// gravestFirst moves replicas that differ to the front. They differ for good, and often explain what the other checks found.
-func gravestFirst(checks []Check) []Check {
-	i := slices.IndexFunc(checks, func(c Check) bool { return c.Name == string(monitoring.EqualStateHash) && c.Verdict == Fail })
-	if i < 0 {
-		return checks
+// gravestFirst returns the checks in the order of their violations, and then the others.
+func (r Result) gravestFirst() []Check {
+	violations := r.Violations()
+	position := func(c Check) int {
+		i := slices.IndexFunc(violations, func(v Violation) bool { return v.Check == c })
+		if i < 0 {
+			return len(violations)
+		}
+		return i
 	}
-	return slices.Concat(checks[i:i+1], checks[:i], checks[i+1:])
+	return slices.SortedStableFunc(slices.Values(r.Checks), func(a, b Check) int { return position(a) - position(b) })
 }
 
 // reason explains the verdict of the run. The parameter `intact` says whether the run has shown that no data was lost.
@@ -55,7 +58,7 @@ func (r Result) reason(intact bool) string {
 	if r.Halt != nil && r.Halt.Loop != "" && r.Interrupted && r.Verdict != Environment { // otherwise a check or the error of the run says it
 		why = append(why, r.Halt.Loop)
 	}
-	for _, c := range gravestFirst(r.Checks) {
+	for _, c := range r.gravestFirst() {
 		if c.Verdict == Environment && r.Verdict == Environment {
 			why = append(why, c.Reason) // omit the name of the check, because this reason is a complete sentence
 		} else if c.Verdict == r.Verdict && c.Verdict != Pass {

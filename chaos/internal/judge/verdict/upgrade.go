@@ -3,11 +3,14 @@ package verdict
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"raftlab/chaos/internal/fault/chain"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record"
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
@@ -27,9 +30,10 @@ import (
 //	up to 4b77d795   the exits, the roster, and the state and the errors of a stall
 //	up to 126c3f8e   the excuses, signals from outside, and the ends of the client program
 
-// former has the fields of run.json and record.json that today's files lack.
+// former has the fields of run.json, record.json and check.json that today's files lack.
 type former struct {
-	World  string // the backend
+	World  string            // the backend
+	Bugs   map[string]string `json:"bugs_in_logs"` // "node: line" by "kind (in function)"
 	Faults []struct {
 		Chain struct {
 			Stall *control.Interval // a majority was connected and elected no leader; 94f2b095 has it in place of states
@@ -77,15 +81,32 @@ func (r *Record) upgrade(old former) {
 }
 
 // upgrade converts what check.json adds to the Summary.
-func (r *Result) upgrade() {
+func (r *Result) upgrade(old former) {
 	if r.Gaps == nil {
 		r.Gaps = r.Observed.Leaderless
 	}
 	r.renameOldGap()
+	r.splitBugs(old.Bugs)
 
 	hasOnlyWords := len(r.Checks) > 0 && r.Checks[0].Verdict == Fail && r.Evidence.Violation == nil && r.Cause == nil
 	if hasOnlyWords {
 		r.Cause = anomalyIn(record.Open(r.Dir), r.Checks[0].Name)
+	}
+}
+
+// splitBugs takes apart the sentences in which the reports of the logs were stored.
+func (r *Result) splitBugs(old map[string]string) {
+	for _, named := range slices.Sorted(maps.Keys(old)) {
+		var b Bug
+		b.Kind, b.Function = panics.Unnamed(named)
+		b.Node, b.Line, _ = strings.Cut(old[named], ": ")
+		r.Bugs = append(r.Bugs, b)
+	}
+
+	for i, m := range r.Moments {
+		if m.Check == PanicsCheck {
+			r.Moments[i].Node, r.Moments[i].Line, _ = strings.Cut(m.Sentence, ": ")
+		}
 	}
 }
 

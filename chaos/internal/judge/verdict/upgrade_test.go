@@ -66,3 +66,18 @@ func TestOnlyAnOldGapGetsItsOwnKind(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReportInAnOldLogBecomesAViolationWithItsFunctionAndItsNode(t *testing.T) {
+	const checked = `{"checks": [{"name": "no panic in any log", "verdict": "FAIL"}],
+		"bugs_in_logs": {"panic no entry (in main.apply)": "n2: panic: no entry 7"}}`
+	r, err := ReadResult(oldRun(t, map[string]string{summaryFile: `{"verdict": "FAIL"}`, checksFile: checked}))
+	all := r.Violations()
+	if err != nil || len(all) != 2 {
+		t.Fatalf("got %+v and %v", all, err)
+	}
+
+	v := all[1]
+	if v.Kind != "panic no entry" || v.Function != "main.apply" || v.Moment.Node != "n2" || v.Moment.Line != "panic: no entry 7" {
+		t.Errorf("got %+v", v)
+	}
+}

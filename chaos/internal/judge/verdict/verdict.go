@@ -8,6 +8,7 @@
 //
 // Each check reports all that it sees. The table of excuses in excuses.go then says whether the lab or a fault may have caused a
 // failure, and Summary.Excuses records each such decision. The record.Timeline says which nodes were down, cut off or slow, and when.
+// Result.Violations lists what has failed in the end.
 package verdict
 
 import (

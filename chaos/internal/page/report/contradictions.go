@@ -28,7 +28,7 @@ func (r Run) anomaly() *judge.Cause {
 	if len(r.Checks) == 0 || r.Checks[0].Verdict != verdict.Fail {
 		return nil
 	}
-	return r.cause
+	return r.Cause
 }
 
 // anomalyHeadline returns an empty string if the cause is no well-known anomaly.

@@ -2,14 +2,12 @@ package report
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/exits"
-	"raftlab/chaos/internal/observe/panics"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/loadgen"
@@ -18,35 +16,44 @@ import (
 )
 
 // diagnose explains the violation of a cluster.
-func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
-	rivals, hasRivals := r.moment(string(monitoring.OneLeaderPerTerm), "")
-	if m.Check == checklist.LogOrder && hasRivals { // each of them hands out the same positions
-		m = rivals
+func (r Run) diagnose(v verdict.Violation) diagnosis.Diagnosis {
+	v = r.toldFor(v)
+	m := v.Moment
+	told := diagnosis.Violation{
+		Symptom: cmp.Or(v.Diagnosed(), checklist.Named(v.Check.Name).Symptom), At: m.At, Key: m.Key, Explanation: m.Explanation,
+		Node: m.Node, Logged: m.Line, Function: v.Function, Exit: r.exitOf(v), Stall: r.stallOf(v), Reason: cmp.Or(m.Sentence, v.Check.Reason),
 	}
+	return diagnosis.Explain(r.diagnosed(), told)
+}
 
-	v := diagnosis.Violation{Symptom: checklist.Named(m.Check).Symptom, At: m.At, Key: m.Key, Explanation: m.Explanation}
-	_, v.Function = panics.Unnamed(m.Kind)
-	v.Exit = r.exitOf(m)
-	v.Stall = r.stallOf(m)
-	for _, c := range r.Checks {
-		if c.Name == m.Check {
-			v.Reason = cmp.Or(m.Sentence, c.Reason)
+// toldFor returns the violation whose story stands for v, with the best moment that the run has.
+func (r Run) toldFor(v verdict.Violation) verdict.Violation {
+	first := r.firstMomentOf(v.Check.Name)
+	lacksReport := v.Check.Name == verdict.PanicsCheck && v.Moment.Line == "" && first.Line == ""
+	for _, other := range r.Violations() {
+		sharesPositions := v.Check.Name == checklist.LogOrder && other.Check.Name == string(monitoring.OneLeaderPerTerm) && other.Moment.At > 0
+		if sharesPositions || lacksReport && other.Moment.Line != "" {
+			return other
 		}
 	}
-	if m.Check == linearizableCheck {
-		v.Symptom = diagnosis.Symptom(m.Kind)
-	}
 
-	run := diagnosis.Run{System: r.System, Samples: r.Samples, Timeline: r.Summary.Timeline(), Logs: r.timedLogs, Exceptions: r.exceptions}
+	isFirst := v.Moment.Sentence == "" || v.Moment.Sentence == first.Sentence
+	if v.Moment.At == 0 && isFirst && first.At > 0 {
+		v.Moment = first
+	}
+	return v
+}
+
+// diagnosed returns the run as package diagnosis needs it.
+func (r Run) diagnosed() diagnosis.Run {
+	run := diagnosis.Run{System: r.System, Samples: r.Samples, Timeline: r.Summary.Timeline(), Logs: r.timedLogs, Exceptions: r.Exceptions}
 	run.Commands = r.record.Commands.Commands
 	run.Roster = r.record.Members
 	run.Findings = r.Observed.Findings
 	run.Output = r.output
 	run.Waits = r.waits
 	if r.record.Ends != nil { // nil would say that the record lacks them
-		halt := r.record.Halt
-		isKillAtHalt := func(e exits.Judged) bool { return halt != nil && e.At >= halt.At }
-		run.Exits = slices.DeleteFunc(append([]exits.Judged{}, r.record.Ends.Judge()...), isKillAtHalt)
+		run.Exits = append([]exits.Judged{}, r.record.JudgedExits()...)
 	}
 	run.Traffic = r.traffic
 	if r.Observed.Inferred { // they show a deposed leader as a follower
@@ -57,35 +64,21 @@ func (r Run) diagnose(m verdict.Moment) diagnosis.Diagnosis {
 		op.ServedBy = r.node(op.ServedBy)
 		run.Operations = append(run.Operations, op)
 	}
-	return diagnosis.Explain(run, v)
-}
-
-// bugInLog returns the report of a kind, or else any. The moment of the check has only the first report, and only in virtual time.
-func (r Run) bugInLog(first verdict.Moment, kind string) verdict.Moment {
-	if r.bugs[kind] == "" && first.Sentence == "" && len(r.bugs) > 0 {
-		kind = slices.Min(slices.Collect(maps.Keys(r.bugs)))
-	}
-	if r.bugs[kind] == "" {
-		return first
-	}
-
-	m := verdict.Moment{Check: first.Check, Kind: kind}
-	m.Sentence = r.bugs[kind]
-	if m.Sentence == first.Sentence {
-		m.At = first.At
-	}
-	return m
+	return run
 }
 
 // stallOf returns the stall that a violation is about, or nil. A stall that has lasted to the end of the load, or after which no write
 // has succeeded, also explains why the healed nodes do not agree or answer.
-func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
-	for _, s := range r.stalls {
-		if s.Check == m.Check && (m.Kind == "" || m.Kind == s.Kind()) {
+func (r Run) stallOf(v verdict.Violation) *liveness.Stall {
+	if v.Stall != nil {
+		return v.Stall
+	}
+	for _, s := range r.Stalls {
+		if s.Check == v.Check.Name {
 			return &s
 		}
 	}
-	if checklist.Named(m.Check).Class != checklist.Recovery {
+	if checklist.Named(v.Check.Name).Class != checklist.Recovery {
 		return nil
 	}
 
@@ -96,7 +89,7 @@ func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
 			lastWrite = max(lastWrite, op.Call)
 		}
 	}
-	for _, s := range r.stalls {
+	for _, s := range r.Stalls {
 		if s.To >= lastCall || s.From >= lastWrite {
 			return &s
 		}
@@ -104,52 +97,37 @@ func (r Run) stallOf(m verdict.Moment) *liveness.Stall {
 	return nil
 }
 
-// exitOf returns the exit of the node that a violation is about, or nil.
-func (r Run) exitOf(m verdict.Moment) *diagnosis.Exit {
-	_, function := panics.Unnamed(m.Kind)
-	for _, exit := range r.exits {
-		ofKind := m.Check == verdict.HealedCheck && slices.Contains([]string{"", exit.Kind(), panics.Named(exit.Kind(), exit.Function)}, m.Kind)
-		ofPanic := m.Check == verdict.PanicsCheck && exit.HasReason(exit.Node, m.Sentence) && (function == "" || function == exit.Function)
-		if ofKind || ofPanic {
+// exitOf returns the exit of the node that a violation is about, or nil. A report in a log may be the last words of its node.
+func (r Run) exitOf(v verdict.Violation) *diagnosis.Exit {
+	if v.Exit != nil {
+		return v.Exit
+	}
+	for _, exit := range r.Exits {
+		hasEndedIt := v.Moment.Line != "" && exit.HasReason(v.Moment.Node, v.Moment.Line) && (v.Function == "" || v.Function == exit.Function)
+		if v.Check.Name == verdict.HealedCheck || hasEndedIt {
 			return &exit
 		}
 	}
 	return nil
 }
 
-// symptoms returns the violations that the check "linearizable" has told apart, those with lost writes first.
-func (r Run) symptoms() []verdict.Moment {
-	var losses, others []verdict.Moment
-	for _, m := range r.moments {
-		switch {
-		case m.Check != linearizableCheck || m.Kind == "":
-		case diagnosis.Symptom(m.Kind).Loses():
-			losses = append(losses, m)
-		default:
-			others = append(others, m)
-		}
-	}
-	return append(losses, others...)
-}
-
-// wrongReply returns the violation of the check "linearizable" that has a kind, or else the gravest, which need not be the earliest.
-func (r Run) wrongReply(kind string) verdict.Moment {
-	for _, m := range r.symptoms() {
-		if kind == "" || m.Kind == kind {
-			return m
-		}
+// wrongReply returns the moment of a violation of the check "linearizable". Unless package diagnosis has told it apart, that is the one of
+// the first failing key, or of the first with a lost write.
+func (r Run) wrongReply(v verdict.Violation) verdict.Moment {
+	if v.Moment.Kind != "" {
+		return v.Moment
 	}
 
 	failing := r.Linearizable.Failing()
 	first := failing[0]
 	lost := verdict.MissedWrites(r.Linearizable, r.History.Operations).Lost
 	for _, k := range slices.Backward(failing) {
-		if diagnosis.Symptom(kind).Loses() && slices.Contains(lost, k.Key) {
+		if v.Diagnosed().Loses() && slices.Contains(lost, k.Key) {
 			first = k
 		}
 	}
 
-	m := verdict.Moment{Check: linearizableCheck, Kind: kind, Key: first.Key}
+	m := verdict.Moment{Check: verdict.LinearizableCheck, Kind: v.Kind, Key: first.Key}
 	m.Sentence = first.Message
 	if first.Explanation != nil {
 		m.Explanation = *first.Explanation
@@ -158,14 +136,4 @@ func (r Run) wrongReply(kind string) verdict.Moment {
 		m.At = max(m.At, op.Call, op.Return)
 	}
 	return m
-}
-
-// furtherSymptoms returns a fact for each symptom of the history that the headline is not about.
-func (r Run) furtherSymptoms() (facts []Fact) {
-	all := r.symptoms()
-	for _, m := range all[min(1, len(all)):] {
-		s := r.StoryOf(m.Check, m.Kind)
-		facts = append(facts, Fact{Label: "also", Text: s.Headline + " " + s.Lead})
-	}
-	return facts
 }

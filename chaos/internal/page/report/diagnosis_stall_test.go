@@ -17,9 +17,9 @@ func TestAStallExplainsTheFinalReadsUnlessALaterWriteHasSucceeded(t *testing.T) 
 		put.Outcome = outcome
 		var r Run
 		r.History.Operations = []linearizability.Operation{put}
-		r.stalls = []liveness.Stall{{Interval: control.Interval{From: time.Second, To: time.Minute}}}
+		r.Stalls = []liveness.Stall{{Interval: control.Interval{From: time.Second, To: time.Minute}}}
 
-		explains := r.stallOf(verdict.Moment{Check: checklist.FinalReads}) != nil
+		explains := r.stallOf(verdict.Violation{Check: verdict.Check{Name: checklist.FinalReads}}) != nil
 		if explains != want {
 			t.Errorf("after a write that is %s, got %t", outcome, explains)
 		}

@@ -17,12 +17,15 @@ func TestAWrongLogOrderBesideTwoLeadersHasTheirTitleAndStory(t *testing.T) {
 		"n1": {{At: time.Second, Node: "n1", Status: leads}},
 		"n2": {{At: 2 * time.Second, Node: "n2", Status: leads}},
 	}
-	r.moments = []verdict.Moment{
+	r.Moments = []verdict.Moment{
 		{Check: string(monitoring.OneLeaderPerTerm), At: 2 * time.Second},
 		{Check: checklist.LogOrder, At: 3 * time.Second},
 	}
 
-	s := r.StoryOf(checklist.LogOrder, "")
+	r.Verdict = verdict.Fail
+	r.Checks = []verdict.Check{{Name: checklist.LogOrder, Verdict: verdict.Fail}, {Name: r.Moments[0].Check, Verdict: verdict.Fail}}
+
+	s := r.Story()
 	if s.Headline != "Two leaders in term 4." || len(s.Diagnosis.Story) != 2 {
 		t.Errorf("got %q with %q", s.Headline, s.Diagnosis.StoryLines())
 	}

@@ -64,8 +64,8 @@ func (r Run) passedDrawing() string {
 // violatedObject returns the object, such as a lock or a feed, in which a checker other than that of registers has found the first
 // violation.
 func (r Run) violatedObject() []linearizability.KeyReport {
-	v := r.violations.Violation
-	if v == nil || v.Key == "" || len(v.Operations) == 0 || r.cause != nil || len(r.Checks) == 0 || r.Checks[0].Verdict != verdict.Fail {
+	v := r.Evidence.Violation
+	if v == nil || v.Key == "" || len(v.Operations) == 0 || r.Cause != nil || len(r.Checks) == 0 || r.Checks[0].Verdict != verdict.Fail {
 		return nil
 	}
 	return []linearizability.KeyReport{v.Report(r.History.Operations)}

@@ -38,8 +38,8 @@ func (r Run) lostRegisters(missed verdict.Missed, proven bool) Fact {
 
 // lostObjects answers for the other workloads, if their checker has stored its evidence.
 func (r Run) lostObjects() []Fact {
-	v := r.violations.Violation
-	switch n := r.violations.Violations[linearizability.LostWrite]; {
+	v := r.Evidence.Violation
+	switch n := r.Evidence.Violations[linearizability.LostWrite]; {
 	case v == nil:
 		return nil
 	case n > 0 || v.Pattern == linearizability.LostWrite:

@@ -83,7 +83,8 @@ func (m *maker) stale() {
 
 func (m *maker) run(t testing.TB) Run {
 	t.Helper()
-	r := Run{Name: "20260102-030405-made-7", Summary: verdict.Summary{
+	r := Run{Name: "20260102-030405-made-7"}
+	r.Summary = verdict.Summary{
 		Verdict: verdict.Pass, Reason: "no violation found in 300 operations and 1 fault", Scenario: "made", Seed: 7, System: "raftd", Backend: "process", Took: 12 * second,
 		Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Nodes: []string{"n1", "n2", "n3", "n4", "n5"},
 		Addresses: map[string]string{"n1": "127.0.0.1:8001", "n3": "127.0.0.1:8003"},
@@ -91,7 +92,7 @@ func (m *maker) run(t testing.TB) Run {
 		Gaps: []control.Interval{{From: 4 * second, To: 5 * second}}, Leaderless: second, Elections: 2,
 		Faults: []fault.Record{{Text: "partition leader", HitLeader: true, Number: 1, Nodes: []string{"n1"}, Leader: "n1", Term: 2, From: 4 * second, InForce: 4100 * time.Millisecond, To: 8 * second,
 			Quorum: true, Evidence: fault.Evidence{Outcome: fault.Verified, Says: "214 packets dropped by 8 rules", Dropped: 214}}},
-	}}
+	}
 	r.Observed.Elections = []monitoring.Election{{At: 0, Term: 2, Node: "n1"}, {At: 5 * second, Term: 3, Node: "n3"}}
 	r.Samples = map[string][]monitoring.Sample{}
 	for _, node := range r.Nodes {

@@ -18,33 +18,27 @@ import (
 // commandsShownMax limits the commands in the drawing of a key.
 const commandsShownMax = 3
 
-// StoryOf explains one failed check. If the check tells kinds of violations apart, `kind` may name one, as verdict.Moment does.
-func (r Run) StoryOf(check, kind string) Story {
-	m, known := r.moment(check, kind)
-	first, _ := r.moment(check, "")
-	i := slices.IndexFunc(r.Checks, func(c verdict.Check) bool { return c.Name == check })
+// StoryOf explains one violation of the run.
+func (r Run) StoryOf(v verdict.Violation) Story {
+	first := r.firstMomentOf(v.Check.Name)
+	isLaterKind := first.At > 0 && v.Moment.At > 0 && v.Moment.Kind != first.Kind
+	i := slices.IndexFunc(r.Checks, func(c verdict.Check) bool { return c.Name == v.Check.Name })
 
 	var s Story
 	switch {
-	case check == linearizableCheck && len(r.Linearizable.Failing()) > 0:
-		m = r.wrongReply(kind)
-		s = r.violation(m)
-	case known && (m.Kind != first.Kind || i < 0):
-		s = Story{Headline: momentHeadline(m), Lead: sentenced(m.Sentence), Facts: r.contradiction(m.Explanation)}
+	case v.Check.Name == verdict.LinearizableCheck && len(r.Linearizable.Failing()) > 0:
+		v.Moment = r.wrongReply(v)
+		s = r.violation(v)
 	case i < 0:
 		return Story{Headline: "A check failed.", Lead: sentenced(r.Reason)}
-	case !known:
-		m = verdict.Moment{Check: check, Kind: kind}
-		fallthrough
+	case isLaterKind:
+		s = Story{Headline: momentHeadline(v.Moment), Lead: sentenced(v.Moment.Sentence), Facts: r.contradiction(v.Moment.Explanation)}
 	default:
 		s = r.failed(r.Checks[i])
 	}
 
-	if check == verdict.PanicsCheck {
-		m = r.bugInLog(m, kind)
-	}
 	if r.Application == nil {
-		s.Diagnosis = r.diagnose(m)
+		s.Diagnosis = r.diagnose(v)
 	}
 	if s.Diagnosis.Title != "" {
 		s.Headline = s.Diagnosis.Title + "."
@@ -52,29 +46,41 @@ func (r Run) StoryOf(check, kind string) Story {
 	return s
 }
 
-// moment returns the earliest violation of a kind, or else of the whole check.
-func (r Run) moment(check, kind string) (m verdict.Moment, known bool) {
-	for _, other := range r.moments {
-		ofKind := kind != "" && other.Kind == kind
-		if other.Check == check && (!known || ofKind) {
-			m, known = other, true
+// firstMomentOf returns the earliest moment of a check, whatever its kind, or zero.
+func (r Run) firstMomentOf(check string) verdict.Moment {
+	for _, m := range r.Moments {
+		if m.Check == check {
+			return m
 		}
 	}
-	return m, known
+	return verdict.Moment{}
 }
 
 func momentHeadline(m verdict.Moment) string {
 	return cmp.Or(checklist.Headlines[m.Pattern], checkHeadline(m.Check))
 }
 
-// earlier names the earliest violation if the headline is about another check, because it is often the cause.
-func (r Run) earlier() []Fact {
-	if len(r.moments) == 0 || r.moments[0].Check == r.explained() {
-		return nil
+// further returns a fact for each other violation in the history of registers. It also names the earliest violation if the headline is about
+// another check, because that is often the cause.
+func (r Run) further(headline verdict.Violation, others []verdict.Violation) (facts []Fact) {
+	for _, v := range others {
+		if v.Diagnosed() != "" {
+			s := r.StoryOf(v)
+			facts = append(facts, Fact{Label: "also", Text: s.Headline + " " + s.Lead})
+		}
 	}
-	m := r.moments[0]
-	headline := r.StoryOf(m.Check, m.Kind).Headline
-	return []Fact{{Label: "first violation", Text: fmt.Sprintf("At %s: %s %s", clock(m.At), headline, sentenced(m.Sentence))}}
+	if len(r.Moments) == 0 || r.Moments[0].Check == headline.Check.Name {
+		return facts
+	}
+
+	first := r.Moments[0]
+	for _, v := range others {
+		if v.Check.Name == first.Check && v.Moment.At == first.At {
+			text := fmt.Sprintf("At %s: %s %s", clock(first.At), r.StoryOf(v).Headline, sentenced(first.Sentence))
+			return append(facts, Fact{Label: "first violation", Text: text})
+		}
+	}
+	return facts
 }
 
 // executions returns those of all commands that overlap with a time, in the order of their starts.

@@ -75,7 +75,7 @@ func Write(dir string) error { return WriteOpened(openLinked(dir)) }
 
 // WriteOpened is Write for a run whose files the judge has loaded.
 func WriteOpened(run *record.Run) error {
-	r, err := read(run)
+	r, err := ReadOpened(run)
 	if err != nil {
 		return err
 	}

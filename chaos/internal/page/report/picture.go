@@ -36,7 +36,8 @@ type picture struct {
 // Draw writes a page with the verdict and a drawing of any history, such as one of Jepsen. The page shows the operations around each
 // violation, or the first operations if there is none.
 func Draw(w io.Writer, name string, h linearizability.History, result judge.Result) error {
-	r := Run{Name: name, History: h, Linearizable: linearizability.Report{Keys: result.Keys}}
+	r := Run{Name: name, History: h}
+	r.Linearizable.Keys = result.Keys
 	var images []template.URL
 	if result.Isolation != nil {
 		images = embedded(result.Pictures())

@@ -15,7 +15,7 @@ import (
 
 func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 	old, got := `[["r","x",[]]]`, `[["append","x",1]]`
-	r := Run{Summary: verdict.Summary{Verdict: verdict.Fail}, History: linearizability.History{Operations: []linearizability.Operation{
+	r := Run{Result: verdict.Result{Summary: verdict.Summary{Verdict: verdict.Fail}}, History: linearizability.History{Operations: []linearizability.Operation{
 		{ID: 1, Key: "t1", Kind: workload.Txn, Value: got, Call: 1, Return: 2, Result: linearizability.Result{Outcome: linearizability.OK, Got: &got}},
 		{ID: 2, Process: 1, Key: "t1", Kind: workload.Txn, Value: `[["r","x",null]]`, Call: 3, Return: 4, Result: linearizability.Result{Outcome: linearizability.OK, Got: &old}}}}}
 	judged, err := judge.History(t.Context(), r.History, judge.Options{})
@@ -23,9 +23,9 @@ func TestTheReportOfARunDrawsTheTransactionsThatFailedItsCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, drawings := range map[string]int{"strictly serializable": 1, "availability": 0} {
-		r.cause = nil
+		r.Cause = nil
 		if drawings > 0 {
-			r.cause = judged.Cause()
+			r.Cause = judged.Cause()
 		}
 		r.Checks = []verdict.Check{{Name: name, Verdict: verdict.Fail, Reason: judged.Reason}}
 		var page bytes.Buffer

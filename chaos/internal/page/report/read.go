@@ -27,7 +27,7 @@ var ErrNoRun = errors.New("no run")
 
 // Read reads a run directory. Run.Missing lists the files that are missing or damaged. Read returns an error only if the
 // directory contains neither run.json nor history.jsonl.
-func Read(dir string) (Run, error) { return read(openLinked(dir)) }
+func Read(dir string) (Run, error) { return ReadOpened(openLinked(dir)) }
 
 // openLinked opens the target of a link such as runs/latest, which gives the run its name.
 func openLinked(dir string) *record.Run {
@@ -37,7 +37,8 @@ func openLinked(dir string) *record.Run {
 	return record.Open(dir)
 }
 
-func read(opened *record.Run) (Run, error) {
+// ReadOpened is Read for a run whose files the judge has loaded.
+func ReadOpened(opened *record.Run) (Run, error) {
 	dir := opened.Dir
 	r := Run{Name: filepath.Base(dir)}
 	if abs, err := filepath.Abs(dir); err == nil {
@@ -60,7 +61,8 @@ func read(opened *record.Run) (Run, error) {
 		return Run{}, fmt.Errorf("%w in %s: it has neither run.json nor history.jsonl; give a directory such as runs/latest", ErrNoRun, dir)
 	}
 
-	r.Summary, r.History = judged.Summary, history
+	r.Result = judged
+	r.History = history
 	if err != nil && !(errors.Is(err, fs.ErrNotExist) && r.Verdict == verdict.Environment) {
 		r.missing("history.jsonl", err)
 	}
@@ -75,7 +77,7 @@ func read(opened *record.Run) (Run, error) {
 		r.unfinished(dir, damaged.Err)
 	} else {
 		r.Changed = opened.HistoryChanged(r.Digest)
-		r.judged(judged)
+		r.doubtPass()
 	}
 	if r.Served == (verdict.Served{}) { // the run ended before the checks
 		r.Served = WholeRun(history.Operations)
@@ -105,14 +107,9 @@ func (r *Run) missing(file string, err error) {
 	}
 }
 
-// judged sets the results of the checks. If check.json or the history is missing or damaged, or the history has changed since the
-// checks, the verdict PASS becomes UNKNOWN.
-func (r *Run) judged(result verdict.Result) {
-	r.Checks, r.Linearizable, r.Observed = result.Checks, result.Linearizable, result.Observed
-	r.violations, r.cause, r.moments = result.Evidence, result.Cause, result.Moments
-	r.stalls = result.Stalls
-	r.bugs = result.Bugs
-	r.exits, r.exceptions = result.Exits, result.Exceptions
+// doubtPass changes the verdict PASS to UNKNOWN if check.json or the history is missing or damaged, or the history has changed since the
+// checks.
+func (r *Run) doubtPass() {
 	if r.Changed != "" && !slices.Contains(r.Missing, r.Changed) {
 		r.Missing = append(r.Missing, r.Changed)
 	}

@@ -15,43 +15,30 @@ import (
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/flat"
-	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/record/records"
 	"raftlab/chaos/internal/record/traffic"
-	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/monitoring"
 	"raftlab/internal/sets"
 	"raftlab/linearizability"
-	"raftlab/linearizability/judge"
 )
 
 // Run is the content of a run directory.
 type Run struct {
 	Name string
-	verdict.Summary
-	Checks       []verdict.Check
-	Linearizable linearizability.Report
-	Observed     monitoring.Observed
-	History      linearizability.History
-	Samples      map[string][]monitoring.Sample // for each node, its samples in the order of their times
-	Files        []File
-	Missing      []string // a sentence for each file that is missing or damaged
-	Changed      string   // why the history is not the one that was judged; empty if it is
-	Damaged      string   // why run.json cannot be read
+	verdict.Result
+	History linearizability.History
+	Samples map[string][]monitoring.Sample // for each node, its samples in the order of their times
+	Files   []File
+	Missing []string // a sentence for each file that is missing or damaged
+	Changed string   // why the history is not the one that was judged; empty if it is
+	Damaged string   // why run.json cannot be read
 
-	violations judge.Result // what the checkers of the history found
-	cause      *judge.Cause
-	logs       []logEnd
-	moments    []verdict.Moment
-	stalls     []liveness.Stall
-	bugs       map[string]string // see verdict.Result
-	exits      []diagnosis.Exit
-	exceptions []diagnosis.Exception
-	timedLogs  map[string][]records.LogLine // only of a failed run
-	record     verdict.Record               // only of a failed run
-	output     map[string]string            // the logs of a failed run
-	waits      map[string]string            // see records.Waits
-	traffic    traffic.Record
+	logs      []logEnd
+	timedLogs map[string][]records.LogLine // only of a failed run
+	record    verdict.Record               // only of a failed run
+	output    map[string]string            // the logs of a failed run
+	waits     map[string]string            // see records.Waits
+	traffic   traffic.Record
 }
 
 type File struct {

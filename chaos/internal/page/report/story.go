@@ -85,8 +85,9 @@ func (r Run) Story() Story {
 	case verdict.Pass:
 		s.Headline = sentenced(r.Reason)
 	case verdict.Fail:
-		s = r.StoryOf(r.explained(), "")
-		s.Facts = slices.Concat(s.Facts, r.furtherSymptoms(), r.earlier())
+		all := r.Violations()
+		s = r.StoryOf(all[0])
+		s.Facts = append(s.Facts, r.further(all[0], all[1:])...)
 	case verdict.Environment:
 		s.Headline = "The run could not be judged."
 		s.Lead = sentenced(r.Reason)
@@ -103,8 +104,7 @@ func (r Run) Story() Story {
 			s.Facts = append(s.Facts, Fact{Label: "excused", Text: sentenced(e.String())})
 		}
 	}
-	judged := verdict.Result{Summary: r.Summary, Checks: r.Checks}
-	for _, limit := range judged.Caveats() {
+	for _, limit := range r.Caveats() {
 		s.Facts = append(s.Facts, Fact{Label: "not covered", Text: sentenced(limit)})
 	}
 	if r.Interrupted {
@@ -136,26 +136,23 @@ func (r Run) Story() Story {
 
 // explained returns the name of the check that the headline is about. Story does not list the reason of this check again.
 func (r Run) explained() string {
-	if len(r.Linearizable.Failing()) > 0 && r.NotJudged() == "" {
-		return linearizableCheck
+	if r.Verdict == verdict.Fail {
+		return r.Violations()[0].Check.Name
 	}
 
 	for _, c := range r.Checks {
-		decides := r.Verdict == verdict.Fail || r.Reason == c.Name+": "+c.Reason
-		if c.Verdict == r.Verdict && c.Verdict != verdict.Pass && decides {
+		if c.Verdict == r.Verdict && c.Verdict != verdict.Pass && r.Reason == c.Name+": "+c.Reason {
 			return c.Name
 		}
 	}
 	return ""
 }
 
-const linearizableCheck = "linearizable"
-
 // NotJudged returns why the violations in r.Linearizable do not count, for example because the lab has failed. If they count,
 // NotJudged returns an empty string.
 func (r Run) NotJudged() string {
 	for _, c := range r.Checks {
-		if c.Name == linearizableCheck && c.Verdict != verdict.Fail {
+		if c.Name == verdict.LinearizableCheck && c.Verdict != verdict.Fail {
 			return c.Reason
 		}
 	}
@@ -163,20 +160,21 @@ func (r Run) NotJudged() string {
 }
 
 // violation returns the story of a wrong reply that the check "linearizable" has found.
-func (r Run) violation(m verdict.Moment) Story {
+func (r Run) violation(v verdict.Violation) Story {
+	m := v.Moment
 	failing := r.Linearizable.Failing()
 	missed := verdict.MissedWrites(r.Linearizable, r.History.Operations)
 	s := Story{Headline: r.headline(m.Explanation), Lead: sentenced("Key " + m.Key + ": " + m.Sentence), Facts: r.contradiction(m.Explanation)}
 
-	loses := func(m verdict.Moment) bool { return diagnosis.Symptom(m.Kind).Loses() }
-	if loses(m) || m.Pattern == linearizability.LostWrite && slices.Contains(missed.Lost, m.Key) {
+	loses := func(v verdict.Violation) bool { return v.Diagnosed().Loses() }
+	if loses(v) || m.Pattern == linearizability.LostWrite && slices.Contains(missed.Lost, m.Key) {
 		s.Headline = lostWrite
 	}
 	if s.Headline != lostWrite && BlamesFailure(r.Linearizable) {
 		s.Facts = append(s.Facts, Fact{Label: "client", Text: FailureHint})
 	}
 
-	s.Facts = slices.Insert(s.Facts, 0, r.lostRegisters(missed, s.Headline == lostWrite || slices.ContainsFunc(r.symptoms(), loses)))
+	s.Facts = slices.Insert(s.Facts, 0, r.lostRegisters(missed, s.Headline == lostWrite || slices.ContainsFunc(r.Violations(), loses)))
 	if more := len(failing) - 1; more > 0 {
 		s.Facts = append(s.Facts, Fact{Label: "more",
 			Text: fmt.Sprintf("%s failed too. The report has a drawing of each key.", humanize.Count(more, "other key"))})

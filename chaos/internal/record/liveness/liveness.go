@@ -2,6 +2,7 @@ package liveness
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"raftlab/harness/workload"
@@ -71,6 +72,12 @@ func (s Stall) Kind() string {
 		return RefusedWrites
 	}
 	return string(s.Symptom)
+}
+
+// CommandName returns the first word of Command, or nothing.
+func (s Stall) CommandName() string {
+	name, _, _ := strings.Cut(s.Command, " ")
+	return name
 }
 
 var plainWrites = []linearizability.Kind{

@@ -36,13 +36,14 @@ func (c *incident) crashLines() []string {
 		return frameLines(c.Exit.Node+" exited", c.Exit.Calls)
 	}
 
-	node, reason, _ := strings.Cut(c.Sentence, ": ")
+	node := c.Node
+	reason := c.Logged
 	if c.Exit != nil {
 		node = c.Exit.Node
 		reason = c.Exit.Line
 	}
 	reason, _, _ = strings.Cut(reason, "…")
-	if c.Symptom != Crashed && c.Exit == nil || reason == "" {
+	if reason == "" {
 		return nil
 	}
 

@@ -117,8 +117,9 @@ type Violation struct {
 	Exit  *Exit           // of the node, if the violation is that it ended by itself
 	Stall *liveness.Stall // nil unless the rule of progress has found the violation
 
-	Function string // tells a crash apart from others with the same message; may be empty
-	Reason   string // of the failed check; it ends a story whose events do not show the violation
+	Node, Logged string // the line of a log that reports a bug, and its node; empty for the other violations
+	Function     string // tells a crash apart from others with the same message; may be empty
+	Reason       string // of the failed check; it ends a story whose events do not show the violation
 }
 
 // Diagnosis explains a violation.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -122,6 +123,15 @@ func assertionIn(line string) string {
 	words := slices.DeleteFunc(wordOrComparison.FindAllString(line, -1), hasDigit)
 	return strings.Join(strings.Fields(strings.Join(words, " ")), " ")
 }
+
+// IsWordless reports whether the node has ended without giving a reason.
+func (e Exit) IsWordless() bool { return e.Kind() == "" || e.Graceful || e.Routine }
+
+// CodePrefix begins the CodeKind of an exit.
+const CodePrefix = "exit code "
+
+// CodeKind takes the place of Kind for an exit that IsWordless.
+func (e Exit) CodeKind() string { return CodePrefix + strconv.Itoa(e.Code) }
 
 // IsSymptom reports whether known.yml knows the exit by its kind. It knows a panic of Go by the check of the logs.
 func (e Exit) IsSymptom() bool { return e.Kind() != "" && !panics.OfGo.MatchString(e.Line) }

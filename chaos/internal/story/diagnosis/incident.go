@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"raftlab/chaos/internal/fault"
@@ -59,8 +58,8 @@ func newIncident(t *trace, v Violation) *incident {
 		c.describeStall()
 	}
 
-	if _, report, isLogged := strings.Cut(v.Sentence, ": "); isLogged && v.Symptom == Crashed && v.Exit == nil {
-		c.title = "A node reported a bug in its log: " + gist(report)
+	if v.Logged != "" && v.Exit == nil {
+		c.title = "A node reported a bug in its log: " + gist(v.Logged)
 	}
 	if len(c.proofs) == 0 {
 		c.describeOther()

@@ -47,7 +47,7 @@ func (c *incident) describeStall() {
 		if s.Refused {
 			c.title = "A leader with a majority refused writes"
 		}
-		if name, _, _ := strings.Cut(s.Command, " "); name != "" {
+		if name := s.CommandName(); name != "" {
 			c.title = fmt.Sprintf("The command %s never succeeded", name)
 		}
 

@@ -47,10 +47,7 @@ func Identify(run Run, s liveness.Stall, exits []Exit) liveness.Stall {
 		stuck = []string{s.Follower}
 	}
 
-	s.State = run.stateOf(stuck, s)
-	if name, _, _ := strings.Cut(s.Command, " "); name != "" {
-		s.State = name
-	}
+	s.State = cmp.Or(s.CommandName(), run.stateOf(stuck, s))
 
 	run.Logs = maps.Clone(run.Logs)
 	for _, exit := range exits {

@@ -162,7 +162,6 @@ func TestTheStoryOfASecondNilPointerHasItsOwnFrames(t *testing.T) {
 		return message + "\n\ngoroutine 7 [running]:\n" + function + "()\n\tstore/kv.go:1 +0x1\n\n"
 	}
 
-	v := Violation{Symptom: Crashed, Function: "main.second"}
-	v.Sentence = "n1: " + message
+	v := Violation{Symptom: Crashed, Function: "main.second", Node: "n1", Logged: message}
 	requireTold(t, Explain(Run{Output: map[string]string{"n1": in("main.first") + in("main.second")}}, v), "n1 failed in main.second")
 }
