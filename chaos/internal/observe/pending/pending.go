@@ -7,6 +7,14 @@
 //
 // The run and the chain feed a Tracker with what they see, and wait until nothing is pending. The judge feeds one with the record, and
 // compares each wait with its bound. The caller knows the faults, so it says what the cluster must do.
+//
+// # The path of a stall
+//
+// If a follower deadlocks, its status requests time out. Tracker.Pending then says what the node owes, and since when. The run, a chain and
+// the last wait change nothing until that wait is over, or beyond its bound.
+//
+// The judge feeds the recorded samples to a tracker, and gets the same wait. It keeps the wait as a stall if no fault explains it, and
+// clients hung there too. Package diagnosis tells the story.
 package pending
 
 import (
