@@ -21,6 +21,7 @@ import (
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/retest"
+	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/launch"
 	"raftlab/chaos/internal/page/report"
 	"raftlab/harness"
@@ -218,6 +219,10 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 		fmt.Fprintln(stdout, line)
 	}
 	c.result(result.Verdict, result.Reason)
+	if err != nil && slices.ContainsFunc(result.Checks, hasBrokenOff) { // the report has this error, and lacks nothing
+		fmt.Fprint(stdout, paragraph(oneLine(err)))
+		err = nil
+	}
 	printRemarks(stdout, result.Remarks())
 	for _, text := range clientProblems(p.Client, result) {
 		fmt.Fprint(stdout, "client  ", paragraph(text)[len(indent):])
@@ -231,6 +236,10 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	}
 	conclude(stdout, p, test.Dir, err)
 	return result, nil
+}
+
+func hasBrokenOff(c chaos.Check) bool {
+	return c.Name == checklist.Run && c.Verdict == chaos.Environment
 }
 
 // howToTryOrdinary returns the command, or why raftlab would refuse it.
@@ -262,7 +271,7 @@ func clientProblems(client string, result chaos.Result) (texts []string) {
 }
 
 // conclude prints the path of the report, and the command that repeats the run. It omits a report without logs of nodes, which
-// contains only the error that raftlab prints anyway. If no client has started, it also omits the command.
+// contains only the error that raftlab prints anyway. It omits the command if no client has started and no node has failed.
 func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported error) {
 	exists := func(name string) bool {
 		_, err := os.Stat(dir.Path(name))
@@ -275,7 +284,8 @@ func conclude(stdout io.Writer, p *launch.Plan, dir *harness.RunDir, reported er
 		if exists(report.FileName) && exists("nodes") {
 			fmt.Fprintf(stdout, "report  %s\n", dir.Path(report.FileName))
 		}
-		if exists(harness.HistoryFile) && !child.InHunt() { // a hunt has its own command, and this one reads the project again
+		isRepeatable := exists(harness.HistoryFile) || exists(chaos.ExecutedFile)
+		if isRepeatable && !child.InHunt() { // a hunt has its own command, and this one reads the project again
 			fmt.Fprintf(stdout, "repeat  %s\n", p.Command())
 		}
 	}

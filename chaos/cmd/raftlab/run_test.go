@@ -84,6 +84,26 @@ func TestAShortScheduleRunsInContainers(t *testing.T) {
 	}
 }
 
+func TestARunWhoseNodesPanicAtTheirStartCanBeReplayed(t *testing.T) {
+	testenv.Linux(t)
+	dir := t.TempDir()
+	panics := filepath.Join(dir, "raftd")
+	script := "#!/bin/sh\nprintf 'panic: no quokka\\n\\ngoroutine 1 [running]:\\n' >&2\nexit 2\n"
+	if err := os.WriteFile(panics, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	got := invoke(t, nil, "run", "kill-leader", "--backend", "process", "--binary", panics, "--out", dir)
+	if got.code != verdict.ExitFail || !strings.Contains(got.stdout, "\nrepeat  ") || strings.Contains(got.stdout, "not complete") {
+		t.Fatalf("want FAIL with a whole report and the command that repeats it, got %+v", got)
+	}
+
+	again := invoke(t, nil, "replay", filepath.Join(dir, "latest-fail"), "--out", dir)
+	if again.code != verdict.ExitFail || !strings.Contains(again.stdout, "no quokka") {
+		t.Errorf("the replay must show the panic, got %+v", again)
+	}
+}
+
 func TestIfTheClusterDoesNotStartTheRunStillHasAReportAndLogs(t *testing.T) {
 	testenv.Linux(t)
 	dir := t.TempDir()

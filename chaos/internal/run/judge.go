@@ -65,6 +65,10 @@ func (r *Recorded) Judge(ctx context.Context) (verdict.Result, error) {
 		unwritten = errors.Join(unwritten, r.traffic.Record(r.zero).Write(dir))
 	}
 
+	if result.Verdict == verdict.Fail && r.record.Failed.OfNodes { // the schedule never began, and the test of a fix needs one
+		unwritten = errors.Join(unwritten, r.test.Dir.WriteFile(ExecutedFile, []byte(r.test.Schedule.String())))
+	}
+
 	err := errors.Join(unwritten, r.write(result, opened))
 	if result.Verdict == verdict.Fail {
 		result.Opened = opened
