@@ -65,7 +65,7 @@ func All() []Workload {
 // Find returns the workload with that name.
 func Find(name string) (Workload, error) {
 	var names []string
-	for _, w := range append(All(), counters) {
+	for _, w := range append(All(), counters, trees) {
 		if w.Name == name {
 			return w, nil
 		}

@@ -53,6 +53,8 @@ func Checkers(workload string, o Options) ([]Checker, error) {
 		return []Checker{acrossKeys("streams have all events in order", feeds, calls.Watch)}, nil
 	case "versions":
 		return []Checker{acrossKeys("the past does not change", versions, calls.ReadAt)}, nil
+	case "trees":
+		return []Checker{acrossKeys("each reply fits its log index", trees, calls.Query)}, nil
 	case "ids":
 		return []Checker{perKey("ids are unique", idKey, "generate")}, nil
 	case "bank":

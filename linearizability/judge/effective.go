@@ -43,7 +43,7 @@ func effective(ops []linearizability.Operation, m model, initial *string) bool {
 		case op.Kind == linearizability.CAS:
 			shown = shown || op.Swapped
 			o.lastRead = max(o.lastRead, op.Call)
-		case slices.Contains(kinds{"acquire", "generate", calls.Await, calls.Exists, calls.Watch, calls.ReadAt}, op.Kind): // their checkers say if nothing was seen
+		case slices.Contains(kinds{"acquire", "generate", calls.Await, calls.Exists, calls.Watch, calls.ReadAt, calls.Query}, op.Kind): // their checkers say if nothing was seen
 			shown = shown || op.Got != nil
 		case !reads && op.Got == nil: // a refused transfer has a result
 			o.acknowledged = min(o.acknowledged, op.Return)

@@ -44,6 +44,7 @@ func allModels() []model {
 		{"lease", "keys expire, not early and not much too late", checked("lease"), kinds{calls.Grant, calls.Refresh, calls.Exists}, nothing},
 		{"watch", "each stream has all events of its feed in order", checked("watch"), kinds{calls.Change, calls.ChangeMany, calls.Watch}, nothing},
 		{"versions", "a read at a position shows the changes up to it", checked("versions"), kinds{calls.Change, calls.ChangeMany, calls.ChangeAt, calls.ReadAt}, nothing},
+		{"trees", "each reply of raftd fits a replay of the updates in the order of their indexes", checked("trees"), kinds{calls.Update, calls.Query, calls.QueryStale}, nothing},
 		{"ids", "each id is unique", checked("ids"), kinds{"generate"}, nothing},
 		{"bank", "transfers keep the total, and no balance is negative", banks(false), kinds{"transfer"}, wholeNumber},
 		{"credit-bank", "transfers keep the total; balances may be negative", banks(true), kinds{"transfer"}, wholeNumber},
@@ -122,7 +123,7 @@ func shown(ops []linearizability.Operation) (string, error) {
 }
 
 // byFunctions are the models that the functions of a history can show without its results.
-var byFunctions = []string{"registers", "lists", "sets", "queue", "lock", "ids", "bank", "lease", "watch", "versions"}
+var byFunctions = []string{"registers", "lists", "sets", "queue", "lock", "ids", "bank", "lease", "watch", "versions", "trees"}
 
 // functions returns the functions of one of the models byFunctions.
 func (m model) functions() kinds {

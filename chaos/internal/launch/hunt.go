@@ -159,7 +159,7 @@ func (p *Plan) Space(calm *verdict.Result, only string) (*swarm.Space, error) {
 		space.Restart = containerRestart
 	}
 
-	others := sets.Except(WorkloadNames(), append([]string{counterWorkload}, s.Workloads...))
+	others := sets.Except(WorkloadNames(), slices.Concat(namedWorkloads, s.Workloads))
 	if len(others) > 0 && !p.Application() {
 		why := "the clients lack their functions; a client program lists its functions with --functions"
 		if p.ExactWorkload {

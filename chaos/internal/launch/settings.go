@@ -127,8 +127,8 @@ const (
 	CountMax           = 10_000
 )
 
-// counterWorkload runs only if the user names it, because its functions have the names of those of a set.
-const counterWorkload = "counter"
+// namedWorkloads run only if the user names them. The functions of counter have the names of those of a set, and trees is only for raftd.
+var namedWorkloads = []string{"counter", "trees"}
 
 // WorkloadNames returns the values of --workload.
 func WorkloadNames() []string {
@@ -136,5 +136,5 @@ func WorkloadNames() []string {
 	for _, w := range workload.All() {
 		names = append(names, w.Name)
 	}
-	return append(names, counterWorkload)
+	return append(names, namedWorkloads...)
 }

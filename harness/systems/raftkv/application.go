@@ -76,11 +76,7 @@ func (c *client) asApplication(ctx context.Context, op linearizability.Operation
 func (s *System) newApplication(ctx context.Context, node string, first linearizability.Operation) (*application, error) {
 	var others []string
 	if first.Client%4 >= 2 && first.Phase != harness.FinalReads {
-		for other := range s.endpoints.Range {
-			others = append(others, other.(string))
-		}
-		others = slices.DeleteFunc(others, func(other string) bool { return other == node })
-		slices.Sort(others)
+		others = slices.DeleteFunc(s.nodes(), func(other string) bool { return other == node })
 	}
 
 	a := &application{system: s, nodes: map[string]string{}, hidesETag: first.Client%3 == 1}
@@ -137,8 +133,7 @@ func (a *application) connect(ctx context.Context, node string) (net.Conn, error
 	if a.life.Err() != nil {
 		return nil, net.ErrClosed
 	}
-	find, _ := a.system.endpoints.Load(node)
-	endpoint, err := find.(func(context.Context) (string, error))(ctx)
+	endpoint, err := a.system.endpointOf(ctx, node)
 	if err != nil {
 		return nil, err
 	}

@@ -2,43 +2,43 @@ package raftkv
 
 import (
 	"context"
-	"fmt"
 
 	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 
 // expiring returns the step that writes a key with a time to live.
-func expiring(key string, milliseconds calls.Number) txnStep {
-	return txnStep{Put: key, Value: new("held"), TTL: fmt.Sprintf("%dms", milliseconds)}
+func expiring(key string, milliseconds calls.Number) calls.Step {
+	return calls.Step{Do: calls.Put, Key: key, Value: "held", Type: "text/plain", TTL: milliseconds}
 }
 
-func existing(key string) txnStep { return txnStep{Key: key, Absent: new(false)} }
-
-// provided executes steps if the conditions hold. Its output says whether they did.
-func (t *transaction) provided(ctx context.Context, conditions []txnStep, then ...txnStep) linearizability.Result {
-	reply, result := t.send(ctx, txnBody{If: conditions, Then: then, Else: []txnStep{{Get: t.op.Key}}})
-	return answered(result, reply.Succeeded)
-}
-
-func (t *transaction) grant(ctx context.Context) linearizability.Result {
-	ttl, err := calls.Parse[calls.Number](t.op.Value)
+func (c *client) grant(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	ttl, err := calls.Parse[calls.Number](op.Value)
 	if err != nil {
-		return invalid(t.op, err)
+		return invalid(op, err)
 	}
-	_, result := t.send(ctx, txnBody{Then: []txnStep{expiring(t.op.Key, ttl)}})
-	return answered(result, nil)
+
+	r := c.newRequest(op, "", calls.TreeRequest{Then: []calls.Step{expiring(op.Key, ttl)}})
+	return r.end(r.update(ctx), nil)
 }
 
-func (t *transaction) refresh(ctx context.Context) linearizability.Result {
-	l, err := calls.Parse[calls.Lease](t.op.Value)
+// refresh renews the key, or writes it again.
+func (c *client) refresh(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	l, err := calls.Parse[calls.Lease](op.Value)
 	if err != nil {
-		return invalid(t.op, err)
+		return invalid(op, err)
 	}
-	return t.provided(ctx, []txnStep{existing(t.op.Key)}, expiring(t.op.Key, l.TTL))
+
+	exists := calls.Condition{Key: op.Key, Absent: new(false)}
+	r := c.newRequest(op, "", calls.TreeRequest{If: []calls.Condition{exists}, Then: []calls.Step{{Do: calls.RenewKey, Key: op.Key}}})
+	if r.routes.IntN(3) == 0 {
+		r.Then[0] = expiring(op.Key, l.TTL)
+	}
+	err = r.update(ctx)
+	return r.end(err, !r.reply.Refused)
 }
 
-func (t *transaction) exists(ctx context.Context) linearizability.Result {
-	result := t.client.Client.Do(ctx, linearizability.Operation{ID: t.op.ID, Client: t.op.Client, Kind: linearizability.Get, Key: t.op.Key})
+func (c *client) exists(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	result := c.Client.Do(ctx, linearizability.Operation{ID: op.ID, Client: op.Client, Kind: linearizability.Get, Key: op.Key})
 	return answered(result, result.Got != nil)
 }

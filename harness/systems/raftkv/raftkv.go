@@ -55,6 +55,7 @@ type System struct {
 	addresses sync.Map    // by node: the address that it advertises
 	endpoints sync.Map    // by node: the function that Dial got
 	holders   sync.Map    // by holderID: *holder
+	caches    sync.Map    // by the filter of a watch: cache
 }
 
 var (

@@ -11,6 +11,7 @@ import (
 	"raftlab/harness/internal/stream"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/harness/workload"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 
@@ -18,29 +19,50 @@ import (
 func (s *System) Dial(node string, endpoint func(context.Context) (string, error)) (harness.Client, error) {
 	c, err := s.System.Dial(node, endpoint)
 	s.endpoints.Store(node, endpoint)
-	return &client{Client: c, system: s, node: node}, err
+	return &client{Client: c, system: s, node: node, sender: attempt.Through(s.DialContext)}, err
+}
+
+// nodes returns those for which Dial was called, in order.
+func (s *System) nodes() (names []string) {
+	for name := range s.endpoints.Range {
+		names = append(names, name.(string))
+	}
+	slices.Sort(names)
+	return names
+}
+
+// endpointOf returns the address at which clients reach a node.
+func (s *System) endpointOf(ctx context.Context, node string) (string, error) {
+	find, known := s.endpoints.Load(node)
+	if !known {
+		return "", fmt.Errorf("%s: no client has used %s yet", linearizability.NothingSent, node)
+	}
+	return find.(func(context.Context) (string, error))(ctx)
 }
 
 type client struct {
 	harness.Client
 	system *System
 	node   string
-	app    *application // nil before the first watch or lock
+	sender *attempt.Sender // for each `request`
+	app    *application    // nil before the first watch or lock
 	stream stream.Reader
 }
 
 func (c *client) Close() error {
 	c.stream.Close()
+	c.sender.Close()
 	if c.app != nil {
 		c.app.close()
 	}
 	return c.Client.Close()
 }
 
-// composed are the functions of the workloads watch and lease that the adapter composes of transactions.
-var composed = map[linearizability.Kind]func(*transaction, context.Context) linearizability.Result{
-	workload.Change: (*transaction).change, workload.ChangeMany: (*transaction).change,
-	workload.Grant: (*transaction).grant, workload.Refresh: (*transaction).refresh, workload.Exists: (*transaction).exists,
+// composed are the functions of the workloads watch, lease and trees that the adapter composes of requests.
+var composed = map[linearizability.Kind]func(*client, context.Context, linearizability.Operation) linearizability.Result{
+	workload.Change: (*client).change, workload.ChangeMany: (*client).change,
+	workload.Grant: (*client).grant, workload.Refresh: (*client).refresh, workload.Exists: (*client).exists,
+	calls.Update: (*client).onTree, calls.Query: (*client).onTree, calls.QueryStale: (*client).onTree,
 }
 
 func (c *client) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
@@ -48,7 +70,7 @@ func (c *client) Do(ctx context.Context, op linearizability.Operation) lineariza
 	case op.Kind == workload.Watch || locking[op.Kind] != nil:
 		return c.asApplication(ctx, op)
 	case composed[op.Kind] != nil:
-		return composed[op.Kind](&transaction{client: c, op: op}, ctx)
+		return composed[op.Kind](c, ctx, op)
 	case op.Kind != workload.Txn:
 		return c.Client.Do(ctx, op)
 	}
@@ -81,9 +103,6 @@ type (
 		Key     string  `json:"key,omitempty"`
 		Version uint64  `json:"version,omitempty"`
 		Absent  *bool   `json:"absent,omitempty"`
-		Delete  string  `json:"delete,omitempty"`
-		TTL     string  `json:"ttl,omitempty"`
-		Existed bool    `json:"existed,omitempty"`
 	}
 	txnBody struct {
 		If   []txnStep `json:"if,omitempty"`

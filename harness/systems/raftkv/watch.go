@@ -13,28 +13,36 @@ import (
 	raftd "raftlab/node/client"
 )
 
-// change returns the log index of a transaction, unless it has only deleted missing keys.
-func (t *transaction) change(ctx context.Context) linearizability.Result {
-	changes, err := calls.Parse[calls.Changes](t.op.Value)
+// change returns the log index of an update, unless it has only deleted missing keys.
+func (c *client) change(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	changes, err := calls.Parse[calls.Changes](op.Value)
 	if err != nil {
-		return invalid(t.op, err)
+		return invalid(op, err)
 	}
 
-	var body txnBody
+	r := c.newRequest(op, op.Key+"/", calls.TreeRequest{})
 	for _, name := range changes.Keys() {
-		key := t.op.Key + "/" + name
-		if changes[name] == nil {
-			body.Then = append(body.Then, txnStep{Delete: key})
-		} else {
-			body.Then = append(body.Then, txnStep{Put: key, Value: changes[name]})
+		switch {
+		case changes[name] != nil:
+			r.Then = append(r.Then, calls.Step{Do: calls.Put, Key: name, Value: *changes[name], Type: "text/plain"})
+		case r.routes.IntN(2) == 0: // no other key of a feed begins with this name
+			r.Then = append(r.Then, calls.Step{Do: calls.DeletePrefix, Key: name})
+		default:
+			r.Then = append(r.Then, calls.Step{Do: calls.Delete, Key: name})
 		}
 	}
 
-	reply, result := t.send(ctx, body)
-	if !slices.ContainsFunc(reply.Results, func(s txnStep) bool { return s.Existed || s.Version > 0 }) {
-		return answered(result, nil)
+	if len(r.Then) == 1 && r.Then[0].Do == calls.Delete { // the reply to a DELETE does not say whether the key existed
+		err = r.transact(ctx)
+	} else {
+		err = r.update(ctx)
 	}
-	return answered(result, result.Index)
+
+	hasChanged := func(s calls.Result) bool { return len(s.Keys) > 0 || s.Count != nil && *s.Count > 0 }
+	if !slices.ContainsFunc(r.reply.Results, hasChanged) {
+		return r.end(err, nil)
+	}
+	return r.end(err, r.result.Index)
 }
 
 func invalid(op linearizability.Operation, err error) linearizability.Result {

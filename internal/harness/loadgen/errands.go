@@ -6,6 +6,7 @@ import (
 
 	"raftlab/harness/workload"
 	"raftlab/internal/backend/errands"
+	"raftlab/internal/history/calls"
 	"raftlab/internal/sleep"
 	"raftlab/linearizability"
 )
@@ -63,7 +64,7 @@ func (w *worker) runErrand(ctx context.Context, e *errand) (linearizability.Oper
 // fitsErrand reports whether a client may execute a function for an errand.
 func fitsErrand(e *errand, function linearizability.Kind) bool {
 	switch function {
-	case linearizability.Get, workload.Read, workload.Watch:
+	case linearizability.Get, workload.Read, workload.Watch, calls.Query, calls.QueryStale:
 		return !e.Write
 	case linearizability.CAS, linearizability.Delete:
 		return !e.Write || e.MayChangeNothing

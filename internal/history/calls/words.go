@@ -21,6 +21,12 @@ func Request(function, input string) string {
 		if v, err := Parse[Version](input); err == nil {
 			return v.String()
 		}
+	case Update, Query, QueryStale:
+		if r, err := ParseTreeRequest(input); err == nil && function == QueryStale {
+			return "stale " + r.String()
+		} else if err == nil {
+			return r.String()
+		}
 	case Grant:
 		return "grant " + input + " ms"
 	case Refresh:
@@ -47,6 +53,10 @@ func Reply(function, output string) string {
 				state[key] = &value
 			}
 			return fmt.Sprintf("position %d; read %s", m.Position, cmp.Or(state.String(), "no key"))
+		}
+	case Update, Query, QueryStale:
+		if r, err := Parse[TreeReply](output); err == nil {
+			return r.String()
 		}
 	case Grant:
 		return "ok"

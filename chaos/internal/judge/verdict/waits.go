@@ -12,7 +12,6 @@ import (
 	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/chaos/internal/record/liveness"
-	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/linearizability"
@@ -270,8 +269,7 @@ func (j *judge) recoveries(s sighting) (times []control.Interval) {
 	return merged(times)
 }
 
-// listened reports whether an operation is a successful watch. It shows neither that the store works nor that the client waits, because it
-// succeeds as long as its stream is open.
+// listened reports whether an operation is a successful watch or stale read. It shows neither that the store works nor that the client waits.
 func listened(op linearizability.Operation) bool {
-	return op.Outcome == linearizability.OK && op.Kind == workload.Watch
+	return op.Outcome == linearizability.OK && liveness.NeedsNoMajority(&op)
 }

@@ -7,6 +7,7 @@ import (
 
 	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/history/calls"
 	"raftlab/linearizability"
 )
 
@@ -81,7 +82,7 @@ func (s Stall) CommandName() string {
 }
 
 var plainWrites = []linearizability.Kind{
-	linearizability.Put, workload.Append, workload.Add, workload.Enqueue, workload.Change, workload.Grant,
+	linearizability.Put, workload.Append, workload.Add, workload.Enqueue, workload.Change, workload.Grant, calls.Update,
 }
 
 // IsWrite reports whether an operation is a write that a working store has no reason to refuse, unlike a transaction.
@@ -89,7 +90,12 @@ func IsWrite(op *linearizability.Operation) bool { return slices.Contains(plainW
 
 // IsRead reports whether an operation is a read that a working store has no reason to refuse.
 func IsRead(op *linearizability.Operation) bool {
-	return op.Kind == linearizability.Get || op.Kind == workload.Read
+	return op.Kind == linearizability.Get || op.Kind == workload.Read || op.Kind == calls.Query
+}
+
+// NeedsNoMajority reports whether an operation can succeed at a node that is cut off: a stale read, or a watch while its stream is open.
+func NeedsNoMajority(op *linearizability.Operation) bool {
+	return op.Kind == workload.Watch || op.Kind == calls.QueryStale
 }
 
 // Hangs reports whether an operation got no answer, not even a refusal. A client program gives up before the timeout.

@@ -6,7 +6,6 @@ import (
 	"sort"
 	"time"
 
-	"raftlab/harness/workload"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
 	"raftlab/internal/harness/monitoring"
@@ -85,7 +84,7 @@ func attemptsOf(history []linearizability.Operation) (attempts []attempt) {
 	hasPlainWrites := slices.ContainsFunc(ops, func(op linearizability.Operation) bool { return IsWrite(&op) })
 
 	for _, op := range ops {
-		if op.Starting || op.Kind == workload.Watch { // a watch succeeds as long as its stream is open
+		if op.Starting || NeedsNoMajority(&op) {
 			continue
 		}
 		attempts = append(attempts, attempt{
