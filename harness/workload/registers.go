@@ -40,11 +40,11 @@ var weights = map[linearizability.Kind]int{linearizability.Get: 4, linearizabili
 func newRegisters(l limits, once bool) func(Config) (Generator, error) {
 	return func(c Config) (Generator, error) {
 		functions := slices.DeleteFunc(slices.Clone(registerFunctions), func(f linearizability.Kind) bool { return c.require(f) != nil })
-		return c.generator(registers(l, functions, once), linearizability.Put)
+		return c.generator(registers(l, functions, once, c.Prefix), linearizability.Put)
 	}
 }
 
-func registers(l limits, functions []linearizability.Kind, once bool) *generator {
+func registers(l limits, functions []linearizability.Kind, once bool, runPrefix string) *generator {
 	g := &generator{prefix: "k", limits: l, last: linearizability.Operation{Kind: linearizability.Get}, reads: true}
 	g.choose = func(r *rand.Rand, client int, k *key) linearizability.Operation {
 		var choices []linearizability.Kind
@@ -64,7 +64,7 @@ func registers(l limits, functions []linearizability.Kind, once bool) *generator
 			}
 		}
 		if once && op.Kind != linearizability.Get {
-			op.Once = g.newValue(client)
+			op.Once = runPrefix + g.newValue(client) // a cluster may remember the idempotency keys of an earlier run
 		}
 		return op
 	}

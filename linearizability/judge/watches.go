@@ -164,6 +164,8 @@ func (f *feed) silence(watches []watched) {
 		first   *operation
 		last    moment
 		seconds int
+		notices int // seconds with a notice of progress, which shows that the node runs and reaches the watcher
+		noticed moment
 	}
 	waits := map[int64]wait{} // by the id of the last call
 	for _, w := range watches {
@@ -181,7 +183,23 @@ func (f *feed) silence(watches []watched) {
 					brief(s.first), brief(w.op), (w.op.Return - s.first.Call).Round(time.Second), next.says())
 			}
 		}
+		if limit := endsWithin(w.messages); limit > 0 && s.noticed != now && !f.timersChanged {
+			s.noticed = now
+			s.notices++
+			if s.notices == limit {
+				f.add("stuck-stream", w.op, []*operation{s.first, next.witness}, "a stream did not end although it could not follow: from %s to %s, it reported no progress beyond position %d for %v, although %s",
+					brief(s.first), brief(w.op), w.After, (w.op.Return - s.first.Call).Round(time.Second), next.says())
+			}
+		}
 		s.last = now
 		waits[w.op.ID] = s
 	}
+}
+
+// endsWithin returns the promise in the notices of progress, or 0.
+func endsWithin(messages []calls.Message) (seconds int) {
+	for _, m := range messages {
+		seconds = max(seconds, m.EndsWithin)
+	}
+	return seconds
 }

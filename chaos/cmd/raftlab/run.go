@@ -196,6 +196,9 @@ func execute(ctx context.Context, stdout io.Writer, p *launch.Plan,
 	if about := batch.Of(p).Does; p.Listed && about != "" {
 		fmt.Fprint(stdout, "about   ", paragraph(about)[len(indent):])
 	}
+	for _, text := range p.Intent() {
+		fmt.Fprint(stdout, "will    ", paragraph(text)[len(indent):])
+	}
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "        unsupported: %s\n", what)
 	}

@@ -53,10 +53,18 @@ func (composeBackend) accepts() []flagRule {
 }
 
 func (composeBackend) checkFlags(f *Flags) error {
-	hasAdapter := f.given("system") || f.Client == "" && f.Project != "" && compose.RunsRaftd(context.Background(), f.Project)
+	var ofRaftd []string
+	if f.Project != "" && f.Client == "" && !f.given("system") {
+		ofRaftd = compose.RaftdProjects(context.Background())
+	}
+	hasAdapter := f.given("system") || slices.Contains(ofRaftd, f.Project)
+
 	switch n, notANumber := strconv.Atoi(f.nodes); {
 	case f.Compose != "" && f.Project != "":
 		return usage("give either --compose, to start a project, or --project, to test a running project")
+	case !hasAdapter && len(ofRaftd) > 0:
+		return usage("--project %s does not run raftd, but %s does; another system needs --client PROGRAM (see %s help client)",
+			f.Project, strings.Join(ofRaftd, " or "), ownname.Command())
 	case f.Client == "" && !hasAdapter:
 		return usage("a compose project needs a client for your system: --client PROGRAM (see %s help client)", ownname.Command())
 	case !f.given("nodes"):

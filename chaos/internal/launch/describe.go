@@ -63,6 +63,9 @@ func (p *Plan) Print(stdout io.Writer) {
 	for _, what := range p.Unsupported {
 		fmt.Fprintf(stdout, "# unsupported: %s\n", what)
 	}
+	for _, text := range p.Intent() {
+		fmt.Fprintf(stdout, "# a run will %s\n", text)
+	}
 	for _, limit := range p.ignoredFields() {
 		fmt.Fprintf(stdout, "# %s\n", limit)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"raftlab/chaos/internal/application/watch"
@@ -16,7 +15,6 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster/proxy"
 	"raftlab/harness/systems/program"
-	"raftlab/harness/workload"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/loadgen"
@@ -240,21 +238,6 @@ func versions(ctx context.Context, c harness.Cluster, s harness.System) map[stri
 		}
 	}
 	return reported
-}
-
-// freshKeys returns the workload of the test. If the cluster was already running before this test, or began with copies of the user's
-// files, the store may contain keys. The names of all keys then begin with a new prefix.
-func (p *run) freshKeys() workload.Workload {
-	w := p.Workload
-	adopter, adopts := p.Cluster.(control.Adopter)
-	copied, isCopy := p.Cluster.(interface{ Seeded() bool })
-	if adopts && !adopter.Started() || isCopy && copied.Seeded() {
-		w.New = func(c workload.Config) (workload.Generator, error) {
-			c.Prefix = strconv.FormatInt(p.began.UnixMilli(), 36) + "-"
-			return p.Workload.New(c)
-		}
-	}
-	return w
 }
 
 // noteHealthy remembers the services beside a cluster that pass a health check before the faults.

@@ -90,10 +90,15 @@ func (p *run) finish(ctx context.Context, failed error) error {
 	}
 
 	if p.Cluster != nil {
+		unremoved := p.removeKeys(ctx)
 		uncollected := inTime(ctx, func(ctx context.Context) error { return control.CollectLogs(ctx, p.Dir, p.Cluster) })
 		r.Failed.NodeLogs = humanize.Error(errors.Join(uncollected, p.writeLogTimes()))
 		r.Logged = control.Logged(p.Cluster)
 		r.Closed = p.close(ctx)
+		if unremoved != nil {
+			p.say("%v", unremoved)
+			r.Closed.Left = append(r.Closed.Left, "the keys "+p.keyPrefix()+"*")
+		}
 		r.Unit = fault.DropUnit(p.Cluster)
 	} else {
 		r.Logged = records.Logged(p.Dir.Dir()) // a backend whose start fails leaves only the logs

@@ -311,10 +311,10 @@ func (c *Cluster) startProject(ctx context.Context, o Options, nodes docker.Adop
 // ourImage is the image of raftd, without its tag.
 const ourImage = "raftlab/node"
 
-// RunsRaftd reports whether the engine has a container of the project with the image of raftd.
-func RunsRaftd(ctx context.Context, project string) bool {
+// RaftdProjects returns the projects that have a container with the image of raftd.
+func RaftdProjects(ctx context.Context) []string {
 	ours, _ := docker.Projects(ctx, ourImage) // the run reports an engine that does not answer
-	return slices.Contains(ours, project)
+	return ours
 }
 
 // Attach returns a Cluster for the named project, without waiting until its nodes are ready. The nodes are the containers that run

@@ -93,10 +93,15 @@ func (a *application) follow(ctx context.Context, feed string, from calls.Watchi
 	return nil
 }
 
+// endsWithin is twice the seconds after which a node that is behind ends its watches. Without a leader, it ends them sooner.
+const endsWithin = 10
+
 func messageOf(event raftd.Event, prefix string) calls.Message {
 	m := calls.Message{Position: calls.Number(event.Index), Gap: event.Reset, Changes: calls.Changes{}}
 	if event.Reset {
 		m.State = map[string]string{}
+	} else if len(event.Changes) == 0 {
+		m.EndsWithin = endsWithin
 	}
 
 	for _, change := range event.Changes {

@@ -93,3 +93,9 @@ type Upgrader interface {
 	// new build, the returned Build is empty.
 	RunningBuild(ctx context.Context, node string) (b Build, program string, err error)
 }
+
+// KeyRemover is a System that can delete the keys of a run from a cluster that goes on running.
+type KeyRemover interface {
+	// RemoveKeys deletes all keys that begin with a prefix. After an error, the lab calls it again for another node.
+	RemoveKeys(ctx context.Context, endpoint, prefix string) error
+}

@@ -65,6 +65,8 @@ type Message struct {
 	// Gap means that the events up to Position are no longer available. State is optional, and has all keys at Position.
 	Gap   bool              `json:"gap,omitempty"`
 	State map[string]string `json:"state,omitzero"`
+	// EndsWithin is optional in a notice of progress: the system promises to end a stream that cannot follow for so many seconds.
+	EndsWithin int `json:"ends_within,omitempty"`
 }
 
 // Parse reads an input or an output.

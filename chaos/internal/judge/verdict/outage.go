@@ -8,13 +8,14 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// measureOutages sets the one figure for an outage. It has two names in run.json.
+// measureOutages sets the longest outage, which has two names in run.json, and the part of an outage that the store has to answer for.
 func (j *judge) measureOutages() {
 	s := &j.result
 	j.outages = liveness.OutagesOf(j.History.Operations, liveness.Reported(s.Gaps, s.Observed))
 	s.Served.LongestGap, s.Served.GapFrom = j.outages.Longest()
 	if j.Application == nil {
 		s.WithoutWrite = s.Served.LongestGap
+		s.FirstWrite = j.withoutWrite()
 	}
 }
 
