@@ -21,7 +21,7 @@ func TestWorkloadKeepsItsLimitsForEachKey(t *testing.T) {
 			operations: rapid.IntRange(1, 20).Draw(t, "operations per key"),
 			unknown:    rapid.IntRange(1, 3).Draw(t, "unknowns per key"),
 		}
-		w := registers(l, registerFunctions, false).start()
+		w := registers(l, registerFunctions, false, "").start()
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		var open []linearizability.Operation
 		var inFlight, asked, unknown = map[string]int{}, map[string]int{}, map[string]int{}

@@ -39,6 +39,10 @@ type Result struct {
 	Drawings     []string          // for each failing key, or else for one that passed: the path of its drawing, or why the drawing failed
 	Undrawn      int               // number of failing keys without a drawing
 
+	// FirstWrite is the longest time from a possible majority to the first write. Unlike an outage, it leaves out the time for which the lab
+	// or a slow container engine has kept the majority away.
+	FirstWrite time.Duration
+
 	Stalls     []liveness.Stall      // the first violation of the rule of progress with each symptom
 	Exits      []diagnosis.Exit      // the nodes that have ended by themselves
 	Exceptions []diagnosis.Exception // in the logs of a cluster, unless the run has passed
