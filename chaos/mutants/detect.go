@@ -16,20 +16,6 @@ import (
 	"raftlab/internal/host/scratch"
 )
 
-// Finding is the result of one layer for one mutant.
-type Finding struct {
-	Layer   string  `json:"layer"`
-	Found   bool    `json:"found"`
-	Check   string  `json:"check,omitempty"`   // the test that failed, or the violated property
-	Tries   int     `json:"tries"`             // number of attempts, each with different seeds
-	Hits    int     `json:"hits"`              // number of attempts that found the mutant; at most one with real clusters, which need no further attempt
-	Unknown int     `json:"unknown,omitempty"` // runs of a real cluster that ended UNKNOWN
-	States  int     `json:"states,omitempty"`
-	Seconds float64 `json:"seconds"`           // CPU time of the layer, without the time for compiling; for several attempts, see Suite.repeat
-	Command string  `json:"command"`           // the command that finds the mutant again
-	Trouble string  `json:"trouble,omitempty"` // why the layer could not run
-}
-
 // Suite finds out which layers of the lab detect a mutant. The layers are scripts, tests, the model checker, the simulator and
 // real clusters.
 type Suite struct {
@@ -38,7 +24,7 @@ type Suite struct {
 	Seeds int    // seeds in one try of the simulator
 	Bound string // flags for the model checker that replace the default limits of its search
 	Lab   string // path of the program raftlab, for real clusters
-	// UntilFound ends the tries of a layer at the first one that finds the mutant. The layer `tests` then begins with the test that findings.json names.
+	// UntilFound ends the search at the first try of a layer that finds the mutant.
 	UntilFound bool
 
 	unpatched map[string]string // for each package, the path of a test binary that was compiled without the bug
@@ -160,7 +146,7 @@ func (m *Suite) Show(ctx context.Context, mutant Mutant, names []string) ([]Find
 		if !slices.Contains(names, l.name) || !l.fits(mutant) || ctx.Err() != nil {
 			continue
 		}
-		if l.name == "walks" && Found(findings) {
+		if (m.UntilFound || l.name == "walks") && Found(findings) {
 			continue
 		}
 		f := l.look(m, ctx, mutant, overlay, dir)
@@ -268,11 +254,6 @@ var users = [][2]string{
 
 // tests runs the tests of the changed packages, and of the packages that use them, until a test fails.
 func (m *Suite) tests(ctx context.Context, mutant Mutant, overlay, dir string) Finding {
-	if pkg, test := m.savedTest(mutant); test != "" { // saves compiling and running the tests of other packages
-		if f := m.test(ctx, mutant, overlay, dir, pkg, notTests, "-test.run=^"+test+"$"); f.Found {
-			return f
-		}
-	}
 	packages := mutant.Packages()
 	for _, p := range users {
 		if mutant.Kind != Checker && slices.Contains(packages, p[0]) && !slices.Contains(packages, p[1]) {
@@ -289,22 +270,6 @@ func (m *Suite) tests(ctx context.Context, mutant Mutant, overlay, dir string) F
 	}
 	return all
 }
-
-// savedTest returns the test that has found the mutant before, if UntilFound is set. The test may no longer exist.
-func (m *Suite) savedTest(mutant Mutant) (pkg, test string) {
-	if !m.UntilFound {
-		return "", ""
-	}
-	kept, _ := readFindings(m.Root) // without the file, all tests run
-	for _, f := range kept[mutant.ID] {
-		if found := savedCheck.FindStringSubmatch(f.Check); f.Layer == "tests" && f.Found && found != nil {
-			return "./" + found[1], found[2]
-		}
-	}
-	return "", ""
-}
-
-var savedCheck = regexp.MustCompile(`^(\S+) (Test\w+)`)
 
 // raftd runs the tests that start the program raftd.
 func (m *Suite) raftd(ctx context.Context, mutant Mutant, overlay, dir string) Finding {

@@ -157,39 +157,6 @@ func TestEveryCanaryHasALayerThatRunsItsCode(t *testing.T) {
 	}
 }
 
-// The table shows only the newest finding of each layer. If no layer has found a mutant, its name is bold.
-func TestKeepReplacesOldFindingsInTheResultsTable(t *testing.T) {
-	root := t.TempDir()
-	dir := filepath.Join(root, "chaos", "mutants")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range []Finding{
-		{Layer: "tests", Tries: 1},
-		{Layer: "simulator", Tries: 5, Hits: 4, Found: true, Check: "a|b", States: 7, Seconds: 1.25, Command: "again"},
-		{Layer: "tests", Tries: 1, Found: true, Check: "TestX", Seconds: 0.5, Command: "sooner"},
-	} {
-		if err := Keep(root, map[string][]Finding{"lazy-fsync": {f}, "no-log-check": {{Layer: "tests", Tries: 1}}}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	scripts := Finding{Layer: "scripts", Tries: 1, Found: true, Check: "TestScripts/x", Command: "scripts"}
-	if err := Keep(root, map[string][]Finding{"commit-older-term": {scripts}}); err != nil {
-		t.Fatal(err)
-	}
-	all, _ := All() // Keep has checked the error
-	text, err := Results(root, all)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"| **`local-read`** |", "| `commit-older-term` | leader completeness: committed entries are lost | scripts in 0.0 s |  |",
-		"| `lazy-fsync` | durability: acknowledged writes are lost | tests in 0.5 s, simulator in 1.2 s |  |", "| **`no-log-check`** | leader completeness: committed entries are lost |  | tests |"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in\n%s", want, text)
-		}
-	}
-}
-
 func TestRealClustersRunUntilOneRunFails(t *testing.T) {
 	planted, err := Find("local-read")
 	if err != nil {

@@ -24,11 +24,7 @@ type bugsOptions struct {
 	explore  string
 	canaries bool
 	cheapest bool
-	write    bool
-	results  bool
 	build    string
-
-	saved map[string][]string // with --cheapest: the layers for each mutant
 }
 
 func bugsCommand(stdout io.Writer) *cobra.Command {
@@ -53,9 +49,7 @@ func bugsCommand(stdout io.Writer) *cobra.Command {
 	f.StringVar(&o.explore, "explore", "",
 		"run only the model checker (the layer explorer), and pass these flags to go test ./raft/internal/modelcheck")
 	f.BoolVar(&o.canaries, "canaries", false, "run what CI runs: ten bugs and two harmless changes, each with one layer")
-	f.BoolVar(&o.cheapest, "cheapest", false, "run each bug with only the cheapest layer that has found it, according to the saved results")
-	f.BoolVar(&o.write, "write", false, "save the results in chaos/mutants/findings.json")
-	f.BoolVar(&o.results, "results", false, "run nothing, and print the saved results: which layers found each bug, and which did not")
+	f.BoolVar(&o.cheapest, "cheapest", false, "try all layers on each bug, the cheapest first, until one finds it")
 	f.StringVar(&o.build, "build", "", "only compile raftd with the named bug, into this `file`")
 	completeFlags(c, map[string]cobra.CompletionFunc{"layers": words(mutants.Layers()...)})
 	return c
@@ -78,22 +72,11 @@ func (o *bugsOptions) run(stdout io.Writer, ids []string) error {
 	if m.Root, err = mutants.ModuleRoot("."); err != nil {
 		return err
 	}
-	if o.results {
-		table, err := mutants.Results(m.Root, all)
-		fmt.Fprint(stdout, table)
-		return err
-	}
-
 	if m.Lab, err = os.Executable(); err != nil {
 		return err
 	}
 	if o.canaries {
 		m.Tries = 1
-	}
-	if o.cheapest {
-		if o.saved, err = mutants.Cheapest(m.Root, all); err != nil {
-			return err
-		}
 	}
 
 	ctx, stop := interruptible()
@@ -119,15 +102,9 @@ func (o *bugsOptions) validate() error {
 			return usage("unknown layer %s in --layers; use %s", l, strings.Join(mutants.Layers(), ", "))
 		}
 	}
-	if o.results && (o.write || o.build != "") {
-		return usage("--results runs nothing, so it cannot be combined with --write or --build")
-	}
 	choosesLayers := o.canaries || o.explore != "" || !slices.Equal(o.layers, mutants.Cheap())
 	if o.cheapest && choosesLayers {
 		return usage("--cheapest selects the layers, so it cannot be combined with --layers, --canaries or --explore")
-	}
-	if o.cheapest && o.write {
-		return usage("--cheapest stops at the first try that finds a bug, so --write would replace the saved results by shorter ones")
 	}
 	if len(o.layers) == 0 {
 		return usage("--layers is empty; use %s", strings.Join(mutants.Layers(), ", "))
@@ -141,13 +118,13 @@ func (o *bugsOptions) layersFor(m mutants.Mutant) []string {
 		return []string{"explorer"}
 	case o.canaries:
 		return []string{mutants.Canaries[m.ID]}
-	case o.cheapest:
-		return o.saved[m.ID]
+	case o.cheapest && m.Kind != mutants.Trap: // no layer finds a harmless change, and the real clusters would take long
+		return mutants.Layers()
 	}
 	return o.layers
 }
 
-// The method show runs the layers on one mutant after the other, and prints the findings. With --write, it also saves them.
+// The method show runs the layers on one mutant after the other, and prints the findings.
 func (o *bugsOptions) show(ctx context.Context, stdout io.Writer, m *mutants.Suite, all []mutants.Mutant) error {
 	count := map[string]int{}
 	for _, mutant := range all {
@@ -159,11 +136,6 @@ func (o *bugsOptions) show(ctx context.Context, stdout io.Writer, m *mutants.Sui
 			return err
 		}
 		count[printMutant(stdout, mutant, findings)]++
-		if o.write {
-			if err := mutants.Keep(m.Root, map[string][]mutants.Finding{mutant.ID: findings}); err != nil {
-				return err
-			}
-		}
 	}
 
 	fmt.Fprintf(stdout, "\n%d of %d planted bugs had the expected result\n", count["found"]+count["no alarm"], len(all))

@@ -11,7 +11,7 @@ import (
 	"raftlab/internal/harness/monitoring"
 )
 
-// The lab must find each canary mutant in every run. It may miss other mutants in some runs: see `raftlab bugs --results`.
+// The lab must find each canary mutant in every run. It may miss other mutants in some runs.
 func TestTheExpectedCheckFindsEachCanaryMutant(t *testing.T) {
 	// If a lost write is overwritten before a client reads it, only the log positions or the state hashes show the loss.
 	lost := []string{"linearizable", "log order", string(monitoring.EqualStateHash)}
