@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"unicode"
 
 	"raftlab/harness"
 	"raftlab/harness/workload"
@@ -51,7 +52,7 @@ func (p *run) clientSystem() harness.System {
 	if slices.Contains(p.Workload.Functions, workload.Watch) {
 		return padded{p.System, min(p.ValueSize, eventSizeMax)}
 	}
-	if !writesRegisters(p.System, p.Workload) {
+	if !writesRegisters(p.System, p.Workload) && !slices.Contains(p.Workload.Functions, calls.Update) {
 		p.say("values are not padded, because the workload %s does not write registers", p.Workload.Name)
 		return p.System
 	}
@@ -66,6 +67,9 @@ type paddedClient struct {
 func (c paddedClient) Do(ctx context.Context, op linearizability.Operation) linearizability.Result {
 	if op.Kind == workload.Change || op.Kind == workload.ChangeMany || op.Kind == workload.Watch {
 		return c.onFeed(ctx, op)
+	}
+	if op.Kind == calls.Update || op.Kind == calls.Query || op.Kind == calls.QueryStale {
+		return c.onTree(ctx, op)
 	}
 
 	if op.Kind == linearizability.Put || op.Kind == linearizability.CAS {
@@ -114,6 +118,46 @@ func (c paddedClient) onFeed(ctx context.Context, op linearizability.Operation) 
 		}
 	}
 	result.Got = linearizability.Value(calls.Text(messages))
+	return result
+}
+
+// onTree executes an operation of the workload trees. It leaves counters and locks as they are, because the store reads their values.
+func (c paddedClient) onTree(ctx context.Context, op linearizability.Operation) linearizability.Result {
+	convert := func(value string, to func(string, int) string) string {
+		if value == "" || !unicode.IsLetter(rune(value[0])) {
+			return value
+		}
+		return to(value, c.size)
+	}
+
+	if request, err := calls.ParseTreeRequest(op.Value); err == nil {
+		for i, condition := range request.If {
+			request.If[i].Value = convert(condition.Value, pad)
+		}
+		for _, steps := range [][]calls.Step{request.Then, request.Else} {
+			for i, step := range steps {
+				steps[i].Value = convert(step.Value, pad)
+			}
+		}
+		op.Value = calls.Text(request)
+	}
+
+	result := c.Client.Do(ctx, op)
+	if result.Got == nil {
+		return result
+	}
+	reply, err := calls.Parse[calls.TreeReply](*result.Got)
+	if err != nil {
+		return result // the checker reports it
+	}
+
+	for _, step := range reply.Results {
+		for name, item := range step.Keys {
+			item.Value = convert(item.Value, unpad)
+			step.Keys[name] = item
+		}
+	}
+	result.Got = linearizability.Value(calls.Text(reply))
 	return result
 }
 
