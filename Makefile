@@ -5,7 +5,7 @@ IMAGE_TAGS := dev lab
 BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
-S       ?= default pause-leader member-churn partition-minority kill-all leader-chain churn-under-faults
+S       ?=
 GOTEST  ?= go run ./internal/testenv/internal/gotest
 TESTFLAGS ?=
 GOBUILD := go build -ldflags=-s
@@ -173,10 +173,10 @@ image-lab: image-campaign ## build the image raftlab/lab:dev, for `raftlab run -
 	@printf 'FROM raftlab/campaign:dev\nCOPY kubectl /usr/local/bin/\n' > bin/lab/Dockerfile
 	@$(ENGINE) build raftlab/lab:dev bin/lab
 
-# The power cuts are the simulator's, because those of real nodes need FUSE and a privilege. MUTANT has a default only for the images.
+# Without S, the runs are those of chaos/cmd/raftlab/suite.go. MUTANT has a default only for the images.
 PLANTED = $(if $(filter-out file,$(origin MUTANT)),$(addprefix --mutant ,$(MUTANT)))
 chaos: no-table build $(if $(filter process,$(BACKEND)),,image-if-docker) ## run clusters under faults, and write runs/table.html and runs/junit.xml: S=scenario SEED=n MUTANT=bug BACKEND=auto|docker|process
-	@bin/raftlab run $(S) --sim-seeds 200 $(addprefix --seed ,$(SEED)) $(PLANTED) --backend $(BACKEND) --parallel 0
+	@bin/raftlab run $(if $(S),$(S) --sim-seeds 200,--suite all) $(addprefix --seed ,$(SEED)) $(PLANTED) --backend $(BACKEND) --parallel 0
 
 # If the build fails, the results of an earlier PASS must not stay.
 no-table:

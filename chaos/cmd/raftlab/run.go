@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -30,9 +31,12 @@ import (
 
 func runCommand(stdout io.Writer) *cobra.Command {
 	flags := launch.NewFlags()
-	simulator := launch.Section{Title: "Simulator", Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
+	simulator := launch.Section{Title: "Tests of raftd", Flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
 	simSeeds := simulator.Flags.Int("sim-seeds", 0,
 		"after the scenarios of raftd, run this many seeds of "+ownname.Command()+" sim as one more row of the table, from --seed or else from 0")
+
+	suite := simulator.Flags.String("suite", "",
+		"run the table of make chaos, or a `part` of it, instead of scenarios: "+strings.Join(suiteParts, ", "))
 
 	c := &cobra.Command{
 		Use:   "run [FOLDER] [SCENARIO...]",
@@ -49,6 +53,12 @@ This command tests pods in Kubernetes:
   raftlab run partition-leader         # try it on raftd`,
 		ValidArgsFunction: scenarioWords,
 		RunE: func(c *cobra.Command, args []string) error {
+			if *suite != "" && len(args) > 0 {
+				return usage("give either --suite or scenarios")
+			}
+			if *suite != "" {
+				return runSuite(stdout, flags, *suite, *simSeeds)
+			}
 			if len(args) > 0 && namesFolder(args[0]) {
 				if err := useFolder(c.Flags(), args[0]); err != nil {
 					return err

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -112,6 +113,10 @@ func runBatch(ctx context.Context, stdout io.Writer, requests []batch.Request, f
 	b := batch.Batch{Requests: requests, Parallel: cmp.Or(f.Parallel, min(overload.Bears(), usualParallel(first)))}
 	if first.Adopted() { // all runs use the same nodes
 		b.Parallel = 1
+	}
+	isVirtual := func(r batch.Request) bool { return r.Plan.Virtual() }
+	if f.Parallel != 1 && !first.Virtual() && slices.ContainsFunc(requests, isVirtual) {
+		b.Cores = runtime.GOMAXPROCS(0)
 	}
 	b.Execute = func(ctx context.Context, out io.Writer, row *batch.Row) error {
 		return executeRow(ctx, out, row, f.Count > 1)

@@ -29,6 +29,8 @@ import (
 type Batch struct {
 	Requests []Request
 	Parallel int // number of runs at a time
+	// Cores, if it is not zero, lets the runs in virtual time execute beside the others, which mostly wait. They leave these one core.
+	Cores int
 
 	// Execute performs one run, and sets the result of its row. It may change the plan of the row, which is a copy.
 	Execute func(ctx context.Context, out io.Writer, row *Row) error
@@ -56,6 +58,10 @@ func NotRun(r Request) Row {
 	row.Verdict = chaos.Unknown
 	row.Reason = "not run"
 	row.Seed = r.seed()
+	if r.Skipped != "" {
+		row.Verdict = chaos.Nothing
+		row.Reason = r.Skipped
+	}
 	return row
 }
 
@@ -65,45 +71,77 @@ func (r Row) CouldNotStart() bool { return r.Err != nil && r.Dir == "" }
 // Run returns a row for each request, except for those that were not needed: the requests after Enough, and the further tries of
 // a plan that could not start. A run that could not start has the verdict ENVIRONMENT.
 func (b Batch) Run(ctx context.Context, stdout io.Writer) Table {
-	rows := make(Table, len(b.Requests))
-	ordered := newOrderedOutput(stdout, len(b.Requests))
-	slots := make(chan struct{}, max(1, b.Parallel))
-	needs := needs{enough: b.Enough, unstartable: map[*launch.Plan]bool{}}
-	var running sync.WaitGroup
+	e := &execution{Batch: b, stdout: stdout, rows: make(Table, len(b.Requests)), ordered: newOrderedOutput(stdout, len(b.Requests))}
+	e.needs = needs{enough: b.Enough, unstartable: map[*launch.Plan]bool{}}
 
+	var usual, virtual, last []int
 	for i, request := range b.Requests {
-		if request.WaitsForEarlier {
-			running.Wait()
+		switch {
+		case request.WaitsForEarlier || len(last) > 0:
+			last = append(last, i)
+		case b.Cores > 0 && request.Plan.Virtual():
+			virtual = append(virtual, i)
+		default:
+			usual = append(usual, i)
 		}
+	}
+
+	cores := make(chan struct{}, max(2, b.Cores))
+	cores <- struct{}{}
+	var beside sync.WaitGroup
+	beside.Go(func() { e.runLane(ctx, virtual, cores) })
+	e.runLane(ctx, usual, make(chan struct{}, max(1, b.Parallel)))
+	if b.Cores > 1 {
+		<-cores
+	}
+	beside.Wait()
+	e.runLane(ctx, last, make(chan struct{}, 1))
+
+	return slices.DeleteFunc(e.rows, func(row Row) bool { return row.Verdict == "" })
+}
+
+// execution is the state of one call of Run.
+type execution struct {
+	Batch
+	stdout  io.Writer
+	rows    Table
+	ordered *orderedOutput
+	needs   needs
+}
+
+// runLane starts each of some requests when it gets a slot, and waits for their ends.
+func (e *execution) runLane(ctx context.Context, indexes []int, slots chan struct{}) {
+	var running sync.WaitGroup
+	defer running.Wait()
+
+	for _, i := range indexes {
+		request := e.Requests[i]
 		slots <- struct{}{}
 		release := func() {
-			ordered.end(i)
+			e.ordered.end(i)
 			<-slots
 		}
 
-		if !needs.has(request) {
+		if !e.needs.has(request) {
 			release()
 			continue
 		}
-		rows[i] = NotRun(request)
-		if ctx.Err() != nil {
+		e.rows[i] = NotRun(request)
+		if ctx.Err() != nil || request.Skipped != "" {
 			release()
 			continue
 		}
 
-		out := ordered.writer(i)
-		if b.Parallel <= 1 || request.WaitsForEarlier { // the status line of a run needs the terminal itself
-			out = stdout
+		out := e.ordered.writer(i)
+		if isAlone := e.Parallel <= 1 && e.Cores == 0; isAlone || request.WaitsForEarlier { // the status line of a run needs the terminal itself
+			out = e.stdout
 		}
 		running.Go(func() {
 			defer release()
-			b.perform(ctx, out, &rows[i])
-			needs.note(request, rows[i])
+			e.perform(ctx, out, &e.rows[i])
+			e.needs.note(request, e.rows[i])
 		})
 	}
-
-	running.Wait()
-	return slices.DeleteFunc(rows, func(row Row) bool { return row.Verdict == "" })
 }
 
 func (b Batch) perform(ctx context.Context, out io.Writer, row *Row) {

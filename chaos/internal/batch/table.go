@@ -90,7 +90,7 @@ func (t Table) Print(stdout io.Writer) {
 	}
 
 	for _, row := range t {
-		if row.Tried && row.Verdict != chaos.Pass {
+		if row.Tried && row.Verdict != chaos.Pass || row.Skipped != "" {
 			line := fmt.Sprintf("%s: %s  %s   %s", row.heading(), row.Verdict, row.title(), row.Dir)
 			fmt.Fprintln(stdout, strings.TrimRight(line, " ")) // a run that could not start has no directory
 		}
@@ -136,13 +136,13 @@ func (t Table) cell() string {
 	return text
 }
 
-var figureHeads = []string{"WHERE", "FAULTS", "OPERATIONS", "LONGEST OUTAGE"}
+var figureHeads = []string{"WHERE", "FAULTS", "OPERATIONS", "FIRST WRITE"}
 
 // figures adds up the tries of one plan, in the order of figureHeads. It names only the faults with evidence.
 func (t Table) figures() []string {
 	var kinds []string
 	var operations int
-	var outage time.Duration
+	var firstWrite time.Duration
 	for _, row := range t {
 		if row.Simulated != nil && row.Simulated.Faults > 0 {
 			kinds = append(kinds, humanize.Count(row.Simulated.Faults, "simulated fault"))
@@ -153,12 +153,12 @@ func (t Table) figures() []string {
 			}
 		}
 		operations += row.Counts.Operations
-		outage = max(outage, row.WithoutWrite)
+		firstWrite = max(firstWrite, row.FirstWrite)
 	}
 
 	longest := "-"
-	if outage > 0 {
-		longest = humanize.Duration(outage).String()
+	if firstWrite > 0 {
+		longest = humanize.Duration(firstWrite).String()
 	}
 	return []string{t[0].Where, cmp.Or(strings.Join(kinds, ", "), "-"), humanize.Thousands(operations), longest}
 }
@@ -173,6 +173,10 @@ func (t Table) Remarks() (lines []string) {
 
 // Shown says in a sentence what the runs have shown. It claims linearizability only if each run has passed this check.
 func (t Table) Shown() string {
+	if ran := sets.Filter(t, func(row Row) bool { return row.Skipped == "" }); 0 < len(ran) && len(ran) < len(t) {
+		return Table(ran).Shown() + "; this machine cannot run all rows"
+	}
+
 	real, simulated := t.apart()
 	hasBoth := len(real) > 0 && len(simulated) > 0
 	failed := t.With(chaos.Fail)
@@ -189,7 +193,7 @@ func (t Table) Shown() string {
 	linearizable := sets.Filter(passed, func(row Row) bool {
 		return slices.ContainsFunc(row.Checks, func(c chaos.Check) bool { return c.Name == "linearizable" && c.Verdict == chaos.Pass })
 	})
-	if len(linearizable) < len(t) || len(t.systems()) != 1 {
+	if len(linearizable) == 0 || len(passed) < len(t) || len(t.systems()) != 1 {
 		return fmt.Sprintf("%d of %s passed", len(passed), humanize.Count(len(t), "run"))
 	}
 
@@ -204,6 +208,9 @@ func (t Table) Shown() string {
 		extent = humanize.Count(len(t), "run") + " of " + extent
 	}
 	text := fmt.Sprintf("%s stayed linearizable in %s", t[0].tested(), extent)
+	if len(linearizable) < len(t) {
+		text = fmt.Sprintf("%s passed %s", t[0].tested(), extent)
+	}
 	if len(keys) > 0 {
 		text += fmt.Sprintf("; porcupine checked %s of %s", humanize.Thousands(len(checked)), humanize.Count(len(keys), "key"))
 	}

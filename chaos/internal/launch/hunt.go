@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"raftlab/chaos/internal/fault"
@@ -30,10 +31,17 @@ import (
 // BuiltVariable is the environment variable that names a directory in which the runs of one hunt share what the first of them has built.
 const BuiltVariable = "RAFTLAB_BUILT"
 
+// builds has a lock for each path of buildOnce, because the runs of a table share one process.
+var builds sync.Map
+
 // buildOnce returns the path of the file `name`, which `build` must write unless it exists. The file is in the
 // directory `own`, unless the run belongs to a hunt.
 func buildOnce(own, name string, build func(path string) error) (string, error) {
 	path := filepath.Join(cmp.Or(os.Getenv(BuiltVariable), own), name)
+	lock, _ := builds.LoadOrStore(path, new(sync.Mutex))
+	lock.(*sync.Mutex).Lock()
+	defer lock.(*sync.Mutex).Unlock()
+
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return path, err
 	}

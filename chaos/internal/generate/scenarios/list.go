@@ -29,7 +29,7 @@ var (
 )
 
 // list begins with the simple and cheap scenarios, so that a frequent bug gets the simplest example.
-var list = slices.Concat(classic, minorityFails, rarer, partialFailures, timed())
+var list = slices.Concat(classic, minorityFails, rarer, partialFailures, timed(), tours)
 
 // classic aims at the most frequent violations of safety.
 var classic = []Scenario{

@@ -1,0 +1,183 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/chaos/internal/batch"
+	"raftlab/chaos/internal/launch"
+	"raftlab/internal/host/scratch"
+	"raftlab/internal/virtual/overlay"
+)
+
+// This file has the runs of `make chaos`. node/TESTING.md says which row would see which promise of node/API.md broken.
+
+// The parts of the suite are the values of --suite.
+const (
+	wholeSuite    = "all"
+	realPart      = "real-time"
+	virtualPart   = "virtual"
+	simulatorPart = "simulator"
+)
+
+var suiteParts = []string{wholeSuite, realPart, virtualPart, simulatorPart}
+
+// suiteRow is one run of the suite.
+type suiteRow struct {
+	scenario, workload string
+	nodes              int
+	// patient clients wait longer than the node does, so that they get its replies to the requests that have timed out.
+	patient bool
+}
+
+// patience is above the default timeout of a request of raftd.
+const patience = 6 * time.Second
+
+// realTimeRows has each part of the API, because it is all that some machines can run. The longest runs come first.
+var realTimeRows = []suiteRow{
+	{scenario: "default", workload: "registers", nodes: 5},
+	{scenario: "member-churn", workload: "registers", nodes: 5},
+	{scenario: "pause-leader", workload: "registers", nodes: 5},
+	{scenario: "many-crashes", workload: "trees", nodes: 3},
+	{scenario: "partition-minority", workload: "watch", nodes: 5},
+	{scenario: "kill-all", workload: "lease", nodes: 3},
+	{scenario: "leader-chain", workload: "transactions", nodes: 3},
+	{scenario: "leader-cut-off", workload: "lock", nodes: 3},
+}
+
+// virtualRows has what needs many faults, exact moments, long waits or simulated disks.
+var virtualRows = []suiteRow{
+	{scenario: "many-cuts", workload: "trees", nodes: 3, patient: true},
+	{scenario: "slow-nodes", workload: "trees", nodes: 3},
+	{scenario: "many-power-cuts", workload: "trees", nodes: 3},
+	{scenario: "broken-snapshots", workload: "trees", nodes: 3},
+	{scenario: "churn-and-crashes", workload: "trees", nodes: 5},
+	{scenario: "long-isolation", workload: "watch", nodes: 3},
+	{scenario: "many-crashes", workload: "watch", nodes: 3},
+	{scenario: "many-cuts", workload: "lease", nodes: 3},
+	{scenario: "many-cuts", workload: "lock", nodes: 3},
+	{scenario: "churn-under-faults", workload: "registers", nodes: 5},
+	{scenario: "figure-8-batches", workload: "registers", nodes: 3},
+	{scenario: "new-leader-read", workload: "registers", nodes: 3},
+	{scenario: "late-replies", workload: "registers", nodes: 3},
+	{scenario: "leader-power-loss", workload: "registers", nodes: 3},
+}
+
+// suiteSeeds is the default of --sim-seeds in the suite.
+const suiteSeeds = 200
+
+// runSuite executes `raftlab run --suite`.
+func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) error {
+	if !slices.Contains(suiteParts, part) {
+		return usage("--suite %q is none of %s", part, strings.Join(suiteParts, ", "))
+	}
+	for _, flag := range []string{"schedule", "faults", "for", "workload", "nodes"} {
+		if f.Set.Changed(flag) {
+			return usage("--suite has its own scenarios, workloads and nodes, so it cannot be combined with --%s", flag)
+		}
+	}
+
+	first, err := f.Plan()
+	if err != nil {
+		return err
+	}
+	if checkSimulated([]*launch.Plan{first}) != nil {
+		return usage("--suite tests the raftd of this source, so it cannot test another system or build")
+	}
+	if err := within("sim-seeds", simSeeds, 0, seedsMax); err != nil {
+		return err
+	}
+	requests, err := suiteRequests(first, part, overlay.Supported())
+	if err != nil {
+		return err
+	}
+
+	if f.DryRun {
+		for _, r := range requests {
+			if r.Skipped == "" {
+				r.Plan.Print(stdout)
+			}
+		}
+		return nil
+	}
+
+	requests = batch.Repeated(requests, f.Count, seedingOf(f.Seed))
+	if part == wholeSuite || part == simulatorPart {
+		requests = append(requests, batch.Simulator(first, cmp.Or(simSeeds, suiteSeeds)))
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	return withSharedBuilds(ctx, stdout, requests, f)
+}
+
+// suiteRequests returns the runs of raftd in a part of the suite. They have the seed and the flags of `first`. `noVirtualTime` says why
+// this machine has none.
+func suiteRequests(first *launch.Plan, part string, noVirtualTime error) (requests []batch.Request, _ error) {
+	add := func(rows []suiteRow, backend string) error {
+		for _, row := range rows {
+			p, err := launch.Resolve(row.request(first, backend))
+			if err != nil {
+				return err
+			}
+			request := batch.Of(p)
+			request.Name = strings.TrimSuffix(row.scenario+"/"+row.workload, "/registers")
+			requests = append(requests, request)
+		}
+		return nil
+	}
+
+	if part == wholeSuite || part == realPart {
+		if err := add(realTimeRows, first.Asked.Backend); err != nil {
+			return nil, err
+		}
+	}
+
+	switch {
+	case part != wholeSuite && part != virtualPart:
+		return requests, nil
+	case noVirtualTime != nil && part == wholeSuite:
+		skipped := batch.Request{Subject: first.Subject(), Where: "virtual time", Plan: first, Skipped: oneLine(noVirtualTime)}
+		skipped.Name = fmt.Sprintf("%d further runs", len(virtualRows))
+		return append(requests, skipped), nil
+	}
+	err := add(virtualRows, "virtual")
+	return requests, err
+}
+
+func (row suiteRow) request(first *launch.Plan, backend string) launch.Request {
+	r := first.Asked
+	r.Seed = fmt.Sprint(first.Schedule.Seed)
+	r.Backend = backend
+	r.Reused = true
+
+	r.Scenario = row.scenario
+	r.Workload = row.workload
+	r.ExactWorkload = true
+	r.Nodes = row.nodes
+	r.ExactNodes = true
+	if row.patient {
+		r.OperationTimeout = cmp.Or(r.OperationTimeout, patience)
+	}
+	return r
+}
+
+// withSharedBuilds is runBatch, but links each program only once.
+func withSharedBuilds(ctx context.Context, stdout io.Writer, requests []batch.Request, f *launch.Flags) error {
+	built, err := scratch.Make()
+	if err != nil {
+		return err
+	}
+	defer built.Close()
+
+	defer os.Setenv(launch.BuiltVariable, os.Getenv(launch.BuiltVariable))
+	if err := os.Setenv(launch.BuiltVariable, built.Path()); err != nil {
+		return err
+	}
+	return runBatch(ctx, stdout, requests, f)
+}

@@ -1,0 +1,87 @@
+package scenarios
+
+import "raftlab/chaos/schedule"
+
+// tours have many short faults of one family, so that one run meets each kind of request in each situation. `make chaos` runs them with
+// several workloads. A hunt leaves them out, because its random runs have the same faults.
+var tours = []Scenario{
+	{Name: "many-crashes",
+		Does: "the leader, a follower and all nodes are killed or stopped in quick succession, and a follower needs a snapshot",
+		load: bursts, lines: `
+			at 300ms crash leader for 900ms
+			at 2s crash leader signal=TERM for 900ms
+			at 3.7s crash follower for 1.5s
+			at 6s crash all for 200ms
+			at 8s crash all signal=TERM for 200ms
+			at 10s partition follower for 2s
+			at 10.8s crash same for 200ms
+			end 13s`},
+	{Name: "many-cuts",
+		Does: "the leader is cut off, paused, replaced and heard in only one direction, and connections break in the middle of messages",
+		load: bursts, lines: `
+			at 300ms partition leader for 2s
+			at 3s pause leader for 1.2s
+			at 5s transfer leader for 300ms
+			at 5.6s reset all reset=10% for 1s
+			at 7s truncate leader after=2KiB for 1s
+			at 8.7s one-way leader direction=in for 2s
+			at 11.5s one-way leader for 2s
+			at 14s hold follower for 1.5s
+			at 16s hold leader for 1.5s
+			end 18s`},
+	{Name: "slow-nodes",
+		Does: "disks and links are so slow that requests time out on their way, and leaders change meanwhile",
+		load: bursts, lines: `
+			at 300ms disk-slow all delay=150ms spread=random for 4s
+			at 2.5s partition leader for 1.5s
+			at 5s delay follower delay=150ms jitter=100ms for 2s
+			at 7.5s delay all delay=40ms jitter=30ms for 5s
+			at 8.5s one-way leader direction=in for 1.5s
+			at 11s crash leader signal=TERM for 900ms
+			at 13.5s disk-hang follower for 1.5s
+			at 15.5s disk-hang leader for 2s
+			end 18s`},
+	{Name: "many-power-cuts",
+		Does: "nodes lose power in the middle of writes and of snapshots, and disks fill up or fail",
+		load: bursts, lines: `
+			at 300ms power-cut all for 200ms
+			at 2s power-cut all keep=some for 200ms
+			at 4s power-cut leader keep=some for 900ms
+			at 5.5s power-cut follower after=rename for 300ms
+			at 7s crash follower during=snapshot for 300ms
+			at 8s disk-full leader for 1.5s
+			at 10s disk-error leader for 900ms
+			at 12s clock-skew all up-to=1h for 1s
+			end 13.5s`},
+	{Name: "broken-snapshots",
+		Does: "a follower needs a large snapshot, and its transfer breaks: by a reset, by the death of the leader, and by its own",
+		load: schedule.Load{Clients: 15, Keys: 4, Rate: 120, ValueSize: 8 << 10}, lines: `
+			at 300ms partition follower for 2s
+			at 2.2s truncate same after=48KiB for 1s
+			at 5s partition follower for 2s
+			at 6.9s bandwidth same rate=64KiB for 1.5s
+			at 7.8s crash leader for 900ms
+			at 11s pause follower for 2s
+			at 13.1s crash same for 200ms
+			end 15s`},
+	{Name: "long-isolation",
+		Does: "the leader, and then a follower, stay cut off until each timeout of their clients has passed",
+		load: schedule.Load{Clients: 12, Keys: 5, Rate: 60}, lines: `
+			at 1s partition leader for 14s
+			at 17s partition follower for 14s
+			end 32s`},
+	{Name: "churn-and-crashes",
+		Does: "nodes join, leave and lose their data, and the leader fails while it changes the members",
+		load: bursts, lines: `
+			at 300ms add all for 900ms
+			at 2s remove leader for 900ms
+			at 4s wipe follower for 900ms
+			at 6s replace follower for 900ms
+			at 6.05s crash leader for 900ms
+			at 9s partition leader for 2s
+			at 9.05s remove follower for 900ms
+			end 12s`},
+}
+
+// bursts has few keys, so that the clients meet, and saves its operations for the moments around the faults.
+var bursts = schedule.Load{Clients: 15, Keys: 4, Rate: 200, Calm: 60, AtLeader: 3}
