@@ -138,7 +138,7 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 		replayCommand(stdout), shrinkCommand(stdout), reproduceCommand(stdout), faultCommand(stdout), listCommand(stdout),
 		doctorCommand(stdout), cleanCommand(stdout), reportCommand(stdout), serveCommand(stdout), versionCommand(stdout))
 	root.AddCommand(simCommand(stdout), campaignCommand(stdout), checkCommand(stdout), exportCommand(stdout), manCommand())
-	root.AddCommand(append(topics(), childCommand(stdout))...)
+	root.AddCommand(append(topics(), childCommand(stdout), rowCommand(stdout))...)
 
 	root.SetGlobalNormalizationFunc(flagNamed)
 	addHelpFlags(root)

@@ -26,7 +26,7 @@ var lab string
 
 func TestMain(m *testing.M) {
 	// A hunt inside a test starts this program for each run, which must not execute all tests again.
-	if filepath.Base(os.Args[0]) == "raftlab" || len(os.Args) > 1 && os.Args[1] == "execute-request" {
+	if filepath.Base(os.Args[0]) == "raftlab" || len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "execute-") {
 		main()
 	}
 	disk.RunCommand()

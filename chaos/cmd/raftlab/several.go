@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -114,10 +113,6 @@ func runBatch(ctx context.Context, stdout io.Writer, requests []batch.Request, f
 	if first.Adopted() { // all runs use the same nodes
 		b.Parallel = 1
 	}
-	isVirtual := func(r batch.Request) bool { return r.Plan.Virtual() }
-	if f.Parallel != 1 && !first.Virtual() && slices.ContainsFunc(requests, isVirtual) {
-		b.Cores = runtime.GOMAXPROCS(0)
-	}
 	b.Execute = func(ctx context.Context, out io.Writer, row *batch.Row) error {
 		return executeRow(ctx, out, row, f.Count > 1)
 	}
@@ -148,6 +143,8 @@ func executeRow(ctx context.Context, out io.Writer, row *batch.Row, isCounted bo
 	switch {
 	case row.SimulatorSeeds > 0:
 		simulate(ctx, out, row)
+	case row.Beside:
+		row.Result, err = executeBeside(ctx, out, row.Plan)
 	case isCounted:
 		row.Result, err = execute(ctx, out, row.Plan)
 	default:

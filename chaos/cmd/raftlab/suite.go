@@ -108,6 +108,9 @@ func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) erro
 	}
 
 	requests = batch.Repeated(requests, f.Count, seedingOf(f.Seed))
+	for i, r := range requests {
+		requests[i].Beside = r.Plan.Virtual() && f.Parallel != 1
+	}
 	if part == wholeSuite || part == simulatorPart {
 		requests = append(requests, batch.Simulator(first, cmp.Or(simSeeds, suiteSeeds)))
 	}

@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -29,8 +30,6 @@ import (
 type Batch struct {
 	Requests []Request
 	Parallel int // number of runs at a time
-	// Cores, if it is not zero, lets the runs in virtual time execute beside the others, which mostly wait. They leave these one core.
-	Cores int
 
 	// Execute performs one run, and sets the result of its row. It may change the plan of the row, which is a copy.
 	Execute func(ctx context.Context, out io.Writer, row *Row) error
@@ -74,26 +73,24 @@ func (b Batch) Run(ctx context.Context, stdout io.Writer) Table {
 	e := &execution{Batch: b, stdout: stdout, rows: make(Table, len(b.Requests)), ordered: newOrderedOutput(stdout, len(b.Requests))}
 	e.needs = needs{enough: b.Enough, unstartable: map[*launch.Plan]bool{}}
 
-	var usual, virtual, last []int
+	var usual, computing, last []int
 	for i, request := range b.Requests {
 		switch {
 		case request.WaitsForEarlier || len(last) > 0:
 			last = append(last, i)
-		case b.Cores > 0 && request.Plan.Virtual():
-			virtual = append(virtual, i)
+		case request.Beside:
+			computing = append(computing, i)
 		default:
 			usual = append(usual, i)
 		}
 	}
 
-	cores := make(chan struct{}, max(2, b.Cores))
-	cores <- struct{}{}
+	cores := make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
+	cores <- struct{}{} // for all usual runs, which mostly wait
 	var beside sync.WaitGroup
-	beside.Go(func() { e.runLane(ctx, virtual, cores) })
+	beside.Go(func() { e.runLane(ctx, computing, cores) })
 	e.runLane(ctx, usual, make(chan struct{}, max(1, b.Parallel)))
-	if b.Cores > 1 {
-		<-cores
-	}
+	<-cores
 	beside.Wait()
 	e.runLane(ctx, last, make(chan struct{}, 1))
 
@@ -133,7 +130,7 @@ func (e *execution) runLane(ctx context.Context, indexes []int, slots chan struc
 		}
 
 		out := e.ordered.writer(i)
-		if isAlone := e.Parallel <= 1 && e.Cores == 0; isAlone || request.WaitsForEarlier { // the status line of a run needs the terminal itself
+		if e.Parallel <= 1 && !request.Beside || request.WaitsForEarlier { // the status line of a run needs the terminal itself
 			out = e.stdout
 		}
 		running.Go(func() {

@@ -23,6 +23,8 @@ type Request struct {
 	SimulatorSeeds int
 	// WaitsForEarlier is for a run that computes all the time, and would take the CPU from nodes in real time.
 	WaitsForEarlier bool
+	// Beside is for a run in virtual time, in a process of its own. Such runs take a core each, beside the runs that Batch.Parallel counts.
+	Beside bool
 	// Skipped says why this machine cannot execute the request. Its row has the verdict NOTHING.
 	Skipped string
 }

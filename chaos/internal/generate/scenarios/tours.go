@@ -32,8 +32,8 @@ var tours = []Scenario{
 	{Name: "slow-nodes",
 		Does: "disks and links are so slow that requests time out on their way, and leaders change meanwhile",
 		load: bursts, lines: `
-			at 300ms disk-slow all delay=150ms spread=random for 4s
-			at 2.5s partition leader for 1.5s
+			at 300ms disk-slow all delay=150ms for 2.5s
+			at 3.3s disk-slow leader delay=400ms for 1.2s
 			at 5s delay follower delay=150ms jitter=100ms for 2s
 			at 7.5s delay all delay=40ms jitter=30ms for 5s
 			at 8.5s one-way leader direction=in for 1.5s
