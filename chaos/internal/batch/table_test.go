@@ -64,10 +64,10 @@ func TestALaterPassDoesNotHideAFailedTry(t *testing.T) {
 	}
 }
 
-func TestTheLineOfAClusterHasItsPlaceItsVerifiedFaultsAndItsOutage(t *testing.T) {
+func TestTheLineOfAClusterHasItsPlaceItsVerifiedFaultsAndItsFirstWrite(t *testing.T) {
 	row := ended("default", "raftd", chaos.Pass)
 	row.Counts.Operations = 2485
-	row.WithoutWrite = 900 * time.Millisecond
+	row.FirstWrite = 900 * time.Millisecond
 	row.Faults = []fault.Record{
 		{Fault: fault.Fault{Kind: fault.Crash}, Evidence: fault.Evidence{Outcome: fault.Verified}},
 		{Fault: fault.Fault{Kind: fault.Pause}, Evidence: fault.Evidence{Outcome: fault.Skipped}},

@@ -88,7 +88,7 @@ func TestMakeChaosGivesTheLabAMutantAndASeedOnlyIfTheUserDoes(t *testing.T) {
 	for variable, want := range map[string]string{"S=default": "", "MUTANT=no-log-check": "--mutant no-log-check", "SEED=1": "--seed 1"} {
 		said, err := makeInCopy(t, t.TempDir(), "--dry-run", "chaos", "BACKEND=process", variable).CombinedOutput()
 		got := regexp.MustCompile(`--(mutant|seed) \S+`).FindAllString(string(said), -1)
-		if err != nil || strings.Join(got, " ") != want || !strings.Contains(string(said), "--sim-seeds") {
+		if err != nil || strings.Join(got, " ") != want || !regexp.MustCompile("--sim-seeds|--suite all").Match(said) {
 			t.Errorf("with %s, want the simulator and %q: %v\n%s", variable, want, err, said)
 		}
 	}
