@@ -143,7 +143,7 @@ func checkIndexes(all []*treeCall, f *findings) {
 func checkServedStates(all []*treeCall, f *findings) {
 	marks := map[string][]mark{}
 	for _, c := range all {
-		if !c.isUpdate() && !c.isBackup() && c.op.ServedBy == "" {
+		if !c.isUpdate() && !c.isBackup() && !c.reply.Redirected {
 			marks[c.op.Node] = append(marks[c.op.Node], mark{c.op, c.index})
 		}
 	}

@@ -81,6 +81,7 @@ func TestAnHonestTreePasses(t *testing.T) {
 		unknown,
 		listed(`"a":{"value":"v1","version":1},"d/x":{"expires":true}`, 3),
 		listed(`"a":{"value":"v2","version":4},"d/":{}`, 4).asking(`{"then":[{"do":"level"}]}`), // the unknown update came late
+		treeOp{kind: calls.Query, node: "n2", reply: `{"redirected":true}`, index: 4},
 		listed(`"a":{"value":"v1"}`, 1).stale("n2"),
 		updated(`{"if":[{"key":"a","version":1}],"then":[{"do":"delete","key":"a"}]}`, `{"refused":true}`, 5),
 		updated(wipe, `{"results":[{"count":1,"kept":1}]}`, 6),

@@ -54,6 +54,7 @@ var realTimeRows = []suiteRow{
 // virtualRows has what needs many faults, exact moments, long waits or simulated disks.
 var virtualRows = []suiteRow{
 	{scenario: "many-cuts", workload: "trees", nodes: 3, patient: true},
+	{scenario: "many-leaders", workload: "trees", nodes: 3},
 	{scenario: "slow-nodes", workload: "trees", nodes: 3},
 	{scenario: "many-power-cuts", workload: "trees", nodes: 3},
 	{scenario: "broken-snapshots", workload: "trees", nodes: 3},
@@ -62,6 +63,7 @@ var virtualRows = []suiteRow{
 	{scenario: "many-crashes", workload: "watch", nodes: 3},
 	{scenario: "many-cuts", workload: "lease", nodes: 3},
 	{scenario: "many-cuts", workload: "lock", nodes: 3},
+	{scenario: "lost-commands", workload: "registers", nodes: 5},
 	{scenario: "churn-under-faults", workload: "registers", nodes: 5},
 	{scenario: "figure-8-batches", workload: "registers", nodes: 3},
 	{scenario: "new-leader-read", workload: "registers", nodes: 3},

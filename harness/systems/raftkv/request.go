@@ -124,6 +124,7 @@ func (r *request) open(ctx context.Context, node, method, path string, body []by
 		return nil, malformed("%s: %v", resp.Status, err)
 	}
 	r.result.ServedBy = target.Host
+	r.reply.Redirected = true
 	for name, address := range r.client.system.addresses.Range {
 		if address == target.Host {
 			return r.sendTo(ctx, name.(string), method, target, body)

@@ -70,11 +70,12 @@ type Step struct {
 
 // TreeReply is an answer. Its index is in the result of the operation.
 type TreeReply struct {
-	Route    string   `json:"route"`
-	Refused  bool     `json:"refused,omitempty"`  // a condition did not hold
-	Replayed bool     `json:"replayed,omitempty"` // the store has recognized the idempotency key
-	Reused   bool     `json:"reused,omitempty"`   // it did nothing, because another request had this idempotency key
-	Results  []Result `json:"results,omitzero"`   // of the executed steps, if the route tells them
+	Route      string   `json:"route"`
+	Redirected bool     `json:"redirected,omitempty"` // another node has answered
+	Refused    bool     `json:"refused,omitempty"`    // a condition did not hold
+	Replayed   bool     `json:"replayed,omitempty"`   // the store has recognized the idempotency key
+	Reused     bool     `json:"reused,omitempty"`     // it did nothing, because another request had this idempotency key
+	Results    []Result `json:"results,omitzero"`     // of the executed steps, if the route tells them
 }
 
 // Result is the result of one step. The routes tell different parts, and a part that is nil or empty was not told.

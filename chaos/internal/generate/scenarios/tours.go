@@ -29,6 +29,15 @@ var tours = []Scenario{
 			at 14s hold follower for 1.5s
 			at 16s hold leader for 1.5s
 			end 18s`},
+	{Name: "many-leaders",
+		Does: "one leader after the other is cut off or hears no reply, while most clients stay with it",
+		load: schedule.Load{Clients: 30, Keys: 12, Rate: 400, Calm: 40, AtLeader: 20}, lines: `
+			at 300ms partition leader for 1.8s
+			at 2.5s one-way leader direction=in for 1.8s
+			at 4.7s partition leader for 1.8s
+			at 6.9s pause leader for 1.2s
+			at 8.5s partition leader for 1.8s
+			end 10.5s`},
 	{Name: "slow-nodes",
 		Does: "disks and links are so slow that requests time out on their way, and leaders change meanwhile",
 		load: bursts, lines: `
@@ -64,6 +73,12 @@ var tours = []Scenario{
 			at 11s pause follower for 2s
 			at 13.1s crash same for 200ms
 			end 15s`},
+	{Name: "lost-commands",
+		Does: "a follower forwards a change of the members to a leader that has just been cut off or killed",
+		load: schedule.Load{Clients: 10, Keys: 4, Rate: 60}, lines: `
+			at 100ms chain all plan=load:all+every=15ms+at=0s+for=500ms,cut:a+at=400ms,remove:c@b+at=405ms,wait:b,calm:b for 100ms
+			at 200ms chain all plan=load:all+every=15ms+at=0s+for=500ms,pause:a+at=400ms,remove:c@b+at=405ms,kill:a+at=450ms,wait:b,calm:b for 100ms
+			end 500ms`},
 	{Name: "long-isolation",
 		Does: "the leader, and then a follower, stay cut off until each timeout of their clients has passed",
 		load: schedule.Load{Clients: 12, Keys: 5, Rate: 60}, lines: `
