@@ -185,7 +185,7 @@ func (r *request) finish(resp *http.Response) (a answer, err error) {
 		if resp.Header.Get("Raft-Forwarded-By") != "" {
 			r.result.ServedBy = resp.Header.Get("Raft-Served-By")
 		}
-		if r.result.Index > 0 {
+		if r.result.Index > 0 || resp.StatusCode != http.StatusNotFound { // a missing route has no index
 			return a, nil
 		}
 	}
@@ -194,7 +194,7 @@ func (r *request) finish(resp *http.Response) (a answer, err error) {
 	if outcome(r.op, resp.StatusCode, a.body) == linearizability.Failed {
 		f.Outcome = linearizability.Failed
 	}
-	f.Bug = resp.StatusCode == http.StatusInternalServerError || resp.StatusCode == http.StatusOK
+	f.Bug = resp.StatusCode == http.StatusInternalServerError
 	return a, f
 }
 

@@ -65,7 +65,7 @@ const downMax = 10
 // that other clients have seen, so follow composes the cursor from the id of the cluster and the index. Until it knows this id, a stream
 // begins with the state.
 func (a *application) follow(ctx context.Context, feed string, from calls.Watching, deliver func(...calls.Message)) error {
-	o := raftd.WatchOptions{Prefix: feed + "/"}
+	o := raftd.WatchOptions{Prefix: feed + "/", Progress: 500 * time.Millisecond} // the notices show a stream that should have ended
 	if cluster := a.system.cluster.Load(); cluster != nil && from.After > 0 {
 		o.Cursor = fmt.Sprintf("%s-%d", *cluster, from.After)
 	}

@@ -39,6 +39,7 @@ type Scenario struct {
 	load  schedule.Load
 	mixed bool // the plan needs no exact logs, so some clients keep working
 	needs need
+	tour  bool // see tours
 }
 
 // need is what a situation needs beyond its faults.
@@ -53,7 +54,7 @@ const (
 func All() []Scenario { return sets.Filter(list, Scenario.IsHunted) }
 
 // IsHunted reports whether the scenario is one of All.
-func (s Scenario) IsHunted() bool { return s.plan != "" || s.lines != "" }
+func (s Scenario) IsHunted() bool { return s.template == nil && !s.tour }
 
 // Named returns the scenario with this name.
 func Named(name string) (Scenario, bool) {

@@ -60,3 +60,11 @@ func TestAScenarioForLargeValuesIsNotReachedWithSmallOnes(t *testing.T) {
 		t.Errorf("it is reached with large values: %t; with small ones: %t (%s)", withLarge, withSmall, why)
 	}
 }
+
+func TestEachTourHasAValidScheduleAndIsNotHunted(t *testing.T) {
+	for _, s := range tours {
+		if err := s.Schedule(1, Cluster{Virtual: true}).Validate(); err != nil || s.IsHunted() {
+			t.Errorf("%s: hunted: %t, error: %v", s.Name, s.IsHunted(), err)
+		}
+	}
+}

@@ -5,7 +5,7 @@ import "raftlab/chaos/schedule"
 // tours have many short faults of one family, so that one run meets each kind of request in each situation. `make chaos` runs them with
 // several workloads. A hunt leaves them out, because its random runs have the same faults.
 var tours = []Scenario{
-	{Name: "many-crashes",
+	{Name: "many-crashes", Subject: "nodes", tour: true,
 		Does: "the leader, a follower and all nodes are killed or stopped in quick succession, and a follower needs a snapshot",
 		load: bursts, lines: `
 			at 300ms crash leader for 900ms
@@ -16,7 +16,7 @@ var tours = []Scenario{
 			at 10s partition follower for 2s
 			at 10.8s crash same for 200ms
 			end 13s`},
-	{Name: "many-cuts",
+	{Name: "many-cuts", Subject: "network", tour: true,
 		Does: "the leader is cut off, paused, replaced and heard in only one direction, and connections break in the middle of messages",
 		load: bursts, lines: `
 			at 300ms partition leader for 2s
@@ -29,7 +29,7 @@ var tours = []Scenario{
 			at 14s hold follower for 1.5s
 			at 16s hold leader for 1.5s
 			end 18s`},
-	{Name: "many-leaders",
+	{Name: "many-leaders", Subject: "elections", tour: true,
 		Does: "one leader after the other is cut off or hears no reply, while most clients stay with it",
 		load: schedule.Load{Clients: 30, Keys: 12, Rate: 400, Calm: 40, AtLeader: 20}, lines: `
 			at 300ms partition leader for 1.8s
@@ -38,7 +38,7 @@ var tours = []Scenario{
 			at 6.9s pause leader for 1.2s
 			at 8.5s partition leader for 1.8s
 			end 10.5s`},
-	{Name: "slow-nodes",
+	{Name: "slow-nodes", Subject: "general", tour: true,
 		Does: "disks and links are so slow that requests time out on their way, and leaders change meanwhile",
 		load: bursts, lines: `
 			at 300ms disk-slow all delay=150ms for 2.5s
@@ -50,7 +50,7 @@ var tours = []Scenario{
 			at 13.5s disk-hang follower for 1.5s
 			at 15.5s disk-hang leader for 2s
 			end 18s`},
-	{Name: "many-power-cuts",
+	{Name: "many-power-cuts", Subject: "storage", tour: true,
 		Does: "nodes lose power in the middle of writes and of snapshots, and disks fill up or fail",
 		load: bursts, lines: `
 			at 300ms power-cut all for 200ms
@@ -62,7 +62,7 @@ var tours = []Scenario{
 			at 10s disk-error leader for 900ms
 			at 12s clock-skew all up-to=1h for 1s
 			end 13.5s`},
-	{Name: "broken-snapshots",
+	{Name: "broken-snapshots", Subject: "snapshots", tour: true,
 		Does: "a follower needs a large snapshot, and its transfer breaks: by a reset, by the death of the leader, and by its own",
 		load: schedule.Load{Clients: 15, Keys: 4, Rate: 120, ValueSize: 8 << 10}, lines: `
 			at 300ms partition follower for 2s
@@ -73,19 +73,20 @@ var tours = []Scenario{
 			at 11s pause follower for 2s
 			at 13.1s crash same for 200ms
 			end 15s`},
-	{Name: "lost-commands",
-		Does: "a follower forwards a change of the members to a leader that has just been cut off or killed",
+	{Name: "lost-commands", Subject: "membership", tour: true,
+		Does: "a follower forwards the removal of a member over a slow link, and the leader is killed at each stage of its way",
 		load: schedule.Load{Clients: 10, Keys: 4, Rate: 60}, lines: `
-			at 100ms chain all plan=load:all+every=15ms+at=0s+for=500ms,cut:a+at=400ms,remove:c@b+at=405ms,wait:b,calm:b for 100ms
-			at 200ms chain all plan=load:all+every=15ms+at=0s+for=500ms,pause:a+at=400ms,remove:c@b+at=405ms,kill:a+at=450ms,wait:b,calm:b for 100ms
-			end 500ms`},
-	{Name: "long-isolation",
+			at 100ms chain all plan=write:b,delay:b+delay=100ms+at=0s+for=1s,remove:c@b+at=10ms,kill:a+at=160ms,serve:all,calm:b for 100ms
+			at 200ms chain all plan=write:b,delay:b+delay=100ms+at=0s+for=1s,remove:c@b+at=10ms,kill:a+at=260ms,serve:all,calm:b for 100ms
+			at 300ms chain all plan=write:b,delay:b+delay=100ms+at=0s+for=1s,remove:c@b+at=10ms,kill:a+at=360ms,serve:all,calm:b for 100ms
+			end 600ms`},
+	{Name: "long-isolation", Subject: "network", tour: true,
 		Does: "the leader, and then a follower, stay cut off until each timeout of their clients has passed",
-		load: schedule.Load{Clients: 12, Keys: 5, Rate: 60}, lines: `
-			at 1s partition leader for 14s
-			at 17s partition follower for 14s
-			end 32s`},
-	{Name: "churn-and-crashes",
+		load: schedule.Load{Clients: 24, Keys: 5, Rate: 80}, lines: `
+			at 500ms partition leader for 14s
+			at 16s partition follower for 14s
+			end 30.5s`},
+	{Name: "churn-and-crashes", Subject: "membership", tour: true,
 		Does: "nodes join, leave and lose their data, and the leader fails while it changes the members",
 		load: bursts, lines: `
 			at 300ms add all for 900ms
