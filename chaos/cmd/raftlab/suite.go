@@ -43,7 +43,7 @@ const patience = 6 * time.Second
 var realTimeRows = []suiteRow{
 	{scenario: "default", workload: "registers", nodes: 5},
 	{scenario: "member-churn", workload: "registers", nodes: 5},
-	{scenario: "pause-leader", workload: "registers", nodes: 5},
+	{scenario: "many-leaders", workload: "registers", nodes: 3},
 	{scenario: "many-crashes", workload: "trees", nodes: 3},
 	{scenario: "partition-minority", workload: "watch", nodes: 5},
 	{scenario: "kill-all", workload: "lease", nodes: 3},
@@ -59,6 +59,7 @@ var virtualRows = []suiteRow{
 	{scenario: "many-power-cuts", workload: "trees", nodes: 3},
 	{scenario: "broken-snapshots", workload: "trees", nodes: 3},
 	{scenario: "churn-and-crashes", workload: "trees", nodes: 5},
+	{scenario: "long-isolation", workload: "trees", nodes: 3, patient: true},
 	{scenario: "long-isolation", workload: "watch", nodes: 3},
 	{scenario: "many-crashes", workload: "watch", nodes: 3},
 	{scenario: "many-cuts", workload: "lease", nodes: 3},

@@ -56,6 +56,7 @@ type System struct {
 	endpoints sync.Map    // by node: the function that Dial got
 	holders   sync.Map    // by holderID: *holder
 	caches    sync.Map    // by the filter of a watch: cache
+	readiness readiness
 }
 
 var (

@@ -33,6 +33,7 @@ type request struct {
 
 	reply  calls.TreeReply
 	result linearizability.Result
+	gaveUp bool // see answer.givesUp
 }
 
 func (c *client) newRequest(op linearizability.Operation, prefix string, asked calls.TreeRequest) *request {
@@ -66,7 +67,10 @@ func (c *client) onTree(ctx context.Context, op linearizability.Operation) linea
 	} else {
 		err = r.read(ctx)
 	}
-	return r.end(err, r.reply)
+
+	result := r.end(err, r.reply)
+	r.checkReadiness(ctx, &result)
+	return result
 }
 
 // chooseTimeout lets the node give up before the client does, so that the history has its statuses 503 and 504. The shortest timeouts end
@@ -190,6 +194,7 @@ func (r *request) finish(resp *http.Response) (a answer, err error) {
 		}
 	}
 
+	r.gaveUp = a.givesUp()
 	f := failure{attempt.Unknown("%s: %.200s", resp.Status, a.body)}
 	if outcome(r.op, resp.StatusCode, a.body) == linearizability.Failed {
 		f.Outcome = linearizability.Failed
