@@ -6,7 +6,8 @@
 // Both pages show the same blocks. The console leaves out those within OnPages, and only it has those within OnConsole.
 //
 // Each string is text, because it may come from the tested system: a writer escapes what its reader would execute. No writer shortens a
-// text or divides a word. A block without content prints nothing, so the code that makes a list needs few conditions.
+// text or divides a word, but Markdown leaves out its longest blocks if GitHub would refuse the page. A block without content prints
+// nothing, so the code that makes a list needs few conditions.
 package document
 
 import (

@@ -51,6 +51,25 @@ func TestEachWriterPrintsEachText(t *testing.T) {
 	}
 }
 
+func TestMarkdownFitsTheSummaryOfAGitHubStepAndKeepsEachFinding(t *testing.T) {
+	details := strings.Repeat("&", 120_000) // each takes five bytes
+	var blocks []Block
+	for n := range 3 {
+		blocks = append(blocks, Heading{Level: OfFinding, Text: fmt.Sprint("Finding ", n)}, Say("", details), Command{Label: "repeat", Text: "replay"})
+	}
+
+	_, markdown, html := written(t, blocks...)
+	if len(markdown) > 1<<20 || strings.Count(markdown, leftOut) != 2 {
+		t.Errorf("the page has %d bytes, and leaves out %d parts", len(markdown), strings.Count(markdown, leftOut))
+	}
+	if strings.Count(markdown, "## Finding") != 3 || strings.Count(markdown, "\nreplay\n") != 3 {
+		t.Error("a finding has lost its title or its command")
+	}
+	if strings.Count(html, "&amp;") < 3*len(details) {
+		t.Error("the HTML page lacks a part")
+	}
+}
+
 func TestBothPagesHaveWhatTheConsoleLeavesOut(t *testing.T) {
 	console, markdown, html := written(t, OnPages{Say("", "in full")}, OnConsole{Say("", "in short")})
 	if strings.TrimSpace(console) != "in short" {

@@ -3,6 +3,7 @@ package document
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"raftlab/chaos/internal/humanize"
@@ -26,7 +27,30 @@ func (d Document) Markdown() string {
 		}
 		blocks = blocks[1:]
 	}
-	return strings.Join(parts, "\n\n") + "\n"
+	return strings.Join(fitted(parts), betweenParts) + "\n"
+}
+
+const (
+	// markdownBytesMax keeps the page within the 1 MiB that GitHub allows for the summary of a step. GitHub shows nothing of a larger one.
+	markdownBytesMax = 1_000_000
+
+	betweenParts = "\n\n"
+	leftOut      = "*This part is too long for Markdown. The HTML page has it.*"
+)
+
+// fitted leaves out the longest parts until the page fits. The tested system decides how long they are, as with the details of an assertion.
+func fitted(parts []string) []string {
+	size := len(strings.Join(parts, betweenParts))
+	for size > markdownBytesMax {
+		longest := slices.MaxFunc(parts, func(a, b string) int { return len(a) - len(b) })
+		if len(longest) <= len(leftOut) {
+			break
+		}
+
+		parts[slices.Index(parts, longest)] = leftOut
+		size -= len(longest) - len(leftOut)
+	}
+	return parts
 }
 
 // leadingCommands returns the lines of one block of code, in which each command stands alone below its label.
