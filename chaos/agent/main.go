@@ -5,6 +5,7 @@
 // nftables table of its own, so `agent heal` changes no other rules. The kernel counts the dropped packets.
 //
 //	agent wait                          wait for SIGTERM; the main process of the sidecar
+//	agent version                       print the version of these commands, which the lab checks
 //	agent serve                         run the commands on stdin; each line is a JSON array with the arguments of one command
 //	agent quit                          end the main process of the sidecar
 //	agent cut --peer IP[/in|/out] ...   drop packets from (in) or to (out) a peer, or both
@@ -46,6 +47,7 @@ import (
 
 	"github.com/google/nftables"
 
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/backend/rules"
 	"raftlab/internal/disk"
 )
@@ -133,6 +135,9 @@ func run(args []string, stdin io.Reader, stdout io.Writer) error {
 			return fmt.Errorf("greet needs a port and a text: %w", errUsage)
 		}
 		return runGreet(args[0], args[1])
+	case "version":
+		_, err := fmt.Fprintln(stdout, containers.AgentVersion)
+		return err
 	case "memory":
 		return runMemory("/proc", stdout)
 	case "ports":

@@ -110,7 +110,7 @@ func (s *callStop) verify(i *Injection, f *Findings) {
 	for _, node := range i.Nodes {
 		stops := s.after[node].Stops
 		if len(stops) != len(s.before[node].Stops)+1 {
-			f.Require(false, "the disk of %s did not wait for the call; its agent may be from an older release", node)
+			f.Require(false, "the disk of %s did not wait for the call", node)
 		} else if last := stops[len(stops)-1]; last.File != "" {
 			reached = true
 			f.Say("%s was stopped %s %s number %d, of %s", node, when, call.Name, call.Nth, last.File)

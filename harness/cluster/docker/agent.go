@@ -80,7 +80,15 @@ func (c *Containers) startAgentAs(
 	if c.noAgent != nil {
 		return "", c.noAgent
 	}
+	if err := c.checkAgent(ctx); err != nil {
+		return "", err
+	}
+	return c.startUnchecked(ctx, o, labels, args)
+}
 
+func (c *Containers) startUnchecked(
+	ctx context.Context, o client.ContainerCreateOptions, labels map[string]string, args []string,
+) (id string, err error) {
 	o.Config = &container.Config{Image: c.agentImage, Entrypoint: []string{c.agentPath}, Cmd: args, User: "0:0", Labels: labels,
 		StopSignal: "SIGKILL", Healthcheck: &container.HealthConfig{Test: []string{"NONE"}}}
 	o.Config.ExposedPorts = network.PortSet{}

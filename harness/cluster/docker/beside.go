@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
@@ -17,13 +16,6 @@ import (
 )
 
 // This file has the containers that the lab starts beside the services of an application.
-
-func oldAgent(err error) error {
-	if err != nil && strings.Contains(err.Error(), "unknown command") {
-		return containers.ErrOldAgent
-	}
-	return err
-}
 
 // twin is a container whose first process is the agent, so that it needs no program of its image to stay alive.
 type twin struct {
@@ -104,7 +96,7 @@ func twinLabels(c *Containers) map[string]string {
 func (t twin) Open(ctx context.Context) (containers.Shell, error) {
 	session, err := t.engine.converseAs(ctx, "", t.id, defaultAgentPath, "execute")
 	if err != nil {
-		return nil, oldAgent(late(err))
+		return nil, late(err)
 	}
 	return shell{session, t}, nil
 }

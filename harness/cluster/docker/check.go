@@ -92,6 +92,5 @@ func (c *Cluster) runCheck(ctx context.Context, hc *container.HostConfig, args [
 	case diskfault.ExitUnsupported:
 		return fmt.Errorf("%w: %s", harness.ErrUnsupported, text)
 	}
-	return fmt.Errorf("the agent in the image %s ended with exit code %d: %s; "+
-		"if the image is old, build it again with `make image`", c.agentImage, probe.Exit, text)
+	return fmt.Errorf("the agent in the image %s ended with exit code %d: %s", c.agentImage, probe.Exit, text)
 }

@@ -146,6 +146,18 @@ func TestCheckNetworkSucceedsOnThisMachine(t *testing.T) {
 	}
 }
 
+func TestAnAgentOfAnotherVersionIsRefused(t *testing.T) {
+	needDocker(t)
+	o := Options{RunID: fmt.Sprintf("test-%d-stale", os.Getpid()), AgentImage: image}
+	err := check(t.Context(), o, func(c *Cluster) (*container.HostConfig, error) {
+		c.agentCheck.wanted = "0"
+		return &container.HostConfig{}, nil
+	}, "check")
+	if err == nil || !strings.Contains(err.Error(), "does not fit this raftlab") {
+		t.Fatalf("check returned %v, want the refusal of the agent", err)
+	}
+}
+
 // Without the capability NET_ADMIN the kernel refuses the rules that cut links. CheckNetwork must return ErrUnsupported
 // in a container without NET_ADMIN.
 func TestLinksCannotBeCutWithoutNetAdmin(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"raftlab/harness"
 	"raftlab/harness/cluster"
 	"raftlab/harness/cluster/links"
+	"raftlab/internal/backend/containers"
 	"raftlab/internal/disk/diskfault"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/host/scratch"
@@ -36,6 +37,7 @@ type Containers struct {
 	agentImage string
 	agentPath  string
 	noAgent    error // why no image has the agent; nil if agentImage has it
+	agentCheck agentCheck
 	cluster.Roster
 	*links.Network
 	// addressable means that this machine can connect to the IP addresses of containers.
@@ -98,6 +100,7 @@ var (
 
 func (c *Containers) init(e *engine, runID, agentImage, agentPath string) {
 	c.engine, c.runID, c.agentImage, c.agentPath = e, runID, agentImage, agentPath
+	c.agentCheck.wanted = containers.AgentVersion
 	c.owner = scratch.Owner()
 	c.known = map[string]*node{}
 	c.bystanders = map[string]control.Bystander{}

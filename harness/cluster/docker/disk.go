@@ -123,6 +123,10 @@ func (c *Containers) readAgent(ctx context.Context) ([]byte, error) {
 		return c.agentFile.content, nil
 	}
 
+	if err := c.checkAgent(ctx); err != nil {
+		return nil, err
+	}
+
 	fail := func(err error) ([]byte, error) {
 		return nil, fmt.Errorf("docker: read %s from the image %s: %w", c.agentPath, c.agentImage, err)
 	}

@@ -15,8 +15,6 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
-
-	"raftlab/internal/backend/containers"
 )
 
 // CheckReach returns nil if a new container has answered the lab, on the way that clients take to a node. In `o`, only RunID, AgentImage
@@ -110,7 +108,7 @@ func (c *Containers) awaitGreeting(ctx context.Context, greeter *node, text stri
 	for deadline := time.Now().Add(greetTimeout); ; time.Sleep(greetInterval) {
 		endpoint, err := c.lookUp(ctx, greeter, greetPort)
 		if !greeter.down.IsZero() {
-			return fmt.Errorf("docker: `agent greet` has ended: %w", containers.ErrOldAgent)
+			return errors.New("docker: `agent greet` has ended")
 		}
 		if err != nil {
 			return err

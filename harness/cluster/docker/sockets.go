@@ -24,12 +24,7 @@ type observer struct {
 func (in *inside) Connections(ctx context.Context, name string) ([]containers.Connection, error) {
 	var all []containers.Connection
 	if err := in.observe(ctx, name, "connections", &all); err != nil {
-		return nil, oldAgent(fmt.Errorf("docker: list the connections of %s: %w", name, err))
-	}
-
-	lacksPorts := len(all) > 0 && all[0].Port == 0
-	if lacksPorts {
-		return all, containers.ErrOldAgent
+		return nil, fmt.Errorf("docker: list the connections of %s: %w", name, err)
 	}
 	return all, nil
 }
@@ -37,7 +32,7 @@ func (in *inside) Connections(ctx context.Context, name string) ([]containers.Co
 func (in *inside) Listening(ctx context.Context, name string) ([]int, error) {
 	var ports []int
 	if err := in.observe(ctx, name, "ports", &ports); err != nil {
-		return nil, oldAgent(fmt.Errorf("docker: list the ports of %s: %w", name, err))
+		return nil, fmt.Errorf("docker: list the ports of %s: %w", name, err)
 	}
 	return ports, nil
 }

@@ -27,7 +27,7 @@ func StartTap(ctx context.Context, a Adoption, l containers.Listener) (stop func
 
 	tap, err := c.startTap(ctx, a.Project, l)
 	if err != nil {
-		return nil, errors.Join(oldAgent(late(err)), e.close())
+		return nil, errors.Join(late(err), e.close())
 	}
 	return func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, tapCloseTimeout)

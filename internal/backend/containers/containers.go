@@ -4,7 +4,6 @@ package containers
 
 import (
 	"context"
-	"errors"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -30,8 +29,6 @@ type Containers interface {
 	// Connections returns the TCP connections of a running container, without those on loopback and without attempts that have not
 	// succeeded. One that has ended in the last minute is still listed, at least by the end that closed it first. Linux forgets a
 	// connection at once after a reset, and a container forgets all at a restart.
-	//
-	// With ErrOldAgent, the connections have only Peer and Accepted.
 	Connections(ctx context.Context, name string) ([]Connection, error)
 	// Listening returns the sorted TCP ports on which a running container listens at an address that is not loopback.
 	Listening(ctx context.Context, name string) ([]int, error)
@@ -144,5 +141,5 @@ type Request struct {
 	Env  []string `json:"env,omitempty"` // beside the variables of the container
 }
 
-// ErrOldAgent means that the image of the agent is from a release that lacks what the test of an application needs.
-var ErrOldAgent = errors.New("the image of the agent is from an older release; run `make image`")
+// AgentVersion is the output of `agent version`. Raise it with each change of a command that the lab needs, so that it refuses a stale image.
+const AgentVersion = "1"

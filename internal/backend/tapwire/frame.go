@@ -92,14 +92,11 @@ type Reader struct {
 
 func NewReader(in io.Reader) *Reader { return &Reader{in: bufio.NewReaderSize(in, fieldMax)} }
 
-// unknownKind must stay as it is, because the lab knows an agent of an older release by it.
-const unknownKind = "a frame has the unknown kind"
-
 // Next returns the next frame. Its Data is valid until the next call.
 func (r *Reader) Next() (Frame, error) {
 	f := Frame{Kind: Kind(r.readByte()), Flags: Flags(r.readByte())}
 	if r.err == nil && (f.Kind < Ready || f.Kind > Replace) {
-		r.err = fmt.Errorf("%s %d", unknownKind, f.Kind)
+		r.err = fmt.Errorf("a frame has the unknown kind %d", f.Kind)
 	}
 	f.Conn = r.readNumber()
 	f.Number = r.readNumber()

@@ -79,8 +79,6 @@ func (t *Tap) disconnect(err error) error {
 
 	said, _, _ := strings.Cut(strings.TrimSpace(t.stderr.String()), "\n")
 	switch {
-	case t.hasOldAgent():
-		return containers.ErrOldAgent
 	case said != "":
 		return errors.New(strings.TrimPrefix(said, "agent: "))
 	case errors.Is(err, io.EOF):
@@ -88,9 +86,6 @@ func (t *Tap) disconnect(err error) error {
 	}
 	return err
 }
-
-// hasOldAgent reports whether the agent has ended at a command that it lacks. Wait for t.copied first.
-func (t *Tap) hasOldAgent() bool { return strings.Contains(t.stderr.String(), unknownKind) }
 
 // listen reports a breakdown only after the Listener has been `told` of the Tap.
 func (t *Tap) listen(l containers.Listener, told <-chan struct{}) {
@@ -149,9 +144,6 @@ func (t *Tap) ask(ctx context.Context, f Frame) error {
 	case <-c.done:
 		return nil
 	case <-t.copied: // not `ended`, because the Listener may call the Tap when it learns of the breakdown
-		if t.hasOldAgent() {
-			return containers.ErrOldAgent
-		}
 		return errors.New("the agent of the tap has ended")
 	case <-ctx.Done():
 		return fmt.Errorf("the agent of the tap has not answered: %w", ctx.Err())

@@ -1,8 +1,9 @@
 package tapwire
 
 import (
-	"errors"
+	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -37,8 +38,8 @@ type breakdownListener struct {
 
 func (l *breakdownListener) Tapped(_ containers.Tap, err error) { l.err = err }
 
-func TestAnAgentThatLacksACommandIsOld(t *testing.T) {
-	for says, isOld := range map[string]bool{"agent: a frame has the unknown kind 8\n": true, "agent: no memory\n": false, "": false} {
+func TestACommandFailsIfTheAgentEndsAndTheListenerLearnsWhy(t *testing.T) {
+	for says, want := range map[string]string{"agent: no memory\n": "no memory", "": "its agent has ended"} {
 		synctest.Test(t, func(t *testing.T) {
 			var listener breakdownListener
 			tap, err := Start(t.Context(), failingAgent{says, make(chan struct{})}, &listener)
@@ -48,10 +49,8 @@ func TestAnAgentThatLacksACommandIsOld(t *testing.T) {
 
 			err = tap.Replace(t.Context(), 1, true, 0, nil)
 			<-tap.ended
-			for _, err := range []error{err, listener.err} {
-				if err == nil || errors.Is(err, containers.ErrOldAgent) != isOld {
-					t.Errorf("the agent says %q, and the lab %v", says, err)
-				}
+			if err == nil || !strings.Contains(fmt.Sprint(listener.err), want) {
+				t.Errorf("the agent says %q: the command returned %v, and the listener got %v", says, err, listener.err)
 			}
 		})
 	}

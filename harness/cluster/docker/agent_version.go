@@ -1,0 +1,58 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+)
+
+// agentCheck remembers that the image of the agent fits this lab.
+type agentCheck struct {
+	wanted string // containers.AgentVersion, except in a test
+
+	mu     sync.Mutex
+	passed bool
+}
+
+// checkAgent precedes each use of the agent. An image stays on its engine when the source changes, and its agent could misread a command.
+func (c *Containers) checkAgent(ctx context.Context) error {
+	c.agentCheck.mu.Lock()
+	defer c.agentCheck.mu.Unlock()
+	if c.agentCheck.passed {
+		return nil
+	}
+
+	said, err := c.agentVersion(ctx)
+	if err != nil {
+		return err
+	}
+	if said != c.agentCheck.wanted {
+		first, _, _ := strings.Cut(said, "\n")
+		return fmt.Errorf("the agent in the image %s does not fit this raftlab: `agent version` says %q, not %q; run `make image`",
+			c.agentImage, first, c.agentCheck.wanted)
+	}
+
+	c.agentCheck.passed = true
+	return nil
+}
+
+// agentVersion returns all that `agent version` prints.
+func (c *Containers) agentVersion(ctx context.Context) (string, error) {
+	options := client.ContainerCreateOptions{HostConfig: &container.HostConfig{NetworkMode: "none", CapDrop: []string{"ALL"}}}
+	id, err := c.startUnchecked(ctx, options, c.labels("agent", ""), []string{"version"})
+	if err != nil {
+		return "", err
+	}
+
+	var output strings.Builder
+	err = c.engine.ended(ctx, "`agent version`", id)
+	if err == nil {
+		err = c.engine.log(ctx, id, "", &output)
+	}
+	return strings.TrimSpace(output.String()), errors.Join(err, c.engine.removeAgent(ctx, id))
+}
