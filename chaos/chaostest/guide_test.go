@@ -110,7 +110,7 @@ func TestTheCodeInTheGuideCompiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	var code string
-	for _, name := range []string{"testdata/guide/store_test.go", "testdata/guide/queue_test.go", "example_test.go",
+	for _, name := range []string{"testdata/guide/store_test.go", "testdata/guide/queue_test.go", "testdata/guide/compose_test.go", "example_test.go",
 		"../../harness/examples/quorum/quorum_test.go", "../../harness/examples/testcontainers/store_test.go"} {
 		file, err := os.ReadFile(name)
 		if err != nil {
