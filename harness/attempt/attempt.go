@@ -136,12 +136,16 @@ func (s *Sender) Do(req *http.Request, body []byte) (resp *http.Response, sent b
 	// With the header alone, the transport keeps the connection unless the reply has this header too (persistConn.readLoop).
 	req.Close = req.Close || req.Header.Get("Connection") == "close"
 	if len(body) == 0 && req.Close {
-		// Simple servers cannot read the chunks in which an empty Body is sent. RoundTrip repeats nothing on a new connection.
+		// Simple servers cannot read the chunks in which an empty Body is sent. RoundTrip may then repeat a GET, which GotConn prevents.
 		req.Body = http.NoBody
 	}
 	var conn *countedConn
 	var before int64
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
+		if conn != nil && conn.count() > before { // a repetition
+			info.Conn.Close()
+			return
+		}
 		conn = info.Conn.(*countedConn)
 		before = conn.count()
 	}}
