@@ -74,7 +74,7 @@ func (s *System) DoAt(ctx context.Context, endpoint string, op linearizability.O
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	op.ID = time.Now().UnixMicro() // a store may drop a request whose number it has seen
+	op.ID = time.Now().UnixMicro() // for X-Request-Id
 	result, _ := (&client{system: s, sender: s.sender()}).execute(ctx, endpoint, op, 1)
 	return result
 }
@@ -148,8 +148,10 @@ func (s *System) requestFor(op linearizability.Operation) (request, http.Header)
 	if form.body != "" {
 		header.Set("Content-Type", form.contentType())
 	}
-	s.firstID.CompareAndSwap(0, time.Now().UnixMicro()) // a running project remembers the numbers of an earlier run
-	id := strconv.FormatInt(s.firstID.Load()+op.ID, 10)
+
+	// A store may drop a request whose number it has seen, also in an earlier run. The steps of one enqueue share their op.ID.
+	s.lastID.CompareAndSwap(0, time.Now().UnixMicro())
+	id := strconv.FormatInt(s.lastID.Add(1), 10)
 	return form.fill("{key}", op.Key, "{value}", op.Value, "{expect}", op.Expect, "{id}", id), header
 }
 
@@ -245,6 +247,9 @@ func (s *System) text(body []byte) string {
 	var value string
 	if s.JSON && json.Unmarshal(body, &value) == nil {
 		return value
+	}
+	if s.Replies != nil { // a value may end with a space, which a cas must expect
+		return strings.TrimRight(string(body), "\r\n")
 	}
 	return strings.TrimSpace(string(body))
 }

@@ -21,7 +21,8 @@ import (
 type Replies struct {
 	// Confirmed means that the write is committed. The default is 200, 201 and 204, unless the body is JSON that reports an error.
 	Confirmed []string
-	// Missing means that the key does not exist. It is required. "200" alone means such a reply without a value, or with an empty one.
+	// Missing means that the key does not exist. It is required. "200" alone means such a reply to a get that has nothing but
+	// empty fields, the key and "ok". A reply with a value at Paths.Value is not missing, unless this value contains the text.
 	Missing []string
 	// Mismatch means that a cas has found another value. The default for IfMatch is 412.
 	Mismatch []string
@@ -72,21 +73,6 @@ func (r reply) isSuccess() bool { return r.status < 300 && r.status != http.Stat
 
 func (r reply) isRedirect() bool { return r.status >= 300 && r.status < 400 }
 
-// reportsError is for the stores that send their errors with the status 200.
-func (r reply) reportsError() bool {
-	if !bytes.HasPrefix(bytes.TrimSpace(r.body), []byte("{")) {
-		return false
-	}
-	d := parseDocument(r.body)
-	if d == nil {
-		return false
-	}
-
-	fields := d.root.(map[string]any)
-	message, _ := fields["error"].(string)
-	return message != "" || fields["ok"] == false || fields["success"] == false
-}
-
 // match returns that of the candidates which has the most exact item for the reply, and the text of this item. Among equals, the first wins.
 func (r *Replies) match(got reply, candidates ...meaning) (best meaning, bestText string) {
 	status := strconv.Itoa(got.status)
@@ -110,12 +96,15 @@ func (r *Replies) match(got reply, candidates ...meaning) (best meaning, bestTex
 // read returns the result of a get.
 func (s *System) read(key string, got reply) linearizability.Result {
 	m, text := s.Replies.match(got, notExecuted, missing)
-	isValueReply := got.isSuccess() && m != notExecuted && text == ""
-	if isValueReply {
+	if got.isSuccess() && m != notExecuted {
 		value := s.text(got.body)
-		if value != "" && !got.reportsError() {
+		saysMissing := text != "" && strings.Contains(value, text)
+		if strings.TrimSpace(value) != "" && !saysMissing && !got.reportsError() {
 			s.seen.noteWorking(linearizability.Get)
 			return linearizability.Result{Outcome: linearizability.OK, Got: &value}
+		}
+		if text == "" && !got.isBlank() { // a refusal has no value either
+			m = undeclared
 		}
 	}
 
@@ -142,7 +131,11 @@ func (s *System) written(op linearizability.Operation, got reply) linearizabilit
 		candidates = append(candidates, mismatch, missing)
 	}
 
-	m, _ := s.Replies.match(got, candidates...)
+	m, text := s.Replies.match(got, candidates...)
+	if m == missing && text == "" && got.isSuccess() { // no reply to a write has a value
+		m = undeclared
+	}
+
 	switch {
 	case m == confirmed:
 		s.seen.noteWrite(op)

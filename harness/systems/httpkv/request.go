@@ -97,19 +97,22 @@ func (r request) fill(pairs ...string) request {
 	path, query, hasQuery := strings.Cut(r.path, "?")
 	filled.path = replace(path, url.PathEscape)
 	if hasQuery {
-		filled.path += "?" + replace(query, url.QueryEscape)
+		filled.path += "?" + replace(query, escapeQuery)
 	}
 
 	switch r.contentType() {
 	case jsonType:
 		filled.body = replace(r.body, escapeJSON)
 	case formType:
-		filled.body = replace(r.body, url.QueryEscape)
+		filled.body = replace(r.body, escapeQuery)
 	default:
 		filled.body = replace(r.body, func(value string) string { return value })
 	}
 	return filled
 }
+
+// escapeQuery writes a space as %20, because a server that only decodes percent signs would keep a "+".
+func escapeQuery(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
 func escapeJSON(text string) string {
 	quoted, _ := json.Marshal(text) // cannot fail for a string

@@ -10,9 +10,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"raftlab/harness"
+	"raftlab/harness/attempt"
 	"raftlab/harness/systems/httpkv"
 	"raftlab/internal/text/mask"
 	"raftlab/linearizability"
@@ -90,7 +92,11 @@ func TestKeysAndValuesStayTextInEachPlaceOfARequest(t *testing.T) {
 }
 
 func TestAWriteWithAnUndeclaredReplyHasAnUnknownOutcome(t *testing.T) {
-	for _, line := range []string{"202", "302", "307", "400", "404", "503 not the leader", `200 {"error":"lost"}`, `200 {"success":false}`} {
+	for _, line := range []string{
+		"202", "302", "307", "400", "404", "503 not the leader", `200 {"error":"lost"}`, `200 {"success":false}`, `200 {"Success":false}`,
+		`200 {"error":{"code":5}}`, `200 {"error":true}`, `200 {"results":[{"error":"lost"}]}`, `200 {"Err":"ErrWrongLeader"}`,
+		`200 {"status":"failed"}`,
+	} {
 		for _, kind := range []linearizability.Kind{linearizability.Put, linearizability.Delete, linearizability.CAS} {
 			if got := send(t, described(), operation(kind), replying(line)); got.Outcome != linearizability.Unknown {
 				t.Errorf("a %s with the reply %s is %+v", kind, line, got)
@@ -105,6 +111,7 @@ func TestTheItemWithTheLongestTextGivesAReplyItsMeaning(t *testing.T) {
 		reply, want string
 	}{
 		{linearizability.Put, `200 {"index":503}`, "ok"},
+		{linearizability.Put, `200 {"Err":"OK","error":null,"errors":[]}`, "ok"},
 		{linearizability.Put, "200 not leader", "failed"},
 		{linearizability.Put, "503 busy", "failed"},
 		{linearizability.CAS, `200 {"swapped":true}`, "ok swapped"},
@@ -133,6 +140,92 @@ func TestTheItemWithTheLongestTextGivesAReplyItsMeaning(t *testing.T) {
 		if got != c.want {
 			t.Errorf("a %s with the reply %s is %q, want %q", c.kind, c.reply, got, c.want)
 		}
+	}
+}
+
+func TestARefusalWithTheStatus200IsNoMissingKey(t *testing.T) {
+	for line, want := range map[string]linearizability.Outcome{
+		"200": linearizability.OK, "200 null": linearizability.OK, `200 {"key":"k","value":"","found":false,"ok":true}`: linearizability.OK,
+		"200 try again": linearizability.Failed, `200 {"value":"","status":"timeout"}`: linearizability.Failed,
+		`200 {"value":"","wrongLeader":true}`: linearizability.Failed, `200 {"code":503}`: linearizability.Failed,
+	} {
+		store := described()
+		store.Paths.Value = "value"
+		store.Replies.Missing = []string{"200"}
+
+		if got := send(t, store, operation(linearizability.Get), replying(line)); got.Outcome != want || got.Got != nil {
+			t.Errorf("a get with the reply %s is %+v", line, got)
+		}
+	}
+}
+
+func TestAValueCountsAlthoughItsReplyHasTheTextOfAMissingKey(t *testing.T) {
+	store := described()
+	store.Paths.Value = "values[0]"
+	store.Replies.Missing = []string{"200 columns"}
+
+	absent := send(t, store, operation(linearizability.Get), replying(`200 {"columns":["v"]}`))
+	found := send(t, store, operation(linearizability.Get), replying(`200 {"columns":["v"],"values":["new"]}`))
+	if absent.Outcome != linearizability.OK || absent.Got != nil || found.Got == nil {
+		t.Errorf("got %+v without a row, and %+v with one", absent, found)
+	}
+}
+
+func TestTheStatus200AloneDoesNotSayThatAWriteFoundNoKey(t *testing.T) {
+	store := described()
+	store.Replies.Confirmed = []string{"200 done"}
+	store.Replies.Missing = []string{"200"}
+
+	for _, kind := range []linearizability.Kind{linearizability.Delete, linearizability.CAS} {
+		send(t, store, operation(kind), replying("200 done"))
+		if got := send(t, store, operation(kind), replying("200 timeout")); got.Outcome != linearizability.Unknown {
+			t.Errorf("the %s is %+v", kind, got)
+		}
+	}
+}
+
+func TestTheStepsOfOneOperationHaveDifferentIDs(t *testing.T) {
+	store := described()
+	store.Requests[linearizability.Put] = "PUT /kv/{key}?id={id} {value}"
+
+	ids := make(chan string, 2)
+	for range 2 {
+		send(t, store, operation(linearizability.Put), func(_ http.ResponseWriter, r *http.Request) { ids <- r.FormValue("id") })
+	}
+	if first := <-ids; first == <-ids {
+		t.Errorf("both requests have the id %s", first)
+	}
+}
+
+func TestACASExpectsTheSpaceAtTheEndOfAValue(t *testing.T) {
+	store := described()
+	cas := operation(linearizability.CAS)
+	cas.Expect = *send(t, store, operation(linearizability.Get), func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "7.0 ") }).Got
+
+	send(t, store, cas, func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.RawQuery != "expect=7.0%20" {
+			t.Errorf("the cas has the query %s", r.URL.RawQuery)
+		}
+	})
+}
+
+// A dial that outlasts its request leaves an idle connection too.
+func TestAWriteByGETIsNotRepeatedAfterAnIdleConnectionBreaks(t *testing.T) {
+	var writes atomic.Int32
+	endpoint := listen(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/set" && writes.Add(1) == 1 {
+			panic(http.ErrAbortHandler)
+		}
+	})
+	sender := attempt.New()
+	defer sender.Close()
+	if _, _, err := sender.Fetch(t.Context(), http.MethodGet, "http://"+endpoint, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+
+	_, _, got := sender.Send(t.Context(), linearizability.Put, http.MethodGet, "http://"+endpoint+"/set", http.Header{"Connection": {"close"}}, nil)
+	if got.Outcome != linearizability.Unknown || writes.Load() != 1 {
+		t.Errorf("got %+v after %d writes", got, writes.Load())
 	}
 }
 
@@ -218,7 +311,7 @@ func TestPathsFindTheStatus(t *testing.T) {
 }
 
 func TestAPathFindsAVoterInTheListOfMembers(t *testing.T) {
-	list := listen(t, replying(`200 {"servers":[{"id":1,"voter":true},{"id":2,"voter":false}]}`))
+	list := listen(t, replying(`200 {"servers":[{"id":1,"voter":true},{"id":2,"voter":false,"error":"down"}]}`))
 	store := described()
 	store.Tasks = map[harness.Task]string{harness.MemberTask: "GET /members"}
 	store.Paths.Voter = "servers[?@.id=={number} && @.voter==true]"

@@ -120,11 +120,14 @@ func (s *System) perform(ctx context.Context, c harness.Cluster, t harness.Task,
 			continue
 		}
 
+		isList := t == harness.MemberTask && s.Paths.Voter != ""
+		if isList && got.isSuccess() && len(parseDocument(body).selected(s.voterPath(other))) > 0 {
+			return got.status, nil // the list may have an error about another member
+		}
 		if err := s.taskError(r, got); err != nil {
 			return got.status, err
 		}
-		isListed := t != harness.MemberTask || s.Paths.Voter == "" || len(parseDocument(body).selected(s.voterPath(other))) > 0
-		if !isListed {
+		if isList {
 			return http.StatusNotFound, fmt.Errorf("%s: the reply has nothing at %s: %s", r, s.voterPath(other), got)
 		}
 		return got.status, nil

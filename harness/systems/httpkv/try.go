@@ -193,7 +193,8 @@ func (t *trial) tryGet(ctx context.Context) error {
 	}
 
 	if read := t.get(ctx, t.writer, t.key+"-absent"); !read.shows("") {
-		return t.store.wrong(string(missing), "it does not match the reply for a key that does not exist · %s", read)
+		return t.store.wrong(string(missing), "it does not match the reply for a key that does not exist; "+
+			"write its status code, and after 200 a text of its body · %s", read)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ var HTTP = []HTTPField{
 		"PUT /kv/{key}?expect={expect} {value}"}, Request},
 	{Field{"value", "The value in the reply to a get. By default, it is the whole body.", "data.value"}, Path},
 
-	{Field{"missing", "The key does not exist. Required. `200` alone means such a reply without a value.", "404"}, Replies},
+	{Field{"missing", "The key does not exist. Required. `200` alone means such a reply with nothing but empty fields, the key and `ok`.", "404"}, Replies},
 	{Field{"mismatch", "The cas has found another value. Required with `cas`, except with `If-Match`.", "409"}, Replies},
 	{Field{"not-executed", "The request has had no effect, and never will.", "[307, 503 no leader]"}, Replies},
 	{Field{"confirmed", "The write is committed. By default 200, 201 and 204.", "200 committed"}, Replies},
