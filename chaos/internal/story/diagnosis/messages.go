@@ -17,7 +17,7 @@ type appendRequest struct {
 	traffic.Message
 	term, commit uint64
 	last         uint64        // the index up to which the follower's log matches if it accepts
-	accepted     time.Duration // zero unless its reply says so
+	accepted     time.Duration // zero unless its reply says so; negative before the history begins
 }
 
 func number(m traffic.Message, names ...string) (uint64, bool) {
@@ -51,7 +51,7 @@ func appendsOf(messages []traffic.Message) (all []appendRequest) {
 		switch {
 		case hasTerm && hasCommit && hasPrevious:
 			all = append(all, appendRequest{Message: m, term: term, commit: commit, last: last, accepted: agreed[i]})
-		case m.Status == "" && m.Arrived > 0 && (len(m.Fields) == 0 || len(m.Entries) > 0):
+		case m.Status == "" && m.Arrived != 0 && (len(m.Fields) == 0 || len(m.Entries) > 0):
 			unread[m.Name] = true
 		}
 	}
@@ -109,7 +109,7 @@ func (c *incident) findWrongCommits(appends []appendRequest, lines map[clue]Line
 			continue
 		}
 
-		delivers := func(o appendRequest) bool { return o.last >= r.commit && o.Arrived > 0 && o.Arrived <= r.Sent }
+		delivers := func(o appendRequest) bool { return o.last >= r.commit && o.Arrived != 0 && o.Arrived <= r.Sent }
 		mayBeAlone := slices.ContainsFunc(c.events, func(e event) bool { return e.clues.has(changedMembers) && e.From <= r.Sent })
 		if !mayBeAlone && !slices.ContainsFunc(own, delivers) {
 			lines[unsentCommit] = Line{r.Sent, fmt.Sprintf("%s has committed index %d, which no follower has got", r.From, r.commit)}
@@ -117,7 +117,7 @@ func (c *incident) findWrongCommits(appends []appendRequest, lines map[clue]Line
 
 		// Some leaders send each follower a commit index no higher than its matched entries, so none may have accepted a newer entry.
 		term := termAt(own, r.commit)
-		confirms := func(o appendRequest) bool { return delivers(o) && o.accepted > 0 }
+		confirms := func(o appendRequest) bool { return delivers(o) && o.accepted != 0 }
 		confirmsOwn := func(o appendRequest) bool { return confirms(o) && termAt(own, o.last) == r.term }
 		isOld := 0 < term && term < r.term && isNews && r.Sent >= c.window.From
 		if isOld && slices.ContainsFunc(own, confirms) && !slices.ContainsFunc(own, confirmsOwn) {

@@ -103,6 +103,17 @@ func TestTheMessagesDecideBetweenTheCausesOfALoss(t *testing.T) {
 	}
 }
 
+func TestAnEntryThatArrivedBeforeTheHistoryBeganCountsAsDelivered(t *testing.T) {
+	loss := failover(put("n1", "b", 500), final("a"))
+	loss = withRequest(loss, -20, "n1", "n3", "term=1 prevLogIndex=0 leaderCommit=0", traffic.Span{Term: 1, Count: 1})
+	loss = withRequest(loss, 510, "n1", "n3", "term=1 prevLogIndex=1 leaderCommit=1")
+
+	got := firstCause(explained(t, loss))
+	if got != "" {
+		t.Errorf("got the cause %q, want none", got)
+	}
+}
+
 func TestALossWithoutACauseNamesTheFieldsThatWouldDecide(t *testing.T) {
 	d := explained(t, failover(put("n1", "b", 500), final("a")))
 	if !strings.Contains(strings.Join(d.Hints, " "), "applied and hash") {
