@@ -254,6 +254,19 @@ func TestAWrongRouteOfGetLosesNoKeyAndEndsInAnError(t *testing.T) {
 	}
 }
 
+func TestAStoreThatNeverShowsAWriteIsSuspectedBesideItsDescription(t *testing.T) {
+	store := described()
+	send(t, store, operation(linearizability.Put), replying("200"))
+	for range 10 {
+		send(t, store, operation(linearizability.Get), replying("404 key not found"))
+	}
+
+	err := store.Validate()
+	if err == nil || !strings.Contains(err.Error(), "the store does not apply its writes") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
 func TestAKeyIsLostIfAGetHasWorkedBefore(t *testing.T) {
 	store := described()
 	send(t, store, operation(linearizability.Put), replying("200"))

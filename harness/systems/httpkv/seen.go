@@ -120,8 +120,8 @@ func (s *System) checkSeen() error {
 
 	hasRead := seen.working[linearizability.Get]
 	if !hasRead && seen.valueless.count >= misfitsMin {
-		return s.wrong(s.blamedForValue(seen.valueless.last), "no get has returned the value of a confirmed put; a node replied: %s",
-			seen.valueless.last)
+		return s.wrong(s.blamedForValue(seen.valueless.last), "no get has returned the value of a confirmed put, so either this field is "+
+			"wrong, or the store does not apply its writes (see the logs of the nodes); a node replied: %s", seen.valueless.last)
 	}
 	if hasRead && !seen.hasMissing && seen.unclear.count >= misfitsMin {
 		return s.wrong(string(missing), "it has matched no reply, but gets have found no value; a node replied: %s", seen.unclear.last)
