@@ -131,6 +131,14 @@ func TestACommandThatYAMLChangesIsRefusedWithTheCause(t *testing.T) {
 	}
 }
 
+func TestARequestWithSpacesInItsJSONIsRefusedWithTheAdviceToQuoteIt(t *testing.T) {
+	t.Parallel()
+	_, err := openSection(t, "  http:\n    put: PUT /set {\"key\": \"{key}\"}")
+	if !saysCause(err, "in line 4, YAML begins a new field at \": \"; put the request in single quotes") {
+		t.Errorf("got the error %v", err)
+	}
+}
+
 func TestAnOverrideMayMoveARequestOrAnInvariantToAnotherService(t *testing.T) {
 	t.Parallel()
 	f, err := open(t, map[string]string{

@@ -18,6 +18,7 @@ const blockAdvice = "write SERVICE: | and the command on an indented line below 
 
 var (
 	fieldLine   = regexp.MustCompile(`^\s*\w[^:#]*: +([^\s*&].*)`) // an alias is not valid on a line alone
+	httpRequest = regexp.MustCompile(`^[A-Z]+ +/`)
 	blockHeader = regexp.MustCompile(`[:-] +[|>][-+\d]*\s*(#.*)?$`)
 )
 
@@ -58,6 +59,8 @@ func hintFor(line string) string {
 	field := fieldLine.FindStringSubmatch(line)
 	switch {
 	case yaml.Unmarshal([]byte(line), new(yaml.Node)) == nil:
+	case field != nil && httpRequest.MatchString(field[1]):
+		return `YAML begins a new field at ": "; put the request in single quotes, or write its JSON without spaces`
 	case inBraces.MatchString(line) && !strings.Contains(line, " *"):
 		return bracesAdvice
 	case field == nil:
