@@ -145,7 +145,7 @@ func (l *List) siteOf(step steps.Listed) steps.Site {
 // stepGaps returns what the faults at steps cannot cover.
 func (l *List) stepGaps() (gaps []scope.Gap) {
 	if l.Known.Untapped != "" {
-		return []scope.Gap{{"faults at steps", l.Known.Untapped}}
+		return []scope.Gap{{What: "faults at steps", Why: l.Known.Untapped}}
 	}
 
 	varying := 0
