@@ -32,7 +32,15 @@ func (t tree) execute(request calls.TreeRequest, index calls.Number) (reply call
 	return reply, true
 }
 
-// meets needs no unknown version, because a condition has only a version that an earlier reply has shown.
+// learnFromConditions takes the versions from conditions that have held. A stale read can ask for a version at an index before that of the
+// first reply that has shown it.
+func (t tree) learnFromConditions(held []calls.Condition) {
+	for _, c := range held {
+		t.learnVersions(map[string]calls.Item{c.Key: {Version: c.Version}})
+	}
+}
+
+// meets takes an unknown version for another one than that of the condition.
 func (t tree) meets(c calls.Condition) bool {
 	item, exists := t[c.Key]
 	switch {

@@ -195,6 +195,9 @@ func replayTree(ctx context.Context, ops []operation, byID map[int64]*treeCall, 
 
 		plainest := maps.Clone(candidates[0].tree)
 		candidates = slices.DeleteFunc(candidates, func(next candidate) bool {
+			if !c.reply.Refused {
+				next.learnFromConditions(c.If)
+			}
 			expected, ok := next.execute(c.TreeRequest, c.index)
 			return !ok || !next.explains(c.reply, expected)
 		})

@@ -94,6 +94,18 @@ func TestAnHonestTreePasses(t *testing.T) {
 	}
 }
 
+func TestAStaleReadMayMeetAVersionThatOnlyALaterIndexShows(t *testing.T) {
+	unknown := treeOp{kind: calls.Update, request: putA, outcome: linearizability.Unknown}
+	notModified := treeOp{request: `{"if":[{"key":"a","version":4}],"else":[{"do":"get","key":"a"}]}`, reply: `{"route":"GET"}`, index: 5}.stale("n2")
+
+	for version, want := range map[string]linearizability.Verdict{"4": linearizability.Pass, "3": linearizability.Fail} {
+		f := judgeTree(t, unknown, listed(`"a":{"value":"v1","version":`+version+`}`, 6), notModified)
+		if f.Verdict != want {
+			t.Errorf("if the key has the version %s, the verdict is %s (%s), want %s", version, f.Verdict, f.Reason, want)
+		}
+	}
+}
+
 func TestEachPlantedFaultOfATreeIsFound(t *testing.T) {
 	first := updated(putA, done, 1)
 	hasV1 := `"a":{"value":"v1"}`
