@@ -69,7 +69,7 @@ func (r *request) checkReadiness(ctx context.Context, result *linearizability.Re
 	system := r.client.system
 	switch {
 	case r.op.Kind == calls.QueryStale || r.reply.Redirected:
-	case result.Outcome == linearizability.OK:
+	case result.Outcome == linearizability.OK || !r.heard: // a node that is down or paused does not say that it is ready
 		system.readiness.note(s, false, time.Now())
 	case r.gaveUp && !r.query.Has("timeout"):
 		endpoint, err := system.endpointOf(ctx, s.node)

@@ -33,6 +33,7 @@ type request struct {
 
 	reply  calls.TreeReply
 	result linearizability.Result
+	heard  bool // a node has begun a reply
 	gaveUp bool // see answer.givesUp
 }
 
@@ -156,6 +157,7 @@ func (r *request) sendTo(ctx context.Context, node, method string, target *url.U
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", attempt.ErrNoReply, err)
 	}
+	r.heard = true
 	return resp, nil
 }
 
