@@ -299,7 +299,7 @@ func TestADeclaredRedirectStaysInTheCluster(t *testing.T) {
 	store := described()
 	store.Replies.NotExecuted = []string{"307"}
 
-	got := send(t, store, operation(linearizability.Put), http.RedirectHandler("http://"+outside+"/kv/k", 307).ServeHTTP)
+	got := send(t, store, operation(linearizability.Put), http.RedirectHandler("http://"+outside+"/kv/k", http.StatusTemporaryRedirect).ServeHTTP)
 	if got.Outcome != linearizability.Failed {
 		t.Errorf("got %+v", got)
 	}
