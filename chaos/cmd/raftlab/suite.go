@@ -12,6 +12,7 @@ import (
 
 	"raftlab/chaos/internal/batch"
 	"raftlab/chaos/internal/launch"
+	"raftlab/internal/host/carried"
 	"raftlab/internal/host/scratch"
 	"raftlab/internal/virtual/overlay"
 )
@@ -96,7 +97,7 @@ func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) erro
 	if err := within("sim-seeds", simSeeds, 0, seedsMax); err != nil {
 		return err
 	}
-	requests, err := suiteRequests(first, part, overlay.Supported())
+	requests, err := suiteRequests(first, part, whyNoVirtualTime())
 	if err != nil {
 		return err
 	}
@@ -120,6 +121,15 @@ func runSuite(stdout io.Writer, f *launch.Flags, part string, simSeeds int) erro
 	ctx, stop := interruptible()
 	defer stop()
 	return withSharedBuilds(ctx, stdout, requests, f)
+}
+
+// whyNoVirtualTime is nil if this machine can run raftd in virtual time. A raftlab that carries this raftd needs no Go for it.
+func whyNoVirtualTime() error {
+	if carried.Version() != "" {
+		return overlay.Supported()
+	}
+	_, err := overlay.Release(context.Background())
+	return err
 }
 
 // suiteRequests returns the runs of raftd in a part of the suite. They have the seed and the flags of `first`. `noVirtualTime` says why
