@@ -54,7 +54,7 @@ const (
 func All() []Scenario { return sets.Filter(list, Scenario.IsHunted) }
 
 // IsHunted reports whether the scenario is one of All.
-func (s Scenario) IsHunted() bool { return s.template == nil && !s.tour }
+func (s Scenario) IsHunted() bool { return s.Name != "" && s.template == nil && !s.tour }
 
 // Named returns the scenario with this name.
 func Named(name string) (Scenario, bool) {
