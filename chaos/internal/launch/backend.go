@@ -85,7 +85,6 @@ type flagRule struct {
 var commonRules = []flagRule{
 	{flag: "profile", needs: "compose"}, // virtual time checks it itself
 	{flag: "functions", needs: "client"},
-	{flag: "until-fail", needs: "count", why: ", the largest number of runs"},
 }
 
 // chooseBackend sets the backend if --backend does not, and returns an error if a flag does not work with the backend.
