@@ -6,7 +6,7 @@ import "raftlab/chaos/schedule"
 // several workloads. A hunt leaves them out, because its random runs have the same faults.
 var tours = []Scenario{
 	{Name: "many-crashes", Subject: "nodes", tour: true,
-		Does: "the leader, a follower and all nodes are killed or stopped in quick succession, and a follower needs a snapshot",
+		Does: "the leader, a follower and all nodes are killed or stopped in quick succession; a follower needs a snapshot, and one loses its data",
 		load: bursts, lines: `
 			at 300ms crash leader for 900ms
 			at 2s crash leader signal=TERM for 900ms
@@ -15,7 +15,8 @@ var tours = []Scenario{
 			at 8s crash all signal=TERM for 200ms
 			at 10s partition follower for 2s
 			at 10.8s crash same for 200ms
-			end 13s`},
+			at 13s wipe follower for 500ms
+			end 14s`},
 	{Name: "many-cuts", Subject: "network", tour: true,
 		Does: "the leader is cut off, paused, replaced and heard in only one direction, and connections break in the middle of messages",
 		load: bursts, lines: `
