@@ -142,9 +142,10 @@ func interruptAt(t *testing.T, text string, args ...string) int {
 		t.Fatal(err)
 	}
 
+	pressed := false // a second Ctrl-C would end the clean-up
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
-		if strings.Contains(lines.Text(), text) {
-			_ = cmd.Process.Signal(os.Interrupt) // the exit code shows a failure
+		if !pressed && strings.Contains(lines.Text(), text) {
+			pressed = cmd.Process.Signal(os.Interrupt) == nil
 		}
 	}
 	_ = cmd.Wait()

@@ -49,7 +49,7 @@ var realTimeRows = []suiteRow{
 	{scenario: "partition-minority", workload: "watch", nodes: 5},
 	{scenario: "kill-all", workload: "lease", nodes: 3},
 	{scenario: "leader-chain", workload: "transactions", nodes: 3},
-	{scenario: "leader-cut-off", workload: "lock", nodes: 3},
+	{scenario: "isolated-node", workload: "lock", nodes: 3},
 }
 
 // virtualRows has what needs many faults, exact moments, long waits or simulated disks.
