@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -31,6 +32,9 @@ func TestEveryFlagAndCommandOfThePreviousReleaseIsStillAccepted(t *testing.T) {
 			}
 			given := slices.Clone(command)
 			for flag, kind := range flags(program, old) {
+				if isAnnouncedAsGone(t, strings.Join(command, " "), flag) {
+					continue
+				}
 				given = append(given, flag+"="+suitable(t, program, command, flag, kind))
 				compared++
 			}
@@ -48,6 +52,17 @@ func TestEveryFlagAndCommandOfThePreviousReleaseIsStillAccepted(t *testing.T) {
 	if compared < 150 {
 		t.Errorf("only %d flags were found in the help of the previous release", compared)
 	}
+}
+
+// isAnnouncedAsGone reports whether a row of the changelog says that a flag of a command, or the name of a scenario, is gone.
+func isAnnouncedAsGone(t *testing.T, owner, name string) bool {
+	changelog, err := os.ReadFile("../../harness/docs/CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	row := `(?m)^\|[^|]*` + regexp.QuoteMeta(owner) + "[^|]*[ `]" + regexp.QuoteMeta(name) + "`[^|]* (is|are) gone"
+	return owner != "" && regexp.MustCompile(row).Match(changelog)
 }
 
 // suitable returns a value that the previous release accepts for a flag. Kind is the word after the flag in the help, such as int.
@@ -87,6 +102,7 @@ func TestEveryScenarioFaultWorkloadAndSystemOfThePreviousReleaseIsStillKnown(t *
 	if len(names) < 50 {
 		t.Fatalf("raftlab list names only %q", names)
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return isAnnouncedAsGone(t, "scenario", name) })
 	if out, err := exec.Command(path(today, "raftlab"), append([]string{"list"}, names[1:]...)...).CombinedOutput(); err != nil { // the first is the head of the table
 		t.Errorf("the previous release knows this name, and today's raftlab does not: keep it, as another name for what replaces it.\n%s", out)
 	}
@@ -116,7 +132,7 @@ func help(release, program string, args []string) (text string, accepted bool) {
 			words = append(words, arg)
 		}
 	}
-	usage := regexp.MustCompile(`Usage:\n  ` + strings.Join(words, " ") + `( |\n)`)
+	usage := regexp.MustCompile(`Usage:\n  (\S*/)?` + strings.Join(words, " ") + `( |\n)`)
 	return string(out), err == nil && usage.Match(out)
 }
 
