@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -10,14 +9,17 @@ import (
 	"raftlab/internal/testenv"
 )
 
-func TestPorcupineChecksAllKeysInEachScenarioOfMakeChaos(t *testing.T) {
+func TestPorcupineChecksAllKeysInEachRowOfMakeChaosWithRegisters(t *testing.T) {
 	testenv.Long(t)
-	makefile, err := os.ReadFile("../../../Makefile")
-	listed := regexp.MustCompile(`(?m)^S +\?= (.+)$`).FindSubmatch(makefile)
-	if listed == nil {
-		t.Fatalf("the Makefile names no scenarios: %v", err)
+	var scenarios []string
+	for _, row := range realTimeRows {
+		if row.workload == "registers" {
+			scenarios = append(scenarios, row.scenario)
+		}
 	}
-	scenarios := strings.Fields(string(listed[1]))
+	if len(scenarios) == 0 {
+		t.Fatal("no row in containers has a history for porcupine")
+	}
 
 	var said strings.Builder
 	code := run(append([]string{"run", "--backend", "virtual", "--seed", "1", "--out", t.TempDir()}, scenarios...), &said, &said)
