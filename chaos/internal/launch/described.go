@@ -115,7 +115,7 @@ func (d describedStore) Dial(node string, endpoint func(context.Context) (string
 	return d.store.Dial(node, endpoint)
 }
 
-// Err ends a run without a verdict if its replies show that the description is wrong. A brief warm-up cannot show this.
+// Err ends a run without a verdict if its replies show that the description is wrong. Some replies come only under faults.
 func (d describedStore) Err() error {
 	if err := d.store.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", control.ErrOption, err)

@@ -204,7 +204,7 @@ func (p *run) awaitClients(ctx context.Context) (err error) {
 	began := time.Now()
 	var probed time.Time
 	p.awaitCondition(serving, func() bool { // the replies of the store may reveal an error of the adapter
-		served := p.servedIn(warmUp)
+		served := p.servedIn(warmUp) && p.isAdapterProven()
 		if served || time.Since(probed) > time.Second {
 			err = p.awaitJoined(serving)
 			if err == nil && p.load.Counts().Total.OK == 0 {
@@ -216,6 +216,12 @@ func (p *run) awaitClients(ctx context.Context) (err error) {
 		return err != nil || served
 	})
 	return err
+}
+
+// isAdapterProven is false while an adapter that the user has described cannot know whether the description fits.
+func (p *run) isAdapterProven() bool {
+	adapter, isDescribed := harness.Capability[interface{ Proven() bool }](p.System)
+	return !isDescribed || adapter.Proven()
 }
 
 // versions maps the name of each node to its version, for the report. If a version cannot be read, the value is the error.

@@ -147,6 +147,26 @@ func TestTheRunEndsDuringTheWarmUpIfTheAdapterDoesNotFitTheStore(t *testing.T) {
 	})
 }
 
+// provenLate is an adapter whose description has fitted after some answers.
+type provenLate struct {
+	store
+	at time.Time
+}
+
+func (s provenLate) Proven() bool { return !time.Now().Before(s.at) }
+
+func TestNoFaultComesBeforeTheDescriptionOfAStoreHasFitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const unproven = 20 * time.Second
+		answer := func() linearizability.Outcome { return linearizability.OK }
+		system := provenLate{store{answer: answer}, time.Now().Add(unproven)}
+		result, err := Test{System: system, Cluster: newSlowCluster(0, 0), Schedule: crashOfN1(t), Out: t.TempDir(), StartTimeout: time.Hour}.Run(t.Context())
+		if err != nil || len(result.Faults) != 1 || result.Faults[0].From < unproven/2 {
+			t.Errorf("Run returned the error %v and the faults %+v; want one fault, after %v", err, result.Faults, unproven)
+		}
+	})
+}
+
 // withoutAnswer is a store whose client program has given no answer.
 type withoutAnswer struct {
 	demanding

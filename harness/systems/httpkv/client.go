@@ -144,6 +144,10 @@ func (s *System) requestFor(op linearizability.Operation) (request, http.Header)
 		return request{method: http.MethodPost, path: op.Key, body: op.Value}, header
 	}
 
+	if s.Replies != nil {
+		s.wordings.noteSent(op.Value)
+	}
+
 	form := s.formOf(op.Kind)
 	if form.body != "" {
 		header.Set("Content-Type", form.contentType())

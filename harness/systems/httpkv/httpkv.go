@@ -121,8 +121,9 @@ type System struct {
 	weak      atomic.Bool     // whether the store has refused the ETag that the value still has, because it is weak
 	matched   atomic.Bool     // whether the store has accepted a weak ETag, contrary to RFC 9110
 
-	seen   seen
-	lastID atomic.Int64 // the latest value of {id}
+	seen     seen
+	wordings wordings
+	lastID   atomic.Int64 // the latest value of {id}
 
 	refusesStrangers atomic.Bool // whether the task member has failed for a node that does not exist
 }

@@ -19,7 +19,8 @@ import (
 // Each item is a status code, and perhaps a text that the body must contain, such as "404" or "503 no leader". If several items match a
 // reply, the one with the longest text counts.
 type Replies struct {
-	// Confirmed means that the write is committed. The default is 200, 201 and 204, unless the body is JSON that reports an error.
+	// Confirmed means that the write is committed. The default is 200, 201 and 204, unless the body is JSON that reports an error. If two
+	// such replies to one function differ in their words, Validate demands this field.
 	Confirmed []string
 	// Missing means that the key does not exist. It is required. "200" alone means such a reply to a get that has nothing but
 	// empty fields, the key and "ok". A reply with a value at Paths.Value is not missing, unless this value contains the text.
@@ -101,6 +102,7 @@ func (s *System) read(key string, got reply) linearizability.Result {
 		saysMissing := text != "" && strings.Contains(value, text)
 		if strings.TrimSpace(value) != "" && !saysMissing && !got.reportsError() {
 			s.seen.noteWorking(linearizability.Get)
+			s.wordings.noteValue(value, got)
 			return linearizability.Result{Outcome: linearizability.OK, Got: &value}
 		}
 		if text == "" && !got.isBlank() { // a refusal has no value either
@@ -139,6 +141,9 @@ func (s *System) written(op linearizability.Operation, got reply) linearizabilit
 	switch {
 	case m == confirmed:
 		s.seen.noteWrite(op)
+		if len(s.Replies.Confirmed) == 0 {
+			s.wordings.noteConfirmation(op, got)
+		}
 		return linearizability.Result{Outcome: linearizability.OK, Swapped: op.Kind == linearizability.CAS}
 	case m == mismatch:
 		return linearizability.Result{Outcome: linearizability.OK}

@@ -112,6 +112,10 @@ func (s *seen) noteStatus(got reply, role string, paths []string) {
 	}
 }
 
+// Proven reports whether a get has returned a value, which shows that Requests and Replies fit the store. The lab injects no fault before,
+// because it could not tell a store that the fault has stopped from a wrong description.
+func (s *System) Proven() bool { return s.Replies == nil || s.seen.hasWorked(linearizability.Get) }
+
 // checkSeen returns an error if the replies so far show that a field is wrong.
 func (s *System) checkSeen() error {
 	seen := &s.seen

@@ -38,6 +38,9 @@ func (s *System) Try(ctx context.Context, c harness.Cluster) (notes []string, er
 			return nil, err
 		}
 	}
+	if err := s.checkWordings(); err != nil {
+		return nil, err
+	}
 	return t.notes, nil
 }
 

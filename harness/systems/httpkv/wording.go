@@ -1,0 +1,110 @@
+package httpkv
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+
+	"raftlab/linearizability"
+)
+
+// wordings finds refusals that have the status of a success, and that the description does not list. The lab cannot know what words mean,
+// and either guess could give a wrong verdict. So it asks the user as soon as two replies to one function differ in their words, or a get
+// returns words that nobody has written.
+type wordings struct {
+	mu sync.Mutex
+
+	confirmations map[linearizability.Kind]confirmation // the first one of each function
+	differing     *differing
+
+	written map[string]bool // the words in the values that clients have sent
+	foreign *reply          // to a get, with other words
+}
+
+type confirmation struct {
+	reply reply
+	words []string // without those of the key and the values
+}
+
+// differing has two replies to one function, of which perhaps only one confirms it.
+type differing struct {
+	kind         linearizability.Kind
+	first, other reply
+}
+
+// wordMax is a number of letters. More are data, such as the padding of a large value.
+const wordMax = 40
+
+// wordsOf returns the different words of a text, in alphabetical order. What has a digit is no word, but an index, an address or a value.
+func wordsOf(text string) []string {
+	tokens := strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' })
+	words := slices.DeleteFunc(tokens, func(token string) bool {
+		letters := utf8.RuneCountInString(token)
+		return letters < 2 || letters > wordMax || strings.ContainsFunc(token, unicode.IsDigit)
+	})
+	slices.Sort(words)
+	return slices.Compact(words)
+}
+
+// words returns what a reply to a write says beyond its status. A null stands where another reply has a number or a value.
+func (r reply) words() []string {
+	text := strings.TrimSpace(string(r.body))
+	if r.isBlank() || successWord.MatchString(text) || text == http.StatusText(r.status) {
+		return nil
+	}
+	return slices.DeleteFunc(wordsOf(text), func(word string) bool { return word == "null" })
+}
+
+func (w *wordings) noteSent(value string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, word := range wordsOf(value) {
+		put(&w.written, word)
+	}
+}
+
+func (w *wordings) noteValue(value string, got reply) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if slices.ContainsFunc(wordsOf(value), func(word string) bool { return !w.written[word] }) {
+		w.foreign = &got
+	}
+}
+
+func (w *wordings) noteConfirmation(op linearizability.Operation, got reply) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	words := slices.DeleteFunc(got.words(), func(word string) bool { return w.written[word] || slices.Contains(wordsOf(op.Key), word) })
+	if w.confirmations == nil {
+		w.confirmations = map[linearizability.Kind]confirmation{}
+	}
+
+	if first, isKnown := w.confirmations[op.Kind]; !isKnown {
+		w.confirmations[op.Kind] = confirmation{got, words}
+	} else if !slices.Equal(first.words, words) {
+		w.differing = &differing{op.Kind, first.reply, got}
+	}
+}
+
+// checkWordings returns an error if a reply that has counted as a success may be a refusal.
+func (s *System) checkWordings() error {
+	w := &s.wordings
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if d := w.differing; d != nil {
+		return s.wrong(string(confirmed), "two replies to a %s have different words, so one may be a refusal; list each that confirms the "+
+			"write, as its status code and a text of its body, or only the status code if all do · %s · %s", d.kind, d.first, d.other)
+	}
+	if w.foreign != nil {
+		return s.wrong(string(notExecuted), "a get has returned words that no client has written; add the reply here if it is a refusal, "+
+			"or to missing if the key does not exist · %s", w.foreign)
+	}
+	return nil
+}

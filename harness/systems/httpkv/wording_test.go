@@ -1,0 +1,86 @@
+package httpkv_test
+
+import (
+	"strings"
+	"testing"
+
+	"raftlab/harness/systems/httpkv"
+	"raftlab/linearizability"
+)
+
+// afterPuts returns the error of a store that has given these replies to puts.
+func afterPuts(t *testing.T, store *httpkv.System, replies ...string) error {
+	for _, line := range replies {
+		send(t, store, operation(linearizability.Put), replying(line))
+	}
+	return store.Validate()
+}
+
+func TestRepliesWithDifferentWordsEndInAnErrorThatShowsBoth(t *testing.T) {
+	for _, pair := range [][2]string{
+		{"200 stored", "200 not the leader"},
+		{"200 try n2", "204"},
+		{"200 committed", "200 not committed"},
+		{"200 OK", "200 不是领导者"},
+		{`200 {"index":7}`, `200 {"leader":"n2"}`},
+		{`200 {"code":0}`, `200 {"code":503}`},
+		{`200 {"applied":true}`, `200 {"applied":false}`},
+	} {
+		err := afterPuts(t, described(), pair[0], pair[1])
+		if err == nil || !strings.Contains(err.Error(), "confirmed: ") || !strings.HasSuffix(err.Error(), pair[0]+" · status "+pair[1]) {
+			t.Errorf("after the replies %q, the error is %v", pair, err)
+		}
+	}
+}
+
+func TestRepliesThatDifferOnlyInTheirDataNeedNoLine(t *testing.T) {
+	for _, pair := range [][2]string{
+		{"201 Created", "200 ok"},
+		{"204", `200 {"success":true}`},
+		{"200 stored at 7 by n1", "200 stored at 8 by n2"},
+		{`200 {"index":7,"old":null}`, `200 {"index":8,"old":"new"}`},
+		{`200 {"id":"5f0c9a7e-abcd-4d2e"}`, `200 {"id":"0b1d22c4-face-41aa"}`},
+	} {
+		if err := afterPuts(t, described(), pair[0], pair[1]); err != nil {
+			t.Errorf("after the replies %q, the error is %v", pair, err)
+		}
+	}
+}
+
+func TestEitherFieldSettlesRepliesWithDifferentWords(t *testing.T) {
+	for _, declare := range []func(*httpkv.Replies){
+		func(r *httpkv.Replies) { r.Confirmed = []string{"200"} },
+		func(r *httpkv.Replies) { r.Confirmed = []string{"200 stored"} },
+		func(r *httpkv.Replies) { r.NotExecuted = []string{"200 busy"} },
+	} {
+		store := described()
+		declare(store.Replies)
+		if err := afterPuts(t, store, "200 stored", "200 busy"); err != nil {
+			t.Errorf("with %+v, the error is %v", store.Replies, err)
+		}
+	}
+}
+
+func TestOnlyWordsThatNobodyWroteMakeAValueDoubtful(t *testing.T) {
+	for line, isDoubtful := range map[string]bool{"200 not the leader": true, "200 None": true, "200 new": false, "200 c9-999": false} {
+		store := described()
+		send(t, store, operation(linearizability.Put), replying("200"))
+		send(t, store, operation(linearizability.Get), replying(line))
+
+		if err := store.Validate(); (err != nil) != isDoubtful || isDoubtful && !strings.HasSuffix(err.Error(), line) {
+			t.Errorf("after a get with the reply %s, the error is %v", line, err)
+		}
+	}
+}
+
+func TestOnlyAGetWithAValueProvesADescription(t *testing.T) {
+	store := described()
+	send(t, store, operation(linearizability.Get), replying("404"))
+	send(t, store, operation(linearizability.Put), replying("200"))
+	before := store.Proven()
+	send(t, store, operation(linearizability.Get), replying("200 new"))
+
+	if before || !store.Proven() {
+		t.Errorf("Proven is %t before the first value, and %t after it", before, store.Proven())
+	}
+}
