@@ -3,6 +3,7 @@ package overload
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"io/fs"
 	"math"
 	"os"
@@ -38,6 +39,15 @@ func (m machine) number(path string, field int) float64 {
 // load returns the load average of the last minute; see proc_loadavg(5).
 func (m machine) load() float64 { return m.number("proc/loadavg", 0) }
 
+// runnable returns the number of other threads that run or wait for a core at this moment.
+func (m machine) runnable() float64 {
+	text, _ := fs.ReadFile(m.root, "proc/loadavg")
+	var average float64
+	var threads int
+	fmt.Sscanf(string(text), "%f %f %f %d/", &average, &average, &average, &threads)
+	return float64(max(0, threads-1))
+}
+
 func (m machine) loadMax() float64 { return float64(waitersMax * m.cores) }
 
 func (m machine) sign() Sign {
@@ -67,7 +77,8 @@ func (m machine) bears() int {
 		cores = min(cores, quota/period)
 	}
 
-	free := 1 - m.load()/m.loadMax()
+	// The average still counts work that has ended, such as the build before this command.
+	free := 1 - min(m.load(), m.runnable())/m.loadMax()
 	return max(1, int(math.Ceil(runsPerCore*cores*free)))
 }
 

@@ -12,7 +12,7 @@ import (
 
 func machineWith(cores int, load, quota string) machine {
 	return machine{cores: cores, root: fstest.MapFS{
-		"proc/loadavg":          {Data: []byte(load + " 0.50 0.50 1/200 4711\n")},
+		"proc/loadavg":          {Data: []byte(load + " 0.50 0.50 50/200 4711\n")},
 		"sys/fs/cgroup/cpu.max": {Data: []byte(quota + " 100000\n")},
 	}}
 }
@@ -56,5 +56,12 @@ func TestABusyOrLimitedMachineBearsFewerRuns(t *testing.T) {
 		if got := machineWith(c.cores, c.load, c.quota).bears(); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
+	}
+}
+
+func TestWorkThatHasEndedDoesNotLowerTheNumberOfRuns(t *testing.T) {
+	quietAgain := machine{cores: 2, root: fstest.MapFS{"proc/loadavg": {Data: []byte("9.00 4.00 2.00 1/200 4711\n")}}}
+	if got := quietAgain.bears(); got != 3 {
+		t.Errorf("got %d runs, want 3", got)
 	}
 }
