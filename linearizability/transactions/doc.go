@@ -21,5 +21,8 @@
 //	likely.go, limits.go                give this search its first order, and its budget
 //	check.go, explain.go, draw.go       decide all levels, and explain the result
 //
-// README.md lists the levels and anomalies, the limits and the speed.
+// The search counts its steps, so its result is the same on each machine. The tests compare all 15 levels with a search over all orders of
+// small random histories.
+//
+// README.md lists the levels, the anomalies and the limits. ../README.md has the speed.
 package transactions

@@ -1,7 +1,3 @@
-// Raftbench compares the speed of raftd with etcd, over HTTP and gRPC, and with an HTTP handler that stores nothing. All
-// systems run on the same machine. See README.md.
-//
-// The load generator, etcd and the HTTP handler are subcommands of its binary. Raftbench needs Linux, because it reads /proc.
 package main
 
 import (

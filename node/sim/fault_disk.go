@@ -37,7 +37,7 @@ func (w *world) diskFault(f Fault, m *simNode) bool {
 		fs.failing = true
 	case Flip:
 		// If the disk was full during the last write, the log lacks the record which proves that its last batch was fsynced. The
-		// log would then treat a flipped bit in this batch as a torn write (see the README of package wal), so the simulator
+		// log would then treat a flipped bit in this batch as a torn write (see the comment of package wal), so the simulator
 		// flips no bit.
 		if m.lost || m.fs.short || !w.mayLoseDisk(m) {
 			return false

@@ -1,33 +1,3 @@
-// Package founding decides how a node starts, so that clients never use two clusters. README.md has the invariants.
-// These are the states of a node:
-//
-//	searching    its data directory is empty: see Search
-//	joining      it has no cluster yet, and runs when a leader adds it
-//	returning    it is the only voter of a copied directory, and runs when all nodes in --join have answered, and none has joined later
-//	replacing    it is restored or recovered, and runs after Patience, unless it meets another cluster
-//	unconfirmed  it is on a copy, and until it has caught up, its vote counts only if all voters agree: see lineage.Store
-//	running      it belongs to a cluster
-//	excluded     a refusal has ended its service, also after a restart: see Excludes
-//
-// Replace decides whether a restored or recovered node may lead, and Receiver.Greet which nodes may connect. The rest of this comment is about
-// Search. It decides whether a node without data founds a new cluster or joins one, and whether a node on a copied data directory may lead alone.
-//
-// A Search is a state machine without clock and network. raftd asks other nodes and passes their answers to it. The tests of this
-// package run the same code in every order of answers, suspensions and restarts.
-//
-//	searching ── a node of a cluster answers ──────────────────────► Join
-//	    │
-//	    └─ all answer, and none belongs to a cluster ─► choosing ── all have chosen this process ──► Found
-//
-// Each process draws a number, and tells it to the others together with its choice: the number of the process with the lowest address
-// that may found the cluster. Three rules prevent a second founder:
-//   - A process founds a cluster only if all others have chosen its number. A restart changes the number, so old agreements are void.
-//   - It must have reached every node that the others have found. So it also learns of a founder that only another node knows.
-//   - A restarted process must reach every node that the process before it had found: one of them may still found a cluster with an agreement
-//     of that process.
-//
-// A name in --join may lead to several nodes: a DNS name with several addresses, or a load balancer. Search therefore also counts the nodes;
-// see enough.
 package founding
 
 import (

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// assumption is something that no node can ensure. The search takes no step that breaks one, unless a test lifts it. README.md and the
-// operator's guide state each of them.
+// assumption is something that no node can ensure. The search takes no step that breaks one, unless a test lifts it. The package
+// comment states each of them.
 type assumption string
 
 const (

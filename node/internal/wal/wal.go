@@ -1,6 +1,3 @@
-// Package wal is the write-ahead log of a node. It stores the entries, the term, the vote and the cluster id. After a crash, Open
-// returns everything that was appended before the last successful Sync. If the disk has lost some of this data, Open returns an
-// error that names the lost entries. format.go describes the format, and README.md the damage that the log cannot detect.
 package wal
 
 import (
