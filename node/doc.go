@@ -31,5 +31,13 @@
 //	disk_space.go                                    disk space that a node reserves to recover from a full disk
 //	oldcopy.go, predecessor.go                       refusing an older copy of a data directory, and a cluster that was replaced
 //	status.go, events.go                             what a Node reports to its callers
-//	moved.go                                         old names of what is now in package driver
+//
+// # The log and the directory of raftd
+//
+// Each snapshot writes all data, so raftd lets its log grow as large as the data before the next one. But the log is also in memory, where
+// it may use about 3 % of the limit, and at most 1 GiB or an eighth of the disk. With more data than that, the bytes that the disk writes
+// for each written byte grow in proportion to the data.
+//
+// A running node locks its directory, so a second process is refused even if the file "lock" was deleted. Other machines that share the
+// directory over NFS notice only the lock of this file. The node therefore makes the file again within a second.
 package node

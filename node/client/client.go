@@ -5,6 +5,7 @@
 // No single address decides. If another program or a node with another token refuses a call, the client tries the other addresses. Before its
 // first request, the client asks all addresses for their cluster. If they disagree, each call fails with the code "clusters_differ".
 // Later, the client passes over nodes of other clusters, unless a restore has replaced its own, or most addresses lead to a new one.
+// It cannot notice a wrong cluster if only the nodes of that cluster answer at its start.
 //
 // Each write has an idempotency key, so it takes effect once even if the client sends it several times.
 //

@@ -39,4 +39,29 @@
 // With a CA in Config.TLS, streams between nodes require a certificate that this CA signed, but no token. Clients need no
 // certificate. The CA must sign only the certificates of nodes, because every program with a certificate of this CA can act as a
 // node.
+//
+// # Details that API.md leaves out
+//
+//   - A node holds requests while the leader changes; see hold.go. A node that has lost its leader in another way than by a handover or a
+//     removal replies 503 at once after an election timeout. If a former leader does not answer a forwarded write, the reply is 504 after
+//     four election timeouts, and at least 2 s.
+//   - A GET adds charset=utf-8 to text/plain if the value is UTF-8 beyond ASCII.
+//   - A list with the parameter "at" learns from the history of the watches whether one of its keys may have changed.
+//   - While memory is short, a node closes the connections of clients that are slower than 128 KiB/s.
+//   - While a key has a TTL, the leader writes two to ten small log entries each second. The time of the keys stands still after 0.6 s
+//     without a commit.
+//   - A watch ends with no_leader after one second without a leader, and with behind if the node has applied nothing for 5 s, although it
+//     should. A watcher loses its connection if it reads nothing for 30 s, or if the node must free the data that it is reading. The Go
+//     client gives up after ten such states in a row.
+//   - A node probes the path of a request twice a second. A node whose own disk needs more than 5 s is unready, even if the others commit
+//     its requests.
+//   - Across the names of the rights file, only the same request with the same idempotency key counts as a retry.
+//   - A stale backup comes from memory. If the cluster changes more than the history of the watches (1 to 8 MiB) during the download, the
+//     node breaks the backup off, to stay within its memory.
+//
+// # Connections
+//
+// On Linux, a node drops a waiting write if its timeout is over, or if the client or proxy has closed the connection. It cannot notice a
+// client that has vanished. Above three quarters of the limit on connections, a new connection replaces an idle one, or closes after its
+// first reply.
 package server
