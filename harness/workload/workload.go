@@ -6,6 +6,19 @@
 // and a harness.Client that executes its functions.
 //
 // Begin with [Find], which returns a ready-made workload by its name, or with [Workload] for your own.
+//
+// # Tolerances and gaps of the checkers
+//
+//   - queue: A dequeue whose outcome is unknown may have taken an element, so each such dequeue can hide one lost element.
+//   - watch: A stream hangs if it withholds an event for 30 seconds in which its node acknowledges changes, or in which all faults are
+//     healed.
+//   - versions: The checker does not notice if reads disagree on whether a change with an unknown outcome took effect. And such a delete
+//     can hide each later loss of its key.
+//   - lease and lock: The time counts from the call that has granted or refreshed it. The checker allows a hundredth of this time for the
+//     drift of clocks. A key is late only if it stays 10 seconds too long, and the store has demonstrably worked meanwhile. A wrong wall
+//     clock (clock-skew) excuses nothing.
+//   - trees: Each reply has a log index. These indexes must agree with real time, and a replay of the updates in their order must give each
+//     reply.
 package workload
 
 import (

@@ -22,6 +22,8 @@
 //   - An idle connection that does not come back is only a suspicion, because a pool may wait for its next request. A load decides it.
 //   - A write that only an empty store needs, such as a migration, does not come again at a restart, so its entry is inconclusive. A
 //     container that ends by itself, such as a job migrate, gets no faults.
+//   - The login of a pooled connection is no step. So the hunt misses a client that breaks if one reply of a reconnect comes late, or if
+//     that connection closes again.
 //
 // # Commands
 //

@@ -20,6 +20,9 @@
 //   - Each joins once in a run. So a hunt draws no more membership faults than there are spare nodes, and raftlab run names the faults
 //     that it leaves out.
 //   - The heal of the fault add removes the new node again. Without the command remove, it stays.
+//
+// If a project does not promise leave, each removed node is replaced with a spare one. If there is none, a hunt leaves these faults out,
+// and raftlab run adds the same node again.
 package fault
 
 import (

@@ -1,5 +1,14 @@
 // Package run takes one system through a schedule: it starts the cluster and the clients, injects and heals the faults, and hands the
 // record to the judge. Begin with [Test.Run].
+//
+// # How a schedule stretches
+//
+//   - A fault at the leader stays until another node leads, and clients have been served. A fault that is shorter than 1 s is never
+//     extended.
+//   - After a heal, the run waits until the nodes are ready. It does not wait if the next fault is due within 500 ms, or has the trigger
+//     `when heal` or `when restart`.
+//   - A fault that is planned to begin 1 s into another one begins 1 s after that one has taken effect.
+//   - A fault that finds no leader, or no node without a fault, waits for a heal.
 package run
 
 import (

@@ -3,6 +3,12 @@
 // It injects faults into the services of a user's own docker compose project. The package starts a private copy of the project,
 // or attaches to the running project in Options.Project. Options.Nodes selects the services that are nodes. Partitions also separate a node from the other
 // services, and a fault can hit one of these by its name.
+//
+// # Simulated disks
+//
+// A simulated disk begins with a copy of its volume. A directory of the host or an external volume is mounted read-only for that. The
+// program and its health check keep their user, but `docker exec` is root. A start from the simulated disk is slow, so --recovery is 20 s
+// by default.
 package compose
 
 import (

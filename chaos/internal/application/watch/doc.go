@@ -54,4 +54,13 @@
 // this is only a suspicion. Requests that reach a replica after its signal are not judged, nor those that fail only because two replicas do
 // not share their memory. A replica that calls no other service is busy only with a request that lasts 30 ms longer than the engine needs
 // for the signal.
+//
+// # Times and rates
+//
+//   - A hunt learns the baseline for at least 65 s, and until the project shows nothing new.
+//   - Unless converge-within is set, the time limit for a recovery is 30 s, or three times the slowest start. After a cut, it is at least
+//     as long as that cut, up to two minutes, because TCP may wait so long before it sends again.
+//   - An invariant in `eventually` gets up to four times that limit while lines still leave its output.
+//   - A hunt starts the load between two and twelve times a second. A second request runs during the delay of a step, unless the project
+//     sets clients: 1.
 package watch

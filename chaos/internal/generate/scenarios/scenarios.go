@@ -3,6 +3,16 @@
 //
 // The short scenarios are the situations in which implementations of Raft usually go wrong, and the hunt of a cluster begins with them.
 // To add one, add it to list.go. To add a longer one with drawn times, add it to schedule.Scenarios.
+//
+// # What a scenario can miss
+//
+//   - figure-8: The old leader gets at most 13 writes, of 8 KiB each in figure-8-batches. If a leader sends all of them in one message with
+//     its new entry, a wrong commit rule does no harm.
+//   - late-requests: A request can be overtaken only if the store has several connections to a peer.
+//   - late-replies: A late reply has no effect if its receiver has already given up the call.
+//   - The scenarios of snapshots: The lab infers that a snapshot was installed from a large message and from the index in the status. A
+//     large batch of entries can look the same.
+//   - dead-connection: The lab verifies only that its faults took effect. It does not see whether the store had an idle connection.
 package scenarios
 
 import (

@@ -10,4 +10,7 @@
 //
 // A failed check that depends on a service which is down or answers wrongly is a consequence, and is not judged. An invariant always has a
 // finding of its own. So has lost or doubled work, unless the service that does this work has failed, or needs one that has.
+//
+// If a project fails in virtual time without any fault, the hunt repeats this failure in containers. If the project works there, the
+// verdict is ENVIRONMENT. The hunt repeats no other finding in containers; `raftlab replay RUN --ordinary` does that.
 package apphunt

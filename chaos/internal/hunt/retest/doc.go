@@ -18,4 +18,6 @@
 //     run and no hunt has measured it, the test assumes that one try in three fails, and asks for 74 passes.
 //  5. If the schedule names a disk call by its number, the test also tries the numbers up to 16 away (shift.go). `raftlab run --schedule`
 //     never does.
+//
+// If no hunt has measured the rate, the test first runs the unfixed store. The lines of these tries begin with the word before.
 package retest

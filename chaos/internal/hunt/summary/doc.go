@@ -4,4 +4,6 @@
 // The verdict of a cluster follows from its findings and the counts of its runs (conclude.go), and that of an application from the statuses
 // of its entries (extent.go). Both need the doubts (doubts.go). The console and both pages show one document (document.go).
 // Shards are joined in merge.go, and the pods of a hunt on Kubernetes in parts.go.
+//
+// Beyond 1 MB, summary.md leaves out its longest parts, so that GitHub can show it.
 package summary

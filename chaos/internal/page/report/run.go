@@ -4,6 +4,8 @@
 // change here, because the report shows the names that the run directory contains.
 //
 // report.html is a single file that works offline and without JavaScript. harness/docs/reference/results.md explains the parts of report.html.
+//
+// In the drawing of a violation, ① is the wrong reply. ② and ③ are the operations that it contradicts, or else those nearby in time.
 package report
 
 import (

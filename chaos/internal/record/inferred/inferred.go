@@ -2,6 +2,9 @@
 // acknowledged writes. If the logs show no leader, it looks at which node takes writes, and counts the changes as terms.
 //
 // Such a status can be wrong, so it only steers the faults. It is marked with harness.Status.Inferred, and no check reads it.
+//
+// With such a status, the scenarios about votes need candidates that log their elections. Those about Figure 8 need a leader that logs its
+// victory at once, and not later from a timer. If the pattern in leader-log matches no line of the logs, the run ends with an error.
 package inferred
 
 import (

@@ -66,4 +66,10 @@
 //   - A node that does not answer status makes the run UNKNOWN, unless a client hung at that node.
 //   - If a random fault hits during the change between two voters and one, a correct store can stop for good. The stall is a warning, and
 //     the run is UNKNOWN unless the cluster recovers.
+//
+// # Other warnings
+//
+// A command, such as transfer, that has failed each time is only a warning, because the client may send it wrongly. For a store that
+// declares an autopilot, a leader that takes its lead back is at most a warning, and so is a stall that lasts until an absent voter
+// returns.
 package liveness

@@ -9,6 +9,12 @@
 // something wrong, and tells what that node did and suffered. The title and the story say only what the record shows. The causes come from one table,
 // which knows the usual bugs of Raft, and nothing about any store. Each rests on an observation of the store, because a wrong cause
 // is worse than none.
+//
+// A story dates a fault by the time at which it was in force, so in containers an election may precede it by a second or two. The roles,
+// terms and indexes come from statuses that the lab asks for ten times a second. So a story can miss a leader that led only between two
+// calls.
+//
+// A likely cause needs a reply, a status, or in virtual time a message in JSON. Many findings have none, and so get no cause.
 package diagnosis
 
 import (

@@ -5,6 +5,9 @@
 // lab, and those in which the two requests differ. It folds the others, and a list below has all. The classes are those of document.Style.
 //
 // A cluster sends thousands of messages. Its diagram has a phase for each leader, and one row for all similar messages between two events.
+//
+// A sign such as ×7 counts the messages of a row. The diagram of a cluster shows no UDP, and nothing after the first 100,000 messages of a
+// run.
 package sequence
 
 import (

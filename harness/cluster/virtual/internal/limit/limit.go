@@ -13,6 +13,9 @@
 //   - A connect, an fsync or a message to localhost can take up to 0.25 ms longer, because the lab runs each service for this long before
 //     it delivers anything.
 //   - A stopped service refuses connections.
+//   - A name server shuffles the addresses of replicas. If any service runs from an image, a stopped service has no DNS name, as in Docker.
+//   - A process that computes for 40 s in one virtual second ends the run. So does a loop that lets the clock creep on. Such a run has no
+//     verdict, and its hunt is UNKNOWN. Only a Go program that computes for 5 s at one instant fails the run.
 //   - A power cut never undoes a change of the permissions or times of a file. A restart changes the numbers of inodes.
 //
 // These hold for images, beside the gaps in the table of package kernel:
@@ -28,6 +31,8 @@
 //
 // These hold for Go programs:
 //
+//   - No finalizer runs, no weak pointer is cleared, and ReadMemStats returns zeros.
+//   - The program is healthy at the first check after it has opened its port.
 //   - A kill by the real machine, as for lack of memory, counts as a crash of the program.
 //   - runtime/metrics, addresses in memory, and system calls from the program's own assembly code are real, and can keep a seed from
 //     repeating.
