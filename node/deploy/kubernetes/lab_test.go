@@ -68,7 +68,7 @@ func (d *deployment) state(selector string) string {
 func TestTheLabPassesAnHonestClusterAndChangesNoOtherPod(t *testing.T) {
 	d := deploy(t)
 	l := d.lab()
-	d.kubectl("run", "bystander", "--image", nodeImage(), "--labels", "app=bystander")
+	d.kubectl("run", "bystander", "--image", nodeImage(), "--labels", "app=bystander", "--env", "RAFTD_OPEN=true")
 	d.kubectl("wait", "pod/bystander", "--for=condition=Ready", "--timeout=1m")
 	before := d.state("app!=raftd")
 	if code, said := l.run("run", "--backend", "kubernetes", "--faults", "partition leader,clock-skew all,disk-hang leader,add all", "--for", "25s", "--delete-volumes"); code != 0 || !strings.Contains(said, "\nPASS ") {
