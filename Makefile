@@ -131,7 +131,7 @@ test-all: lint build image-if-docker ## run every test, then the short and the s
 
 # The race detector needs a C compiler. It checks only the packages that use many goroutines.
 test-race:
-	CGO_ENABLED=1 RAFTLAB_SLOW_TESTS=1 go test -count=1 -vet=off -timeout 30m -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /storage/wal -e /mutants)
+	CGO_ENABLED=1 RAFTLAB_SLOW_TESTS=1 go test -count=1 -vet=off -timeout 30m -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /internal/wal -e /mutants)
 
 test-kubernetes: build ## test raftd and the lab on the Kubernetes cluster of the current context; TESTS=name runs some tests
 	@kubectl version >/dev/null 2>&1 || { echo "kubectl is not installed, or reaches no cluster. Start a cluster with kind, k3d or minikube,"; \
