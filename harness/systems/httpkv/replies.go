@@ -20,7 +20,7 @@ import (
 // reply, the one with the longest text counts.
 type Replies struct {
 	// Confirmed means that the write is committed. The default is 200, 201 and 204, unless the body is JSON that reports an error. If two
-	// such replies to one function differ in their words, Validate demands this field.
+	// replies to one function match only by their status, and differ in their words, Validate demands items with a text.
 	Confirmed []string
 	// Missing means that the key does not exist. It is required. "200" alone means such a reply to a get that has nothing but
 	// empty fields, the key and "ok". A reply with a value at Paths.Value is not missing, unless this value contains the text.
@@ -141,7 +141,7 @@ func (s *System) written(op linearizability.Operation, got reply) linearizabilit
 	switch {
 	case m == confirmed:
 		s.seen.noteWrite(op)
-		if len(s.Replies.Confirmed) == 0 {
+		if text == "" {
 			s.wordings.noteConfirmation(op, got)
 		}
 		return linearizability.Result{Outcome: linearizability.OK, Swapped: op.Kind == linearizability.CAS}

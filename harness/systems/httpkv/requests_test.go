@@ -407,11 +407,13 @@ func TestTryShowsTheFirstRequestThatDoesNotFitWithItsReply(t *testing.T) {
 
 func TestTryFindsARefusalThatLooksLikeASuccess(t *testing.T) {
 	t.Parallel()
-	c := twoNodes{endpoints: map[string]string{"n1": listen(t, inMemory()), "n2": listen(t, replying("200 ask the leader"))}}
+	leader, follower := listen(t, inMemory()), listen(t, replying("200 ask the leader"))
 
-	_, err := fitting().Try(t.Context(), c)
-	if !strings.Contains(fmt.Sprint(err), "not-executed: ") || !strings.Contains(err.Error(), "status 200 ask the leader") {
-		t.Errorf("got the error %v", err)
+	for _, endpoints := range []map[string]string{{"n1": leader, "n2": follower}, {"n1": follower, "n2": leader}} {
+		_, err := fitting().Try(t.Context(), twoNodes{endpoints: endpoints})
+		if !strings.Contains(fmt.Sprint(err), "not-executed: ") || !strings.Contains(err.Error(), "status 200 ask the leader") {
+			t.Errorf("got the error %v", err)
+		}
 	}
 }
 

@@ -112,7 +112,7 @@ func (s *seen) noteStatus(got reply, role string, paths []string) {
 	}
 }
 
-// Proven reports whether a get has returned a value, which shows that Requests and Replies fit the store. The lab injects no fault before,
+// Proven reports whether a get has returned a value, which shows that Requests and Replies fit the store. The lab waits for this before a fault,
 // because it could not tell a store that the fault has stopped from a wrong description.
 func (s *System) Proven() bool { return s.Replies == nil || s.seen.hasWorked(linearizability.Get) }
 

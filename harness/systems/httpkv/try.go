@@ -28,7 +28,7 @@ func (s *System) Try(ctx context.Context, c harness.Cluster) (notes []string, er
 		s.endpoints.Store(node, func(ctx context.Context) (string, error) { return c.Endpoint(ctx, node) })
 	}
 
-	steps := []func(context.Context) error{t.findWriter, t.tryFunctions, t.tryOtherNodes, t.tryStatus, t.tryMember}
+	steps := []func(context.Context) error{t.findWriter, t.compareReplies, t.tryFunctions, t.tryOtherNodes, t.tryStatus, t.tryMember}
 	for _, step := range steps {
 		err := step(ctx)
 		if ctx.Err() != nil {
@@ -148,6 +148,14 @@ func (t *trial) findWriter(ctx context.Context) error {
 		return t.store.wrong(field, "no node confirms a put · %s", refusals[i])
 	}
 	return fmt.Errorf("%w · %s", ErrNotServed, refusals[0])
+}
+
+// compareReplies sends a put to each node, because the writer may be a follower whose refusal looks like a success.
+func (t *trial) compareReplies(ctx context.Context) error {
+	for _, node := range control.Names(t.cluster) {
+		t.do(ctx, node, linearizability.Operation{Kind: linearizability.Put, Key: t.key + "-other", Value: t.value})
+	}
+	return t.store.checkWordings()
 }
 
 // mayLackLeader reports whether an election can explain why an operation has not succeeded.

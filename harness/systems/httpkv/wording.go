@@ -39,11 +39,13 @@ type differing struct {
 const wordMax = 40
 
 // wordsOf returns the different words of a text, in alphabetical order. What has a digit is no word, but an index, an address or a value.
+// Nor is what has only the letters of hexadecimal numbers.
 func wordsOf(text string) []string {
-	tokens := strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' })
+	tokens := strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	words := slices.DeleteFunc(tokens, func(token string) bool {
 		letters := utf8.RuneCountInString(token)
-		return letters < 2 || letters > wordMax || strings.ContainsFunc(token, unicode.IsDigit)
+		isNumber := strings.ContainsFunc(token, unicode.IsDigit) || strings.Trim(token, "abcdefABCDEF") == ""
+		return isNumber || letters < 2 || letters > wordMax
 	})
 	slices.Sort(words)
 	return slices.Compact(words)
@@ -99,12 +101,12 @@ func (s *System) checkWordings() error {
 	defer w.mu.Unlock()
 
 	if d := w.differing; d != nil {
-		return s.wrong(string(confirmed), "two replies to a %s have different words, so one may be a refusal; list each that confirms the "+
-			"write, as its status code and a text of its body, or only the status code if all do · %s · %s", d.kind, d.first, d.other)
+		return s.wrong(string(notExecuted), "two replies to a %s have different words; if one is a refusal, add its status code and a text of "+
+			"its body to this field; if both confirm the write, add them in this form to confirmed · %s · %s", d.kind, d.first, d.other)
 	}
 	if w.foreign != nil {
-		return s.wrong(string(notExecuted), "a get has returned words that no client has written; add the reply here if it is a refusal, "+
-			"or to missing if the key does not exist · %s", w.foreign)
+		return s.wrong(string(notExecuted), "a get has returned words that no client has written; add the reply to this field if it is a "+
+			"refusal, or to missing if it stands for no value; anything else is a bug of the store · %s", w.foreign)
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ func TestRepliesWithDifferentWordsEndInAnErrorThatShowsBoth(t *testing.T) {
 	for _, pair := range [][2]string{
 		{"200 stored", "200 not the leader"},
 		{"200 try n2", "204"},
+		{"200 not-leader-n1", "200"},
 		{"200 committed", "200 not committed"},
 		{"200 OK", "200 不是领导者"},
 		{`200 {"index":7}`, `200 {"leader":"n2"}`},
@@ -27,7 +28,7 @@ func TestRepliesWithDifferentWordsEndInAnErrorThatShowsBoth(t *testing.T) {
 		{`200 {"applied":true}`, `200 {"applied":false}`},
 	} {
 		err := afterPuts(t, described(), pair[0], pair[1])
-		if err == nil || !strings.Contains(err.Error(), "confirmed: ") || !strings.HasSuffix(err.Error(), pair[0]+" · status "+pair[1]) {
+		if err == nil || !strings.Contains(err.Error(), "not-executed: ") || !strings.HasSuffix(err.Error(), pair[0]+" · status "+pair[1]) {
 			t.Errorf("after the replies %q, the error is %v", pair, err)
 		}
 	}
@@ -49,7 +50,7 @@ func TestRepliesThatDifferOnlyInTheirDataNeedNoLine(t *testing.T) {
 
 func TestEitherFieldSettlesRepliesWithDifferentWords(t *testing.T) {
 	for _, declare := range []func(*httpkv.Replies){
-		func(r *httpkv.Replies) { r.Confirmed = []string{"200"} },
+		func(r *httpkv.Replies) { r.Confirmed = []string{"200 stored", "200 busy"} },
 		func(r *httpkv.Replies) { r.Confirmed = []string{"200 stored"} },
 		func(r *httpkv.Replies) { r.NotExecuted = []string{"200 busy"} },
 	} {
@@ -58,6 +59,14 @@ func TestEitherFieldSettlesRepliesWithDifferentWords(t *testing.T) {
 		if err := afterPuts(t, store, "200 stored", "200 busy"); err != nil {
 			t.Errorf("with %+v, the error is %v", store.Replies, err)
 		}
+	}
+}
+
+func TestAStatusAloneDoesNotSettleRepliesWithDifferentWords(t *testing.T) {
+	store := described()
+	store.Replies.Confirmed = []string{"200"}
+	if afterPuts(t, store, "200", "200 busy") == nil {
+		t.Error("both replies have confirmed a write")
 	}
 }
 
