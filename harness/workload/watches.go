@@ -171,6 +171,9 @@ func (g *watches) Observe(op linearizability.Operation) {
 	succeeded := op.Outcome == linearizability.OK && op.Got != nil
 	if op.Kind != Watch {
 		g.acknowledge(op)
+		if w := g.watchers[op.Client]; w != nil && op.Outcome != linearizability.OK {
+			w.asleep = 0 // it may be the only client of a node that is cut off, and could sleep through the whole fault
+		}
 		return
 	}
 	w := cmp.Or(g.watchers[op.Client], g.finals[op.Node])

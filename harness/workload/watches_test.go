@@ -107,7 +107,7 @@ func (s *feedStore) watch(feed string, w calls.Watching) (messages []calls.Messa
 
 func feedHistory(t *testing.T, bug string, seed uint64) []linearizability.Operation {
 	s := &feedStore{r: rand.New(rand.NewPCG(seed, 2)), bug: bug, events: map[string][]calls.Message{}}
-	return object{workload: Watches, execute: s.execute, further: []linearizability.Kind{ReadAt}}.run(t, 1200, 10, seed)
+	return object{workload: Watches, execute: s.execute, further: []linearizability.Kind{ReadAt}}.run(t, 2000, 10, seed)
 }
 
 // judged returns the result of `raftlab check`, and requires that the checkers of the run agree.
@@ -156,6 +156,25 @@ func TestNoStreamBeginsInTheFutureIfTheStoreKeepsNoVersions(t *testing.T) {
 	ops := object{workload: Watches, execute: s.execute}.run(t, 1200, 10, 1)
 	if r := judged(t, Watches, ops); r.Verdict != linearizability.Pass {
 		t.Errorf("seed 1: %s: %s", r.Verdict, r.Reason)
+	}
+}
+
+func TestAClientWhoseChangesFailGoesOnWatching(t *testing.T) {
+	g, _ := Watches.New(Config{Functions: Watches.Functions})
+	r := rand.New(rand.NewPCG(1, 0))
+
+	changesInARow := 0
+	for range 10_000 {
+		op, _ := g.Next(r, 0)
+		op.Outcome = linearizability.Failed
+		g.Observe(op)
+
+		if changesInARow++; op.Kind == Watch {
+			changesInARow = 0
+		}
+		if changesInARow > 25 {
+			t.Fatal("seed 1: the client has not read its stream for 25 operations")
+		}
 	}
 }
 
