@@ -161,6 +161,14 @@ func TestAFaultIsExtendedAfterATakeoverOnlyWhileTooFewOperationsHaveSucceeded(t 
 	}
 }
 
+func TestTheRateThatAFaultMustReachAllowsForBurstsAfterACalmWarmUp(t *testing.T) {
+	for _, c := range []struct{ calm, inWarmUp, want float64 }{{0, 240, 250}, {0, 100, 125}, {60, 70, 250}, {60, 30, 125}} {
+		if got := usualRateMax(200, c.calm, c.inWarmUp); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
 func TestTheTimeBetweenTwoKillsCountsFromTheFirstSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const recovery, gap = 1500 * time.Millisecond, 600 * time.Millisecond
