@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"raftlab/internal/sets"
 	"raftlab/linearizability"
 )
 
@@ -26,7 +27,7 @@ type wordings struct {
 
 type confirmation struct {
 	reply reply
-	words []string // without those of the key and the values
+	words []string // without those of its key
 }
 
 // differing has two replies to one function, of which perhaps only one confirms it.
@@ -51,45 +52,52 @@ func wordsOf(text string) []string {
 	return slices.Compact(words)
 }
 
-// words returns what a reply to a write says beyond its status. A null stands where another reply has a number or a value.
-func (r reply) words() []string {
+// words returns what a reply to a write says beyond its status and its key. A null stands where another reply has a number or a value.
+func (r reply) words(key string) []string {
 	text := strings.TrimSpace(string(r.body))
 	if r.isBlank() || successWord.MatchString(text) || text == http.StatusText(r.status) {
 		return nil
 	}
-	return slices.DeleteFunc(wordsOf(text), func(word string) bool { return word == "null" })
+	return slices.DeleteFunc(wordsOf(strings.ReplaceAll(text, key, "0")), func(word string) bool { return word == "null" })
 }
 
 func (w *wordings) noteSent(value string) {
+	words := wordsOf(value)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	for _, word := range wordsOf(value) {
+	for _, word := range words {
 		put(&w.written, word)
 	}
 }
 
 func (w *wordings) noteValue(value string, got reply) {
+	words := wordsOf(value)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if slices.ContainsFunc(wordsOf(value), func(word string) bool { return !w.written[word] }) {
+	if len(w.unwritten(words)) > 0 {
 		w.foreign = &got
 	}
 }
 
+// unwritten returns the words that were in no value. The caller holds the lock.
+func (w *wordings) unwritten(words []string) []string {
+	return sets.Filter(words, func(word string) bool { return !w.written[word] })
+}
+
 func (w *wordings) noteConfirmation(op linearizability.Operation, got reply) {
+	words := got.words(op.Key)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	words := slices.DeleteFunc(got.words(), func(word string) bool { return w.written[word] || slices.Contains(wordsOf(op.Key), word) })
 	if w.confirmations == nil {
 		w.confirmations = map[linearizability.Kind]confirmation{}
 	}
 
 	if first, isKnown := w.confirmations[op.Kind]; !isKnown {
 		w.confirmations[op.Kind] = confirmation{got, words}
-	} else if !slices.Equal(first.words, words) {
+	} else if !slices.Equal(w.unwritten(first.words), w.unwritten(words)) {
 		w.differing = &differing{op.Kind, first.reply, got}
 	}
 }

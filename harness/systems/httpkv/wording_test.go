@@ -48,6 +48,18 @@ func TestRepliesThatDifferOnlyInTheirDataNeedNoLine(t *testing.T) {
 	}
 }
 
+func TestEqualRepliesNeedNoLineAlthoughAKeyOrAValueHasOneOfTheirWords(t *testing.T) {
+	store := described()
+	for _, op := range []linearizability.Operation{{Key: "k0", Value: "c1-1"}, {Key: "raftlab-leader", Value: "node-1"}} {
+		op.Kind = linearizability.Put
+		send(t, store, op, replying(`200 {"key":"`+op.Key+`","leader":"node-2"}`))
+	}
+
+	if err := store.Validate(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestEitherFieldSettlesRepliesWithDifferentWords(t *testing.T) {
 	for _, declare := range []func(*httpkv.Replies){
 		func(r *httpkv.Replies) { r.Confirmed = []string{"200 stored", "200 busy"} },
