@@ -199,13 +199,6 @@ func (p *run) awaitTakeover(ctx context.Context, t *scheduledFault) {
 // rateSpare is the factor by which the rate without a fault can exceed the planned one, because clients read a quarter of their writes again.
 const rateSpare = 1.25
 
-// usualRateMax returns a bound of the rate without a fault, which only the end of the run shows. It is the rate of the load, unless the
-// warm-up has shown that the store is slower. A load with a calm rate warms up at that, but can hurry for all the time between two faults.
-func usualRateMax(rate, calm, inWarmUp float64) float64 {
-	reachedShare := min(1, inWarmUp/cmp.Or(calm, rate))
-	return rateSpare * reachedShare * rate
-}
-
 // awaitCoverage extends a fault after a takeover until enough operations have succeeded for the check "coverage". This check measures the
 // rate over the whole fault, so an election that ends just before the heal leaves a correct store too little time. A store that serves too few
 // clients under its new leader never gets there, and awaitCoverage gives up.
@@ -213,7 +206,11 @@ func (p *run) awaitCoverage(ctx context.Context, f fault.Record, phase string) {
 	ctx, cancel := context.WithTimeout(ctx, p.patience().Leader)
 	defer cancel()
 
-	usual := usualRateMax(p.Rate, p.Schedule.Load.Calm, float64(p.opsBefore)/p.WarmUp.Seconds())
+	// Only the end of the run shows the rate without a fault. It is that of the load, unless the warm-up has shown that the store is slower.
+	// A calm rate is no bound, because the clients can hurry for all the time between two faults.
+	reached := float64(p.opsBefore) / p.WarmUp.Seconds()
+	usual := rateSpare * min(p.Rate, reached)
+
 	p.awaitCondition(ctx, func() bool {
 		counts, _ := p.load.Counts().Phase(phase)
 		overlapped := len(p.active.since(f.From, f.Number)) > 0

@@ -112,6 +112,7 @@ func crashLasts(t *testing.T, failover time.Duration, every int32) (lasted time.
 		p := faulted(t, c)
 		p.active.started = map[string]time.Time{}
 		p.Rate, p.WarmUp, p.opsBefore = 100, time.Second, 100
+		p.Schedule.Load.Calm = 1 // it must not lower the rate that the fault waits for
 		p.clients.Functions = []linearizability.Kind{linearizability.Get}
 
 		var asked atomic.Int32
@@ -157,14 +158,6 @@ func TestAFaultIsExtendedAfterATakeoverOnlyWhileTooFewOperationsHaveSucceeded(t 
 		lasted := crashLasts(t, c.failover, c.every)
 		if lasted < c.least || lasted > c.most {
 			t.Errorf("%s: the crash lasted %v, want %v to %v", name, lasted, c.least, c.most)
-		}
-	}
-}
-
-func TestTheRateThatAFaultMustReachAllowsForBurstsAfterACalmWarmUp(t *testing.T) {
-	for _, c := range []struct{ calm, inWarmUp, want float64 }{{0, 240, 250}, {0, 100, 125}, {60, 70, 250}, {60, 30, 125}} {
-		if got := usualRateMax(200, c.calm, c.inWarmUp); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }
