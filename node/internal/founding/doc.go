@@ -11,7 +11,7 @@
 //	running      it belongs to a cluster
 //	excluded     a refusal has ended its service, also after a restart: see Excludes
 //
-// Replace decides whether a restored or recovered node may lead, and Receiver.Greet which nodes may connect. The rest of this comment is about
+// Replace decides whether a restored or recovered node may lead, and Receiver.Greet which nodes may connect. The next paragraphs are about
 // Search. It decides whether a node without data founds a new cluster or joins one, and whether a node on a copied data directory may lead alone.
 //
 // A Search is a state machine without clock and network. raftd asks other nodes and passes their answers to it. The tests of this

@@ -52,7 +52,7 @@
 //     without a commit.
 //   - A watch ends with no_leader after one second without a leader, and with behind if the node has applied nothing for 5 s, although it
 //     should. A watcher loses its connection if it reads nothing for 30 s, or if the node must free the data that it is reading. The Go
-//     client gives up after ten such states in a row.
+//     client gives up after ten unfinished states in a row.
 //   - A node probes the path of a request twice a second. A node whose own disk needs more than 5 s is unready, even if the others commit
 //     its requests.
 //   - Across the names of the rights file, only the same request with the same idempotency key counts as a retry.
