@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
@@ -77,4 +78,29 @@ func TestALeaseWritesItsKeyOnlyOnce(t *testing.T) {
 			t.Errorf("watchers were woken by %d writes", n.puts.Load())
 		}
 	})
+}
+
+// The attempt of a renewal and its deadline end at the same time.
+func TestAHolderWhoseRenewalsHangDrawsTheSameRandomNumbersEachTime(t *testing.T) {
+	nextDraws := map[uint64]bool{}
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.NewChaCha8([32]byte{})
+			node := &queueNode{watch: replying(http.StatusTooManyRequests)}
+			c, places := listing(t, client.Config{Random: random}, node)
+			if _, err := c.Lock(t.Context(), "job", time.Second); err != nil {
+				t.Fatal(err)
+			}
+
+			places[0].run(hanging)
+			time.Sleep(800 * time.Millisecond) // of virtual time
+			c.Close()
+			synctest.Wait()
+			nextDraws[random.Uint64()] = true
+		})
+	}
+
+	if len(nextDraws) > 1 {
+		t.Errorf("the runs have left Config.Random in %d states", len(nextDraws))
+	}
 }
