@@ -2,6 +2,7 @@ package httpkv
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -39,8 +40,11 @@ type differing struct {
 // wordMax is a number of letters. More are data, such as the padding of a large value.
 const wordMax = 40
 
-// wordsOf returns the different words of a text, in alphabetical order. What has a digit is no word, but an index, an address or a value.
-// Nor is what has only the letters of hexadecimal numbers.
+// code matches a number that stands for a word, and cannot be an index: its name says so, it is small and negative, or it is a lone zero.
+var code = regexp.MustCompile(`(?i)(code|status|errno|\b(state|ret|rc|ok|success))["\s:=>]+-?\d+\b|(^|[\s:=>])-\d{1,3}\b|\bresult["\s:=>]+0\b|^0$`)
+
+// wordsOf returns the different words and codes of a text, in alphabetical order. What else has a digit is no word, but an index, an address
+// or a value. Nor is what has only the letters of hexadecimal numbers.
 func wordsOf(text string) []string {
 	tokens := strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	words := slices.DeleteFunc(tokens, func(token string) bool {
@@ -48,6 +52,7 @@ func wordsOf(text string) []string {
 		isNumber := strings.ContainsFunc(token, unicode.IsDigit) || strings.Trim(token, "abcdefABCDEF") == ""
 		return isNumber || letters < 2 || letters > wordMax
 	})
+	words = append(words, code.FindAllString(strings.TrimSpace(text), -1)...)
 	slices.Sort(words)
 	return slices.Compact(words)
 }
@@ -55,7 +60,7 @@ func wordsOf(text string) []string {
 // words returns what a reply to a write says beyond its status and its key. A null stands where another reply has a number or a value.
 func (r reply) words(key string) []string {
 	text := strings.TrimSpace(string(r.body))
-	if r.isBlank() || successWord.MatchString(text) || text == http.StatusText(r.status) {
+	if r.isBlank() && text != "0" || successWord.MatchString(text) || text == http.StatusText(r.status) {
 		return nil
 	}
 	return slices.DeleteFunc(wordsOf(strings.ReplaceAll(text, key, "0")), func(word string) bool { return word == "null" })
@@ -109,7 +114,7 @@ func (s *System) checkWordings() error {
 	defer w.mu.Unlock()
 
 	if d := w.differing; d != nil {
-		return s.wrong(string(notExecuted), "two replies to a %s have different words; if one is a refusal, add its status code and a text of "+
+		return s.wrong(string(notExecuted), "two replies to a %s have different words or codes; if one is a refusal, add its status code and a text of "+
 			"its body to this field; if both confirm the write, add them in this form to confirmed · %s · %s", d.kind, d.first, d.other)
 	}
 	if w.foreign != nil {

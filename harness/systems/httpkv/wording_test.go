@@ -25,6 +25,13 @@ func TestRepliesWithDifferentWordsEndInAnErrorThatShowsBoth(t *testing.T) {
 		{"200 OK", "200 不是领导者"},
 		{`200 {"index":7}`, `200 {"leader":"n2"}`},
 		{`200 {"code":0}`, `200 {"code":503}`},
+		{`200 {"code":1}`, `200 {"code":2}`},
+		{`200 {"errCode":"0","index":7}`, `200 {"errCode":"4","index":7}`},
+		{`200 {"index":7,"term":2}`, `200 {"index":-1,"term":2}`},
+		{`200 {"result":1,"term":2}`, `200 {"result":0,"term":2}`},
+		{"200 <status>1</status>", "200 <status>2</status>"},
+		{"200 rc=0", "200 rc=11"},
+		{"200 1", "200 0"},
 		{`200 {"applied":true}`, `200 {"applied":false}`},
 	} {
 		err := afterPuts(t, described(), pair[0], pair[1])
@@ -39,6 +46,9 @@ func TestRepliesThatDifferOnlyInTheirDataNeedNoLine(t *testing.T) {
 		{"201 Created", "200 ok"},
 		{"204", `200 {"success":true}`},
 		{"200 stored at 7 by n1", "200 stored at 8 by n2"},
+		{"200 7", "200 8"},
+		{`200 {"code":1,"index":7,"term":2}`, `200 {"code":1,"index":8,"term":3}`},
+		{`200 {"at":"2027-01-05","by":"node-1"}`, `200 {"at":"2027-01-06","by":"node-2"}`},
 		{`200 {"index":7,"old":null}`, `200 {"index":8,"old":"new"}`},
 		{`200 {"id":"5f0c9a7e-abcd-4d2e"}`, `200 {"id":"0b1d22c4-face-41aa"}`},
 	} {
@@ -83,7 +93,7 @@ func TestAStatusAloneDoesNotSettleRepliesWithDifferentWords(t *testing.T) {
 }
 
 func TestOnlyWordsThatNobodyWroteMakeAValueDoubtful(t *testing.T) {
-	for line, isDoubtful := range map[string]bool{"200 not the leader": true, "200 None": true, "200 new": false, "200 c9-999": false} {
+	for line, isDoubtful := range map[string]bool{"200 not the leader": true, "200 None": true, "200 -1": true, "200 new": false, "200 c9-999": false} {
 		store := described()
 		send(t, store, operation(linearizability.Put), replying("200"))
 		send(t, store, operation(linearizability.Get), replying(line))
