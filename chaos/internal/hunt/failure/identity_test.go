@@ -197,3 +197,19 @@ func TestAStoredNameKeepsItsTextAndGivesItsParts(t *testing.T) {
 		}
 	}
 }
+
+func TestARecoveredPanicExplainsALateStallIfNoWriteHasSucceededSince(t *testing.T) {
+	for lastWrite, want := range map[time.Duration]bool{5 * time.Second: true, 30 * time.Second: false} {
+		r := failing(verdict.PanicsCheck, "availability")
+		r.Checks[1].Class = verdict.Waiting
+		r.Bugs = []verdict.Bug{{Kind: "panic serving boom"}}
+		r.Moments = []verdict.Moment{{Check: verdict.PanicsCheck, At: 6 * time.Second}}
+		r.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoCommit, Interval: control.Interval{From: 36 * time.Second, To: time.Minute}}}
+		r.Served = verdict.Served{GapFrom: lastWrite, LongestGap: time.Minute}
+
+		symptoms := Of(r)
+		if _, follows := symptoms.CauseOf(symptoms[len(symptoms)-1]); follows != want {
+			t.Errorf("after the last write at %v, the stall follows from the panic: %t", lastWrite, follows)
+		}
+	}
+}

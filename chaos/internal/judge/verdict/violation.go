@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/judge/checklist"
@@ -26,6 +27,9 @@ type Violation struct {
 	Stall   *liveness.Stall // nil unless the rule of progress has a record of the wait
 	Exit    *diagnosis.Exit // nil unless a node has ended by itself with this kind, or without a reason
 	Callers []string        // the functions on the stack of an endless loop
+
+	// Uncounted is how long no write had succeeded when the Stall began to count. It is known only for the longest outage.
+	Uncounted time.Duration
 }
 
 // LinearizableCheck is the name of the check whose violations package diagnosis tells apart.
@@ -60,6 +64,9 @@ func (r Result) Violations() []Violation {
 	for _, v := range all {
 		if first := r.firstMoment(v); first >= 0 {
 			v.Moment = r.Moments[first]
+		}
+		if v.Stall != nil {
+			v.Uncounted = r.Served.outageBefore(v.Stall.From)
 		}
 
 		if v.Check.Is(Safety) {
