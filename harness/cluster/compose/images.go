@@ -15,6 +15,7 @@ import (
 	"raftlab/harness/cluster/docker"
 	"raftlab/internal/backend/containers"
 	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/text/complaint"
 )
 
 // keepImages changes a service so that neither a build nor a pull moves a name of the user's images, and so that its build begins with
@@ -109,7 +110,7 @@ func (p *privateCopy) runDocker(ctx context.Context, input string, args ...strin
 
 	said, err := cmd.CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("docker %s: %w: %s", args[0], err, cluster.LastLines(string(said)))
+		return fmt.Errorf("docker %s: %w: %s", args[0], err, cluster.LastLines(complaint.Of(string(said))))
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/compose/projectcopy"
 	"raftlab/internal/harness/control"
+	"raftlab/internal/text/complaint"
 )
 
 // command runs docker compose on the files of the user. It names each file, so that compose runs the project that package
@@ -108,7 +109,7 @@ func (c command) run(ctx context.Context, args ...string) (string, error) {
 	if ctx.Err() != nil { // the lab has killed the command
 		err = context.Cause(ctx)
 	}
-	if said := cluster.LastLines(stderr.String()); said != "" {
+	if said := cluster.LastLines(complaint.Of(stderr.String())); said != "" {
 		err = fmt.Errorf("%w: %s", err, said)
 	}
 	err = fmt.Errorf("%s %s: %w", c.words[0], strings.Join(args, " "), err)

@@ -18,7 +18,7 @@ import (
 
 	"raftlab/internal/compose/composefile"
 	"raftlab/internal/host/ownname"
-	"raftlab/internal/text/mask"
+	"raftlab/internal/text/complaint"
 )
 
 // Folder describes a system that the lab can test: a directory with a compose file, and the settings of one variant.
@@ -208,7 +208,7 @@ func (f *Folder) Build() error {
 			fmt.Fprintf(os.Stderr, "running %q in %q; the first time can take minutes\n", f.Prepare, f.Dir)
 		}).Stop()
 		if said, err := command.CombinedOutput(); err != nil {
-			text := strings.TrimSpace(mask.Plain(string(said)))
+			text := complaint.Of(string(said))
 			return fmt.Errorf("run `%s` in %s: %w: %s", f.Prepare, f.Dir, err, text[max(0, len(text)-1000):])
 		}
 		return nil

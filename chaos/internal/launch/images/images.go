@@ -16,6 +16,7 @@ import (
 
 	"raftlab/harness/cluster"
 	"raftlab/internal/compose/projectcopy"
+	"raftlab/internal/text/complaint"
 )
 
 // Image is an unpacked image. Its other fields have the names that `docker image inspect` prints.
@@ -97,7 +98,7 @@ func (d docker) run(ctx context.Context, input string, args ...string) (string, 
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("docker %s: %s", args[0], cmp.Or(cluster.LastLines(stderr.String()), err.Error()))
+		return "", fmt.Errorf("docker %s: %s", args[0], cmp.Or(cluster.LastLines(complaint.Of(stderr.String())), err.Error()))
 	}
 	return stdout.String(), nil
 }
