@@ -129,8 +129,7 @@ func (c *Client) retry(ctx context.Context, w *call) (*answer, error) {
 			last, mayTakeEffect = c.tryAt(caller, at, w, w.limit(ctx, patience), unknown)
 			unknown = unknown || mayTakeEffect
 
-			awaitPassedDeadline(ctx)
-			if last.answer == nil && ctx.Err() != nil { // an earlier answer of this address tells more
+			if last.answer == nil && isOver(ctx) { // an earlier answer of this address tells more
 				last = addresses.mostTelling(last)
 				return nil, gaveUp(ctx, last.answer, last.err, unknown)
 			}
@@ -166,12 +165,13 @@ func (w *call) limit(ctx context.Context, patience time.Duration) time.Duration 
 	return min(patience, time.Until(deadline))
 }
 
-// awaitPassedDeadline lets a context end if its deadline has come. An attempt whose patience was cut to this deadline ends by another timer of
-// the same time. Go orders the two at random, and a simulation would not repeat.
-func awaitPassedDeadline(ctx context.Context) {
-	if deadline, limited := ctx.Deadline(); limited && time.Until(deadline) <= 0 {
+// isOver reports whether a context has ended, and waits for that if its deadline has come. An attempt whose patience was cut to this deadline
+// ends by another timer of the same time. Go orders the two at random, and a simulation would not repeat.
+func isOver(ctx context.Context) bool {
+	if deadline, limited := ctx.Deadline(); limited && time.Until(deadline) <= 0 && ctx.Done() != nil {
 		<-ctx.Done()
 	}
+	return ctx.Err() != nil
 }
 
 // shortage decides how long a call repeats a write that the cluster refuses for a full disk or memory.
