@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"raftlab/harness/attempt"
 	"raftlab/internal/text/mask"
@@ -74,6 +75,33 @@ func (r reply) isSuccess() bool { return r.status < 300 && r.status != http.Stat
 
 func (r reply) isRedirect() bool { return r.status >= 300 && r.status < 400 }
 
+// contains takes a number at either end of the text as a whole: "0" is not in "10", nor is "-1" in the value "c3-1".
+func (r reply) contains(text string) bool {
+	isDigit := func(b byte) bool { return '0' <= b && b <= '9' }
+	unsigned := strings.TrimPrefix(text, "-")
+	beginsWithNumber := unsigned != "" && isDigit(unsigned[0])
+	endsWithNumber := text != "" && isDigit(text[len(text)-1])
+
+	for from := 0; ; {
+		i := bytes.Index(r.body[from:], []byte(text))
+		if i < 0 {
+			return false
+		}
+
+		start, end := from+i, from+i+len(text)
+		beginsEarlier := beginsWithNumber && start > 0 && isPartOfValue(r.body[start-1])
+		goesOn := endsWithNumber && end < len(r.body) && isDigit(r.body[end])
+		if !beginsEarlier && !goesOn {
+			return true
+		}
+		from = start + 1
+	}
+}
+
+func isPartOfValue(b byte) bool {
+	return b == '-' || unicode.IsDigit(rune(b)) || unicode.IsLetter(rune(b))
+}
+
 // match returns that of the candidates which has the most exact item for the reply, and the text of this item. Among equals, the first wins.
 func (r *Replies) match(got reply, candidates ...meaning) (best meaning, bestText string) {
 	status := strconv.Itoa(got.status)
@@ -81,7 +109,7 @@ func (r *Replies) match(got reply, candidates ...meaning) (best meaning, bestTex
 		for _, item := range r.items(m) {
 			code, text, _ := strings.Cut(item, " ")
 			isBetter := best == undeclared || len(text) > len(bestText)
-			if code == status && isBetter && bytes.Contains(got.body, []byte(text)) {
+			if code == status && isBetter && got.contains(text) {
 				best = m
 				bestText = text
 			}

@@ -40,11 +40,17 @@ type differing struct {
 // wordMax is a number of letters. More are data, such as the padding of a large value.
 const wordMax = 40
 
-// code matches a number that stands for a word, and cannot be an index: its name says so, it is small and negative, or it is a lone zero.
-var code = regexp.MustCompile(`(?i)(code|status|errno|\b(state|ret|rc|ok|success))["\s:=>]+-?\d+\b|(^|[\s:=>])-\d{1,3}\b|\bresult["\s:=>]+0\b|^0$`)
+// A code is a number that stands for a word, and cannot be an index.
+var (
+	// loneCode is a whole text.
+	loneCode = regexp.MustCompile(`^(0|-\d{1,3})$`)
+	// codeInReply has a name that says so, is the zero of a field for success, or is small and negative.
+	codeInReply = regexp.MustCompile(`(?i)(code|status|\b(err_?no|ret(val)?|rc))["']?\s*[:=>][\s"']*[a-z-]?\d{1,5}\b` +
+		`|\b(ok|success|result)["']?\s*[:=>][\s"']*0\b|[\s:=>"\[,]-\d{1,3}\b`)
+)
 
-// wordsOf returns the different words and codes of a text, in alphabetical order. What else has a digit is no word, but an index, an address
-// or a value. Nor is what has only the letters of hexadecimal numbers.
+// wordsOf returns the different words of a text, in alphabetical order. What has a digit is no word, but an index, an address or a value.
+// Nor is what has only the letters of hexadecimal numbers.
 func wordsOf(text string) []string {
 	tokens := strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	words := slices.DeleteFunc(tokens, func(token string) bool {
@@ -52,18 +58,30 @@ func wordsOf(text string) []string {
 		isNumber := strings.ContainsFunc(token, unicode.IsDigit) || strings.Trim(token, "abcdefABCDEF") == ""
 		return isNumber || letters < 2 || letters > wordMax
 	})
-	words = append(words, code.FindAllString(strings.TrimSpace(text), -1)...)
+	words = append(words, loneCode.FindAllString(strings.TrimSpace(text), 1)...)
 	slices.Sort(words)
 	return slices.Compact(words)
 }
 
-// words returns what a reply to a write says beyond its status and its key. A null stands where another reply has a number or a value.
-func (r reply) words(key string) []string {
+// words returns what a reply to a write says beyond its status and its key, with its codes. A null stands where another reply has a number
+// or a value.
+func (r reply) words(op linearizability.Operation) []string {
 	text := strings.TrimSpace(string(r.body))
-	if r.isBlank() && text != "0" || successWord.MatchString(text) || text == http.StatusText(r.status) {
-		return nil
+	codes := codeInReply.FindAllString(withoutLarge(text, op.Value), -1)
+	if r.isBlank() && !loneCode.MatchString(text) || successWord.MatchString(text) || text == http.StatusText(r.status) {
+		return codes
 	}
-	return slices.DeleteFunc(wordsOf(strings.ReplaceAll(text, key, "0")), func(word string) bool { return word == "null" })
+
+	words := slices.DeleteFunc(wordsOf(strings.ReplaceAll(text, op.Key, "k0")), func(word string) bool { return word == "null" })
+	return append(words, codes...)
+}
+
+// withoutLarge removes the echo of a large value, for which package regexp is too slow.
+func withoutLarge(text, value string) string {
+	if len(value) <= wordMax {
+		return text
+	}
+	return strings.ReplaceAll(text, value, "")
 }
 
 func (w *wordings) noteSent(value string) {
@@ -92,7 +110,7 @@ func (w *wordings) unwritten(words []string) []string {
 }
 
 func (w *wordings) noteConfirmation(op linearizability.Operation, got reply) {
-	words := got.words(op.Key)
+	words := got.words(op)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 

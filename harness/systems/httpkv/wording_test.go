@@ -31,6 +31,9 @@ func TestRepliesWithDifferentWordsEndInAnErrorThatShowsBoth(t *testing.T) {
 		{`200 {"result":1,"term":2}`, `200 {"result":0,"term":2}`},
 		{"200 <status>1</status>", "200 <status>2</status>"},
 		{"200 rc=0", "200 rc=11"},
+		{"200 {'err_no': 0}", "200 {'err_no': 2}"},
+		{"200 [7,2]", "200 [-1,2]"},
+		{"200", `200 {"ok":0}`},
 		{"200 1", "200 0"},
 		{`200 {"applied":true}`, `200 {"applied":false}`},
 	} {
@@ -47,6 +50,8 @@ func TestRepliesThatDifferOnlyInTheirDataNeedNoLine(t *testing.T) {
 		{"204", `200 {"success":true}`},
 		{"200 stored at 7 by n1", "200 stored at 8 by n2"},
 		{"200 7", "200 8"},
+		{"200 OK 17", "200 OK 18"},
+		{`200 {"ok":17,"hashcode":1234567}`, `200 {"ok":18,"hashcode":7654321}`},
 		{`200 {"code":1,"index":7,"term":2}`, `200 {"code":1,"index":8,"term":3}`},
 		{`200 {"at":"2027-01-05","by":"node-1"}`, `200 {"at":"2027-01-06","by":"node-2"}`},
 		{`200 {"index":7,"old":null}`, `200 {"index":8,"old":"new"}`},
@@ -80,6 +85,20 @@ func TestEitherFieldSettlesRepliesWithDifferentWords(t *testing.T) {
 		declare(store.Replies)
 		if err := afterPuts(t, store, "200 stored", "200 busy"); err != nil {
 			t.Errorf("with %+v, the error is %v", store.Replies, err)
+		}
+	}
+}
+
+func TestANumberInAListedReplyMatchesOnlyAsAWhole(t *testing.T) {
+	for line, want := range map[string]linearizability.Outcome{
+		"200 0": linearizability.Failed, "200 10": linearizability.OK,
+		"200 10 -1": linearizability.Failed, "200 c3-1": linearizability.OK, "200 -12": linearizability.OK,
+		`200 {"code":2}`: linearizability.Failed, `200 {"code":200}`: linearizability.OK,
+	} {
+		store := described()
+		store.Replies.NotExecuted = []string{"200 0", "200 -1", `200 "code":2`}
+		if got := send(t, store, operation(linearizability.Put), replying(line)); got.Outcome != want {
+			t.Errorf("after the reply %s, the outcome is %s", line, got.Outcome)
 		}
 	}
 }
