@@ -63,7 +63,7 @@ func (s Symptom) precedes(later Symptom) bool {
 }
 
 // mayHang reports whether a panic that its process has survived came just before a stall. A handler that panics may keep its lock for good.
-// The stall may count only much later than its last write, as when the lab has directed the messages meanwhile.
+// While the lab directs the messages, a stall counts only long after its last write.
 func (s Symptom) mayHang(wait Symptom) bool {
 	return s.Check.Name == checklist.Panics && s.Moment.At > 0 && wait.Stall != nil && wait.Stall.From-wait.Uncounted-s.Moment.At <= 2*settling
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/record/liveness"
 	"raftlab/chaos/internal/story/diagnosis"
@@ -198,18 +199,24 @@ func TestAStoredNameKeepsItsTextAndGivesItsParts(t *testing.T) {
 	}
 }
 
-func TestARecoveredPanicExplainsALateStallIfNoWriteHasSucceededSince(t *testing.T) {
-	for lastWrite, want := range map[time.Duration]bool{5 * time.Second: true, 30 * time.Second: false} {
+func TestARecoveredPanicExplainsALateStallOnlyInADirectedOutageThatBeganWithIt(t *testing.T) {
+	for _, c := range []struct {
+		kind      fault.Kind
+		lastWrite time.Duration
+		follows   bool
+	}{{fault.Chain, 5 * time.Second, true}, {fault.Chain, 30 * time.Second, false}, {fault.Partition, 5 * time.Second, false}} {
 		r := failing(verdict.PanicsCheck, "availability")
 		r.Checks[1].Class = verdict.Waiting
 		r.Bugs = []verdict.Bug{{Kind: "panic serving boom"}}
 		r.Moments = []verdict.Moment{{Check: verdict.PanicsCheck, At: 6 * time.Second}}
 		r.Stalls = []liveness.Stall{{Check: "availability", Symptom: liveness.NoCommit, Interval: control.Interval{From: 36 * time.Second, To: time.Minute}}}
-		r.Served = verdict.Served{GapFrom: lastWrite, LongestGap: time.Minute}
+		r.Served = verdict.Served{GapFrom: c.lastWrite, LongestGap: time.Minute}
+		r.Faults = []fault.Record{{Fault: fault.Fault{Kind: c.kind}}}
+		r.Faults[0].From, r.Faults[0].To = 4*time.Second, time.Minute
 
 		symptoms := Of(r)
-		if _, follows := symptoms.CauseOf(symptoms[len(symptoms)-1]); follows != want {
-			t.Errorf("after the last write at %v, the stall follows from the panic: %t", lastWrite, follows)
+		if _, follows := symptoms.CauseOf(symptoms[len(symptoms)-1]); follows != c.follows {
+			t.Errorf("under %s, after the last write at %v, the stall follows from the panic: %t", c.kind, c.lastWrite, follows)
 		}
 	}
 }

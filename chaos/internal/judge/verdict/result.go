@@ -153,14 +153,6 @@ type Served struct {
 	GapFrom    time.Duration `json:"gap_from_ns"`
 }
 
-// outageBefore returns how long the longest outage had lasted at a time, or zero if that time lies outside of it.
-func (s Served) outageBefore(at time.Duration) time.Duration {
-	if at < s.GapFrom || at >= s.GapFrom+s.LongestGap {
-		return 0
-	}
-	return at - s.GapFrom
-}
-
 const (
 	summaryFile = "run.json"
 	checksFile  = "check.json"

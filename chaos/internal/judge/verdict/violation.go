@@ -28,7 +28,7 @@ type Violation struct {
 	Exit    *diagnosis.Exit // nil unless a node has ended by itself with this kind, or without a reason
 	Callers []string        // the functions on the stack of an endless loop
 
-	// Uncounted is how long no write had succeeded when the Stall began to count. It is known only for the longest outage.
+	// Uncounted is how long no write had succeeded under a fault that directs the messages, when the Stall began to count.
 	Uncounted time.Duration
 }
 
@@ -66,7 +66,7 @@ func (r Result) Violations() []Violation {
 			v.Moment = r.Moments[first]
 		}
 		if v.Stall != nil {
-			v.Uncounted = r.Served.outageBefore(v.Stall.From)
+			v.Uncounted = r.uncountedBefore(v.Stall.From)
 		}
 
 		if v.Check.Is(Safety) {
@@ -76,6 +76,17 @@ func (r Result) Violations() []Violation {
 		}
 	}
 	return append(wrong, late...)
+}
+
+// uncountedBefore returns Violation.Uncounted, which is known only for the longest outage.
+func (r Result) uncountedBefore(stall time.Duration) time.Duration {
+	isInOutage := r.Served.GapFrom <= stall && stall < r.Served.GapFrom+r.Served.LongestGap
+	for _, f := range r.Faults {
+		if isInOutage && f.Fault.Directs() && f.From <= stall && stall < f.To {
+			return stall - max(f.From, r.Served.GapFrom)
+		}
+	}
+	return 0
 }
 
 // wholeRun is the violation of a run of which only run.json could be read.
