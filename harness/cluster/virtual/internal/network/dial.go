@@ -13,7 +13,7 @@ import (
 	"raftlab/internal/harness/control"
 )
 
-// request is a dial in progress. It has its own condition, because thousands of dials may wait for their next try in a long partition.
+// request is a dial in progress. It has its own condition, because thousands of dials may wait in a long partition, or on a slow link.
 type request struct {
 	there, back *link
 	at          time.Time // of the next try; zero before the first loss
@@ -65,10 +65,7 @@ func (h *Host) DialFrom(ctx context.Context, network, address string, from Place
 	n.requests++
 	h.requests[n.requests] = r
 	defer delete(h.requests, n.requests)
-	defer context.AfterFunc(ctx, func() {
-		r.wake()
-		n.wakeDials()
-	})()
+	defer context.AfterFunc(ctx, r.wake)()
 	if err := h.awaitPath(ctx, r, name, random); err != nil {
 		return fail(err)
 	}
@@ -79,11 +76,11 @@ func (h *Host) DialFrom(ctx context.Context, network, address string, from Place
 		at := time.Now().Add(max(0, question-late) + answer)
 		if arrived.IsZero() || at.Before(arrived) {
 			arrived = at
-			time.AfterFunc(time.Until(arrived), n.wakeDials)
+			time.AfterFunc(time.Until(arrived), r.wake)
 		}
 
 		heals := there.heals + back.heals
-		if err := h.await(ctx, n.dialed, func() bool { return past(arrived) || there.heals+back.heals > heals }); err != nil {
+		if err := h.await(ctx, r.changed, func() bool { return past(arrived) || there.heals+back.heals > heals }); err != nil {
 			return fail(err)
 		}
 	}
@@ -129,7 +126,7 @@ func (h *Host) awaitPath(ctx context.Context, r *request, name string, random *r
 	for try := 0; err == nil && (there.cuts+back.cuts > 0 || n.hosts[name].off); {
 		switch {
 		case there.drops+back.drops == 0 && !n.hosts[name].off: // a pause
-			err = h.await(ctx, n.dialed, func() bool { return there.cuts+back.cuts == 0 || there.drops+back.drops > 0 })
+			err = h.await(ctx, r.changed, func() bool { return there.cuts+back.cuts == 0 || there.drops+back.drops > 0 })
 		case try == len(connectTimeouts):
 			err = os.NewSyscallError("connect", syscall.ETIMEDOUT)
 		default:
@@ -157,10 +154,13 @@ func (h *Host) await(ctx context.Context, changed *sync.Cond, done func() bool) 
 	return nil
 }
 
+// wakeDials lets each dial see that a link has changed. The caller holds the mutex of the network.
 func (n *Network) wakeDials() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.dialed.Broadcast()
+	for _, h := range sorted(n.hosts) {
+		for _, r := range sorted(h.requests) {
+			r.changed.Broadcast()
+		}
+	}
 }
 
 // unresolved is an address that only appears in errors.

@@ -56,7 +56,7 @@ func (c *Cut) Add(links []control.Link) {
 			}
 		}
 	}
-	c.net.dialed.Broadcast()
+	c.net.wakeDials()
 }
 
 // Both returns the two links between two hosts.
@@ -111,7 +111,7 @@ func (c *Cut) Heal(context.Context) error {
 			conn.resume()
 		}
 	}
-	c.net.dialed.Broadcast()
+	c.net.wakeDials()
 	return nil
 }
 
@@ -257,7 +257,7 @@ func (s *shaping) Heal(context.Context) error {
 		}
 	}
 
-	s.net.dialed.Broadcast()
+	s.net.wakeDials()
 	s.links = nil
 	s.passed = nil
 	return nil

@@ -33,10 +33,9 @@ type Network struct {
 	chosen netip.Addr        // the last address that the network has chosen
 	links  map[control.Link]*link
 	cuts   []*Cut
-	opened uint64     // number of connections so far
-	dials  int        // number of calls of Node.DialContext
-	dialed *sync.Cond // wakes every dial that waits
-	resent time.Time  // when the last connection between nodes sends again what a healed cut has dropped
+	opened uint64    // number of connections so far
+	dials  int       // number of calls of Node.DialContext
+	resent time.Time // when the last connection between nodes sends again what a healed cut has dropped
 
 	bufferMax int    // see LimitBuffers
 	requests  uint64 // number of dials so far
@@ -51,7 +50,6 @@ func New(seed uint64, latency time.Duration, buffer int, limits *limit.Set) *Net
 	n.hosts = map[string]*Host{}
 	n.ips = map[string]string{}
 	n.links = map[control.Link]*link{}
-	n.dialed = sync.NewCond(&n.mu)
 	return n
 }
 
@@ -166,7 +164,6 @@ func (h *Host) killLocked() {
 	for _, r := range sorted(h.requests) {
 		r.changed.Broadcast()
 	}
-	h.net.dialed.Broadcast()
 }
 
 // Ports returns the ports at which the process has ever listened.

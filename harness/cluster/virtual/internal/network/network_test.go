@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -175,6 +177,36 @@ func TestAStreamToAClosedConnectionEnds(t *testing.T) {
 		server.Close()
 		if n, err := client.Write(make([]byte, 2*Window)); !errors.Is(err, syscall.EPIPE) {
 			t.Errorf("the write returned %d bytes and the error %v, want EPIPE", n, err)
+		}
+	})
+}
+
+// watched counts how often a dial wakes up, because it then asks whether its context has ended.
+type watched struct {
+	context.Context
+	looks *atomic.Int64
+}
+
+func (w watched) Err() error {
+	w.looks.Add(1)
+	return w.Context.Err()
+}
+
+func TestADialThatEndsWakesNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const dials = 200
+		n := New(1, time.Millisecond, Window, &limit.Set{})
+		a, _ := n.Start("a"), n.Start("b")
+
+		var looks atomic.Int64
+		var all sync.WaitGroup
+		for range dials {
+			all.Go(func() { a.Dial(watched{t.Context(), &looks}, "tcp", "b:80") })
+		}
+		all.Wait()
+
+		if looks.Load() > 3*dials {
+			t.Errorf("%d dials have woken up %d times", dials, looks.Load())
 		}
 	})
 }
