@@ -146,6 +146,7 @@ func (s *System) requestFor(op linearizability.Operation) (request, http.Header)
 
 	if s.Replies != nil {
 		s.wordings.noteSent(op.Value)
+		s.numbers.noteSent(op)
 	}
 
 	form := s.formOf(op.Kind)
@@ -174,6 +175,7 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, r reque
 	}
 
 	refused, _ := c.system.refused.Load(op.Key)
+	sent := time.Now()
 	resp, body, failure := c.sender.Send(ctx, op.Kind, r.method, target, header, []byte(r.body))
 	if resp == nil {
 		return nil, nil, failure
@@ -182,7 +184,7 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, r reque
 		c.system.weak.Store(true)
 	}
 
-	result := c.system.result(op, resp, body)
+	result := c.system.result(op, sent, resp, body)
 	if tag := header.Get("If-Match"); strings.HasPrefix(tag, "W/") {
 		c.system.compared(op.Key, tag, resp, &result)
 	}
@@ -211,14 +213,14 @@ func (s *System) decide(op linearizability.Operation, resp *http.Response, body 
 	return result
 }
 
-func (s *System) result(op linearizability.Operation, resp *http.Response, body []byte) (result linearizability.Result) {
+func (s *System) result(op linearizability.Operation, sent time.Time, resp *http.Response, body []byte) (result linearizability.Result) {
 	switch {
 	case s.Replies == nil || op.Kind == Post:
 		result = s.decide(op, resp, body)
 	case op.Kind == linearizability.Get:
-		result = s.read(op.Key, reply{resp.StatusCode, body})
+		result = s.read(op.Key, sent, reply{resp.StatusCode, body})
 	default:
-		result = s.written(op, reply{resp.StatusCode, body})
+		result = s.written(op, sent, reply{resp.StatusCode, body})
 	}
 
 	value := op.Value

@@ -123,6 +123,7 @@ type System struct {
 
 	seen     seen
 	wordings wordings
+	numbers  numbers
 	lastID   atomic.Int64 // the latest value of {id}
 
 	refusesStrangers atomic.Bool // whether the task member has failed for a node that does not exist

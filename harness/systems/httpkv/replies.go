@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"raftlab/harness/attempt"
@@ -67,8 +68,11 @@ type reply struct {
 	body   []byte
 }
 
+// shownMax is the length of a reply in an error.
+const shownMax = 300
+
 func (r reply) String() string {
-	return strings.TrimSpace(fmt.Sprintf("status %d %.300s", r.status, mask.Text(string(bytes.TrimSpace(r.body)))))
+	return strings.TrimSpace(fmt.Sprintf("status %d %.*s", r.status, shownMax, mask.Text(string(bytes.TrimSpace(r.body)))))
 }
 
 func (r reply) isSuccess() bool { return r.status < 300 && r.status != http.StatusAccepted }
@@ -123,7 +127,7 @@ func (r *Replies) match(got reply, candidates ...meaning) (best meaning, bestTex
 }
 
 // read returns the result of a get.
-func (s *System) read(key string, got reply) linearizability.Result {
+func (s *System) read(key string, sent time.Time, got reply) linearizability.Result {
 	m, text := s.Replies.match(got, notExecuted, missing)
 	if got.isSuccess() && m != notExecuted {
 		value := s.text(got.body)
@@ -131,6 +135,7 @@ func (s *System) read(key string, got reply) linearizability.Result {
 		if strings.TrimSpace(value) != "" && !saysMissing && !got.reportsError() {
 			s.seen.noteWorking(linearizability.Get)
 			s.wordings.noteValue(value, got)
+			s.numbers.noteRead(key, value, sent)
 			return linearizability.Result{Outcome: linearizability.OK, Got: &value}
 		}
 		if text == "" && !got.isBlank() { // a refusal has no value either
@@ -141,6 +146,7 @@ func (s *System) read(key string, got reply) linearizability.Result {
 	// With a wrong route or a wrong path, each key would seem to be lost.
 	if m == missing && !s.seen.isUnreadYet(key) {
 		s.seen.noteMissing()
+		s.numbers.noteRead(key, "", sent)
 		return linearizability.Result{Outcome: linearizability.OK}
 	}
 
@@ -152,7 +158,7 @@ func (s *System) read(key string, got reply) linearizability.Result {
 }
 
 // written returns the result of a put, a delete or a cas.
-func (s *System) written(op linearizability.Operation, got reply) linearizability.Result {
+func (s *System) written(op linearizability.Operation, sent time.Time, got reply) linearizability.Result {
 	candidates := []meaning{notExecuted, confirmed}
 	switch op.Kind {
 	case linearizability.Delete:
@@ -171,6 +177,7 @@ func (s *System) written(op linearizability.Operation, got reply) linearizabilit
 		s.seen.noteWrite(op)
 		if text == "" {
 			s.wordings.noteConfirmation(op, got)
+			s.numbers.noteWrite(op, sent, got)
 		}
 		return linearizability.Result{Outcome: linearizability.OK, Swapped: op.Kind == linearizability.CAS}
 	case m == mismatch:

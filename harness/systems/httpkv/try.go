@@ -51,6 +51,7 @@ type trial struct {
 	key     string
 	value   string // that the key has
 	writer  string // the node that has confirmed a put
+	put     exchange
 	count   int64
 	last    exchange
 	notes   []string
@@ -133,6 +134,7 @@ func (t *trial) findWriter(ctx context.Context) error {
 		put, value := t.write(ctx, node, linearizability.Put, "")
 		if put.isOK() {
 			t.writer = node
+			t.put = put
 			t.value = value
 			return nil
 		}
@@ -200,7 +202,7 @@ func (t *trial) tryGet(ctx context.Context) error {
 	case read.reply != nil && read.reply.isSuccess() && strings.Contains(string(read.reply.body), t.value):
 		return t.store.wrong("value", "write the path at which this reply has %s · %s", t.value, read)
 	default:
-		return t.store.wrong("get", "after a confirmed put of %s, a get does not return it · %s", t.value, read)
+		return t.store.wrong("get", "after a confirmed put of %s, a get does not return it · %s · %s", t.value, t.put, read)
 	}
 
 	if read := t.get(ctx, t.writer, t.key+"-absent"); !read.shows("") {

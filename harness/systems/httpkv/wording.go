@@ -1,6 +1,7 @@
 package httpkv
 
 import (
+	"cmp"
 	"net/http"
 	"regexp"
 	"slices"
@@ -40,13 +41,12 @@ type differing struct {
 // wordMax is a number of letters. More are data, such as the padding of a large value.
 const wordMax = 40
 
-// A code is a number that stands for a word, and cannot be an index.
 var (
-	// loneCode is a whole text.
-	loneCode = regexp.MustCompile(`^(0|-\d{1,3})$`)
-	// codeInReply has a name that says so, is the zero of a field for success, or is small and negative.
+	loneNumber = regexp.MustCompile(`^-?\d{1,3}$`)
+	// codeInReply is a number that cannot be an index: it has a name that says so, is the zero of a field for success, or is small and
+	// negative. The type numbers finds the other codes.
 	codeInReply = regexp.MustCompile(`(?i)(code|status|\b(err_?no|ret(val)?|rc))["']?\s*[:=>][\s"']*[a-z-]?\d{1,5}\b` +
-		`|\b(ok|success|result)["']?\s*[:=>][\s"']*0\b|[\s:=>"\[,]-\d{1,3}\b`)
+		`|\b(ok|success|result)["']?\s*[:=>][\s"']*0\b|(^|[\s:=>"\[,])-\d{1,3}\b`)
 )
 
 // wordsOf returns the different words of a text, in alphabetical order. What has a digit is no word, but an index, an address or a value.
@@ -58,9 +58,13 @@ func wordsOf(text string) []string {
 		isNumber := strings.ContainsFunc(token, unicode.IsDigit) || strings.Trim(token, "abcdefABCDEF") == ""
 		return isNumber || letters < 2 || letters > wordMax
 	})
-	words = append(words, loneCode.FindAllString(strings.TrimSpace(text), 1)...)
 	slices.Sort(words)
 	return slices.Compact(words)
+}
+
+// wordsOfValue also takes a lone number for a word, because a value is no index.
+func wordsOfValue(value string) []string {
+	return append(wordsOf(value), loneNumber.FindAllString(strings.TrimSpace(value), 1)...)
 }
 
 // words returns what a reply to a write says beyond its status and its key, with its codes. A null stands where another reply has a number
@@ -68,7 +72,10 @@ func wordsOf(text string) []string {
 func (r reply) words(op linearizability.Operation) []string {
 	text := strings.TrimSpace(string(r.body))
 	codes := codeInReply.FindAllString(withoutLarge(text, op.Value), -1)
-	if r.isBlank() && !loneCode.MatchString(text) || successWord.MatchString(text) || text == http.StatusText(r.status) {
+	if text == "0" && op.Kind != linearizability.Delete { // a delete may count its keys
+		codes = append(codes, text)
+	}
+	if r.isBlank() || successWord.MatchString(text) || text == http.StatusText(r.status) {
 		return codes
 	}
 
@@ -85,7 +92,7 @@ func withoutLarge(text, value string) string {
 }
 
 func (w *wordings) noteSent(value string) {
-	words := wordsOf(value)
+	words := wordsOfValue(value)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
@@ -95,7 +102,7 @@ func (w *wordings) noteSent(value string) {
 }
 
 func (w *wordings) noteValue(value string, got reply) {
-	words := wordsOf(value)
+	words := wordsOfValue(value)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
@@ -131,7 +138,7 @@ func (s *System) checkWordings() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if d := w.differing; d != nil {
+	if d := cmp.Or(w.differing, s.numbers.doubtful()); d != nil {
 		return s.wrong(string(notExecuted), "two replies to a %s have different words or codes; if one is a refusal, add its status code and a text of "+
 			"its body to this field; if both confirm the write, add them in this form to confirmed · %s · %s", d.kind, d.first, d.other)
 	}

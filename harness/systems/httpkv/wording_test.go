@@ -75,6 +75,16 @@ func TestEqualRepliesNeedNoLineAlthoughAKeyOrAValueHasOneOfTheirWords(t *testing
 	}
 }
 
+func TestADeleteMayCountItsKeys(t *testing.T) {
+	store := described()
+	send(t, store, operation(linearizability.Delete), replying("200 1"))
+	send(t, store, operation(linearizability.Delete), replying("200 0"))
+
+	if err := store.Validate(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestEitherFieldSettlesRepliesWithDifferentWords(t *testing.T) {
 	for _, declare := range []func(*httpkv.Replies){
 		func(r *httpkv.Replies) { r.Confirmed = []string{"200 stored", "200 busy"} },
@@ -112,7 +122,7 @@ func TestAStatusAloneDoesNotSettleRepliesWithDifferentWords(t *testing.T) {
 }
 
 func TestOnlyWordsThatNobodyWroteMakeAValueDoubtful(t *testing.T) {
-	for line, isDoubtful := range map[string]bool{"200 not the leader": true, "200 None": true, "200 -1": true, "200 new": false, "200 c9-999": false} {
+	for line, isDoubtful := range map[string]bool{"200 not the leader": true, "200 None": true, "200 -1": true, "200 2": true, "200 new": false, "200 c9-999": false} {
 		store := described()
 		send(t, store, operation(linearizability.Put), replying("200"))
 		send(t, store, operation(linearizability.Get), replying(line))
