@@ -2,6 +2,7 @@ package hunt
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -105,6 +107,10 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	open := slices.IndexFunc(o.Checks, undecided)
 
 	switch {
+	case o.Obstacle == verdict.ClientProgram && errors.Is(o.Err, control.ErrOption): // it explains any failed check
+		u.Check = summary.WrongDescription
+		u.Reason = humanize.OneLine(o.Err)
+		u.Unexcused = true
 	case o.TroubleOfNode() != "":
 		u.Check = summary.NodeTrouble
 		u.Reason = o.TroubleOfNode()
