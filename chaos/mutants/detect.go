@@ -319,7 +319,7 @@ func (m *Suite) test(ctx context.Context, mutant Mutant, overlay, dir, pkg strin
 	if pkg == "./chaos" {
 		args = append(args, "-test.run=Evidence|Fault|Verdict") // omit the tests that start clusters
 	}
-	args = append(args, "-test.v", "-test.failfast", "-test.timeout="+testTimeout.String())
+	args = append(args, "-test.v", "-test.failfast", "-test.parallel=8", "-test.timeout="+testTimeout.String()) // many tests only wait
 	for ctx.Err() == nil {
 		output, took, err := m.run(ctx, pkg, binary, 2*testTimeout, append(args, "-test.skip=^("+strings.Join(skip, "|")+")$")...)
 		f.Seconds = took.Seconds()
