@@ -72,27 +72,18 @@ func inChild(ctx context.Context, r launch.Request, run childRunner) (verdict.Re
 	}
 
 	last, ended := run(ctx, r.Out)
+	if name, missing := os.Readlink(filepath.Join(r.Out, "latest")); missing == nil {
+		return verdict.ReadResult(filepath.Join(r.Out, name))
+	}
+
 	var refused refusal
-	noRefusal := readJSON(filepath.Join(r.Out, refusalFile), &refused)
-	name, noRun := os.Readlink(filepath.Join(r.Out, "latest"))
-
-	var result verdict.Result
-	if noRun == nil {
-		var err error
-		if result, err = verdict.ReadResult(filepath.Join(r.Out, name)); err != nil {
-			return result, err
-		}
+	if err := readJSON(filepath.Join(r.Out, refusalFile), &refused); err != nil {
+		return verdict.Result{}, fmt.Errorf("the run ended without a verdict (%v): %s", ended, last)
 	}
-
-	switch {
-	case refused.ExitCode == verdict.ExitUsage: // only a run can show some mistakes, such as one in the description of a store
-		return result, misfit{errors.New(refused.Error)}
-	case noRun == nil:
-		return result, nil
-	case noRefusal != nil:
-		return result, fmt.Errorf("the run ended without a verdict (%v): %s", ended, last)
+	if refused.ExitCode != verdict.ExitUsage {
+		refused.ExitCode = verdict.ExitEnvironment
 	}
-	return result, exit{verdict.ExitEnvironment, errors.New(refused.Error)}
+	return verdict.Result{}, exit{refused.ExitCode, errors.New(refused.Error)}
 }
 
 // childCommand is the other side of inChild.

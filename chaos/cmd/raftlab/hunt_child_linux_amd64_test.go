@@ -1,15 +1,11 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"raftlab/chaos/internal/child"
-	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/launch"
 	"raftlab/internal/testenv"
 )
@@ -52,18 +48,5 @@ func TestARunInAUsedChildIsTheSameAsInAFreshOne(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestAMistakeThatOnlyARunShowsStaysAMistakeOfTheUser(t *testing.T) {
-	_, err := inChild(t.Context(), launch.Request{Out: t.TempDir()}, func(_ context.Context, dir string) (string, error) {
-		run := filepath.Join(dir, "run")
-		return "", errors.Join(os.Mkdir(run, 0o700), os.Symlink("run", filepath.Join(dir, "latest")),
-			writeJSON(filepath.Join(run, "run.json"), struct{}{}), writeJSON(filepath.Join(run, "check.json"), struct{}{}),
-			writeJSON(filepath.Join(dir, refusalFile), refusal{"line 7: get", verdict.ExitUsage}))
-	})
-
-	if e := exitFor(err); e.code != verdict.ExitUsage || e.Error() != "line 7: get" {
-		t.Errorf("the exit code is %d, and the error %v", e.code, err)
 	}
 }

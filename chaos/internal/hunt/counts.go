@@ -2,7 +2,6 @@ package hunt
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -12,7 +11,6 @@ import (
 	"raftlab/chaos/internal/hunt/failure"
 	"raftlab/chaos/internal/hunt/summary"
 	"raftlab/chaos/internal/judge/verdict"
-	"raftlab/internal/harness/control"
 	"raftlab/internal/sets"
 )
 
@@ -107,10 +105,6 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	open := slices.IndexFunc(o.Checks, undecided)
 
 	switch {
-	case o.Obstacle == verdict.ClientProgram && errors.Is(o.Err, control.ErrOption): // it explains any failed check
-		u.Check = summary.WrongDescription
-		u.Reason = humanize.OneLine(o.Err)
-		u.Unexcused = true
 	case o.TroubleOfNode() != "":
 		u.Check = summary.NodeTrouble
 		u.Reason = o.TroubleOfNode()

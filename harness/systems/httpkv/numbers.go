@@ -2,7 +2,9 @@ package httpkv
 
 import (
 	"hash/maphash"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,14 +14,12 @@ import (
 )
 
 // numbers finds refusals that differ from a success only in a number, as 2 does from 1. Such a number may as well be an index or a term, so
-// only the gets can tell. A reply is doubtful if a get has overlooked its write, and it does not fit the replies to the writes that gets
-// have seen. A store that has no bug and no such refusal gives no doubt, because its gets overlook nothing.
+// only the gets can tell. A get misses a write if it returns an older value, which no get of a linearizable store does.
 type numbers struct {
 	mu sync.Mutex
 
-	keys       map[string]*keyWrites
-	spans      map[place]span // of the writes that a get has seen
-	overlooked []*write
+	keys   map[string]*keyWrites
+	judged []*write // those that a get has seen or missed
 }
 
 // write is one that only the status of its reply has confirmed.
@@ -29,8 +29,10 @@ type write struct {
 	reply       reply
 	numbers     []int // how many the reply has, and then these
 
-	isSeen, isOverlooked bool
+	isJudged, isSeen bool
 }
+
+func (w *write) isMissed() bool { return !w.isSeen }
 
 type keyWrites struct {
 	recent []*write
@@ -48,15 +50,10 @@ type place struct {
 	position int
 }
 
-type span struct {
-	min, max int
-	example  reply
-}
-
 var (
 	valueSeed = maphash.MakeSeed()
-	// wholeNumber is no part of a name, a value, an address or a fraction.
-	wholeNumber = regexp.MustCompile(`(?:^|[^\w.-])(-?\d{1,9})\b`)
+	// token keeps a name, a value and a fraction in one piece.
+	token = regexp.MustCompile(`[\w.-]*\w`)
 )
 
 func newWrite(op linearizability.Operation, sent time.Time, got reply) *write {
@@ -64,12 +61,13 @@ func newWrite(op linearizability.Operation, sent time.Time, got reply) *write {
 	text = text[:min(len(text), shownMax)]
 	w := &write{kind: op.Kind, sent: sent, ended: time.Now(), reply: reply{got.status, []byte(text)}}
 
-	found := wholeNumber.FindAllStringSubmatch(strings.ReplaceAll(text, op.Key, "k0"), -1)
-	w.numbers = []int{len(found)}
-	for _, match := range found {
-		number, _ := strconv.Atoi(match[1]) // the pattern allows nothing else
-		w.numbers = append(w.numbers, number)
+	var found []int
+	for _, word := range token.FindAllString(strings.ReplaceAll(text, op.Key, "k0"), -1) {
+		if number, err := strconv.Atoi(word); err == nil {
+			found = append(found, number)
+		}
 	}
+	w.numbers = append([]int{len(found)}, found...)
 	return w
 }
 
@@ -77,7 +75,6 @@ func newWrite(op linearizability.Operation, sent time.Time, got reply) *write {
 func (n *numbers) key(name string) *keyWrites {
 	if n.keys == nil {
 		n.keys = map[string]*keyWrites{}
-		n.spans = map[place]span{}
 	}
 	if n.keys[name] == nil {
 		n.keys[name] = &keyWrites{of: map[uint64]*write{}}
@@ -96,6 +93,10 @@ func (n *numbers) noteSent(op linearizability.Operation) {
 }
 
 func (n *numbers) noteWrite(op linearizability.Operation, sent time.Time, got reply) {
+	if op.Once != "" { // an earlier attempt may have had the effect
+		return
+	}
+
 	w := newWrite(op, sent, got)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -114,7 +115,8 @@ func (n *numbers) noteRead(name, value string, sent time.Time) {
 	var since time.Time // a key is missing from the start
 	source := key.of[maphash.String(valueSeed, value)]
 	if source != nil {
-		n.see(source)
+		source.isSeen = true
+		n.judge(source)
 		since = source.ended
 	}
 
@@ -123,54 +125,98 @@ func (n *numbers) noteRead(name, value string, sent time.Time) {
 		return
 	}
 	for _, w := range key.recent {
-		if !w.isOverlooked && w.sent.After(since) && w.ended.Before(sent) {
-			w.isOverlooked = true
-			n.overlooked = append(n.overlooked, w)
+		if w.sent.After(since) && w.ended.Before(sent) {
+			n.judge(w)
 		}
 	}
 }
 
-// The caller of see holds the lock.
-func (n *numbers) see(w *write) {
-	if w.isSeen {
-		return
-	}
-
-	w.isSeen = true
-	for i, number := range w.numbers {
-		at := place{w.kind, i}
-		s, isKnown := n.spans[at]
-		if !isKnown {
-			s = span{number, number, w.reply}
-		}
-		n.spans[at] = span{min(s.min, number), max(s.max, number), s.example}
+// The caller of judge holds the lock.
+func (n *numbers) judge(w *write) {
+	if !w.isJudged {
+		w.isJudged = true
+		n.judged = append(n.judged, w)
 	}
 }
 
-// doubtful returns an overlooked write whose reply has a code, and the reply to a write that was seen. An index can be outside its span too,
-// after a store has lost the end of its log. But it is above zero, comes once, and its span has several numbers.
+// tally counts the writes whose replies have one number at one place.
+type tally struct {
+	seen, missed int
+	example      reply
+}
+
+// doubtful returns a reply with a code whose writes the gets have missed, and the reply to a write that they have seen.
 func (n *numbers) doubtful() *differing {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-
-	type placed struct {
-		place
-		number int
+	if !slices.ContainsFunc(n.judged, (*write).isMissed) {
+		return nil
 	}
-	hasCome := map[placed]bool{}
-	for _, w := range n.overlooked {
+
+	var places []place
+	tallies := map[place]map[int]tally{}
+	for _, w := range n.judged {
 		for i, number := range w.numbers {
 			at := place{w.kind, i}
-			s, isKnown := n.spans[at]
-			if !isKnown || s.min <= number && number <= s.max {
-				continue
+			if tallies[at] == nil {
+				places = append(places, at)
+				tallies[at] = map[int]tally{}
 			}
 
-			if number <= 0 || s.min == s.max || hasCome[placed{at, number}] {
-				return &differing{w.kind, s.example, w.reply}
+			t := tallies[at][number]
+			t.example = w.reply
+			if w.isSeen {
+				t.seen++
+			} else {
+				t.missed++
 			}
-			hasCome[placed{at, number}] = true
+			tallies[at][number] = t
+		}
+	}
+
+	for _, at := range places {
+		if success, code, isFound := findCode(tallies[at]); isFound {
+			return &differing{at.kind, success, code}
 		}
 	}
 	return nil
+}
+
+// findCode looks among the numbers of one place for one whose writes were mostly missed, and that is neither an index nor a term.
+func findCode(tallies map[int]tally) (success, code reply, isFound bool) {
+	var good, bad []int
+	seen := 0
+	for _, number := range slices.Sorted(maps.Keys(tallies)) {
+		if t := tallies[number]; t.missed > t.seen {
+			bad = append(bad, number)
+		} else {
+			good = append(good, number)
+			seen += t.seen
+		}
+	}
+	if len(good) == 0 {
+		return reply{}, reply{}, false
+	}
+
+	isConstant := len(good) == 1
+	isIndex := !isConstant && 2*len(good) > seen // it seldom comes twice
+	for _, number := range bad {
+		isRepeated := tallies[number].missed > 1
+		mayBeTerm := !isIndex && good[0] < number && number < good[len(good)-1]
+		if !mayBeTerm && (isConstant || isRepeated || number <= 0) {
+			return tallies[good[0]].example, tallies[number].example, true
+		}
+	}
+	return reply{}, reply{}, false
+}
+
+// checkNumbers returns an error if a number in a reply that has counted as a success may stand for a refusal.
+func (s *System) checkNumbers() error {
+	d := s.numbers.doubtful()
+	if d == nil {
+		return nil
+	}
+	return s.wrong(string(notExecuted), "gets see a %s with the first of these replies, and miss one with the second; if the second is a "+
+		"refusal, add its status code and a text of its body to this field; if both confirm the write, the store may have a bug: add them "+
+		"in this form to confirmed, and the run gets its verdict · %s · %s", d.kind, d.first, d.other)
 }

@@ -20,14 +20,16 @@ func afterDialogue(t *testing.T, store *httpkv.System, dialogue string) error {
 
 func TestANumberThatOnlyMissedWritesHaveEndsInAnErrorThatShowsIt(t *testing.T) {
 	for dialogue, shown := range map[string]string{
-		"put v1 200 1; put v2 200 2; get - 200 v1":                                               "200 1 · status 200 2",
-		"put v0 500; get - 200 v0; put v1 200 2; get - 404; put v2 200 1; get - 200 v2":          "200 1 · status 200 2",
-		`put v1 200 {"accepted":1}; put v2 200 {"accepted":0}; get - 200 v1`:                     `200 {"accepted":0}`,
-		`put v1 200 [7,2]; get - 200 v1; put v2 200 [8,2]; put v3 200 [0,2]; get - 200 v2`:       "200 [0,2]",
-		"put v1 200 7; get - 200 v1; put v2 200 8; put v3 200 503; put v4 200 503; get - 200 v2": "200 503",
-		"put v1 200 OK; put v2 200 OK 2; get - 200 v1":                                           "200 OK 2",
-		"delete - 200 1; get - 404; put v1 200; delete - 200 2; get - 200 v1":                    "200 1 · status 200 2",
-		`put v1 200 {"v":"v1","n":1}; get - 200 v1; put v2 200 {"v":"v2","n":3}; get - 200 v1`:   `"n":3}`,
+		"put v1 200 1; put v2 200 2; get - 200 v1":                                                 "200 1 · status 200 2",
+		"put v0 500; get - 200 v0; put v1 200 2; get - 404; put v2 200 1; get - 200 v2":            "200 1 · status 200 2",
+		`put v1 200 {"accepted":1}; put v2 200 {"accepted":0}; get - 200 v1`:                       `200 {"accepted":0}`,
+		`put v1 200 [7,2]; get - 200 v1; put v2 200 [8,2]; put v3 200 [0,2]; get - 200 v2`:         "200 [0,2]",
+		"put v1 200 7; get - 200 v1; put v2 200 8; put v3 200 503; put v4 200 503; get - 200 v2":   "200 503",
+		"put v1 200 7; get - 200 v1; put v2 200 900; put v3 200 503; put v4 200 503; get - 200 v2": "200 503",
+		"put v1 200 2; get - 200 v1; put v2 200 1; put v3 200 2; put v4 200 2; get - 200 v2":       "200 1 · status 200 2",
+		"put v1 200 OK; put v2 200 OK 2; get - 200 v1":                                             "200 OK 2",
+		"delete - 200 1; get - 404; put v1 200; delete - 200 2; get - 200 v1":                      "200 1 · status 200 2",
+		`put v1 200 {"v":"v1","n":1}; get - 200 v1; put v2 200 {"v":"v2","n":3}; get - 200 v1`:     `"n":3}`,
 	} {
 		err := afterDialogue(t, described(), dialogue)
 		if err == nil || !strings.Contains(err.Error(), "not-executed: ") || !strings.HasSuffix(err.Error(), shown) {
@@ -52,6 +54,8 @@ func TestALostWriteWithAnIndexOrATermIsLeftToTheJudge(t *testing.T) {
 	for _, dialogue := range []string{
 		"put v1 200 1; put v2 200 1; get - 200 v1",
 		"put v1 200 [7,2]; put v2 200 [8,3]; get - 200 v1; put v3 200 [9,4]; get - 200 v3",
+		"put v1 200 2; get - 200 v1; put v2 200 2; put v3 200 3; put v4 200 3; get - 200 v2; put v5 200 4; get - 200 v5; put v6 200 4; get - 200 v6",
+		"put v1 200 took 0.002; put v2 200 took 1.5; get - 200 v1",
 		"put v1 200 7; get - 200 v1; put v2 200 8; put v3 200 9; put v4 200 10; get - 200 v2",
 	} {
 		if err := afterDialogue(t, described(), dialogue); err != nil {

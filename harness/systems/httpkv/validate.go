@@ -26,7 +26,7 @@ var (
 // do not fit the fields, for example because they have nothing at a path, or no ETag for a cas.
 func (s *System) Validate() error {
 	return cmp.Or(s.checkArguments(), s.checkRequests(), s.checkStatus(), s.checkTasks(), s.checkPaths(), s.checkReplies(),
-		s.checkETags(), s.checkWordings(), s.checkSeen())
+		s.checkETags(), s.checkWordings(), s.checkNumbers(), s.checkSeen())
 }
 
 // wrong returns an error about a field.

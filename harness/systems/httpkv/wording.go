@@ -1,7 +1,6 @@
 package httpkv
 
 import (
-	"cmp"
 	"net/http"
 	"regexp"
 	"slices"
@@ -138,7 +137,7 @@ func (s *System) checkWordings() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if d := cmp.Or(w.differing, s.numbers.doubtful()); d != nil {
+	if d := w.differing; d != nil {
 		return s.wrong(string(notExecuted), "two replies to a %s have different words or codes; if one is a refusal, add its status code and a text of "+
 			"its body to this field; if both confirm the write, add them in this form to confirmed · %s · %s", d.kind, d.first, d.other)
 	}

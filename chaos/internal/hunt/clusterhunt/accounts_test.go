@@ -2,7 +2,6 @@ package clusterhunt
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -65,28 +64,6 @@ func TestOneRunWithoutAVerdictPreventsAPassOnlyIfANodeIsTheCause(t *testing.T) {
 	s, _, _ := hunted(t, healthy, inThirdRun(func(*verdict.Result) {}))
 	if s.Verdict != verdict.Pass {
 		t.Errorf("seed 1, with another cause: got %s %s", s.Verdict, s.Reason)
-	}
-}
-
-func TestAHuntAsksToCorrectAWrongDescriptionAndNotToAcceptIt(t *testing.T) {
-	s, _, _ := hunted(t, healthy, func(h *hunt.Hunt, subject *swarm.Subject, interrupt context.CancelFunc) {
-		inThirdRun(func(r *verdict.Result) {
-			r.Verdict = verdict.Environment
-			r.Obstacle = verdict.ClientProgram
-		})(h, subject, interrupt)
-
-		execute := h.Execute
-		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {
-			r, err := execute(ctx, file, out, within)
-			if r.Obstacle != "" {
-				err = fmt.Errorf("%w: line 7", control.ErrOption)
-			}
-			return r, err
-		}
-	})
-
-	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "wrong option: line 7") || strings.Contains(s.Page(), "no verdict: ") {
-		t.Errorf("seed 1: got %s %s\n%s", s.Verdict, s.Reason, s.Page())
 	}
 }
 

@@ -121,9 +121,6 @@ const TooExpensive = "too expensive"
 // NodeTrouble is the Undecided.Check of the runs in which a node has hung, looped or died. One of them keeps a hunt from passing.
 const NodeTrouble = "a node has hung, looped or died"
 
-// WrongDescription is the Undecided.Check of the runs whose replies have not fitted the field http. No known finding accepts it.
-const WrongDescription = "wrong description"
-
 // Livelock is the Undecided.Check of the runs with a verdict.Summary.UnprovenFlood.
 const Livelock = "livelock"
 
