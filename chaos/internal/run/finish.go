@@ -39,6 +39,9 @@ func (p *run) finish(ctx context.Context, failed error) error {
 			failed = err
 			r.Interrupted = false
 			r.Obstacle = verdict.ClientProgram
+			if errors.Is(err, control.ErrOption) {
+				r.Obstacle = verdict.WrongDescription
+			}
 		}
 	}
 	exact, isExact := p.Cluster.(control.Exact)

@@ -67,6 +67,18 @@ func TestOneRunWithoutAVerdictPreventsAPassOnlyIfANodeIsTheCause(t *testing.T) {
 	}
 }
 
+func TestAHuntAsksToCorrectAWrongDescriptionAndNotToAcceptIt(t *testing.T) {
+	s, _, _ := hunted(t, healthy, inThirdRun(func(r *verdict.Result) {
+		r.Verdict = verdict.Environment
+		r.Obstacle = verdict.WrongDescription
+		r.Reason = "wrong option: line 7"
+	}))
+
+	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "wrong option: line 7") || strings.Contains(s.Page(), "no verdict: ") {
+		t.Errorf("seed 1: got %s %s\n%s", s.Verdict, s.Reason, s.Page())
+	}
+}
+
 func TestAnInterruptedHuntIsUnknown(t *testing.T) {
 	s, dir, _ := hunted(t, healthy, func(_ *hunt.Hunt, _ *swarm.Subject, interrupt context.CancelFunc) {
 		time.AfterFunc(5*time.Minute, interrupt)

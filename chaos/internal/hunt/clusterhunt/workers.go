@@ -87,7 +87,7 @@ func (s *searcher) awaitEndOfPause(ctx context.Context) {
 func (s *searcher) adaptToMachine(ctx context.Context, o *hunt.Outcome, number int) {
 	s.Lock()
 	defer s.Unlock()
-	if o.Interrupted {
+	if o.Interrupted || o.Obstacle == verdict.WrongDescription { // neither says anything about the machine
 		return
 	}
 	if o.Err != nil || o.Verdict == verdict.Environment {

@@ -114,6 +114,7 @@ func (s *Summary) callDoubts() (doubts []doubt) {
 func doubtOf(u Undecided) doubt {
 	d := doubt{text: "a run has no verdict, because " + u.Reason}
 	switch u.Check {
+	case string(verdict.WrongDescription): // the reason says what to correct
 	case PosixDisk:
 		d.text = u.Reason
 		d.notPromised = []string{PosixDisk}

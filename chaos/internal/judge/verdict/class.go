@@ -44,5 +44,8 @@ type Obstacle string
 // ClientProgram means that the client program gave no valid answers in time.
 const ClientProgram Obstacle = "client-program"
 
+// WrongDescription means that the replies of the nodes do not fit what the user has said about them.
+const WrongDescription Obstacle = "wrong-description"
+
 // LostNode means that virtual time could not continue a node, as after a loop that hardly lets the clock advance, or that its status hangs.
 const LostNode Obstacle = "lost-node"
