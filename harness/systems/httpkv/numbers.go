@@ -54,6 +54,8 @@ var (
 	valueSeed = maphash.MakeSeed()
 	// token keeps a name, a value and a fraction in one piece.
 	token = regexp.MustCompile(`[\w.-]*\w`)
+	// dataName says that the number after it is no code, unless it is zero or negative.
+	dataName = regexp.MustCompile(`(?i)term|epoch|index|rev|version|node|leader|time|took|duration|ms$`)
 )
 
 func newWrite(op linearizability.Operation, sent time.Time, got reply) *write {
@@ -62,8 +64,15 @@ func newWrite(op linearizability.Operation, sent time.Time, got reply) *write {
 	w := &write{kind: op.Kind, sent: sent, ended: time.Now(), reply: reply{got.status, []byte(text)}}
 
 	var found []int
+	name := ""
 	for _, word := range token.FindAllString(strings.ReplaceAll(text, op.Key, "k0"), -1) {
-		if number, err := strconv.Atoi(word); err == nil {
+		number, err := strconv.Atoi(word)
+		switch {
+		case err != nil:
+			name = word
+		case dataName.MatchString(name):
+			found = append(found, min(number, 1))
+		default:
 			found = append(found, number)
 		}
 	}

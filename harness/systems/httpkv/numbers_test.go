@@ -15,7 +15,7 @@ func afterDialogue(t *testing.T, store *httpkv.System, dialogue string) error {
 		op := linearizability.Operation{Kind: linearizability.Kind(fields[0]), Key: "k", Value: strings.Trim(fields[1], "-")}
 		send(t, store, op, replying(fields[2]))
 	}
-	return store.Validate()
+	return store.Err()
 }
 
 func TestANumberThatOnlyMissedWritesHaveEndsInAnErrorThatShowsIt(t *testing.T) {
@@ -27,6 +27,7 @@ func TestANumberThatOnlyMissedWritesHaveEndsInAnErrorThatShowsIt(t *testing.T) {
 		"put v1 200 7; get - 200 v1; put v2 200 8; put v3 200 503; put v4 200 503; get - 200 v2":   "200 503",
 		"put v1 200 7; get - 200 v1; put v2 200 900; put v3 200 503; put v4 200 503; get - 200 v2": "200 503",
 		"put v1 200 2; get - 200 v1; put v2 200 1; put v3 200 2; put v4 200 2; get - 200 v2":       "200 1 · status 200 2",
+		`put v1 200 {"index":7,"term":2}; put v2 200 {"index":0,"term":2}; get - 200 v1`:           `{"index":0,"term":2}`,
 		"put v1 200 OK; put v2 200 OK 2; get - 200 v1":                                             "200 OK 2",
 		"delete - 200 1; get - 404; put v1 200; delete - 200 2; get - 200 v1":                      "200 1 · status 200 2",
 		`put v1 200 {"v":"v1","n":1}; get - 200 v1; put v2 200 {"v":"v2","n":3}; get - 200 v1`:     `"n":3}`,
@@ -55,6 +56,7 @@ func TestALostWriteWithAnIndexOrATermIsLeftToTheJudge(t *testing.T) {
 		"put v1 200 1; put v2 200 1; get - 200 v1",
 		"put v1 200 [7,2]; put v2 200 [8,3]; get - 200 v1; put v3 200 [9,4]; get - 200 v3",
 		"put v1 200 2; get - 200 v1; put v2 200 2; put v3 200 3; put v4 200 3; get - 200 v2; put v5 200 4; get - 200 v5; put v6 200 4; get - 200 v6",
+		`put v1 200 {"term":2}; put v2 200 {"term":3}; put v3 200 {"term":3}; get - 200 v1`,
 		"put v1 200 took 0.002; put v2 200 took 1.5; get - 200 v1",
 		"put v1 200 7; get - 200 v1; put v2 200 8; put v3 200 9; put v4 200 10; get - 200 v2",
 	} {
