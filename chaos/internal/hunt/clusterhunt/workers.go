@@ -87,7 +87,11 @@ func (s *searcher) awaitEndOfPause(ctx context.Context) {
 func (s *searcher) adaptToMachine(ctx context.Context, o *hunt.Outcome, number int) {
 	s.Lock()
 	defer s.Unlock()
-	if o.Interrupted || o.Obstacle == verdict.WrongDescription { // neither says anything about the machine
+	if o.Interrupted {
+		return
+	}
+	if o.Obstacle == verdict.WrongDescription { // further runs could not be trusted
+		s.End()
 		return
 	}
 	if o.Err != nil || o.Verdict == verdict.Environment {
