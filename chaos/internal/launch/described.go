@@ -3,7 +3,6 @@ package launch
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"raftlab/harness/systems/program"
 	"raftlab/internal/compose/folder"
 	"raftlab/internal/compose/xraftlab"
-	"raftlab/internal/harness/control"
 	"raftlab/linearizability"
 )
 
@@ -113,14 +111,6 @@ func (d describedStore) Unwrap() harness.System { return d.store }
 
 func (d describedStore) Dial(node string, endpoint func(context.Context) (string, error)) (harness.Client, error) {
 	return d.store.Dial(node, endpoint)
-}
-
-// Err ends a run without a verdict if its replies show that the description is wrong. Some replies come only under faults.
-func (d describedStore) Err() error {
-	if err := d.store.Validate(); err != nil {
-		return fmt.Errorf("%w: %w", control.ErrOption, err)
-	}
-	return nil
 }
 
 // describedClient stands where a client program would: around the system with its commands.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftlab/harness"
+	"raftlab/internal/harness/control"
 	"raftlab/internal/text/mask"
 	"raftlab/internal/text/suggest"
 	"raftlab/linearizability"
@@ -27,6 +28,17 @@ var (
 func (s *System) Validate() error {
 	return cmp.Or(s.checkArguments(), s.checkRequests(), s.checkStatus(), s.checkTasks(), s.checkPaths(), s.checkReplies(),
 		s.checkETags(), s.checkWordings(), s.checkNumbers(), s.checkSeen())
+}
+
+// Err ends a run without a verdict if its replies show that Replies is wrong. Some replies come only under faults.
+func (s *System) Err() error {
+	if s.Replies == nil {
+		return nil
+	}
+	if err := s.Validate(); err != nil {
+		return fmt.Errorf("%w: %w", control.ErrOption, err)
+	}
+	return nil
 }
 
 // wrong returns an error about a field.
