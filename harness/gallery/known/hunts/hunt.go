@@ -65,7 +65,8 @@ func arguments(system string, seed int, dir string) []string {
 	case !inGo(system):
 		return append(args, "--for", "10m")
 	case *count > 0:
-		return slices.Concat(args, virtual, []string{"--count", strconv.Itoa(*count)})
+		// A count does not limit the shrinking, and the open bug etcd-failed-fsync would take nine in ten runs.
+		return slices.Concat(args, virtual, []string{"--count", strconv.Itoa(*count), "--not-promised", "damaged-files,disk-error"})
 	default:
 		return slices.Concat(args, virtual, []string{"--cpu", cpu.String()})
 	}
