@@ -303,3 +303,17 @@ func TestAMemberStartsAlthoughAnotherMemberBehindTheSameNameHasLeft(t *testing.T
 		})
 	}
 }
+
+// All nodes were down. None serves HTTP before this check, so each would wait for the others.
+func TestAMemberStartsAlthoughNoNodeAtJoinAnswers(t *testing.T) {
+	t.Parallel()
+	silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer silent.Close()
+	o := options{joins: []string{strings.TrimPrefix(silent.URL, "http://")}, tokens: new(server.Tokens)}
+	j := newJoiner(o, dialer(""), slog.New(slog.DiscardHandler))
+	known := raft.Configuration{Members: []raft.Member{{ID: 1, Address: o.joins[0]}, {ID: 2, Address: "n2:8000"}}}
+
+	if err := j.checkCluster(t.Context(), wal.Identity{ID: 2, Cluster: 7}, known); err != nil {
+		t.Errorf("the member does not start: %v", err)
+	}
+}

@@ -52,3 +52,29 @@ func TestEveryReplyAboutAKeyTellsTheTimeThatIsLeft(t *testing.T) {
 	decode(t, do(t, follower, "GET", "/v1/kv", "").want(t, 200), &list)
 	check("a list", list.Keys[0].ExpiresIn)
 }
+
+func TestKeysExpireUnderANodeThatLeadsForTheSecondTime(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		members, _ := startThree(t, nil)
+		for _, leader := range []*member{members[0], members[1], members[0]} {
+			eventually(t, "the chosen node leads", func() bool {
+				return do(t, leader, "POST", "/__pyraft/leader?to="+leader.address, "").code == 200
+			})
+			do(t, leader, "PUT", "/k?ttl=300ms", "v").want(t, 200)
+			eventually(t, "the key expires", func() bool { return do(t, leader, "GET", "/k", "").code == 404 })
+		}
+	})
+}
+
+// The other nodes may have a leader, which lets the key expire.
+func TestANodeWithoutALeaderConfirmsNoRenewal(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		members, network := startThree(t, nil)
+		isolated := members[1]
+		do(t, isolated, "PUT", "/k?ttl=1h", "v").want(t, 200)
+		network.Cut(isolated.id, true)
+		eventually(t, "the node misses its leader", func() bool { return isolated.node.Status().Leader == 0 })
+
+		do(t, isolated, "POST", "/v1/renew/k", "").wantError(t, 503, noLeader)
+	})
+}

@@ -284,3 +284,16 @@ func TestAWatchIsCompleteInEachVersionOfHTTPAndWithoutTheListener(t *testing.T) 
 		}
 	}
 }
+
+// Such a node may be behind the cursor, and would begin again with an older state.
+func TestAWatchDoesNotContinueAtANodeWithoutALeader(t *testing.T) {
+	members, network := startThree(t, nil)
+	next, _ := openWatch(t, members[0], "")
+	next("reset")
+	cursor := next("synced").Cursor
+	isolated := members[1]
+	network.Cut(isolated.id, true)
+	eventually(t, "the node misses its leader", func() bool { return isolated.node.Status().Leader == 0 })
+
+	do(t, isolated, "GET", watchPath+"?timeout=100ms", "", "Last-Event-ID", cursor).want(t, 503)
+}

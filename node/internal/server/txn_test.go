@@ -1,11 +1,14 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"raftlab/node"
 	"raftlab/node/internal/kv"
 )
 
@@ -132,4 +135,19 @@ func TestLargeValuesInRepliesWaitForMemory(t *testing.T) {
 	close(w.release)
 	<-ended
 	txn(t, m, read).want(t, 200)
+}
+
+// The conditions would fail for a second copy, and the client would be told that nothing was done.
+func TestATransactionWithAnUnknownOutcomeIsNotProposedAgain(t *testing.T) {
+	m, fake := startFake(t, nil)
+	var proposals atomic.Int32
+	fake.propose = func(ctx context.Context, command []byte) (node.Applied, error) {
+		applied, err := m.node.Propose(ctx, command)
+		if err != nil || proposals.Add(1) > 1 {
+			return applied, err
+		}
+		return node.Applied{}, node.ErrUnknown
+	}
+
+	txn(t, m, `{"if":[{"key":"k","absent":true}],"then":[{"put":"k","value":"v"}]}`).wantError(t, 504, "unknown")
 }
