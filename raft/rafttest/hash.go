@@ -7,7 +7,8 @@ import (
 )
 
 // Hash returns a hash of a value and everything in it, except for strings and the options in a raft.Config. The hash does
-// not depend on the order of IDs and members in lists. If `rename` is not nil, Hash replaces every ID by rename(id).
+// not depend on the order of IDs and members in lists, except for the removed members of a configuration. If `rename` is not nil,
+// Hash replaces every ID by rename(id).
 func Hash(value any, rename func(raft.ID) raft.ID) uint64 {
 	if rename == nil {
 		rename = func(id raft.ID) raft.ID { return id }
@@ -68,6 +69,12 @@ func (as hasher) fields(v reflect.Value) (sum uint64) {
 	switch v.Type() {
 	case reflect.TypeFor[raft.Config]():
 		return as.hash(v.FieldByName("ID"))
+	case reflect.TypeFor[raft.Configuration](): // the order of the removals is in the bytes of an entry, which log matching compares
+		sum = as.hash(v.FieldByName("Members"))
+		for _, id := range v.FieldByName("Removed").Seq2() {
+			sum = Scramble(sum + 3*as.hash(id))
+		}
+		return sum
 	case reflect.TypeFor[raft.Entry]():
 		var c raft.Configuration
 		if data := v.FieldByName("Data"); c.UnmarshalBinary(data.Bytes()) == nil { // decode a configuration, to rename its IDs

@@ -19,3 +19,18 @@ func TestStatesWithDifferentWaitingReadsHaveDifferentHashes(t *testing.T) {
 		t.Errorf("both states have the hash %x", a)
 	}
 }
+
+// With equal hashes, the model checker gave one node the entry of another schedule, and reported a violation of log matching.
+func TestEntriesThatDifferInTheOrderOfRemovalsHaveDifferentHashes(t *testing.T) {
+	hash := func(removed ...raft.ID) uint64 {
+		data, err := raft.Configuration{Members: []raft.Member{{ID: 2, Address: "n2"}}, Removed: removed}.AppendBinary(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return rafttest.Hash(raft.Entry{Index: 7, Term: 5, Type: raft.EntryConfiguration, Data: data}, nil)
+	}
+
+	if hash(1, 3) == hash(3, 1) {
+		t.Error("the hashes are equal")
+	}
+}
