@@ -105,12 +105,12 @@ func (s *State) AddUndecided(word string, o *Outcome) {
 	open := slices.IndexFunc(o.Checks, undecided)
 
 	switch {
+	case o.Obstacle == verdict.WrongDescription: // it explains any failed check, and ends the hunt
+		u.Check = string(o.Obstacle)
+		u.Unexcused = true
 	case o.TroubleOfNode() != "":
 		u.Check = summary.NodeTrouble
 		u.Reason = o.TroubleOfNode()
-	case o.Obstacle == verdict.WrongDescription: // it explains any failed check
-		u.Check = string(o.Obstacle)
-		u.Unexcused = true
 	case len(wrong) > 0:
 		u.Check = "excused: " + wrong[0].Name()
 		u.Reason = wrong[0].Reason

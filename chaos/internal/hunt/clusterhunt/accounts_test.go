@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/generate/swarm"
 	"raftlab/chaos/internal/hunt"
 	"raftlab/chaos/internal/judge/verdict"
+	"raftlab/chaos/internal/story/diagnosis"
 	"raftlab/internal/harness/control"
 	"raftlab/internal/harness/monitoring"
 )
@@ -72,6 +73,7 @@ func TestAHuntAsksToCorrectAWrongDescriptionAndNotToAcceptIt(t *testing.T) {
 		r.Verdict = verdict.Environment
 		r.Obstacle = verdict.WrongDescription
 		r.Reason = "wrong option: line 7"
+		r.Exits = []diagnosis.Exit{{Node: "n1", Code: 2, Line: "panic"}} // it must not hide the description
 	}))
 
 	if s.Verdict != verdict.Unknown || !strings.Contains(s.Reason, "wrong option: line 7") || strings.Contains(s.Page(), "no verdict: ") {
