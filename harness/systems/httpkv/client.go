@@ -146,7 +146,6 @@ func (s *System) requestFor(op linearizability.Operation) (request, http.Header)
 
 	if s.Replies != nil {
 		s.wordings.noteSent(op.Value)
-		s.numbers.noteSent(op)
 	}
 
 	form := s.formOf(op.Kind)
@@ -175,9 +174,10 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, r reque
 	}
 
 	refused, _ := c.system.refused.Load(op.Key)
-	sent := time.Now()
+	sent := c.system.numbers.noteSent(op)
 	resp, body, failure := c.sender.Send(ctx, op.Kind, r.method, target, header, []byte(r.body))
 	if resp == nil {
+		c.system.numbers.noteEnded(op, failure.Outcome)
 		return nil, nil, failure
 	}
 	if op.Kind == linearizability.Get && refused == resp.Header.Get("ETag") {
@@ -185,6 +185,7 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, r reque
 	}
 
 	result := c.system.result(op, sent, resp, body)
+	c.system.numbers.noteEnded(op, result.Outcome)
 	if tag := header.Get("If-Match"); strings.HasPrefix(tag, "W/") {
 		c.system.compared(op.Key, tag, resp, &result)
 	}
@@ -213,7 +214,7 @@ func (s *System) decide(op linearizability.Operation, resp *http.Response, body 
 	return result
 }
 
-func (s *System) result(op linearizability.Operation, sent time.Time, resp *http.Response, body []byte) (result linearizability.Result) {
+func (s *System) result(op linearizability.Operation, sent moment, resp *http.Response, body []byte) (result linearizability.Result) {
 	switch {
 	case s.Replies == nil || op.Kind == Post:
 		result = s.decide(op, resp, body)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"raftlab/linearizability"
 )
@@ -16,16 +16,22 @@ import (
 // numbers finds refusals that differ from a success only in a number, as 2 does from 1. Such a number may as well be an index or a term, so
 // only the gets can tell. A get misses a write if it returns an older value, which no get of a linearizable store does.
 type numbers struct {
-	mu sync.Mutex
+	clock atomic.Uint64
 
+	mu     sync.Mutex
 	keys   map[string]*keyWrites
 	judged []*write // those that a get has seen or missed
 }
 
+// moment orders requests and replies. In virtual time, a reply and the next request have the same time.
+type moment uint64
+
+func (n *numbers) now() moment { return moment(n.clock.Add(1)) }
+
 // write is one that only the status of its reply has confirmed.
 type write struct {
 	kind        linearizability.Kind
-	sent, ended time.Time
+	sent, ended moment
 	reply       reply
 	numbers     []int // how many the reply has, and then these
 
@@ -38,7 +44,9 @@ type keyWrites struct {
 	recent []*write
 	of     map[uint64]*write // the last write of each value, by its hash; a delete writes the empty value
 
-	mayBeDeleted bool
+	isMissing   bool   // for the last get, and no write has come since
+	openDeletes int    // these may still take effect
+	lastDelete  moment // the end of the others
 }
 
 // recentMax keeps a get quick although its store stays stale.
@@ -55,13 +63,13 @@ var (
 	// token keeps a name, a value and a fraction in one piece.
 	token = regexp.MustCompile(`[\w.-]*\w`)
 	// dataName says that the number after it is no code, unless it is zero or negative.
-	dataName = regexp.MustCompile(`(?i)term|epoch|index|rev|version|node|leader|time|took|duration|ms$`)
+	dataName = regexp.MustCompile(`(?i)^\D*((term|epoch|index|rev|version|node|leader|time|took|duration)\D*|ms)$`)
 )
 
-func newWrite(op linearizability.Operation, sent time.Time, got reply) *write {
+func newWrite(op linearizability.Operation, sent, ended moment, got reply) *write {
 	text := withoutLarge(string(got.body), op.Value)
 	text = text[:min(len(text), shownMax)]
-	w := &write{kind: op.Kind, sent: sent, ended: time.Now(), reply: reply{got.status, []byte(text)}}
+	w := &write{kind: op.Kind, sent: sent, ended: ended, reply: reply{got.status, []byte(text)}}
 
 	var found []int
 	name := ""
@@ -69,12 +77,12 @@ func newWrite(op linearizability.Operation, sent time.Time, got reply) *write {
 		number, err := strconv.Atoi(word)
 		switch {
 		case err != nil:
-			name = word
 		case dataName.MatchString(name):
 			found = append(found, min(number, 1))
 		default:
 			found = append(found, number)
 		}
+		name = word
 	}
 	w.numbers = append([]int{len(found)}, found...)
 	return w
@@ -91,50 +99,71 @@ func (n *numbers) key(name string) *keyWrites {
 	return n.keys[name]
 }
 
-func (n *numbers) noteSent(op linearizability.Operation) {
-	if op.Kind != linearizability.Delete {
+func (n *numbers) noteSent(op linearizability.Operation) moment {
+	if op.Kind == linearizability.Delete {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.key(op.Key).openDeletes++
+	}
+	return n.now()
+}
+
+func (n *numbers) noteEnded(op linearizability.Operation, outcome linearizability.Outcome) {
+	if op.Kind != linearizability.Delete || outcome == linearizability.Unknown {
 		return
 	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.key(op.Key).mayBeDeleted = true
+	key := n.key(op.Key)
+	key.openDeletes--
+	key.lastDelete = n.now()
 }
 
-func (n *numbers) noteWrite(op linearizability.Operation, sent time.Time, got reply) {
+func (n *numbers) noteWrite(op linearizability.Operation, sent moment, got reply) {
 	if op.Once != "" { // an earlier attempt may have had the effect
 		return
 	}
 
-	w := newWrite(op, sent, got)
+	w := newWrite(op, sent, n.now(), got)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
 	key := n.key(op.Key)
+	if op.Kind == linearizability.Delete && key.isMissing { // no get can tell whether it was executed
+		return
+	}
+
+	key.isMissing = false
 	key.of[maphash.String(valueSeed, op.Value)] = w
 	key.recent = append(key.recent[max(0, len(key.recent)+1-recentMax):], w)
 }
 
 // noteRead takes in a get. The empty value stands for a missing key.
-func (n *numbers) noteRead(name, value string, sent time.Time) {
+func (n *numbers) noteRead(name, value string, sent moment) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
 	key := n.key(name)
-	var since time.Time // a key is missing from the start
-	source := key.of[maphash.String(valueSeed, value)]
-	if source != nil {
-		source.isSeen = true
-		n.judge(source)
-		since = source.ended
-	}
+	key.isMissing = value == ""
 
-	sourceIsUnclear := value == "" && key.mayBeDeleted || value != "" && source == nil // a write without a reply may be the latest
-	if sourceIsUnclear {
-		return
+	hash := maphash.String(valueSeed, value)
+	if key.of[hash] == nil { // its write has no such reply, but has taken effect by now
+		key.of[hash] = &write{ended: n.now(), isJudged: true}
+	}
+	source := key.of[hash]
+	source.isSeen = true
+	n.judge(source)
+
+	since := source.ended
+	if value == "" {
+		if key.openDeletes > 0 {
+			return
+		}
+		since = key.lastDelete
 	}
 	for _, w := range key.recent {
-		if w.sent.After(since) && w.ended.Before(sent) {
+		if since < w.sent && w.ended < sent {
 			n.judge(w)
 		}
 	}
@@ -194,10 +223,11 @@ func (n *numbers) doubtful() *differing {
 // findCode looks among the numbers of one place for one whose writes were mostly missed, and that is neither an index nor a term.
 func findCode(tallies map[int]tally) (success, code reply, isFound bool) {
 	var good, bad []int
-	seen := 0
+	seen, missed := 0, 0
 	for _, number := range slices.Sorted(maps.Keys(tallies)) {
 		if t := tallies[number]; t.missed > t.seen {
 			bad = append(bad, number)
+			missed += t.missed
 		} else {
 			good = append(good, number)
 			seen += t.seen
@@ -210,7 +240,7 @@ func findCode(tallies map[int]tally) (success, code reply, isFound bool) {
 	isConstant := len(good) == 1
 	isIndex := !isConstant && 2*len(good) > seen // it seldom comes twice
 	for _, number := range bad {
-		isRepeated := tallies[number].missed > 1
+		isRepeated := tallies[number].missed > 1 && 4*tallies[number].missed >= missed // among many, a duration repeats by chance
 		mayBeTerm := !isIndex && good[0] < number && number < good[len(good)-1]
 		if !mayBeTerm && (isConstant || isRepeated || number <= 0) {
 			return tallies[good[0]].example, tallies[number].example, true

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"raftlab/harness/attempt"
@@ -127,7 +126,7 @@ func (r *Replies) match(got reply, candidates ...meaning) (best meaning, bestTex
 }
 
 // read returns the result of a get.
-func (s *System) read(key string, sent time.Time, got reply) linearizability.Result {
+func (s *System) read(key string, sent moment, got reply) linearizability.Result {
 	m, text := s.Replies.match(got, notExecuted, missing)
 	if got.isSuccess() && m != notExecuted {
 		value := s.text(got.body)
@@ -158,7 +157,7 @@ func (s *System) read(key string, sent time.Time, got reply) linearizability.Res
 }
 
 // written returns the result of a put, a delete or a cas.
-func (s *System) written(op linearizability.Operation, sent time.Time, got reply) linearizability.Result {
+func (s *System) written(op linearizability.Operation, sent moment, got reply) linearizability.Result {
 	candidates := []meaning{notExecuted, confirmed}
 	switch op.Kind {
 	case linearizability.Delete:
