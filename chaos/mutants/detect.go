@@ -83,9 +83,9 @@ var layers = []layer{
 	{"scripts", Mutant.inCore, (*Suite).scripts},
 	{"tests", func(Mutant) bool { return true }, (*Suite).tests},
 	{"explorer", Mutant.inCore, (*Suite).explorer},
-	{"walks", Mutant.inCore, (*Suite).walks},
 	{"simulator", Mutant.InSimulator, (*Suite).simulator},
 	{"virtual", Mutant.InProgram, (*Suite).virtual},
+	{"walks", Mutant.inCore, (*Suite).walks},
 	{"raftd", func(m Mutant) bool { return m.Kind != Checker }, (*Suite).raftd},
 	{"processes", Mutant.inClusters, func(m *Suite, ctx context.Context, mutant Mutant, _, dir string) Finding {
 		return m.clusters(ctx, mutant, dir, "process")
