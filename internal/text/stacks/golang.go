@@ -13,7 +13,7 @@ var (
 	goStandard = regexp.MustCompile(`^((archive/(tar|zip)|bufio|bytes|cmp|compress|container|context|crypto|database/sql|embed|encoding|` +
 		`errors|expvar|flag|fmt|hash|html|image|index/suffixarray|internal|io|iter|labguest|log|maps|math|mime|net|os|path|plugin|reflect|` +
 		`regexp|runtime|slices|sort|strconv|strings|structs|sync|syscall|testing|text/(scanner|tabwriter|template)|time|unicode|unique|` +
-		`unsafe|weak)[./]|(database/internal|debug|go|vendor/golang\.org)/)`)
+		`unsafe|uuid|weak)[./]|(database/internal|debug|go|vendor/golang\.org)/)`)
 	// goLogger matches the usual libraries that panic or exit for their caller.
 	goLogger = regexp.MustCompile(`^(go\.uber\.org/zap|k8s\.io/klog|github\.com/(sirupsen/logrus|rs/zerolog|golang/glog))[./]`)
 	// goDependency matches the path of a file in another module.
