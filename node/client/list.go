@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 )
 
 // Listed describes a key that List has returned.
@@ -108,6 +109,7 @@ func list[Key any](ctx context.Context, c *Client, w *call) (p page[Key], err er
 	if err != nil || p.Keys == nil {
 		return page[Key]{}, &Error{Status: a.status, Message: "the reply is not a valid list of keys", cause: err}
 	}
+	p.Next = strings.Clone(p.Next) // package json shares equal strings between replies, and each list needs its own: see returned
 	p.treeSize = a.header.Get(headerTreeSize)
 	return p, nil
 }
