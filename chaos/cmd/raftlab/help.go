@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"raftlab/chaos/internal/humanize"
 	"raftlab/chaos/internal/launch"
@@ -87,7 +88,7 @@ func printHelp(c *cobra.Command, sections ...launch.Section) {
 	}
 	for _, s := range sections {
 		if s.Flags.HasAvailableFlags() {
-			fmt.Fprintf(out, "\n%s:\n%s", s.Title, s.Flags.FlagUsagesWrapped(humanize.LineMax))
+			fmt.Fprintf(out, "\n%s:\n%s", s.Title, flagUsages(s.Flags, humanize.LineMax))
 		}
 	}
 
@@ -96,6 +97,25 @@ func printHelp(c *cobra.Command, sections ...launch.Section) {
 		printFurtherHelp(out)
 	}
 }
+
+// flagUsages returns the help of the flags, wrapped at a number of columns unless that is 0.
+func flagUsages(flags *pflag.FlagSet, columns int) string {
+	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+	flags.VisitAll(func(f *pflag.Flag) {
+		flag := *f
+		if flag.Value.Type() == "bool" {
+			flag.Value = bareSwitch{flag.Value}
+		}
+		shown.AddFlag(&flag)
+	})
+	return shown.FlagUsagesWrapped(columns)
+}
+
+// A bareSwitch is shown by its name alone. After a flag of the type bool, pflag prints [=true|false], which widens the whole column.
+type bareSwitch struct{ pflag.Value }
+
+func (bareSwitch) Type() string { return "boolfunc" }
 
 // printHead prints what a command does, its usage and its examples.
 func printHead(c *cobra.Command, about string) {

@@ -108,5 +108,5 @@ func (h shortHelp) print(c *cobra.Command) {
 		flag.Usage = short.usage
 		shown.AddFlag(&flag)
 	}
-	fmt.Fprintf(out, "\nFlags:\n%s\n%s%s --help-all lists all flags.\n", shown.FlagUsages(), h.after, typedPath(c))
+	fmt.Fprintf(out, "\nFlags:\n%s\n%s%s --help-all lists all flags.\n", flagUsages(shown, 0), h.after, typedPath(c))
 }
