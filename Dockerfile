@@ -2,7 +2,7 @@
 #   docker build -t raftlab/node:dev .
 #   docker build -t raftlab/node:lab --build-arg TAGS=lab .       the node with hooks for raftlab
 # More arguments: GOPROXY, a mirror of the Go modules; GO_IMAGE, the image of the build stage.
-ARG GO_IMAGE=golang:1.26
+ARG GO_IMAGE=golang:1.27
 FROM ${GO_IMAGE} AS build
 ARG TAGS=
 ARG GOPROXY

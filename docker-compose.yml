@@ -28,7 +28,7 @@ services:
     build:
       context: .
       args:
-        GO_IMAGE: ${GO_IMAGE:-golang:1.26}
+        GO_IMAGE: ${GO_IMAGE:-golang:1.27}
         GOPROXY: # from the environment, if it is set
     command: ["--listen", ":8000", "--advertise", "n1:8000", "--data", "/data", "--join", *join, "--bootstrap", "--open"]
     ports: ["127.0.0.1:${N1_PORT:-8000}:8000"]

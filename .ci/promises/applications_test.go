@@ -10,7 +10,7 @@ import (
 // copyOrders makes a module from the example application.
 func (p project) copyOrders() {
 	p.copyExample("orders")
-	p.write("go.mod", "module orders\n\ngo 1.26.0\n")
+	p.write("go.mod", "module orders\n\ngo 1.27.0\n")
 }
 
 // Each test of this file takes one release at a time, because a hunt also tries its finding in containers.

@@ -53,7 +53,7 @@ func goInUsersModule(t *testing.T, dir string, args ...string) {
 func TestThePackageExamplesOfThePreviousReleasePassInAnotherModule(t *testing.T) {
 	t.Parallel()
 	dir, release := t.TempDir(), path(previous, "source")
-	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module example.com/user\n\ngo 1.26.0\n"), 0o644))
+	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module example.com/user\n\ngo 1.27.0\n"), 0o644))
 
 	examples := strings.Fields(output(t, release, "find", ".", "-name", "example_test.go"))
 	if len(examples) < 5 {

@@ -31,5 +31,5 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: 1.26.8}
+        with: {go-version: 1.27.5}
       - run: make build test RAFTLAB_SLOW_TESTS=1

@@ -14,9 +14,9 @@ func TestBuildCompilesAFolderInItsOwnModule(t *testing.T) {
 	testenv.Slow(t)
 	store := t.TempDir()
 	err := os.CopyFS(store, fstest.MapFS{
-		"go.mod":            {Data: []byte("module example.com/store\ngo 1.26.0\n")},
+		"go.mod":            {Data: []byte("module example.com/store\ngo 1.27.0\n")},
 		"cmd/store/main.go": {Data: []byte("package main\nfunc main() { print(`the store`) }\n")},
-		"chaos/go.mod":      {Data: []byte("module chaos\ngo 1.26.0\n")},
+		"chaos/go.mod":      {Data: []byte("module chaos\ngo 1.27.0\n")},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ jobs:
         with: {submodules: true}
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.8
+          go-version: 1.27.5
           cache-dependency-path: ${{ env.SOURCE }}/go.sum
       - run: make -C "$SOURCE" build image
       - name: Pack the lab, with a script that installs it

@@ -50,7 +50,7 @@ func joiningProject(t *testing.T, fields string) (dir, said string) {
 	t.Helper()
 	dir = t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod": "module example.com/store\n\ngo 1.26.0\n", "main.go": joiningStore, "quiet.txt": "end 1s\n",
+		"go.mod": "module example.com/store\n\ngo 1.27.0\n", "main.go": joiningStore, "quiet.txt": "end 1s\n",
 		"Dockerfile": "FROM alpine\nEXPOSE 80\nCMD ./store -join $FIRST\n",
 		"compose.yaml": "services:\n  first: {build: ., command: [./store], healthcheck: {test: 'true', interval: 1s}}\n" +
 			"  copy: {build: ., scale: 2, environment: {FIRST: first}, " + fields + "}\n  grafana: {image: grafana/grafana}\n",

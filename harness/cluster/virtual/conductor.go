@@ -35,9 +35,8 @@ type conductor struct {
 	hosts     int // number of hosts when /etc/hosts was last written for all processes
 	roots     int // number of root directories so far
 	covered   overlay.Coverage
-	unread    error           // why covered lacks a process
-	lacked    []string        // the refused and the ignored calls that some process has made
-	checked   map[string]bool // the programs and variables that checkTimers has seen
+	unread    error    // why covered lacks a process
+	lacked    []string // the refused and the ignored calls that some process has made
 	cost      cost
 	startup   time.Duration // the longest computation of a process before isUp
 	isUp      atomic.Bool   // the nodes of a cluster have started
@@ -68,7 +67,6 @@ func newConductor(n *network.Network, limits *limit.Set, setup *machine.Setup) (
 	k.realBegin = made.ModTime().UnixNano()
 	k.woken = make(chan struct{}, 1)
 	k.done = make(chan struct{})
-	k.checked = map[string]bool{}
 	k.cost = cost{labBefore: labCPU(), sent: map[string]int{}}
 
 	go k.conduct()
@@ -88,21 +86,6 @@ func (k *conductor) randomFor(name string) *rand.Rand {
 	defer k.mu.Unlock()
 	k.starts[name]++
 	return k.net.Random(name, "start", k.starts[name])
-}
-
-// checkTimers names the limit of a program whose ordinary build has other timers.
-func (k *conductor) checkTimers(m machine.Machine) error {
-	key := m.Program + " " + overlay.Variable(m.Env, "GODEBUG")
-	if k.checked[key] {
-		return nil
-	}
-	k.checked[key] = true
-
-	old, err := overlay.OldTimers(m.Program, m.Env)
-	if old {
-		k.limits.Add(limit.OldTimers)
-	}
-	return err
 }
 
 // add reports whether the guest will run.

@@ -199,10 +199,6 @@ func (g *guest) startProgram(prepare func(*wire.Page)) (*overlay.Process, error)
 	}
 
 	m := g.machine
-	if err := g.k.checkTimers(m); err != nil {
-		return nil, err
-	}
-
 	return overlay.Start(m.Program, m.Args, environment(m), func(page *wire.Page) {
 		setup := []string{g.root, cmp.Or(m.WorkDir, "/"), cmp.Or(m.Hostname, m.Name), filepath.Join("/", m.Args[0]), g.assertionsFile()}
 		page.In.Put(wire.Message{Op: wire.Setup, Data: []byte(strings.Join(setup, "\x00"))})

@@ -160,13 +160,6 @@ func TestTheAssertionsOfAllProcessesSurviveAPowerCut(t *testing.T) {
 	}
 }
 
-func TestTheTimersOfGo122AreNamedAsALimit(t *testing.T) {
-	b := virtual.Programs{Binary: built(t, "./testdata/guest"), Lab: &machine.Setup{Env: []string{"GODEBUG=asynctimerchan=1"}}}
-	if _, limits := guests(t, b, nil, "elapsed"); len(limits) != 1 || !strings.Contains(limits[0], "asynctimerchan=1") {
-		t.Errorf("want the limit of timers, got %q", limits)
-	}
-}
-
 func TestTheSpeedNamesTheBusiestNode(t *testing.T) {
 	var cluster harness.Cluster
 	guests(t, virtual.Programs{Binary: built(t, "./testdata/guest")}, func(ctx context.Context, c harness.Cluster) error {

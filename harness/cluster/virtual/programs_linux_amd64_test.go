@@ -2,7 +2,6 @@ package virtual_test
 
 import (
 	"context"
-	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"net"
@@ -292,6 +291,17 @@ func TestAFaultEndsAConnectionAtBothEnds(t *testing.T) {
 	}
 }
 
+func TestTheCallsOfAProgramRepeat(t *testing.T) {
+	binary := built(t, "./testdata/guest")
+	var runs [2]machine.Setup
+	for i := range runs {
+		guests(t, virtual.Programs{Binary: binary, Lab: &runs[i]}, nil, "linux")
+	}
+	if difference := runs[0].Trace.Difference(runs[1].Trace); difference != "" {
+		t.Errorf("with seed 0: %s", difference)
+	}
+}
+
 func TestTheFirstDifferenceOfTwoRunsIsNamed(t *testing.T) {
 	binary := built(t, "./testdata/guest")
 	var runs [2]machine.Setup
@@ -322,29 +332,7 @@ func kvdTest(t *testing.T, b virtual.Programs, schedule string, args ...string) 
 	return chaos.Test{System: system, Nodes: 2, Backend: b, Clients: 4, Rate: 40, Schedule: chaostest.Schedule(t, "seed 7\n"+schedule), Out: t.TempDir()}
 }
 
-func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) { keepsItsPromiseAndRepeats(t) }
-
-func TestASeedRepeatsWithGo127(t *testing.T) {
-	testenv.Long(t)
-	t.Setenv("GOTOOLCHAIN", "go1.27.3") // the go command downloads it as a module
-	binary := built(t, "./testdata/guest")
-	if info, err := buildinfo.ReadFile(binary); err != nil || info.GoVersion != "go1.27.3" {
-		t.Fatalf("the program was built with %+v (%v)", info, err)
-	}
-	var runs [2]machine.Setup
-	for i := range runs {
-		log, limits := guests(t, virtual.Programs{Binary: binary, Lab: &runs[i]}, nil, "linux")
-		if !strings.HasSuffix(log, "done\n") || len(limits) > 0 {
-			t.Fatalf("got the limits %q and:\n%s", limits, log)
-		}
-	}
-	if difference := runs[0].Trace.Difference(runs[1].Trace); difference != "" {
-		t.Errorf("with seed 0: %s", difference)
-	}
-	keepsItsPromiseAndRepeats(t)
-}
-
-func keepsItsPromiseAndRepeats(t *testing.T) {
+func TestAProgramKeepsItsPromiseUnderEachFaultAndRepeats(t *testing.T) {
 	b := virtual.Programs{Binary: built(t, "../../testdata/kvd"), OldBinary: built(t, "../../testdata/kvd", "-tags", "old")}
 	faults := []string{"crash n1", "crash n1 signal=TERM", "crash n1 after=write nth=2", "power-cut n1 before=fsync", "pause n1", "partition n2", "reset n2", "truncate n2 after=500B", "power-cut n1", "disk-full n1", "disk-error n1", "disk-hang n1", "upgrade n2"}
 	var schedule string

@@ -94,7 +94,7 @@ func TestMakeChaosGivesTheLabAMutantAndASeedOnlyIfTheUserDoes(t *testing.T) {
 	}
 }
 
-// An older Go fetches the toolchain that the line `go` names. 1.26 is a version of the language, and only 1.26.0 is a release:
+// An older Go fetches the toolchain that the line `go` names. 1.27 is a version of the language, and only 1.27.0 is a release:
 // https://go.dev/doc/toolchain#version.
 func TestEachGoModNamesARelease(t *testing.T) {
 	release := regexp.MustCompile(`(?m)^go 1\.\d+\.\d+$`)
@@ -113,7 +113,7 @@ func TestEachGoModNamesARelease(t *testing.T) {
 		modules++
 		text, err := fs.ReadFile(source, path)
 		if !release.Match(text) {
-			t.Errorf("%s needs a line such as `go 1.26.0`, with three numbers", path)
+			t.Errorf("%s needs a line such as `go 1.27.0`, with three numbers", path)
 		}
 		return err
 	})

@@ -94,7 +94,7 @@ func vendoring(t *testing.T, module *debug.Module) {
 	t.Helper()
 	dir := t.TempDir()
 	replacement := module.Path + " " + module.Version
-	write(t, dir+"/go.mod", "module user\ngo 1.26.0\nrequire "+modulePath+" v0.0.0\nreplace "+modulePath+" => "+replacement+"\n")
+	write(t, dir+"/go.mod", "module user\ngo 1.27.0\nrequire "+modulePath+" v0.0.0\nreplace "+modulePath+" => "+replacement+"\n")
 	write(t, dir+"/go.sum", replacement+" "+module.Sum+"\n")
 	write(t, dir+"/vendor/modules.txt", "# "+modulePath+" v0.0.0 => "+replacement+"\n## explicit\n# "+modulePath+" => "+replacement+"\n")
 	t.Chdir(dir)

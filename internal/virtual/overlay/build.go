@@ -10,8 +10,8 @@
 //
 // To move to a new release of Go:
 //
-//  1. Add it to `releases` and to the test, and run `go test ./internal/virtual/overlay`. The test names each patch that has lost its place.
-//  2. Read the reason beside that patch in patches.go, and find the new place. `releases` has the patches for single releases.
+//  1. Name it in `supported` and in the test, and run `go test ./internal/virtual/overlay`. The test names each patch that has lost its place.
+//  2. Read the reason beside that patch in patches.go, and find the new place.
 //  3. Read the changes of runtime/{proc,synctest,time,select,rand,sema}.go, internal/runtime/maps, internal/poll and sync. Look for new
 //     random numbers, orders that depend on addresses, real clocks, and goroutines of the runtime that run code of the program.
 //  4. Run `go test ./harness/cluster/virtual ./node/virtual`. The first build checks the overlay with _check/main.go. A new system call of
@@ -156,7 +156,6 @@ func (p Program) isRelease() bool { return !p.file && strings.Contains(p.Package
 // toolchain is the Go that builds the programs of a directory, with its overlay.
 type toolchain struct {
 	root, modules string // GOROOT and GOMODCACHE
-	patches       []patch
 	dir           string // contains the files of the overlay, and the latest build of each program
 }
 
@@ -173,13 +172,13 @@ func open(ctx context.Context, dir string) (*toolchain, error) {
 		return nil, err
 	}
 
-	t := &toolchain{root: values[1], modules: values[2], patches: patchesFor(values[0])}
+	t := &toolchain{root: values[1], modules: values[2]}
 	sum := sha256.New()
-	fmt.Fprintln(sum, values[0], t.root, t.patches)
+	fmt.Fprintln(sum, values[0], t.root, patches)
 	if err := eachAdded(func(name string, text []byte) { fmt.Fprintf(sum, "%s %q\n", name, text) }); err != nil {
 		return nil, err
 	}
-	t.dir, err = usercache.Overlay.Use(fmt.Sprintf("%s-%.6x", language(values[0]), sum.Sum(nil)), func(string) error { return nil })
+	t.dir, err = usercache.Overlay.Use(fmt.Sprintf("%s-%.6x", supported, sum.Sum(nil)), func(string) error { return nil })
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +194,7 @@ func open(ctx context.Context, dir string) (*toolchain, error) {
 
 // write stores the files of the overlay below src, with a suffix that keeps tools from taking them for a package.
 func (t *toolchain) write() error {
-	files, err := generate(filepath.Join(t.root, "src"), t.patches)
+	files, err := generate(filepath.Join(t.root, "src"), patches)
 	if err != nil {
 		return fmt.Errorf("virtual time does not support the Go in %s: %w", t.root, err)
 	}

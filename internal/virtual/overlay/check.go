@@ -20,7 +20,7 @@ var checkSource []byte
 func (t *toolchain) check(ctx context.Context) error {
 	dir := filepath.Join(t.dir, "check")
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "main.go"), checkSource, 0o644),
-		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module check\n\ngo 1.26.0\n"), 0o644)); err != nil {
+		os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module check\n\ngo 1.27.0\n"), 0o644)); err != nil {
 		return err
 	}
 

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -21,13 +20,13 @@ func stdSource(t *testing.T) string {
 	return filepath.Join(root, "src")
 }
 
-// tested contains a toolchain for each release. The go command downloads it as a module.
-var tested = map[string]string{"go1.26": "go1.26.8", "go1.27": "go1.27.3"}
+// tested is the toolchain with which the tests of virtual time have passed.
+const tested = "1.27.5"
 
 func TestTheWorkflowsInstallATestedToolchain(t *testing.T) {
 	for _, file := range []string{".github/actions/check/action.yml", ".github/workflows/full.yml", "harness/examples/ci.yml", "harness/docs/guides/ci.md"} {
 		text, err := os.ReadFile("../../../" + file)
-		want := "go-version: " + strings.TrimPrefix(tested["go1.26"], "go")
+		want := "go-version: " + tested
 		if !strings.Contains(string(text), want) {
 			t.Errorf("%s lacks %q (error: %v)", file, want, err)
 		}
@@ -35,24 +34,16 @@ func TestTheWorkflowsInstallATestedToolchain(t *testing.T) {
 }
 
 func TestEachPatchFitsAndKeepsTheLineNumbers(t *testing.T) {
-	for release := range releases {
-		t.Run(release, func(t *testing.T) {
-			if language(runtime.Version()) != release {
-				testenv.Long(t)
-				t.Setenv("GOTOOLCHAIN", tested[release])
-			}
-			src := stdSource(t)
-			files, err := generate(src, patchesFor(release))
-			if err != nil {
-				t.Fatal(err)
-			}
-			for name, text := range files {
-				before, err := os.ReadFile(filepath.Join(src, name))
-				if err == nil && bytes.Count(before, []byte("\n")) != bytes.Count(text, []byte("\n")) {
-					t.Errorf("%s has another number of lines", name)
-				}
-			}
-		})
+	src := stdSource(t)
+	files, err := generate(src, patches)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range files {
+		before, err := os.ReadFile(filepath.Join(src, name))
+		if err == nil && bytes.Count(before, []byte("\n")) != bytes.Count(text, []byte("\n")) {
+			t.Errorf("%s has another number of lines", name)
+		}
 	}
 }
 
@@ -63,10 +54,10 @@ func TestAPatchWithoutItsPlaceIsNamed(t *testing.T) {
 	}
 }
 
-func TestOnlyTheNamedReleasesOfGoAreAccepted(t *testing.T) {
+func TestOnlyTheSupportedReleaseOfGoIsAccepted(t *testing.T) {
 	for name, accepted := range map[string]bool{
-		"go1.26.0": true, "go1.26.8 X:nodwarf5": true, "go1.27.3": true,
-		"go1.25.3": false, "go1.99.0": false, "devel go1.27-abc": false, "": false,
+		"go1.27.0": true, "go1.27.5 X:nodwarf5": true,
+		"go1.26.8": false, "go1.99.0": false, "devel go1.27-abc": false, "": false,
 	} {
 		if err := checkRelease(name); (err == nil) != accepted {
 			t.Errorf("%q: got %v", name, err)
@@ -74,21 +65,32 @@ func TestOnlyTheNamedReleasesOfGoAreAccepted(t *testing.T) {
 	}
 }
 
-// The test pretends that the release after the installed one is not supported.
+// futureGo answers the questions of goIn as the toolchain go1.99.0 would.
+const futureGo = `#!/bin/sh
+case "$*" in
+"env GOTOOLCHAIN") echo auto ;;
+env*) printf 'go1.99.0\n/root\n/modules\n' ;;
+list*) sed -n 's/^go /go/p' go.mod ;;
+esac
+`
+
+// The go command looks for a toolchain in PATH before it downloads one (https://go.dev/doc/toolchain#select).
 func TestOnlyTheLineGoOfAModuleDemandsAnotherRelease(t *testing.T) {
-	testenv.Long(t)
 	testenv.Require(t, Supported())
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "go1.99.0"), []byte(futureGo), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("GOTOOLCHAIN", "auto")
-	all := releases
-	defer func() { releases = all }()
-	releases = map[string][]patch{"go1.26": nil}
-	for lines, want := range map[string]string{"go 1.26\ntoolchain go1.27.3": "go1.26", "go 1.27.3": "go.mod demands go1.27; use containers"} {
+
+	for lines, want := range map[string]string{"go 1.27\ntoolchain go1.99.0": supported, "go 1.99.0": "go.mod demands go1.99; use containers"} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module m\n"+lines+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		values, err := goIn(t.Context(), dir)
-		if got := fmt.Sprint(values, err); !strings.Contains(got, want) || (err == nil) != (want == "go1.26") {
+		if got := fmt.Sprint(values, err); !strings.Contains(got, want) || (err == nil) != (want == supported) {
 			t.Errorf("with %q, want %s, got %s", lines, want, got)
 		}
 	}

@@ -56,6 +56,9 @@ var patches = []patch{
 	{"runtime", "hchan.sortkey", "uintptr(unsafe.Pointer(c))", "uintptr(c.labID)"},
 	{"runtime", "typehash", "", "if labHashes(t) { return labHash(t, p, h) }"},
 	{"internal/runtime/maps", "*", "typ.Hasher(", "labHasher(typ, "},
+	// Keys of 64 bits do not go through typ.Hasher, and pointers are such keys.
+	{"internal/runtime/maps", "runtime_mapaccess2_fast64", "if memHashAESImplemented", hashPointer + " else if memHashAESImplemented"},
+	{"internal/runtime/maps", "runtime_mapassign_fast64ptr", "if memHashAESImplemented", hashPointer + " else if memHashAESImplemented"},
 
 	// An added log line must not give another run: see LabBeginLog. Print, Printf and Println call these functions of package fmt.
 	{"log", "Logger.output", "", logs},
@@ -123,15 +126,8 @@ const (
 	prints = "if labBeginLog(w) { defer labEndLog() }"
 )
 
-// releases contains the releases of Go whose source a maintainer has compared with the patches, and the further patches that each needs.
-var releases = map[string][]patch{
-	"go1.26": nil,
-	// Keys of 64 bits no longer go through typ.Hasher, and pointers are such keys.
-	"go1.27": {
-		{"internal/runtime/maps", "runtime_mapaccess2_fast64", "if memHashAESImplemented", hashPointer + " else if memHashAESImplemented"},
-		{"internal/runtime/maps", "runtime_mapassign_fast64ptr", "if memHashAESImplemented", hashPointer + " else if memHashAESImplemented"},
-	},
-}
+// supported is the release of Go whose source a maintainer has compared with the patches.
+const supported = "go1.27"
 
 const hashPointer = "if typ.Key.Pointers() { k := key; hash = labHasher(typ, abi.NoEscape(unsafe.Pointer(&k)), m.seed) }"
 

@@ -2,7 +2,6 @@ package overlay
 
 import (
 	"bytes"
-	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"io"
@@ -79,29 +78,6 @@ func Check(path string) error {
 	}
 }
 
-// OldTimers reports whether an ordinary build of the program would have the timers of Go 1.22, with these variables. Virtual time cannot.
-func OldTimers(program string, env []string) (bool, error) {
-	info, err := buildinfo.ReadFile(program)
-	if err != nil {
-		return false, err
-	}
-
-	settings := ""
-	for _, s := range info.Settings {
-		if s.Key == "DefaultGODEBUG" {
-			settings = s.Value
-		}
-	}
-
-	old := false
-	for setting := range strings.SplitSeq(settings+","+Variable(env, "GODEBUG"), ",") { // the last one counts
-		if value, found := strings.CutPrefix(setting, "asynctimerchan="); found {
-			old = value != "0"
-		}
-	}
-	return old, nil
-}
-
 // Variable returns the value that a program finds. Go uses the first of two variables: see copyenv in package syscall.
 func Variable(env []string, name string) string {
 	for _, v := range env {
@@ -112,11 +88,8 @@ func Variable(env []string, name string) string {
 	return ""
 }
 
-// environment adds what the runtime needs: one processor, and the timers of Go 1.23, without which there is no bubble.
+// environment adds what the runtime needs: one processor.
 func environment(env []string) []string {
-	debug := strings.TrimPrefix(Variable(env, "GODEBUG")+",asynctimerchan=0", ",")
-	env = slices.DeleteFunc(slices.Clone(env), func(v string) bool {
-		return strings.HasPrefix(v, "GODEBUG=") || strings.HasPrefix(v, "GOMAXPROCS=")
-	})
-	return append(env, "GOMAXPROCS=1", "GODEBUG="+debug)
+	env = slices.DeleteFunc(slices.Clone(env), func(v string) bool { return strings.HasPrefix(v, "GOMAXPROCS=") })
+	return append(env, "GOMAXPROCS=1")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"go/version"
-	"maps"
 	"os/exec"
 	"slices"
 	"strings"
@@ -45,11 +44,10 @@ func goIn(ctx context.Context, dir string) ([]string, error) {
 	}
 
 	demanded, _ := ask(nil, "list", "-m", "-f", "go{{.GoVersion}}") // fails outside of a module, where nothing is demanded
-	newest := slices.Max(slices.Collect(maps.Keys(releases)))
-	if lang := version.Lang(slices.MaxFunc(demanded, version.Compare)); version.Compare(lang, newest) > 0 {
+	if lang := version.Lang(slices.MaxFunc(demanded, version.Compare)); version.Compare(lang, supported) > 0 {
 		return nil, fmt.Errorf("%w, because go.mod demands %s; use containers", unsupported, lang)
 	}
-	return nil, fmt.Errorf("%w; GOTOOLCHAIN=%s.0 selects another", unsupported, newest)
+	return nil, fmt.Errorf("%w; GOTOOLCHAIN=%s.0 selects another", unsupported, supported)
 }
 
 // Release returns the release of Go in the working directory, or why it cannot build for virtual time. It builds nothing.
@@ -61,21 +59,12 @@ func Release(ctx context.Context) (string, error) {
 	return values[0], nil
 }
 
-// Needs names the platform and the releases of Go that virtual time supports.
-func Needs() string {
-	return strings.Join(slices.Sorted(maps.Keys(releases)), " or ") + " on linux/amd64"
-}
+// Needs names the release of Go and the platform that virtual time supports.
+func Needs() string { return supported + " on linux/amd64" }
 
-// language returns go1.26 for a GOVERSION such as "go1.26.8 X:nodwarf5".
-func language(name string) string {
-	release, _, _ := strings.Cut(name, " ")
-	return version.Lang(release)
-}
-
-func patchesFor(name string) []patch { return slices.Concat(patches, releases[language(name)]) }
-
+// checkRelease takes a GOVERSION such as "go1.27.5 X:nodwarf5".
 func checkRelease(name string) error {
-	if _, supported := releases[language(name)]; !supported {
+	if release, _, _ := strings.Cut(name, " "); version.Lang(release) != supported {
 		return fmt.Errorf("virtual time needs %s, but the go command is %s", Needs(), name)
 	}
 	return nil

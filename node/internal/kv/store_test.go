@@ -39,15 +39,15 @@ func TestConditionsAreCheckedWhenACommandIsApplied(t *testing.T) {
 		done, existed, present bool
 		current                raft.Index
 	}{
-		{command: with(put("k", "a"), exists)},                                                       // 1: the key does not exist
-		{command: with(put("k", "a"), at(1))},                                                        // 2
-		{command: with(put("k", "a"), absent), done: true, present: true, current: 3},                // 3: created
-		{command: with(put("k", "b"), absent), existed: true, present: true, current: 3},             // 4: the key exists
-		{command: with(put("k", "b"), at(2)), existed: true, present: true, current: 3},              // 5: the key has ModIndex 3, not 2
-		{command: with(put("k", "b"), at(3)), done: true, existed: true, present: true, current: 6},  // 6
-		{command: with(put("k", "c"), exists), done: true, existed: true, present: true, current: 7}, // 7
-		{command: with(del, at(6)), existed: true, present: true, current: 7},                        // 8: the key has a newer ModIndex
-		{command: with(del, at(7)), done: true, existed: true},                                       // 9
+		{command: with(put("k", "a"), exists)},                                                             // 1: the key does not exist
+		{command: with(put("k", "a"), at(1))},                                                              // 2
+		{command: with(put("k", "a"), absent), done: true, present: true, current: 3},                      // 3: created
+		{command: with(put("k", "b"), absent), existed: true, present: true, current: 3},                   // 4: the key exists
+		{command: with(put("k", "b"), at(2)), existed: true, present: true, current: 3},                    // 5: the key has ModIndex 3, not 2
+		{command: with(put("k", "b"), at(3)), done: true, existed: true, present: true, current: 6},        // 6
+		{command: with(put("k", "c"), exists), done: true, existed: true, present: true, current: 7},       // 7
+		{command: with(del, at(6)), existed: true, present: true, current: 7},                              // 8: the key has a newer ModIndex
+		{command: with(del, at(7)), done: true, existed: true},                                             // 9
 		{command: del, done: true},                                                                         // 10: deleting a missing key succeeds
 		{command: with(del, exists)},                                                                       // 11
 		{command: put("k", "d"), done: true, present: true, current: 12},                                   // 12: the key gets a new ModIndex

@@ -7,7 +7,7 @@ import (
 )
 
 // net/http notices that a client has gone by a second goroutine, which reads one byte from the connection during each request
-// (connReader.backgroundRead in net/http/server.go, Go 1.26). Before the next request, the handler's goroutine must wake this reader and wait
+// (connReader.backgroundRead in net/http/server.go, Go 1.27). Before the next request, the handler's goroutine must wake this reader and wait
 // for its end. Most requests end within milliseconds, and need no such watch. A connection therefore ends this read at once, and looks for its
 // client only if the request still runs after watchEvery. node/bench has the gain.
 //

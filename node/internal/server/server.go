@@ -227,15 +227,16 @@ func (c *Config) complete() error {
 // HTTPServer returns an http.Server with the timeouts and limits of a node. The timeouts do not apply to hijacked streams.
 func (s *Server) HTTPServer() *http.Server {
 	return &http.Server{
-		Handler:           s,
-		ConnContext:       withConnection,
-		ConnState:         s.connections.track,
-		ReadHeaderTimeout: headerTimeout,
-		ReadTimeout:       connectionTimeout,
-		WriteTimeout:      connectionTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    2 * headerBytesMax, // if the headers are larger, net/http replies 431 in plain text and does not call Handler
-		ErrorLog:          log.New(connectionLog{s.guard.log}, "", 0),
+		Handler:             s,
+		ConnContext:         withConnection,
+		ConnState:           s.connections.track,
+		ReadHeaderTimeout:   headerTimeout,
+		ReadTimeout:         connectionTimeout,
+		WriteTimeout:        connectionTimeout,
+		IdleTimeout:         idleTimeout,
+		MaxHeaderBytes:      2 * headerBytesMax, // if the headers are larger, net/http replies 431 in plain text and does not call Handler
+		MaxHeaderValueCount: headerBytesMax,     // only the bytes are limited; the default would refuse 500 values in plain text
+		ErrorLog:            log.New(connectionLog{s.guard.log}, "", 0),
 	}
 }
 

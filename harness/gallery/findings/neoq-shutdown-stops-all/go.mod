@@ -1,6 +1,6 @@
 module neoq-shutdown-stops-all
 
-go 1.26.0
+go 1.27.0
 
 require github.com/acaloiaro/neoq v0.72.2
 

@@ -38,7 +38,7 @@ type module struct {
 
 func newModule(t *testing.T) module {
 	m := module{t, t.TempDir()}
-	m.write("go.mod", "module example\n\ngo 1.26.0\n")
+	m.write("go.mod", "module example\n\ngo 1.27.0\n")
 
 	for _, name := range []string{"GOCACHE", "GOPATH", "GOENV"} { // these stay in the real home
 		t.Setenv(name, answerOf("go", "env", name))

@@ -1,6 +1,6 @@
 module raftlab/chaos/internal/run/testdata/asserting
 
-go 1.24.0
+go 1.27.0
 
 require (
 	github.com/antithesishq/antithesis-sdk-go v0.9.0

@@ -54,8 +54,6 @@ const (
 	FreeNames   = "a full disk accepted a new file or directory, because names need no space in virtual time (use real processes)"
 	EarlySync   = "a power cut kept the data of an unfinished fsync, because virtual time makes it durable " +
 		"when the program changes the file or a name again (add disk-slow)"
-	OldTimers = "a timer never delivered an old value after Reset or Stop, although it can in real time, " +
-		"where the program has asynctimerchan=1, as with go 1.22 or older in go.mod (use containers)"
 )
 
 // Refused is the limit for a call that has failed. The function that made the call may be unknown.
