@@ -77,7 +77,7 @@ func TestHarnessImportsNeitherDockerNorRaftd(t *testing.T) {
 		if err != nil {
 			t.Fatalf("go list failed: %v: %s", err, out)
 		}
-		for _, dependency := range strings.Fields(string(out)) {
+		for dependency := range strings.FieldsSeq(string(out)) {
 			for _, forbidden := range c.forbidden {
 				isOfClient := slices.Contains([]string{"raftlab/node/client", "raftlab/node/internal/lockqueue", "raftlab/node/internal/timeout"}, dependency)
 				if c.packages[0] == "raftlab/harness" && isOfClient { // raftkv tests the client, which imports nothing of the server
@@ -98,7 +98,7 @@ func TestDockerBuildsTheImageWithEveryPackageOfItsPrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	dockerfile, ignored := readFile(t, "../Dockerfile"), readFile(t, "../.dockerignore")
-	for _, dependency := range strings.Fields(string(out)) {
+	for dependency := range strings.FieldsSeq(string(out)) {
 		folder := strings.TrimPrefix(dependency, "raftlab/")
 		if strings.HasPrefix(folder, "internal/disk/") || strings.HasPrefix(folder, "node/") {
 			continue // copied with its parent

@@ -2,6 +2,7 @@ package linearizability
 
 import (
 	"math"
+	"slices"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -148,8 +149,8 @@ func (c *chains) collect() bool {
 				members = append(members, m)
 			}
 			ch.latest = never
-			for i := len(members) - 1; i >= 0; i-- {
-				t := &c.tenures[members[i]]
+			for _, member := range slices.Backward(members) {
+				t := &c.tenures[member]
 				t.latest = min(t.latest, ch.latest)
 				ch.latest = t.latest
 			}

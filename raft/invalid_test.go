@@ -127,7 +127,7 @@ func TestRaftImportsNoClockLockDiskOrSocket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range strings.Fields(string(out)) {
+	for path := range strings.FieldsSeq(string(out)) {
 		first, _, _ := strings.Cut(path, "/")
 		switch {
 		case strings.Contains(first, "."), first == "raftlab":

@@ -146,8 +146,8 @@ func TestRejectedAppendsDoNotChangeTheLogOfTheLeader(t *testing.T) {
 	cl := clusterLedByN1(3)
 	r := cl.members[1].raft
 	before := r.Entries()
-	for index := raft.Index(0); index < 5; index++ {
-		for hint := raft.Index(0); hint < 5; hint++ {
+	for index := range raft.Index(5) {
+		for hint := range raft.Index(5) {
 			m := from(2, 2, raft.MsgAppendReply)
 			m.Reject, m.Index, m.Hint, m.HintTerm = true, index, hint, raft.Term(hint)
 			_ = r.Step(m)

@@ -57,7 +57,7 @@ func parseShape(args []string) (Shape, error) {
 }
 
 func parseAddresses(list string) (all []netip.Addr, err error) {
-	for _, text := range strings.Split(list, ",") {
+	for text := range strings.SplitSeq(list, ",") {
 		ip, err := netip.ParseAddr(text)
 		if err != nil {
 			return nil, err

@@ -26,7 +26,7 @@ func parse(t *testing.T, text string) *History {
 		if _, err := fmt.Sscanf(line, "%d %d-%d", &txn.Process, &txn.Call, &txn.Return); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
-		for _, text := range strings.Split(strings.SplitN(line, " ", 3)[2], ", ") {
+		for text := range strings.SplitSeq(strings.SplitN(line, " ", 3)[2], ", ") {
 			words := strings.SplitN(text, " ", 3)
 			o := Operation{Key: words[1]}
 			value, err := strconv.ParseInt(words[2], 10, 64)
@@ -42,7 +42,7 @@ func parse(t *testing.T, text string) *History {
 				o.Kind = ReadEmpty
 			default:
 				o.Kind = ReadList
-				for _, element := range strings.Fields(strings.Trim(words[2], "[]")) {
+				for element := range strings.FieldsSeq(strings.Trim(words[2], "[]")) {
 					value, err := strconv.ParseInt(element, 10, 64)
 					if err != nil {
 						t.Fatalf("%q: %v", line, err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"testing"
 )
 
@@ -77,9 +78,9 @@ func (s store) history(t *testing.T, transactions int, seed uint64) *History {
 
 func (run *run) at(key string, snapshot int) version {
 	versions := run.versions[key]
-	for i := len(versions) - 1; i >= 0; i-- {
-		if versions[i].commit <= snapshot {
-			return versions[i]
+	for _, version := range slices.Backward(versions) {
+		if version.commit <= snapshot {
+			return version
 		}
 	}
 	return version{}

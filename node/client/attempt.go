@@ -269,8 +269,7 @@ func withOutcome(err error, unknown bool) error {
 
 // outcomeIs sets Error.Unknown for a call that consists of several requests.
 func outcomeIs(err error, unknown bool) error {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		e.Unknown = unknown
 	}
 	return err
@@ -353,9 +352,7 @@ func (c *Client) newRequest(ctx context.Context, node string, w *call, token str
 	if w.isLarge() {
 		query.Set("timeout", attemptMax.String()) // a node reads the whole body within this time
 	}
-	for name, values := range w.query {
-		query[name] = values
-	}
+	maps.Copy(query, w.query)
 	request, err := http.NewRequestWithContext(ctx, w.method, c.scheme+"://"+node+w.path+"?"+query.Encode(), bytes.NewReader(w.body))
 	if err != nil {
 		return nil, err

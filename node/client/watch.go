@@ -146,8 +146,7 @@ func (c *Client) watch(ctx context.Context, o WatchOptions, from int, optional b
 // downAt returns the value of Event.Down.
 func downAt(node string, err error) *Error {
 	down := &Error{cause: err, Message: err.Error(), watching: true}
-	var refusal *Error
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*Error](err); ok {
 		down.Status, down.Code, down.Message = refusal.Status, refusal.Code, refusal.Message
 	}
 	down.Message = fmt.Sprintf("the watch is down at %s: %s", node, down.Message)

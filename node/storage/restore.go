@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -166,10 +167,8 @@ func isUnfinished(fsys vfs.FS, dir string) (bool, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	for _, name := range names {
-		if name == wal.UnfinishedRestore {
-			return true, nil
-		}
+	if slices.Contains(names, wal.UnfinishedRestore) {
+		return true, nil
 	}
 	return len(names) == 0, err
 }

@@ -40,7 +40,7 @@ func checkDNS(f Fault) error {
 			return fmt.Errorf("%s=%s has no effect without answer=%s", param, f.Params[param], answer)
 		}
 	}
-	for _, name := range strings.Split(f.Word("name"), ",") {
+	for name := range strings.SplitSeq(f.Word("name"), ",") {
 		if _, err := path.Match(name, ""); err != nil || name == "" {
 			return fmt.Errorf("name=%s is not a list of names or patterns such as db1,etcd*", f.Word("name"))
 		}

@@ -36,7 +36,7 @@ func checkFrom(f Fault) error {
 		return nil
 	}
 
-	for _, name := range strings.Split(from, ",") {
+	for name := range strings.SplitSeq(from, ",") {
 		_, err := path.Match(name, "")
 		isRole := slices.Contains(Targets, Target(name)) && from != "all"
 		if err != nil || !rolePattern.MatchString(name) || isRole {
@@ -154,7 +154,7 @@ func (f Fault) checkSurroundings(members, services []string) error {
 	if !f.Kind.Type().has(fromParam.Name) || slices.Contains([]string{"all", "nodes"}, f.Word(fromParam.Name)) || f.HitsClients() {
 		return nil
 	}
-	for _, name := range strings.Split(f.Word(fromParam.Name), ",") {
+	for name := range strings.SplitSeq(f.Word(fromParam.Name), ",") {
 		everything := sets.Union(members, services)
 		if !slices.ContainsFunc(everything, func(other string) bool { return matches([]string{name}, other) }) {
 			return fmt.Errorf("%w %s: from=%s: there is no %s among %s",

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -248,8 +249,8 @@ func refusal(c harness.Cluster, since map[string]int, nodes ...string) string {
 			continue
 		}
 		lines := bytes.Split(log.Bytes()[min(since[node], log.Len()):], []byte("\n"))
-		for n := len(lines) - 1; n >= 0; n-- {
-			if line := lines[n]; refusesAge.Match(line) && !ReportsBug.Match(line) {
+		for _, line := range slices.Backward(lines) {
+			if refusesAge.Match(line) && !ReportsBug.Match(line) {
 				return fmt.Sprintf("%s logged %q", node, line[:min(len(line), QuotedMax)])
 			}
 		}

@@ -63,7 +63,7 @@ func (p *Plan) withClient(system harness.System, options program.Options) (harne
 	reportsLeader := false
 	if p.Functions != "" {
 		options.Functions = nil
-		for _, name := range strings.Split(p.Functions, ",") {
+		for name := range strings.SplitSeq(p.Functions, ",") {
 			function := linearizability.Kind(strings.TrimSpace(name))
 			if function == program.Status {
 				reportsLeader = true

@@ -329,7 +329,7 @@ func (p port) Set(text string) error {
 // portsOf parses the ports of some nodes, such as db*=5432,etcd*=2379.
 func portsOf(text string) (map[string]int, error) {
 	ports := map[string]int{}
-	for _, pair := range strings.Split(text, ",") {
+	for pair := range strings.SplitSeq(text, ",") {
 		pair = strings.TrimSpace(pair)
 		name, value, _ := strings.Cut(pair, "=")
 		n, err := strconv.ParseUint(value, 10, 16)

@@ -66,7 +66,7 @@ func TestTheProjectIsTheOneThatDockerComposeWouldRun(t *testing.T) {
 	} {
 		dir := write(t, c.files...)
 		o := Options{Profiles: c.profiles}
-		for _, file := range strings.Fields(c.selected) {
+		for file := range strings.FieldsSeq(c.selected) {
 			o.Files = append(o.Files, filepath.Join(dir, file))
 		}
 		got, err := Services(kvdtest.Deadline(t, time.Minute), o)

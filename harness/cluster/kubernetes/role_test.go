@@ -16,8 +16,8 @@ func TestTheRoleGrantsExactlyTheRightsForWhichTheLabAsks(t *testing.T) {
 	}
 	granted, asked := map[string]bool{}, map[string]bool{}
 	for _, rule := range regexp.MustCompile(`resources: \[(.*?)\], verbs: \[(.*?)\]`).FindAllStringSubmatch(string(text), -1) {
-		for _, resource := range strings.Split(rule[1], ", ") {
-			for _, verb := range strings.Split(rule[2], ", ") {
+		for resource := range strings.SplitSeq(rule[1], ", ") {
+			for verb := range strings.SplitSeq(rule[2], ", ") {
 				granted[verb+" "+resource] = true
 			}
 		}

@@ -93,8 +93,7 @@ func (g *guest) noteLimit(m wire.Message) {
 }
 
 func errnoOf(err error) syscall.Errno {
-	var unknown *net.DNSError
-	if errors.As(err, &unknown) { // no machine has the address
+	if _, ok := errors.AsType[*net.DNSError](err); ok { // no machine has the address
 		return syscall.EHOSTUNREACH
 	}
 	if errors.Is(err, context.Canceled) { // see socket.dial

@@ -25,7 +25,7 @@ func TestAFieldIsMissingOnlyIfNoAnswerHasIt(t *testing.T) {
 func TestUnknownRolesAreQuotedUnlessANodeLeads(t *testing.T) {
 	for roles, refused := range map[string]bool{"boss follower": true, "boss leader": false, "follower candidate": false} {
 		var s statusSettings
-		for _, role := range strings.Fields(roles) {
+		for role := range strings.FieldsSeq(roles) {
 			s.note(role, nil, "")
 		}
 		if err := s.err(); (err != nil) != refused || refused && !strings.Contains(err.Error(), `"boss"`) {

@@ -61,8 +61,7 @@ func parseRights(text string) ([]server.Grant, error) {
 		return fmt.Errorf("line %d: %w", 1+strings.Count(text[:offset], "\n"), err)
 	}
 
-	var syntax *json.SyntaxError
-	if errors.As(json.Unmarshal([]byte(text), new(json.RawMessage)), &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage))); ok {
 		return nil, failAt(max(syntax.Offset-1, 0), errors.New("the file is not valid JSON, or ends early; an example is "+rightsExample))
 	}
 

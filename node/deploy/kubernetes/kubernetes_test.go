@@ -237,7 +237,7 @@ func TestARollingUpdateKeepsAMajority(t *testing.T) {
 		t.Errorf("no write succeeded for %v, want at most %v", pause, pauseMax)
 	}
 	after := d.kubectl("get", "pods", "-l", "app=raftd", "-o", "jsonpath={.items[*].metadata.uid}")
-	for _, uid := range strings.Fields(before) {
+	for uid := range strings.FieldsSeq(before) {
 		if strings.Contains(after, uid) {
 			t.Errorf("the pod with UID %s still exists after the rolling update, want a new pod", uid)
 		}

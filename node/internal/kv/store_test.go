@@ -295,9 +295,7 @@ func TestReadsDuringApplyAreConsistent(t *testing.T) {
 	var readers sync.WaitGroup
 	stop := make(chan struct{})
 	for range 4 {
-		readers.Add(1)
-		go func() {
-			defer readers.Done()
+		readers.Go(func() {
 			for {
 				select {
 				case <-stop:
@@ -320,7 +318,7 @@ func TestReadsDuringApplyAreConsistent(t *testing.T) {
 				s.Hash()
 				s.Freeze()
 			}
-		}()
+		})
 	}
 	for i := range entries {
 		apply(t, s, put([]string{"first", "second"}[i%2], strings.Repeat("v", i%9)))
@@ -373,9 +371,7 @@ func BenchmarkGetBesideApply(b *testing.B) {
 	s, data := benchmarkStore(b, 100_000)
 	stop := make(chan struct{})
 	var writer sync.WaitGroup
-	writer.Add(1)
-	go func() {
-		defer writer.Done()
+	writer.Go(func() {
 		for i := 0; ; i++ {
 			select {
 			case <-stop:
@@ -384,7 +380,7 @@ func BenchmarkGetBesideApply(b *testing.B) {
 				s.Apply(raft.Entry{Term: 1, Index: s.at.Index + 1, Data: data[i%len(data)]})
 			}
 		}
-	}()
+	})
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		s.Get("key-00012345")

@@ -63,7 +63,7 @@ func TestTheClockRateChangesReadingsAndTicks(t *testing.T) {
 				t.Fatal(err)
 			}
 			began, before := time.Now(), c.Reading()
-			for n := 0; n < 4; n++ {
+			for range 4 {
 				<-ticker.C()
 				ticker.Due()
 			}

@@ -257,7 +257,7 @@ func notModified(h http.Header, current raft.Index) bool {
 	if !has {
 		return false
 	}
-	for _, tag := range strings.Split(list, ",") {
+	for tag := range strings.SplitSeq(list, ",") {
 		tag = strings.TrimSpace(tag)
 		if tag == "*" || strings.TrimPrefix(tag, "W/") == etag(current) {
 			return true

@@ -173,8 +173,7 @@ func (l liveSource) Follow(ctx context.Context, address string, tell func(live.E
 func (l liveSource) get(ctx context.Context, address, path string) (io.ReadCloser, error) {
 	response, err := l.p.nodes.get(ctx, address, path)
 	if err != nil {
-		var dial *net.OpError
-		if errors.As(err, &dial) {
+		if dial, ok := errors.AsType[*net.OpError](err); ok {
 			err = dial.Err // omits the address, which the page already shows
 		}
 		return nil, err

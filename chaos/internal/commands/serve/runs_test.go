@@ -89,7 +89,7 @@ func TestTheListOfRunsNamesPlantedBugsAndShowsVerdictsOverTime(t *testing.T) {
 	_, trend, _ := strings.Cut(w.Body.String(), "default · etcd · docker · planted bug local-read")
 	trend, table, _ := strings.Cut(trend, "</dl>")
 	var marks []string
-	for _, link := range strings.Split(trend, "</a>") {
+	for link := range strings.SplitSeq(trend, "</a>") {
 		marks = append(marks, link[strings.LastIndex(link, ">")+1:])
 	}
 	if got := strings.Join(marks[:min(len(marks), 3)], ""); got != "✓✕✓" {

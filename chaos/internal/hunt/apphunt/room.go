@@ -140,7 +140,7 @@ func numbersAfter(root fs.FS, file, label string) (numbers []uint64) {
 		if !found {
 			continue
 		}
-		for _, word := range strings.Fields(rest) {
+		for word := range strings.FieldsSeq(rest) {
 			if n, err := strconv.ParseUint(word, 10, 64); err == nil {
 				numbers = append(numbers, n)
 			}

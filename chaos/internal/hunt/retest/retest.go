@@ -193,7 +193,7 @@ func Guard(run schedule.Schedule, failed verdict.Result, symptom string) schedul
 	}
 
 	chosen, _ := failed.Options["model"].(string)
-	for _, model := range strings.Fields(strings.ReplaceAll(chosen, ",", " ")) {
+	for model := range strings.FieldsSeq(strings.ReplaceAll(chosen, ",", " ")) {
 		if run.Model == "" && (run.Workload == "" || models.Fits(model, run.Workload)) {
 			run.Model = model
 		}

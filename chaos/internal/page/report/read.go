@@ -205,8 +205,7 @@ func readJournal(dir string, end time.Duration) ([]fault.Record, error) {
 }
 
 func reason(err error) string {
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		return path.Err.Error()
 	}
 	return strings.ReplaceAll(err.Error(), "\n", "; ")

@@ -75,7 +75,7 @@ func (s *scripted) reply(n1, n2, n3 string) {
 func wantRoles(t *testing.T, s *system, want string) {
 	t.Helper()
 	var roles []string
-	for _, node := range strings.Fields("n1 n2 n3 n1 n2 n3") {
+	for node := range strings.FieldsSeq("n1 n2 n3 n1 n2 n3") {
 		status, err := s.Inspect(t.Context(), node)
 		if err != nil {
 			status.Role = "down"

@@ -191,7 +191,7 @@ func (p *placedRow) fitWords() {
 // fitList drops whole words, because the beginning of a number is another number.
 func fitList(text string, most int) string {
 	kept := ""
-	for _, word := range strings.Fields(humanize.Printable(text)) {
+	for word := range strings.FieldsSeq(humanize.Printable(text)) {
 		if utf8.RuneCountInString(kept+word) > most {
 			return kept + "⋯"
 		}
