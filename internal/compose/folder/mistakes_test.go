@@ -131,6 +131,20 @@ func TestACommandThatYAMLChangesIsRefusedWithTheCause(t *testing.T) {
 	}
 }
 
+func TestAHereDocumentThatSwallowsTheNextCommandIsRefused(t *testing.T) {
+	t.Parallel()
+	for lines, want := range map[string]string{
+		"cat <<'E'\n      text\n        E\n      ./check": "here-document without its end",
+		"psql <<E select 1 E":                             "here-document without its end",
+		"cat <<E\n      text\n      E\n      ./check":     "",
+		"./check <<E\n      E":                            "",
+	} {
+		if _, err := openSection(t, "  load:\n    api: |-\n      "+lines); !saysCause(err, want) {
+			t.Errorf("%s\ngives the error %v, want %q", lines, err, want)
+		}
+	}
+}
+
 func TestARequestWithSpacesInItsJSONIsRefusedWithTheAdviceToQuoteIt(t *testing.T) {
 	t.Parallel()
 	_, err := openSection(t, "  http:\n    put: PUT /set {\"key\": \"{key}\"}")

@@ -85,14 +85,26 @@ func mistyped(f composefile.Field) string {
 	}
 
 	// The shell of the image may know more syntax than this parser, but none accepts an open quote.
-	_, err := syntax.NewParser().Parse(strings.NewReader(strings.ReplaceAll(f.Value.Value, "$$", "$")), "")
+	script, err := syntax.NewParser().Parse(strings.NewReader(strings.ReplaceAll(f.Value.Value, "$$", "$")), "")
 	switch {
+	case err == nil && hasOpenHereDocument(script):
+		return "has a here-document without its end, so the shell would take all further commands for text; its last word must stand alone on a line, and not be indented more than the command"
 	case err == nil || !strings.Contains(err.Error(), "without closing quote"):
 		return ""
 	case f.Value.Style == 0:
 		return `has a quote without its end; YAML cuts a command at " #" and at ": ", even within the quotes of the shell; ` + blockAdvice
 	}
 	return "has a quote without its end"
+}
+
+func hasOpenHereDocument(script *syntax.File) bool {
+	for node := range syntax.Preorder(script) {
+		redirect, isRedirect := node.(*syntax.Redirect)
+		if isRedirect && (redirect.Op == syntax.Hdoc || redirect.Op == syntax.DashHdoc) && !redirect.ClosePos.IsValid() {
+			return true
+		}
+	}
+	return false
 }
 
 // asTyped returns the first line of a value as its file has it.
