@@ -12,6 +12,7 @@ func TestTheValuesOfSecretVariablesBecomeStars(t *testing.T) {
 		{"SECRET_KEY_BASE", "0123abcd", "0123abcd", "********"},
 		{"api_token", "a b&c/d", "?t=a+b%26c%2Fd", "?t=***********"},
 		{"MYSQL_PWD", `say "x"`, `{"p":"say \"x\""}`, `{"p":"*********"}`},
+		{"DB_PASSWORD", "caf\xe9-1", `{"p":"caf\ufffd-1"}`, `{"p":"***********"}`},
 		{"TLS_KEY", "line-one\r\nline-two\n", "line-two", "********"},
 		{"DATABASE_URL", "postgres://app:in%40url@db/shop", "app in@url db/shop", "app ****** db/shop"},
 		{"BROKERS", "amqp://a:broker-1@x,amqp://a:broker-2@y", "broker-1 broker-2", "******** ********"},

@@ -148,8 +148,10 @@ func (s *Set) Add(secret string) {
 		s.remember(url.QueryEscape(line))
 		s.remember(url.PathEscape(line))
 		s.remember(url.User(line).String())
-		s.remember(inJSON(line, true))
-		s.remember(inJSON(line, false))
+		for _, quoted := range []string{inJSON(line, true), inJSON(line, false)} {
+			s.remember(quoted)
+			s.remember(strings.ReplaceAll(quoted, "\ufffd", `\ufffd`)) // a byte that is not UTF-8, as Go 1.26 and older write it
+		}
 	}
 }
 
