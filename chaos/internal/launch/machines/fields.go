@@ -71,6 +71,10 @@ func (n *node) checkFields() {
 			return
 		}
 
+		if name == "restart" && n.Deploy != nil && n.Deploy.RestartPolicy != nil {
+			return // compose-go has derived it from deploy.restart_policy
+		}
+
 		restartsInApplication := n.Application && strings.Contains(name, "restart")
 		switch t := treatments[name]; {
 		case n.pkg == "" && (name == "tty" || name == "stdin_open"): // a shell or Python behaves differently at a terminal

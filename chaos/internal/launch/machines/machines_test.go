@@ -239,6 +239,13 @@ func TestWhatTheRunLacksIsALimit(t *testing.T) {
 	}
 }
 
+func TestTheLimitNamesOnlyTheRestartPolicyThatTheFileHas(t *testing.T) {
+	r := read(t, "  n1: {image: x, deploy: {restart_policy: {condition: on-failure}}}")
+	if all := strings.Join(r.Limits, "\n") + "\n"; !strings.Contains(all, ": deploy.restart_policy\n") {
+		t.Errorf("got the limits:\n%s", all)
+	}
+}
+
 func TestWhatWouldMakeItAnotherSystemIsAnObstacle(t *testing.T) {
 	for service, want := range map[string]string{
 		"image: x, external_links: [a]":                                            "does not have external_links;",
