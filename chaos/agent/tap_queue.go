@@ -18,7 +18,7 @@ import (
 )
 
 // bridgeQueue gets the packets of the tap from the kernel, and sends those of the agent. It speaks nfnetlink_queue itself, because
-// go-nfqueue 2.0.2 cannot read packets of the bridge family (checkHeader).
+// go-nfqueue 2.1.0 cannot read packets of the bridge family (checkHeader).
 type bridgeQueue struct {
 	bridges []net.Interface
 	number  uint16
@@ -96,8 +96,8 @@ func (q *bridgeQueue) close() {
 	unix.Close(q.link)
 }
 
-// receive calls `take` for each packet, and returns only after an error. It has one buffer for all packets, because Conn.Receive would read
-// a large one seven times to learn its size.
+// receive calls `take` for each packet, and returns only after an error. It has one buffer for all packets, because Conn.Receive would ask
+// for the size of each, and allocate it.
 func (q *bridgeQueue) receive(take func(queued)) error {
 	socket, err := q.conn.SyscallConn()
 	buffer := make([]byte, 1<<17)

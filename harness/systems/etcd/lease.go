@@ -52,7 +52,7 @@ func (s *steps) keepAlive(id string) (bool, error) {
 		return false, err
 	}
 	if reply.Result == nil {
-		return false, fmt.Errorf("keepalive: %.200s", reply.Error)
+		return false, fmt.Errorf("keepalive: %.200s", string(reply.Error))
 	}
 	return reply.Result.TTL > 0, nil
 }

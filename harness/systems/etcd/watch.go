@@ -79,7 +79,7 @@ func (c *client) follow(ctx context.Context, feed string, from calls.Watching, d
 		case err != nil:
 			return err
 		case m.Error != nil || resp.StatusCode != http.StatusOK:
-			return fmt.Errorf("%s: %.200s", resp.Status, m.Error)
+			return fmt.Errorf("%s: %.200s", resp.Status, string(m.Error))
 		case m.Result.Compacted != 0: // a watch can begin at the compacted revision itself
 			deliver(calls.Message{Position: calls.Number(m.Result.Compacted - 1), Gap: true})
 			return fmt.Errorf("the history was compacted at revision %d", m.Result.Compacted)

@@ -67,6 +67,7 @@ func (dial dialer) get(ctx context.Context, url string) (*http.Response, error) 
 	request.Host = name
 
 	// The request has no secret, and certificates for development are self-signed.
+	//lint:ignore SA1019 the successor of Rand needs a testing.T, and changes the random numbers of the whole process
 	config := &tls.Config{InsecureSkipVerify: true, ServerName: name, Rand: constant{},
 		CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384}}
 	// A transport follows no redirect, and this one uses no proxy of the environment.

@@ -63,7 +63,7 @@ func readAssertions(dir string) (found Assertions) {
 			missing[a.Message] = true
 		}
 		if a.violated() && found.Violations[a.Message] == "" {
-			text := fmt.Sprintf("%s violated %q (%s:%d) %s", node, a.Message, a.Location.File, a.Location.Line, a.Details)
+			text := fmt.Sprintf("%s violated %q (%s:%d) %s", node, a.Message, a.Location.File, a.Location.Line, string(a.Details))
 			if found.Violated == "" {
 				found.Violated = text
 				found.Violations = map[string]string{}
