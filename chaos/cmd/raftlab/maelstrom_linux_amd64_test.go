@@ -2,7 +2,7 @@ package main
 
 import (
 	"os"
-	"strings"
+	"regexp"
 	"testing"
 
 	"raftlab/chaos/internal/judge/verdict"
@@ -27,11 +27,12 @@ func TestAMaelstromNodeFailsOnlyWithItsPlantedBug(t *testing.T) {
 		want string
 	}{
 		{"", verdict.ExitPass, "a client read at the deposed"},
-		{"local-read", verdict.ExitFail, "A stale read returned an old value."},
+		// The title is that of one key, which the run may not have read again. The reason then names the stale reads of the others.
+		{"local-read", verdict.ExitFail, "A stale read returned an old value|reads were old, but the writes were not lost"},
 	} {
 		t.Setenv("MISTAKE", c.bug)
 		code, said := withSeedOne(t, "run", "deposed-leader", "--system", project)
-		if code != c.code || !strings.Contains(said, c.want) {
+		if code != c.code || !regexp.MustCompile(c.want).MatchString(said) {
 			t.Errorf("with the bug %q, want the exit code %d and %q, got %d: %s", c.bug, c.code, c.want, code, said)
 		}
 	}

@@ -98,7 +98,7 @@ func TestRoundsOrStormsFindABugForWhichNoScenarioIsWritten(t *testing.T) {
 	store := changedStore(t, "allowed :=", afterSelfRemoval)
 
 	code, said := withSeedOne(t, "hunt", "--system", store, "--faults", "partition,leave", "--until-fail", "--count", "60", "--for", "1h", "--parallel", "1")
-	isGenerated := regexp.MustCompile(`FAIL +random faults, (one after another|overlapping)`).MatchString(said)
+	isGenerated := regexp.MustCompile(`FAIL +random faults, (one after another|overlapping|in extreme conditions)`).MatchString(said)
 	if code != verdict.ExitFail || !strings.Contains(said, "the leader removes itself") || !isGenerated {
 		t.Errorf("seed 1: got the exit code %d, want FAIL and the panic: %s", code, said)
 	}
