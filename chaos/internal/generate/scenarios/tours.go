@@ -63,16 +63,17 @@ var tours = []Scenario{
 			at 10s disk-error leader for 900ms
 			at 12s clock-skew all up-to=1h for 1s
 			end 13.5s`},
+	// The restart of the follower comes first, because it would cure a follower that an earlier transfer has left stuck.
 	{Name: "broken-snapshots", Subject: "snapshots", tour: true,
-		Does: "a follower needs a large snapshot, and its transfer breaks: by a reset, by the death of the leader, and by its own",
+		Does: "a follower needs a large snapshot, and its transfer breaks: by its own death, by that of the leader, and by a reset",
 		load: schedule.Load{Clients: 15, Keys: 4, Rate: 120, ValueSize: 8 << 10}, lines: `
-			at 300ms partition follower for 2s
-			at 2.2s truncate same after=48KiB for 1s
-			at 5s partition follower for 2s
-			at 6.9s bandwidth same rate=64KiB for 1.5s
-			at 7.8s crash leader for 900ms
-			at 11s pause follower for 2s
-			at 13.1s crash same for 200ms
+			at 300ms pause follower for 2s
+			at 2.4s crash same for 200ms
+			at 4s partition follower for 2s
+			at 5.9s bandwidth same rate=64KiB for 1.5s
+			at 6.8s crash leader for 900ms
+			at 10s partition follower for 2s
+			at 11.9s truncate same after=48KiB for 1s
 			end 15s`},
 	{Name: "lost-commands", Subject: "membership", tour: true,
 		Does: "a follower forwards the removal of a member over a slow link, and the leader is killed at each stage of its way",
