@@ -131,10 +131,10 @@ func TestAnInvalidLeadershipTransferIsRefused(t *testing.T) {
 		t.Errorf("the refusal says %q, want the address of the chosen member", f.Message)
 	}
 	callHandler(m.server, "POST", "/__pyraft/leader?timeout=30ms", "").wantError(t, 504, "timeout") // Transfer returns member 9 as the new leader, but this node's status never shows it
-	fake.status = func(s node.Status) node.Status {
+	fake.changeStatus(func(s node.Status) node.Status {
 		s.Configuration.Members = append(s.Configuration.Members[:1:1], raft.Member{ID: 2, Address: "x:1", Learner: true})
 		return s
-	}
+	})
 	callHandler(m.server, "POST", "/__pyraft/leader?to=x:1", "").wantError(t, 409, "learner")
 }
 

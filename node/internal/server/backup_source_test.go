@@ -28,11 +28,11 @@ func TestABackupFromMemoryDoesNotOverlookAMemberWithAFullDisk(t *testing.T) {
 	defer other.Close()
 
 	m, fake := startFake(t, nil)
-	fake.status = func(s node.Status) node.Status {
+	fake.changeStatus(func(s node.Status) node.Status {
 		s.DiskErr = wal.ErrLost
 		s.Configuration.Members = []raft.Member{{ID: s.ID, Address: s.Address}, {ID: 2, Address: other.Listener.Addr().String()}}
 		return s
-	}
+	})
 	do(t, m, "GET", backupPath, "").wantError(t, 503, "backup_failed")
 }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"io"
+	"sync/atomic"
 	"testing"
 
 	"raftlab/node"
@@ -19,12 +20,12 @@ type fakeNode struct {
 	backup    func(ctx, confirm context.Context) (raft.Snapshot, io.ReadCloser, int64, error)
 	transfer  func(context.Context, raft.ID) (raft.ID, error)
 	subscribe func() (<-chan node.Event, func())
-	status    func(node.Status) node.Status // receives the status of the real node, and returns the status for the server
+	status    atomic.Pointer[func(node.Status) node.Status] // the server reads the status in the background too
 }
 
 func newFake(n Node) *fakeNode {
 	return &fakeNode{Node: n, propose: n.Propose, change: n.ChangeMembership, read: n.ReadIndex, snapshot: n.TakeSnapshot,
-		backup: n.Backup, transfer: n.Transfer, subscribe: n.Subscribe, status: func(s node.Status) node.Status { return s }}
+		backup: n.Backup, transfer: n.Transfer, subscribe: n.Subscribe}
 }
 
 func (f *fakeNode) Propose(ctx context.Context, command []byte) (node.Applied, error) {
@@ -42,7 +43,16 @@ func (f *fakeNode) Transfer(ctx context.Context, to raft.ID) (raft.ID, error) {
 func (f *fakeNode) ReadIndex(ctx context.Context) (raft.Index, error)    { return f.read(ctx) }
 func (f *fakeNode) TakeSnapshot(ctx context.Context) (raft.Index, error) { return f.snapshot(ctx) }
 func (f *fakeNode) Subscribe() (<-chan node.Event, func())               { return f.subscribe() }
-func (f *fakeNode) Status() node.Status                                  { return f.status(f.Node.Status()) }
+
+func (f *fakeNode) Status() node.Status {
+	if change := f.status.Load(); change != nil {
+		return (*change)(f.Node.Status())
+	}
+	return f.Node.Status()
+}
+
+// changeStatus takes a function that receives the status of the real node, and returns the status for the server.
+func (f *fakeNode) changeStatus(change func(node.Status) node.Status) { f.status.Store(&change) }
 
 // startFake starts a cluster of one node, and puts a fakeNode between the node and its server.
 func startFake(t testing.TB, change func(*Config)) (m *member, fake *fakeNode) {

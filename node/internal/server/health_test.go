@@ -13,7 +13,7 @@ func TestReadinessNamesTheReasonWhyTheDiskAcceptsNoData(t *testing.T) {
 		"[+]disk limited: the disk is full: delete keys": func(s *node.Status) { s.DiskFull = true },
 		"[+]disk limited: the disk has no free inode":    func(s *node.Status) { s.DiskFull, s.NoInodes = true, true },
 	} {
-		fake.status = func(s node.Status) node.Status { change(&s); return s }
+		fake.changeStatus(func(s node.Status) node.Status { change(&s); return s })
 		if r := do(t, m, "GET", "/readyz", ""); r.code != 200 || !strings.Contains(r.body, want) {
 			t.Errorf("GET /readyz returned %d and\n%s\nwant 200 and a line that begins with %q", r.code, r.body, want)
 		}

@@ -108,7 +108,7 @@ func TestAWatchEndsIfItsNodeAppliesNothingAlthoughItShould(t *testing.T) {
 	look := func() { guard(now); now = now.Add(stuckMax) }
 	look()
 	look() // idle
-	fake.status = func(s node.Status) node.Status { s.LeaderCommit = s.Applied + 1; return s }
+	fake.changeStatus(func(s node.Status) node.Status { s.LeaderCommit = s.Applied + 1; return s })
 	for range 2 {
 		applied := m.node.Status().Applied
 		do(t, m, "PUT", "/k", "v").want(t, 200)

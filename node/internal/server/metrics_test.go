@@ -72,7 +72,7 @@ func TestFailedProposalsAreCountedByErrorCode(t *testing.T) {
 			}
 		}
 		// The metrics never contain a negative lag.
-		fake.status = func(s node.Status) node.Status { s.Last, s.Commit, s.Applied = 30, 20, 21; return s }
+		fake.changeStatus(func(s node.Status) node.Status { s.Last, s.Commit, s.Applied = 30, 20, 21; return s })
 		got := do(t, m, "GET", "/metrics", "").body
 		for _, want := range []string{"raft_commit_lag_entries 10\n", "raft_apply_lag_entries 0\n"} {
 			if !strings.Contains(got, want) {

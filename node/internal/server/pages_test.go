@@ -121,14 +121,14 @@ func TestReadinessNamesTheFailedCheck(t *testing.T) {
 		"disk":       {func(s *node.Status) { s.DiskErr = fmt.Errorf("wal: sync: input/output error") }, "[-]disk failed: wal: sync: input/output error"},
 		"outdated":   {func(s *node.Status) { s.Outdated = "it lacks entry 7" }, "[-]data failed: it lacks entry 7; this node runs on an older copy"},
 	} {
-		fake.status = func(s node.Status) node.Status { c.change(&s); return s }
+		fake.changeStatus(func(s node.Status) node.Status { c.change(&s); return s })
 		if r := callHandler(m.server, "GET", "/readyz", ""); r.code != 503 || !strings.Contains(r.body, c.says) || r.h.Get("Retry-After") != "1" {
 			t.Errorf("%s: /readyz replied with status %d, want 503, Retry-After and the line %q:\n%s", name, r.code, c.says, r.body)
 		}
 		callHandler(m.server, "GET", "/livez", "").want(t, 200)
 		callHandler(m.server, "GET", "/healthz", "").want(t, 200)
 	}
-	fake.status = change // an empty Status must not cause a panic
+	fake.changeStatus(change) // an empty Status must not cause a panic
 	callHandler(m.server, "GET", "/healthz", "").want(t, 200)
 	callHandler(m.server, "GET", "/readyz", "").want(t, 503)
 	callHandler(m.server, "GET", "/readyz/leader", "").want(t, 503)

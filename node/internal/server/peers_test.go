@@ -59,12 +59,12 @@ func TestANodeJoinsAndLeaves(t *testing.T) {
 func TestAMembershipRequestWaitsForTheLatestConfiguration(t *testing.T) {
 	var old atomic.Int32 // how many more times the node returns the status from before the first entry
 	m, fake := startFake(t, func(c *Config) {
-		c.Node.(*fakeNode).status = func(s node.Status) node.Status {
+		c.Node.(*fakeNode).changeStatus(func(s node.Status) node.Status {
 			if old.Add(-1) >= 0 {
 				s.Last, s.Configuration = 0, raft.Configuration{}
 			}
 			return s
-		}
+		})
 	})
 	fake.read = func(ctx context.Context) (raft.Index, error) {
 		defer old.Store(5)
@@ -79,12 +79,12 @@ func joinedMeanwhile(t *testing.T, barrier error) reply {
 	var hidden, refused atomic.Bool
 	members, _ := startThree(t, func(c *Config) {
 		fake := newFake(c.Node)
-		fake.status = func(s node.Status) node.Status {
+		fake.changeStatus(func(s node.Status) node.Status {
 			if hidden.Load() {
 				s.Configuration.Members = s.Configuration.Members[:2]
 			}
 			return s
-		}
+		})
 		fake.change = func(ctx context.Context, change raft.Change) (node.Applied, error) {
 			defer refused.Store(hidden.Load())
 			return fake.Node.ChangeMembership(ctx, change)
@@ -193,10 +193,10 @@ func TestEachAddressHasOneCanonicalForm(t *testing.T) {
 // address in a request to the canonical form node1:8000, and must still find the member.
 func TestAMemberIsFoundByAnyFormOfItsAddress(t *testing.T) {
 	m, fake := startFake(t, nil)
-	fake.status = func(s node.Status) node.Status {
+	fake.changeStatus(func(s node.Status) node.Status {
 		s.Configuration = raft.Configuration{Members: append(s.Configuration.Members[:1:1], raft.Member{ID: 2, Address: "Node1:8000"})}
 		return s
-	}
+	})
 	var removed raft.Member
 	fake.change = func(_ context.Context, c raft.Change) (node.Applied, error) {
 		removed = c.Member
@@ -261,10 +261,10 @@ func TestReplaceRemovesTheOldMemberBeforeItAddsTheNewNode(t *testing.T) {
 	clock, expire := expiring(t)
 	m, fake := startFake(t, func(c *Config) { c.Clock = clock })
 	fresh := start(t, newNetwork(), 9, 0, nil)
-	fake.status = func(s node.Status) node.Status {
+	fake.changeStatus(func(s node.Status) node.Status {
 		s.Configuration = raft.Configuration{Members: append(s.Configuration.Members[:1:1], raft.Member{ID: 2, Address: fresh.address})}
 		return s
-	}
+	})
 	var changes []string
 	fake.change = func(_ context.Context, c raft.Change) (node.Applied, error) {
 		if changes = append(changes, fmt.Sprintf("%v %d", c.Type, c.Member.ID)); len(changes) == 2 {
@@ -336,13 +336,13 @@ func TestAddingANodeGetsStatus504UntilTheConfigurationIsCommitted(t *testing.T) 
 	m, fake := startFake(t, func(c *Config) { c.Clock = clock })
 	joiner := start(t, newNetwork(), 2, 0, nil)
 	var added atomic.Bool
-	fake.status = func(s node.Status) node.Status {
+	fake.changeStatus(func(s node.Status) node.Status {
 		if added.Load() {
 			s.Configuration = raft.Configuration{Members: append(s.Configuration.Members[:1:1], raft.Member{ID: 2, Address: joiner.address})}
 			s.ConfigurationIndex = s.Commit + 1
 		}
 		return s
-	}
+	})
 	fake.change = func(context.Context, raft.Change) (node.Applied, error) {
 		added.Store(true)
 		expire()
@@ -405,11 +405,11 @@ func TestANodeReportsItsIdentity(t *testing.T) {
 func TestARefusedReplacementRemovesNoMember(t *testing.T) {
 	m, fake := startFake(t, nil)
 	fresh := start(t, newNetwork(), 9, 0, nil)
-	fake.status = func(s node.Status) node.Status {
+	fake.changeStatus(func(s node.Status) node.Status {
 		s.Configuration = raft.Configuration{Members: append(s.Configuration.Members[:1:1], raft.Member{ID: 2, Address: fresh.address})}
 		s.FormatLevel = format.Latest + 1
 		return s
-	}
+	})
 	fake.change = func(_ context.Context, c raft.Change) (node.Applied, error) {
 		t.Errorf("the node proposed the change %v %d", c.Type, c.Member.ID)
 		return node.Applied{}, nil
@@ -420,10 +420,10 @@ func TestARefusedReplacementRemovesNoMember(t *testing.T) {
 func TestAReplacementThatIsOnlyHalfDoneIsNotReportedAsRefused(t *testing.T) {
 	m, fake := startFake(t, nil)
 	fresh := start(t, newNetwork(), 9, 0, nil)
-	fake.status = func(s node.Status) node.Status {
+	fake.changeStatus(func(s node.Status) node.Status {
 		s.Configuration = raft.Configuration{Members: append(s.Configuration.Members[:1:1], raft.Member{ID: 2, Address: fresh.address})}
 		return s
-	}
+	})
 	fake.change = func(_ context.Context, c raft.Change) (node.Applied, error) {
 		if c.Type == raft.Remove {
 			return node.Applied{Index: 1}, nil

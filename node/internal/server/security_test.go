@@ -124,7 +124,7 @@ func TestRequestsNeedTheToken(t *testing.T) {
 func TestAWebPageCannotReachANodeWithoutATokenThroughDNSRebinding(t *testing.T) {
 	const own = "db1.example"
 	named := func(c *Config) {
-		c.Node.(*fakeNode).status = func(s node.Status) node.Status { s.Address = own + ":8000"; return s }
+		c.Node.(*fakeNode).changeStatus(func(s node.Status) node.Status { s.Address = own + ":8000"; return s })
 		c.Open, c.Hosts = true, []string{"Allowed.example"}
 	}
 	open, _ := startFake(t, named)
@@ -251,7 +251,7 @@ func TestANodeWithoutATokenRefusesThePeersThatHaveOneUnlessItIsOpen(t *testing.T
 	for open, want := range map[bool]int{false: 403, true: 200} {
 		configure := func(c *Config) {
 			c.Open, c.Stream = open, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-			c.Node.(*fakeNode).status = func(s node.Status) node.Status { s.ConfigurationIndex = 2; return s } // no lone founder
+			c.Node.(*fakeNode).changeStatus(func(s node.Status) node.Status { s.ConfigurationIndex = 2; return s }) // no lone founder
 		}
 		plain, _ := startFake(t, configure)
 		do(t, plain, "GET", transport.Path, "", bearer...).want(t, want)
