@@ -116,7 +116,6 @@ func (s *System) DoAt(ctx context.Context, endpoint string, op linearizability.O
 // LeaderSystem is a System whose program has the function Status. The lab can aim faults at the leader.
 type LeaderSystem struct {
 	*System
-	asked    atomic.Int64
 	applied  atomic.Bool // a node has reported its applied index
 	settings statusSettings
 }
@@ -152,7 +151,8 @@ func (s *LeaderSystem) Inspect(ctx context.Context, endpoint string) (status har
 		ctx = limited
 	}
 
-	op := linearizability.Operation{ID: s.asked.Add(1), Kind: Status, Key: statusKey}
+	w.asked++
+	op := linearizability.Operation{ID: w.asked, Kind: Status, Key: statusKey}
 	result, err := w.do(ctx, s.options, op, server{endpoint: endpoint, endpoints: endpoints})
 	s.noteEnd(err)
 

@@ -245,6 +245,9 @@ type worker struct {
 	starting time.Duration // the time that a new process may need to answer; the first valid answer shortens it
 	answered bool          // a process has given a valid answer
 	replaced int           // number of processes replaced since the last successful operation
+	// asked numbers the requests for the status. With one counter for all nodes, two requests at the same virtual time would get their
+	// numbers by chance, and a seed would not repeat the run.
+	asked int64
 }
 
 // start starts the program. The program may start more slowly than before, for example because the machine is busy. Therefore each
