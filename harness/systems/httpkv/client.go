@@ -177,7 +177,7 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, r reque
 	sent := c.system.numbers.noteSent(op)
 	resp, body, failure := c.sender.Send(ctx, op.Kind, r.method, target, header, []byte(r.body))
 	if resp == nil {
-		c.system.numbers.noteEnded(op, failure.Outcome)
+		c.system.numbers.noteEnded(op, sent, failure)
 		return nil, nil, failure
 	}
 	if op.Kind == linearizability.Get && refused == resp.Header.Get("ETag") {
@@ -185,10 +185,10 @@ func (c *client) send(ctx context.Context, op linearizability.Operation, r reque
 	}
 
 	result := c.system.result(op, sent, resp, body)
-	c.system.numbers.noteEnded(op, result.Outcome)
 	if tag := header.Get("If-Match"); strings.HasPrefix(tag, "W/") {
 		c.system.compared(op.Key, tag, resp, &result)
 	}
+	c.system.numbers.noteEnded(op, sent, result)
 	return resp, &reply{resp.StatusCode, body}, result
 }
 

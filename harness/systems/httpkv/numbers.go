@@ -14,13 +14,14 @@ import (
 )
 
 // numbers finds refusals that differ from a success only in a number, as 2 does from 1. Such a number may as well be an index or a term, so
-// only the gets can tell. A get misses a write if it returns an older value, which no get of a linearizable store does.
+// only later operations can tell. A get or a cas misses a write if it finds an older value, and so does a cas that expects the only value
+// that the key can have, but finds another. Neither happens in a linearizable store, because clients write each value only once.
 type numbers struct {
 	clock atomic.Uint64
 
 	mu     sync.Mutex
 	keys   map[string]*keyWrites
-	judged []*write // those that a get has seen or missed
+	judged []*write // those that were seen or missed
 }
 
 // moment orders requests and replies. In virtual time, a reply and the next request have the same time.
@@ -35,6 +36,9 @@ type write struct {
 	reply       reply
 	numbers     []int // how many the reply has, and then these
 
+	expected  *write // by a cas
+	swappedBy *write // the last cas that claims to have replaced the value
+
 	isJudged, isSeen bool
 }
 
@@ -47,7 +51,12 @@ type keyWrites struct {
 	isMissing   bool   // for the last get, and no write has come since
 	openDeletes int    // these may still take effect
 	lastDelete  moment // the end of the others
+
+	open             map[moment]uint64 // the hashes of all writes that may still take effect, by the moment of their request
+	last, lastButOne moment            // the ends of the others, unless they had no effect
 }
+
+func (k *keyWrites) noteEffect(by moment) { k.lastButOne, k.last = k.last, by }
 
 // recentMax keeps a get quick although its store stays stale.
 const recentMax = 16
@@ -94,30 +103,54 @@ func (n *numbers) key(name string) *keyWrites {
 		n.keys = map[string]*keyWrites{}
 	}
 	if n.keys[name] == nil {
-		n.keys[name] = &keyWrites{of: map[uint64]*write{}}
+		n.keys[name] = &keyWrites{of: map[uint64]*write{}, open: map[moment]uint64{}}
 	}
 	return n.keys[name]
 }
 
-func (n *numbers) noteSent(op linearizability.Operation) moment {
-	if op.Kind == linearizability.Delete {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.key(op.Key).openDeletes++
-	}
-	return n.now()
+func isWrite(op linearizability.Operation) bool {
+	return op.Kind == linearizability.Put || op.Kind == linearizability.Delete || op.Kind == linearizability.CAS
 }
 
-func (n *numbers) noteEnded(op linearizability.Operation, outcome linearizability.Outcome) {
-	if op.Kind != linearizability.Delete || outcome == linearizability.Unknown {
+func (n *numbers) noteSent(op linearizability.Operation) moment {
+	if !isWrite(op) {
+		return n.now()
+	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	key, sent := n.key(op.Key), n.now()
+	key.open[sent] = maphash.String(valueSeed, op.Value)
+	if op.Kind == linearizability.Delete {
+		key.openDeletes++
+	}
+	return sent
+}
+
+func (n *numbers) noteEnded(op linearizability.Operation, sent moment, result linearizability.Result) {
+	if !isWrite(op) || result.Outcome == linearizability.Unknown {
 		return
 	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	key := n.key(op.Key)
-	key.openDeletes--
-	key.lastDelete = n.now()
+	delete(key.open, sent)
+	if op.Kind == linearizability.Delete {
+		key.openDeletes--
+		key.lastDelete = n.now()
+	}
+
+	switch {
+	case result.Outcome != linearizability.OK:
+	case op.Kind != linearizability.CAS || result.Swapped:
+		key.noteEffect(n.now())
+	case op.Once == "": // a mismatch, and not that of an earlier attempt
+		w := key.of[maphash.String(valueSeed, op.Expect)]
+		if w != nil && w.ended < sent && len(key.open) == 0 && key.lastButOne < w.sent { // no other write can have come after it
+			n.judge(w)
+		}
+	}
 }
 
 func (n *numbers) noteWrite(op linearizability.Operation, sent moment, got reply) {
@@ -134,12 +167,30 @@ func (n *numbers) noteWrite(op linearizability.Operation, sent moment, got reply
 		return
 	}
 
+	if op.Kind == linearizability.CAS {
+		n.noteSwap(key, op.Expect, w)
+	}
+
 	key.isMissing = false
 	key.of[maphash.String(valueSeed, op.Value)] = w
 	key.recent = append(key.recent[max(0, len(key.recent)+1-recentMax):], w)
 }
 
-// noteRead takes in a get. The empty value stands for a missing key.
+// noteSwap takes in a cas that may itself be a refusal. So it does not vouch for the expected write until it is seen, and if it misses a
+// write, both count as missed until one is seen. The caller holds the lock.
+func (n *numbers) noteSwap(key *keyWrites, expect string, cas *write) {
+	source := n.sourceOf(key, expect)
+	if n.missBetween(key, source.ended, cas.sent) {
+		n.judge(cas)
+	}
+	if source.swappedBy != nil { // even if the two overlap, only one can have found the value
+		n.judge(source.swappedBy)
+		n.judge(cas)
+	}
+	cas.expected, source.swappedBy = source, cas
+}
+
+// noteRead takes in a get, or the expected value of a cas that has surely swapped. The empty value stands for a missing key.
 func (n *numbers) noteRead(name, value string, sent moment) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -147,26 +198,45 @@ func (n *numbers) noteRead(name, value string, sent moment) {
 	key := n.key(name)
 	key.isMissing = value == ""
 
+	source := n.sourceOf(key, value)
+	for w := source; w != nil && !w.isSeen; w = w.expected {
+		w.isSeen = true
+		n.judge(w)
+	}
+
+	if value == "" {
+		if key.openDeletes == 0 {
+			n.missBetween(key, key.lastDelete, sent)
+		}
+		return
+	}
+	n.missBetween(key, source.ended, sent)
+
+	hash, open := maphash.String(valueSeed, value), len(key.open)
+	maps.DeleteFunc(key.open, func(_ moment, written uint64) bool { return written == hash })
+	if len(key.open) < open {
+		key.noteEffect(n.now())
+	}
+}
+
+// sourceOf returns the write of a value that the key has had. The caller holds the lock.
+func (n *numbers) sourceOf(key *keyWrites, value string) *write {
 	hash := maphash.String(valueSeed, value)
 	if key.of[hash] == nil { // its write has no such reply, but has taken effect by now
 		key.of[hash] = &write{ended: n.now(), isJudged: true}
 	}
-	source := key.of[hash]
-	source.isSeen = true
-	n.judge(source)
+	return key.of[hash]
+}
 
-	since := source.ended
-	if value == "" {
-		if key.openDeletes > 0 {
-			return
-		}
-		since = key.lastDelete
-	}
+// missBetween judges the writes that lie wholly between two moments, and reports whether there are any. The caller holds the lock.
+func (n *numbers) missBetween(key *keyWrites, since, until moment) (hasMissed bool) {
 	for _, w := range key.recent {
-		if since < w.sent && w.ended < sent {
+		if since < w.sent && w.ended < until {
 			n.judge(w)
+			hasMissed = true
 		}
 	}
+	return hasMissed
 }
 
 // The caller of judge holds the lock.
@@ -183,7 +253,7 @@ type tally struct {
 	example      reply
 }
 
-// doubtful returns a reply with a code whose writes the gets have missed, and the reply to a write that they have seen.
+// doubtful returns a reply with a code whose writes the clients have missed, and the reply to a write that they have seen.
 func (n *numbers) doubtful() *differing {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -255,7 +325,7 @@ func (s *System) checkNumbers() error {
 	if d == nil {
 		return nil
 	}
-	return s.wrong(string(notExecuted), "gets see a %s with the first of these replies, and miss one with the second; if the second is a "+
+	return s.wrong(string(notExecuted), "clients see a %s with the first of these replies, and miss one with the second; if the second is a "+
 		"refusal, add its status code and a text of its body to this field; if both confirm the write, the store may have a bug: add them "+
 		"in this form to confirmed, and the run gets its verdict · %s · %s", d.kind, d.first, d.other)
 }

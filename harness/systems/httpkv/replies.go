@@ -177,6 +177,8 @@ func (s *System) written(op linearizability.Operation, sent moment, got reply) l
 		if text == "" {
 			s.wordings.noteConfirmation(op, got)
 			s.numbers.noteWrite(op, sent, got)
+		} else if op.Kind == linearizability.CAS && op.Once == "" {
+			s.numbers.noteRead(op.Key, op.Expect, sent)
 		}
 		return linearizability.Result{Outcome: linearizability.OK, Swapped: op.Kind == linearizability.CAS}
 	case m == mismatch:
