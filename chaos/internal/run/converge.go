@@ -10,6 +10,7 @@ import (
 
 	"raftlab/chaos/internal/fault"
 	"raftlab/chaos/internal/humanize"
+	"raftlab/chaos/internal/judge/checklist"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/chaos/internal/observe/pending"
 	"raftlab/harness"
@@ -24,16 +25,24 @@ import (
 
 // This file has the looks at a healed cluster.
 
-func (p *run) converge(ctx context.Context) *verdict.Converged {
-	var seen monitoring.Observed
-	if p.monitor != nil {
-		seen = p.monitor.Observed()
+// observed is zero for a system without a status.
+func (p *run) observed() monitoring.Observed {
+	if p.monitor == nil {
+		return monitoring.Observed{}
 	}
+	return p.monitor.Observed()
+}
+
+// whyNoConvergence returns an empty string if the statuses can show that the nodes agree.
+func (p *run) whyNoConvergence() string {
 	p.record.NoMonitor = unsupported(p.noMonitor)
 	p.record.NoState = unsupported(polling.ReportsState(p.System))
+	return p.record.Unreported(checklist.Converged, p.observed())
+}
 
-	c := &verdict.Converged{Nodes: len(p.members()), Hashes: seen.Hashes > 0, Bound: p.bounds().Converge}
-	c.Unreported = p.record.Unreported("converged", seen)
+func (p *run) converge(ctx context.Context) *verdict.Converged {
+	c := &verdict.Converged{Nodes: len(p.members()), Hashes: p.observed().Hashes > 0, Bound: p.bounds().Converge}
+	c.Unreported = p.whyNoConvergence()
 	if c.Unreported != "" {
 		return c
 	}
