@@ -49,6 +49,9 @@ type Record struct {
 	// Killed contains the nodes that the kernel has killed during the fault `memory`. Each interval begins with the first kill, and
 	// ends with the last start of the node. The end is zero if the node did not start again.
 	Killed map[string]control.Interval `json:"killed,omitempty"`
+	// Rejoined has the time from which a target was a voter again, and ran. The heal then still waits until the node is ready, but the
+	// fault no longer explains that wait.
+	Rejoined map[string]time.Duration `json:"rejoined_ns,omitempty"`
 	// Refusals are the parts of logs that nodes wrote while they refused to run with damaged files.
 	Refusals []Refusal `json:"refusals,omitempty"`
 	// Executions lists what the fault `command` has executed, in the order of the answers.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"raftlab/harness"
 )
@@ -15,13 +16,20 @@ type administered struct {
 	commanded
 	left    *bool
 	ignores harness.Task // this command succeeds without an effect
-	loses   bool         // each change takes effect, but its answer is lost
+	readyAt time.Time
+	loses   bool // each change takes effect, but its answer is lost
 }
 
 func (administered) Nodes() []harness.Node                            { return []harness.Node{{Name: "n3"}} }
 func (administered) Endpoint(context.Context, string) (string, error) { return "", nil }
-func (administered) Ready(context.Context, string) error              { return nil }
 func (administered) Performs(harness.Task) bool                       { return true }
+
+func (a administered) Ready(context.Context, string) error {
+	if time.Now().Before(a.readyAt) {
+		return errors.New("not ready")
+	}
+	return nil
+}
 
 func (a administered) Perform(_ context.Context, _ harness.Cluster, t harness.Task, node, other string) error {
 	switch {
@@ -65,4 +73,20 @@ func TestALeaveIsProvenOnlyIfTheMembersChange(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestANodeHasRejoinedBeforeItIsReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		system := administered{left: new(bool), readyAt: began.Add(50 * time.Second)}
+		record := Record{Fault: Fault{Kind: Leave, Target: "n3"}, Nodes: []string{"n3"}, Members: []string{"n1", "n2", "n3"}}
+		i := &Injection{Record: record, Cluster: system, System: system}
+		if err := errors.Join(i.Prepare(t.Context()), i.Inject(t.Context()), i.Heal(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+
+		if at := i.Rejoined["n3"]; at == 0 || at > 5*time.Second {
+			t.Errorf("the heal has ended after %v, and n3 has rejoined at %v", time.Since(began), at)
+		}
+	})
 }

@@ -59,12 +59,29 @@ func awaitAdded(ctx context.Context, i *Injection, node string) error {
 		if i.exits().Last(ctx, node).Verdict == exits.Crashed { // the run has failed, and the node may never be ready
 			return nil
 		}
-		if err := startIfEnded(ctx, i, node); err != nil {
-			return err
+		if !hasProcess(ctx, i, node) {
+			delete(i.Rejoined, node)
+			if err := startNode(ctx, i, node); err != nil {
+				return err
+			}
 		}
+		i.noteRejoined(node)
 
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		return polling.AwaitReady(ctx, i.Cluster, i.System, node)
 	})
+}
+
+// noteRejoined keeps the first time at which a target is known to be a voter again, with its present process.
+func (i *Injection) noteRejoined(node string) {
+	_, isKnown := i.Rejoined[node]
+	if isKnown || i.Fault.Kind.Type().Impact.Members != Rejoins {
+		return
+	}
+
+	if i.Rejoined == nil {
+		i.Rejoined = map[string]time.Duration{}
+	}
+	i.Rejoined[node] = i.operator().Log.Now()
 }

@@ -25,7 +25,7 @@ type Effect struct {
 	Lingers bool
 
 	// At most one of these is set.
-	Fault      *fault.Record // if the kernel has killed nodes during the fault, this record has the times of one of them
+	Fault      *fault.Record // if the nodes of the fault were down at different times, this record has the times of one of them
 	Span       *chain.Span   // a plan left the cluster as it was, and demanded progress
 	IsDirected bool          // a plan was between two spans, so it may itself have kept the store from serving
 }
@@ -47,6 +47,9 @@ func effectsOf(f fault.Record) (all []Effect) {
 	if isCommand || f.Fault.Directs() {
 		return nil
 	}
+	if len(f.Rejoined) > 0 {
+		return effectsUntilRejoined(f)
+	}
 
 	if f.Fault.Kind.DiskHarm() == fault.NoSpace {
 		f.Effect = f.Effect.And(fault.Effect{Down: f.Nodes})
@@ -56,17 +59,33 @@ func effectsOf(f fault.Record) (all []Effect) {
 	}
 
 	for _, node := range slices.Sorted(maps.Keys(f.Killed)) {
-		killed := f
+		killed := atOneNode(f, node, len(f.Killed))
 		killed.From = f.Killed[node].From
 		killed.To = cmp.Or(f.Killed[node].To, f.HealedAt)
 		killed.HealedAt = 0
 		killed.HitLeader = node == f.Leader
-		if len(f.Effect.Down) == len(f.Killed) { // otherwise the system has no failover, so all nodes are down
-			killed.Effect.Down = []string{node}
-		}
 		all = append(all, EffectOf(killed))
 	}
 	return all
+}
+
+// effectsUntilRejoined returns an effect for each target, which ends when the node is a running voter again. From then on it must advance,
+// like a node after a restart, although the heal may wait for it much longer.
+func effectsUntilRejoined(f fault.Record) (all []Effect) {
+	for _, node := range f.Nodes {
+		outside := atOneNode(f, node, len(f.Nodes))
+		outside.HealedAt = cmp.Or(f.Rejoined[node], f.HealedAt)
+		all = append(all, EffectOf(outside))
+	}
+	return all
+}
+
+// atOneNode returns a fault that has hit so many nodes, with only one of them down.
+func atOneNode(f fault.Record, node string, hit int) fault.Record {
+	if len(f.Effect.Down) == hit { // otherwise the system has no failover, so all nodes are down
+		f.Effect.Down = []string{node}
+	}
+	return f
 }
 
 // effectsOfPlan returns an effect for each span. A directed time precedes and follows each, so that each majority gets the whole bound.

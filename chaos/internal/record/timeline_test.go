@@ -60,3 +60,17 @@ func TestASpanTakesThePlaceOfTheFaultsOfItsPlan(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestEachTargetOfALeaveIsDownUntilItHasRejoined(t *testing.T) {
+	f := fault.Record{Fault: fault.Fault{Kind: fault.Leave}, Nodes: []string{"n1", "n2"}, From: 10, To: 20, HealedAt: 90}
+	f.SetEffects(three, fault.Effect{})
+	f.Rejoined = map[string]time.Duration{"n1": 30}
+
+	var got []string
+	for _, s := range States(TimelineOf(f).Effects) {
+		got = append(got, fmt.Sprintf("%d-%d %v", s.From, s.To, s.Lost.Down))
+	}
+	if want := []string{"10-30 [n1 n2]", "30-90 [n2]"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -60,14 +60,14 @@ func (o Operator) compare(ctx context.Context, views []View, leader string) (ope
 			voter = leader
 		}
 
-		asked := o.Log.now()
+		asked := o.Log.Now()
 		votes, err := o.isVoterLike(ctx, v.Witness, v.Node, voter)
 		dissents := err == nil && leaderSays(v.Node, !votes) && leaderSays(v.Witness, true) // a removed node need not learn of its removal
 		if !dissents {
 			continue
 		}
 
-		v.extend(votes, control.Interval{From: asked, To: o.Log.now()})
+		v.extend(votes, control.Interval{From: asked, To: o.Log.Now()})
 		if asked-v.From < StaleMax {
 			open = append(open, v)
 		} else {

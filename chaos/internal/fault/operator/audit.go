@@ -33,7 +33,7 @@ func (o Operator) Audit(ctx context.Context, nodes ...string) {
 
 func (o Operator) audit(ctx context.Context, node string) {
 	record := o.Log.Record()
-	now := o.Log.now()
+	now := o.Log.Now()
 	command, isDecided := record.Decisive(node, control.Interval{From: now, To: now})
 	isLoss := func(v View) bool { return v.Node == node && v.From >= command.To && v.Contradicts(command) }
 	if !isDecided || slices.ContainsFunc(record.Views, isLoss) {
@@ -59,13 +59,13 @@ func (o Operator) audit(ctx context.Context, node string) {
 // question asks each witness once, and returns the views that may still be stale. It records the others.
 func (o Operator) question(ctx context.Context, views []View, command Command) (open []View) {
 	for _, v := range views {
-		asked := o.Log.now()
+		asked := o.Log.Now()
 		votes, err := o.IsVoter(ctx, v.Witness, v.Node)
 		if err != nil {
 			continue
 		}
 
-		v.extend(votes, control.Interval{From: asked, To: o.Log.now()})
+		v.extend(votes, control.Interval{From: asked, To: o.Log.Now()})
 		switch {
 		case !v.Contradicts(command):
 			o.Log.addView(v)

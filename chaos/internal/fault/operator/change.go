@@ -51,7 +51,7 @@ func (o Operator) Complete(ctx context.Context, c *Change, witnesses []string) e
 			err = o.advance(ctx, c, witnesses, witnesses[turn%len(witnesses)])
 		}
 		if err == nil {
-			o.Log.roster.NoteCommand(c.Witness, c.Node, standingAfter[c.Task], o.Log.now())
+			o.Log.roster.NoteCommand(c.Witness, c.Node, standingAfter[c.Task], o.Log.Now())
 		}
 		if err == nil || errors.Is(err, harness.ErrUnsupported) {
 			return err

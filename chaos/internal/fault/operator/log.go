@@ -50,7 +50,8 @@ func (l *Log) Record() Record {
 	return Record{Commands: slices.Clone(l.record.Commands), Views: slices.Clone(l.record.Views)}
 }
 
-func (l *Log) now() time.Duration { return time.Since(l.zero) }
+// Now returns the time on the clock of the history.
+func (l *Log) Now() time.Duration { return time.Since(l.zero) }
 
 // refusal is the error of a client program that has answered with the outcome "failed".
 type refusal interface {
@@ -61,7 +62,7 @@ type refusal interface {
 // call records a command around the function that sends it, and returns its position.
 func (l *Log) call(c Command, send func() error) (position int, err error) {
 	l.mu.Lock()
-	c.From = l.now()
+	c.From = l.Now()
 	c.Outcome = linearizability.Unknown
 	position = len(l.record.Commands)
 	l.record.Commands = append(l.record.Commands, c)
@@ -83,7 +84,7 @@ func (l *Log) call(c Command, send func() error) (position int, err error) {
 	})
 
 	if err == nil && changesMembers(c.Name) && c.Other != "" {
-		l.roster.NoteCommand(c.At, c.Other, standingAfter[c.Name], l.now())
+		l.roster.NoteCommand(c.At, c.Other, standingAfter[c.Name], l.Now())
 	}
 	return position, err
 }
@@ -93,7 +94,7 @@ func (l *Log) update(position int, change func(*Command)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change(&l.record.Commands[position])
-	l.record.Commands[position].To = l.now()
+	l.record.Commands[position].To = l.Now()
 }
 
 // giveUp marks the latest command with this name.

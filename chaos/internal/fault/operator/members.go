@@ -55,7 +55,7 @@ func (o Operator) AskForVoters(ctx context.Context) {
 
 	o.TryMax = questionMax
 	for _, node := range control.Names(o.Cluster) {
-		leader := o.Log.roster.NextQuestion(node, o.Log.now())
+		leader := o.Log.roster.NextQuestion(node, o.Log.Now())
 		if leader == "" {
 			continue
 		}

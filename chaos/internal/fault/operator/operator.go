@@ -97,10 +97,10 @@ func (o Operator) performByAdapter(ctx context.Context, r Request) error {
 
 // IsVoter asks a witness, and tells the roster. A failure means "no" only if the command works for the witness itself before and after it.
 func (o Operator) IsVoter(ctx context.Context, witness, node string) (bool, error) {
-	asked := o.Log.now()
+	asked := o.Log.Now()
 	votes, err := o.isVoterLike(ctx, witness, node, witness)
 	if err == nil {
-		o.Log.noteAnswer(witness, node, votes, control.Interval{From: asked, To: o.Log.now()})
+		o.Log.noteAnswer(witness, node, votes, control.Interval{From: asked, To: o.Log.Now()})
 	}
 	return votes, err
 }

@@ -3,7 +3,7 @@
 #
 #   RAFTLAB=path/to/raftlab ./write.sh [PATTERN]
 #
-# The pattern, such as 'exit-*', selects runs by their names. The release 126c3f8e wrote the runs that are here.
+# The pattern, such as 'exit-*', selects runs by their names. The release 126c3f8e wrote the runs that are here, except rejoined-*.
 # It excused some that must fail: last-voter-with-leader, log-disk-before-fault, and those with `undeclared` in their names.
 # A line `real` is a run of the example store. A line `derived` copies a real run, and edits its record with the filter of jq that it states:
 # virtual time has no slow platform, no memory limit and no lab that fails.
@@ -20,6 +20,23 @@ cp -r example habits
 cp "$here/habits.go.txt" habits/server/habits.go
 sed -i 's/ListenAndServe(":"+port, nil)/ListenAndServe(":"+port, withHabits())/' habits/server/main.go
 sed -i '/^  exits:/d; /^  not-promised:/d' habits/docker-compose.yml
+
+# The status of this store has no index, so the check "converged" does not apply.
+cp -r habits described
+sed -i '/^  client:/d; /^  go-client:/d; /^  functions:/d; /^  client-commands:/d' described/docker-compose.yml
+cat >>described/docker-compose.yml <<'END'
+  http:
+    get: GET /kv/{key}
+    put: PUT /kv/{key} {value}
+    missing: 404
+    not-executed: 503
+    status: GET /status
+    role: role
+    term: term
+    add: PUT /members/{name}
+    remove: DELETE /members/{name}
+    member: GET /members/{name}
+END
 
 # save NAME packs what the judge reads from the folder NAME, and writes what the judge makes of it.
 save() {
@@ -102,6 +119,9 @@ real slow-links-excused REFUSE=5s,27s 'at 1s delay all delay=2s for 26s\nend 30s
 real slow-links-fails REFUSE=5s,27s 'at 1s delay all delay=5ms for 26s\nend 30s'
 real tolerated-excused REFUSE=5s,27s 'tolerate partial-partitions\nat 1s bridge follower for 26s\nend 30s'
 real tolerated-fails REFUSE=5s,27s 'at 1s bridge follower for 26s\nend 30s' --promised all
+real rejoined-fails HANG=4s,55s 'at 1s leave n2 for 2s\nend 5s' --system described
+derived rejoined-unready-fails rejoined-fails '.faults[0].undone_ns = (55 | s)'
+derived rejoined-late-excused rejoined-unready-fails '.faults[0].rejoined_ns.n2 = (54 | s)'
 real final-reads-fails REFUSE=6s,1h 'at 1s crash follower for 1s\nend 5s'
 derived final-reads-one-at-a-time-excused final-reads-fails '.final_reads.one_at_a_time = true | .bounds.client_ns = (600 | s)'
 derived unforwarded-excused majority-down-fails '.interruptions = [{from_ns: (10 | s), to_ns: (20 | s)}]'
