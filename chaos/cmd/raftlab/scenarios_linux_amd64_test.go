@@ -98,7 +98,13 @@ func changedStore(t *testing.T, old, changed string) string {
 	if err := os.CopyFS(dir, os.DirFS(storeWithClassicBugs)); err != nil {
 		t.Fatal(err)
 	}
+	changeStore(t, dir, old, changed)
+	return dir
+}
 
+// changeStore replaces one text in a copy of the store.
+func changeStore(t *testing.T, dir, old, changed string) {
+	t.Helper()
 	files, _ := filepath.Glob(filepath.Join(dir, "server", "*.go"))
 	for _, file := range files {
 		text, _ := os.ReadFile(file)
@@ -108,10 +114,9 @@ func changedStore(t *testing.T, old, changed string) string {
 		if err := os.WriteFile(file, []byte(strings.Replace(string(text), old, changed, 1)), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		return dir
+		return
 	}
 	t.Fatalf("the store does not contain %q", old)
-	return ""
 }
 
 func TestTheScenariosFindBugsForWhichTheExampleHasNoSwitch(t *testing.T) {

@@ -58,6 +58,34 @@ func TestADeadlockedFollowerFailsWhoeverWaitsForIt(t *testing.T) {
 	}
 }
 
+// Only the leader of this store serves, so the final reads do not need the follower either.
+func TestADeadlockedFollowerFailsAlthoughNoStatusHasAnIndex(t *testing.T) {
+	testenv.Long(t)
+	store := changedStore(t, `"applied":  n.applied`, `"other": func() int { if n.id == "n2" && n.applied > 40 { select {} }; return 0 }()`)
+	changeStore(t, store, `w.Header().Set("Leader", n.leaderID)`, "")
+
+	r := runOfLines(t, store, "at 200ms crash n3 for 500ms\nend 8s")
+	if r.Verdict != chaos.Fail || len(r.Stalls) != 1 || r.Stalls[0].Symptom != liveness.StuckFollower {
+		t.Errorf("seed 1: got %s with %+v: %s", r.Verdict, r.Stalls, r.Reason)
+	}
+}
+
+// The second removal needs the vote of n1, which has hung since the first one.
+func TestAWitnessThatHangsDoesNotShortenTheStallThatItCauses(t *testing.T) {
+	testenv.Long(t)
+	const change = "n.members, n.membersIndex = e.Members, n.lastIndex()"
+	store := changedStore(t, change, change+`; if n.id == "n1" && !slices.Contains(n.members, n.id) { hang() }`)
+	err := os.WriteFile(filepath.Join(store, "server", "hang.go"), []byte(`package main; import "time"; func hang() { time.Sleep(40 * time.Second) }`), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r := runOfLines(t, store, "at 500ms leave n1 for 1500ms\nat 2800ms leave leader for 1s\nend 5s")
+	if r.Verdict != chaos.Fail || len(r.Stalls) == 0 {
+		t.Errorf("seed 1: got %s with %+v: %s", r.Verdict, r.Stalls, r.Reason)
+	}
+}
+
 func TestARunEndsSoonAfterItsVerdictIsCertain(t *testing.T) {
 	testenv.Long(t)
 	for want, store := range map[string]string{

@@ -11,6 +11,7 @@ import (
 	"raftlab/chaos/internal/observe/exits"
 	"raftlab/harness"
 	"raftlab/internal/harness/polling"
+	"raftlab/internal/sets"
 )
 
 // operator sends the commands of the fault.
@@ -29,7 +30,7 @@ func completeChange(ctx context.Context, i *Injection, c *operator.Change, witne
 
 	// A store may have a smallest size, and the rule of progress judges an add that the heal needs.
 	c.Routine = c.Task == harness.RemoveTask && slices.Equal(i.Nodes, []string{c.Node}) && i.Fault.Kind != Replace
-	err := i.operator().Complete(ctx, c, witnesses)
+	err := i.operator().Complete(ctx, c, i.silentLast(witnesses))
 	if err == nil && c.Task == harness.AddTask {
 		i.exits().NoteMember(c.Node)
 	}
@@ -39,6 +40,18 @@ func completeChange(ctx context.Context, i *Injection, c *operator.Change, witne
 		c.Witness = ""
 	}
 	return err
+}
+
+// silentLast moves the witnesses to the end that gave no status at the monitor's last look. A question to a node that hangs delays the first
+// command by half a minute. The targets count as down meanwhile, so the judge would excuse a stall.
+func (i *Injection) silentLast(witnesses []string) []string {
+	if i.Monitor == nil {
+		return witnesses
+	}
+
+	last := i.Monitor.Observed().Last
+	answering := sets.Filter(witnesses, func(node string) bool { return last[node].Status != nil })
+	return append(answering, sets.Except(witnesses, answering)...)
 }
 
 func sayDissent(f *Findings, c *operator.Change) {
