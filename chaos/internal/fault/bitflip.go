@@ -64,7 +64,9 @@ func (b *bitFlip) await(ctx context.Context, i *Injection, node string) error {
 func (b *bitFlip) Heal(ctx context.Context, i *Injection) error {
 	refused := *i
 	refused.Nodes = slices.Sorted(maps.Keys(b.refused))
-	return errors.Join(b.wiping.Heal(ctx, &refused), startEnded(ctx, i))
+	err := b.wiping.Heal(ctx, &refused)
+	i.Rejoined = refused.Rejoined
+	return errors.Join(err, startEnded(ctx, i))
 }
 
 func (b *bitFlip) Verify(i *Injection, f *Findings) {

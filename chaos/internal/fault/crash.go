@@ -135,18 +135,10 @@ func startEnded(ctx context.Context, i *Injection) error {
 }
 
 func startIfEnded(ctx context.Context, i *Injection, node string) error {
-	if hasProcess(ctx, i, node) {
+	if p, err := i.Cluster.Probe(ctx, node); err == nil && p.State != harness.Exited {
 		return nil
 	}
-	return startNode(ctx, i, node)
-}
 
-func hasProcess(ctx context.Context, i *Injection, node string) bool {
-	p, err := i.Cluster.Probe(ctx, node)
-	return err == nil && p.State != harness.Exited
-}
-
-func startNode(ctx context.Context, i *Injection, node string) error {
 	defer i.exits().NoteStart(ctx, node)()
 	return i.Cluster.Start(ctx, node)
 }

@@ -72,11 +72,12 @@ func awaitAdded(ctx context.Context, i *Injection, node string) error {
 		if i.exits().Last(ctx, node).Verdict == exits.Crashed { // the run has failed, and the node may never be ready
 			return nil
 		}
-		if !hasProcess(ctx, i, node) {
+
+		if p, err := i.Cluster.Probe(ctx, node); err == nil && p.State == harness.Exited {
 			delete(i.Rejoined, node)
-			if err := startNode(ctx, i, node); err != nil {
-				return err
-			}
+		}
+		if err := startIfEnded(ctx, i, node); err != nil {
+			return err
 		}
 		i.noteRejoined(node)
 
