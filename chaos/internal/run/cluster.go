@@ -159,14 +159,7 @@ func (p equalNodes) recover(ctx context.Context, t *scheduledFault, healed error
 
 func (p equalNodes) endSchedule(ctx context.Context, began time.Duration, nodes []string) string {
 	p.awaitServed(ctx, lastPhase, p.patience().Client+p.OperationTimeout) // so that the history can show a wait above the bound
-
-	// If converge can wait for the followers, it does so without the writes that could repair them.
-	var followers []string
-	if p.whyNoConvergence() != "" {
-		followers = p.members()
-	}
-	p.awaitProgress(ctx, followers...)
-
+	p.awaitLastProgress(ctx)
 	return Executed(p.Schedule, nodes, p.record.Faults, began, p.recorder.Now())
 }
 

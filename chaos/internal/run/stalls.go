@@ -65,7 +65,28 @@ func (p *run) pending(d pending.Demand) []pending.Wait {
 
 // awaitProgress waits while the clients or one of these nodes stall, and the rule of progress cannot decide yet.
 func (p *run) awaitProgress(ctx context.Context, nodes ...string) {
-	demand := pending.Demand{Services: []pending.Lack{pending.Write, pending.Read}, Nodes: nodes}
+	p.awaitProgressOf(ctx, pending.Demand{Nodes: nodes})
+}
+
+// awaitLastProgress leaves the followers to converge, which waits without the writes that could repair them. If the statuses have no
+// applied index, converge does not wait.
+func (p *run) awaitLastProgress(ctx context.Context) {
+	if p.whyNoConvergence() == "" {
+		p.awaitProgress(ctx)
+		return
+	}
+
+	lacksIndex := func(node string) bool { // some stores have a commit index only at their leader
+		status, _ := p.tracker.Last(node)
+		return status.Commit == 0
+	}
+	members := p.members()
+	p.awaitProgressOf(ctx, pending.Demand{Nodes: members, Witnesses: sets.Filter(members, lacksIndex)})
+}
+
+// awaitProgressOf adds the clients to a demand of nodes.
+func (p *run) awaitProgressOf(ctx context.Context, demand pending.Demand) {
+	demand.Services = []pending.Lack{pending.Write, pending.Read}
 	isOver := func() bool { return !slices.ContainsFunc(p.pending(demand), p.holdsUp) }
 	if isOver() {
 		return

@@ -83,6 +83,35 @@ func TestAFaultLastsWhileAConnectedFollowerIsStuck(t *testing.T) {
 	}
 }
 
+func TestTheEndOfARunWithoutAppliedIndexesWaitsOnlyForAFollowerThatIsSilentOrStuck(t *testing.T) {
+	for name, c := range map[string]struct {
+		status *harness.Status
+		waits  bool
+	}{
+		"silent":             {nil, true},
+		"stuck":              {&harness.Status{Commit: 5}, true},
+		"without any commit": {&harness.Status{}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := faulted(t, oneNode{})
+			p.Cluster = threeNodes{}
+			p.System = store{}
+			p.tracker.Sample(monitoring.Sample{Node: "n2", Status: &harness.Status{}})
+			for range 3 {
+				<-time.After(time.Second)
+				p.tracker.Sample(monitoring.Sample{At: p.recorder.Now(), Node: "n1", Status: &harness.Status{Role: "leader", Commit: 9}})
+				p.tracker.Sample(monitoring.Sample{At: p.recorder.Now(), Node: "n2", Status: c.status})
+			}
+
+			began := time.Now()
+			p.awaitLastProgress(t.Context())
+			if waited := time.Since(began); (waited > 0) != c.waits {
+				t.Errorf("n2 is %s: the run has waited for %v", name, waited)
+			}
+		})
+	}
+}
+
 func TestAnOutageIsToleratedUnlessItsFaultIsNamedOrPromised(t *testing.T) {
 	written := parsed(t, "at 1s bridge n1 for 2s\nend 4s")
 	drawn := written.Tolerant()
