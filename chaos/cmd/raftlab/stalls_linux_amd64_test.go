@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -61,12 +62,25 @@ func TestADeadlockedFollowerFailsWhoeverWaitsForIt(t *testing.T) {
 // Only the leader of this store serves, so the final reads do not need the follower either.
 func TestADeadlockedFollowerFailsAlthoughNoStatusHasAnIndex(t *testing.T) {
 	testenv.Long(t)
-	store := changedStore(t, `"applied":  n.applied`, `"other": func() int { if n.id == "n2" && n.applied > 40 { select {} }; return 0 }()`)
-	changeStore(t, store, `w.Header().Set("Leader", n.leaderID)`, "")
+	for _, from := range []time.Duration{6 * time.Second, 9500 * time.Millisecond} { // the schedule ends after 10.5 s
+		store := changedStore(t, `"applied":  n.applied`, `"other": hang()`)
+		changeStore(t, store, `w.Header().Set("Leader", n.leaderID)`, "")
+		addToStore(t, store, fmt.Sprintf(`var due = time.Now().Add(%d)
+			func hang() int { if *self == "n2" && time.Now().After(due) { select {} }; return 0 }`, from))
 
-	r := runOfLines(t, store, "at 200ms crash n3 for 500ms\nend 8s")
-	if r.Verdict != chaos.Fail || len(r.Stalls) != 1 || r.Stalls[0].Symptom != liveness.StuckFollower {
-		t.Errorf("seed 1: got %s with %+v: %s", r.Verdict, r.Stalls, r.Reason)
+		r := runOfLines(t, store, "at 200ms crash n3 for 500ms\nend 8s")
+		if r.Verdict != chaos.Fail || len(r.Stalls) != 1 || r.Stalls[0].Symptom != liveness.StuckFollower {
+			t.Errorf("seed 1, from %v: got %s with %+v: %s", from, r.Verdict, r.Stalls, r.Reason)
+		}
+	}
+}
+
+// addToStore adds declarations that use package time to a copy of the store.
+func addToStore(t *testing.T, store, code string) {
+	t.Helper()
+	err := os.WriteFile(filepath.Join(store, "server", "added.go"), []byte(`package main; import "time"; `+code), 0o644)
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -75,10 +89,7 @@ func TestAWitnessThatHangsDoesNotShortenTheStallThatItCauses(t *testing.T) {
 	testenv.Long(t)
 	const change = "n.members, n.membersIndex = e.Members, n.lastIndex()"
 	store := changedStore(t, change, change+`; if n.id == "n1" && !slices.Contains(n.members, n.id) { hang() }`)
-	err := os.WriteFile(filepath.Join(store, "server", "hang.go"), []byte(`package main; import "time"; func hang() { time.Sleep(40 * time.Second) }`), 0o644)
-	if err != nil {
-		t.Fatal(err)
-	}
+	addToStore(t, store, "func hang() { time.Sleep(40 * time.Second) }")
 
 	r := runOfLines(t, store, "at 500ms leave n1 for 1500ms\nat 2800ms leave leader for 1s\nend 5s")
 	if r.Verdict != chaos.Fail || len(r.Stalls) == 0 {

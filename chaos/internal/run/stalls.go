@@ -27,6 +27,8 @@ const (
 	// The run adds these times to a wait, because the record shows it only from its first try to its last.
 	beyondBound = 3 * time.Second
 	beyondFlood = 1500 * time.Millisecond
+	// The monitor needs at most this time for one more look at a node that hangs.
+	noticedWithin = time.Second
 )
 
 // trackingRecorder shows each operation to the trackers of a run.
@@ -81,7 +83,14 @@ func (p *run) awaitLastProgress(ctx context.Context) {
 		return status.Commit == 0
 	}
 	members := p.members()
-	p.awaitProgressOf(ctx, pending.Demand{Nodes: members, Witnesses: sets.Filter(members, lacksIndex)})
+	demand := pending.Demand{Nodes: members, Witnesses: sets.Filter(members, lacksIndex)}
+
+	// A silence that has only just begun is no stall yet, and nothing looks at it later.
+	limited, cancel := context.WithTimeout(ctx, followerStallsAfter+noticedWithin)
+	defer cancel()
+	p.awaitCondition(limited, func() bool { return len(pending.Nodes(p.pending(demand), pending.Status)) == 0 })
+
+	p.awaitProgressOf(ctx, demand)
 }
 
 // awaitProgressOf adds the clients to a demand of nodes.
