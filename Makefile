@@ -6,7 +6,6 @@ BACKEND ?= auto
 SEED    ?=
 MUTANT  ?= local-read
 S       ?=
-GOTEST  ?= go run ./internal/testenv/internal/gotest
 TESTFLAGS ?=
 GOBUILD := GOGC=400 go build -ldflags=-s
 # Only the lab decides whether there is a container engine, and which one. GOOS and GOARCH may be those of an image.
@@ -125,7 +124,7 @@ lint: ## check the format, and run go vet and staticcheck
 test: ## run the short tests that a change can reach; after `go clean -testcache`, all of them
 	@echo "The short tests take 3 to 4 minutes on two cores. Later runs repeat only those that a change can reach."
 	@echo "Left out: tests of half a CPU second or more, most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	GOGC=400 $(GOTEST) -short -vet=off -timeout 20m -p 6 -parallel 8 $(TESTFLAGS) -- ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/internal/server ./...
+	GOGC=400 go test -short -vet=off -timeout 20m -p 6 -parallel 8 $(TESTFLAGS) ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/internal/server ./...
 	@echo "PASS    the short tests"
 
 test-all: lint build image-if-docker ## run every test, then the short and the slow ones with the race detector
@@ -134,7 +133,7 @@ test-all: lint build image-if-docker ## run every test, then the short and the s
 
 # The race detector needs a C compiler. It checks only the packages that use many goroutines.
 test-race:
-	CGO_ENABLED=1 RAFTLAB_SLOW_TESTS=1 go test -count=1 -vet=off -timeout 30m -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /internal/wal -e /mutants)
+	CGO_ENABLED=1 go test -count=1 -vet=off -timeout 30m -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /internal/wal -e /mutants)
 
 test-kubernetes: build ## test raftd and the lab on the Kubernetes cluster of the current context; TESTS=name runs some tests
 	@kubectl version >/dev/null 2>&1 || { echo "kubectl is not installed, or reaches no cluster. Start a cluster with kind, k3d or minikube,"; \

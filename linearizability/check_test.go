@@ -199,7 +199,7 @@ func TestTheMemoryLimitOfASearchDoesNotDependOnTheNumberOfCPUs(t *testing.T) {
 // During a search, the heap (including garbage) must stay below the memory limit. The search must also use at least a quarter
 // of its share. If it stopped earlier, some histories would get the verdict UNKNOWN without need.
 func TestMemoryOfASearchIsBounded(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const limit = 64 << 20
 	for _, n := range []int{43, 400} {
 		ops := hard()
@@ -236,7 +236,7 @@ func TestMemoryOfASearchIsBounded(t *testing.T) {
 }
 
 func TestTheMemoryOfOurSearchIsBounded(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	o := Options{Parallel: 1, MemoryBytes: 32 << 20, KeyTimeout: time.Hour, Timeout: time.Hour}
 	p := newKeyHistory("k", overlapping(40)).part(newRegister)
 

@@ -15,7 +15,7 @@ import (
 
 // The source of porcupine contains 102 etcd histories that Jepsen recorded in 2014, with the correct verdicts.
 func TestEveryEtcdHistoryOfPorcupineGetsItsKnownVerdict(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
 	dir := strings.TrimSpace(string(out))
 	if err != nil || dir == "" {

@@ -14,7 +14,7 @@ import (
 )
 
 func TestTheCheckersAgreeWithABruteForceSearch(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const histories = 12000
 	var legals, illegals, explained int
 	for seed := range uint64(histories) {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestBuildCompilesAFolderInItsOwnModule(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	store := t.TempDir()
 	err := os.CopyFS(store, fstest.MapFS{
 		"go.mod":            {Data: []byte("module example.com/store\ngo 1.27.0\n")},

@@ -229,7 +229,7 @@ func again(t *testing.T, wrong string, arguments ...string) (output, out string)
 const honest = chaostest.SeedVariable + "=" + honestSeed
 
 func TestMistakesAreExplained(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, c := range map[string]struct {
 		wrong     string
 		arguments []string
@@ -315,7 +315,7 @@ func TestAShortTimeoutOfManySeedsIsExplained(t *testing.T) {
 }
 
 func TestAFailingSeedIsShrunkAndRepeatable(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	output, out := again(t, "default seed", "-seeds=4")
 	_, command, found := strings.Cut(output, "repeat: RAFTLAB_SCHEDULE=")

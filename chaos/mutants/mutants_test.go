@@ -21,7 +21,7 @@ import (
 // Every patch must apply to the current source, and the result must compile. The test only checks the types, because this is much
 // faster than a build and finds the same errors.
 func TestEveryMutantAppliesAndCompiles(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	root, err := ModuleRoot(".")
 	if err != nil {
 		t.Fatal(err)

@@ -182,7 +182,7 @@ func TestCorrectHistoriesPass(t *testing.T) {
 }
 
 func TestFiftyClientsShareOneKeyAndTheCheckersStillDecide(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, w := range slices.DeleteFunc(All(), func(w Workload) bool {
 		return w.Name == Banks.Name || w.Name == Watches.Name || w.Name == Leases.Name || w.Name == Versions.Name || w.Repeats // the last four have no Apply
 	}) {
@@ -207,7 +207,7 @@ func TestFiftyClientsShareOneKeyAndTheCheckersStillDecide(t *testing.T) {
 
 // Every workload must find violations in a system that loses one change in fifty, or that returns to an old state.
 func TestWorkloadsFindLostChangesAndOldStates(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, goesBack := range []bool{false, true} {
 		for _, w := range applied() {
 			t.Run(fmt.Sprintf("%s, returns to an old state: %v", w.Name, goesBack), func(t *testing.T) {

@@ -8,21 +8,12 @@ import (
 	"testing"
 )
 
-// Long marks a test that takes more than a few seconds, or needs containers or a browser. `make test` skips long tests,
-// because it uses `go test -short`. `make test-all` runs all tests.
+// Long marks a test that takes half a CPU second or more, compiles a program, or needs containers or a browser.
+// `make test` skips it with -short, and `make test-all` runs it.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("skipped by -short; `make test-all` runs it")
-	}
-}
-
-// Slow marks a test that costs half a CPU second or more, but needs no containers. `make test` skips slow
-// tests, unless RAFTLAB_SLOW_TESTS is set. Without -short they always run.
-func Slow(t testing.TB) {
-	t.Helper()
-	if testing.Short() && os.Getenv("RAFTLAB_SLOW_TESTS") == "" {
-		t.Skip("skipped by -short; RAFTLAB_SLOW_TESTS=1 runs it")
 	}
 }
 

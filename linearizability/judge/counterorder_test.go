@@ -11,7 +11,6 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"raftlab/internal/testenv/shorttest"
 	"raftlab/linearizability"
 )
 
@@ -48,7 +47,7 @@ func TestACounterGetsTheVerdictOfPorcupine(t *testing.T) {
 	}
 
 	tally := map[string]int{}
-	for seed := range either[uint64](shorttest.Shortened(t), 1500, 20_000) {
+	for seed := range either[uint64](testing.Short(), 1500, 20_000) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		amounts := [][]int{{1}, {-3}, {1, 2, -1}}[seed%3]
 		var ops []operation

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"raftlab/internal/history/advice"
-	"raftlab/internal/testenv/shorttest"
 )
 
 func TestARefusalShowsItsLineAndLeadsToTheVerdict(t *testing.T) {
@@ -162,7 +161,7 @@ func TestNoOptionOfARefusalGivesTheOppositeOfPorcupinesVerdict(t *testing.T) {
 	opposite := map[string]string{"PASS": "FAIL", "FAIL": "PASS"}
 	for rules, f := range refusedForms {
 		t.Run(rules, func(t *testing.T) {
-			seeds := either[uint64](shorttest.Shortened(t), 12, 200)
+			seeds := either[uint64](testing.Short(), 12, 200)
 			tally := map[string]int{}
 			for seed := range seeds {
 				r := rand.New(rand.NewPCG(seed, 3))

@@ -5,8 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-
-	"raftlab/internal/testenv/shorttest"
 )
 
 // brute decides a level by trying every outcome of the unknown transactions and every order of the writes to each key, and by
@@ -318,7 +316,7 @@ func smallHistory(r *rand.Rand, registers bool) []Transaction {
 
 func TestBruteForceGivesTheSameVerdicts(t *testing.T) {
 	histories := uint64(1500)
-	if !shorttest.Shortened(t) {
+	if !testing.Short() {
 		histories = 40000
 	}
 	counts := map[string]int{}

@@ -6,8 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-
-	"raftlab/internal/testenv/shorttest"
 )
 
 // execution decides snapshot isolation and serializability for registers without any graph: it tries to execute the transactions as a
@@ -126,7 +124,7 @@ func nearlySerial(r *rand.Rand) []Transaction {
 
 func TestALevelHoldsIfADatabaseCanExecuteTheTransactions(t *testing.T) {
 	histories := uint64(150)
-	if !shorttest.Shortened(t) {
+	if !testing.Short() {
 		histories = 5000
 	}
 	counts := map[string]int{}

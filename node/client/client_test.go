@@ -162,7 +162,7 @@ func connect(t *testing.T, members ...string) *client.Client {
 // Four goroutines increment a counter with compare-and-set while the leader is killed and restarted. At the end, the counter is
 // at least the number of acknowledged writes. Writes with an unknown outcome may have increased it further.
 func TestAcknowledgedWritesTakeEffectOnceWhileTheLeaderDies(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	nodes := prepare(t)
 	for i := range nodes.processes {
 		nodes.run(t, i)

@@ -48,7 +48,7 @@ func plant(t *testing.T, c *client.Client, prefix string, keys int, value string
 
 // A node keeps the changes of fewer than 20,000 such keys.
 func TestAJobRewritesOrDeletesEachKeyOfALargeTree(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const keys = 300_000
 	nodes := prepare(t)
 	nodes.run(t, 0)
@@ -107,7 +107,7 @@ func TestAListingAfterAKeyDoesNotDependOnAnAbandonedOne(t *testing.T) {
 }
 
 func TestAListingGoesOnAtAnotherNodeOnlyIfTheKeysAheadAreUnchanged(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	nodes := prepare(t)
 	for i := range nodes.processes {
 		nodes.run(t, i)

@@ -35,7 +35,7 @@ func fromEnvironment(t *testing.T, name string, byDefault uint64) uint64 {
 // TestSwarmPassesAllChecksAndReachesEveryMark runs at least 60 seeds. If an event in AllMarks has not occurred by then, the test
 // runs up to 3000 seeds. With SIM_SEEDS=1000, it runs exactly 1000 seeds. SIM_SEED is the first seed.
 func TestSwarmPassesAllChecksAndReachesEveryMark(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	first, count, most := fromEnvironment(t, "SIM_SEED", 0), fromEnvironment(t, "SIM_SEEDS", 60), fromEnvironment(t, "SIM_SEEDS", 3000)
 	marks, ran := map[string]bool{}, uint64(0)
 	for ; ran < count || len(marks) < len(AllMarks) && ran < most; ran++ {

@@ -330,7 +330,7 @@ func beforeEachProgressCheck(violate func(*world)) func(*world) {
 }
 
 func TestEachCheckFindsItsViolation(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, v := range slices.Concat(ledgerViolations, membershipViolations, messageViolations, diskViolations, historyViolations, livenessViolations, keyViolations) {
 		t.Run(v.name, func(t *testing.T) {
 			w := smallWorld(t)

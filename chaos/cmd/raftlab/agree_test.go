@@ -143,7 +143,7 @@ func mustAgree(t *testing.T, run chaos.Result, dir, level string) {
 }
 
 func TestRunAndCheckAgreeForEveryWorkloadAndLevel(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	levels := []string{"strict-serializable", "monotonic-atomic-view"}
 	for _, order := range []string{"", "strong-session-", "strong-"} {
 		for _, isolation := range []string{"read-uncommitted", "read-committed", "consistent-view", "snapshot-isolation", "serializable"} {

@@ -126,7 +126,7 @@ func TestTheLabSeesTheConnectionsOfTheExampleApplicationInContainers(t *testing.
 }
 
 func TestWhatOnlyAClusterHasIsRefusedForAnApplication(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir := t.TempDir()
 	const project = "services:\n  api: {image: app}\nx-raftlab:\n  variants: {typo: {load: {apy: ./buy.sh}}}\n"
 	if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(project), 0o644); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestACampaignRunsEverySeedOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	ran := invoke(t, nil, "campaign", "sim", "--seeds", "19", "--seed", "7", "--parallel", "1") // each part runs 2 seeds, except the last one, which runs 1
 	for _, says := range []string{"the simulator  19    0", "seeds       from 7", "never seen: ", "core hours", "PASS"} {
@@ -38,7 +38,7 @@ esac
 `
 
 func TestACampaignRepeatsAPartThatFinishedInADeletedPod(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if err := programfile.Write(filepath.Join(dir, "kubectl"), losesAPart); err != nil {
@@ -66,7 +66,7 @@ esac
 `
 
 func TestAnInterruptedCampaignWithAFailedRunExitsWithFail(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if err := programfile.Write(filepath.Join(dir, "kubectl"), interruptsACampaign); err != nil {
@@ -115,7 +115,7 @@ esac
 `
 
 func TestTheRunsInPodsHaveOneTableAndOneJUnitFile(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if err := programfile.Write(filepath.Join(dir, "kubectl"), returnsTwoOfThree); err != nil {

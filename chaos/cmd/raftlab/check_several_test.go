@@ -92,7 +92,7 @@ func needsUlimit(t *testing.T) {
 
 func TestCheckRefusesACSVThatDoesNotFitTheMemoryInOneLine(t *testing.T) {
 	needsUlimit(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	var rows strings.Builder
 	rows.WriteString("client,op,key,value,call,return\n")
 	for i := range 1_000_000 {
@@ -127,7 +127,7 @@ func TestTheFlagMemoryAlsoLimitsTheReading(t *testing.T) {
 // Porcupine must try each subset of the writes of unknown outcome, before it knows that none explains the read.
 func TestASearchEndsBeforeTheMemoryOfTheMachine(t *testing.T) {
 	needsUlimit(t)
-	testenv.Slow(t)
+	testenv.Long(t)
 	rows := "op,value,call,return\nget," + strings.Repeat("v", 41) + ",50,51\n"
 	for i := range 40 {
 		rows += fmt.Sprintf("append,v,%d,\n", i+1)

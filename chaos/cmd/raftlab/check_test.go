@@ -47,7 +47,7 @@ func TestTheCommandCheckJudgesARecordedHistoryAgain(t *testing.T) {
 
 // The missing part of an incomplete history could contain a violation, so the verdict must not be PASS.
 func TestAnIncompleteHistoryDoesNotPass(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	text, err := os.ReadFile(planted(t, "honest"))
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func TestAnIncompleteHistoryDoesNotPass(t *testing.T) {
 }
 
 func TestAHistoryIsExportedForOtherCheckers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	got := invoke(t, nil, "export", planted(t, "stale-read"), "--edn", "--key", "k")
 	if first, _, _ := strings.Cut(got.stdout, "\n"); got.code != 0 || first != `{:index 0, :time 10000000, :process 0, :type :invoke, :f :write, :value "v12", :node "n1"}` {
 		t.Errorf("raftlab export: exit code %d, want 0; the first line is\n%s\n%s", got.code, first, got.stderr)
@@ -160,7 +160,7 @@ func bounded(t *testing.T, args ...string) invoked {
 // A run directory may come from another person. A named pipe in a run directory must not block the commands. A symbolic link in a
 // run directory must not reveal other files.
 func TestCommandsRefuseNamedPipesAndLinksInARunDirectory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("a secret"), 0o600); err != nil {
 		t.Fatal(err)
@@ -221,7 +221,7 @@ func TestCommandsRefuseNamedPipesAndLinksInARunDirectory(t *testing.T) {
 
 // An incomplete history must not be exported without an error, because the missing part could contain a violation.
 func TestExportingAnIncompleteHistoryReportsAnError(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, c := range map[string]struct {
 		change func(string) string
 		code   int

@@ -112,7 +112,7 @@ func TestCleanOfOneRunResumesNodesThatWerePausedByHand(t *testing.T) {
 }
 
 func TestCleanRefusesARunThatDoesNotExist(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	docker, out, name := fakeDocker(t, nil), t.TempDir(), "20260101-000000-default-1"
 	dir, table := filepath.Join(out, name), filepath.Join(out, "table.md")
 	if err := errors.Join(os.Mkdir(dir, 0o700), os.Symlink(name, filepath.Join(out, "latest")), os.WriteFile(table, nil, 0o600)); err != nil {
@@ -189,7 +189,7 @@ func TestCleanLeavesFaultsOpenIfTheAgentImageIsMissing(t *testing.T) {
 
 // The compose project shop has the nodes db1 and db2, and the service web, which has no port.
 func TestARunWithAWrongProjectIsRefusedAndLeavesNoDirectory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	node := `"State": {"Running": true, "StartedAt": "2026-01-01T00:00:00Z"}, "HostConfig": {"PortBindings": {%s}}, "Config": {}}`
 	const port = `"7000/tcp": [{"HostPort": "7000"}]`
 	docker := fakeDocker(t, map[string]string{

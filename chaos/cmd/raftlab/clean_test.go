@@ -120,13 +120,12 @@ end 31s
 // After SIGKILL to raftlab, no process of a node may remain, and `raftlab clean` must remove everything else.
 func TestCleanRemovesEverythingThatAKilledLabHasLeft(t *testing.T) {
 	testenv.Long(t)
-	moments, tested := 2, []string{"process"}
-	if os.Getenv("RAFTLAB_SLOW_TESTS") != "" { // kill raftlab ten times on each backend, including docker
-		moments = 10
-		if _, err := docker.FindImage(t.Context(), slowImage()); err == nil {
-			tested = append(tested, "docker")
-		}
+	const moments = 2
+	tested := []string{"process"}
+	if _, err := docker.FindImage(t.Context(), slowImage()); err == nil {
+		tested = append(tested, "docker")
 	}
+
 	schedule := filepath.Join(t.TempDir(), "busy.txt")
 	faults := busy
 	if err := process.CheckDisks(t.Context(), []string{lab}); err == nil {
@@ -299,7 +298,7 @@ func TestAClosedTerminalInterruptsARun(t *testing.T) {
 }
 
 func testInterrupt(t *testing.T, interrupt syscall.Signal) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), lab, "run", "pause-follower", "--backend", "process", "--nodes", "3", "--seed", "3")
@@ -361,7 +360,7 @@ func testInterrupt(t *testing.T, interrupt syscall.Signal) {
 }
 
 func TestARunContinuesAfterItsOutputIsClosed(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), lab, "run", "--faults", "pause follower", "--for", "5s", "--backend", "process", "--nodes", "3")

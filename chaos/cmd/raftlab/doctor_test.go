@@ -33,7 +33,7 @@ func TestDoctorBuildsTheImageThatTheProgramCarriesAndDoesNotAskForMake(t *testin
 
 // The error of package docker goes by the real system, so on Linux it still names local processes.
 func TestOnAMacWithoutDockerTheLabDoesNotChooseLocalProcesses(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Setenv("DOCKER_HOST", "unix:///nonexistent/docker.sock")
 	had := launch.HasProcesses
 	t.Cleanup(func() { launch.HasProcesses = had })

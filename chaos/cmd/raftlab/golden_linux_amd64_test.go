@@ -15,7 +15,7 @@ import (
 
 // A fingerprint covers all that the nodes have done, so it changes with the order of the lab's calls, and with the store or its compiler.
 func TestFixedSeedsKeepTheirGoldenFingerprints(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	pinned, _ := os.ReadFile("testdata/golden/fingerprints.txt") // expectGolden reports a missing file
 	compiler, _, _ := strings.Cut(string(pinned), "\n")
 	if compiler != "" && compiler != runtime.Version() && !*update {
@@ -50,7 +50,7 @@ func fingerprintsIn(t *testing.T, out string) map[string]string {
 }
 
 func TestABatchHasTheFingerprintsOfItsSingleRunsAtAnyParallel(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	flags := func(out string) []string {
 		return []string{"--system", storeWithClassicBugs, "--backend", "virtual", "--rate", "20", "--out", out}
 	}

@@ -106,7 +106,7 @@ func finishedRun(t *testing.T, archive string) verdict.Result {
 }
 
 func TestSavedRunsKeepTheirGoldenIdentitiesStoriesAndPages(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, archive := range archivesOf(t, savedRuns+"*.tar.gz") {
 		name := strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +129,7 @@ func TestSavedRunsKeepTheirGoldenIdentitiesStoriesAndPages(t *testing.T) {
 }
 
 func TestSavedHuntsKeepTheirGoldenIdentitiesStoriesAndPages(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	archives := archivesOf(t, "../../../.ci/promises/testdata/*/*hunt.tar.xz")
 	archives = append(archives, archivesOf(t, "../../../.ci/promises/testdata/*/finding*.tar.xz")...)
 

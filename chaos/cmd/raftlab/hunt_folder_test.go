@@ -72,7 +72,7 @@ func TestAHuntRefusesAnArgumentThatIsNotOneFolder(t *testing.T) {
 }
 
 func TestAHuntOfRaftdBesideAForeignComposeFileSaysSoFirst(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const hunt = "hunt --backend process --faults crash --dry-run"
 	for name, c := range map[string]struct {
 		files        map[string]string
@@ -190,7 +190,7 @@ func TestAHuntGoesOnIfAnArchiveHasMadeAFolderOfItsLink(t *testing.T) {
 }
 
 func TestRunTakesAFolderBeforeItsScenarios(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Chdir("../../../harness/examples")
 	const rest = " deposed-leader --seed 1 --dry-run"
 
@@ -225,7 +225,7 @@ func TestTheCommandLineCanTakeBackAPromiseOfTheProject(t *testing.T) {
 }
 
 func TestAHuntSaysWhatTheFlagNotPromisedDropsFromTheField(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for list, want := range map[string]bool{"durability": true, "durability,damaged-files": false} {
 		got := outputOf(t, "hunt", "../../../harness/examples/raft", "--not-promised", list, "--dry-run", "--count", "1")
 		if strings.Contains(got, "which also has damaged-files") != want {

@@ -18,7 +18,7 @@ import (
 // answer the queries for the Job and its pods. The file `part` has the result of a part with the given findings.
 func huntInPods(t *testing.T, job, pods string, findings []*summary.Finding, flags ...string) (int, string) {
 	t.Helper()
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	packed, err := summary.Summary{Runs: map[string]int{"PASS": 3}, Faults: map[string]summary.Injections{"pause": {Proven: 2}}, Findings: findings}.Pack(packedMax)

@@ -59,7 +59,7 @@ func TestTheDryRunOfAHuntPrintsAScheduleThatRunAccepts(t *testing.T) {
 }
 
 func TestTheDryRunOfAHuntShowsTheLoadThatTheFlagsHaveFixed(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	ran := call(t, "hunt", "--backend", "process", "--faults", "crash,partition", "--clients", "20", "--rate", "200", "--count", "20", "--dry-run")
 	if n := len(regexp.MustCompile(`(?m)^load clients=20 keys=\d+ rate=200\b`).FindAllString(ran.stdout, -1)); n != 20 {
 		t.Errorf("%d of 20 runs have the fixed load:\n%s%s", n, ran.stdout, ran.stderr)
@@ -82,7 +82,7 @@ func huntWithFields(t *testing.T, fields string, args ...string) string {
 }
 
 func TestAHuntTakesTheFieldsOfItsOwnFlagsOrRefusesThem(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	fields := map[string][2]string{ // the value, and what the dry run then says
 		"faults": {"pause", "# faults: pause\n"}, "for": {"77s", "# for: 1m17s\n"}, "seed": {"77", "\nseed 77\n"}, "out": {"/dev/null", "not a directory"},
 		"count": {"2", "no effect"}, "parallel": {"2", "no effect"}, "until-fail": {"true", "no effect"}, "dry-run": {"true", "no effect"},
@@ -164,7 +164,7 @@ esac
 `
 
 func TestAHuntInPodsAddsUpItsPartsAndRepeatsALostOne(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	flags := []string{"hunt", "--backend", "process", "--nodes", "3", "--workload", "registers", "--rate", "50", "--faults", "pause follower", "--seed", "1"}

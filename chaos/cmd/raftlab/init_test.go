@@ -38,7 +38,7 @@ func userFolder(t *testing.T) (dir, file string) {
 }
 
 func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	_, err := exec.LookPath("python3")
 	testenv.Require(t, err)
 	dir, file := userFolder(t)
@@ -69,7 +69,7 @@ func TestInitDescribesTheProjectAndChangesNothingTheSecondTime(t *testing.T) {
 
 // The client must not change the Go package of the user, and the run compiles it.
 func TestInitWritesAClientInGoBesideAPackageOfTheUser(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	_, err := exec.LookPath("go")
 	testenv.Require(t, err)
 	dir, _ := userFolder(t)
@@ -119,7 +119,7 @@ func TestInitStartsNoRunWithAClientThatReportsWrongOutcomes(t *testing.T) {
 }
 
 func TestAnErrorNamesWhatTheFolderOfTheUserLacks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir, file := userFolder(t)
 	text, _ := os.ReadFile(file)
 	if err := os.WriteFile(file, append(text, "x-raftlab: {client: 'true', nodes: 'db1,db2,db3', port: 8000}\n"...), 0o600); err != nil {
@@ -172,7 +172,7 @@ func TestInitWaitsUntilAClusterIsFormed(t *testing.T) {
 }
 
 func TestInitPrintsTheSectionThatItCannotAdd(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for text, want := range map[string]string{
 		"{services: {db: {image: redis}}}\n": `"x-raftlab": {"about":"Redis"`, "services: {db: {image: redis}}\n...\n": "\nx-raftlab:\n",
 	} {

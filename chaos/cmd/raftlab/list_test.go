@@ -82,7 +82,7 @@ func TestListExplainsTheWordsOfAFinding(t *testing.T) {
 }
 
 func TestListExplainsEachSymptomAsTheManualDoes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, path := range []string{"../../../harness/docs/reference/results.md", "../../../harness/docs/reference/checks.md"} {
 		page, err := os.ReadFile(path)
 		table := regexp.MustCompile(`(?m)^\| symptom.*\n.*\n((?:\|.*\n)+)`).FindSubmatch(page)

@@ -111,7 +111,7 @@ func callInClone(args ...string) invoked {
 }
 
 func TestEachErrorIsOneLineWithTheRightExitCode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	bad := filepath.Join(t.TempDir(), "bad.txt")
 	if err := os.WriteFile(bad, []byte("seed 1\nat 1s crsh leader for 2s\nend 5s\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -326,7 +326,7 @@ func TestADryRunPrintsAScheduleThatParses(t *testing.T) {
 }
 
 func TestRandomSchedulesFitThreeNodesOfEtcd(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, words := range [][]string{{"everything"}, {"--faults", "crash,ring"}} {
 		for seed := range 6 {
 			said := call(t, append([]string{"run", "--system", "etcd", "--backend", "process", "--nodes", "3", "--dry-run", "--seed", fmt.Sprint(seed)}, words...)...)
@@ -377,7 +377,7 @@ func TestADryRunSaysHowMuchLongerFaultsLastWithSlowElections(t *testing.T) {
 }
 
 func TestADryRunWithAComposeFileCanDelayPackets(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "docker-compose.yml")
 	if err := os.WriteFile(file, []byte("version: '2.4'\nservices: {n1: {image: none}}\n"), 0o600); err != nil {

@@ -41,7 +41,7 @@ func TestTheReportSaysWhichProgramWasTested(t *testing.T) {
 }
 
 func TestAnUpgradeWithoutAnOldBuildIsRefusedBeforeTheClusterStarts(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	out := filepath.Join(t.TempDir(), "runs")
 	for name, args := range map[string][]string{
 		"--binary-old PATH":                      {"rolling-upgrade"},

@@ -13,7 +13,7 @@ import (
 )
 
 func TestReproduceCountsTheTriesThatShowAViolation(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for ended, want := range map[int]struct {
 		said string
@@ -33,7 +33,7 @@ func TestReproduceCountsTheTriesThatShowAViolation(t *testing.T) {
 }
 
 func TestAnotherUserCanEnterTheTemporaryDirectoryOfAFinding(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := findingWith(t, "info, _ := os.Stat(os.TempDir()); os.Stdout.WriteString(info.Mode().String())")
 

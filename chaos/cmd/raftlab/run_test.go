@@ -43,7 +43,7 @@ func wantEffects(t *testing.T, got invoked) {
 }
 
 func TestWithoutDockerTheBackendAutoUsesLocalProcesses(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.Linux(t)
 	t.Parallel()
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "run", "--schedule", briefSchedule(t), "--nodes", "3")
@@ -184,7 +184,7 @@ func TestTheErrorForAMissingImageSaysHowToGetIt(t *testing.T) {
 }
 
 func TestDoctorExits3IfContainersCannotRun(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	got := invoke(t, []string{"DOCKER_HOST=unix:///nonexistent/docker.sock"}, "doctor")
 	if got.code != verdict.ExitEnvironment || got.stderr != "" {
 		t.Errorf("raftlab doctor without Docker: exit code %d, want %d; stderr %q, want none", got.code, verdict.ExitEnvironment, got.stderr)

@@ -65,7 +65,7 @@ x-raftlab:
 }
 
 func TestNoResultContainsAPlantedPassword(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	_, err := docker.FindImage(t.Context(), launch.NodeImage)
 	testenv.Require(t, err)

@@ -136,7 +136,7 @@ func TestABugThatChangesNoEventGetsNoPass(t *testing.T) {
 }
 
 func TestABugThatOnlyTheSimulatorFindsFailsThePageAndTheLastLine(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.Linux(t)
 	out := t.TempDir()
 

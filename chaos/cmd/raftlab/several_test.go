@@ -133,7 +133,7 @@ func TestARunThatCannotStartIsARowOfTheTable(t *testing.T) {
 
 // A leader election takes longer than --leader-within, so the first try fails. Then the test deletes the program of the nodes.
 func TestATryThatCannotStartDoesNotHideAnEarlierFailure(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	binary := filepath.Join(t.TempDir(), "raftd")
 	if err := os.Link(filepath.Join(filepath.Dir(lab), "raftd-lab"), binary); err != nil {
@@ -169,7 +169,7 @@ func TestSeveralDryRunsUseTheSameSeed(t *testing.T) {
 }
 
 func TestAFailedRunAmongSeveralEndsWithItsStoryAndItsCommand(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.Linux(t)
 
 	got := callInClone("run", "default", "leader-chain", "--mutant", "local-read", "--backend", "process", "--seed", "1", "--out", t.TempDir())
@@ -179,7 +179,7 @@ func TestAFailedRunAmongSeveralEndsWithItsStoryAndItsCommand(t *testing.T) {
 }
 
 func TestTheConsoleLeavesPlansAndProcessIDsToTheReport(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.Linux(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "schedule.txt")

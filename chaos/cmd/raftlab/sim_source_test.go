@@ -11,7 +11,7 @@ import (
 )
 
 func TestTheSimulatorRunsTheWorkingTreeOfAClone(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	goMod, err := os.ReadFile("../../../go.mod")
 	if err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ func consoleOfFinding(result verdict.Result, symptoms failure.Failure) []string 
 }
 
 func TestTheFirstScreenOfEachClassicBugHasAtMost40Lines(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, archive := range archivesOf(t, savedRuns+"classic-*.tar.gz") {
 		result := finishedRun(t, archive)
 		if lines := consoleOfFinding(result, failure.Of(result)); len(lines) < 8 || len(lines) > 40 {

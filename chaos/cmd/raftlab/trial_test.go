@@ -38,7 +38,7 @@ func (oneServer) Probe(context.Context, string) (harness.Probe, error) {
 }
 
 func TestInitWaitsForANodeThatGivesNoAnswerAndLeavesItToTheRun(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	_, err := exec.LookPath("python3")
 	testenv.Require(t, err)
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))

@@ -55,7 +55,7 @@ func TestARunningProjectOfRaftdNeedsNoClient(t *testing.T) {
 }
 
 func TestNoScenarioRemovesANodeOfARunningProject(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	runProjects(t)
 	for _, scenario := range scenarios.Runnable() {
 		p, err := parsed(t, scenario.Name+" --project ours --seed 1").Plan()

@@ -89,7 +89,7 @@ func TestTheLabAsksOnlyOnceWhetherDockerAnswers(t *testing.T) {
 }
 
 func TestParallelRunsBuildAMissingImageOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	var built atomic.Int32
 	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Api-Version", "1.41")

@@ -178,7 +178,7 @@ func (unstartable) Start(context.Context, harness.System, int, *harness.RunDir) 
 }
 
 func TestAnotherSpellingOfTheSameFolderKeepsTheProfileOfARun(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir := folderWith(t, map[string]string{
 		"compose.yaml": "services: {api: {image: x}, db: {image: y}, worker: {image: z, profiles: [jobs]}}",
 		"schedule.txt": "end 1s\n",

@@ -24,7 +24,7 @@ func folderWith(t *testing.T, files map[string]string) string {
 }
 
 func TestAStoredRequestHasNoSecretOfAFieldAndGetsItBack(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	dir := folderWith(t, map[string]string{
 		".env":         "DB_PASSWORD=in-a-field",

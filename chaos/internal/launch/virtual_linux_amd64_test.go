@@ -143,7 +143,7 @@ func TestGoSelectsTheServicesThatRunWithoutTheirImages(t *testing.T) {
 }
 
 func TestANodeOfAnotherProfileIsRefusedWithThatProfile(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	_, err := compose.Config(t.Context(), compose.Options{File: goFolder(t, "", "  db: {image: mydb}\n")})
 	testenv.Require(t, err)
 	dir := goFolder(t, "nodes: db", "  db: {image: mydb, profiles: [store]}\n  web: {image: web}\n")

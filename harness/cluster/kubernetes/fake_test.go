@@ -108,7 +108,7 @@ func TestTheAddressOfAPodIsItsNameInTheHeadlessService(t *testing.T) {
 }
 
 func TestStartFailsWithoutChangesIfFaultsAreImpossible(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, c := range map[string]struct{ file, text, says string }{
 		"missing permission": {"forbidden", "create pods --subresource exec", "you have no permission to create pods/exec in namespace shop"},
 		"Pod Security":       {"refused", `violates PodSecurity "baseline:latest": non-default capabilities`, "NET_ADMIN"},
@@ -135,7 +135,7 @@ func TestStartFailsWithoutChangesIfFaultsAreImpossible(t *testing.T) {
 }
 
 func TestAFaultWithoutItsPermissionIsRefusedWithoutChanges(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	inMemory := strings.Replace(pods, `"subdomain"`, `"volumes": [{"emptyDir": {}}], "subdomain"`, 1)
 	for name, c := range map[string]struct {
 		ability          control.Ability

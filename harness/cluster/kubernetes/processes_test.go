@@ -66,7 +66,7 @@ func temporary(pods string) string {
 
 // A new pod would lose the data in an emptyDir, so the lab must wait for the kubelet.
 func TestTheStoreIsNotBlamedIfTheKubeletDelaysItsRestart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	delayed := func(exit int) string {
 		return temporary(podWith("first", fmt.Sprintf(`"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": {"terminated": {"exitCode": %d}`, exit)))
 	}

@@ -122,7 +122,7 @@ func startWith(t *testing.T, o Options) (*Cluster, *kvdtest.System) {
 }
 
 func TestProcessesPassTheConformanceTest(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	kvdtest.Conformance(t, func(t *testing.T, nodes int) (kvdtest.Cluster, *kvdtest.System) { return startKVD(t, nodes) })
 }
 

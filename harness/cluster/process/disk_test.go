@@ -11,7 +11,7 @@ import (
 )
 
 func TestDisksOfProcessesPassTheConformanceTest(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	if err := CheckDisks(t.Context(), []string{agent}); errors.Is(err, harness.ErrUnsupported) {
 		testenv.Require(t, err)
 	} else if err != nil {

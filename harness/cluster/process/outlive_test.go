@@ -22,7 +22,7 @@ const labDirectory = "RAFTLAB_TEST_LAB_DIRECTORY"
 // The test starts a copy of itself as the lab, and kills the copy with SIGKILL, so that the lab cannot clean up. After the
 // kill, all nodes must end, including a paused node.
 func TestAllNodesEndWhenTheLabIsKilled(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.Linux(t)
 	if dir := os.Getenv(labDirectory); dir != "" {
 		beALab(t, dir)

@@ -14,7 +14,7 @@ import (
 // If a node starts a daemon, the daemon survives the kill of the node. Probe must then not return the state exited, and
 // Leftovers must name the daemon.
 func TestANodeWithARunningDaemonHasNotEnded(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir := t.TempDir()
 	log, ready := filepath.Join(dir, "log"), filepath.Join(dir, "ready")
 	p, err := startProcess(harness.Spec{Binary: "/bin/sh", Args: []string{"-c", "setsid sh -c 'echo > " + ready + "; sleep 100' & wait"}}, nil, log, func(int) {})

@@ -14,7 +14,6 @@ import (
 
 	"raftlab/harness/cluster/virtual/internal/network"
 	"raftlab/internal/testenv"
-	"raftlab/internal/testenv/shorttest"
 )
 
 // behaviours is what programs see on Linux. Each row runs on the real thing and in virtual time, so the table cannot be wrong about
@@ -104,7 +103,7 @@ var behaviours = []struct {
 		}
 	}},
 	{name: "probes end an idle connection, and its peer learns that by a reset", network: func(t *testing.T, c connection) {
-		testenv.Slow(t)
+		testenv.Long(t)
 		c.setNear(network.Options{KeepAlive: true, Idle: time.Second, Interval: time.Second, Probes: 1})
 		heal := c.dropAt(c.far)
 		_, near := c.near.Read(make([]byte, 1))
@@ -116,7 +115,7 @@ var behaviours = []struct {
 	}},
 	{name: "a torn write keeps any of its sectors, but neither all nor none", disk: func(t *testing.T, m diskUser) {
 		outcomes := []string{"x..", ".x.", "..x", "xx.", "x.x", ".xx"}
-		if shorttest.Shortened(t) { // each seed mounts a disk
+		if testing.Short() { // each seed mounts a disk
 			outcomes = []string{"x.", ".x"}
 		}
 		reaches(t, outcomes, func(seed uint64) string {

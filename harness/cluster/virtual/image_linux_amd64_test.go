@@ -34,7 +34,7 @@ func script(name, volume, text string) machine.Machine {
 // project runs an application for ten seconds, calls do, and returns the log of `db` after ten more seconds.
 func project(t *testing.T, lab *machine.Setup, do func(context.Context, harness.Cluster) error) (log string, err error) {
 	t.Helper()
-	testenv.Slow(t)
+	testenv.Long(t)
 	testenv.Require(t, machine.CheckSupervisor())
 	dir, err := harness.CreateRunDir(t.TempDir(), "project", 1, time.Now())
 	if err != nil {

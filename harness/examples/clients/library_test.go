@@ -59,7 +59,7 @@ func lineServer(t *testing.T, replies ...string) string {
 }
 
 func TestTheTemplatesForALibraryFindTheLeaderAndReportOnlyCertainOutcomes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for file, edits := range filledIn {
 		source, err := Files.ReadFile(file)
 		if err != nil {
@@ -112,7 +112,7 @@ delete = get`),
 }
 
 func TestTheTemplatesForALibraryHaveAPlaceForEachOptionalFunction(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for file, edits := range optional {
 		source, err := Files.ReadFile(file)
 		if err != nil {

@@ -40,7 +40,7 @@ func inBothTemplates(t *testing.T, edits []string, exchanges []exchange) {
 
 // withBothTemplates replaces settings by pairs of old and new text, which are written as in Python, and starts each template.
 func withBothTemplates(t *testing.T, edits []string, test func(t *testing.T, ask func(object) object)) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	toGo := strings.NewReplacer("'", "`", "KEEP_CONNECTIONS = F", "keepConnections = f", "KEEP_CONNECTIONS = T", "keepConnections = t",
 		"HEADERS =", "headers       =", "VALUE_FIELD =", "valueField   =")
 	for file, language := range map[string]*strings.Replacer{"client.py": strings.NewReplacer(), "go/client.go": toGo} {

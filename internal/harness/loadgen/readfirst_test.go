@@ -66,7 +66,7 @@ func (c volatileClient) Do(ctx context.Context, op linearizability.Operation) li
 }
 
 func TestAStoreThatLosesAllDataAtARestartIsAlwaysCaught(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for seed := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) { checkRestart(t, seed, 500*time.Millisecond, false) })
 		synctest.Test(t, func(t *testing.T) { checkRestart(t, seed, 12*time.Second, true) })

@@ -43,7 +43,7 @@ func raftdOf(t *testing.T, dir string) ([]byte, error) {
 }
 
 func TestInACloneEvenAnInstalledLabCompilesTheWorkingTree(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	version := carried.Version
 	t.Cleanup(func() { carried.Version = version })
 	carried.Version = func() string { return "installed" }

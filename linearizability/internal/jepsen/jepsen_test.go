@@ -60,7 +60,7 @@ func TestACallFindsItsCompletionWithoutProcesses(t *testing.T) {
 }
 
 func TestABrokenHistoryIsRefusedWithItsLineAndCause(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const call, done = "{:process 0, :type :invoke, :f :read}\n", "{:process 0, :type :ok, :f :read, :value 1}\n"
 	for text, want := range map[string]string{
 		"":                                 "no operation",

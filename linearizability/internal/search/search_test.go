@@ -102,7 +102,7 @@ func TestTheSearchAgreesWithPorcupineAndBruteForce(t *testing.T) {
 }
 
 func TestTheComparisonFindsPlantedBugs(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, bug := range []struct{ name, file, right, wrong string }{
 		{"a write that changes nothing counts as a read", "expand.go",
 			"c.done.add(update.slot + s.idleOffset)", "c.done.add(update.slot + s.idleOffset); if op != s.level { c.done.add(update.slot) }"},

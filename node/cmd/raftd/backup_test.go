@@ -31,7 +31,7 @@ func mustRun(t *testing.T, args ...string) string {
 }
 
 func TestABackupUnderLoadContainsEveryAcknowledgedWrite(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	var acknowledged atomic.Int64
@@ -78,7 +78,7 @@ func TestABackupUnderLoadContainsEveryAcknowledgedWrite(t *testing.T) {
 
 // A client may send a write to the old cluster and its retry to the new cluster. The retry must not take effect again.
 func TestIdempotencyKeysSurviveRestoreAndRecover(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	old := start(t, "", t.TempDir())
 	old.ask(200, "PUT", "/k", "first", "Idempotency-Key", "once")
@@ -98,7 +98,7 @@ func TestIdempotencyKeysSurviveRestoreAndRecover(t *testing.T) {
 
 // The old cluster goes on after the backup, and its clients keep the ETags of these writes.
 func TestNoETagOfTheOldClusterFitsAValueThatWasWrittenAfterARestore(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	old := start(t, "", t.TempDir())
 	file := filepath.Join(t.TempDir(), "backup")
@@ -156,7 +156,7 @@ func TestABackupOfAClusterWithTLSNeedsItsCAAndToken(t *testing.T) {
 
 // In this test two of three nodes are lost. After the recovery, one of the lost nodes starts again with its old data.
 func TestRecoverTurnsASurvivingNodeIntoANewCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	for i := range 20 {
@@ -197,7 +197,7 @@ func TestADirectoryOfTheFirstVersionIsRecovered(t *testing.T) {
 }
 
 func TestBackupCommandsExplainBadInput(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	running := start(t, "", t.TempDir(), "--token", "open-sesame")
 	dir := t.TempDir()
@@ -277,7 +277,7 @@ func TestBackupCommandsExplainBadInput(t *testing.T) {
 
 // The lost nodes had later entries, whose versions clients still use as fencing tokens.
 func TestNoETagOfTheOldClusterFitsAValueThatWasWrittenAfterARecover(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	old := start(t, "", t.TempDir())
 	old.stop()

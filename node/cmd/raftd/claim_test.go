@@ -45,7 +45,7 @@ func TestAFirstNodeWithoutItsDataAndItsTokenDoesNotServeBesideItsCluster(t *test
 
 // No joining node counts as a claim, and data that had a token is served with it again.
 func TestTwentyNodesWithATokenJoinALoneFounderAtOnce(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	flags := []string{"--token", "secret", "--heartbeat", "250ms", "--election", "3s", "--join-timeout", "2m"}
 	founder := start(t, "", t.TempDir(), flags...)
 	founder.stop()

@@ -27,7 +27,7 @@ func runWithFiles(t *testing.T, files int, args ...string) *member {
 // Clients keep more connections open than the node may have files. The log must still get new files, and a client that was connected before
 // must be served.
 func TestIdleClientsEndNoNode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := []*member{runWithFiles(t, 256)}
 	nodes[0].awaitReady()

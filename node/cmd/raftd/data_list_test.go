@@ -17,7 +17,7 @@ import (
 )
 
 func TestAListPrintsOneStateOfATreeThatIsReplacedBetweenItsPages(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	n := start(t, "", t.TempDir())
 	c, err := client.New(client.Config{Nodes: []string{n.address}})
 	if err != nil {
@@ -79,7 +79,7 @@ func TestAListOfAPatternIsNoEmptyTree(t *testing.T) {
 
 // Each of these names is missing, or ends with a star, beside thousands of keys that begin almost like it.
 func TestAnOrdinaryScriptPassesTheGuardsAgainstMistakenNames(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	n := start(t, "", t.TempDir())
 	c, err := client.New(client.Config{Nodes: []string{n.address}})
 	if err != nil {

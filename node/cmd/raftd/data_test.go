@@ -26,7 +26,7 @@ func asClient(t *testing.T, nodes []*member, args ...string) *exec.Cmd {
 }
 
 func TestTheCommandsForKeysPrintTheirResultsAndExitCodes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "read"), []byte("only-reads"), 0o600); err != nil {
 		t.Fatal(err)

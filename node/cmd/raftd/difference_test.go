@@ -13,7 +13,7 @@ import (
 
 // The test changes a value in the log of one node. All checksums stay valid.
 func TestNodesReportANodeWithDifferentData(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	first, second, third := nodes[0], nodes[1], nodes[2]

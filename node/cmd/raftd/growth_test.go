@@ -28,7 +28,7 @@ func TestTheLogMayGrowWithTheDataUnlessAFlagLimitsIt(t *testing.T) {
 }
 
 func TestANodeSaysThatItsDataDoesNotFitIntoTheMemory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	m := start(t, "", t.TempDir())
 	for i := range 12 {

@@ -26,7 +26,7 @@ import (
 
 // The transfer of the snapshot to the new node takes longer than --join-timeout.
 func TestANodeJoinsEvenIfItsSnapshotTakesLong(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	release := make(chan struct{})
 	first := start(t, "", t.TempDir(), "--snapshot-entries", "10", "--peer-proxy", holdSnapshots(t, release))
@@ -57,7 +57,7 @@ func TestANodeJoinsEvenIfItsSnapshotTakesLong(t *testing.T) {
 
 // The only voter stops while it sends a snapshot to the learner.
 func TestALearnerKeepsRunningWithoutALeader(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	first := start(t, "", t.TempDir(), "--snapshot-entries", "10", "--peer-proxy", holdSnapshots(t, nil))
 	for range 30 {
@@ -155,7 +155,7 @@ func TestANodeLogsThatItWaitsForOthers(t *testing.T) {
 }
 
 func TestANodeThatCannotJoinWithoutAMajorityNamesRaftdRecover(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 2)
 	nodes[1].kill()
@@ -190,7 +190,7 @@ func (m *member) awaitAddresses(want []string) {
 // The nodes in this test move to new addresses and start with the same --join. Each node keeps its identity, because the data
 // directory contains the identity.
 func TestNodesFormTheSameClusterAtNewAddresses(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	ipv6 := func(t *testing.T) string {
 		l, err := net.Listen("tcp", "[::1]:0")
 		if err != nil {
@@ -246,7 +246,7 @@ func TestNodesFormTheSameClusterAtNewAddresses(t *testing.T) {
 // --join names the nodes alias.example:PORT, and --advertise names them 127.0.0.1:PORT, so no node recognises its own address in
 // --join.
 func TestNodesWithEqualFlagsStartOneCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	release := make(chan struct{})
 	close(release)
@@ -264,7 +264,7 @@ func TestNodesWithEqualFlagsStartOneCluster(t *testing.T) {
 
 // The node does not recognise its own address in --join, so it also asks itself. Its own answer must not count as a second node.
 func TestANodeThatAsksItselfStartsNoCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	address := freeAddress(t)
 	join := strings.ReplaceAll(address+","+freeAddress(t), "127.0.0.1", "localhost")
@@ -285,7 +285,7 @@ func search(t *testing.T, dial dialFunc, joins ...string) (found bool, err error
 
 // The refusing node might belong to a cluster, but the new node cannot read its answer.
 func TestANodeStartsNoClusterWhileAnotherNodeRefusesToAnswer(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	waiting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, `{"address":"n2:8000","starting":"ffffffffffffffff"}`)

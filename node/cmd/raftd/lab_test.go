@@ -21,7 +21,7 @@ func dependencies(t *testing.T, flags ...string) []string {
 }
 
 func TestReleaseBuildsDoNotContainTheHooksOfTheLab(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const hooks = "raftlab/node/internal/lab"
 	if slices.Contains(dependencies(t), hooks) {
 		t.Errorf("a release build of raftd must not contain the package %s", hooks)
@@ -39,7 +39,7 @@ func TestReleaseBuildsRefuseTheFlagLab(t *testing.T) {
 }
 
 func TestBuildsForTheLabServeItsRoutesOnlyWithTheFlag(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	release := program
 	defer func() { program = release }()
 	program = filepath.Join(t.TempDir(), "raftd-lab")

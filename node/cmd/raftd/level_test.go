@@ -39,7 +39,7 @@ func TestTransactionsWorkAfterARestartWhileAMemberIsDown(t *testing.T) {
 }
 
 func TestTheFirstRenewalWorksAfterARestartWhileAMemberIsDown(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	nodes[0].ask(200, "PUT", "/k?ttl=1h", "v")

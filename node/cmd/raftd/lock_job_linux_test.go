@@ -80,7 +80,7 @@ func TestStepsInOtherGroupsEndIfLockIsKilled(t *testing.T) {
 }
 
 func TestADaemonEndsIfLockIsSuspended(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	cmd, id, _ := withStep(t, cluster(t, 1), "3s", escapes["daemon"])
 	_ = cmd.Process.Signal(syscall.SIGSTOP)

@@ -88,7 +88,7 @@ func TestASignalEndsACommandThatIsStopped(t *testing.T) {
 }
 
 func TestCtrlCEndsTheScriptAroundACommandOfRaftd(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 1)
 	const job = `sh -c 'echo ready; exec sleep 600'`

@@ -152,7 +152,7 @@ func TestASignalEndsTheWaitAndLeavesNoKey(t *testing.T) {
 }
 
 func TestAHolderThatIsCutOffStopsItsCommand(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	nodes := cluster(t, 1)
 	cmd, _, _, next := holding(t, nodes, "3s", stubborn)
 	nodes[0].kill()
@@ -164,7 +164,7 @@ func TestAHolderThatIsCutOffStopsItsCommand(t *testing.T) {
 }
 
 func TestTheCommandEndsIfOnlyLockIsSuspended(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	nodes := cluster(t, 1)
 	cmd, group, _, next := holding(t, nodes, "3s", stubborn)
 	_ = cmd.Process.Signal(syscall.SIGSTOP)
@@ -185,7 +185,7 @@ func TestTheCommandEndsIfOnlyLockIsSuspended(t *testing.T) {
 
 // The last write stands for one that the paused holder had already sent.
 func TestTheFencingTokenProtectsAResourceFromAPausedHolder(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	nodes, resource := cluster(t, 1), filepath.Join(t.TempDir(), "highest")
 	write := func(token int) bool {
 		text, _ := os.ReadFile(resource)

@@ -35,7 +35,7 @@ func restoredFrom(m *member, query string) *member {
 }
 
 func TestANodeThatHasLostItsFilesAcknowledgesNothing(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const log = "0000000000000001.wal"
 	for how, lose := range map[string]func(string) error{
 		"all is deleted":            os.RemoveAll,
@@ -69,7 +69,7 @@ func TestANodeThatHasLostItsFilesAcknowledgesNothing(t *testing.T) {
 }
 
 func TestANodeWhoseFilesAreBackAsksOnlyForARestart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	m := start(t, "", filepath.Join(t.TempDir(), "data"))
 	m.put("k", "v")
@@ -87,7 +87,7 @@ func TestANodeWhoseFilesAreBackAsksOnlyForARestart(t *testing.T) {
 }
 
 func TestAnEmptyDirectoryDoesNotCountAsTheFilesThatWereLost(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	m := start(t, "", t.TempDir())
 	m.loseFiles(func(data string) error { return os.RemoveAll(filepath.Join(data, "snapshots")) })
@@ -101,7 +101,7 @@ func TestAnEmptyDirectoryDoesNotCountAsTheFilesThatWereLost(t *testing.T) {
 
 // With 64 MiB, the log needs a new file after 1 MiB, which usually comes before the next look at the files.
 func TestANodeSurvivesAFailedWriteToItsDeletedDirectory(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	m := start(t, "", t.TempDir(), "--memory", "64MiB")
 	m.put("k", "v")
@@ -116,7 +116,7 @@ func TestANodeSurvivesAFailedWriteToItsDeletedDirectory(t *testing.T) {
 }
 
 func TestABackupFromMemoryHasEachAcknowledgedWriteOrIsAskedToBeStale(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	nodes[0].put("k", "old")
@@ -136,7 +136,7 @@ func TestABackupFromMemoryHasEachAcknowledgedWriteOrIsAskedToBeStale(t *testing.
 }
 
 func TestADeletedSnapshotIsWrittenAgain(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	m := start(t, "", t.TempDir())
 	m.ask(200, "POST", "/__pyraft/snapshot", "")
@@ -158,7 +158,7 @@ func TestADeletedSnapshotIsWrittenAgain(t *testing.T) {
 }
 
 func TestANodeRestartsAfterItsLineageFileWasDeleted(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	m := cluster(t, 2)[1]
 	file := filepath.Join(m.data, "snapshots", "lineage.json")

@@ -13,7 +13,7 @@ import (
 // The leader still has the state in memory, so it must take the snapshot again. A new node needs the snapshot, because the log of the
 // leader keeps only one entry.
 func TestTheLeaderReplacesALostSnapshot(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for how, lose := range map[string]func(file string, content []byte) error{
 		"a byte is damaged": func(file string, content []byte) error {
 			content[len(content)/2] ^= 1

@@ -47,7 +47,7 @@ func buildAndRun(m *testing.M) int {
 
 // If raftd cannot start, it must print one line on stderr, return the correct exit code and create no files.
 func TestBadInputGetsOneClearError(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	first := start(t, "", t.TempDir())
 	other := start(t, "", t.TempDir())

@@ -83,7 +83,7 @@ func TestTheCommandsOfTheREADMEWork(t *testing.T) {
 
 // The test also checks that every metric in OPERATIONS.md exists.
 func TestTheCommandsOfTheOperatorsGuideWork(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	page := read(t, "../../OPERATIONS.md")
 	local := composeSection.ReplaceAll(page, nil)
@@ -142,7 +142,7 @@ done
 `
 
 func TestARollingRestartByTheGuideFailsNoRequestAtTheOtherNodes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	guide := read(t, "../../OPERATIONS.md")
 	section := func(title string) string {
 		return string(regexp.MustCompile(`(?s)\n## ` + title + `\n.*?\n## `).Find(guide))

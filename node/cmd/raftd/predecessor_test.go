@@ -23,7 +23,7 @@ func restored(t *testing.T, nodes []*member, stopped ...*member) (data string) {
 
 // An operator restores a backup on one node, and then starts the others with their old data. These are a majority of the old cluster.
 func TestNodesWithOldDataLeaveServiceWhenTheyMeetTheRestoredCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	nodes[0].put("k", "precious")
@@ -38,7 +38,7 @@ func TestNodesWithOldDataLeaveServiceWhenTheyMeetTheRestoredCluster(t *testing.T
 }
 
 func TestARestoredOrRecoveredNodeDoesNotStartBesideTheOldCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	address := nodes[0].address
@@ -54,7 +54,7 @@ func TestARestoredOrRecoveredNodeDoesNotStartBesideTheOldCluster(t *testing.T) {
 
 // raftd restore runs once for a new cluster, but operators of etcd run such a command on each node.
 func TestOnlyOneOfTheNodesThatWereRestoredFromABackupStarts(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 2)
 	file, data := filepath.Join(t.TempDir(), "backup"), t.TempDir()
@@ -108,7 +108,7 @@ func TestARestoredNodeDoesNotStartBesideNodesThatJoinedAfterTheBackup(t *testing
 
 // After raftd restore or raftd recover, the configuration has one member. A later raftd recover must not forget the old members.
 func TestNodesWithOldDataLeaveServiceIfTheRestoredNodeWasAlsoRecovered(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	address, data := nodes[0].address, restored(t, nodes, nodes...)
@@ -142,7 +142,7 @@ func TestARepeatedRecoverDoesNotStartBesideTheOldCluster(t *testing.T) {
 
 // The backup knows none of the node ids that return.
 func TestARestoreExcludesNodesWhateverTheirIDs(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for name, restoreFirst := range map[string]bool{"nodes that joined after the backup": false, "nodes of an earlier restore": true} {
 		t.Run(name, func(t *testing.T) {

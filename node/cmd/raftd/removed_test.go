@@ -29,7 +29,7 @@ func TestARemovedNodeDoesNotRejoinAfterARestart(t *testing.T) {
 // The leader sends no messages to a removed node, so the node may never receive the entry that removes it. The other nodes
 // must refuse the streams of the removed node and name the reason.
 func TestARemovedNodeLearnsThatItWasRemoved(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 2)
 	first, second := nodes[0], nodes[1]
@@ -70,7 +70,7 @@ func (m *member) copyData() string {
 }
 
 func TestANodeOnAnOlderCopyIsRefusedAndCanRejoinAsANewNode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	first, third := nodes[0], nodes[2]
@@ -97,7 +97,7 @@ func TestANodeOnAnOlderCopyIsRefusedAndCanRejoinAsANewNode(t *testing.T) {
 
 // Each restarted node hears from the third node and from the node on the copy. It must admit the third node.
 func TestACopyDoesNotReplaceARunningNode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	for _, m := range nodes {
@@ -117,7 +117,7 @@ func TestACopyDoesNotReplaceARunningNode(t *testing.T) {
 }
 
 func TestAClusterCanMoveByCopyingItsDataDirectories(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	nodes[0].put("k", "v")
@@ -153,7 +153,7 @@ func TestAClusterCanMoveByCopyingItsDataDirectories(t *testing.T) {
 // During a rolling upgrade, the operator copies the directory of each stopped node. The upgrade fails, and the operator starts all
 // nodes on the copies. The copy of the third node knows that the other two nodes have restarted since their copies, so it refuses them.
 func TestAClusterThatRefusesMostOfItsRestoredNodesCanBeRecovered(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes, copies := cluster(t, 3), []string{}
 	nodes[0].put("k", "precious")

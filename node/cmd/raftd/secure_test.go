@@ -77,7 +77,7 @@ func TestNodesUseMutualTLSAndClientsUseAToken(t *testing.T) {
 }
 
 func TestARefusedNodeReportsTheReason(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	ca := testca.New(t, time.Hour)
 	secure := issue(t, ca)
@@ -131,7 +131,7 @@ func TestSIGHUPReloadsTheCertificates(t *testing.T) {
 // The test runs the commands of the section on certificates in OPERATIONS.md: openssl creates the certificates of a cluster, and curl sends requests to the
 // cluster.
 func TestTheDocumentedCertificatesWork(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, program := range []string{"openssl", "curl"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -180,7 +180,7 @@ func TestTheDocumentedCertificatesWork(t *testing.T) {
 
 // The test follows OPERATIONS.md. The restart at the end makes the commands connect again.
 func TestTheCAIsReplacedWhileALockAndAWatchRun(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	old, next := testca.New(t, time.Hour), testca.New(t, time.Hour)
 	trusted, flags := old.File("ca"), issue(t, old)

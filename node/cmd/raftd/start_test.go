@@ -57,7 +57,7 @@ func oneName(t *testing.T, nodes []string) string {
 }
 
 func TestNodesBehindOneNameStartOneCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	addresses := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
 	proxy := oneName(t, addresses)
@@ -73,7 +73,7 @@ func TestNodesBehindOneNameStartOneCluster(t *testing.T) {
 
 // Each node may reach only itself through the name. Two such nodes must not start two clusters.
 func TestOneNameWithoutANumberOfNodesStartsNoCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	for _, others := range []int{0, 1} {
 		address := freeAddress(t)
@@ -92,7 +92,7 @@ func TestOneNameWithoutANumberOfNodesStartsNoCluster(t *testing.T) {
 
 // The first node returns on a copy of its data from before the others joined. In this copy, it is the only voter.
 func TestAFirstNodeOnAnOldCopyNeverLeadsAlone(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	first := start(t, "", t.TempDir())
 	first.put("x", "old")
@@ -265,7 +265,7 @@ func TestANodeStoresTheNodesThatItHadFoundBeforeItAgrees(t *testing.T) {
 
 // The only node of a cluster moves to another disk. At the same time, the operator adds two nodes, and gives all the same flags.
 func TestEmptyNodesJoinANodeThatReturnsOnACopy(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	first := start(t, "", t.TempDir())
 	first.put("k", "v")

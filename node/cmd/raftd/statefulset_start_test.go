@@ -32,7 +32,7 @@ func (p *pods) emptyPod0() {
 // Only the API server tells pod 0 that other pods exist. Pod 0 restarts before the cluster has a majority, so pod 0 has a data
 // directory but has not joined yet.
 func TestAPodThatJoinListsAloneFindsItsOldCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.join = podName(0)
 	p.emptyPod0()
@@ -61,7 +61,7 @@ func TestASmallStatefulSetStartsACluster(t *testing.T) {
 
 // --join lists three pods. Pods 1 and 2 have the data of the cluster, but the StatefulSet has only one replica.
 func TestAPodWithoutItsVolumeWaitsForAllPodsInJoin(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.emptyPod0()
 	p.scale(1)
@@ -91,7 +91,7 @@ func TestAWaitingPodExplainsThatTheStatefulSetIsTooSmall(t *testing.T) {
 
 // Pod 2 never starts, for example because no machine has space for it. The operator then scales the StatefulSet down.
 func TestPodsStartAClusterWithoutAPodThatIsScaledAway(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.join = podName(0) + "," + podName(1)
 	p.setAPI(true, 3)
@@ -120,7 +120,7 @@ func TestAPodCompletesItsInterruptedFirstStart(t *testing.T) {
 
 // The StatefulSet is scaled down to one pod while pod 0 has no data. Pods 1 and 2 have not stopped yet.
 func TestAPodWithoutItsVolumeFindsItsClusterOnStoppingPods(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.emptyPod0()
 	p.start(1)
@@ -133,7 +133,7 @@ func TestAPodWithoutItsVolumeFindsItsClusterOnStoppingPods(t *testing.T) {
 
 // An operator runs raftd recover on the only remaining volume, and then scales the StatefulSet from 0 to 3.
 func TestAStatefulSetContinuesWithTheOnlyRemainingVolume(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.emptyPod0()
 	if err := os.RemoveAll(p.data(1)); err != nil {

@@ -256,7 +256,7 @@ func TestPodsJoinAndLeaveWhenAStatefulSetIsScaled(t *testing.T) {
 
 // In this test the API server fails while pod 3 stops, so the pod does not know that it must leave the cluster.
 func TestTheLeaderRemovesAMemberWhosePodIsGone(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.scale(4)
 	p.awaitVoters(0, 1, 2, 3)
@@ -268,7 +268,7 @@ func TestTheLeaderRemovesAMemberWhosePodIsGone(t *testing.T) {
 }
 
 func TestAPodWithoutItsVolumeReplacesItsOldMember(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.scale(3)
 	p.awaitVoters(0, 1, 2)
@@ -287,7 +287,7 @@ func TestAPodWithoutItsVolumeReplacesItsOldMember(t *testing.T) {
 
 // Pod 3 has the data of the cluster, but --join does not list pod 3. Only the API server tells the other pods that pod 3 exists.
 func TestPodsWithoutVolumesStartNoSecondCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.scale(4)
 	p.awaitVoters(0, 1, 2, 3)
@@ -341,7 +341,7 @@ func (p *pods) awaitFoundCluster(ordinal int) {
 }
 
 func TestARemovedPodJoinsAgain(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	p := newPods(t)
 	p.scale(3)
 	p.awaitVoters(0, 1, 2)

@@ -18,7 +18,7 @@ import (
 // A proxy gives up on a node that hangs, and repeats the request at another node. The client goes on with newer writes. When the first
 // node continues, it finds the old requests in the buffers of closed connections.
 func TestASuspendedNodeDropsTheRequestsThatAProxyHasSentElsewhere(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	drop := func(hung *member, key string) {
@@ -51,7 +51,7 @@ func TestASuspendedNodeDropsTheRequestsThatAProxyHasSentElsewhere(t *testing.T) 
 
 // The Go client gives a large value the longest timeout, and stays with a node for as long as the value may be on its way.
 func TestAForwardedWriteDoesNotWaitForASuspendedLeaderUntilItsTimeout(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	nodes := cluster(t, 3)
 	nodes[1].put("k", "v")

@@ -7,20 +7,19 @@ import (
 	"time"
 
 	"raftlab/internal/testenv"
-	"raftlab/internal/testenv/shorttest"
 	"raftlab/node/internal/testca"
 )
 
 // The test follows the steps in OPERATIONS.md. After each restart, the restarted node must be ready, so the cluster always has a
 // majority.
 func TestTLSIsSwitchedOnAndOffNodeByNode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	ca := testca.New(t, time.Hour)
 	secure := issue(t, ca)
 	nodes := cluster(t, 3)
 	for step, flags := range [][]string{append(secure[:len(secure):len(secure)], "--tls-optional"), secure, append(secure[:len(secure):len(secure)], "--tls-optional"), nil} {
-		if step == 2 && shorttest.Shortened(t) {
+		if step == 2 && testing.Short() {
 			break // switching off uses the same code
 		}
 		for i, m := range nodes {

@@ -121,7 +121,7 @@ func TestNodesWorkTogetherIfTheyShareOneToken(t *testing.T) {
 
 // The test follows OPERATIONS.md. After each restart, the nodes of the majority serve a client that has the token.
 func TestTokensAreSwitchedOnNodeByNode(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	file := writeTokens(t, filepath.Join(t.TempDir(), "token"), "open-sesame\n")
 	nodes := cluster(t, 3)
@@ -153,7 +153,7 @@ func TestTokensAreSwitchedOnNodeByNode(t *testing.T) {
 
 // The test follows OPERATIONS.md: add the new tokens on all nodes, give them to the clients, and remove the old ones.
 func TestAllTokensAreReplacedUnderLoadWhileALockIsHeld(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	t.Parallel()
 	kinds := map[string]string{"all": "--token-file", "app": "--app-token-file", "read": "--read-token-file"}
 	install := func(dir string, generations ...string) (flags []string) {

@@ -3,8 +3,6 @@ package founding
 import (
 	"slices"
 	"testing"
-
-	"raftlab/internal/testenv/shorttest"
 )
 
 var plans = []plan{
@@ -49,7 +47,7 @@ var (
 
 // chosen returns the plans that this run of the tests searches.
 func chosen(t *testing.T, all []plan) []plan {
-	short := shorttest.Shortened(t)
+	short := testing.Short()
 	return slices.DeleteFunc(slices.Clone(all), func(p plan) bool { return p.long && short })
 }
 

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"raftlab/internal/testenv/shorttest"
 )
 
 // scenario is a group of nodes that start together. The search tries every order in which they ask, answer, decide, stop and restart.
@@ -363,7 +361,7 @@ var longScenarios = []scenario{
 
 func TestNoOrderOfStartsGivesTwoClustersOrGetsStuck(t *testing.T) {
 	all := scenarios
-	if !shorttest.Shortened(t) {
+	if !testing.Short() {
 		all = slices.Concat(scenarios, longScenarios)
 	}
 	for _, c := range all {

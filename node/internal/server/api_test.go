@@ -25,7 +25,7 @@ func apiPage(t *testing.T) string {
 
 // The test runs each example of API.md with curl against three nodes, in the order of the page.
 func TestEveryExampleOfTheAPIPageWorks(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Fatal(err)
 	}

@@ -107,7 +107,7 @@ func writeStory(t testing.TB, o Sizes) (disk, Recovered) {
 // After any damage, Open must return either all synced data or ErrCorrupt. It must never lose or change an entry without an
 // error.
 func TestDamageToSyncedBytesIsReported(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, c := range []struct {
 		name  string
 		write func(testing.TB, Sizes) (disk, Recovered)

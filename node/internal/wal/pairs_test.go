@@ -30,7 +30,7 @@ var mini = Sizes{Segment: 1 << 20, Chunk: 384, page: 64}
 // By default, the test flips one bit of each byte. For a log of two files, it tests only every 11th pair. With -all-pairs, the test
 // flips every bit and tests all pairs.
 func TestEveryPairOfFaults(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, c := range []struct {
 		name  string
 		write func(*testing.T) *tinyLog

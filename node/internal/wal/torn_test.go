@@ -16,7 +16,7 @@ import (
 // The test simulates a power loss during the last write, with every mixture of old and new sectors. It also damages each byte of
 // this write in turn. Open must always succeed, and return each batch completely or not at all.
 func TestTornWriteNeverPreventsAStart(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	fsys := faultfs.NewMem()
 	l, err := Create(fsys, dir, self, small)
 	must(t, err)

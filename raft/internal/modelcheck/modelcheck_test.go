@@ -29,7 +29,7 @@ func init() {
 var ciBound = Bounds{Members: 3, Terms: 2, Crashes: 1, Heartbeats: 1}
 
 func TestTheBound(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	how := map[string]Order{"breadth": BreadthFirst, "depth": DepthFirst, "walks": Walks}
 	o, known := how[*order]
 	if !known {
@@ -72,7 +72,7 @@ var smallBounds = []Bounds{
 }
 
 func TestSearchesWithSmallBoundsComplete(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, b := range smallBounds {
 		result, err := Search(Options{Bounds: b, For: time.Minute})
 		if err != nil {

@@ -108,7 +108,7 @@ func TestTheListGrowsOnlyWithWritesToADatabase(t *testing.T) {
 }
 
 func TestEachFaultHasOneNameInTheListAndInTheSettings(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	read := query("SELECT FROM items", "57014")
 	all := listWithSteps(t, Subject{}, read...).Faults()
 	if len(all) != len(Faults) {

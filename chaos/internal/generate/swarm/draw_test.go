@@ -22,7 +22,7 @@ func briefSpace(t *testing.T, subject Subject) *Space {
 }
 
 func TestARunHasItsAimedStrikeAndAllThatItsTitleNames(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, subject := range []Subject{{}, {Nameless: true}, {NotPromised: scope.Exceptions{majorityRestarts}}} {
 		s := briefSpace(t, subject)
 		for seed := range uint64(200) {

@@ -104,7 +104,7 @@ func TestAHuntWithoutKillsSaysThatNoStartReadsTheDisks(t *testing.T) {
 }
 
 func TestARunThatIsCalledDamagedHasADamagedFile(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s := briefSpace(t, Subject{NotPromised: scope.Exceptions{majorityRestarts}})
 	for seed := range uint64(2000) {
 		run := s.Draw(seed)

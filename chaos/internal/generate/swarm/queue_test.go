@@ -64,7 +64,7 @@ func TestASourceRegainsItsShareWithItsFirstVerdict(t *testing.T) {
 }
 
 func TestTheSeedsOfATestHaveAllSources(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s := space(t, Subject{Leader: true, Virtual: true, Only: []string{"partition", "pause", "crash"}})
 
 	seen := map[Source]bool{}

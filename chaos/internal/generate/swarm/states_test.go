@@ -60,7 +60,7 @@ var formerPatterns = map[string]func(a, b, c schedule.Event) bool{
 }
 
 func TestEachFormerPatternIsACaseOfAStateAndItsStrikes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	runs := drawn(t, 600)
 	for name, matches := range formerPatterns {
 		count := 0
@@ -80,7 +80,7 @@ func TestEachFormerPatternIsACaseOfAStateAndItsStrikes(t *testing.T) {
 }
 
 func TestInOneRunOfAHundredANodeMissesFiveThousandOperationsAndIsThenStruck(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	count := 0
 	for _, run := range drawn(t, 1000) {
 		away := run.Schedule.Events[0]
@@ -95,7 +95,7 @@ func TestInOneRunOfAHundredANodeMissesFiveThousandOperationsAndIsThenStruck(t *t
 }
 
 func TestARandomRunHasATypeWithoutProof(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s := space(t, Subject{Leader: true, Virtual: true})
 	for seed, kind := range s.Kinds() {
 		s.Unproven = []fault.Kind{kind}
@@ -125,7 +125,7 @@ func TestDamageStaysAtOneNodeOfARun(t *testing.T) {
 }
 
 func TestARunWithAFixedNodeDamagesNoOther(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, run := range drawn(t, 600) {
 		var damaged []fault.Target
 		for _, e := range run.Schedule.Events {

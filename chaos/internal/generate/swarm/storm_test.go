@@ -31,7 +31,7 @@ func firstStorms(s *Space) (runs []schedule.Schedule) {
 }
 
 func TestASeedGivesOneStormThatCanBeSavedAndRead(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s := stormSpace(t, Subject{Virtual: true})
 	for _, run := range firstStorms(s) {
 		read, err := schedule.ParseSchedule(strings.NewReader(run.String()))
@@ -42,7 +42,7 @@ func TestASeedGivesOneStormThatCanBeSavedAndRead(t *testing.T) {
 }
 
 func TestAStormHasOnlyWhatTheStorePromises(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, words := range []scope.Exceptions{{majorityRestarts, "clocks"}, {"restarts", "partition"}, {"durability", "disk-errors", "partial-partitions"}} {
 		s := stormSpace(t, Subject{Virtual: true, NotPromised: words})
 		for _, run := range firstStorms(s) {
@@ -82,7 +82,7 @@ func TestAStormInRealTimeNeedsNoSingleMessages(t *testing.T) {
 }
 
 func TestStormsHaveTheTypesAtWhichTheyAim(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s := stormSpace(t, Subject{Virtual: true, Clusters: [][]string{Names(5)}})
 	for _, kind := range where(s.Kinds(), inStorms) {
 		if run := s.drawStorms(1, []fault.Kind{kind}); !slices.Contains(kindsOf(run.Schedule.Planned()), kind) {
@@ -92,7 +92,7 @@ func TestStormsHaveTheTypesAtWhichTheyAim(t *testing.T) {
 }
 
 func TestStormsLastLongerInASlowStoreAndInALongHunt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	length := func(failover time.Duration, age int) (sum time.Duration) {
 		s := stormSpace(t, Subject{Virtual: true})
 		s.Failover = failover

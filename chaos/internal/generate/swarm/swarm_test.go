@@ -48,7 +48,7 @@ func eachRun(s *Space, check func(seed uint64, run schedule.Schedule)) {
 }
 
 func TestEveryDrawnScheduleHasFaultsAndFitsItsCluster(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, subject := range []Subject{
 		{Leader: true, Clusters: [][]string{Names(3), Names(5), Names(1)}, Resizes: true, Workloads: []string{"registers", "lock"}},
 		{Clusters: [][]string{Names(1)}}, {Clusters: [][]string{Names(2)}, Leader: true}, {Virtual: true, Nameless: true},
@@ -190,7 +190,7 @@ func TestWithoutMajorityRestartsANodeMayRecoverBeforeTheNextOneEnds(t *testing.T
 }
 
 func TestMostRunsWithAHangingDiskHaveLeasesOrLocksIfTheSystemHasThem(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s, runs := timedSpace(t, Subject{Leader: true, Workloads: []string{"registers", "lock", "watch", "lease"}}), map[bool]int{}
 	for seed := range uint64(8 * s.Round()) {
 		if run := s.Draw(seed); strings.Contains(run.About, "(disk-hang)") {
@@ -216,7 +216,7 @@ func TestASystemThatElectsSlowlyGetsTimeAfterItsLastCut(t *testing.T) {
 }
 
 func TestEachRunHasTheLoadThatTheUserHasFixed(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, s := range []Subject{
 		{Load: schedule.Load{Clients: 5, Rate: 20}}, {Load: schedule.Load{AtLeader: 30, Keys: 2}}, {Load: schedule.Load{ValueSize: 99}, ExactAtLeader: true},
 	} {

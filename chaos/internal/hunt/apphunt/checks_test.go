@@ -57,7 +57,7 @@ func TestAnInvariantBehindAKnownFindingMustBeAcceptedByItself(t *testing.T) {
 }
 
 func TestAKnownFailureInACopyThatIsCutShortDecidesNoEntry(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	a := newApp().failing(after(killOfDB), workerWorks)
 	cutsFailures := func(h *hunt.Hunt, _ *swarm.Subject) {
 		h.Guided = func(ctx context.Context, file, out string, guide application.Guide) (verdict.Result, error) {

@@ -43,7 +43,7 @@ func burning(first, last int, deaf bool) func(*hunt.Hunt, *swarm.Subject, contex
 }
 
 func TestAHuntExceedsItsCPUTimeByAtMostATenth(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for name, store := range map[string]system{"search": healthy, "examining": failsUnder(fault.PowerCut, "availability")} {
 		for _, deaf := range []bool{false, true} {
 			s, _, err := hunted(t, store, withList, burning(3, 1000, deaf))

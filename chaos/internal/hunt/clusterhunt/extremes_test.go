@@ -32,7 +32,7 @@ func withBothDisks(promisesStrict bool) func(*hunt.Hunt, *swarm.Subject, context
 }
 
 func TestAFailureThatNeedsTheStrictDiskIsADoubtUnlessItIsPromised(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	var strictSeed uint64
 	needsStrictDisk := func(run schedule.Schedule) bool { return swarm.HasPosixDisk(run) }
 	failsOnBothDisks := func(run schedule.Schedule) bool {
@@ -70,7 +70,7 @@ func TestAFailureThatNeedsTheStrictDiskIsADoubtUnlessItIsPromised(t *testing.T) 
 }
 
 func TestAnotherFailureOnTheUsualDiskDoesNotHideThatOfTheStrictDisk(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, promised := range []bool{false, true} {
 		var strictSeed uint64
 		store := func(run schedule.Schedule) (failed verdict.Check) {
@@ -150,7 +150,7 @@ func TestAClusterThatRefusesToShrinkHasNotBeenTriedWithOneVoter(t *testing.T) {
 }
 
 func TestAClientThatCannotTakeTheValuesOfTheBacklogCostsOnlyTheBacklog(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	refused := 0
 	s, _, _ := hunted(t, healthy, withList, withRounds(30), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		execute := h.Execute
@@ -172,7 +172,7 @@ func TestAClientThatCannotTakeTheValuesOfTheBacklogCostsOnlyTheBacklog(t *testin
 }
 
 func TestAHuntPassesAfterARunThatHasNotRecoveredOnlyIfADeadlockExplainsIt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, isDeadlock := range []bool{true, false} {
 		s, _, _ := hunted(t, healthy, withList, withRounds(12), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 			execute := h.Execute

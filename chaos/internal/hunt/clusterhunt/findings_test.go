@@ -53,7 +53,7 @@ func panics(schedule.Schedule) verdict.Check {
 }
 
 func TestAPanicInEachRunHidesNeitherAWrongAnswerNorALongWait(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, check := range []string{"linearizable", "final reads"} {
 		s, _, _ := hunted(t, failsUnder(fault.Pause, check), alsoFailing(panics))
 		if got, want := titles(s), []string{check + " under pause", "no panic in any log under "}; !slices.Equal(got, want) {
@@ -63,7 +63,7 @@ func TestAPanicInEachRunHidesNeitherAWrongAnswerNorALongWait(t *testing.T) {
 }
 
 func TestTheSearchStillTriesTheFaultsOfAFrequentFinding(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	late := func(run schedule.Schedule) (c verdict.Check) {
 		if run.Seed > 30 {
 			c = failsUnder(fault.Pause, "linearizable")(run)
@@ -95,7 +95,7 @@ func stallsFirst(again verdict.Check) system {
 }
 
 func TestTheRepetitionsOfALongWaitDecideBetweenFailAndUnknown(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for again, want := range map[verdict.Check]verdict.Verdict{
 		{}: verdict.Unknown,
 		{Name: "linearizable", Verdict: verdict.Fail}:    verdict.Fail,

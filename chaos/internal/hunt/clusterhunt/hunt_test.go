@@ -131,7 +131,7 @@ func TestAHuntInAHealthySystemPassesInTimeAndKeepsNoRuns(t *testing.T) {
 }
 
 func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	neverSyncs := func(run schedule.Schedule) (c verdict.Check) {
 		if slices.Contains(hunt.FaultsOf(run), string(fault.PowerCut)+findings.OfMajority) {
 			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
@@ -146,7 +146,7 @@ func TestAHuntOfOneRunCutsThePowerOfAllNodes(t *testing.T) {
 }
 
 func TestAHuntOfOneRunOnlyIsolatesTheLeaderIfElectionsAreSlow(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	splitBrain := func(run schedule.Schedule) (c verdict.Check) {
 		if strings.Contains(run.String(), " partition leader for ") && len(hunt.FaultsOf(run)) == 1 {
 			c = verdict.Check{Name: "linearizable", Verdict: verdict.Fail}
@@ -169,7 +169,7 @@ func TestAHuntOfOneRunOnlyIsolatesTheLeaderIfElectionsAreSlow(t *testing.T) {
 }
 
 func TestEqualViolationsBecomeOneConfirmedAndShrunkFinding(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s, _, err := hunted(t, failsUnder(fault.Pause, "linearizable"), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		h.Deadline = time.Now().Add(time.Hour) // so that shrinking has the time for all its runs
 	})
@@ -208,7 +208,7 @@ func TestTheSummarySaysWhenShrinkingHasRunOutOfTime(t *testing.T) {
 }
 
 func TestTwoBugsThatFailTheSameCheckAreVariantsOfOneFinding(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s, _, _ := hunted(t, func(run schedule.Schedule) verdict.Check {
 		if has(run, fault.Pause) {
 			return failsUnder(fault.Pause, "linearizable")(run)
@@ -295,7 +295,7 @@ func TestALongWaitOnABusyMachineThatNeverRepeatsIsListedButIsNoFinding(t *testin
 }
 
 func TestALongWaitThatRepeatsIsAFindingUnlessAvailabilityIsNotPromised(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	slowSystem := failsUnder(fault.Pause, "availability")
 	promised, _, _ := hunted(t, slowSystem)
 	not, _, _ := hunted(t, slowSystem, func(_ *hunt.Hunt, s *swarm.Subject, _ context.CancelFunc) {
@@ -374,7 +374,7 @@ func TestAHuntGoesOnWithSmallValuesIfLargeOnesUseUpTheWarmUp(t *testing.T) {
 }
 
 func TestAHuntSendsNoMoreSIGTERMToASystemThatIgnoresIt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	stops := 0
 	s, _, _ := hunted(t, healthy, func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		h.Parallel, h.Deadline = 1, time.Now().Add(time.Hour)
@@ -437,7 +437,7 @@ func TestTheSumOfPartsHasTheirFindingOnceAndNoPassIfAPartIsLost(t *testing.T) {
 }
 
 func TestAnOverloadedMachineExcusesALongWaitButNoWrongAnswer(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	overloaded := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Overloaded = func() bool { return true } }
 	waited, _, _ := hunted(t, failsUnder(fault.Pause, "availability"), overloaded)
 	wrong, _, _ := hunted(t, failsUnder(fault.Pause, "linearizable"), overloaded)

@@ -84,7 +84,7 @@ func TestAKnownFindingNamesTheVagueSymptomThatItHasAccepted(t *testing.T) {
 }
 
 func TestAKnownFindingAcceptsOnlyItsScenariosUntilItsLastDay(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for _, c := range []struct {
 		entry, until string
 		want         verdict.Verdict
@@ -116,7 +116,7 @@ func exiting(exits ...diagnosis.Exit) change {
 }
 
 func TestAKnownExitHidesNoNodeThatEndsWithoutAWord(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	torn := diagnosis.Exit{Node: "n1", Line: "the log is torn"}
 	accepted := knowing(known.Finding{Check: verdict.HealedCheck + ": " + torn.Kind(), Entries: []string{known.All}})
 
@@ -129,7 +129,7 @@ func TestAKnownExitHidesNoNodeThatEndsWithoutAWord(t *testing.T) {
 }
 
 func TestAKnownFindingIsNewWithoutTheFaultsThatItNeeds(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	_, dir, _ := hunted(t, failsUnder(fault.PowerCut, "linearizable"))
 
 	for kind, want := range map[fault.Kind]verdict.Verdict{fault.PowerCut: verdict.Pass, fault.Partition: verdict.Fail} {
@@ -181,7 +181,7 @@ func TestAKnownSymptomIsNewIfItNeedsAFaultThatTheFileDoesNotName(t *testing.T) {
 }
 
 func TestWhatFollowsFromAKnownExitIsAcceptedButNotWithoutIt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	dies := func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) {
 		execute := h.Execute
 		h.Execute = func(ctx context.Context, file, out string, within time.Duration) (verdict.Result, error) {

@@ -102,7 +102,7 @@ func TestAHuntUntilTheListRunsEachScenarioOnceAndGivesItARowOnThePage(t *testing
 }
 
 func TestAScenarioThatIsNotReachedGetsASecondTryAfterTheOthers(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	for misses, want := range map[int]ledger.Status{1: ledger.Passed, 2: ledger.NotReached} {
 		var runs []schedule.Schedule
 		s, _, _ := hunted(t, recording(&runs), withList, missingFigure8(t, misses))
@@ -116,7 +116,7 @@ func TestAScenarioThatIsNotReachedGetsASecondTryAfterTheOthers(t *testing.T) {
 }
 
 func TestTheRowOfAScenarioFollowsWhatBecameOfItsRuns(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	const always = -1
 	wait := verdict.Check{Name: "availability", Verdict: verdict.Fail}
 	for name, c := range map[string]struct {
@@ -163,7 +163,7 @@ func shardsOf(t *testing.T, s system, count int) (dirs []string) {
 }
 
 func TestMergedShardsEqualOneHunt(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	broken := failsUnder(fault.Chain, "linearizable")
 	whole, _, _ := hunted(t, broken, withList)
 

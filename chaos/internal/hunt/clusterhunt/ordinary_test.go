@@ -17,7 +17,7 @@ import (
 )
 
 func TestTheSummarySaysWhetherAFindingAppearedWithOrdinaryBuilds(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	failing := func(check string) verdict.Result {
 		return verdict.Result{Summary: verdict.Summary{Verdict: verdict.Fail, Reason: "it broke", Failure: safety}, Checks: []verdict.Check{{Name: check, Verdict: verdict.Fail}}}
 	}

@@ -275,6 +275,6 @@ func mentions(t *testing.T, dir string) (names string) {
 func TestNoFailedRunIsEverLost(t *testing.T) { loseNoRun(t, 0, 16) }
 
 func TestNoFailedRunIsEverLostInManyWorlds(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	loseNoRun(t, 16, 200)
 }

@@ -32,7 +32,7 @@ func TestStormsBeginAfterTheFirstScenarios(t *testing.T) {
 }
 
 func TestSoonAfterTheListEachTypeOfFaultHasBeenInjected(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	likeTheExample := func(_ *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc) {
 		subject.NotPromised = scope.Exceptions{"add", "remove", "replace", "wipe", "upgrade", "drain", "memory", "power-off", "bit-flip"}
 	}

@@ -51,7 +51,7 @@ func asPlanned(f fault.Record) fault.Record {
 }
 
 func TestRoundsBeginBeforeTheListEnds(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	s, _, _ := hunted(t, healthy, withList, withRounds(2*scenariosBeforeRounds))
 	if !s.HasRounds() || len(s.Rounds.Reached) == 0 {
 		t.Errorf("seed 1: %v", s.Rounds)
@@ -59,7 +59,7 @@ func TestRoundsBeginBeforeTheListEnds(t *testing.T) {
 }
 
 func TestTheNextHuntInheritsTheReachedPairs(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	first, dir, _ := hunted(t, healthy, withList, withRounds(2*scenariosBeforeRounds))
 	next, _, _ := hunted(t, healthy, withList, withRounds(1), func(h *hunt.Hunt, _ *swarm.Subject, _ context.CancelFunc) { h.Earlier = []string{dir} })
 

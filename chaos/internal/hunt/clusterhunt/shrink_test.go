@@ -118,7 +118,7 @@ func TestAHuntThatEndsWithItsFindingMaySpendItsTimeOnShrinking(t *testing.T) {
 }
 
 func TestShrinkingLeavesMostOfTheTimeToTheSearch(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	// Each drawn run has a violation of its own, which no smaller run shows. So each gets the run without faults, which is never refused.
 	var faultless atomic.Int64
 	s, _, _ := hunted(t, func(run schedule.Schedule) (c verdict.Check) {

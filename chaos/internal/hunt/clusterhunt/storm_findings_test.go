@@ -43,7 +43,7 @@ func TestAStallInAStormIsAFindingWithoutTimeToExamineIt(t *testing.T) {
 }
 
 func TestTheShrinkingOfAStormBeginsNoFindingForEachCheck(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	check := "one leader per term"
 	onlyAtFirst := func(run schedule.Schedule) verdict.Check {
 		c := failsInStorms(check)(run)
@@ -61,7 +61,7 @@ func TestTheShrinkingOfAStormBeginsNoFindingForEachCheck(t *testing.T) {
 }
 
 func TestACountLimitsTheTriesForAStormThatDoesNotShrink(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	var failed string
 	onlyThisStorm := func(run schedule.Schedule) verdict.Check {
 		if failed == "" && isCrowded(run) {
@@ -83,7 +83,7 @@ func TestACountLimitsTheTriesForAStormThatDoesNotShrink(t *testing.T) {
 }
 
 func TestTheRetriesOfAKnownFindingLeaveANewStormItsTries(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	isCrash := func(f fault.Fault) bool { return f.Kind == fault.Crash }
 	knownRuns := 0
 	newBugComesLate := func(run schedule.Schedule) verdict.Check {
@@ -110,7 +110,7 @@ func TestTheRetriesOfAKnownFindingLeaveANewStormItsTries(t *testing.T) {
 }
 
 func TestAKnownFindingHidesNoStormThatFailsWithoutItsFaults(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	isCrash := func(f fault.Fault) bool { return f.Kind == fault.Crash }
 
 	for needsCrash, want := range map[bool]verdict.Verdict{true: verdict.Pass, false: verdict.Fail} {

@@ -35,7 +35,7 @@ func withOneDiskCall(h *hunt.Hunt, subject *swarm.Subject, _ context.CancelFunc)
 }
 
 func TestTheNextHuntInheritsTheTriedDiskCalls(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	first, dir, _ := hunted(t, healthy, withList, withRounds(2*scenariosBeforeRounds), withOneDiskCall)
 	if !strings.Contains(first.Page(), "1 of 1 call tried") {
 		t.Fatalf("seed 1:\n%s", first.Page())

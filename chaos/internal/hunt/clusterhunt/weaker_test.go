@@ -17,7 +17,7 @@ import (
 )
 
 func TestStaleReadsWithoutAFaultAreOneFindingAndHideNoLostWrite(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	// A run without faults is too short to show rare stale reads, so only shrinking tells that they need no fault.
 	for name, from := range map[string]time.Duration{"frequent": 0, "rare": 2 * time.Second} {
 		stale := system(func(run schedule.Schedule) (c verdict.Check) {

@@ -120,7 +120,7 @@ func TestTheWordsOfTheSystemStayTextInTheIssue(t *testing.T) {
 }
 
 func TestTheScriptMakesACloneLikeTheTestedProject(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	_, clone := sent(t)
 	got := shell(t, clone, `grep ^export finding/repeat.sh; RAFTLAB=echo sh finding/repeat.sh
 		test ! -e gone.c; test ! -e hit; cat server.c test/*.* test/conf/*`)

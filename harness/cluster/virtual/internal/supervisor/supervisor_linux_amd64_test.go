@@ -48,7 +48,7 @@ func onLinux(t *testing.T, mode string) string {
 }
 
 func TestProbeSeesWhatItSeesOnLinux(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	spec := probe(t, "compare")
 	want := onLinux(t, "compare")
 	for seed := range int64(3) {
@@ -62,7 +62,7 @@ func TestProbeSeesWhatItSeesOnLinux(t *testing.T) {
 }
 
 func TestProbeHasEachEmulatedCall(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	_, list, _ := strings.Cut(run(t, probe(t, "list"), 1).succeeded(t), "calls:")
 	for _, number := range kernel.Emulated() {
 		if !slices.Contains(strings.Fields(list), strconv.Itoa(number)) {
@@ -130,7 +130,7 @@ func TestSpinIsParkedUntilAnotherThreadEndsIt(t *testing.T) {
 }
 
 func TestLookForSpinSwallowsNoTrap(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	usual := environment
 	environment = append(slices.Clone(usual), oftenVariable+"=1")
 	defer func() { environment = usual }()
@@ -138,7 +138,7 @@ func TestLookForSpinSwallowsNoTrap(t *testing.T) {
 }
 
 func TestWhatCannotGoOnEndsRunWithItsCause(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	usual := environment
 	environment = append(slices.Clone(usual), patienceVariable+"=300ms")
 	defer func() { environment = usual }()
@@ -330,7 +330,7 @@ func TestKillFromOutsideIsNotTheEndOfProgram(t *testing.T) {
 }
 
 func TestThreadThatMovesBytesOfFileKeepsItsSpeed(t *testing.T) {
-	testenv.Slow(t)
+	testenv.Long(t)
 	expectOutput(t, probe(t, "bulk"), "1\n1\n")
 }
 
