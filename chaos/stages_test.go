@@ -15,7 +15,7 @@ import (
 
 // stages has all folders of chaos from the top to the bottom, in the order of the table in README.md. "." is package chaos itself.
 var stages = []string{
-	"cmd", "composetest", "internal/reference", "internal/labtest", "internal/commands", "internal/batch", "internal/launch", "chaostest", "mutants",
+	"cmd", "composetest", "internal/reference", "internal/e2e", "internal/labtest", "internal/commands", "internal/batch", "internal/launch", "chaostest", "mutants",
 	"internal/hunt", "internal/generate", ".", "internal/run", "internal/page", "internal/judge", "internal/story",
 	"internal/application", "schedule", "internal/record", "internal/fault", "internal/wire", "internal/observe",
 	"agent", "internal/child", "internal/humanize",

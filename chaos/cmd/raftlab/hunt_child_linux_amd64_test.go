@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -48,5 +50,33 @@ func TestARunInAUsedChildIsTheSameAsInAFreshOne(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+const storeWithClassicBugs = "../../../harness/examples/raft"
+
+func TestOnlyAFailureThatWouldBeAFindingEndsARunOfAHunt(t *testing.T) {
+	knownFile := filepath.Join(t.TempDir(), "known.yml")
+	err := os.WriteFile(knownFile, []byte("findings:\n- check: one leader per term\n  reason: accepted\n  entries: [random]\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for flag, keepsGoing := range map[string]bool{"--known=" + knownFile: true, "--not-promised=availability": true, "--not-promised=clocks": false} {
+		var h huntOptions
+		own := h.register()
+		flags := launch.NewFlags()
+		flags.Set.ParseErrorsAllowlist.UnknownFlags = true
+		own.ParseErrorsAllowlist.UnknownFlags = true
+		args := []string{"--system", storeWithClassicBugs, "--backend", "virtual", flag}
+		err := errors.Join(own.Parse(args), flags.Set.Parse(args))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		_, err = h.plan(*flags, own)
+		if err != nil || h.request.KeepGoing != keepsGoing {
+			t.Errorf("%s: got KeepGoing %v and the error %v", flag, h.request.KeepGoing, err)
+		}
 	}
 }

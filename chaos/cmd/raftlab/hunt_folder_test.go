@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"raftlab/chaos/internal/e2e"
 	"raftlab/chaos/internal/judge/verdict"
 	"raftlab/internal/testenv"
 )
@@ -180,7 +181,7 @@ func TestAHuntGoesOnIfAnArchiveHasMadeAFolderOfItsLink(t *testing.T) {
 	if err := os.Mkdir(latest, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	writeFiles(t, latest, map[string]string{"hunt.json": "{}"})
+	e2e.WriteFiles(t, latest, map[string]string{"hunt.json": "{}"})
 
 	dir, err := h.makeDir(time.Now())
 	target, _ := os.Readlink(latest)
