@@ -18,7 +18,7 @@ KUBERNETES_IMAGES := $(IMAGE):dev $(IMAGE):lab $(IMAGE):local-read raftlab/lab:d
 export CGO_ENABLED = 0
 export GOFLAGS := $(shell go env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false '-gcflags=raftlab/chaos/...=-l -dwarf=false'
 
-.PHONY: help recent-go lab build writable-prefix carried install package image image-mutant image-if-docker image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos no-table upgrade up down clean etcd bench soak
+.PHONY: help recent-go lab build writable-prefix carried install package image image-mutant image-campaign image-lab load-images lint test test-all test-race test-kubernetes chaos no-table upgrade up down clean etcd bench soak
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-15s %s\n", $$1, $$2}' Makefile
@@ -32,7 +32,7 @@ recent-go:
 	  echo "raftlab needs Go 1.$$need or later, but PATH has $${found:-no Go}. Install it from https://go.dev/dl/" >&2; \
 	  exit 1; }
 
-lab carried image image-if-docker image-campaign lint test test-race etcd: recent-go
+lab carried image image-campaign lint test test-race etcd: recent-go
 
 build: lab ## compile bin/raftd (the node), bin/raftlab (the lab) and bin/raftd-lab (the node with hooks for the lab)
 	$(GOBUILD) -o bin/raftd ./node/cmd/raftd
@@ -107,10 +107,6 @@ image-mutant: image build ## build the image raftlab/node:MUTANT, whose raftd ha
 	@GOOS=linux GOARCH=$$($(ENGINE) arch) bin/raftlab bugs $(MUTANT) --build bin/image/out/raftd
 	@$(ENGINE) build $(IMAGE):$(MUTANT) bin/image
 
-# The tests need only the image with the hooks. Without an engine, the lab says why it has none.
-image-if-docker:
-	@if $(ENGINE) arch >/dev/null 2>&1; then $(MAKE) --no-print-directory image IMAGE_TAGS=lab; fi
-
 lint: ## check the format, and run go vet and staticcheck
 	@unformatted=$$(gofmt -l chaos harness internal linearizability node raft); \
 	  if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted; exit 1; fi
@@ -119,20 +115,17 @@ lint: ## check the format, and run go vet and staticcheck
 	GOOS=linux GOARCH=arm64 go build -gcflags="all=-N -l -dwarf=false" -tags lab ./node/cmd/raftd ./chaos/agent # as make package does, but sooner; with two packages, go writes no file
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
-# Many tests wait for elections, so more of them run at a time than there are cores, and the slowest packages start first. GOGC saves
-# a third of the CPU time of tests with much garbage. GOTEST is `go test` with a cache that goes by the contents of files.
-test: ## run the short tests that a change can reach; after `go clean -testcache`, all of them
-	@echo "The short tests take 3 to 4 minutes on two cores. Later runs repeat only those that a change can reach."
-	@echo "Left out: tests of half a CPU second or more, most tests with real clusters, containers, etcd, pages in a browser, the race detector. Run them with: make test-all"
-	GOGC=400 go test -short -vet=off -timeout 20m -p 6 -parallel 8 $(TESTFLAGS) ./chaos/cmd/raftlab ./harness/cluster/kubernetes ./node/cmd/raftd ./node/internal/server ./...
-	@echo "PASS    the short tests"
+# Many tests wait for elections, so more of them run at a time than there are cores. GOGC saves a third of the CPU time of tests with
+# much garbage. `make lint` runs go vet.
+test: ## run the short tests, without root or Docker; Go's cache skips unchanged packages
+	GOGC=400 go test -short -vet=off -p 4 -parallel 8 $(TESTFLAGS) ./...
+	@echo "PASS    the short tests; make test-all also runs the long ones"
 
-test-all: lint build image-if-docker ## run every test, then the short and the slow ones with the race detector
-	go test -count=1 -vet=off -timeout 30m ./...
-	@$(MAKE) --no-print-directory test-race
+test-all: recent-go ## run every test once; needs root and Docker
+	@.ci/all
 
 # The race detector needs a C compiler. It checks only the packages that use many goroutines.
-test-race:
+test-race: ## run the short tests with the race detector
 	CGO_ENABLED=1 go test -count=1 -vet=off -timeout 30m -race -short $$(go list ./node/... ./harness/... ./chaos/... | grep -v -e /node/sim -e /internal/wal -e /mutants)
 
 test-kubernetes: build ## test raftd and the lab on the Kubernetes cluster of the current context; TESTS=name runs some tests

@@ -19,7 +19,7 @@ jobs:
       - uses: ./.github/actions/check
         with: {command: .ci/run, artifact: run}
 
-  # All scenarios of `make chaos`, in containers. Porcupine checks each history.
+  # All of `make chaos`. Its real-time rows must run in containers.
   chaos:
     name: chaos and linearizability
     runs-on: ubuntu-24.04

@@ -10,7 +10,8 @@ runs:
     - id: go
       uses: actions/setup-go@v7
       with:
-        go-version: 1.27.5 # virtual time is tested with it; go.mod names only the oldest version
+        go-version: "1.27"
+        check-latest: true
         cache: false # it has one key for all jobs, so the first job to end would decide what is cached
     - id: cache
       uses: actions/cache/restore@v6

@@ -12,7 +12,7 @@
 // Other draws aim at the excuses of the lab (draw.go). They do the harm in the n-th statement after a moment: the first start, a restart,
 // the removal of the node, or a full disk. Or they let one function of the clients, or one command, hang or fail for good on all nodes.
 //
-// The exit code is 1 if a property misses its aim.
+// The exit code is 1 for a wrong verdict: harm that lasted behind the exit code 0, or a FAIL without harm. It guards no rate.
 package main
 
 import (
@@ -40,12 +40,12 @@ func main() {
 	flag.Parse()
 	log.SetFlags(0)
 
-	met, err := measure(flag.Args())
+	properties, err := measure(flag.Args())
 	if err != nil {
 		log.Print("sabotage: ", err)
 		os.Exit(2)
 	}
-	if !met {
+	if slices.ContainsFunc(properties, func(p property) bool { return p.isVerdict && p.holds < p.among }) {
 		os.Exit(1)
 	}
 }
@@ -64,8 +64,8 @@ type outcome struct {
 
 // property counts the draws to which it applies, and those for which it holds.
 type property struct {
-	text         string
-	aim          float64 // the share that must hold
+	name, text   string
+	isVerdict    bool // a draw for which it does not hold has a wrong verdict
 	holds, among int
 }
 
@@ -78,44 +78,44 @@ func (p *property) count(applies, holds bool) {
 	}
 }
 
-func measure(seeds []string) (met bool, err error) {
+func measure(seeds []string) (properties []property, err error) {
 	if len(seeds) == 0 {
-		return false, errors.New("name the seeds of the draws, such as 1 2 3")
+		return nil, errors.New("name the seeds of the draws, such as 1 2 3")
 	}
 	work := *keep
 	if work == "" {
 		work, err = os.MkdirTemp("", "sabotage-")
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 		defer os.RemoveAll(work)
 	}
 	work, err = filepath.Abs(work)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	statements, err := copyStore("harness/examples/raft", filepath.Join(work, "store"))
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 
-	accounted := property{text: "it fired and lasted, and the hunt does not exit with 0", aim: 1}
-	failed := property{text: "it is no loop, fired well apart from any fault of its node, and the hunt fails", aim: 0.9}
-	looped := property{text: "a loop fired, which may be a busy-wait to the lab, and the hunt names its function", aim: 0.9}
-	stays := property{text: "with another sabotage in known.yml, the hunt still fails", aim: 0.9}
-	quiet := property{text: "nothing fired, and the hunt does not fail", aim: 1}
-	named := property{text: "the hunt fails, and its console names the function", aim: 0.9}
+	accounted := property{name: "accounted", text: "it fired and lasted, and the hunt does not exit with 0", isVerdict: true}
+	failed := property{name: "failed", text: "it is no loop, fired well apart from any fault of its node, and the hunt fails"}
+	looped := property{name: "looped", text: "a loop fired, which may be a busy-wait to the lab, and the hunt names its function"}
+	stays := property{name: "stays", text: "with another sabotage in known.yml, the hunt still fails"}
+	quiet := property{name: "quiet", text: "nothing fired, and the hunt does not fail", isVerdict: true}
+	named := property{name: "named", text: "the hunt fails, and its console names the function"}
 
 	var failures []outcome
 	var cpu time.Duration
 	for _, text := range seeds {
 		seed, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return false, fmt.Errorf("the seed %q is no number", text)
+			return nil, fmt.Errorf("the seed %q is no number", text)
 		}
 		o, err := hunt(drawOf(seed, len(statements)), statements, work, text)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
 		cpu += o.cpu
 
@@ -135,7 +135,7 @@ func measure(seeds []string) (met bool, err error) {
 		case fails && isUnaimed && other != nil:
 			second, err := hunt(o.draw, statements, work, text+"-known", "--known", filepath.Join(other.dir, "known.yml"))
 			if err != nil {
-				return false, err
+				return nil, err
 			}
 			cpu += second.cpu
 			stays.count(true, second.verdict == "FAIL")
@@ -150,16 +150,11 @@ func measure(seeds []string) (met bool, err error) {
 	}
 
 	fmt.Printf("\n%d draws of %d statements, in %.0f CPU s\n", len(seeds), len(statements), cpu.Seconds())
-	met = true
-	for _, p := range []property{accounted, failed, looped, stays, quiet, named} {
-		remark := ""
-		if float64(p.holds) < p.aim*float64(p.among) {
-			remark = ": below its aim"
-			met = false
-		}
-		fmt.Printf("%2d of %2d  %s%s\n", p.holds, p.among, p.text, remark)
+	properties = []property{accounted, failed, looped, stays, quiet, named}
+	for _, p := range properties {
+		fmt.Printf("%2d of %2d  %s: %s\n", p.holds, p.among, p.name, p.text)
 	}
-	return met, nil
+	return properties, nil
 }
 
 // lastElsewhere returns the last of the failures that has another function, or nil.

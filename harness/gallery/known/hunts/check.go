@@ -2,9 +2,7 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -12,10 +10,10 @@ import (
 // search executes one hunt, which may end when it has found the bugs in enough.
 type search func(system string, seed int, enough []bug) (hunt, error)
 
-// findAgain fails unless some seed finds each of the bugs.
-func findAgain(wanted []bug, recorded results, huntIn search) error {
+// findAgain returns the names of the bugs that no seed finds.
+func findAgain(wanted []bug, recorded results, huntIn search) ([]string, error) {
 	if len(wanted) == 0 {
-		return errors.New("results.json has no hit that could be checked")
+		return nil, errors.New("results.json has no hit that could be checked")
 	}
 	var systems []string
 	bugs := map[string][]bug{}
@@ -25,22 +23,24 @@ func findAgain(wanted []bug, recorded results, huntIn search) error {
 		}
 		bugs[b.system] = append(bugs[b.system], b)
 	}
+
+	lost := make([][]string, len(systems))
 	failures := make([]error, len(systems))
 	var hunts errgroup.Group
 	hunts.SetLimit(*parallel)
 	for i, system := range systems {
 		hunts.Go(func() error {
-			failures[i] = findInRelease(bugs[system], recorded, huntIn)
+			lost[i], failures[i] = findInRelease(bugs[system], recorded, huntIn)
 			return nil
 		})
 	}
-	return errors.Join(hunts.Wait(), errors.Join(failures...))
+	err := errors.Join(hunts.Wait(), errors.Join(failures...))
+	return slices.Concat(lost...), err
 }
 
 // findInRelease tries further seeds only for a bug that is still missing. A hunt that may have ended early is repeated for such a bug.
-func findInRelease(wanted []bug, recorded results, huntIn search) error {
+func findInRelease(wanted []bug, recorded results, huntIn search) (lost []string, _ error) {
 	var now results
-	var lost []string
 	exhausted := map[int]bool{}
 
 	for _, b := range wanted {
@@ -59,7 +59,7 @@ func findInRelease(wanted []bug, recorded results, huntIn search) error {
 
 			h, err := huntIn(b.system, seed, enough)
 			if err != nil {
-				return err
+				return nil, err
 			}
 			now.Hunts = append(now.Hunts, h)
 			exhausted[seed] = !h.foundAll(enough)
@@ -69,11 +69,7 @@ func findInRelease(wanted []bug, recorded results, huntIn search) error {
 			lost = append(lost, b.name)
 		}
 	}
-
-	if len(lost) > 0 {
-		return fmt.Errorf("no hunt has found %s", strings.Join(lost, ", "))
-	}
-	return nil
+	return lost, nil
 }
 
 // seedsFor returns the seeds, beginning with those that have found the bug before.

@@ -28,17 +28,17 @@ func findsOnly(b bug, with int, tried *[]int) search {
 
 func TestTheCheckNeedsOnlyTheSeedOfTheTable(t *testing.T) {
 	var tried []int
-	err := findAgain([]bug{staleRead}, table, findsOnly(staleRead, fixedSeeds[2], &tried))
-	if err != nil || !slices.Equal(tried, fixedSeeds[2:]) {
+	lost, err := findAgain([]bug{staleRead}, table, findsOnly(staleRead, fixedSeeds[2], &tried))
+	if err != nil || len(lost) > 0 || !slices.Equal(tried, fixedSeeds[2:]) {
 		t.Errorf("the check has tried the seeds %v, and the error is %v", tried, err)
 	}
 }
 
 func TestTheCheckNamesOnlyTheBugThatNoSeedFinds(t *testing.T) {
 	var tried []int
-	err := findAgain([]bug{staleRead, lostWrite}, table, findsOnly(staleRead, fixedSeeds[1], &tried))
-	if err == nil || err.Error() != "no hunt has found lost-write" {
-		t.Errorf("the error is %v", err)
+	lost, err := findAgain([]bug{staleRead, lostWrite}, table, findsOnly(staleRead, fixedSeeds[1], &tried))
+	if err != nil || !slices.Equal(lost, []string{"lost-write"}) {
+		t.Errorf("the check has lost %v, and the error is %v", lost, err)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestAHuntStaysForEachBugThatItsSeedHasFound(t *testing.T) {
 	}}
 
 	var awaited []string
-	err := findAgain(bugs, recorded, func(system string, seed int, enough []bug) (hunt, error) {
+	lost, err := findAgain(bugs, recorded, func(system string, seed int, enough []bug) (hunt, error) {
 		names := ""
 		for _, b := range enough {
 			names += b.name
@@ -59,7 +59,7 @@ func TestAHuntStaysForEachBugThatItsSeedHasFound(t *testing.T) {
 		return *recorded.of(system, seed), nil
 	})
 
-	if want := []string{"ab", "c"}; err != nil || !slices.Equal(awaited, want) {
+	if want := []string{"ab", "c"}; err != nil || len(lost) > 0 || !slices.Equal(awaited, want) {
 		t.Errorf("the hunts have waited for %v, want %v; the error is %v", awaited, want, err)
 	}
 }
@@ -67,7 +67,7 @@ func TestAHuntStaysForEachBugThatItsSeedHasFound(t *testing.T) {
 func TestAHuntThatEndedEarlyIsRepeatedForAMissingBug(t *testing.T) {
 	bugs := []bug{{name: "a", system: "db"}, {name: "b", system: "db"}}
 
-	err := findAgain(bugs, results{}, func(system string, seed int, enough []bug) (hunt, error) {
+	lost, err := findAgain(bugs, results{}, func(system string, seed int, enough []bug) (hunt, error) {
 		h := hunt{System: system, Seed: seed}
 		if seed == fixedSeeds[0] {
 			h.Hits = map[string]int{enough[0].name: 1}
@@ -75,7 +75,7 @@ func TestAHuntThatEndedEarlyIsRepeatedForAMissingBug(t *testing.T) {
 		return h, nil
 	})
 
-	if err != nil {
-		t.Error(err)
+	if err != nil || len(lost) > 0 {
+		t.Errorf("the check has lost %v, and the error is %v", lost, err)
 	}
 }
