@@ -121,7 +121,7 @@ func TestMonitorFindsTwoLeadersInOneTerm(t *testing.T) {
 		s.say("n1", &harness.Status{Role: "follower", Term: 3}) // a second leader in term 3 is wrong even if the first leader has stepped down
 		s.say("n2", &harness.Status{Role: "leader", Term: 3})
 		settle()
-		if got := findings(m.Stop()); got != "one leader per term: n1 and n2 both lead in term 3" {
+		if got := findings(m.Stop()); got != "one leader per term: n1 and n2 are both leaders in term 3" {
 			t.Fatalf("the monitor reported the findings %q, want two leaders in term 3", got)
 		}
 	})
@@ -175,7 +175,7 @@ func TestANewLeaderMayReportTheOldTermForAShortTimeThroughAClientProgram(t *test
 		pass(5 * time.Second)
 		settle()
 		const fell = string(monitoring.TermMonotonic) + ": n2 went from term 4 to 3 without a restart\n"
-		if got := findings(m.Stop()); got != fell+"one leader per term: n1 and n2 both lead in term 3" {
+		if got := findings(m.Stop()); got != fell+"one leader per term: n1 and n2 are both leaders in term 3" {
 			t.Errorf("the monitor reported the findings %q, want a term that fell, and two leaders that both reported term 3 for 5 s", got)
 		}
 	})

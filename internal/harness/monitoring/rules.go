@@ -191,7 +191,7 @@ func (m *Monitor) judgeLog(now time.Duration, node string, s *series, status har
 	own := m.reignOf(node, status.Term)
 	leads := status.Role == "leader" && own.certain
 	if s.incompleteLog.proves(leads && end < m.inherited[status.Term]) {
-		m.find(f.saying("%s leads term %d with a log that ends at index %d, although index %d was committed before",
+		m.find(f.saying("%s is the leader of term %d with a log that ends at index %d, although index %d was already committed",
 			node, status.Term, end, m.inherited[status.Term]))
 	}
 }

@@ -104,7 +104,7 @@ func (m *Monitor) judgeLeader(now time.Duration, node string, status harness.Sta
 func (m *Monitor) compareReigns(now time.Duration, term uint64, lasting *reign) {
 	certain := slices.DeleteFunc(slices.Clone(m.reigns[term]), func(r *reign) bool { return !r.certain })
 	for _, second := range certain[min(1, len(certain)):] {
-		f := Finding{At: now, Rule: OneLeaderPerTerm}.saying("%s and %s both lead in term %d", certain[0].node, second.node, term)
+		f := Finding{At: now, Rule: OneLeaderPerTerm}.saying("%s and %s are both leaders in term %d", certain[0].node, second.node, term)
 		if !m.termsMayLag || second == lasting {
 			m.find(f)
 		} else {
@@ -166,7 +166,7 @@ func (m *Monitor) judgeVote(now time.Duration, node string, status harness.Statu
 	switch {
 	case b.denied != answersMin:
 	case vote == "":
-		m.find(f.saying("%s voted for %s in term %d, and later had no vote in this term", node, b.vote, b.term))
+		m.find(f.saying("%s lost its term %d vote for %s", node, b.term, b.vote))
 	default:
 		m.find(f.saying("%s voted for both %s and %s in term %d", node, b.vote, vote, b.term))
 	}

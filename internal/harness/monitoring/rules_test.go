@@ -113,7 +113,7 @@ func (all scripts) check(t *testing.T) {
 }
 
 func TestTwoBriefLeadersOfATermAreAViolationUnlessTheStatusCanExplainThem(t *testing.T) {
-	const both = "n1 and n2 both lead in term 2"
+	const both = "n1 and n2 are both leaders in term 2"
 	first, second, candidate := says("n1", 2, "leader", 2), says("n2", 2, "leader", 2), says("n3", 1, "candidate", 3)
 	scripts{
 		"a candidate before":            {[]answers{first, candidate, second}, both},
@@ -135,7 +135,7 @@ func TestANodeMustKeepADurableVoteForTheWinner(t *testing.T) {
 	working := voter.at(5, 5, 5)
 	blank := voter.voting("").restarted()
 	scripts{
-		"forgotten":       {[]answers{leader, voter, working, blank}, "n2 voted for n1 in term 2, and later had no vote in this term"},
+		"forgotten":       {[]answers{leader, voter, working, blank}, "n2 lost its term 2 vote for n1"},
 		"changed":         {[]answers{leader, voter, working, working.voting("n3")}, "n2 voted for both n1 and n3 in term 2"},
 		"kept":            {[]answers{leader, voter, working, voter.restarted()}, ""},
 		"not yet durable": {[]answers{leader, voter, voter, blank}, ""},
@@ -158,6 +158,6 @@ func TestCommittedEntriesMustStay(t *testing.T) {
 		"a deposed leader":                 {[]answers{leader, next.at(20, 20, 20), leader}, ""},
 		"truncated":                        {[]answers{follower, follower.at(8, 8, 7)}, "n1 truncated its log to index 7, although it had committed index 8"},
 		"a leader with a short log": {[]answers{leader, next.at(5, 5, 7)},
-			"n2 leads term 3 with a log that ends at index 7, although index 8 was committed before"},
+			"n2 is the leader of term 3 with a log that ends at index 7, although index 8 was already committed"},
 	}.check(t)
 }

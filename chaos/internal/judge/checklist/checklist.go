@@ -85,85 +85,85 @@ var all = []Check{
 		Headline: "A reply contradicts the order of the log.",
 		FailsIf:  "the log positions that the system reports contradict what clients saw"},
 	{Name: string(monitoring.OneLeaderPerTerm), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoLeaders,
-		Headline: "Two nodes led in one term.",
-		FailsIf:  "two nodes lead in one term: a split brain"},
+		Headline: "Two nodes were leaders in the same term.",
+		FailsIf:  "two nodes are leaders in the same term (split brain)"},
 	{Name: string(monitoring.CommitMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.CommitFell,
-		Headline: "The commit index of a node went back.",
-		FailsIf:  "the commit index of a node decreases without a restart"},
+		Headline: "A node's commit index decreased.",
+		FailsIf:  "a node's commit index decreases without a restart"},
 	{Name: string(monitoring.TermMonotonic), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TermFell,
-		Headline: "The term of a node went back.",
+		Headline: "A node's term decreased.",
 		FailsIf: "a node reports a lower term than before, twice in a row. A restart, a failed status request or the fault `leave` in " +
-			"between excuses this"},
+			"between is tolerated"},
 	{Name: string(monitoring.VotePersistent), Class: Safety, Excuse: Wrong, Symptom: diagnosis.TwoVotes,
 		Headline: "A node forgot its vote.",
-		FailsIf: "a node has voted for the leader of a term, and later has no vote or another one in this term. Needs `vote` in the " +
+		FailsIf: "a node voted for a term's leader, but later reports no vote or a different one for that term. Needs `vote` in the " +
 			"status"},
 	{Name: string(monitoring.CommittedKept), Class: Safety, Excuse: Wrong, Symptom: diagnosis.LostEntry,
-		Headline: "A log lacks committed entries.",
-		FailsIf: "a process truncates entries that it had committed, or the log of a leader ends before an index that was committed in " +
+		Headline: "Committed entries are missing from a log.",
+		FailsIf: "a process truncates entries that it had committed, or a leader's log ends before an index that was committed in " +
 			"an earlier term. Needs `commit` and `last_index`"},
 	{Name: Majority, Class: Safety, Excuse: Wrong, Symptom: diagnosis.NoMajority,
 		Headline: "A leader committed an entry without a majority.",
-		FailsIf: "the commit index of a leader grows to an index that the logs of half of its voters, or more, still lack a moment later. " +
+		FailsIf: "a leader commits an index that at least half of its voters still lack a moment later. " +
 			"Needs `commit` and `last_index`"},
 	{Name: string(monitoring.EqualStateHash), Class: Safety, Excuse: Wrong, Symptom: diagnosis.Diverged,
-		Headline: "Two replicas have different data at one position.",
-		FailsIf:  "two nodes have different states at one index"},
+		Headline: "Two replicas have different data at the same index.",
+		FailsIf:  "two nodes have different states at the same index"},
 	{Name: Copies, Class: Safety, Excuse: Converges, Symptom: diagnosis.Diverged,
-		Headline: "Two replicas have different data in the end.",
-		FailsIf:  "the local copies of two nodes, as the function `peek` reads them, still differ when `--converge-within` has passed"},
+		Headline: "Two replicas ended up with different data.",
+		FailsIf:  "the local copies of two nodes, as read by `peek`, still differ after `--converge-within`"},
 	{Name: Members, Class: Safety, Excuse: Wrong,
-		Headline: "A change of the members was lost, or the nodes disagree on it.",
+		Headline: "A membership change was lost, or the nodes disagree about it.",
 		FailsIf: "the leader or an up-to-date follower denies an acknowledged `add` or `remove` for 10 s while writes succeed, and no " +
-			"other [command](projects.md#commands) explains this; or an up-to-date voter disagrees with its leader on the members"},
+			"other [command](projects.md#commands) explains this; or an up-to-date voter disagrees with its leader about the membership"},
 	{Name: ServerErrors, Class: Safety, Excuse: Wrong,
 		Headline: "A node answered with an internal error.",
-		FailsIf:  "an answer reports an internal error; for raftd, also a reply or a result of its Go client that the API rules out"},
+		FailsIf:  "a reply reports an internal error; for raftd, also any reply or Go client result that the API rules out"},
 	{Name: Panics, Class: Safety, Excuse: Wrong, Symptom: diagnosis.Crashed,
 		Headline: "A node reported a bug in its log.",
-		FailsIf: "a log contains a panic, a stack trace, a failed assertion, a data race, or an exception that has ended a thread, and " +
+		FailsIf: "a log contains a panic, a stack trace, a failed assertion, a data race, or an uncaught exception, and " +
 			"[no fault explains it](#panics-in-logs)"},
 	{Name: Assertions, Class: Safety, Excuse: Wrong,
 		Headline: "A node violated one of its assertions.",
 		FailsIf:  "an \"always\" or \"unreachable\" assertion of the Antithesis SDK was violated in a node; not checked on Kubernetes"},
 	{Name: Healed, Class: Safety, Excuse: Remains, Symptom: diagnosis.Crashed,
-		FailsIf: "a node [exits](#exits) without an excuse, also if a restart policy starts it again; " +
+		FailsIf: "a node [exits](#exits) unexpectedly, even if a restart policy brings it back; " +
 			"the verdict is UNKNOWN if the lab had to kill a node, or could not heal a fault"},
 	{Name: LeftBehind, Class: Safety, Excuse: Remains,
-		FailsIf: "containers or processes of the run remain after its end"},
+		FailsIf: "the run leaves containers or processes behind"},
 	{Name: Availability, Class: Waiting, Excuse: Waits, Symptom: diagnosis.Stalled,
 		Headline: "The system did not serve its clients in time.",
-		FailsIf: "a connected majority breaks the [rule of progress](#the-rule-of-progress): for longer than the bound it has no " +
+		FailsIf: "a connected majority breaks the [rule of progress](#the-rule-of-progress): for longer than the time limit, it has no " +
 			"leader, serves no write or no read, or refuses a command, or a follower is stuck"},
 	{Name: Guarantees, Class: Waiting, Excuse: Wrong,
 		Headline: "A node broke a documented guarantee of availability or expiry.",
 		FailsIf: "a node of raftd fails a request that [its API](../../../node/API.md#availability) guarantees, a key expires late, or the run " +
 			"has a liveness warning; in real time, the failures must last"},
 	{Name: Converged, Class: Recovery, Excuse: Converges, Symptom: diagnosis.Stalled,
-		Headline: "The healed nodes did not agree in time.",
-		FailsIf:  "the nodes do not reach one applied index in time after all faults are healed, even if clients are served"},
+		Headline: "The nodes did not converge in time after the last heal.",
+		FailsIf:  "the nodes do not reach the same applied index in time after all faults are healed, even if clients are served"},
 	{Name: FinalReads, Class: Recovery, Excuse: Finals, Symptom: diagnosis.Stalled,
-		Headline: "A healed node served no read.",
+		Headline: "A node served no reads after the last heal.",
 		FailsIf: "a node does not answer reads in time after all faults are healed; followers may refuse if [only the leader " +
 			"serves](client.md#the-outcome)"},
 	{Name: Commands, Class: Recovery, Excuse: Converges,
 		Headline: "A command stopped working.",
-		FailsIf: "the command `transfer`, `snapshot`, `remove` or `learner` has worked earlier in the run, but now fails for " +
-			"`--converge-within` while no fault is in force; the verdict is UNKNOWN if the store acknowledges one and does not execute it"},
+		FailsIf: "the command `transfer`, `snapshot`, `remove` or `learner` worked earlier in the run, but now fails for " +
+			"`--converge-within` with no fault active; the verdict is UNKNOWN if the store acknowledges a command without executing it"},
 	{Name: Proven, Class: Testing,
 		FailsIf: "never; the verdict is UNKNOWN if a fault is not verified at one of its targets, or if the final reads did not succeed"},
 	{Name: WholeSchedule, Class: Testing,
-		FailsIf: "never; the verdict is UNKNOWN if the run has reached the `limit` of its schedule, or has ended early because of a " +
+		FailsIf: "never; the verdict is UNKNOWN if the run reached its schedule's `limit`, or stopped early because of a " +
 			"failure that no check confirms in the end"},
 	{Name: Coverage, Class: Testing,
-		FailsIf: "never; the verdict is UNKNOWN if clients got too few answers to find a violation, a function never succeeded, an " +
-			"expected election is missing, or the store [dropped a voter](#who-votes) by itself or did not let a node join"},
+		FailsIf: "never; the verdict is UNKNOWN if clients got too few replies to find a violation, an operation never succeeded, an " +
+			"expected election is missing, or the store [dropped a voter](#automatic-membership-changes) on its own or did not let a node join"},
 	{Name: Records, Class: Safety,
 		FailsIf: "never; the verdict is UNKNOWN if the recorded history is not complete"},
 	{Name: Load, Class: Safety,
-		FailsIf: "never; the verdict is UNKNOWN if the clients stopped too early, or the client program has ended by itself"},
+		FailsIf: "never; the verdict is UNKNOWN if the clients stopped too early, or the client exited unexpectedly"},
 	{Name: Loops, Class: Safety,
-		FailsIf: "never; the verdict is UNKNOWN if a Go program in virtual time [computes for 5 s without a wait](#endless-loops)"},
+		FailsIf: "never; the verdict is UNKNOWN if a Go program in virtual time [computes for 5 s without blocking](#endless-loops)"},
 	{Name: Run, Class: Safety,
 		FailsIf: "never; the verdict is ENVIRONMENT if the run could not start or continue"},
 	{Name: Environment, Class: Safety,

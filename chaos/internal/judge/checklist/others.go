@@ -17,7 +17,7 @@ var Others = []Other{
 	{Names: []string{"first in, first out, each element at most once"},
 		FailsIf: "`queue`: an element is lost, duplicated or reordered"},
 	{Names: []string{"no write is lost or invented", "no element is lost", "no element is lost or invented", "counter"},
-		FailsIf: "the history breaks the [model](workloads.md#weaker-promises) of the run, or the nodes do not agree in the end"},
+		FailsIf: "the history breaks the [model](workloads.md#weaker-promises) of the run, or the nodes do not converge"},
 	{Names: []string{"one holder at a time"},
 		FailsIf: "`lock`: two clients held the same lock, a holder lost it early, a fencing token did not grow, or the resource accepted an old" +
 			" token"},
@@ -37,19 +37,19 @@ var Others = []Other{
 		FailsIf: "`transactions`, `registers-txn`, `long-fork`, `write-skew`: no order of the transactions explains what they read. With " +
 			"`--level`, the check has the name of that level, and allows the anomalies that the level allows"},
 	{Names: []string{Function("NAME")},
-		FailsIf: "a function of the workload has worked, and then [fails each time](#functions-that-die) while no fault is in force, at one node or at all"},
+		FailsIf: "an operation type, such as `cas`, worked earlier but then fails for longer than the [time limit](#the-bounds) with no fault active, on one node or all"},
 	{Names: []string{"data"},
-		FailsIf: "never; an [application](../guides/applications.md) without invariants lists it as not checked. Each invariant, service and " +
+		FailsIf: "never; an [application](../guides/applications.md) without invariants lists it as not covered. Each invariant, service and " +
 			"load is a check of its own"},
 	{Names: []string{"accepted work is done"},
-		FailsIf: "a request to an application has succeeded, but [its usual writes](../guides/applications.md#lost-and-doubled-work) never follow"},
+		FailsIf: "a request to an application succeeded, but [its usual writes](../guides/applications.md#lost-and-doubled-work) never follow"},
 	{Names: []string{"work is done once"},
-		FailsIf: "a request to an application has stored its work twice, and this work is not idempotent"},
+		FailsIf: "a request to an application stored its work twice, and that work is not idempotent"},
 	{Names: []string{"the application catches up"},
-		FailsIf: "after a [burst](faults.md#burst-overload-and-retry-storms), the backlog does not fall under a load that the application bears" +
+		FailsIf: "after a [burst](faults.md#burst-overload-and-retry-storms), the backlog does not shrink under a load that the application can handle" +
 			" otherwise"},
 	{Names: []string{"a replica of SERVICE stops without a loss"},
-		FailsIf: "in three stops of three, a [replica](faults.md#second-copy-races-and-graceful-shutdown) drops the request that it has taken " +
+		FailsIf: "in three out of three stops, a [replica](faults.md#second-copy-races-and-graceful-shutdown) drops a request that it accepted " +
 			"from another service"},
 	{Names: []string{"writes were repeated"},
 		FailsIf: "never; the verdict is UNKNOWN if no repeated write of the workload `sessions` succeeded"},

@@ -61,7 +61,7 @@ func JudgeAgain(ctx context.Context, r Record, dir string, o judging.Options) (R
 
 // storedChecker returns a checker that only repeats a result.
 func storedChecker(c Check) workload.Checker {
-	examined := cmp.Or(c.Looked, "the history") + " (not repeated: the checker belongs to the test)"
+	examined := cmp.Or(c.Looked, "the history") + " (stored result: only the test can run this checker)"
 	return workload.Checker{Name: c.Name, Check: func(context.Context, []linearizability.Operation) linearizability.Finding {
 		return linearizability.Finding{Verdict: c.Verdict, Reason: c.Reason, Examined: examined}
 	}}

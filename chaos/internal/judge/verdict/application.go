@@ -64,7 +64,7 @@ func (j *judge) checkLoad(a *application.Record, service string) {
 	names := a.LoadChecks(service)
 	looked := humanize.Count(ok, "successful execution")
 	if len(names) > 1 {
-		looked += " of all requests together"
+		looked += " in total"
 	}
 	for _, name := range names {
 		j.add(name, func() Check {
@@ -89,10 +89,10 @@ func (j *judge) checkCatchingUp(a *application.Record) {
 	j.add(name, func() Check {
 		c := j.checkRecovery(a, name, evidence.Says)
 		if c.Verdict == Pass && (len(a.WithoutDamage().FailedChecks()) > 0 || evidence.Outcome != fault.Verified) {
-			return Check{Verdict: Nothing, Looked: notChecked("another check has failed, or the burst is not verified")}
+			return Check{Verdict: Nothing, Looked: notChecked("another check failed, or the burst was not verified")}
 		}
 		if c.Verdict == Pass && !slices.Contains(a.CaughtUp, j.Faults[i].Number) {
-			return Check{Verdict: Nothing, Looked: notChecked("the burst has shown no clear trend")}
+			return Check{Verdict: Nothing, Looked: notChecked("the backlog showed no clear trend after the burst")}
 		}
 		return c
 	})
@@ -107,9 +107,9 @@ func (j *judge) checkWork(a *application.Record, name string) Check {
 	switch {
 	case c.Verdict != Pass:
 	case len(ending.Troubles())+len(ending.FailedChecks()) > 0:
-		return Check{Verdict: Nothing, Looked: notChecked("another check has ended the run")}
+		return Check{Verdict: Nothing, Looked: notChecked("another failed check ended the run")}
 	case slices.ContainsFunc(a.Suspicions, isSuspected):
-		c.Looked += ", with a suspicion"
+		c.Looked += ", partly inconclusive"
 	}
 	return c
 }
@@ -127,7 +127,7 @@ func (j *judge) checkService(a *application.Record, name, service string) Check 
 	replicas := a.Of(service)
 	c := j.checkRecovery(a, name, replicas[0].Watched())
 	if c.Verdict == Pass && replicas[0].Outside {
-		return Check{Verdict: Nothing, Looked: notChecked("it is outside")}
+		return Check{Verdict: Nothing, Looked: notChecked("it is an external service")}
 	}
 	if c.Verdict != Pass || a.Baseline == nil {
 		return c
@@ -157,17 +157,17 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 		c := Check{Name: name, Verdict: Fail, Class: Recovery, Looked: looked}
 		c.Reason = cmp.Or(j.ifStruck(a, name), afterFaults(a.Causes(r, t, j.Faults))) + humanize.Printable(t.String())
 		if t.Logged != nil {
-			c.Reason += humanize.Printable(fmt.Sprintf("; %s has logged: %s", t.Logged.Container, t.Logged.Text))
+			c.Reason += humanize.Printable(fmt.Sprintf("; %s logged: %s", t.Logged.Container, t.Logged.Text))
 		}
 		if t.Symptom == application.Down || t.Symptom == application.Crashes { // no time would have helped
 			c.Class = Safety
 		} else if t.OfWork() {
-			c.Reason += fmt.Sprintf("; this was still so %v after the heal (--converge-within)", r.Took.Round(time.Second)) + t.Scope.Remark()
+			c.Reason += fmt.Sprintf("; unchanged %v after the heal (--converge-within)", r.Took.Round(time.Second)) + t.Scope.Remark()
 		} else if t.Symptom != application.Behind { // a trend has no deadline
 			c.Reason += lateness(t.Lateness, a.Bound)
 		}
 		if origin, follows := a.Origin(t); follows {
-			c.Reason += "; this follows from the failure of " + origin.Service
+			c.Reason += "; caused by the failure of " + origin.Service
 		}
 		if t.Symptom == application.Unseen || t.Symptom == application.Paused {
 			c.Verdict = Unknown
@@ -179,7 +179,7 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 			c.Reason += "; the project does the same without faults"
 		case a.Uncontrolled(t):
 			c.Verdict = Unknown
-			c.Reason += "; this is a weak sign, and no run of the same length without faults has shown that it needs a fault"
+			c.Reason += "; this is weak evidence, and there is no fault-free run of the same length to compare it with"
 		}
 		return j.excused(checklist.Converges, afterward(r.From+r.Took), c)
 	}
@@ -187,11 +187,11 @@ func (j *judge) checkRecovery(a *application.Record, name, looked string) Check 
 	hasTroubles := len(a.WithoutDamage().Troubles()) > 0
 	switch {
 	case !hasTroubles && (!a.Finished() || j.Interrupted):
-		c.Verdict, c.Reason = Unknown, "the run ended before the last look at the services"
+		c.Verdict, c.Reason = Unknown, "the run ended before the final check of the services"
 	case j.Interrupted:
 		c.Verdict, c.Looked = Nothing, notChecked("the run was interrupted after another check had failed")
 	case a.IsShadowed(name):
-		c.Verdict, c.Looked = Nothing, notChecked("it needs what another check has found broken")
+		c.Verdict, c.Looked = Nothing, notChecked("it depends on something that failed another check")
 	}
 	return c
 }
@@ -251,7 +251,7 @@ func (j *judge) checkRule(i application.Invariant) Check {
 		}
 		c.Reason += i.Scope.Remark()
 	case !i.Final && len(j.Application.WithoutDamage().Troubles()) > 0:
-		c.Verdict, c.Looked = Nothing, notChecked("a service did not work again")
+		c.Verdict, c.Looked = Nothing, notChecked("a service did not recover")
 	case i.Runs == 0:
 		c.Verdict, c.Reason = Unknown, "it never gave a result: "+cmp.Or(i.Problem, "the run ended early")
 	case !i.Final:
@@ -269,15 +269,15 @@ func (j *judge) checkRule(i application.Invariant) Check {
 	case i.BackAfter+i.BrokenAfter > 0 && !i.Changing:
 		c.Reason += lateness(i.Lateness, j.Application.Bound)
 	case i.Growing:
-		c.Reason += fmt.Sprintf("; this backlog only grew, for %v or more without faults and load (--converge-within)", j.Application.Bound)
+		c.Reason += fmt.Sprintf("; the backlog kept growing for at least %v without faults or load (--converge-within)", j.Application.Bound)
 	case i.Changing:
 		c.Class = Recovery
-		c.Reason += "; the output still changed when the lab gave up, so the application may only be slow"
+		c.Reason += "; the output was still changing when the lab gave up, so the application may just be slow"
 		if i.BackAfter > 0 {
 			c.Reason += lateness(i.Lateness, j.Application.Bound)
 		}
 	case i.Eventually:
-		c.Reason += fmt.Sprintf("; this stayed so for %v without faults and load (--converge-within)", j.Application.Bound)
+		c.Reason += fmt.Sprintf("; unchanged for %v without faults or load (--converge-within)", j.Application.Bound)
 	default:
 		return j.excused(checklist.Wrong, always, c)
 	}
@@ -289,7 +289,7 @@ func (j *judge) checkInjected() Check {
 	c := Check{Verdict: Pass, Looked: fmt.Sprintf("%d of %s in the schedule", len(j.Faults), humanize.Count(len(j.Planned), "fault"))}
 	missing := neverInjected(j.Planned, j.Faults)
 	if len(missing) > 0 && j.worst() == Fail {
-		c.Verdict, c.Looked = Nothing, notChecked("no fault begins after a failure")
+		c.Verdict, c.Looked = Nothing, notChecked("the lab injects no more faults after a failure")
 	} else if len(missing) > 0 {
 		c.Verdict, c.Reason = Unknown, strings.Join(missing, "; ")
 	}
@@ -306,25 +306,25 @@ func (r Result) applicationPassed() string {
 	var text string
 	switch {
 	case a.Excused():
-		text = "checks have failed, but only with a second copy that is not promised"
+		text = "checks failed only with a second copy, which the project does not claim to support"
 	case a.Regression.Check != "" && len(a.FailedChecks()) > 0:
-		result := "has not failed, but its service shows no sign of work"
+		result := "did not fail, but its service showed no activity"
 		if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == a.Regression.Check && c.Verdict == Pass }) {
 			result = "held"
 		}
-		text = humanize.Printable(fmt.Sprintf("the check %q %s; failed as known: %s", a.Regression.Check, result, humanize.List(a.FailedChecks())))
+		text = humanize.Printable(fmt.Sprintf("the check %q %s; known findings: %s", a.Regression.Check, result, humanize.List(a.FailedChecks())))
 	case len(judged) == 0:
-		text = "no service ended or logged a lasting error after " + humanize.Count(len(proven), "fault")
+		text = "no service exited or kept logging errors after " + humanize.Count(len(proven), "fault")
 	case len(r.Faults) == 0:
 		text = observed + " worked, but no fault was injected"
 	default:
-		text = fmt.Sprintf("%s worked again after %s", observed, humanize.Count(len(proven), "fault"))
+		text = fmt.Sprintf("%s recovered from %s", observed, humanize.Count(len(proven), "fault"))
 	}
 	if a.StepsChanged {
-		text += "; the steps have changed, so the fault went to all of them"
+		text += "; the steps have changed, so the fault was injected at all of them"
 	}
 	if len(a.Suspicions) > 0 {
-		text += "; " + humanize.Count(len(a.Suspicions), "suspicion")
+		text += "; " + humanize.Count(len(a.Suspicions), "inconclusive observation")
 	}
 	return text + "; " + a.DataChecked()
 }
@@ -371,7 +371,7 @@ func (r Result) applicationLines() (lines []string) {
 	}
 	lines = append(lines, r.diagram()...)
 	for _, s := range a.Suspicions {
-		lines = append(lines, "suspect "+s.String())
+		lines = append(lines, "inconclusive: "+s.String())
 	}
 	if c := r.Counts; len(a.Load) > 0 {
 		lines = append(lines, fmt.Sprintf("load    %s, of which %s succeeded; median %v, p99 %v", humanize.Count(c.Operations, "execution"),

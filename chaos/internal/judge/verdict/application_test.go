@@ -41,11 +41,11 @@ func TestAnApplicationPassesOnlyWithEvidenceForEachCheck(t *testing.T) {
 		want   Verdict
 		says   string
 	}{
-		"all works":           {func(*Record) {}, Pass, "2 services worked again after 1 fault; no data was checked"},
+		"all works":           {func(*Record) {}, Pass, "2 services recovered from 1 fault; no data was checked"},
 		"a service is sick":   {trouble(application.Unhealthy), Fail, "api does not work again: after fault #1 (kill db), api is unhealthy"},
 		"the lab cannot look": {trouble(application.Unseen), Unknown, "api is not seen"},
 		"no look at the end": {func(r *Record) { r.Application.Recoveries = r.Application.Recoveries[:1] }, Unknown,
-			"before the last look"},
+			"before the final check"},
 		"a fault is unproven":  {func(r *Record) { r.Faults[0].Evidence.Outcome = fault.Indeterminate }, Unknown, "not verified"},
 		"a fault is left out":  {func(r *Record) { r.Planned = append(r.Planned, "pause api") }, Unknown, "never injected"},
 		"an invariant holds":   {invariant(application.Invariant{Runs: 3, Final: true}), Pass, "1 invariant held"},
@@ -164,7 +164,7 @@ func TestACheckThatTheRunHasSkippedDoesNotPass(t *testing.T) {
 func TestAPassDoesNotSayThatAnOutsideServiceWorkedAgain(t *testing.T) {
 	r := recovered()
 	r.Application.Containers[1].Outside = true
-	if got := Judge(t.Context(), r); !strings.HasPrefix(got.Reason, "1 service worked again") {
+	if got := Judge(t.Context(), r); !strings.HasPrefix(got.Reason, "1 service recovered") {
 		t.Errorf("the verdict is %s (%s)", got.Verdict, got.Reason)
 	}
 }

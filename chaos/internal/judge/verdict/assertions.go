@@ -89,7 +89,7 @@ func checkAssertions(found Assertions) Check {
 		c.Verdict = Fail
 	}
 	if len(found.Unreached) > 0 {
-		c.Looked += "; no run has reached: " + strings.Join(found.Unreached, ", ")
+		c.Looked += "; never reached in any run: " + strings.Join(found.Unreached, ", ")
 	}
 	return c
 }

@@ -36,7 +36,7 @@ func (j *judge) checkAvailability() Check {
 	case len(j.TryAll) == 0:
 		return c.with(Unknown, "no client tried all nodes")
 	case j.NoMonitor == "" && !j.leaderKnown():
-		return c.with(Unknown, "no node ever reported its status, so the times without a leader are not known")
+		return c.with(Unknown, "no node ever reported its status, so the time without a leader is unknown")
 	}
 	return p.unlessUnjudged(c)
 }
@@ -48,8 +48,8 @@ func (p *progress) unlessUnjudged(c Check) Check {
 		return c
 	}
 
-	reason := fmt.Sprintf("no write for %v although a majority was connected; the lab does not know whether this system fails over, "+
-		"so set --election to demand it", humanize.Duration(owed))
+	reason := fmt.Sprintf("no write for %v although a majority was connected; the lab cannot tell whether this system fails over, "+
+		"so set --election to require a failover", humanize.Duration(owed))
 	p.lack(declare.Missing{Why: reason, Field: "no-failover", Value: `"true"`})
 	return c.with(Unknown, reason+toAccept("it does not", `no-failover: "true"`))
 }
@@ -109,7 +109,7 @@ func (p *progress) reasonOf(s liveness.Stall) string {
 	if errs.String() == "" {
 		return s.Sentence
 	}
-	return s.Sentence + "; the most frequent error was: " + humanize.Printable(errs.String())
+	return s.Sentence + "; most frequent error: " + humanize.Printable(errs.String())
 }
 
 // withNeedlessTerms adds the elections during faults that spared the leader, while no other fault was in force. Each new leader may serve
@@ -126,7 +126,7 @@ func (p *progress) withNeedlessTerms(c Check) Check {
 		newTerms := humanize.Count(n, "new term")
 		if n > most {
 			most = n
-			c.Looked = fmt.Sprintf("%s; %s during fault #%d (%s), although the leader could reach a majority (bound %d)",
+			c.Looked = fmt.Sprintf("%s; %s during fault #%d (%s), although the leader could reach a majority (limit %d)",
 				looked, newTerms, f.Number, f.Fault, p.Bounds.Terms)
 		}
 		if n <= p.Bounds.Terms {
@@ -137,7 +137,7 @@ func (p *progress) withNeedlessTerms(c Check) Check {
 		during := p.stateAt(middle(s.Interval))
 		s.Connected = during.Connected()
 		s.Beside = p.needs(during)
-		s.Sentence = fmt.Sprintf("%s in %v of fault #%d (%s), although the leader %s could reach a majority; the bound is %d",
+		s.Sentence = fmt.Sprintf("%s in %v of fault #%d (%s), although the leader %s could reach a majority; the limit is %d",
 			newTerms, humanize.Duration(f.To-f.From), f.Number, f.Fault, f.Leader, p.Bounds.Terms)
 
 		quote := fmt.Sprintf("%s in %v", newTerms, humanize.Duration(f.To-f.From))
@@ -165,17 +165,17 @@ func (p *progress) lookedAt() string {
 	b := p.Bounds
 	longest := func(lack liveness.Symptom) time.Duration { return humanize.Duration(p.longest(lack)) }
 
-	text := "longest waits while a connected majority had to serve: "
+	text := "longest waits with a connected majority: "
 	if p.NoMonitor == "" {
-		text += fmt.Sprintf("%v in which clients waited for a leader (bound %v), ", longest(liveness.NoLeader), humanize.Duration(b.Leader))
+		text += fmt.Sprintf("%v for a leader (limit %v), ", longest(liveness.NoLeader), humanize.Duration(b.Leader))
 	}
-	text += fmt.Sprintf("%v without a successful operation for a client that tries all nodes (bound %v)",
+	text += fmt.Sprintf("%v for a successful operation at any node (limit %v)",
 		longest(liveness.UnservedClient), humanize.Duration(b.Client))
 	if stuck := longest(liveness.StuckFollower); stuck > 0 {
-		text += fmt.Sprintf(", %v until a follower advanced", stuck)
+		text += fmt.Sprintf(", %v for a follower to advance", stuck)
 	}
 	if c := p.Converged; c != nil && c.To > 0 {
-		text += fmt.Sprintf(", %v until the nodes agreed (bound %v)", humanize.Duration(c.To-c.From), b.Converge)
+		text += fmt.Sprintf(", %v for the nodes to converge (limit %v)", humanize.Duration(c.To-c.From), b.Converge)
 	}
 
 	var reported time.Duration
@@ -192,13 +192,13 @@ func (p *progress) lookedAt() string {
 
 	directed := total(p.directed())
 	if directed > 0 {
-		text += fmt.Sprintf("; %v do not count, because the lab directed the clients and the messages", humanize.Duration(directed))
+		text += fmt.Sprintf("; excluding %v in which the lab controlled clients and messages", humanize.Duration(directed))
 	}
 	if bursts := len(p.bursts()); bursts > 0 {
-		text += fmt.Sprintf("; the waits began anew at %s that came before the store could recover", humanize.Count(bursts, "fault"))
+		text += fmt.Sprintf("; the timer restarted at %s injected before the store could recover", humanize.Count(bursts, "fault"))
 	}
 	if lost := total(p.interrupted()); lost > 0 {
-		text += fmt.Sprintf("; %v do not count, because the lab did not forward the connections of clients", humanize.Duration(lost))
+		text += fmt.Sprintf("; excluding %v in which the lab did not forward client connections", humanize.Duration(lost))
 	}
 	return text
 }

@@ -74,7 +74,7 @@ func TestExceedingAWaitLimitFailsTheAvailabilityCheck(t *testing.T) {
 		says  string
 	}{
 		{"a correct run", func(*Record, []linearizability.Operation) {}, Pass, ""},
-		{"no leader for long", func(r *Record, _ []linearizability.Operation) { r.Observed.Leaderless[0].To = 21 * time.Second }, Fail, "no leader for 11s although a majority of the nodes could reach each other; the bound is 10s"},
+		{"no leader for long", func(r *Record, _ []linearizability.Operation) { r.Observed.Leaderless[0].To = 21 * time.Second }, Fail, "no leader for 11s although a majority was connected; the limit is 10s"},
 		{"no leader while a fault left no majority", func(r *Record, _ []linearizability.Operation) {
 			r.Observed.Leaderless[0].To = 31 * time.Second
 			r.Faults[0].Effect.Down = []string{"n1", "n2"}

@@ -35,7 +35,7 @@ func TestNoServiceIsExpectedWhileTheMajorityWaitsForTCP(t *testing.T) {
 			From: time.Second, To: 31 * time.Second, ResentAt: resent,
 		}
 		j := &judge{Record: Record{Summary: Summary{Faults: []fault.Record{cut, crash}}, Functions: []linearizability.Kind{linearizability.Put}}}
-		if c := j.checkCoverage(); strings.Contains(c.Looked, "no node could lead: #2") != want {
+		if c := j.checkCoverage(); strings.Contains(c.Looked, "there was no quorum: #2") != want {
 			t.Errorf("with a retransmission at %v, want the crash exempt: %v; got %+v", resent, want, c)
 		}
 	}

@@ -47,7 +47,7 @@ func TestAStoreIsBlamedOnlyForWaitsInWhichItHadTimeAndWork(t *testing.T) {
 
 func TestTheCheckSaysThatABurstOfFaultsHasExcusedAWait(t *testing.T) {
 	got := outage(fault.Crash, true, 31*time.Second)
-	if !strings.Contains(got.Looked, "the waits began anew at 19 faults") {
+	if !strings.Contains(got.Looked, "the timer restarted at 19 faults") {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -55,7 +55,7 @@ func (j *judge) warnOfStorm(s sighting) warning {
 		w := *s.wait
 		w.Interval = control.Interval{From: max(w.From, storm.From), To: min(w.To, storm.To)}
 		if w.lasted() > w.bound {
-			return warning{text: "during random faults, " + w.String() + "; they demand no progress, so put serve:all after a fault to demand it"}
+			return warning{text: "during random faults, " + w.String() + "; to require progress there, add serve:all after a fault"}
 		}
 	}
 	return warning{}

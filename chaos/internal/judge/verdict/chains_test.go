@@ -88,7 +88,7 @@ func TestEachCountHasTheFaultsOfAChain(t *testing.T) {
 			t.Errorf("got %q, want 2 faults", text)
 		}
 	}
-	if !slices.Contains(r.Caveats(), "1 further fault had no visible effect") {
+	if !slices.Contains(r.Caveats(), "1 other fault had no visible effect") {
 		t.Errorf("got %q", r.Caveats())
 	}
 }

@@ -19,7 +19,7 @@ import (
 // checkHealed checks after the last heal that every node runs and that every heal succeeded. If a process ended by itself, the
 // verdict is Fail. If a signal ended the process, or a heal failed, the store may not be to blame, so the verdict is Unknown.
 func checkHealed(h Healed, exits ...diagnosis.Exit) Check {
-	c := Check{Verdict: Pass, Looked: "processes of " + humanize.Count(len(h.Nodes), "node") + ", and the result of each heal"}
+	c := Check{Verdict: Pass, Looked: humanize.Count(len(h.Nodes), "node") + ", and the result of each heal"}
 	if len(h.Nodes) == 0 { // an application has a check for each service
 		c.Looked = "the result of each heal"
 	}
@@ -33,7 +33,7 @@ func checkHealed(h Healed, exits ...diagnosis.Exit) Check {
 		c.Verdict = Worst(c.Verdict, verdict)
 		for _, exit := range exits {
 			if exit.Node == n.Node && exit.Line != "" {
-				reason += ", after it logged: " + exit.Line
+				reason += " after logging: " + exit.Line
 			}
 		}
 		if reason != "" {
@@ -52,20 +52,20 @@ func (s Survivor) Survived() (Verdict, string) {
 
 	switch {
 	case found.State == harness.Running && restarted:
-		return Unknown, fmt.Sprintf("%s was restarted at %s, although the lab did not restart it",
+		return Unknown, fmt.Sprintf("%s was restarted at %s, but not by the lab",
 			node, found.Started.UTC().Format(time.TimeOnly))
 	case found.State == harness.Running:
 		return Pass, ""
 	case found.State == harness.Paused:
-		return Unknown, fmt.Sprintf("%s is paused, although the lab did not pause it", node)
+		return Unknown, fmt.Sprintf("%s was paused, but not by the lab", node)
 	}
 
 	switch signal := syscall.Signal(found.Exit - 128); signal {
 	case syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP:
-		return Unknown, fmt.Sprintf("%s does not run: a signal (%v) ended it. Either the lab failed to start it again, "+
-			"or another program sent the signal: the kernel sends SIGKILL if memory runs out", node, signal)
+		return Unknown, fmt.Sprintf("%s is down after a signal (%v): either the lab failed to restart it, "+
+			"or something else sent the signal, such as the kernel's OOM killer", node, signal)
 	}
-	return Fail, fmt.Sprintf("%s ended by itself, with exit code %d", node, found.Exit)
+	return Fail, fmt.Sprintf("%s exited unexpectedly with code %d", node, found.Exit)
 }
 
 func checkConverged(c Converged) Check {
@@ -81,7 +81,7 @@ func checkConverged(c Converged) Check {
 	case c.Interrupted:
 		k = k.with(Unknown, "interrupted")
 	case c.Error != "":
-		k = k.with(Fail, fmt.Sprintf("the nodes did not agree within %v after all faults were healed: %s", c.Bound, c.Error))
+		k = k.with(Fail, fmt.Sprintf("the nodes did not converge within %v of the last heal: %s", c.Bound, c.Error))
 	}
 	return k
 }
@@ -107,10 +107,10 @@ func checkFinalReads(f FinalReads) Check {
 	unread := sets.Except(f.Nodes, f.Complete)
 	switch {
 	case f.Enough && len(unread) > 0:
-		c.Looked = fmt.Sprintf("%s ok on %s; not checked on %s, because some nodes of this system refuse such operations",
+		c.Looked = fmt.Sprintf("%s ok on %s; not covered on %s, because only some nodes of this system serve them",
 			humanize.Thousands(f.OK), humanize.List(f.Complete), humanize.List(unread))
 	case f.Late:
-		c = c.with(Fail, fmt.Sprintf("a final operation did not succeed within %v after all faults were healed: %s", f.Bound, f.Error))
+		c = c.with(Fail, fmt.Sprintf("a final operation did not succeed within %v of the last heal: %s", f.Bound, f.Error))
 	case f.Error != "":
 		c = c.with(Unknown, f.Error)
 	}
@@ -121,9 +121,9 @@ func checkClosed(e Closed) Check {
 	if e.Unlisted {
 		return Check{Verdict: Nothing, Looked: notChecked("the backend cannot list what it leaves behind (control.Sweeper)")}
 	}
-	c := Check{Verdict: Pass, Looked: "search for remaining processes and containers of " + humanize.Count(e.Nodes, "node")}
+	c := Check{Verdict: Pass, Looked: "leftover processes and containers of " + humanize.Count(e.Nodes, "node")}
 	if e.Nodes == 0 {
-		c.Looked = "search for remaining containers"
+		c.Looked = "leftover containers"
 	}
 	if e.Error != "" {
 		c = c.with(Unknown, e.Error)
@@ -171,7 +171,7 @@ func checkInvariant(rule monitoring.Rule, seen monitoring.Observed, unreported s
 	}
 
 	replies := seen.Samples - seen.Failed
-	c := Check{Verdict: Pass, Looked: humanize.Count(replies, "status report") + " of nodes"}
+	c := Check{Verdict: Pass, Looked: humanize.Count(replies, "status report")}
 	compared := replies
 	switch rule {
 	case monitoring.OneLeaderPerTerm:
@@ -198,7 +198,7 @@ func checkInvariant(rule monitoring.Rule, seen monitoring.Observed, unreported s
 	}
 
 	if rule == monitoring.EqualStateHash && len(seen.Last) == 1 && c.Verdict == Unknown {
-		return Check{Verdict: Nothing, Looked: "not checked: the cluster has only one node"}
+		return Check{Verdict: Nothing, Looked: notChecked("the cluster has only one node")}
 	}
 	return c
 }
@@ -214,7 +214,7 @@ func provesNothing(rule monitoring.Rule, seen monitoring.Observed) string {
 	case rule == monitoring.EqualStateHash && seen.Hashes > 0 && seen.Applied == 0:
 		return "the nodes reported a state hash, but no applied index"
 	case rule == monitoring.EqualStateHash && seen.Applied == 1:
-		return "the nodes reported the same applied index all the time, although clients wrote"
+		return "the reported applied index never changed, although clients wrote"
 	case rule == monitoring.EqualStateHash && seen.Hashes == 1 && seen.Hashed >= hashedMin:
 		return fmt.Sprintf("the state hash was the same at %s applied indexes, so it does not depend on the state",
 			humanize.Thousands(seen.Hashed))

@@ -171,7 +171,7 @@ func TestAnInvariantCheckIsUnknownIfNodesReportOnlyConstantValues(t *testing.T) 
 		want   string
 	}{
 		"one hash for all states":                          {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Hashes = 1 }, "the same at 40 applied indexes"},
-		"one applied index":                                {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Applied, o.Hashed, o.Hashes = 1, 1, 1 }, "the same applied index all the time"},
+		"one applied index":                                {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Applied, o.Hashed, o.Hashes = 1, 1, 1 }, "applied index never changed"},
 		"hashes without an applied index":                  {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Applied, o.Hashed, o.Compared = 0, 0, 0 }, "a state hash, but no applied index"},
 		"the same state hash at only two applied indexes":  {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Hashed, o.Hashes = 2, 1 }, ""},
 		"several applied indexes with the same state hash": {monitoring.EqualStateHash, func(o *monitoring.Observed) { o.Hashes = 12 }, ""},
@@ -189,7 +189,7 @@ func TestTheVerdictSaysThatTheLeaderWasNotKnown(t *testing.T) {
 	r := Result{}
 	r.Verdict = Pass
 	r.Faults = []fault.Record{{Fault: fault.Fault{Kind: fault.Partition, Target: fault.Leader}, Nodes: []string{"n1"}}}
-	if want := "the leader was not known"; !strings.Contains(r.Text(), want) {
+	if want := "the leader was unknown"; !strings.Contains(r.Text(), want) {
 		t.Errorf("the lab did not know the target of a fault at the leader, but the summary is %q; want %q", r.Text(), want)
 	}
 	r.Faults[0].Leader, r.Faults[0].Evidence.Outcome = "n1", fault.Verified

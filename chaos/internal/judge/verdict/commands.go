@@ -33,11 +33,11 @@ func (j *judge) addCommands() {
 
 // checkMembers compares each view with that of its leader, and with the command that decides it.
 func (j *judge) checkMembers(writes load) Check {
-	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Views), "answer") + " of the command member"}
+	check := Check{Verdict: Pass, Looked: humanize.Count(len(j.Commands.Views), "reply") + " to the member command"}
 
 	for _, v := range j.Commands.Views {
 		if v.Against != "" && j.isCurrent(v, writes) {
-			return j.failMembers(check, v, fmt.Sprintf("%s, and the leader %s said the opposite", statementOf(v), v.Against))
+			return j.failMembers(check, v, fmt.Sprintf("%s, but the leader %s reported the opposite", statementOf(v), v.Against))
 		}
 
 		command, isDecided := j.Commands.Decisive(v.Node, v.Interval)
@@ -52,7 +52,7 @@ func (j *judge) checkMembers(writes load) Check {
 		if j.excuse(seen)[0].verdict == Fail {
 			check = j.failMembers(check, v, seen.quote)
 			if j.mayBePromoted(seen) || j.mayHaveJoined(seen) || j.wasUndoneOnPurpose(seen) {
-				check.Reason += toAccept("the store changes its members by itself", autopilotLine)
+				check.Reason += toAccept("the store changes its membership automatically", autopilotLine)
 			}
 			return check
 		}
@@ -157,11 +157,11 @@ func statementOf(v operator.View) string {
 	if v.Leads {
 		witness = "the leader " + v.Witness
 	}
-	standing := "no voter"
+	standing := "not a voter"
 	if v.Votes {
 		standing = "a voter"
 	}
-	return fmt.Sprintf("%s said from %v to %v that %s was %s", witness, humanize.Duration(v.From), humanize.Duration(v.To), v.Node, standing)
+	return fmt.Sprintf("%s reported from %v to %v that %s was %s", witness, humanize.Duration(v.From), humanize.Duration(v.To), v.Node, standing)
 }
 
 // checkCommands fails if a command has worked, and then never again. One that has never worked may be sent wrongly by the client.
@@ -185,7 +185,7 @@ func (j *judge) checkCommands(writes load) Check {
 				continue
 			}
 
-			reason := fmt.Sprintf("the command %s had worked before, but not in %d tries over %v without a fault; the bound is %v; %s",
+			reason := fmt.Sprintf("the %s command worked earlier, but failed %d attempts over %v with no fault active; the limit is %v; %s",
 				first.Name, len(tries), humanize.Duration(calm.To-calm.From), humanize.Duration(bound), answerOf(last))
 			seen := sighting{Interval: calm, kind: refusedTransfer, check: checklist.Commands, quote: reason, tries: &vainTries{first, last}}
 			if first.Name == harness.TransferTask && j.excuse(seen)[0].verdict == Pass {
@@ -232,7 +232,7 @@ func (j *judge) withoutFault(number int) *judge {
 }
 
 func answerOf(c operator.Command) string {
-	return "the last try at " + c.At + ": " + humanize.Printable(cmp.Or(c.Error, operator.ErrNoEffect.Error()))
+	return "last attempt at " + c.At + ": " + humanize.Printable(cmp.Or(c.Error, operator.ErrNoEffect.Error()))
 }
 
 // retryMax is the longest pause between two tries of one effort.
@@ -297,10 +297,10 @@ func (j *judge) unlessIdle(check Check) Check {
 			reason = j.ignoredSnapshots()
 		}
 		if idle >= idleMin && 2*idle > acknowledged {
-			reason = fmt.Sprintf("the command %s had no effect in %d of the %d tries that the store acknowledged", name, idle, acknowledged)
+			reason = fmt.Sprintf("the %s command had no effect in %d of %d acknowledged attempts", name, idle, acknowledged)
 		}
 		if reason != "" {
-			return check.with(Unknown, fmt.Sprintf("%s; if the store may ignore it, take %s out of client-commands in x-raftlab", reason, name))
+			return check.with(Unknown, fmt.Sprintf("%s; if the store may ignore it, remove %s from client-commands in x-raftlab", reason, name))
 		}
 	}
 	return check

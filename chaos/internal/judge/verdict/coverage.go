@@ -78,8 +78,7 @@ func (j *judge) checkCoverage() Check {
 		c = c.with(Unknown, strings.Join(reasons, "; "))
 	}
 	if v.fixed && !j.NoFailover && !j.holdsElections() {
-		c.Reason += "; if the system has a fixed leader, use --no-failover, " +
-			"or in Go the field Pace: harness.Pace{NoFailover: true} of the test"
+		c.Reason += "; if the system has a fixed leader, use --no-failover (in Go, Pace: harness.Pace{NoFailover: true})"
 	}
 	return c
 }
@@ -154,7 +153,7 @@ func (v *coverage) looked() string {
 
 	switch {
 	case v.NoMonitor != "":
-		text += "; elections are not known"
+		text += "; elections are unknown"
 	case len(v.elected) > 0:
 		text += fmt.Sprintf(" and %d of the run's %s", len(v.elected), humanize.Count(len(v.Observed.Elections), "election"))
 	}
@@ -163,13 +162,13 @@ func (v *coverage) looked() string {
 	}
 
 	if len(v.exempt) > 0 {
-		text += "; exempt because no node could lead: " + strings.Join(v.exempt, ", ")
+		text += "; exempt because there was no quorum: " + strings.Join(v.exempt, ", ")
 	}
 	if len(v.cutOff) > 0 {
 		text += "; exempt because clients could not reach the leader: " + strings.Join(v.cutOff, ", ")
 	}
 	if len(v.tolerated) > 0 {
-		text += "; exempt because the store does not promise to serve then: " + strings.Join(v.tolerated, ", ")
+		text += "; exempt because the store does not guarantee availability: " + strings.Join(v.tolerated, ", ")
 	}
 	if len(v.tooBrief) > 0 {
 		text += "; exempt because they were brief, or other faults interfered: " + strings.Join(v.tooBrief, ", ")
@@ -240,13 +239,13 @@ func (j *judge) neverSucceeded() (texts []string) {
 		working = sets.Except(working, []string{string(kind)})
 		text := fmt.Sprintf("no %s succeeded in the whole run", kind)
 		if errs.String() != "" {
-			text += fmt.Sprintf("; the most frequent error was: %s", &errs)
+			text += fmt.Sprintf("; most frequent error: %s", &errs)
 		}
 		texts = append(texts, text)
 	}
 
 	if len(working) < len(j.Declared) && len(texts) < len(j.Functions) {
-		texts[len(texts)-1] += toAccept("the store lacks this", "functions: "+strings.Join(working, ","))
+		texts[len(texts)-1] += toAccept("the store does not support it", "functions: "+strings.Join(working, ","))
 	}
 	return texts
 }
@@ -304,7 +303,7 @@ func starved(f fault.Record, faults []fault.Record, ok int, c calm) string {
 		return ""
 	}
 	if Starved(ok, lasted, float64(c.ok)/c.lasted.Seconds()) {
-		return fmt.Sprintf("only %s in %v, less than a %dth of the rate without a fault,",
+		return fmt.Sprintf("only %s in %v, less than 1/%d of the fault-free rate,",
 			humanize.Count(ok, "successful operation"), humanize.Duration(lasted), starvedShare)
 	}
 	return ""
@@ -419,8 +418,7 @@ func probed(faults []fault.Record) string {
 		text += fmt.Sprintf(", %d skipped", skipped)
 	}
 	if unmet > 0 {
-		text += fmt.Sprintf("; no effect seen of %s more, which met no traffic in a short time or beside other faults",
-			humanize.Count(unmet, "fault"))
+		text += fmt.Sprintf("; %s had no effect, because no traffic was affected", humanize.Count(unmet, "other fault"))
 	}
 	return text
 }
@@ -445,8 +443,8 @@ func missedLeader(faults []fault.Record) []string {
 	if len(missed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the leader is not known, and the faults that target the leader did not hit %s; "+
-		"add the function `status` to the client program, or in Go the method Inspect to the system",
+	return []string{fmt.Sprintf("the leader is unknown, and the faults that target it never hit %s; "+
+		"add a `status` operation to the client (in Go, an Inspect method to the system)",
 		humanize.List(missed))}
 }
 

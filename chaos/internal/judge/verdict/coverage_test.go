@@ -106,13 +106,13 @@ func TestTheCoverageCheckNamesTheEvidenceThatARunLacks(t *testing.T) {
 					r.ops[i].Result = linearizability.Result{Outcome: linearizability.Failed, Error: "501 Not Implemented"}
 				}
 			}
-		}, "no cas succeeded in the whole run; the most frequent error was: 501 Not Implemented"},
+		}, "no cas succeeded in the whole run; most frequent error: 501 Not Implemented"},
 		{"all operations returned after the second fault", func(r *run) {
 			for i := range r.ops {
 				r.ops[i].Return = 50 * time.Second
 			}
 		}, "no successful get"},
-		{"the leader is not known", func(r *run) { r.faults[0].Leader = "" }, "the faults that target the leader did not hit n2, n3, n4, n5"},
+		{"the leader is not known", func(r *run) { r.faults[0].Leader = "" }, "the faults that target it never hit n2, n3, n4, n5"},
 		{"no election", func(r *run) { r.elections = r.elections[:1] }, "no election during fault #1"},
 		{"the second election has the same term as the first", func(r *run) { r.elections[1].Term = 1 }, "no election during fault #1"},
 		{"the new leader was elected after the heal", func(r *run) { r.elections[1].At = 21 * time.Second }, "no election during fault #1"},
@@ -136,7 +136,7 @@ func TestAFaultThatLeavesNoMajorityIsExemptFromTheCoverageCheck(t *testing.T) {
 	ops = ops[:len(kinds)] // no operations during the second fault
 	c := coverageOf(kinds, planned(t)[:2], faults, ops, elections)
 	if c.Verdict != Pass || !strings.HasPrefix(c.Looked, "1 of 2 faults, with 4 successful operations and 1 of the run's") ||
-		!strings.HasSuffix(c.Looked, "; exempt because no node could lead: #2 (pause all)") {
+		!strings.HasSuffix(c.Looked, "; exempt because there was no quorum: #2 (pause all)") {
 		t.Errorf("the second fault is exempt, so want PASS and a note about the exemption, got %+v", c)
 	}
 }
@@ -196,7 +196,7 @@ func TestFaultsThatTogetherLeaveNoMajorityAreExemptFromTheCoverageCheck(t *testi
 		become(&faults[1], fault.Crash, fault.Target(strings.ReplaceAll(c.nodes, " ", ",")), strings.Fields(c.nodes)...)
 		faults[1].From, faults[1].To = time.Duration(c.from)*time.Second, time.Duration(c.to)*time.Second
 		check := coverageOf(kinds, planned(t)[:2], faults, nil, nil)
-		_, exempt, _ := strings.Cut(check.Looked, "no node could lead: ")
+		_, exempt, _ := strings.Cut(check.Looked, "there was no quorum: ")
 		if exempt, _, _ = strings.Cut(exempt, ";"); exempt != c.exempt {
 			t.Errorf("%s: exempt is %q, want %q", name, exempt, c.exempt)
 		}
@@ -353,7 +353,7 @@ func TestTooFewSuccessesDuringAFaultMakeTheRunUnknown(t *testing.T) {
 			faults[0].From -= time.Millisecond
 		}
 		got := coverageOf(kinds, planned(t)[:2], faults, ops, elections)
-		if got.Verdict != c.want || c.want == Unknown && !strings.Contains(got.Reason, "only 4 successful operations in 10s, less than a 50th of the rate without a fault, during fault #1") {
+		if got.Verdict != c.want || c.want == Unknown && !strings.Contains(got.Reason, "only 4 successful operations in 10s, less than 1/50 of the fault-free rate, during fault #1") {
 			t.Errorf("%s: the coverage check returned %+v, want %s", c.name, got, c.want)
 		}
 	}
@@ -397,7 +397,7 @@ func TestAFaultWithoutAnySuccessIsReportedOnceWithAHint(t *testing.T) {
 	}
 
 	_, reason, _ := strings.Cut(coverageOf(kinds, planned(t)[:2], faults, ops, elections[1:2]).Reason, "during fault #1 (partition leader); ")
-	if want := "no successful get, put, delete, cas during fault #2 (pause follower); if the system has a fixed leader, use --no-failover, or in Go the field Pace: harness.Pace{NoFailover: true} of the test"; reason != want {
+	if want := "no successful get, put, delete, cas during fault #2 (pause follower); if the system has a fixed leader, use --no-failover (in Go, Pace: harness.Pace{NoFailover: true})"; reason != want {
 		t.Errorf("the reason for fault #2 is %q, want %q", reason, want)
 	}
 }
@@ -422,7 +422,7 @@ func TestCoverageDoesNotRecommendASettingThatIsAlreadyOn(t *testing.T) {
 
 func TestCoverageDoesNotCountElectionsThatItCannotSee(t *testing.T) {
 	j := &judge{Record: Record{NoMonitor: "no Inspect", Summary: Summary{Faults: []fault.Record{{Fault: fault.Fault{Kind: fault.Pause}}}}}}
-	if c := j.checkCoverage(); !strings.Contains(c.Looked, "elections are not known") {
+	if c := j.checkCoverage(); !strings.Contains(c.Looked, "elections are unknown") {
 		t.Errorf("the check says %q", c.Looked)
 	}
 }

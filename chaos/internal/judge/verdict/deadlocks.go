@@ -67,8 +67,8 @@ func (j *judge) keptLeader(during control.Interval) bool {
 func (j *judge) warnOfDeadlock(s sighting) warning {
 	for _, d := range j.timeline().Deadlocks {
 		if overlap(timeOfDeadlock(d), s.Interval) {
-			return warning{text: fmt.Sprintf("the stall from %v on does not count, because random faults met %s, a change between two voters and one; "+
-				"a correct store can then stop for good, so keep three voters", humanize.Duration(d.From), d.Command)}
+			return warning{text: fmt.Sprintf("the stall after %v is expected: random faults hit during %s, a change between two voters and one, "+
+				"which can deadlock a correct store; keep at least three voters", humanize.Duration(d.From), d.Command)}
 		}
 	}
 	return warning{}

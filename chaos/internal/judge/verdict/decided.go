@@ -26,13 +26,13 @@ func (j *judge) checkEarlyEnd() {
 
 func (j *judge) earlyEnd() string {
 	if d := j.Decided; d != nil {
-		return fmt.Sprintf("the run ended at %v because the check %q had failed, which the whole record does not confirm; use --keep-going",
+		return fmt.Sprintf("the run stopped at %v because the check %q failed, but the full record does not confirm the failure; use --keep-going",
 			humanize.Duration(d.At), d.Check)
 	}
 
 	for _, f := range j.Faults {
 		if f.Chain.BrokeOff() && !j.NoFailover {
-			return fmt.Sprintf("the cluster did not recover after fault #%d, but the record proves no stall", f.Number)
+			return fmt.Sprintf("the cluster did not recover after fault #%d, but the record does not prove a stall", f.Number)
 		}
 	}
 	return ""

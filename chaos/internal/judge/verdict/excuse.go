@@ -33,12 +33,17 @@ func (e Excuse) String() string {
 		text = fmt.Sprintf("at %v, %s", humanize.Duration(e.During.From), text)
 	}
 	if e.More > 0 {
-		text += fmt.Sprintf(" (and %s more)", humanize.Thousands(e.More))
+		return fmt.Sprintf("%s (%s; %s more like this)", text, e.Cause, humanize.Thousands(e.More))
 	}
+	return fmt.Sprintf("%s (%s)", text, e.Cause)
+}
+
+// Label returns the status word that introduces the excuse.
+func (e Excuse) Label() string {
 	if e.Verdict == Pass || e.Verdict == Nothing {
-		return text + "; this does not count, because " + e.Cause
+		return "expected"
 	}
-	return fmt.Sprintf("%s; this is %s, because %s", text, e.Verdict, e.Cause)
+	return "inconclusive"
 }
 
 // The kinds of sightings, which are the columns of the table of excuses.
@@ -335,7 +340,7 @@ func (j *judge) ruled(r ruling, failed Check) Check {
 	if r.rule.says != nil {
 		return r.rule.says(j, r.sighting, failed)
 	}
-	failed.Reason = r.rule.cause + ", so the store may not be to blame: " + failed.Reason
+	failed.Reason = r.rule.cause + ", so this may not be a bug in the store: " + failed.Reason
 	failed.Excused = true
 	return failed
 }
@@ -365,10 +370,10 @@ func (s Summary) excuseLines() (lines []string) {
 		return e.Warning != "" || e.Verdict != Pass && e.Verdict == s.Verdict
 	})
 	for _, e := range untold[:min(len(untold), excusesShown)] {
-		lines = append(lines, "excused "+e.String())
+		lines = append(lines, e.Label()+": "+e.String())
 	}
 	if len(untold) > excusesShown {
-		lines = append(lines, fmt.Sprintf("excused the report has %d more", len(untold)-excusesShown))
+		lines = append(lines, fmt.Sprintf("note    the report lists %d more", len(untold)-excusesShown))
 	}
 	return lines
 }

@@ -165,10 +165,10 @@ func TestAnExcuseHasItsCauseItsTimeAndWhatItExcused(t *testing.T) {
 
 	e := r.Excuses[0]
 	crash := r.Faults[0]
-	if e.Cause != "no node could lead" || e.Verdict != Pass || !strings.HasPrefix(e.Quote, "no leader for 2") || (e.During.From-crash.From).Abs() > time.Second {
+	if e.Cause != "no leader could be elected" || e.Verdict != Pass || !strings.HasPrefix(e.Quote, "no leader for 2") || (e.During.From-crash.From).Abs() > time.Second {
 		t.Errorf("got %+v for a fault at %v", e, crash.From)
 	}
-	if !slices.Contains(r.Lines(), "excused "+e.String()) {
+	if !slices.Contains(r.Lines(), "expected: "+e.String()) {
 		t.Errorf("the console lacks it: %q", r.Lines())
 	}
 }

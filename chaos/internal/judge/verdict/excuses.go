@@ -25,16 +25,16 @@ func init() {
 	excuses = []rule{
 		// Reports in logs.
 		{cause: "the project declares this line harmless", verdicts: columns{logged: Pass}, fits: (*judge).isHarmless},
-		{cause: "it names an error that the lab has injected into the disk", verdicts: columns{logged: Pass}, fits: (*judge).namesDiskError},
-		{cause: "it belongs to an exit, which is judged by itself", verdicts: columns{logged: Pass}, fits: (*judge).belongsToExit},
-		{cause: "it names a lost connection, and follows a fault of the lab", verdicts: columns{logged: Pass}, fits: (*judge).namesLostPeer,
+		{cause: "it mentions a disk error that the lab injected", verdicts: columns{logged: Pass}, fits: (*judge).namesDiskError},
+		{cause: "it is part of an exit, which is checked separately", verdicts: columns{logged: Pass}, fits: (*judge).belongsToExit},
+		{cause: "it mentions a lost connection after a fault", verdicts: columns{logged: Pass}, fits: (*judge).namesLostPeer,
 			warn: (*judge).warnOfLostPeer},
 
 		// Statuses that break a rule of Raft.
-		{cause: "the node has left the cluster, and may have joined as a new member", verdicts: columns{brokenRule: Pass}, fits: (*judge).hasLeft},
-		{cause: "a fault has taken files from the node", verdicts: columns{brokenRule: Pass}, fits: (*judge).hasLostFiles},
-		because("the fault command may have restored a backup", brokenRule, (*judge).mayBeRestored),
-		because("a fault of the disk may have delayed the write of the vote", brokenRule, (*judge).mayBeUnwritten),
+		{cause: "the node left the cluster and may have rejoined as a new member", verdicts: columns{brokenRule: Pass}, fits: (*judge).hasLeft},
+		{cause: "a fault wiped or damaged the node's files", verdicts: columns{brokenRule: Pass}, fits: (*judge).hasLostFiles},
+		because("a command fault may have restored a backup", brokenRule, (*judge).mayBeRestored),
+		because("a disk fault may have kept the vote from being persisted", brokenRule, (*judge).mayBeUnwritten),
 
 		// Commands.
 		autopilot("promote a learner", lostChange, (*judge).mayBePromoted),
@@ -43,29 +43,29 @@ func init() {
 		autopilot("prefer this node as the leader", refusedTransfer, (*judge).mayBePreferred),
 
 		// Times that do not count.
-		{cause: "the clients did not ask", verdicts: columns{clientWait: Pass}, meets: rests, clock: pauses},
-		{cause: "the lab had begun to end the run", verdicts: columns{clientWait: Pass, lag: Pass}, during: (*judge).afterEnd},
-		{cause: "no node could lead", verdicts: columns{clientWait: Pass}, during: (*judge).leaderless},
-		{cause: "the lab did not forward the connections of clients",
+		{cause: "the clients sent no requests", verdicts: columns{clientWait: Pass}, meets: rests, clock: pauses},
+		{cause: "the lab was already stopping the run", verdicts: columns{clientWait: Pass, lag: Pass}, during: (*judge).afterEnd},
+		{cause: "no leader could be elected", verdicts: columns{clientWait: Pass}, during: (*judge).leaderless},
+		{cause: "the lab did not forward client connections",
 			verdicts: columns{clientWait: Pass, convergence: Environment, finalReads: Environment},
 			during:   (*judge).interrupted},
-		{cause: "the lab directed the clients and the messages", verdicts: columns{clientWait: Pass, convergence: Unknown, finalReads: Unknown},
+		{cause: "the lab controlled clients and messages", verdicts: columns{clientWait: Pass, convergence: Unknown, finalReads: Unknown},
 			during: (*judge).staged},
-		{cause: "random faults followed each other without a pause",
+		{cause: "random faults were injected back to back",
 			verdicts: columns{clientWait: Pass, convergence: Unknown, finalReads: Unknown}, during: (*judge).stormy,
 			warn: (*judge).warnOfStorm},
 		{cause: "the schedule stopped the clients", verdicts: columns{clientWait: Pass}, during: (*judge).idle},
 		{cause: "a fault began before the store could recover from another", verdicts: columns{clientWait: Pass}, during: (*judge).bursts},
 		{cause: "restarted nodes were still starting", verdicts: columns{clientWait: Pass, lag: Pass}, meets: (*judge).startTimes},
-		{cause: "a fault hit a store that may need each node", verdicts: columns{clientWait: Pass}, during: (*judge).lackedANode,
+		{cause: "a fault hit a store that may need every node", verdicts: columns{clientWait: Pass}, during: (*judge).lackedANode,
 			lacks: []symptom{liveness.NoCommit, liveness.NoRead}},
-		{cause: "the lab chose the node for the client", verdicts: columns{clientWait: Pass}, during: (*judge).choseNodes,
+		{cause: "the lab pinned the client to a node", verdicts: columns{clientWait: Pass}, during: (*judge).choseNodes,
 			lacks: []symptom{liveness.UnservedClient}},
-		{cause: "the client waited for its own program", verdicts: columns{clientWait: Pass}, meets: starts,
+		{cause: "the client process was still starting", verdicts: columns{clientWait: Pass}, meets: starts,
 			lacks: []symptom{liveness.UnservedClient}},
-		{cause: "another fault held nodes that the command may need", verdicts: columns{clientWait: Pass}, meets: (*judge).otherFaults,
+		{cause: "another fault affected nodes that the command may need", verdicts: columns{clientWait: Pass}, meets: (*judge).otherFaults,
 			lacks: []symptom{liveness.RefusedCommand}},
-		{cause: "the lab has only inferred the leader, and may have asked another node", verdicts: columns{clientWait: Pass},
+		{cause: "the leader was only inferred, so the lab may have asked the wrong node", verdicts: columns{clientWait: Pass},
 			during: (*judge).guessedLeader, lacks: []symptom{liveness.RefusedCommand}},
 		{cause: "the leader may back off for as long as a fault kept the follower away", verdicts: columns{lag: Pass}, meets: (*judge).absence,
 			clock: extends},
@@ -73,30 +73,30 @@ func init() {
 		// Times that do not count, but give a warning.
 		{cause: unpromisedCause, verdicts: columns{clientWait: Pass, lag: Pass, termRise: Pass}, meets: (*judge).unpromisedFor,
 			warn: (*judge).warnOfUnpromised},
-		{cause: "random faults met a change between two voters and one, and no leader has lasted since",
+		{cause: "random faults hit during a change between two voters and one, and no leader lasted afterwards",
 			verdicts: columns{clientWait: Pass, termRise: Unknown, convergence: Unknown, finalReads: Unknown},
 			during:   (*judge).deadlocked, warn: (*judge).warnOfDeadlock},
-		{cause: "the store said that too few of the connected nodes voted or were ready, or it has an autopilot and could not say",
+		{cause: "the store reported too few connected voters that were ready, or its autopilot may have removed some",
 			verdicts: columns{clientWait: Pass, termRise: Unknown}, during: (*judge).shortOfVoters, warn: (*judge).warnOfMembers},
-		{cause: "the store said that the node was no member, or it has an autopilot and could not say", verdicts: columns{lag: Pass},
+		{cause: "the store reported that the node was not a member, or its autopilot may have removed it", verdicts: columns{lag: Pass},
 			meets: (*judge).outsideOfCluster, warn: (*judge).warnOfMembers},
 
 		// The record does not prove the failure.
-		{cause: "no client hung at the node that gave no status", verdicts: columns{lag: Unknown}, fits: (*judge).isOnlySilent,
-			says: adding("; no client hung there, so see whether its status works, or set --recovery if it starts slowly")},
+		{cause: "the node returned no status, but no client request hung there", verdicts: columns{lag: Unknown}, fits: (*judge).isOnlySilent,
+			says: adding("; no client request hung there, so check its status request, or set --recovery if it starts slowly")},
 		{cause: "the lab sent only reads", verdicts: columns{clientWait: Unknown}, fits: (*judge).isUnproven,
 			lacks: []symptom{liveness.UnservedClient},
-			says:  adding("; but the lab sent only reads in this time, and a new leader may refuse them until its first write")},
-		{cause: "a leader came by itself, and no failover has measured an election",
+			says:  adding("; however, the lab sent only reads, which a new leader may refuse until its first write")},
+		{cause: "a leader was elected eventually, and the usual election time is unknown",
 			verdicts: columns{clientWait: Unknown}, fits: (*judge).awaitsSlowElection, says: (*judge).saySlowElection},
 		{cause: floodCause, verdicts: columns{clientWait: Unknown, lag: Unknown}, fits: (*judge).isUnprovenFlood,
-			says: adding("; but clients did not try enough to prove a stall")},
-		{cause: "the clients did not try enough to prove a stall", verdicts: columns{clientWait: Pass, lag: Pass}, fits: (*judge).isUnproven},
-		{cause: "the lab could not read the status of nodes that work", verdicts: columns{convergence: Unknown},
+			says: adding("; however, clients sent too few requests to prove a stall")},
+		{cause: "clients sent too few requests to prove a stall", verdicts: columns{clientWait: Pass, lag: Pass}, fits: (*judge).isUnproven},
+		{cause: "the lab could not read the status of working nodes", verdicts: columns{convergence: Unknown},
 			fits: (*judge).isOnlyUnreadable, says: (*judge).sayUnreadable},
 
 		// The lab or a fault may have caused the failure.
-		{cause: "at most one node at a time executed such operations before the first fault",
+		{cause: "only one node at a time served these operations before the first fault",
 			verdicts: columns{finalReads: Unknown}, during: (*judge).oneAtATime},
 		{cause: "the lab may have destroyed durable data",
 			verdicts: columns{
@@ -108,30 +108,29 @@ func init() {
 			during:   (*judge).platformSlow},
 		{cause: "the cluster was not fully healed",
 			verdicts: columns{clientWait: Unknown, lag: Unknown, termRise: Unknown, convergence: Unknown, finalReads: Unknown}, during: (*judge).notHealed},
-		{cause: "a fault slowed nodes or links down, hit a service that the store may need, cut clients off, or made timers of nodes fire " +
-			"too early or too late",
+		{cause: "a fault slowed down nodes or links, skewed timers, isolated clients or hit a dependency",
 			verdicts: columns{clientWait: Unknown, lag: Unknown, convergence: Unknown, finalReads: Unknown}, during: (*judge).slowed},
-		{cause: "the store worked off a backlog as fast as it has ever worked",
+		{cause: "the store was working through a backlog at full speed",
 			verdicts: columns{clientWait: Unknown, convergence: Unknown, finalReads: Unknown},
 			fits:     (*judge).isBacklogged, says: (*judge).sayBacklogged},
 
 		// The whole run.
 		{cause: "the lab could not finish the run", verdicts: columns{failedCheck: Environment}, fits: (*judge).isBroken, says: sayBroken},
-		{cause: "the lab had killed the nodes to end the run", verdicts: columns{failedCheck: Nothing}, fits: (*judge).followsFromHalt},
-		{cause: "the machine was overloaded, and the store was only slow", verdicts: columns{failedCheck: Unknown}, fits: (*judge).isOnlyLate,
+		{cause: "the lab killed the nodes to stop the run", verdicts: columns{failedCheck: Nothing}, fits: (*judge).followsFromHalt},
+		{cause: "the machine was overloaded, and the store was merely slow", verdicts: columns{failedCheck: Unknown}, fits: (*judge).isOnlyLate,
 			says: (*judge).sayOverloaded},
 	}
 }
 
 const (
-	unpromisedCause = "the store does not promise to serve during such a fault"
-	floodCause      = "the nodes flooded each other, but the clients did not try enough to prove a stall"
+	unpromisedCause = "the store does not guarantee availability during this fault"
+	floodCause      = "the nodes flooded each other, but clients sent too few requests to prove a stall"
 )
 
 // because returns a rule that turns a failure into a warning.
 func because(cause string, kind checklist.Failure, fits func(*judge, sighting) bool) rule {
 	warn := func(_ *judge, s sighting) warning {
-		return warning{text: s.quote + "; this is excused, because " + cause}
+		return warning{text: s.quote + "; tolerated because " + cause}
 	}
 	return rule{cause: cause, verdicts: columns{kind: Pass}, fits: fits, warn: warn}
 }
@@ -144,7 +143,7 @@ func autopilot(habit string, kind checklist.Failure, fits func(*judge, sighting)
 
 // toAccept ends the reason of a check with the line that accepts it.
 func toAccept(condition, line string) string {
-	return "; if " + condition + ", write this into x-raftlab: " + line
+	return "; if " + condition + ", add this to x-raftlab: " + line
 }
 
 // lack tells a hunt about such a line, so that it can join those of all its runs.

@@ -84,7 +84,7 @@ func (j *judge) lastLook() (h Healed) {
 		case !isRecorded:
 			h.Nodes = append(h.Nodes, n)
 		case exit.IsExplained():
-			h.Problems = append(h.Problems, n.Node+" does not run, because the lab failed to start it again")
+			h.Problems = append(h.Problems, n.Node+" is down because the lab failed to restart it")
 		}
 	}
 	return h
@@ -119,7 +119,7 @@ func (j *judge) checkExits() Check {
 	if j.Ends == nil {
 		return c
 	}
-	c.Looked = fmt.Sprintf("processes of %s, %s, and the result of each heal", humanize.Count(len(j.Nodes), "node"), j.countExits())
+	c.Looked = fmt.Sprintf("%s, %s, and the result of each heal", humanize.Count(len(j.Nodes), "node"), j.countExits())
 
 	var reasons []string
 	for _, e := range j.crashes() {
@@ -172,7 +172,7 @@ func (j *judge) toDeclareExits() string {
 	if len(patterns) == 0 {
 		return ""
 	}
-	return toAccept("the store is meant to do this", exits.Line("exits", j.Ends.Deliberate, patterns...))
+	return toAccept("this is intended", exits.Line("exits", j.Ends.Deliberate, patterns...))
 }
 
 // countExits returns a text such as "5 exits (1 declared, 4 injected)".
@@ -187,7 +187,7 @@ func (j *judge) countExits() string {
 
 	var parts []string
 	for _, verdict := range slices.Sorted(maps.Keys(counts)) {
-		parts = append(parts, fmt.Sprintf("%d %s", counts[verdict], verdict))
+		parts = append(parts, fmt.Sprintf("%d %s", counts[verdict], verdict.Word()))
 	}
 	return fmt.Sprintf("%s (%s)", humanize.Count(len(j.ends), "exit"), strings.Join(parts, ", "))
 }

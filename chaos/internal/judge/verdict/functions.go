@@ -35,8 +35,8 @@ func (j *judge) addFunctions() {
 		}
 		dead = append(dead, function)
 
-		c := Check{Name: checklist.Function(string(function)), Verdict: Fail, Class: Recovery, Looked: "the times without a fault"}
-		c.Reason = fmt.Sprintf("%s had worked, but %s %s failed while no fault was in force; the bound is %v; the most frequent error was: %s",
+		c := Check{Name: checklist.Function(string(function)), Verdict: Fail, Class: Recovery, Looked: "the periods with no fault active"}
+		c.Reason = fmt.Sprintf("%s worked earlier, but %s %s failed with no fault active; the limit is %v; most frequent error: %s",
 			function, describeTries(tries), where, humanize.Duration(bound), tries.usualError())
 		j.add(c.Name, func() Check { return j.excused(checklist.Converges, tries.during(), c) })
 	}

@@ -130,7 +130,7 @@ func TestANodeThatHangsBeforeTheFaultsGetsNoAdviceAboutAnAutopilot(t *testing.T)
 
 	result, _ := run.judged()
 	got := verdictOf(result, checklist.Coverage)
-	if got.Verdict != Unknown || !strings.Contains(got.Reason, "n2 gave no status") || len(result.Undeclared) > 0 {
+	if got.Verdict != Unknown || !strings.Contains(got.Reason, "n2 returned no status") || len(result.Undeclared) > 0 {
 		t.Errorf("got %+v and %+v", got, result.Undeclared)
 	}
 }

@@ -84,11 +84,11 @@ func (d duties) describeFailure(tries load) string {
 
 	why := fmt.Sprintf("it had been connected to a majority for more than %v", d.Guarantees.ServesWithin)
 	if f, found := d.handoverDuring(tries.during()); found {
-		why = fmt.Sprintf("a planned handover (fault #%d, %s) must fail no request", f.Number, f.Fault)
+		why = fmt.Sprintf("a planned handover (fault #%d, %s) must not fail any request", f.Number, f.Fault)
 	} else if !d.isCalm(last.Node, tries.during()) {
 		why = "it must serve this operation during the fault"
 	}
-	return fmt.Sprintf("%s failed %s at %v, although %s; the error: %s", last.Node, what, humanize.Duration(last.Call), why, last.Error)
+	return fmt.Sprintf("%s failed %s at %v, although %s; error: %s", last.Node, what, humanize.Duration(last.Call), why, last.Error)
 }
 
 // heldMin is less than the time for which a node holds a request during a handover, with the shortest timeout that clients use.

@@ -248,7 +248,7 @@ func (j *judge) isBroken(sighting) bool { return j.Failed.Run != "" }
 
 func sayBroken(_ *judge, _ sighting, c Check) Check {
 	c.Excused = true
-	c.Reason = fmt.Sprintf("the check %q had failed by then: %s", c.Name, humanize.Printable(c.Reason))
+	c.Reason = fmt.Sprintf("the check %q had already failed: %s", c.Name, humanize.Printable(c.Reason))
 	return c
 }
 
@@ -260,7 +260,7 @@ func (j *judge) isOfHistory(c Check) bool {
 func (j *judge) checkAssertionsAndFaults() {
 	if j.LimitReached > 0 {
 		j.add(checklist.WholeSchedule, func() Check {
-			return Check{Verdict: Unknown, Reason: "the faults had not ended at the limit of " + j.LimitReached.String()}
+			return Check{Verdict: Unknown, Reason: "the schedule had not finished within its limit of " + j.LimitReached.String()}
 		})
 	}
 	if j.Asserted.Messages > 0 {
@@ -287,7 +287,7 @@ func (j *judge) checkEnvironment() {
 // faults have done to the data.
 func (j *judge) unlessUnread(c Check) Check {
 	if c.Verdict == Pass && j.Final != nil && checkFinalReads(*j.Final).Verdict != Pass {
-		c = c.with(Unknown, "the final reads did not succeed, so the run does not show that the data has survived any fault")
+		c = c.with(Unknown, "the final reads did not succeed, so it is unknown whether the data survived the faults")
 		ofTheLab := func(other Check) bool { return other.Name == checklist.FinalReads && other.Verdict == Environment }
 		if slices.ContainsFunc(j.result.Checks, ofTheLab) { // UNKNOWN would hide that the lab is to blame
 			c.Verdict = Environment
@@ -308,7 +308,7 @@ func (j *judge) dataIntact() bool {
 func (j *judge) settled() {
 	if j.Failed.Load != "" {
 		j.add(checklist.Load, func() Check {
-			return Check{Verdict: Unknown, Looked: "all clients", Reason: "the load ended early: " + j.Failed.Load}
+			return Check{Verdict: Unknown, Looked: "all clients", Reason: "the workload stopped early: " + j.Failed.Load}
 		})
 	}
 

@@ -20,7 +20,7 @@ func (j *judge) leakOf(what string, count func(containers.Usage) int) []string {
 		before := j.Usage[0]
 		node, peer, found := liveness.FindLeak(before, now, count)
 		if found {
-			return []string{fmt.Sprintf("after a heal, %s had %d %s, against %d before the first fault and %d at %s; it may leak them",
+			return []string{fmt.Sprintf("possible leak: after a heal, %s had %d %s, compared with %d before the first fault and %d at %s",
 				node, count(now[node]), what, count(before[node]), count(now[peer]), peer)}
 		}
 	}

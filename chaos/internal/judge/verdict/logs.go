@@ -56,7 +56,7 @@ func (j *judge) readNodeLogs(run *record.Run) (logs []NodeLog) {
 		file := run.Log(node)
 		log := NodeLog{Node: node, Bytes: len(file.Text), Error: humanize.Error(file.Err), text: file.Text, times: file.Times}
 		if file.Size > len(file.Text) && file.Err == nil {
-			log.Error = fmt.Sprintf("%s has logged more than %d MiB, and the lab reads no further; let it log less, or shorten the run",
+			log.Error = fmt.Sprintf("%s logged more than %d MiB, which is all that the lab scans; lower its log level or shorten the run",
 				node, containers.LogMax>>20)
 		}
 		log.found = j.reportsIn(log)
@@ -165,7 +165,7 @@ func (j *judge) checkLogs() Check {
 	}
 
 	if pattern := exits.PatternOf(j.NodeLogs[first].Bug); pattern != "" {
-		c.Reason += toAccept("this is no bug", exits.Line("harmless", j.Harmless, pattern))
+		c.Reason += toAccept("this is not a bug", exits.Line("harmless", j.Harmless, pattern))
 	}
 	return c
 }
@@ -216,7 +216,7 @@ func (j *judge) namesLostPeer(s sighting) bool {
 }
 
 func (j *judge) warnOfLostPeer(s sighting) warning {
-	text := fmt.Sprintf("a thread of %s has ended with a connection that a fault has broken: %s", s.node, s.report.Message)
+	text := fmt.Sprintf("a thread of %s died after a fault broke its connection: %s", s.node, s.report.Message)
 	return warning{text: text, kind: kindOf(s.report.Message)}
 }
 

@@ -164,8 +164,8 @@ func (p *progress) warningsOfMembers() (warnings []string) {
 	}
 
 	for _, node := range p.Unchecked {
-		warnings = append(warnings, node+" was no voter at the end, so the lab did not check its data; "+
-			"if the node still gets the log, let its status report the role learner")
+		warnings = append(warnings, node+" was not a voter at the end, so its data was not checked; "+
+			"if it still receives the log, have its status report the learner role")
 	}
 	return warnings
 }
@@ -179,14 +179,14 @@ func (j *judge) leftOutByStore() []string {
 	}
 
 	if silent := sets.Filter(j.Unjoined, j.fellSilentBeforeFaults); len(silent) > 0 {
-		return []string{humanize.List(silent) + " gave no status before the first fault, and may hang; see the log"}
+		return []string{humanize.List(silent) + " returned no status before the first fault and may be hung; see its log"}
 	}
 
 	why := humanize.List(j.Unjoined) + " had not joined the leader within --converge-within, before any fault"
 	if j.Overload.IsZero() {
 		j.lack(declare.Missing{Why: why, Field: "autopilot", Value: `"true"`})
 	}
-	return []string{why + toAccept("the store changes its members by itself", autopilotLine)}
+	return []string{why + toAccept("the store changes its membership automatically", autopilotLine)}
 }
 
 // fellSilentBeforeFaults reports whether the last request for a node's status before the schedule has failed, although another follower
@@ -206,7 +206,7 @@ func (j *judge) slowStart() []string {
 		return nil
 	}
 
-	why := "the nodes needed " + humanize.Duration(j.FirstStart).String() + " for their first start"
+	why := "the nodes took " + humanize.Duration(j.FirstStart).String() + " to start for the first time"
 	missing := declare.Missing{Why: why, Field: "recovery", Value: j.FirstStart.Round(time.Second).String()}
 	j.lack(missing)
 	return []string{why + toAccept("this is normal", missing.Line())}
@@ -226,7 +226,7 @@ func (j *judge) droppedByStore() []string {
 		if (lostVote || isUnchecked) && !j.labTouchedVote(c) {
 			why := c.String() + ", although the lab had not removed it"
 			j.lack(declare.Missing{Why: why, Field: "autopilot", Value: `"true"`})
-			return []string{why + toAccept("the store changes its members by itself", autopilotLine)}
+			return []string{why + toAccept("the store changes its membership automatically", autopilotLine)}
 		}
 	}
 	return nil
@@ -251,7 +251,7 @@ func (j *judge) warnOfMembers(seen sighting) warning {
 	}
 
 	s := j.measured.stallOf(*seen.wait)
-	text := fmt.Sprintf("%s for %v does not count, because %s",
+	text := fmt.Sprintf("%s for %v; tolerated because %s",
 		s.Symptom.Words(), humanize.Duration(s.To-s.From), strings.Join(j.measured.statementsOn(s), ", and "))
 	return warning{text: text, kind: string(s.Symptom)}
 }
@@ -274,11 +274,11 @@ func (p *progress) statementsOn(s liveness.Stall) (statements []string) {
 	}
 
 	for _, node := range sets.Intersect(nodes, p.unready().during(s.Interval)) {
-		statements = append(statements, node+" said that it was not ready")
+		statements = append(statements, node+" reported that it was not ready")
 	}
 
 	if len(statements) == 0 && p.Autopilot {
-		statements = append(statements, "the settings say autopilot, and no leader could tell whether "+humanize.List(s.Connected)+" were a majority of the voters")
+		statements = append(statements, "autopilot is declared, and no leader could confirm that "+humanize.List(s.Connected)+" were a majority of the voters")
 	}
 	return statements
 }

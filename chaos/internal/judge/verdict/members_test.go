@@ -33,16 +33,16 @@ func stalledWithoutN3(t *testing.T) *cluster { return healthy(t).inject("pause n
 
 func TestAStallThatTheMembersExplainIsAWarning(t *testing.T) {
 	for want, run := range map[string]*cluster{
-		"n1 said at 5s that n2 was a learner":       stalledWithoutN3(t).says("n2", roster.Learner, 5, 5),
-		"n1 said at 51s that n2 was no voter":       stalledWithoutN3(t).says("n2", roster.Outside, 10, 51),
-		"n1 said at 52s that n2 was no voter":       healthy(t).chain(without("n3")).refuseWrites().says("n2", roster.Outside, 10, 52),
-		"n1 said at 14s that n2 was no voter":       healthy(t).freeze("n2").says("n2", roster.Outside, 11, 14),
-		"n2 said that it was not ready":             stalledWithoutN3(t).notReady("n2"),
-		"the settings say autopilot":                stalledWithoutN3(t).with(withAutopilot),
-		"the settings say autopilot, and no leader": stalledWithoutN3(t).freeze("n2").with(withAutopilot),
+		"n1 reported at 5s that n2 was a learner":    stalledWithoutN3(t).says("n2", roster.Learner, 5, 5),
+		"n1 reported at 51s that n2 was not a voter": stalledWithoutN3(t).says("n2", roster.Outside, 10, 51),
+		"n1 reported at 52s that n2 was not a voter": healthy(t).chain(without("n3")).refuseWrites().says("n2", roster.Outside, 10, 52),
+		"n1 reported at 14s that n2 was not a voter": healthy(t).freeze("n2").says("n2", roster.Outside, 11, 14),
+		"n2 reported that it was not ready":          stalledWithoutN3(t).notReady("n2"),
+		"autopilot is declared":                      stalledWithoutN3(t).with(withAutopilot),
+		"autopilot is declared, and no leader":       stalledWithoutN3(t).freeze("n2").with(withAutopilot),
 	} {
 		result, got := run.judged()
-		if got.Verdict != Pass || !strings.Contains(strings.Join(result.Warnings, "\n"), "does not count, because "+want) {
+		if got.Verdict != Pass || !strings.Contains(strings.Join(result.Warnings, "\n"), "tolerated because "+want) {
 			t.Errorf("%s: got %+v, and the warnings %q", want, got, result.Warnings)
 		}
 	}

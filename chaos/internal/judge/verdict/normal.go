@@ -52,7 +52,7 @@ func (p *progress) needlessElections(healed control.Interval) string {
 		return ""
 	}
 
-	return fmt.Sprintf("%d elections without a fault in the %v after a heal; see whether each heartbeat still resets the election timer",
+	return fmt.Sprintf("%d elections in the %v after a heal, with no fault active; check that heartbeats still reset the election timer",
 		len(elections), humanize.Duration(elections[len(elections)-1].At-healed.From))
 }
 
@@ -97,7 +97,7 @@ func (j *judge) ignoredSnapshots() string {
 		tries := sets.Filter(j.Commands.Commands, func(c operator.Command) bool { return c.Name == operator.Snapshot && c.At == node && c.Routine })
 		isExplained := func(c operator.Command) bool { return c.Effect != operator.None }
 		if len(tries) >= idleMin && !slices.ContainsFunc(tries[len(tries)-idleMin:], isExplained) {
-			return node + " acknowledged the command snapshot, but took none any more"
+			return node + " acknowledged the snapshot command, but no longer took snapshots"
 		}
 	}
 	return ""

@@ -87,7 +87,7 @@ func TestAHealedNodeGetsAWarningOnlyIfItDiffersFromItsPastAndItsPeers(t *testing
 		"leaders keep changing":    {electionsAt(14, 17, 20, 23), "4 elections"},
 		"elections near the fault": {electionsAt(6, 8, 9, 11, 13), ""},
 		"transfers":                {onCommand(electionsAt(14, 17, 20, 23)), ""},
-		"writes hang":              {writesFailAt("n2", fromSecond(10, 30), time.Second), "n2 gave no answer"},
+		"writes hang":              {writesFailAt("n2", fromSecond(10, 30), time.Second), "n2 did not answer"},
 		"writes fail":              {writesFailAt("n2", fromSecond(10, 30), 0), "n2 failed"},
 		"the node recovers":        {writesFailAt("n2", fromSecond(10, 25), time.Second), ""},
 		"it has never served":      {writesFailAt("n2", fromSecond(0, 30), 0), ""},

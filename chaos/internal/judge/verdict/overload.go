@@ -31,7 +31,7 @@ func (j *judge) isOnlyLate(s sighting) bool {
 func (j *judge) sayOverloaded(_ sighting, c Check) Check {
 	c.Late = c.Reason
 	c.Excused = true
-	c.Reason = fmt.Sprintf("the machine was overloaded (%v), so the system may not be to blame: %s", j.Overload, c.Late)
+	c.Reason = fmt.Sprintf("the machine was overloaded (%v), so this may not be a bug in the system: %s", j.Overload, c.Late)
 	return c
 }
 

@@ -10,7 +10,7 @@ func (j *judge) checkProcesses() {
 	if j.Halt != nil && j.Halt.Endless {
 		j.add(checklist.Loops, func() Check {
 			const advice = "; virtual time cannot tell an endless loop from a busy-wait for another goroutine, " +
-				"so make the loop block or sleep, or test without --backend virtual"
+				"so make the loop block or sleep, or use another backend"
 			return Check{Verdict: Unknown, Looked: "the CPU time of each node between two waits", Reason: j.Halt.Loop + advice}
 		})
 	}
@@ -23,8 +23,8 @@ func (j *judge) checkProcesses() {
 
 	if j.ClientEnds != "" && j.Failed.Load == "" { // otherwise the check has its reason already
 		j.add(checklist.Load, func() Check {
-			reason := "the client program ended by itself, so wrong replies may have counted as unknown: " + j.ClientEnds + "; see client.log"
-			return Check{Verdict: Unknown, Looked: "the processes of the client", Reason: reason}
+			reason := "the client exited unexpectedly, so wrong replies may have been recorded as unknown: " + j.ClientEnds + "; see client.log"
+			return Check{Verdict: Unknown, Looked: "the client processes", Reason: reason}
 		})
 	}
 }

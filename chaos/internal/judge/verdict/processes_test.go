@@ -52,7 +52,7 @@ func TestALongFirstStartIsUnknownUnlessItIsDeclared(t *testing.T) {
 		j.Recovery = declared
 
 		c := j.checkCoverage()
-		if strings.Contains(c.Reason, "write this into x-raftlab: recovery: 1m0s") != want || want && c.Verdict != Unknown {
+		if strings.Contains(c.Reason, "add this to x-raftlab: recovery: 1m0s") != want || want && c.Verdict != Unknown {
 			t.Errorf("with the recovery %v, got %+v", declared, c)
 		}
 	}

@@ -234,7 +234,7 @@ func (p *progress) stallOf(w wait) liveness.Stall {
 	switch {
 	case terms > uint64(p.Bounds.Terms):
 		s.Symptom = liveness.EndlessElections
-		s.Sentence += fmt.Sprintf("; the nodes began %s in this time", humanize.Count(int(terms), "new term"))
+		s.Sentence += fmt.Sprintf("; the nodes started %s meanwhile", humanize.Count(int(terms), "new term"))
 	case leaderless:
 		s.Symptom = liveness.NoLeader
 	case w.lack == liveness.NoCommit:
@@ -305,7 +305,7 @@ func termsBegun(seen []uint64) uint64 {
 }
 
 func (w wait) String() string {
-	const connected = "a majority of the nodes could reach each other"
+	const connected = "a majority was connected"
 	lasted := humanize.Duration(w.lasted())
 
 	var text string
@@ -324,13 +324,13 @@ func (w wait) String() string {
 		text = fmt.Sprintf("the follower %s was stuck at applied index %d for %v although it could reach the leader %s, which had applied %d",
 			w.lag.Node, w.lag.Index, lasted, w.lag.Leader, w.lag.Goal)
 		if w.lag.Lack == pending.Status {
-			text = fmt.Sprintf("the follower %s gave no status for %v although it could reach the leader %s", w.lag.Node, lasted, w.lag.Leader)
+			text = fmt.Sprintf("the follower %s returned no status for %v although it could reach the leader %s", w.lag.Node, lasted, w.lag.Leader)
 		}
 	}
 
-	text += fmt.Sprintf("; the bound is %v", humanize.Duration(w.bound))
+	text += fmt.Sprintf("; the limit is %v", humanize.Duration(w.bound))
 	if w.refusal.Error != "" {
-		text += "; the last error was: " + humanize.Printable(w.refusal.Error)
+		text += "; last error: " + humanize.Printable(w.refusal.Error)
 	}
 	return text
 }
@@ -386,6 +386,6 @@ func (j *judge) warnOfUnpromised(s sighting) warning {
 		return warning{}
 	}
 	promise := needed[i]
-	text := fmt.Sprintf("%s %s; %s; with --promised %s, this fails", what, promise.Situation(), promise.Remedy(), promise)
+	text := fmt.Sprintf("%s %s; %s; --promised %s makes this a FAIL", what, promise.Situation(), promise.Remedy(), promise)
 	return warning{text: text, kind: string(promise)}
 }

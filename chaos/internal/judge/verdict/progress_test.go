@@ -274,14 +274,14 @@ func TestAFollowerThatIsStuckInTheEndFailsOnlyOneCheck(t *testing.T) {
 	run.Converged = &Converged{Interval: control.Interval{From: 20 * time.Second, To: troubled.To}, Error: "n2 is behind"}
 
 	r, c := run.judged()
-	if c.Verdict != Pass || len(r.Stalls) != 1 || r.Stalls[0].Check != checklist.Converged || strings.Contains(r.Reason, "clients waited") {
+	if c.Verdict != Pass || len(r.Stalls) != 1 || r.Stalls[0].Check != checklist.Converged || strings.Contains(r.Reason, "for a leader") {
 		t.Errorf("got %+v with %+v: %s", c, r.Stalls, r.Reason)
 	}
 }
 
 func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 	for want, plant := range map[string]func(*Record){
-		"the bound without a leader is 1m15s": func(r *Record) {
+		"the limit without a leader is 1m15s": func(r *Record) {
 			r.Election = 25 * time.Second
 			r.Bounds = Bounds{}.Or(3, harness.Pace{Election: r.Election})
 		},
@@ -290,7 +290,7 @@ func TestAWeaknessWithinTheBoundsIsAWarning(t *testing.T) {
 				r.Observed.Terms = append(r.Observed.Terms, monitoring.Term{At: time.Minute + time.Duration(i)*100*time.Millisecond, Term: uint64(10 * i)})
 			}
 		},
-		"their median was 300ms, and 1ms before": func(r *Record) {
+		"median 300ms, compared with 1ms before": func(r *Record) {
 			for i, op := range r.History.Operations {
 				if op.Call > troubled.To {
 					r.History.Operations[i].Return = op.Call + 300*time.Millisecond

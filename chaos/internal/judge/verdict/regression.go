@@ -28,11 +28,11 @@ func (j *judge) checkRegression(a *application.Record) {
 
 		switch {
 		case isKnown && isOpenRule && !slices.Contains(a.Regression.Known, c.Name): // only its damage is known
-			c = Check{Name: c.Name, Class: c.Class, Verdict: Unknown, Reason: "it has failed as known, and then was inconclusive at the end"}
+			c = Check{Name: c.Name, Class: c.Class, Verdict: Unknown, Reason: "it hit a known finding, and its final evaluation gave no result"}
 		case isKnown && slices.Contains(failed, c.Name):
 			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: "a known finding: " + c.Reason}
 		case onlyKnown && a.IsShadowed(c.Name):
-			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: notChecked("it needs what has failed as known")}
+			c = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: notChecked("it depends on something that a known finding broke")}
 			isUnobserved = false
 		}
 
@@ -45,7 +45,7 @@ func (j *judge) checkRegression(a *application.Record) {
 
 	if !slices.ContainsFunc(j.result.Checks, func(c Check) bool { return c.Name == saved.Check }) {
 		j.add(saved.Check, func() Check {
-			return Check{Verdict: Unknown, Reason: "the schedule names this check, but the run lacks it; if it has a new name, change the line check"}
+			return Check{Verdict: Unknown, Reason: "the schedule names this check, but the run has no such check; if it was renamed, update the schedule's check line"}
 		})
 	}
 }

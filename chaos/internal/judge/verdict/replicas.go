@@ -37,7 +37,7 @@ func (j *judge) addCopies() {
 		j.addExcusable(CopiesCheck, c.Interval, func() Check { return k })
 	case j.Final == nil || len(j.Nodes) < 2 || j.Observed.Hashes > 0 || models.IsEventual(j.Model):
 	default:
-		why := "replicas were not compared; that needs a hash in the status, or the function peek and final reads with get"
+		why := "comparing replicas requires a hash in the status, or a peek operation and final reads with get"
 		j.add(CopiesCheck, func() Check { return Check{Verdict: Nothing, Looked: notChecked(why)} })
 	}
 }
@@ -61,7 +61,7 @@ func checkCopies(c Copies, nodes int) Check {
 func (j *judge) checkTerms() Check {
 	seen := j.Observed
 	if j.NoMonitor == "" && seen.TermsCompared == 0 {
-		return Check{Verdict: Nothing, Looked: notChecked("no node reported a term that must not fall; see term_may_fall in the status")}
+		return Check{Verdict: Nothing, Looked: notChecked("no node reported a term that must be monotonic; see term_may_fall in the status")}
 	}
 	return checkInvariant(monitoring.TermMonotonic, seen, j.NoMonitor)
 }
@@ -72,7 +72,7 @@ func (j *judge) addOptionalRules() {
 	if seen.Votes > 0 {
 		j.violation(string(monitoring.VotePersistent), func() Check {
 			if seen.VotesCompared == 0 {
-				return Check{Verdict: Nothing, Looked: notChecked("no node showed a vote for the leader of its term for long enough")}
+				return Check{Verdict: Nothing, Looked: notChecked("no node reported its vote for the current leader for long enough")}
 			}
 			return checkInvariant(monitoring.VotePersistent, seen, "")
 		})

@@ -156,7 +156,7 @@ func TestWithoutAnyRuleForExitsASavedRunChanges(t *testing.T) {
 }
 
 func TestTheLineThatARunPrintsAcceptsItsEnd(t *testing.T) {
-	printed := regexp.MustCompile(`write this into x-raftlab: (exits|harmless): '([^']*)'`)
+	printed := regexp.MustCompile(`add this to x-raftlab: (exits|harmless): '([^']*)'`)
 	names := []string{"exit-stuck-excused"}
 	for name := range expectedChecks(t) {
 		if strings.Contains(name, "undeclared") {

@@ -30,7 +30,7 @@ func (j *judge) checkSecondCopies(a *application.Record) {
 	doubled, _ := a.Unpromised()
 	for i, c := range j.result.Checks {
 		if a.Excused() && a.Title(c.Name) != "" {
-			why := "it has failed with a second copy of " + doubled.Service + ", which may be meant to run alone"
+			why := "it failed with a second copy of " + doubled.Service + ", which may be meant to run alone"
 			j.result.Checks[i] = Check{Name: c.Name, Class: c.Class, Verdict: Nothing, Looked: notChecked(why)}
 		}
 	}
@@ -45,12 +45,12 @@ func checkStops(a *application.Record, name string, stops int) Check {
 	}
 
 	first := c.Stops[0]
-	how := "did not finish the request that it had taken from " + first.Caller
+	how := "did not finish a request from " + first.Caller
 	if first.Killed {
-		how = "outlived its stop signal, and " + how
+		how = "had to be killed after its stop signal, and " + how
 	}
 	check.Verdict = Fail
-	check.Reason = humanize.Printable(fmt.Sprintf("in %d of %[1]d stops, %s %s, and no other replica made up for it: the load failed with %s",
+	check.Reason = humanize.Printable(fmt.Sprintf("in %d of %[1]d stops, %s %s, and no other replica took over: the load failed with %s",
 		len(c.Stops), c.Replica, how, first.Dropped))
 	return check
 }

@@ -63,7 +63,7 @@ func (r Result) reason(intact bool) string {
 			why = append(why, c.Reason) // omit the name of the check, because this reason is a complete sentence
 		} else if c.Verdict == r.Verdict && c.Verdict != Pass {
 			if c.Verdict == Unknown {
-				c.Name = fmt.Sprintf("%q is unknown", c.Name)
+				c.Name = fmt.Sprintf("%q is inconclusive", c.Name)
 			} else if title := cmp.Or(r.Application, r.BesideCluster).Title(c.Name); title != "" {
 				c.Name = title
 			}
@@ -77,7 +77,7 @@ func (r Result) reason(intact bool) string {
 	case len(why) > 0 && intact:
 		return "no data was lost, but the cluster stalled: " + strings.Join(why, " · ")
 	case len(why) > 0:
-		return "the cluster stalled, and the run does not show whether the data is intact: " + strings.Join(why, " · ")
+		return "the cluster stalled, and it is unknown whether the data is intact: " + strings.Join(why, " · ")
 	case r.Verdict == Pass && r.Application != nil:
 		return r.applicationPassed()
 	case r.Verdict == Pass && len(r.Faults) == 0:
@@ -103,17 +103,17 @@ func (r Result) unshown() (sentences []string) {
 
 	timeline := r.Timeline()
 	if idle := len(timeline.Listed) - timeline.Verified(); idle > 0 {
-		sentences = append(sentences, humanize.Count(idle, "further fault")+" had no visible effect")
+		sentences = append(sentences, humanize.Count(idle, "other fault")+" had no visible effect")
 	}
 	unreached := sets.Filter(r.Faults, func(f fault.Record) bool { return f.Chain != nil && f.Evidence.Outcome != fault.Verified })
 	if len(unreached) > 0 {
-		sentences = append(sentences, "the intended situation did not arise in "+humanize.Count(len(unreached), "line")+" of the schedule")
+		sentences = append(sentences, humanize.Count(len(unreached), "schedule line")+" did not reach the intended state")
 	}
 	if r.Observed.Inferred {
 		sentences = append(sentences, inferred.Caveat)
 	}
 	if slices.ContainsFunc(r.Faults, aimedAtUnknownLeader) {
-		sentences = append(sentences, "the leader was not known, so the faults that target the leader hit all nodes in turn")
+		sentences = append(sentences, "the leader was unknown, so the faults that target it hit each node in turn")
 	}
 	if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Name == CopiesCheck && c.Verdict == Nothing }) {
 		sentences = append(sentences, "replicas were not compared")
@@ -158,7 +158,7 @@ func (r Result) Lines() []string {
 		}
 	}
 	if len(skipped) > 0 {
-		others = append(others, "skipped: "+humanize.List(skipped))
+		others = append(others, "not covered: "+humanize.List(skipped))
 	}
 	checked := fmt.Sprintf("checks  %d of %d passed%s", passed, applied, strings.Join(others, "; "))
 	if r.Application != nil {
@@ -225,6 +225,10 @@ func (r Result) checkLines() []string {
 		width = max(width, len(c.Name))
 	}
 	for _, c := range r.Checks {
+		if c.Verdict == Nothing {
+			c.Looked = "not covered: " + c.WhyUnchecked()
+			c.Verdict = "-"
+		}
 		lines = append(lines, strings.TrimRight(fmt.Sprintf("check %-*s  %-7s  %s", width, c.Name, c.Verdict, c.Looked), " "))
 	}
 

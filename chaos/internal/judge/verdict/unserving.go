@@ -79,7 +79,7 @@ func (p *progress) lonelyFailure(whoServes string, isSelected func(*operation) b
 	}
 
 	failed := tries[functions[i]]
-	return fmt.Sprintf("%s other writes, but failed all %s; the most frequent error was: %s", whoServes, describeTries(failed), failed.usualError())
+	return fmt.Sprintf("%s other writes, but failed all %s; most frequent error: %s", whoServes, describeTries(failed), failed.usualError())
 }
 
 func changesData(op *operation) bool {
@@ -137,19 +137,19 @@ func (p *progress) hangingAtOneNode(tries load) string {
 	if !p.standOut(tries, func(op *operation) bool { return !p.hangs(op) }) {
 		return ""
 	}
-	return fmt.Sprintf("with no fault in force, %s gave no answer to %s, unlike before", tries[0].Node, describeTries(tries))
+	return fmt.Sprintf("with no fault active, %s did not answer %s, although it did earlier", tries[0].Node, describeTries(tries))
 }
 
 func (p *progress) failingAtOneNode(tries load) string {
 	if !p.standOut(tries, func(op *operation) bool { return op.Outcome == linearizability.OK }) {
 		return ""
 	}
-	return fmt.Sprintf("with no fault in force, %s failed %s, unlike before; the last error: %s",
+	return fmt.Sprintf("with no fault active, %s failed %s, although they worked earlier; last error: %s",
 		tries[0].Node, describeTries(tries), humanize.Printable(tries[len(tries)-1].Error))
 }
 
 func describeTries(tries load) string {
-	return fmt.Sprintf("%d calls of %s over %v", len(tries), tries[0].Kind, humanize.Duration(tries.end()-tries[0].Call))
+	return fmt.Sprintf("%d %s calls over %v", len(tries), tries[0].Kind, humanize.Duration(tries.end()-tries[0].Call))
 }
 
 // standOut reports whether the tries of one function at one node are many, although the function was normal there before.

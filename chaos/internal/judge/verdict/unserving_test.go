@@ -61,7 +61,7 @@ func TestAWriteThatOnlyTheLeaderServesIsNoticedIfFollowersServeOthers(t *testing
 		}
 
 		result, _ := run.judged()
-		if strings.Contains(strings.Join(result.Warnings, "; "), "failed all 200 calls of delete") != forwardsPuts {
+		if strings.Contains(strings.Join(result.Warnings, "; "), "failed all 200 delete calls") != forwardsPuts {
 			t.Errorf("with forwardsPuts %t, got the warnings %q", forwardsPuts, result.Warnings)
 		}
 

@@ -175,7 +175,7 @@ func (r Result) failsByExit() bool {
 func kindsOfExits(whole Violation, exits []diagnosis.Exit) (kinds []Violation) {
 	for _, exit := range exits {
 		v := Violation{Check: whole.Check, Kind: humanize.Printable(exit.Kind()), Exit: &exit}
-		v.Reason = humanize.Printable(v.Check.Name + ": " + exit.Node + " ended by itself, after it logged: " + exit.Line)
+		v.Reason = humanize.Printable(v.Check.Name + ": " + exit.Node + " exited unexpectedly after logging: " + exit.Line)
 		v.Moment = Moment{Check: v.Check.Name, At: exit.At}
 		if v.Kind != "" {
 			v.Function = humanize.Printable(exit.Function)
@@ -196,7 +196,7 @@ func kindsOfExits(whole Violation, exits []diagnosis.Exit) (kinds []Violation) {
 		case isNewCode && !isNewKind: // the kind must tell it from the earlier exit
 			v.Kind = exit.CodeKind()
 			v.Function = ""
-			v.Reason = humanize.Printable(v.Check.Name + ": " + exit.Node + " ended by itself with " + v.Kind)
+			v.Reason = humanize.Printable(v.Check.Name + ": " + exit.Node + " exited unexpectedly with " + v.Kind)
 			kinds = append(kinds, v)
 		}
 	}

@@ -43,7 +43,7 @@ func (j *judge) failingCommands() (warnings []string) {
 		errs := errorsOf[command]
 		hasWorked := slices.Contains(errs, "")
 		if !hasWorked && len(errs) >= failuresMin {
-			warnings = append(warnings, fmt.Sprintf("the command %s failed in all %d tries of this run that no fault could block; the last error: %s",
+			warnings = append(warnings, fmt.Sprintf("the %s command failed all %d attempts that no fault could have blocked; last error: %s",
 				command, len(errs), humanize.Printable(errs[len(errs)-1])))
 		}
 	}
@@ -54,7 +54,7 @@ func (j *judge) failingCommands() (warnings []string) {
 func (j *judge) slowStatus() string {
 	for _, f := range j.Faults {
 		if f.Chain != nil && f.Chain.SlowStatus > 0 {
-			return fmt.Sprintf("a status took %v or more, which is too slow for the lab to steer an election; let the status answer without waiting for a peer",
+			return fmt.Sprintf("a status request took %v or more, too slow for the lab to control an election; answer it without waiting for a peer",
 				humanize.Duration(f.Chain.SlowStatus.Truncate(10*time.Millisecond)))
 		}
 	}
@@ -68,7 +68,7 @@ func (j *judge) raisedBound() string {
 	if j.HasFailover || raised < usual+time.Second || j.Bounds.Leader != raised {
 		return ""
 	}
-	return fmt.Sprintf("an election took %v, so the bound without a leader is %v, and not %v; to fix the bound, set --leader-within or --election",
+	return fmt.Sprintf("an election took %v, so the limit without a leader is %v instead of %v; set --leader-within or --election to pin it",
 		humanize.Duration(j.Election), humanize.Duration(raised), usual)
 }
 
@@ -88,7 +88,7 @@ func (p *progress) electionStorm() string {
 		lasted := last.At - seen[0].At
 		isStorm := len(seen) == stormSightings && liveness.IsStorm(terms-jump, lasted)
 		if isStorm && !p.hadFastClock(last.At) {
-			return fmt.Sprintf("an election storm: %s terms in %v; a candidate should wait for its election timeout before it tries again",
+			return fmt.Sprintf("an election storm: %s terms in %v; a candidate should wait for its election timeout before retrying",
 				humanize.Thousands(terms), humanize.Duration(lasted))
 		}
 	}
@@ -122,7 +122,7 @@ func (p *progress) slowWrites() string {
 	if !knowsBefore || !knowsAfter || after < slowdownFactor*before || after < before+slowdownMin {
 		return ""
 	}
-	return fmt.Sprintf("writes were still slow %v after the last heal: their median was %v, and %v before the first fault",
+	return fmt.Sprintf("writes were still slow %v after the last heal: median %v, compared with %v before the first fault",
 		humanize.Duration(healed.To-healed.From), humanize.Duration(after), humanize.Duration(before))
 }
 

@@ -29,5 +29,5 @@ func weakerAdvice(model string) string {
 	if model == "" {
 		return ""
 	}
-	return "; the run had no fault: if the system promises less, use --model " + model + ", or the field model in x-raftlab"
+	return "; no fault was injected, so if the system makes a weaker guarantee, use --model " + model + " or set model in x-raftlab"
 }

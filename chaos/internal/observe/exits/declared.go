@@ -26,7 +26,7 @@ func Compile(text string) (*regexp.Regexp, error) {
 
 	pattern, err := regexp.Compile(text)
 	if err == nil && pattern.MatchString("") {
-		return nil, errors.New("the pattern matches an empty line, and would hide crashes; give words that the node logs before it exits")
+		return nil, errors.New("the pattern matches an empty line and would hide crashes; match text that the node logs before it exits")
 	}
 	return pattern, err
 }

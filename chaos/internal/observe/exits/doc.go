@@ -14,8 +14,9 @@
 //   - The node may exit at each start while its disk is filled, its files are damaged, or the kernel kills it at its memory limit.
 //   - It has not joined the cluster yet, and its last line says that it could not join.
 //
-// Any other exit fails unless it is declared. It keeps its occasion, which a declaration can name: the first start, a removal, a stop
-// signal, an fsync that has hung, or an old build. A node that the lab has to kill makes the run UNKNOWN, unless that is declared too.
+// Any other exit fails unless it is declared. It keeps its occasion, which a declaration can name: starting, removal, stop,
+// held-sync or old-build, as in "^removal, code 0:". A node that the lab has to kill makes the run UNKNOWN, unless a pattern that begins
+// with "^killed: " declares that too.
 //
 // # Signals from outside
 //

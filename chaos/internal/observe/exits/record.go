@@ -79,6 +79,14 @@ const (
 	Crashed   Verdict = "crashed"   // it has no excuse: FAIL
 )
 
+// Word returns the verdict as users read it.
+func (v Verdict) Word() string {
+	if v == Excused {
+		return "expected"
+	}
+	return string(v)
+}
+
 // Judged is an exit with its verdict.
 type Judged struct {
 	Exit
@@ -101,21 +109,21 @@ func (j Judged) IsExplained() bool {
 func (j Judged) String() string {
 	switch {
 	case j.Cause.Kind == Stuck:
-		return fmt.Sprintf("the lab had to kill %s, which %s", j.Node, j.Cause.Why) + j.quote("; its last line: ")
+		return fmt.Sprintf("the lab had to kill %s, which %s", j.Node, j.Cause.Why) + j.quote("; last log line: ")
 	case j.Cause.Kind != "" && j.Verdict == Crashed:
-		return fmt.Sprintf("%s ended by itself %s, with exit code %d", j.Node, ruleOf(j.Cause.Kind).words, j.Code) + j.quote(", after it logged: ")
+		return fmt.Sprintf("%s exited unexpectedly %s, with code %d", j.Node, ruleOf(j.Cause.Kind).words, j.Code) + j.quote(" after logging: ")
 	case j.Cause.Kind != "":
-		return fmt.Sprintf("%s has exited %s, with code %d", j.Node, ruleOf(j.Cause.Kind).words, j.Code) + j.quote("; its last line: ")
+		return fmt.Sprintf("%s exited %s, with code %d", j.Node, ruleOf(j.Cause.Kind).words, j.Code) + j.quote("; last log line: ")
 	case j.Verdict == Declared:
-		return fmt.Sprintf("%s has exited as declared, with code %d", j.Node, j.Code) + j.quote("; its last line: ")
+		return fmt.Sprintf("%s exited as declared, with code %d", j.Node, j.Code) + j.quote("; last log line: ")
 	case j.Verdict == Signalled && j.isClean():
-		return fmt.Sprintf("%s has exited with code 0, but %s", j.Node, j.Asked)
+		return fmt.Sprintf("%s exited with code 0, but %s", j.Node, j.Asked)
 	case j.Verdict == Signalled:
-		return fmt.Sprintf("%s was ended by a signal (%v) that the lab did not send; the kernel sends SIGKILL if memory runs out", j.Node, j.signal())
+		return fmt.Sprintf("%s was killed by a signal (%v) that the lab did not send; a SIGKILL may come from the kernel's OOM killer", j.Node, j.signal())
 	case j.Loops:
-		return fmt.Sprintf("%s ended by itself in a crash loop, with exit code %d", j.Node, j.Code) + j.quote(", after it logged: ")
+		return fmt.Sprintf("%s exited in a crash loop with code %d", j.Node, j.Code) + j.quote(" after logging: ")
 	}
-	return fmt.Sprintf("%s ended by itself, with exit code %d", j.Node, j.Code) + j.quote(", after it logged: ")
+	return fmt.Sprintf("%s exited unexpectedly with code %d", j.Node, j.Code) + j.quote(" after logging: ")
 }
 
 func (e Exit) quote(introduction string) string {

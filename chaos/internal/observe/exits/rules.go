@@ -15,7 +15,7 @@ import (
 type rule struct {
 	kind    Kind
 	verdict Verdict // empty for an occasion
-	words   string  // complete "n1 has exited"
+	words   string  // complete "n1 exited"
 
 	// lasts means that the cause meets each new process until it ends. Any other cause meets one process, and ends with it.
 	lasts bool
@@ -39,7 +39,7 @@ var rules = []rule{
 	{kind: Kill, verdict: Injected, words: "by SIGKILL", lasts: true, fits: Exit.isKill, grace: reportMax},
 
 	// A store may keep the error of a background write until it needs the file.
-	{kind: DiskError, verdict: Excused, words: "after an error of its disk", fits: Exit.mayBeChosen, grace: shutdownMax,
+	{kind: DiskError, verdict: Excused, words: "after a disk error", fits: Exit.mayBeChosen, grace: shutdownMax,
 		fitsLate: Exit.namesDiskError},
 	{kind: NoRoom, verdict: Excused, words: "with a full disk", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax,
 		fitsLate: Exit.namesDiskError},
@@ -47,7 +47,7 @@ var rules = []rule{
 	{kind: NoMemory, verdict: Excused, words: "at its memory limit", lasts: true, fits: Exit.mayBeChosen},
 
 	// The lab starts the nodes at once, and a newcomer before it adds it.
-	{kind: Starting, verdict: Excused, words: "while the cluster started", lasts: true, fits: Exit.couldNotJoin},
+	{kind: Starting, verdict: Excused, words: "during cluster startup", lasts: true, fits: Exit.couldNotJoin},
 	{kind: Joining, verdict: Excused, words: "before it had joined", lasts: true, fits: Exit.couldNotJoin, grace: shutdownMax},
 }
 
@@ -59,7 +59,7 @@ var occasions = []rule{
 	// A node that was away may apply its removal when it is a member again.
 	{kind: Removal, words: "after its removal", lasts: true, fits: Exit.mayBeChosen, grace: shutdownMax, fitsLate: Exit.isClean,
 		isLogged: true},
-	{kind: Starting, words: "while the cluster started", lasts: true, fits: anyExit},
+	{kind: Starting, words: "during cluster startup", lasts: true, fits: anyExit},
 	{kind: Stop, words: "after its stop signal", fits: Exit.mayBeChosen, grace: reportMax},
 }
 

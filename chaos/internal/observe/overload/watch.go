@@ -42,7 +42,7 @@ func (s Sign) String() string {
 	if s.Load > 0 {
 		return fmt.Sprintf("load average %.0f, cores: %d", s.Load, s.Cores)
 	}
-	return fmt.Sprintf("the lab itself waited %v for a core", s.Lost.Round(100*time.Millisecond))
+	return fmt.Sprintf("the lab itself waited %v for a CPU", s.Lost.Round(100*time.Millisecond))
 }
 
 // Now reports whether the load average shows an overload in the last minute.

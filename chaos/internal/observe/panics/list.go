@@ -114,7 +114,7 @@ func Harmless(text string) (*regexp.Regexp, error) {
 
 	pattern, err := regexp.Compile(text)
 	if err == nil && (pattern.MatchString("") || pattern.MatchString("panic: ")) {
-		return nil, errors.New("the pattern would hide every panic; give more words of the harmless line")
+		return nil, errors.New("the pattern would hide every panic; match more of the harmless line")
 	}
 	return pattern, err
 }

@@ -126,11 +126,11 @@ func Nodes(waits []Wait, lacks ...Lack) (nodes []string) {
 func (w Wait) String() string {
 	switch w.Lack {
 	case Status:
-		return fmt.Sprintf("%s gives no status: %s", w.Node, w.Error)
+		return fmt.Sprintf("%s returns no status: %s", w.Node, w.Error)
 	case Entries:
-		return fmt.Sprintf("%s has applied index %d, and not %d", w.Node, w.Index, w.Goal)
+		return fmt.Sprintf("%s is at applied index %d instead of %d", w.Node, w.Index, w.Goal)
 	case State:
-		return fmt.Sprintf("%s has another state hash at applied index %d", w.Node, w.Index)
+		return fmt.Sprintf("%s has a different state hash at applied index %d", w.Node, w.Index)
 	}
 	return fmt.Sprintf("no %s succeeds", w.Lack)
 }

@@ -13,11 +13,11 @@ import (
 func TestANodeOwesWhatItLacksOfTheGoal(t *testing.T) {
 	goal := harness.Status{Applied: 9, Commit: 9, Hash: "a"}
 	for want, status := range map[string]*harness.Status{
-		"[]":                                             &goal,
-		"[n2 gives no status: timeout]":                  nil,
-		"[n2 has applied index 0, and not 9]":            {Commit: 9},
-		"[n2 has applied index 9, and not 10]":           {Applied: 9, Commit: 10, Hash: "a"},
-		"[n2 has another state hash at applied index 9]": {Applied: 9, Commit: 9, Hash: "b"},
+		"[]":                              &goal,
+		"[n2 returns no status: timeout]": nil,
+		"[n2 is at applied index 0 instead of 9]":            {Commit: 9},
+		"[n2 is at applied index 9 instead of 10]":           {Applied: 9, Commit: 10, Hash: "a"},
+		"[n2 has a different state hash at applied index 9]": {Applied: 9, Commit: 9, Hash: "b"},
 	} {
 		tracker := Tracker{Goal: &goal}
 		tracker.Sample(monitoring.Sample{Node: "n2", Status: status, Error: "timeout"})

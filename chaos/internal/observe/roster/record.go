@@ -40,9 +40,9 @@ type Change struct {
 func (c Change) String() string {
 	standing := "a " + string(c.Standing)
 	if c.Standing == Outside {
-		standing = "no voter"
+		standing = "not a voter"
 	}
-	return fmt.Sprintf("%s said at %v that %s was %s", c.Witness, humanize.Duration(c.At), c.Node, standing)
+	return fmt.Sprintf("%s reported at %v that %s was %s", c.Witness, humanize.Duration(c.At), c.Node, standing)
 }
 
 // Record has the changes of a run, in the order in which the lab learnt of them.

@@ -20,7 +20,7 @@ import (
 )
 
 // Caveat follows the PASS of a run or a hunt with such a status.
-const Caveat = "the leader was only inferred, so Raft's rules were not checked; give the client a status for that"
+const Caveat = "the leader was only inferred, so Raft's rules were not checked; add a status request to check them"
 
 // nodesMin is the size of the smallest cluster that can elect another leader.
 const nodesMin = 3
@@ -60,7 +60,7 @@ func (f Finder) Dial(node string, lookup func(context.Context) (string, error)) 
 // FindLeader implements harness.LeaderFinder. A LeaderLog without an effect is a control.ErrOption.
 func (f Finder) FindLeader(ctx context.Context, c harness.Cluster) (harness.System, error) {
 	var reporting harness.System
-	noStatus := fmt.Errorf("%w: x-raftlab has no request for the status", harness.ErrUnsupported)
+	noStatus := fmt.Errorf("%w: x-raftlab has no status request", harness.ErrUnsupported)
 	if program, mayReport := f.Client.(harness.LeaderFinder); mayReport {
 		reporting, noStatus = program.FindLeader(ctx, c)
 	}
@@ -95,7 +95,7 @@ func (f Finder) FindLeader(ctx context.Context, c harness.Cluster) (harness.Syst
 	case errors.Is(err, errEmptyLogs):
 		return nil, fmt.Errorf("%w; %w", noStatus, err)
 	}
-	return nil, fmt.Errorf("%w; nor do the logs or the writes show one leader, so add a status, or the field leader-log", noStatus)
+	return nil, fmt.Errorf("%w; neither the logs nor the writes reveal a single leader, so add status or leader-log", noStatus)
 }
 
 func (f Finder) following(c harness.Cluster, from source, pattern *regexp.Regexp) harness.System {

@@ -148,7 +148,7 @@ func TestAPatternThatShowsNoLeaderOrSeveralIsRefused(t *testing.T) {
 	c := &scripted{}
 	c.log("n1 ready", "n2 ready", "n3 ready")
 	for pattern, want := range map[string]string{
-		"crowned": "no node has logged", "ready": "only the leader may", "(?P<term>ready)": "no number",
+		"crowned": "no node logged", "ready": "only the leader should", "(?P<term>ready)": "not a number",
 	} {
 		_, err := findInLogs(t.Context(), c, newAnswers(), regexp.MustCompile(pattern))
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -85,12 +85,12 @@ func read(ctx context.Context, from containers.Containers, node string, after ti
 func (l *logs) begin(lines []line) error {
 	first := slices.IndexFunc(lines, func(one line) bool { return l.elected.MatchString(one.Text) })
 	if first < 0 {
-		return errors.New("no node has logged such a line, although the cluster serves clients")
+		return errors.New("no node logged a matching line, although the cluster serves clients")
 	}
 	if group := l.elected.SubexpIndex("term"); group > 0 {
 		term := l.elected.FindStringSubmatch(lines[first].Text)[group]
 		if strings.Trim(term, "0123456789") != "" {
-			return fmt.Errorf("the group term matches %q, which is no number", term)
+			return fmt.Errorf("the term group matches %q, which is not a number", term)
 		}
 	}
 
@@ -102,7 +102,7 @@ func (l *logs) begin(lines []line) error {
 
 	won := slices.IndexFunc(lines, func(one line) bool { return one.node == l.latest.node && l.isVictory(one) })
 	if won < 0 {
-		return errors.New("all nodes have logged such a line, but only the leader may")
+		return errors.New("all nodes logged a matching line, but only the leader should")
 	}
 	l.genuine = wordingOf(lines[won])
 
@@ -117,7 +117,7 @@ func (l *logs) begin(lines []line) error {
 	sharesTerm := func(node string) bool { return node != l.latest.node && l.nodes[node].term == l.latest.term }
 	allClaim := len(claims) > 1 && len(claims) == len(l.cluster.Nodes())
 	if allClaim || slices.ContainsFunc(claims, sharesTerm) {
-		return fmt.Errorf("%s have logged such a line, but only the leader may", strings.Join(claims, " and "))
+		return fmt.Errorf("%s logged a matching line, but only the leader should", strings.Join(claims, " and "))
 	}
 
 	winner := l.latest.node
@@ -126,7 +126,7 @@ func (l *logs) begin(lines []line) error {
 		l.yield(winner, written)
 	}
 	if len(claims) == 0 && l.status(winner).Role != leader {
-		return fmt.Errorf("%s has logged such a line, but has stepped down since", winner)
+		return fmt.Errorf("%s logged a matching line, but has since stepped down", winner)
 	}
 	return nil
 }

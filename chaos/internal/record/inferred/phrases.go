@@ -107,11 +107,11 @@ func Compile(pattern string) (*regexp.Regexp, error) {
 		return nil, err
 	}
 	if compiled.MatchString("") {
-		return nil, errors.New("the pattern matches even an empty line; write the words that only a new leader logs")
+		return nil, errors.New("the pattern matches even an empty line; match text that only a new leader logs")
 	}
 	for _, name := range compiled.SubexpNames() {
 		if name != "" && name != "term" {
-			return nil, errors.New("the group " + name + " has no effect; only (?P<term>...) has one")
+			return nil, errors.New("the group " + name + " has no effect; only (?P<term>...) is used")
 		}
 	}
 	return compiled, nil

@@ -38,7 +38,7 @@ type writes struct {
 	latest reign
 }
 
-func (*writes) String() string { return "which node takes writes" }
+func (*writes) String() string { return "which node accepts writes" }
 
 // findByWrites returns nil unless one node acknowledges a write, and each other node says that it does not lead.
 func findByWrites(ctx context.Context, c harness.Cluster, client asker) *writes {

@@ -67,7 +67,14 @@
 //   - If a random fault hits during the change between two voters and one, a correct store can stop for good. The stall is a warning, and
 //     the run is UNKNOWN unless the cluster recovers.
 //
+// # Who must advance
+//
+// Package roster says who votes. A learner counts for no majority, but must advance. So must a new node, which the lab keeps until it has
+// caught up or --converge-within has passed. Nothing is required of a node that is no member.
+//
 // # Other warnings
+//
+// Raft forbids no election storm, needless election, slow write, uncompacted log or leaked file, so these are warnings.
 //
 // A command, such as transfer, that has failed each time is only a warning, because the client may send it wrongly. For a store that
 // declares an autopilot, a leader that takes its lead back is at most a warning, and so is a stall that lasts until an absent voter

@@ -30,9 +30,9 @@ var Promises = []Promise{PartialPartitions, AsymmetricPartitions, FastClocks, Ba
 var promiseTexts = map[Promise]struct{ situation, remedy string }{
 	PartialPartitions:    {"during a partial partition", "use PreVote and CheckQuorum (thesis §9.6, §6.2)"},
 	AsymmetricPartitions: {"during an asymmetric partition", "use PreVote and CheckQuorum (thesis §9.6, §6.2)"},
-	FastClocks:           {"beside a wrong clock", "use PreVote, and refuse votes while a leader is heard (thesis §9.6)"},
-	BadDisks:             {"beside a hung, full or failing disk", "let a node step down or exit if it cannot write"},
-	RemovedNodes:         {"beside a removed node that still ran", "refuse votes while a leader is heard (thesis §4.2.3)"},
+	FastClocks:           {"with a skewed clock", "use PreVote, and reject vote requests while the leader is alive (thesis §9.6)"},
+	BadDisks:             {"with a hung, full or failing disk", "have a node step down or exit when it cannot write"},
+	RemovedNodes:         {"with a removed node still running", "reject vote requests while the leader is alive (thesis §4.2.3)"},
 }
 
 // Situation is a phrase such as "during a partial partition".

@@ -123,6 +123,6 @@ func (w Work) IsBusy(now time.Duration) bool {
 }
 
 func (f Flood) String() string {
-	return fmt.Sprintf("a livelock: %s sent %s messages to %s in this time, and %s use up the bound",
+	return fmt.Sprintf("a livelock: %s sent %s messages to %s meanwhile (limit %s)",
 		f.From, humanize.Thousands(f.Messages), f.To, humanize.Thousands(f.Bound))
 }

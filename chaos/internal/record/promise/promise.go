@@ -103,7 +103,7 @@ func Check(word string, others ...string) error {
 	if isType || slices.Contains(known, word) {
 		return nil
 	}
-	return fmt.Errorf("%q is not a promise; %s", word, suggest.Hint(word, known, "use "+humanize.List(Names())+", or a type of faults"))
+	return fmt.Errorf("%q is not a guarantee; %s", word, suggest.Hint(word, known, "use "+humanize.List(Names())+", or a fault type"))
 }
 
 // ExtrasFor returns the extra promises that cover a fault.

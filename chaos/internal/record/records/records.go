@@ -36,7 +36,7 @@ func (f File) Check() (doubt, compared string) {
 	case f.Failed != "":
 		doubt = f.Failed
 	case f.History.Torn != "":
-		doubt = "the history is cut off: " + f.History.Torn
+		doubt = "the history is truncated: " + f.History.Torn
 	case f.Changed != "":
 		doubt = f.Changed
 	case f.Damaged != "":
