@@ -60,7 +60,7 @@ func TestAnIncompleteHistoryDoesNotPass(t *testing.T) {
 		says             string
 	}{
 		"complete and unchanged": {string(text), `{"verdict":"PASS","history_sha256":"` + sum + `"}`, verdict.ExitPass, "the history matches its checksum in run.json"},
-		"cut off in a line":      {string(text[:len(text)-9]), "", verdict.ExitUnknown, "the history is cut off: line "},
+		"cut off in a line":      {string(text[:len(text)-9]), "", verdict.ExitUnknown, "the history is truncated: line "},
 		"cut off after a line":   {strings.Join(lines[:len(lines)-2], ""), `{"verdict":"PASS","history_sha256":"` + sum + `"}`, verdict.ExitUnknown, "it was changed after the run"},
 	} {
 		dir := t.TempDir()
@@ -228,7 +228,7 @@ func TestExportingAnIncompleteHistoryReportsAnError(t *testing.T) {
 		says   string
 	}{
 		"complete and unchanged": {func(h string) string { return h }, verdict.ExitPass, ""},
-		"cut off in a line":      {func(h string) string { return h[:len(h)-9] }, verdict.ExitUnknown, "the history is cut off: line "},
+		"cut off in a line":      {func(h string) string { return h[:len(h)-9] }, verdict.ExitUnknown, "the history is truncated: line "},
 		"cut off after a line":   {func(h string) string { return h[:strings.LastIndex(h[:len(h)-1], "\n")+1] }, verdict.ExitUnknown, "its SHA-256 differs from the one in run.json"},
 		"another value":          {func(h string) string { return strings.Replace(h, `"n1"`, `"n2"`, 1) }, verdict.ExitUnknown, "its SHA-256 differs from the one in run.json"},
 	} {

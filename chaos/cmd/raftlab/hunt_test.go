@@ -31,7 +31,7 @@ func TestAHuntRefusesWrongOptionsInOneLineBeforeItStarts(t *testing.T) {
 		"--seed x":                    `--seed "x" is not a whole number`,
 		"--faults crsh":               `--faults: fault "crsh" is not known; did you mean crash?`,
 		"--faults reorder":            "no fault is possible: reorder: ",
-		"--not-promised durabilty":    `--not-promised: "durabilty" is not a promise; did you mean durability?`,
+		"--not-promised durabilty":    `--not-promised: "durabilty" is not a guarantee; did you mean durability?`,
 		"--system raftd,etcd":         "give one --system",
 		"--schedule mine.txt":         "unknown flag: --schedule",
 		"--faults pause --clients -1": "--clients -1 must be from 1",

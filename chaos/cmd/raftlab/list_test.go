@@ -73,7 +73,7 @@ func TestListExplainsTheWordsOfAFinding(t *testing.T) {
 		"serializable: G2-item":   "G2-item .* no order of the transactions",
 		"G1c-realtime":            "in a cycle",
 
-		"everything healed: assertion failed": "a node exits without an excuse",
+		"everything healed: assertion failed": "a node exits unexpectedly",
 	} {
 		if got := listed(t, name); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("raftlab list %s lacks %q: %s", name, want, got)

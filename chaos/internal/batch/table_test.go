@@ -91,7 +91,7 @@ func TestTheLineOfAClusterNamesItsWorkloadItsVerifiedFaultsAndItsChecker(t *test
 		"default containers registers kill 2,485 900ms porcupine PASS " +
 		"default virtual time registers kill 2,485 900ms porcupine PASS " +
 		"kill-all containers transactions - 0 - txn cycles PASS " +
-		"not covered: 1 further fault had no visible effect"
+		"not covered: 1 other fault had no visible effect"
 	if got != want {
 		t.Errorf("got %q", got)
 	}

@@ -64,7 +64,7 @@ func TestAViolatedAssertionInANodeFailsTheRun(t *testing.T) {
 			if check.Verdict != c.want || !strings.Contains(check.Reason, c.says) {
 				t.Errorf("got the check %+v; want FAIL if a node violated an assertion, and otherwise PASS", check)
 			}
-			if !strings.HasSuffix(check.Looked, "3 assertions in the nodes; no run has reached: the moon is full") {
+			if !strings.HasSuffix(check.Looked, "3 assertions in the nodes; never reached in any run: the moon is full") {
 				t.Errorf("want a list with the one assertion that no run has reached, got %s", check.Looked)
 			}
 		})

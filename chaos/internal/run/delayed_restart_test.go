@@ -51,7 +51,7 @@ func TestANodeThatTheLabDidNotRestartMakesTheRunUnknown(t *testing.T) {
 			return errors.Join(c.Kill(ctx, "n2", syscall.SIGKILL), c.Start(ctx, "n2"))
 		})
 	})
-	if c := verdictOf(t, result, "everything healed"); result.Verdict != chaos.Unknown || !strings.Contains(c.Reason, "n2 was ended by a signal") {
+	if c := verdictOf(t, result, "everything healed"); result.Verdict != chaos.Unknown || !strings.Contains(c.Reason, "n2 was killed by a signal") {
 		t.Errorf("want UNKNOWN because of the restart of n2, got %s: %s", result.Verdict, c.Reason)
 	}
 }

@@ -114,12 +114,12 @@ func TestReplicasThatAlwaysRefuseReadsNeedNoFinalReads(t *testing.T) {
 		want          verdict.Verdict
 		says          string
 	}{
-		{"only the primary n1 answers", "n1", "n1", "", 0, verdict.Pass, "ok on n1; not checked on n2, n3"},
-		{"the reads on the primary n1 together take longer than the limit for a single read", "n1", "n1", "", 600 * time.Millisecond, verdict.Pass, "ok on n1; not checked on n2, n3"},
+		{"only the primary n1 answers", "n1", "n1", "", 0, verdict.Pass, "ok on n1; not covered on n2, n3"},
+		{"the reads on the primary n1 together take longer than the limit for a single read", "n1", "n1", "", 600 * time.Millisecond, verdict.Pass, "ok on n1; not covered on n2, n3"},
 		{"n2 no longer answers, and n3 never answers", "n1 n2", "n1", "", 0, verdict.Fail, ""},
-		{"n2 has replaced the primary n1", "n1", "n2", "", 0, verdict.Pass, "ok on n2; not checked on n1, n3"},
+		{"n2 has replaced the primary n1", "n1", "n2", "", 0, verdict.Pass, "ok on n2; not covered on n1, n3"},
 		{"all nodes answer", "n1 n2 n3", "n1 n2 n3", "", 0, verdict.Pass, "ok on 3 nodes"},
-		{"n3 never answers, and n2 answers later than n1", "n1 n2", "n1 n2", "n2", 0, verdict.Pass, "ok on n1, n2; not checked on n3"},
+		{"n3 never answers, and n2 answers later than n1", "n1 n2", "n1 n2", "n2", 0, verdict.Pass, "ok on n1, n2; not covered on n3"},
 		{"n3 no longer answers", "n1 n2 n3", "n1 n2", "", 0, verdict.Fail, ""},
 		{"the primary no longer answers", "n1", "", "", 0, verdict.Fail, ""},
 	} {
@@ -157,7 +157,7 @@ func TestWithoutRefusedReadsInTheWarmUpTheFinalReadsOfReplicasAreUnknown(t *test
 					}
 					return node == "n1"
 				})
-				if c.Verdict != verdict.Unknown || !strings.Contains(c.Reason, "at most one node at a time executed such operations before the first fault") {
+				if c.Verdict != verdict.Unknown || !strings.Contains(c.Reason, "only one node at a time served these operations before the first fault") {
 					t.Errorf("want UNKNOWN, because the other nodes may never answer reads, got %+v", c)
 				}
 			})

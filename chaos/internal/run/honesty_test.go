@@ -61,7 +61,7 @@ func TestASystemThatReportsOnlyRolesAndTermsCanPass(t *testing.T) {
 			t.Errorf("the check %q needs %s, which no node reported: want the verdict NOTHING (does not apply), got %s: %q", check, missing, c.Verdict, c.Looked)
 		}
 	}
-	if c := verdictOf(t, result, "availability"); strings.Contains(c.Looked, "until the nodes agreed") {
+	if c := verdictOf(t, result, "availability"); strings.Contains(c.Looked, "for the nodes to converge") {
 		t.Errorf("the lab did not check whether the nodes agreed, but the availability check says %q", c.Looked)
 	}
 }

@@ -16,7 +16,7 @@ func TestARestartThatWouldRepairANodeIsSkippedOnlyIfThatHasNotRecovered(t *testi
 		x.Bounds = chaos.Bounds{Converge: 5 * time.Second}
 
 		evidence := judged(t, x).Faults[1].Evidence
-		if evidence.Outcome != want || want == fault.Skipped && !strings.Contains(evidence.Says, "n3 has applied index") {
+		if evidence.Outcome != want || want == fault.Skipped && !strings.Contains(evidence.Says, "n3 is at applied index") {
 			t.Errorf("seed 1: after `%s`, the restart has the evidence %+v", before, evidence)
 		}
 	}

@@ -165,7 +165,7 @@ func (failingStarts) Start(context.Context, string) error {
 // The schedule ends before the killed nodes have elected a leader, so the load must continue until operations succeed again.
 func TestTheLoadContinuesUntilClientsAreServedAfterTheLastFault(t *testing.T) {
 	result := judged(t, virtualTest(t, raftd(t), "seed 1\nat 1s crash all for 200ms\nend 1200ms"))
-	if coverage := verdictOf(t, result, "coverage"); result.Verdict != chaos.Pass || !strings.Contains(coverage.Looked, "exempt because no node could lead: #1 (kill all)") {
+	if coverage := verdictOf(t, result, "coverage"); result.Verdict != chaos.Pass || !strings.Contains(coverage.Looked, "exempt because there was no quorum: #1 (kill all)") {
 		t.Errorf("want PASS, because a cluster without running nodes cannot serve clients; got %s: %s; coverage: %s", result.Verdict, result.Reason, coverage.Looked)
 	}
 }
@@ -202,7 +202,7 @@ func TestATimeoutOfTheContainerEngineIsReportedAsEnvironment(t *testing.T) {
 		t.Errorf("want ENVIRONMENT because of the timeout, got %s: %s", result.Verdict, result.Reason)
 	}
 	for _, c := range result.Checks {
-		if c.Verdict == chaos.Fail || strings.Contains(c.Reason, "although the lab did not") {
+		if c.Verdict == chaos.Fail || strings.Contains(c.Reason, "but not by the lab") {
 			t.Errorf("no check may blame the store or another program for the timeout, but %s is %s: %s", c.Name, c.Verdict, c.Reason)
 		}
 	}
@@ -258,9 +258,9 @@ var afterSignal = map[syscall.Signal]struct {
 	verdict chaos.Verdict
 	reason  string
 }{
-	syscall.SIGQUIT: {chaos.Fail, "ended by itself, with exit code 2"}, // the Go runtime prints all goroutines on SIGQUIT and exits with code 2
-	syscall.SIGKILL: {chaos.Unknown, "was ended by a signal (killed)"},
-	syscall.SIGSTOP: {chaos.Unknown, "is paused, although the lab did not pause it"},
+	syscall.SIGQUIT: {chaos.Fail, "exited unexpectedly with code 2"}, // the Go runtime prints all goroutines on SIGQUIT and exits with code 2
+	syscall.SIGKILL: {chaos.Unknown, "was killed by a signal (killed)"},
+	syscall.SIGSTOP: {chaos.Unknown, "was paused, but not by the lab"},
 }
 
 // afterTheHeal returns a function for Test.Say that calls `do` when the first fault is healed.

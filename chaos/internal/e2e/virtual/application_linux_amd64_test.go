@@ -20,7 +20,7 @@ func TestTheCorrectExamplePassesInVirtualTime(t *testing.T) {
 
 	dir := e2e.ExampleProject(t, "", true)
 	got, r := e2e.RunProject(t, dir, "at 1s new-address store for 1s\nend 3s\n", inVirtualTime...)
-	if got.Code != verdict.ExitPass || !strings.Contains(r.Reason, "3 services worked again after 1 fault; 2 invariants held") {
+	if got.Code != verdict.ExitPass || !strings.Contains(r.Reason, "3 services recovered from 1 fault; 2 invariants held") {
 		t.Errorf("seed 1: exit code %d\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
 }

@@ -15,7 +15,7 @@ func TestAnExitAfterADiskErrorIsAWarning(t *testing.T) {
 	t.Parallel()
 
 	requireEachFault(t, "log.Fatal(err)", `log.Fatal("no offsets")`, verdict.ExitPass,
-		"has exited after an error of its disk, with code 1; its last line: no offsets",
+		"exited after a disk error, with code 1; last log line: no offsets",
 		"disk-error follower", "chain all plan=cut:b,write:leader,fail:b@catch-up-1")
 }
 
@@ -55,7 +55,7 @@ func TestAChangeOfTheMembersExplainsNoKillOfABystander(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	wantSaid(t, dir, "run --system . --schedule leave.txt --seed 1 --rate 10", verdict.ExitFail, "n2 ended by itself, with exit code 137")
+	wantSaid(t, dir, "run --system . --schedule leave.txt --seed 1 --rate 10", verdict.ExitFail, "n2 exited unexpectedly with code 137")
 }
 
 // A new node exits once after it has joined, and so do n1 and n2 after a restart. No majority is left until the lab starts them.
@@ -95,7 +95,7 @@ func TestCheckShowsTheWarningsOfARun(t *testing.T) {
 		"run --system . --schedule faults.txt --seed 1 --rate 10 --out runs", "check runs/latest", "check runs/latest --json",
 		"check runs/latest runs/latest",
 	} {
-		wantSaid(t, dir, line, verdict.ExitPass, "its last line: no offsets")
+		wantSaid(t, dir, line, verdict.ExitPass, "last log line: no offsets")
 	}
 }
 
@@ -109,6 +109,6 @@ func TestAnExitAtTheFirstStartFails(t *testing.T) {
 	n.servePeers()`
 	dir := editedExample(t, [3]string{"server/main.go", "n.servePeers()", dies})
 
-	wantSaid(t, dir, "run deposed-leader --system .", verdict.ExitFail, "n2 ended by itself while the cluster started")
+	wantSaid(t, dir, "run deposed-leader --system .", verdict.ExitFail, "n2 exited unexpectedly during cluster startup")
 	wantSaid(t, dir, "run deposed-leader --system . --exits ^starting,.*no.port", verdict.ExitPass, "starts it again")
 }

@@ -28,7 +28,7 @@ func TestAMaelstromNodeFailsOnlyWithItsPlantedBug(t *testing.T) {
 	}{
 		{"", verdict.ExitPass, "a client read at the deposed"},
 		// The title is that of one key, which the run may not have read again. The reason then names the stale reads of the others.
-		{"local-read", verdict.ExitFail, "A stale read returned an old value|reads were old, but the writes were not lost"},
+		{"local-read", verdict.ExitFail, "A stale read returned an old value|reads were stale, but no write was lost"},
 	} {
 		t.Setenv("MISTAKE", c.bug)
 		code, said := withSeedOne(t, "run", "deposed-leader", "--system", project)

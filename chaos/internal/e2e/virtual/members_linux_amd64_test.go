@@ -45,8 +45,8 @@ func TestAStoreThatChoosesItsOwnMembersPassesAndEachExcuseIsShown(t *testing.T) 
 	for name, c := range map[string]struct{ founders, habit, faults, warning string }{
 		"a late join":           {"n1,n2", "admit", failover, ""},
 		"a node never joins":    {"n1,n2", "idle", "at 1s pause n3 for 1s\nend 3s", "although n3 had not joined"},
-		"a follower is dropped": {"n1,n2,n3", "drop", "at 1s pause follower for 100ms\nend 5s", "was no voter at the end"},
-		"and the leader ends":   {"n1,n2,n3", "drop", "at 4s crash leader for 15s\nend 22s", "does not count, because"},
+		"a follower is dropped": {"n1,n2,n3", "drop", "at 1s pause follower for 100ms\nend 5s", "was not a voter at the end"},
+		"and the leader ends":   {"n1,n2,n3", "drop", "at 4s crash leader for 15s\nend 22s", "tolerated because"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("MEMBERS", c.founders)

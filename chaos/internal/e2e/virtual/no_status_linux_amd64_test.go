@@ -51,7 +51,7 @@ func TestAChainOfLeadersNeedsNoStatus(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 
-	for source, logged := range map[string]string{"log lines": "leader in term", "which node takes writes": "round"} {
+	for source, logged := range map[string]string{"log lines": "leader in term", "which node accepts writes": "round"} {
 		t.Run(source, func(t *testing.T) {
 			dir := editedExample(t, undeclaredStatus, noStatus, [3]string{"server/leader.go", `"leader in term`, `"` + logged})
 			wantSaid(t, dir, "run deposed-leader --system .", verdict.ExitPass, "inferred from "+source)
@@ -94,7 +94,7 @@ func TestInitProposesAPatternThatHasShownAFailover(t *testing.T) {
 		t.Errorf("want the field election after one fault, got:\n%s\n%s", section, executed)
 	}
 	wantSaid(t, dir, "run deposed-leader --system .", verdict.ExitPass, "inferred from log lines")
-	wantSaid(t, dir, "run deposed-leader --system . --leader-log crowned", verdict.ExitUsage, "no node has logged such a line")
+	wantSaid(t, dir, "run deposed-leader --system . --leader-log crowned", verdict.ExitUsage, "no node logged a matching line")
 }
 
 func TestAStatusFieldThatNeverComesEndsTheRun(t *testing.T) {

@@ -113,7 +113,7 @@ func TestAStallThatEndsByItselfDoesNotRaiseItsOwnBound(t *testing.T) {
 		case n.role == leader:`)
 
 	r, output := scenarioResult(t, stepsDownLate, "leader-cannot-receive", "--promised", "asymmetric-partitions")
-	if !slices.Contains(failure.Of(r).Names(), "availability: no-leader") || !strings.Contains(output, "the bound is 10s") {
+	if !slices.Contains(failure.Of(r).Names(), "availability: no-leader") || !strings.Contains(output, "the limit is 10s") {
 		t.Errorf("seed 1:\n%s", output)
 	}
 }
@@ -126,7 +126,7 @@ func TestASlowStatusIsNamedAndDoesNotMakeTheWaitsOfAPlanGrow(t *testing.T) {
 	slow := exampleWith(t, "api.go", handler, handler+"\nslow, _ := context.WithTimeout(context.Background(), 700e6)\n<-slow.Done()")
 
 	r, output := scenarioResult(t, slow, "deposed-leader")
-	if r.WithoutWrite > 30*time.Second || !strings.Contains(output, "too slow for the lab to steer") {
+	if r.WithoutWrite > 30*time.Second || !strings.Contains(output, "too slow for the lab to control") {
 		t.Errorf("seed 1:\n%s", output)
 	}
 }

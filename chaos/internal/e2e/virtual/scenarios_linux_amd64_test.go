@@ -186,7 +186,7 @@ func TestABareMajorityThatElectsNobodyFails(t *testing.T) {
 	store := changedStore(t, "n.votes[id] = true", "n.votes[id] = true\nif len(n.votes) < len(n.members) { return }")
 
 	code, said := withSeedOne(t, "run", "deposed-leader", "--system", store)
-	if code != verdict.ExitFail || !strings.Contains(said, "although a majority of the nodes could reach each other") {
+	if code != verdict.ExitFail || !strings.Contains(said, "although a majority was connected") {
 		t.Errorf("seed 1: got the exit code %d, want FAIL for availability: %s", code, said)
 	}
 }
