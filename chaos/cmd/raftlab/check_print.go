@@ -44,7 +44,7 @@ func (f *checkFlags) print(stdout io.Writer, result judgement, paths []string) e
 
 	for _, e := range result.Excuses {
 		if e.Warning == "" {
-			fmt.Fprintln(stdout, "excused", e)
+			fmt.Fprintf(stdout, "%s: %s\n", e.Label(), e)
 		}
 	}
 	printWarnings(stdout, result.Warnings)

@@ -17,7 +17,7 @@ func TestTheStoryTellsEachExcuseOnce(t *testing.T) {
 	}
 
 	facts := r.Story().Facts
-	if len(facts) != 2 || facts[1].Label != "excused" || !strings.Contains(facts[1].Text, "(no node could lead)") {
+	if len(facts) != 2 || facts[1].Label != "expected" || !strings.Contains(facts[1].Text, "(no node could lead)") {
 		t.Errorf("got %+v", facts)
 	}
 }

@@ -101,7 +101,7 @@ func (r Run) Story() Story {
 	}
 	for _, e := range r.Excuses {
 		if e.Warning == "" {
-			s.Facts = append(s.Facts, Fact{Label: "excused", Text: sentenced(e.String())})
+			s.Facts = append(s.Facts, Fact{Label: e.Label(), Text: sentenced(e.String())})
 		}
 	}
 	for _, limit := range r.Caveats() {
